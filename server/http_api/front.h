@@ -26,7 +26,7 @@ struct Shared {
 // Session translates. In place of Connection::upgraded(). `rules` outlive the connection.
 void serve(Reactor& reactor, Connection& connection, const net::WsUpgrade& request,
            const net::WsHandshakeRules& rules, const Shared& shared);
-// [the reactor] Closes what is still open of connections that are over.
+// [the reactor] Closes the sockets of refused clients that are still sending. `shared` may be empty.
 void close_rest(const Shared& shared);
 // For one more reactor; `other`: of another one of the server, if there is one.
 Shared make_shared_state(const Shared& other);

@@ -76,7 +76,9 @@ Shared make_shared_state(const Shared& other) {
           std::make_shared<EventTexts>(), std::make_shared<LateSenders>()};
 }
 
-void close_rest(const Shared& shared) { shared.late_senders->close_all(); }
+void close_rest(const Shared& shared) {
+  if (shared.late_senders != nullptr) shared.late_senders->close_all();
+}
 
 Session::Session(Reactor& reactor, Connection& client, const net::WsHandshakeRules& rules,
                  Shared shared, std::unique_ptr<net::ByteStream> below, std::string read)
