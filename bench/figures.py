@@ -119,8 +119,8 @@ FIGURES += [
 # The rows at the top of the page: a figure by its title, what it means to users, and its unit.
 HIGHLIGHTS = {
     "pubsub-128": ("a message of 128 bytes to one subscriber", "µs of CPU time"),
-    "fan100-128": ("a message of 128 bytes to one of 100 subscribers", "µs of CPU time"),
-    "ws-fan1000-128": ("a message of 128 bytes to one of 1,000 web pages", "µs of CPU time"),
+    "fan100-128": ("a message of 128 bytes to 100 subscribers, for each of them", "µs of CPU time"),
+    "ws-fan1000-128": ("a message of 128 bytes to 1,000 web pages, for each of them", "µs of CPU time"),
     "rr64-16": ("a request and its reply", "µs of CPU time"),
     "mqtt-pubsub-128": ("a message of 128 bytes of an MQTT client to another", "µs of CPU time"),
     "js-pub256-128": ("a message that is published to a stream", "µs of CPU time"),
@@ -247,7 +247,7 @@ def highlights(table):
     return "\n".join(lines)
 
 
-HAND_START, HAND_END = "<!-- kept by hand: start -->", "<!-- kept by hand: end -->"
+KEPT_START, KEPT_END = "<!-- not generated: start -->", "<!-- not generated: end -->"
 MQTT_START, MQTT_END = "<!-- MQTT: start -->", "<!-- MQTT: end -->"
 
 MQTT_PART = """\
@@ -317,9 +317,9 @@ about half or more, because both servers mostly wait for the kernel to copy them
 
 def hand_part(page):
     """What is between the markers of an earlier page."""
-    if HAND_START not in page or HAND_END not in page:
+    if KEPT_START not in page or KEPT_END not in page:
         return "## What was slower, and why\n"
-    return page.split(HAND_START, 1)[1].split(HAND_END, 1)[0].strip("\n")
+    return page.split(KEPT_START, 1)[1].split(KEPT_END, 1)[0].strip("\n")
 
 
 def new_page(old_page, table, conditions, versions, reps):
@@ -330,4 +330,4 @@ def new_page(old_page, table, conditions, versions, reps):
         return f"{before}{MQTT_START}\n{mqtt}\n{MQTT_END}{rest.split(MQTT_END, 1)[1]}"
     return PAGE.format(conditions=conditions, reps=reps, table=markdown_table(table),
                        highlights=highlights(table), mqtt_start=MQTT_START, mqtt=mqtt, mqtt_end=MQTT_END,
-                       hand_start=HAND_START, hand=hand_part(old_page), hand_end=HAND_END)
+                       hand_start=KEPT_START, hand=hand_part(old_page), hand_end=KEPT_END)

@@ -23,7 +23,7 @@ class StreamCounters {
   enum class Found : uint8_t {
     yes,      // or there is none yet: zero
     broken,   // what is stored there is no counter
-    not_yet,  // it is under way, and not known any more
+    not_yet,  // the last value is still being written, and is no longer in memory
   };
   // `failures` of Progress: what is under way holds until there is one more.
   Found find(const StreamSetup& stream, std::string_view subject, uint64_t failures,

@@ -26,6 +26,7 @@ AS_A_PAGE = f"node --import {INTEROP / 'page_socket.mjs'}"
 SECRETS = {"BACKEND_PASSWORD": "secret", "PAGE_PASSWORD": "secret", "SHOP_PASSWORD": "secret",
            "SENSOR_PASSWORD": "secret"}
 os.environ.update(SECRETS)
+BACK_END = {"user": "backend", "pass": "secret"}
 
 
 def run(command, **more):
@@ -102,6 +103,19 @@ def configurations_are_accepted():
     check(count > 5)
 
 
+def an_event_passes_the_proxy():
+    curl = ["curl", "--silent", "--no-buffer", "--cacert", "/etc/ssl/site.pem", "--max-time", str(PATIENCE_S)]
+    with subprocess.Popen([*curl, "https://example.org/sub/chat.%3E"], stdout=subprocess.PIPE, text=True) as reader:
+        try:
+            wait_until(lambda: "chat." in run("curl -s 'http://127.0.0.1:8222/connz?subs=1'"))
+            run(shlex.join([*curl, "--fail", "-d", "hello", "https://example.org/pub/chat.1"]))
+            event = next(line for line in reader.stdout if line.startswith("data:") and "subject" in line)
+            equal(json.loads(event[5:])["data"], "hello")
+        finally:
+            reader.kill()
+    equal(run(shlex.join([*curl, "-o", "/dev/null", "-w", "%{http_code}", "-d", "x", "https://example.org/pub/other"])), "403")
+
+
 def through(proxy, heading, path, *command):
     """The official client reaches Pipit through a proxy, which tells the client's address; other sites do not."""
     def case():
@@ -115,6 +129,7 @@ def through(proxy, heading, path, *command):
             equal(run(f"ORIGIN=https://example.org {connect}"), "connected\n")
             wait_until(lambda: " 127.0.0.5/127.0.0.1:" in Path("pipit.log").read_text())
             check("connection refused" in run(f"ORIGIN=https://elsewhere.example {connect} 2>&1 || true"))
+            an_event_passes_the_proxy()
     return case
 
 
@@ -123,7 +138,7 @@ def page_of_the_readme_talks_to_the_back_end():
     Path("readme.conf").write_text(blocks["conf"])
     run(f"ln -sfn {INTEROP}/node_modules node_modules")
     Path("readme.mjs").write_text(blocks["js"])
-    with running("pipit", "-c", "readme.conf"), NatsClient(4222, user="backend", **{"pass": "secret"}) as back_end:
+    with running("pipit", "-c", "readme.conf"), NatsClient(4222, **BACK_END) as back_end:
         back_end.subscribe("chat.send")
         back_end.flush()
         page = [*shlex.split(AS_A_PAGE), "readme.mjs"]
@@ -192,8 +207,8 @@ def a_container_stores_as_its_user():
     run(re.search(r"^RUN (install .*)", dockerfile, re.MULTILINE)[1])
     command = json.loads(re.search(r"^CMD (.*)", dockerfile, re.MULTILINE)[1])
     with running(*AS_PIPIT, *command):
-        store_orders(4222, 1)
-        equal(stored_orders(), 1)
+        store_orders(4222, 1, **BACK_END)
+        equal(stored_orders(**BACK_END), 1)
     run("rm -r /var/lib/pipit")
 
 
@@ -205,15 +220,15 @@ def commands(heading):
     return lines
 
 
-def store_orders(port, count):
-    with NatsClient(port) as client:
+def store_orders(port, count, **login):
+    with NatsClient(port, **login) as client:
         client.request("$JS.API.STREAM.CREATE.ORDERS", json.dumps({"name": "ORDERS", "subjects": ["orders"]}))
         for number in range(count):
             client.request("orders", str(number))
 
 
-def stored_orders():
-    with NatsClient(4222) as client:
+def stored_orders(**login):
+    with NatsClient(4222, **login) as client:
         return json.loads(client.request("$JS.API.STREAM.INFO.ORDERS").data)["state"]["messages"]
 
 
@@ -331,7 +346,8 @@ def no_command_is_forgotten():
     equal(others, [
         "./dev package", "apt install ./build/package/pipit_*.deb",  # builds for minutes; see tests/install
         "docker build -t pipit .",                                   # needs Docker
-        "docker run -d --name pipit -p 4222:4222 -p 8080:8080 -v pipit:/var/lib/pipit --stop-timeout 30 pipit",
+        "docker run -d --name pipit -p 4222:4222 -p 8080:8080 -v pipit:/var/lib/pipit -e BACKEND_PASSWORD "
+        "--stop-timeout 30 pipit",
         "apt install ./build/package/pipit_*.deb"])
 
 

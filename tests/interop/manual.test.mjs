@@ -33,6 +33,7 @@ for (const [, code] of text.matchAll(/^```\w+\n(.*?)^```$/gms)) {
 const { privateKey, publicKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
 const kLeeway = 30;   // seconds that the broker accepts a token beyond its end
 let lifetime = 3600;  // seconds, of the next token, with this time
+let tokensWaitFor;    // a promise, while the login service does not answer
 
 function token() {
   const encode = (part) => Buffer.from(JSON.stringify(part)).toString("base64url");
@@ -46,6 +47,7 @@ const server = createServer(async (request, response) => {
   if (name === "keys") {
     response.end(JSON.stringify({ keys: [{ ...publicKey.export({ format: "jwk" }), kid: "1", alg: "RS256" }] }));
   } else if (name === "token") {
+    await tokensWaitFor;
     response.end(JSON.stringify({ access_token: token(), expires_in: lifetime }));
   } else if (kind === ".js") {
     const bundle = await build({ entryPoints: [join(folder, `${name}.js`)], bundle: true, write: false, format: "esm",
@@ -136,12 +138,15 @@ test("the configuration has the permissions of the table", () => {
 for (const name of ["chat", "missed", "history", "settings", "status"]) logsWhatItSays(name);
 
 test("a page misses nothing of a stream while its token is renewed", async () => {
-  lifetime = 8;  // of its first token
+  // The new token is late, as after a sleep of the computer: the server refuses the old one at least once,
+  // after which a page without ignoreAuthErrorAbort gives up.
+  lifetime = 8;
+  let renewed;
   await inPage("missed", async () => {
     const sent = [];
     const deadline = Date.now() + kTimeLimitMs;
-    for (let opened = 0; opened < 2; opened = await chromium.evaluate("globalThis.opened")) {
-      if (opened === 1) lifetime = 3600;
+    for (let opened = 0; opened < 3; opened = await chromium.evaluate("globalThis.opened")) {
+      if (opened > 0 && !renewed) tokensWaitFor = new Promise((resolve) => { renewed = resolve; });
       ok(Date.now() < deadline, broker.said);
       for (let burst = 0; burst < 10; ++burst) {
         sent.push(String(sent.length));
@@ -149,6 +154,8 @@ test("a page misses nothing of a stream while its token is renewed", async () =>
         await new Promise((resolve) => setTimeout(resolve, 20));
       }
     }
+    lifetime = 3600;
+    renewed();
     await chromium.evaluate(`new Promise((resolve) => {
       globalThis.onlog = () => { if (${JSON.stringify(sent)}.every((line) => logged.includes(line))) resolve(); };
       onlog();
