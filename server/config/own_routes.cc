@@ -26,6 +26,12 @@ bool same_host(const sockaddr* a, const sockaddr* b) {
                      &reinterpret_cast<const sockaddr_in6*>(b)->sin6_addr, sizeof(in6_addr)) == 0;
 }
 
+// Debian gives the machine's name the address 127.0.1.1, which no interface lists.
+bool is_in_loopback_net(const sockaddr* address) {
+  return address->sa_family == AF_INET &&
+         ntohl(reinterpret_cast<const sockaddr_in*>(address)->sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
+}
+
 bool is_own_name(const std::string& host) {
   char name[256] = {};
   return gethostname(name, sizeof name - 1) == 0 && host == name;
@@ -47,7 +53,7 @@ bool is_this_machine(const std::string& host) {
     return false;
   };
   for (const addrinfo* each = found.get(); each != nullptr; each = each->ai_next)
-    if (!is_own(each->ai_addr)) return false;
+    if (!is_own(each->ai_addr) && !is_in_loopback_net(each->ai_addr)) return false;
   return true;
 }
 

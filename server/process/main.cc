@@ -43,6 +43,7 @@ namespace pipit {
 namespace {
 
 constexpr int kExitFailed = 1;
+constexpr int kExitImportNotBegun = 2;
 constexpr int kExitNeedsRestart = 3;  // of -t --test_reload, as nats-server's
 constexpr int64_t kLargePayload = 8 << 20;
 constexpr size_t kCommLength = 15;  // of a name, as the kernel keeps it
@@ -446,8 +447,9 @@ int run(int argc, char** argv) {
   if (imports && !take_source(args, source)) {
     std::fprintf(stderr, "usage: %s import DIR [--nats_config FILE] [-c FILE] [-sd DIR]\n",
                  program.c_str());
-    return 2;
+    return kExitImportNotBegun;
   }
+  const int refused = imports ? kExitImportNotBegun : kExitFailed;
   const Flags flags = parse_flags(args);
   switch (flags.action) {
     case Flags::Action::help:
@@ -458,10 +460,10 @@ int run(int argc, char** argv) {
       return 0;
     case Flags::Action::bad_usage:
       std::fprintf(stderr, "%s\n%s", flags.error.c_str(), usage_text(program).c_str());
-      return 0;
+      return imports ? refused : 0;  // nats-server ends with 0 here
     case Flags::Action::fail:
       std::fprintf(stderr, "%s: %s\n", program.c_str(), flags.error.c_str());
-      return kExitFailed;
+      return refused;
     case Flags::Action::run:
       break;
   }
@@ -490,7 +492,7 @@ int run(int argc, char** argv) {
     std::fprintf(stderr, "%s: %s\n", program.c_str(), text.c_str());
   for (const std::string& text : faults.errors)
     std::fprintf(stderr, "%s: %s\n", program.c_str(), text.c_str());
-  if (!faults.errors.empty() || (flags.test_config && !faults.warnings.empty())) return kExitFailed;
+  if (!faults.errors.empty() || (flags.test_config && !faults.warnings.empty())) return refused;
   if (flags.test_config) {
     if (const auto loaded = TlsListeners().load(options); !loaded.ok()) {
       std::fprintf(stderr, "%s: %s\n", program.c_str(), loaded.error().text.c_str());

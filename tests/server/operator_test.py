@@ -132,10 +132,32 @@ def schedules_in_the_zone_of_the_process():
 
 def a_cluster_of_one():
     with configured('http: "127.0.0.1:-1"\ncluster { name: birds, port: 6222, '
-                    'routes: ["nats://127.0.0.1:6222"] }\n') as server:
+                    'routes: ["nats://127.0.0.1:6222", "nats://127.0.1.1:6222"] }\n') as server:
         equal(Client(server.port()).info["cluster"], "birds")
         equal(server.json("/varz")["cluster"], {"name": "birds"})
         server.wait_log(r"\[WRN\] \S+:3:1: all routes of the cluster lead to this server itself: ")
+
+
+def an_import_that_cannot_begin():
+    """Status 0 or 1 would tell a script that streams were copied."""
+    with tempfile.TemporaryDirectory(prefix="pipit-test-") as folder:
+        (Path(folder) / "server.conf").write_text("authorization { token: $NO_SUCH_VARIABLE }\n")
+        equal(run("import", folder, "-c", f"{folder}/server.conf")[0], 2)
+        equal(run("import", folder, "--no-such-flag")[0], 2)
+
+
+def connections_by_their_subjects():
+    users = "accounts { A { users: [ { user: a, password: a } ] }, SYS { users: [ { user: s, password: s } ] } }\n"
+    with configured(users + "system_account: SYS\n") as server, \
+            NatsClient(server.port(), user="s", **{"pass": "s"}) as admin, \
+            NatsClient(server.port(), user="a", name="watcher", **{"pass": "a"}) as watcher, \
+            NatsClient(server.port(), user="a", name="other", **{"pass": "a"}) as other:
+        watcher.subscribe("watched.*")
+        watcher.flush()
+        other.flush()
+        for subject, names in ("watched.one", ["watcher"]), ("unwatched.one", []):
+            answer = admin.request("$SYS.REQ.SERVER.PING.CONNZ", json.dumps({"acc": "A", "filter_subject": subject}))
+            equal([each["name"] for each in json.loads(answer.data)["data"]["connections"]], names)
 
 
 def a_cluster_without_routes():
@@ -188,6 +210,8 @@ if __name__ == "__main__":
         ("the log says what to do where a store is in use", a_store_in_use),
         ("schedules in the zone Local go by TZ", schedules_in_the_zone_of_the_process),
         ("a cluster whose routes lead to the server itself starts", a_cluster_of_one),
+        ("an import that cannot begin ends with status 2", an_import_that_cannot_begin),
+        ("requests for CONNZ filter by subject", connections_by_their_subjects),
         ("clients hear the name of a cluster without routes", a_cluster_without_routes),
         ("an include with a leading slash is found beside its file", an_include_with_a_leading_slash),
         ("accounts that claim more storage than there is are refused", accounts_that_claim_too_much),
