@@ -89,8 +89,8 @@ def frees(make):
         with ServerProcess(str(start), config=CONFIG) as server, NatsClient(server.ready().port()) as client:
             publisher = Publisher(client)
             check(publisher.fill() > MEGABYTES * 150, "the disk is too small")
-            publisher.use_again([1], 0.6)
-            publisher.use_again(range(STREAMS), 0.8)
+            publisher.use_again([1], 0.9)
+            publisher.use_again(range(STREAMS), 0.9)
 
 
 if __name__ == "__main__":

@@ -194,6 +194,15 @@ def rehearsed(genuine, pipit):
         new.launch()
         with NatsClient(new.ready().port()) as client:
             equal(api(client, "STREAM.INFO.EMPTY")["state"]["messages"], 2)
+            api(client, "CONSUMER.DURABLE.CREATE.BLOCKS.mine", {
+                "stream_name": "BLOCKS", "config": {"durable_name": "mine", "ack_policy": "explicit"}})
+        new.stop()
+        with NatsClient(old.ready().port()) as client:
+            client.request("b.1", b"newer")
+        check("BLOCKS: not taken: it was used here" in again()[1], "the import replaced a stream with a new consumer")
+        new.launch()
+        with NatsClient(new.ready().port()) as client:
+            equal(api(client, "CONSUMER.INFO.BLOCKS.mine")["name"], "mine")
 
 
 def damaged(genuine, pipit):
