@@ -79,7 +79,9 @@ def checks(root: Path, build: Path, tools: Path, files: list[str]) -> Iterator[t
         yield "ruff", said if status else ""
     sources = [path for path in python if not path.endswith("_test.py") and path not in FIXTURES]
     if sources:
-        status, said = run(tools / "mypy", "--strict", "--explicit-package-bases", "--cache-dir=/dev/null", *sources, folder=root)
+        # Benches start servers by the helpers of tests, which need no type annotations.
+        status, said = run(tools / "mypy", "--strict", "--explicit-package-bases", "--cache-dir=/dev/null",
+                           "--follow-imports=silent", "--untyped-calls-exclude=tests", *sources, folder=root)
         yield "mypy", said if status else ""
 
 
