@@ -346,8 +346,8 @@ def no_command_is_forgotten():
     equal(others, [
         "./dev package", "apt install ./build/package/pipit_*.deb",  # builds for minutes; see tests/install
         "docker build -t pipit .",                                   # needs Docker
-        "docker run -d --name pipit -p 4222:4222 -p 8080:8080 -v pipit:/var/lib/pipit -e BACKEND_PASSWORD "
-        "--stop-timeout 30 pipit",
+        ("docker run -d --name pipit -p 4222:4222 -p 8080:8080 -v pipit:/var/lib/pipit -e BACKEND_PASSWORD "
+         "--stop-timeout 30 pipit"),
         "apt install ./build/package/pipit_*.deb"])
 
 
