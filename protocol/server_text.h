@@ -19,6 +19,11 @@ class ServerText {
   // call, and while the caller keeps `bytes`.
   Event next(std::string_view& bytes);
 
+  // The next byte begins an operation.
+  bool between_operations() const {
+    return !in_payload_ && to_skip_ == 0 && (line_over_ || held_line_.empty());
+  }
+
   // Of a message.
   std::string_view subject() const { return subject_; }
   std::string_view sid() const { return sid_; }

@@ -182,7 +182,10 @@ std::unique_ptr<net::ByteStream> ReactorLoop::begin_websocket(
                               .untrusted_max = reactor_.settings().options.max_control_line},
       [this, &connection, &rules](const net::WsUpgrade& upgrade) {
         if (PIPIT_WEBSOCKET && upgrade.accepted && upgrade.http)
-          http_api::serve(reactor_, connection, upgrade, rules, http_shared_);
+          http_api::serve(reactor_, connection, upgrade, rules, http_shared_,
+                          [this, &rules](Connection& next, std::unique_ptr<net::ByteStream> line) {
+                            return begin_websocket(next, std::move(line), rules);
+                          });
         else if (upgrade.accepted && upgrade.mqtt)
           mqtt::take_over(reactor_, connection, connection.give_away());
         else if (upgrade.accepted && upgrade.leafnode)

@@ -66,7 +66,7 @@ struct Reached {
 
 Reached how_reached(const HttpHead& head, const WsHandshakeRules& rules,
                     std::string_view scheme_of_page) {
-  Reached reached{rules.tls ? "https" : "http", *head.field("Host")};
+  Reached reached{rules.tls ? "https" : "http", head.field("Host").value_or("")};
   if (!rules.proxied) return reached;
   // Of several proxies the first one has seen the browser's request. Scripts of a page cannot set these headers.
   const auto first = [&head](std::string_view name) {

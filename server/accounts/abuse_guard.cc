@@ -29,9 +29,10 @@ int64_t RateBucket::charge(std::atomic<int64_t>& full_at, int64_t cost_ns, int64
   return after - now_ns - kNsPerSecond;
 }
 
-int64_t RateBucket::take(const RateLimits& limits, size_t size, int64_t now_ns) {
+int64_t RateBucket::take(const RateLimits& limits, size_t size, int64_t now_ns, size_t messages) {
   int64_t wait = 0;
-  if (limits.msgs > 0) wait = charge(messages_ns_, kNsPerSecond / limits.msgs, now_ns);
+  if (limits.msgs > 0)
+    wait = charge(messages_ns_, static_cast<int64_t>(messages) * kNsPerSecond / limits.msgs, now_ns);
   if (limits.bytes > 0) {
     const double cost = static_cast<double>(size) / static_cast<double>(limits.bytes);
     const double cost_ns =
@@ -39,6 +40,12 @@ int64_t RateBucket::take(const RateLimits& limits, size_t size, int64_t now_ns) 
     wait = std::max(wait, charge(bytes_ns_, static_cast<int64_t>(cost_ns), now_ns));
   }
   return std::max<int64_t>(wait, 0);
+}
+
+int64_t RateBucket::debt_ns(int64_t now_ns) const {
+  const int64_t full_at = std::max({messages_ns_.load(std::memory_order_relaxed),
+                                    bytes_ns_.load(std::memory_order_relaxed), now_ns});
+  return full_at - now_ns - kNsPerSecond;
 }
 
 size_t AbuseGuard::Hash::operator()(const IpAddress& address) const {
@@ -106,16 +113,27 @@ void AbuseGuard::login_failed(const IpAddress& network, int64_t max_per_minute, 
   forget(now_ns);
 }
 
-std::shared_ptr<RateBucket> AbuseGuard::bucket_of(const std::string& user) {
+std::shared_ptr<RateBucket> AbuseGuard::bucket_of(const std::string& user, int64_t now_ns) {
   const std::lock_guard lock(users_mutex_);
-  if (users_.size() >= users_before_sweep_) {
-    std::erase_if(users_, [](const auto& entry) { return entry.second.expired(); });
-    users_before_sweep_ = std::max<size_t>(1024, 2 * users_.size());
-  }
-  std::weak_ptr<RateBucket>& known = users_[user];
-  std::shared_ptr<RateBucket> bucket = known.lock();
-  if (bucket == nullptr) known = bucket = std::make_shared<RateBucket>();
+  if (users_.size() >= users_before_sweep_) forget_buckets(now_ns);
+  std::shared_ptr<RateBucket>& bucket = users_[user];
+  if (bucket == nullptr) bucket = std::make_shared<RateBucket>();
   return bucket;
+}
+
+std::shared_ptr<RateBucket> AbuseGuard::bucket_of(const IpAddress& network, int64_t now_ns) {
+  // No name of an account begins with a line end.
+  return bucket_of("\n" + std::string(network.bytes.begin(), network.bytes.end()), now_ns);
+}
+
+// Those without a client that are full, or for which there is no room.
+void AbuseGuard::forget_buckets(int64_t now_ns) {
+  size_t idle = 0;
+  std::erase_if(users_, [&](const auto& entry) {
+    return entry.second.use_count() == 1 &&
+           (entry.second->debt_ns(now_ns) <= -kNsPerSecond || ++idle > kMaxIdle);
+  });
+  users_before_sweep_ = std::max<size_t>(1024, 2 * users_.size());
 }
 
 uint64_t AbuseGuard::count(Limit limit, int64_t now_ns) {

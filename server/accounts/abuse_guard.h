@@ -41,9 +41,11 @@ struct RateLimits {
 // takes more is told how long to wait, and the debt is shared, too.
 class RateBucket {
  public:
-  // How long to wait after `size` bytes in one message; 0: not at all. Of one message's debt no more
+  // How long to wait after `size` bytes in so many `messages`; 0: not at all. Of one message's debt no more
   // than kMaxDebtNs counts, or a large one would silence a client past its own pings.
-  int64_t take(const RateLimits& limits, size_t size, int64_t now_ns);
+  int64_t take(const RateLimits& limits, size_t size, int64_t now_ns, size_t messages = 1);
+  // How long a client would have to wait now, before it takes anything. -1 s at least: the bucket is full.
+  int64_t debt_ns(int64_t now_ns) const;
   static constexpr int64_t kMaxDebtNs = 30 * kNsPerSecond;
 
  private:
@@ -65,8 +67,11 @@ class AbuseGuard {
   bool blocked(const IpAddress& network, int64_t max_per_minute, int64_t now_ns);
   void login_failed(const IpAddress& network, int64_t max_per_minute, int64_t now_ns);
 
-  // The bucket of all who log in as `user`, an account and a name.
-  std::shared_ptr<RateBucket> bucket_of(const std::string& user);
+  // The bucket of all who log in as `user`, an account and a name. It outlasts its clients
+  // until it is full again. Of such buckets at most twice kMaxIdle are remembered.
+  std::shared_ptr<RateBucket> bucket_of(const std::string& user, int64_t now_ns);
+  // The same for all of a network who have no user of their own.
+  std::shared_ptr<RateBucket> bucket_of(const IpAddress& network, int64_t now_ns);
 
   // A limit was met. Returns what to log: how often since the last line, or 0: nothing, as there was
   // one a moment ago.
@@ -98,12 +103,13 @@ class AbuseGuard {
   const Met& met(Limit limit) const { return met_[static_cast<size_t>(limit)]; }
   void settle(Entries::iterator entry);
   void forget(int64_t now_ns);
+  void forget_buckets(int64_t now_ns);
 
   mutable std::mutex addresses_mutex_;  // of the next two
   Entries addresses_;
   std::list<IpAddress> idle_;  // without a connection, the oldest first
   std::mutex users_mutex_;
-  std::unordered_map<std::string, std::weak_ptr<RateBucket>> users_;
+  std::unordered_map<std::string, std::shared_ptr<RateBucket>> users_;
   size_t users_before_sweep_ = 1024;
   std::array<Met, 3> met_;
 };

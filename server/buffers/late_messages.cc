@@ -1,5 +1,6 @@
 #include "server/buffers/late_messages.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <functional>
 #include <utility>
@@ -34,6 +35,12 @@ bool has_status(std::string_view headers) {
          headers[kBegin.size()] >= '0' && headers[kBegin.size()] <= '9';
 }
 
+constexpr std::string_view kUsualInbox = "_INBOX";
+
+uint32_t hash_of_reply(std::string_view subject) {
+  return static_cast<uint32_t>(std::hash<std::string_view>()(subject));
+}
+
 bool rule_applies(std::string_view pattern, std::string_view subject) {
   if (pattern.starts_with('*') || pattern.starts_with('>')) {
     if (subject.starts_with('$')) return false;
@@ -53,11 +60,30 @@ LateMessages::Key LateMessages::key_at(uint64_t place) const {
   return {late.ref.generation, late.held.message.subject};
 }
 
+void LateMessages::expect_reply(std::string_view subject) {
+  if (subject.empty() || subject.starts_with(kUsualInbox)) return;
+  const uint32_t hash = hash_of_reply(subject);
+  if (!replies_.empty() && replies_[last_reply_] == hash) return;
+  if (replies_.size() < kMaxReplies) replies_.push_back(0);
+  last_reply_ = (last_reply_ + 1) % replies_.size();
+  replies_[last_reply_] = hash;
+}
+
+bool LateMessages::is_reply(std::string_view subject) const {
+  if (subject.starts_with(kUsualInbox)) return true;
+  return !replies_.empty() && std::ranges::find(replies_, hash_of_reply(subject)) != replies_.end();
+}
+
+bool LateMessages::has_any_of(uint32_t slot) const {
+  const auto last = last_of_.find(slot);
+  return last != last_of_.end() && front().number <= last->second;
+}
+
 SlowConsumer LateMessages::action_for(const SubscriptionRecord& sub,
                                       const proto::Message& message) const {
   // Each message for a queue group has one receiver, and a client that subscribes for N messages needs all N.
-  if (sub.queue_size > 0 || sub.max > 0 || message.subject.starts_with("_INBOX") ||
-      message.reply.starts_with("$JS.") || has_status(message.headers()))
+  if (sub.queue_size > 0 || sub.max > 0 || message.reply.starts_with("$JS.") ||
+      has_status(message.headers()) || is_reply(message.subject))
     return SlowConsumer::disconnect;
   for (const SlowConsumerRule& rule : rules_)
     if (rule_applies(rule.subject, message.subject)) return rule.action;
@@ -85,6 +111,7 @@ bool LateMessages::keep(const router::SubRef& ref, const SubscriptionRecord& sub
   }
   Late late{++last_number_, now_ns, ref, {}};
   copy_late(message, late.held);
+  last_of_[ref.sub] = late.number;
   if (action == SlowConsumer::keep_newest) {
     newest_.push(std::move(late));
     if (thinned_) places_.insert(popped_ + newest_.size() - 1);
@@ -93,7 +120,8 @@ bool LateMessages::keep(const router::SubRef& ref, const SubscriptionRecord& sub
       drop_front(newest_);
   } else {
     oldest_.push(std::move(late));
-    while (oldest_.size() > 1 && oldest_.bytes > kOldestMax) drop_front(oldest_);
+    cut_ |= now_ns - oldest_.front().since_ns >= kPatienceNs || oldest_.bytes > max_bytes_ / 2;
+    while (cut_ && oldest_.size() > 1 && oldest_.bytes > kOldestMax) drop_front(oldest_);
   }
   return true;
 }
@@ -156,6 +184,8 @@ void LateMessages::forget_front(Queue& queue) {
     ++popped_;
   }
   queue.pop();
+  if (oldest_.empty()) cut_ = false;
+  if (empty()) last_of_ = decltype(last_of_)();
   if (thinned_ && newest_.empty()) {
     thinned_ = false;
     places_ = Places(0, Hash{this}, Equal{this});  // clear() would keep its memory

@@ -10,15 +10,18 @@
 //             those that wait here.
 //   writable  When the stream has taken all that was written: write front() as usual, and pop() it. After kPortion bytes
 //             wait until the stream has taken them, so that the rest can still be replaced by newer messages.
+//   publish   expect_reply() with the reply subject of each of its messages.
+//   UNSUB     Before it, write front() and pop() it while has_any_of() the subscription.
 //   figures   Endpoint::count_dropped(take_dropped()).
 //
 // Messages of one subject stay in order. With SlowConsumer::keep_newest, a new message takes the place of the one that
 // waits, so subjects that change often do not delay others. Memory: at most `max_bytes` for kMaxSubjects subjects, and
-// kOldestMax bytes for SlowConsumer::drop_oldest. One thread.
+// kOldestMax bytes for SlowConsumer::drop_oldest, or half of `max_bytes` during kPatienceNs. One thread.
 #pragma once
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
+#include <unordered_map>
 #include <unordered_set>
 #include <utility>
 #include <vector>
@@ -35,7 +38,7 @@ class LateMessages {
  public:
   static constexpr int64_t kPatienceNs = 100'000'000;
   static constexpr size_t kUnsentMax = 32 * 1024, kPortion = 32 * 1024;
-  static constexpr size_t kMaxSubjects = 65536, kOldestMax = 1024 * 1024;
+  static constexpr size_t kMaxSubjects = 65536, kOldestMax = 1024 * 1024, kMaxReplies = 1024;
 
   struct Late {
     uint64_t number;  // in the order in which they came
@@ -57,6 +60,10 @@ class LateMessages {
   // See above. `sub` is the subscription in `ref`.
   bool keep(const router::SubRef& ref, const SubscriptionRecord& sub, const proto::Message& message,
             int64_t now_ns);
+  // Messages to this subject must arrive, until kMaxReplies others are expected. Those to "_INBOX..." always must.
+  void expect_reply(std::string_view subject);
+  // False: no message waits for the subscription in this slot.
+  bool has_any_of(uint32_t slot) const;
   bool empty() const { return newest_.empty() && oldest_.empty(); }
   // Requires: not empty().
   const Late& front() const {
@@ -113,6 +120,7 @@ class LateMessages {
 
   Key key_at(uint64_t place) const;
   SlowConsumer action_for(const SubscriptionRecord& sub, const proto::Message& message) const;
+  bool is_reply(std::string_view subject) const;
   void drop_front(Queue& queue);
   void forget_front(Queue& queue);
   // Drops all but the newest message of each subject. keep() then does the same until the queue is empty.
@@ -123,9 +131,13 @@ class LateMessages {
   size_t max_bytes_ = 0;
   Queue newest_, oldest_;  // for keep_newest and drop_oldest
   Places places_{0, Hash{this}, Equal{this}};
+  std::unordered_map<uint32_t, uint64_t> last_of_;  // Late::number by the slot of the subscription
+  std::vector<uint32_t> replies_;                   // hashes of subjects, as a ring
+  size_t last_reply_ = 0;                           // index in replies_
   uint64_t popped_ = 0;  // from newest_
   uint64_t last_number_ = 0, dropped_ = 0;
   bool thinned_ = false;  // newest_ has each subject once, and places_ has them all
+  bool cut_ = false;      // oldest_ is limited to kOldestMax, until it is empty
 };
 
 }  // namespace pipit

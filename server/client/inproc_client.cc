@@ -200,6 +200,8 @@ void InprocClient::subscribe(const std::shared_ptr<SubscriptionState>& state) {
 
 void InprocClient::change(SubscriptionState& state) {
   reactor_.enter();
+  if (late_ != nullptr && state.live && !state.closed.load(std::memory_order_relaxed))
+    take_late_of(state.slot);
   SubscriptionRecord* record =
       state.live ? subscriptions_.at(state.slot, state.generation) : nullptr;
   if (record == nullptr) return drained(state);

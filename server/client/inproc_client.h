@@ -90,6 +90,9 @@ class InprocClient final : public Endpoint {
                  const proto::Message& message);
   // Moves messages from late_ to the inbox, if that is empty.
   void catch_up();
+  // Those of the subscription in `slot`, and what waits before them.
+  void take_late_of(uint32_t slot);
+  void take_late();
   void drop_inbox();
   void done_with(SubscriptionState& state);
   // Ends a subscription that drains, after its callback has run for all messages that had arrived.

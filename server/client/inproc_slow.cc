@@ -19,14 +19,22 @@ bool InprocClient::keep_late(const router::SubRef& ref, const SubscriptionRecord
   return true;
 }
 
+void InprocClient::take_late() {
+  const LateMessages::Late& next = late_->front();
+  if (deliver(next.ref, next.held.message, next.held.slab, 0) == Delivered::no) count_dropped(1);
+  late_->pop();
+}
+
+void InprocClient::take_late_of(uint32_t slot) {
+  catching_up_ = true;
+  while (late_->has_any_of(slot) && !closing_) take_late();
+  catching_up_ = false;
+}
+
 void InprocClient::catch_up() {
   if (closing_ || !inbox_.empty()) return;
   catching_up_ = true;
-  while (!late_->empty() && inbox_.bytes() < LateMessages::kPortion) {
-    const LateMessages::Late& next = late_->front();
-    deliver(next.ref, next.held.message, next.held.slab, 0);
-    late_->pop();
-  }
+  while (!late_->empty() && inbox_.bytes() < LateMessages::kPortion) take_late();
   catching_up_ = false;
 }
 

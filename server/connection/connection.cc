@@ -105,8 +105,24 @@ std::unique_ptr<net::ByteStream> Connection::give_away() {
 }
 
 void Connection::translate(const Translate& make) {
+  translated_ = true;
   stream_ = make(std::move(stream_));
   stream_->start(this);
+}
+
+void Connection::pass_on(const MakeStream& make) {
+  close(proto::CloseReason::client_closed);
+  if (guard_ != nullptr) guard_->leave();
+  adopt(reactor_, wire_, [&](Connection& next) {
+    if (details_ != nullptr && !details_->tls_version.empty()) {
+      Details& tls = next.details();
+      tls.tls_version = details_->tls_version;
+      tls.tls_cipher_suite = details_->tls_cipher_suite;
+      tls.tls_pin = details_->tls_pin;
+      tls.certificate = details_->certificate;
+    }
+    return make(next);
+  });
 }
 
 std::span<std::byte> Connection::on_alloc() {

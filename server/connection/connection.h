@@ -45,12 +45,23 @@ class Connection final : public Endpoint, private net::StreamHandler {
   using Translate =
       std::function<std::unique_ptr<net::ByteStream>(std::unique_ptr<net::ByteStream> below)>;
   void translate(const Translate& make);
-  // The next CONNECT may come from another user by the same HTTP connection, and has to show its credentials again.
-  // `headers`: as WsUpgrade::headers.
-  void expect_login(std::vector<std::pair<std::string, std::string>> headers);
+  // The next CONNECT may come from another user by the same HTTP connection. It logs in with `credentials`, whatever
+  // it says itself. `headers`: as WsUpgrade::headers.
+  void expect_login(Credentials credentials,
+                    std::vector<std::pair<std::string, std::string>> headers);
+  // The same HTTP connection asks for a WebSocket: this one closes, and a new one is adopted with the stream of `make`.
+  void pass_on(const MakeStream& make);
   // The same HTTP connection brings a request with another X-Forwarded-For, because a proxy shares it among its
   // clients. True: the client's address is another one now, so it has to log in again.
   bool change_client(const net::WsUpgrade& request);
+  // The request is answered, so the connection of a trusted proxy counts for no address until change_client(). False:
+  // it is no such connection.
+  bool leave_client();
+  // Charges a request of HTTP to the limits for rates, in place of the operations that it becomes. Returns the
+  // nanoseconds that it has to wait. Nothing: too many wait already, and it was not charged.
+  std::optional<int64_t> book(size_t messages, size_t bytes);
+  // Of a body whose size was not known to book(). The next request waits for them.
+  void book_bytes(size_t bytes);
   // Its address has more connections than it may have.
   bool crowded() const { return crowd() > 0; }
   // The client's own choice, in place of Options::slow_consumer and the like.
@@ -113,6 +124,7 @@ class Connection final : public Endpoint, private net::StreamHandler {
   proto::Connect said_before() const;
   void on_connect();
   void on_publish(bool with_headers);
+  void watch_publish(const proto::Args& args);
   friend class Endpoint;
   static constexpr bool kByWire = true;
   void refuse_publish(const proto::Message& message, bool by_rights) override;
@@ -159,6 +171,7 @@ class Connection final : public Endpoint, private net::StreamHandler {
   void met(AbuseGuard::Limit limit, std::string_view what);
   // It has published or subscribed. Nothing to do without limits.
   void pace(size_t size);
+  RateBucket& bucket();
   void take_rates();
   void on_pace_timer();
   void on_new_limits();
@@ -176,6 +189,10 @@ class Connection final : public Endpoint, private net::StreamHandler {
                  const proto::Message& message);
   // Sends what waits in late_ as far as the stream takes it.
   void catch_up();
+  // Before UNSUB: the client expects what was published for the subscription until then.
+  void send_late_of(const SubscriptionRecord& sub);
+  // The first message that waits in late_.
+  void send_late();
   void renew_unjudged();
 
   // connection_tls.cc
@@ -243,6 +260,7 @@ class Connection final : public Endpoint, private net::StreamHandler {
   std::unique_ptr<LoginDecision> login_;    // while it is being decided
   std::unique_ptr<SlowReader> late_;        // null: no message may be dropped
   std::unique_ptr<std::vector<SlowConsumerRule>> chosen_slow_rules_;
+  std::unique_ptr<Credentials> shown_;  // by HTTP, for the next CONNECT
   proto::Parser parser_;
   Inbound inbound_;
   Outbound outbound_;
@@ -269,6 +287,8 @@ class Connection final : public Endpoint, private net::StreamHandler {
   bool proxied_ : 1 = false;     // who it is may be said later
   bool blocked_ : 1 = false;     // the stream took less than all
   bool compresses_ : 1 = false;  // the stream does
+  bool translated_ : 1 = false;  // see translate()
+  bool watched_ : 1 = false;     // it has guard_ or late_
 };
 
 }  // namespace pipit

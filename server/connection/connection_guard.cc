@@ -17,9 +17,19 @@ namespace pipit {
 
 using Limit = AbuseGuard::Limit;
 
+namespace {
+
+// Each request that waits for its turn holds a connection.
+constexpr int64_t kLongestTurnNs = 10 * kNsPerSecond;
+constexpr std::string_view kHeldBack =
+    "publishes faster than max_msgs_per_second or max_bytes_per_second allow: held back";
+
+}  // namespace
+
 ConnectionGuard& Connection::guard() {
   if (guard_ == nullptr)
     guard_ = std::make_unique<ConnectionGuard>(broker_.abuse, *this, &Connection::on_pace_timer);
+  watched_ = true;
   return *guard_;
 }
 
@@ -60,13 +70,16 @@ void Connection::know_forwarded(const net::WsUpgrade& upgrade) {
 bool Connection::change_client(const net::WsUpgrade& request) {
   const std::string before =
       details_ == nullptr ? std::string() : std::exchange(details_->forwarded_for, {});
-  if (guard_ != nullptr && guard_->network && reactor_.settings().proxies.contain(peer().host)) {
-    broker_.abuse.leave(*guard_->network);
-    guard_->network.reset();
-    guard_->neighbours = 0;
-  }
+  leave_client();
   know_forwarded(request);
   return before != (details_ == nullptr ? std::string() : details_->forwarded_for);
+}
+
+bool Connection::leave_client() {
+  if (guard_ == nullptr || !guard_->network || !reactor_.settings().proxies.contain(peer().host))
+    return false;
+  guard_->leave();
+  return true;
 }
 
 void Connection::count_address(std::string_view host) {
@@ -139,20 +152,46 @@ void Connection::met(Limit limit, std::string_view what) {
   say(LogLevel::warning, line);
 }
 
-void Connection::pace(size_t size) {
-  if (!guard_->rates.any()) return;
-  if (guard_->bucket == nullptr) {
-    const bool named = accepted_ && !unnamed_ && details_ != nullptr && !details_->user.empty();
+RateBucket& Connection::bucket() {
+  std::shared_ptr<RateBucket>& own = guard_->bucket;
+  if (own != nullptr) return *own;
+  const bool named = accepted_ && !unnamed_ && details_ != nullptr && !details_->user.empty();
+  if (named) {
     // A user of a token or a service does not share the bucket of a configured user with the same name.
-    guard_->bucket =
-        named
-            ? broker_.abuse.bucket_of(account_->name + (by_settings_ ? '/' : '\n') + details_->user)
-            : std::make_shared<RateBucket>();
+    own = broker_.abuse.bucket_of(account_->name + (by_settings_ ? '/' : '\n') + details_->user,
+                                  reactor_.now_ns());
+  } else if (translated_) {
+    // By HTTP a client may open a connection for each request.
+    const bool forwarded =
+        !details().forwarded_for.empty() && reactor_.settings().proxies.contain(peer().host);
+    const auto address = IpAddress::parse(forwarded ? details_->forwarded_for : peer().host);
+    own = broker_.abuse.bucket_of(address.value_or(IpAddress()).network(), reactor_.now_ns());
+  } else {
+    own = std::make_shared<RateBucket>();
   }
-  const int64_t wait = guard_->bucket->take(guard_->rates, size, reactor_.now_ns());
+  return *own;
+}
+
+std::optional<int64_t> Connection::book(size_t messages, size_t bytes) {
+  if (guard_ == nullptr || !guard_->rates.any()) return 0;
+  const int64_t now = reactor_.now_ns();
+  std::optional<int64_t> wait;
+  if (bucket().debt_ns(now) <= kLongestTurnNs)
+    wait = bucket().take(guard_->rates, bytes, now, messages);
+  if (wait != 0) met(Limit::rate, kHeldBack);
+  return wait;
+}
+
+void Connection::book_bytes(size_t bytes) {
+  if (guard_ != nullptr && guard_->rates.any())
+    bucket().take(guard_->rates, bytes, reactor_.now_ns(), 0);
+}
+
+void Connection::pace(size_t size) {
+  if (!guard_->rates.any() || translated_) return;
+  const int64_t wait = bucket().take(guard_->rates, size, reactor_.now_ns());
   if (wait == 0 || (holds_ & kHoldPace) != 0) return;
-  met(Limit::rate,
-      "publishes faster than max_msgs_per_second or max_bytes_per_second allow: held back");
+  met(Limit::rate, kHeldBack);
   hold(kHoldPace);
   reactor_.timers().arm(guard_->timer, reactor_.after(wait));
 }

@@ -16,10 +16,15 @@ struct ConnectionGuard {
   using Fire = void (Connection::*)();
   ConnectionGuard(AbuseGuard& guard, Connection& owner, Fire fire)
       : all(guard), timer(owner, fire) {}
-  ~ConnectionGuard() {
-    if (network) all.leave(*network);
-  }
+  ~ConnectionGuard() { leave(); }
   ConnectionGuard(const ConnectionGuard&) = delete;
+
+  // The connection counts for no address any more.
+  void leave() {
+    if (network) all.leave(*network);
+    network.reset();
+    neighbours = 0;
+  }
 
   AbuseGuard& all;
   std::optional<IpAddress> network;    // it is counted there

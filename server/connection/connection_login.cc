@@ -58,7 +58,9 @@ void Connection::log_in(proto::Connect&& connect, bool connected) {
   ask_judges(request);
 }
 
-void Connection::expect_login(std::vector<std::pair<std::string, std::string>> headers) {
+void Connection::expect_login(Credentials credentials,
+                              std::vector<std::pair<std::string, std::string>> headers) {
+  shown_ = std::make_unique<Credentials>(std::move(credentials));
   drop_subscriptions();
   accepted_ = false;
   details().headers = std::move(headers);

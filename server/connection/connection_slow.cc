@@ -36,6 +36,7 @@ void Connection::take_slow_rules() {
   if (late_ == nullptr) {
     if (rules->empty()) return;
     late_ = std::make_unique<SlowReader>(*this, &Connection::catch_up);
+    watched_ = true;
   }
   late_->messages.change_rules(*rules, static_cast<size_t>(now.options.max_pending));
   stream_->keep_unsent_below(rules->empty() ? 0 : LateMessages::kUnsentMax);
@@ -64,6 +65,20 @@ bool Connection::keep_late(const router::SubRef& ref, const SubscriptionRecord& 
   return true;
 }
 
+void Connection::send_late() {
+  const LateMessages::Late& next = late_->messages.front();
+  if (deliver(next.ref, next.held.message, next.held.slab, 0) == Delivered::no) count_dropped(1);
+  late_->messages.pop();
+}
+
+// Messages of other subscriptions that wait before them are sent, too, so that none has to be searched for.
+void Connection::send_late_of(const SubscriptionRecord& sub) {
+  const uint32_t slot = sub.slot;
+  late_->catching_up = true;
+  while (late_->messages.has_any_of(slot) && !closing_) send_late();
+  late_->catching_up = false;
+}
+
 void Connection::catch_up() {
   if (blocked_ || closing_) return;
   LateMessages& late = late_->messages;
@@ -74,9 +89,7 @@ void Connection::catch_up() {
       reactor_.timers().arm(late_->timer, reactor_.after(0));
       break;
     }
-    const LateMessages::Late& next = late.front();
-    deliver(next.ref, next.held.message, next.held.slab, 0);
-    late.pop();
+    send_late();
     if (outbound_.pending() < LateMessages::kPortion && !late.empty()) continue;
     sent += outbound_.pending();
     flush();

@@ -1,6 +1,7 @@
 // What each verb of the client protocol does. Source of behaviour: nats-server's client protocol
 // reference; the texts and reasons are protocol/errors.h.
 #include <algorithm>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -14,6 +15,7 @@
 #include "server/broker/reactor.h"
 #include "server/connection/connection.h"
 #include "server/connection/connection_guard.h"
+#include "server/connection/connection_slow.h"
 
 namespace pipit {
 
@@ -90,6 +92,11 @@ void Connection::on_connect() {
   if (!parsed) return close(CloseReason::protocol_violation);
   if (reactor_.tracing()) trace("<<-", {"CONNECT {...}"});  // credentials stay out of the log
   proto::Connect& c = *parsed;
+  if (const std::unique_ptr<Credentials> shown = std::move(shown_)) {
+    c.user = std::move(shown->user);
+    c.password = std::move(shown->password);
+    c.jwt = c.auth_token = std::move(shown->token);
+  }
   if (details_ != nullptr && !details_->headers.empty()) add_cookies(c);
   if (accepted_) drop_subscriptions();
   verbose_ = c.verbose;
@@ -157,11 +164,16 @@ void Connection::on_publish(bool with_headers) {
     trace_payload("<<-", args.headers(), args.body());
   }
   count_in(args.size, account_traffic());
-  if (guard_ != nullptr) [[unlikely]]
-    pace(args.size);
+  if (watched_) [[unlikely]]
+    watch_publish(args);
   if (pedantic_ && !proto::is_valid_literal(args.subject))
     send_error(proto::err::kInvalidPublishSubject);
   publish(*this, args, inbound_.slab());
+}
+
+void Connection::watch_publish(const proto::Args& args) {
+  if (guard_ != nullptr) pace(args.size);
+  if (late_ != nullptr) late_->messages.expect_reply(args.reply);
 }
 
 void Connection::on_mapped(std::string_view from, std::string_view to) {
@@ -197,6 +209,8 @@ void Connection::on_unsubscribe() {
   const proto::Args& args = parser_.args();
   if (reactor_.tracing()) [[unlikely]]
     trace("<<-", {"UNSUB", args.sid, args.has_max ? std::to_string(args.max) : std::string()});
+  if (late_ != nullptr)
+    if (const SubscriptionRecord* sub = subscriptions_.find(args.sid)) send_late_of(*sub);
   if (SubscriptionRecord* sub = subscriptions_.find(args.sid); sub != nullptr)
     unsubscribe(*sub, args.has_max, args.max);
   send_ok();

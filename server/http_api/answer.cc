@@ -9,6 +9,7 @@
 #include "protocol/headers.h"
 #include "protocol/json_writer.h"
 #include "protocol/utf8.h"
+#include "server/http_api/stored_headers.h"
 
 namespace pipit::http_api {
 namespace {
@@ -35,6 +36,8 @@ std::string_view status_text(int status) {
       return "408 Request Timeout";
     case 413:
       return "413 Content Too Large";
+    case 414:
+      return "414 URI Too Long";
     case 429:
       return "429 Too Many Requests";
     case 431:
@@ -86,22 +89,13 @@ bool fits_http(std::string_view name, std::string_view value) {
              value, [](char c) { return static_cast<unsigned char>(c) >= 0x20 && c != 0x7f; });
 }
 
-// What a stream adds to a message that it is asked for.
-bool is_of_stream(std::string_view name) {
-  static constexpr std::string_view kNames[] = {"Nats-Stream",      "Nats-Subject",
-                                                "Nats-Sequence",    "Nats-Time-Stamp",
-                                                "Nats-Num-Pending", "Nats-Last-Sequence"};
-  return std::ranges::find(kNames, name) != std::end(kNames);
-}
-
 // The headers and payload of an event, and its end.
-void write_content(proto::JsonWriter& json, std::string& out, const proto::ServerText& message,
-                   bool stored) {
+void write_content(proto::JsonWriter& json, std::string& out, std::string_view block,
+                   std::string_view body) {
   std::map<std::string_view, std::vector<std::string_view>> headers;
-  if (!message.headers().empty())
-    for_each_header(message.headers(), [&](std::string_view name, std::string_view value) {
-      if (!stored || !is_of_stream(name)) headers[name].push_back(value);
-    });
+  for_each_header(block, [&](std::string_view name, std::string_view value) {
+    headers[name].push_back(value);
+  });
   if (!headers.empty()) {
     json.key("headers").begin_object();
     for (const auto& [name, values] : headers) {
@@ -111,7 +105,6 @@ void write_content(proto::JsonWriter& json, std::string& out, const proto::Serve
     }
     json.end_object();
   }
-  const std::string_view body = message.body();
   if (is_utf8(body))
     json.field("data", body);
   else
@@ -139,6 +132,7 @@ int status_of_error(std::string_view error) {
   namespace err = proto::err;
   if (error.starts_with("Permissions Violation")) return 403;
   if (error == err::kMaxPayload) return 413;
+  if (error == err::kControlLine) return 414;
   for (const std::string_view busy :
        {err::kMaxFailedLogins, err::kMaxAddressConnections, err::kMaxSubscriptions})
     if (error == busy) return 429;
@@ -220,17 +214,14 @@ void append_event(std::string& out, const proto::ServerText& message) {
   proto::JsonWriter json(out);
   json.begin_object().field("subject", message.subject());
   if (!message.reply().empty()) json.field("reply", message.reply());
-  write_content(json, out, message, false);
+  write_content(json, out, message.headers(), message.body());
 }
 
-void append_stored_event(std::string& out, const proto::ServerText& answer) {
-  const auto said = [&answer](std::string_view name) {
-    return proto::header_value(answer.headers(), name).value_or("");
-  };
+void append_stored_event(std::string& out, const StoredHeaders& headers, std::string_view body) {
   out += "data: ";
   proto::JsonWriter json(out);
-  json.begin_object().field("subject", said("Nats-Subject")).field("time", said("Nats-Time-Stamp"));
-  write_content(json, out, answer, true);
+  json.begin_object().field("subject", headers.subject).field("time", headers.time);
+  write_content(json, out, headers.own, body);
 }
 
 }  // namespace pipit::http_api

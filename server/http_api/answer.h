@@ -9,6 +9,8 @@
 
 namespace pipit::http_api {
 
+struct StoredHeaders;
+
 // The HTTP status for an -ERR of the server, or for the reason of a close.
 int status_of_error(std::string_view error);
 
@@ -30,6 +32,6 @@ std::string events_head(std::string_view extra);
 // that is no UTF-8 is "base64" instead of "data".
 void append_event(std::string& out, const proto::ServerText& message);
 // The same for a message that a stream has sent as the answer to a direct get. It has "time", and no "reply".
-void append_stored_event(std::string& out, const proto::ServerText& answer);
+void append_stored_event(std::string& out, const StoredHeaders& headers, std::string_view body);
 
 }  // namespace pipit::http_api

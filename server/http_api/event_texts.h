@@ -1,8 +1,14 @@
 // EventTexts: what all event streams of a reactor share, because most of them send the same messages at the same time.
 // One thread.
 #pragma once
+#include <sys/uio.h>
+
+#include <cstddef>
+#include <span>
 #include <string>
+#include <string_view>
 #include <utility>
+#include <vector>
 
 #include "protocol/server_text.h"
 
@@ -10,8 +16,16 @@ namespace pipit::http_api {
 
 class EventTexts {
  public:
-  // As append_event(). Costs a copy if the message is the one of the call before.
+  // Of text of NATS that remember() takes. More than a connection collects before it writes.
+  static constexpr size_t kMaxRun = 96 * 1024;
+
+  // As append_event(). Costs a copy if another stream has sent the message a moment ago.
   void append(std::string& out, const proto::ServerText& message);
+
+  // `events` were made of `run`, which has whole messages and nothing else.
+  void remember(std::span<const iovec> run, std::string_view events);
+  // The events if `run` is the one that was remembered last, else nothing. Valid until remember().
+  std::string_view find(std::span<const iovec> run) const;
 
   // Memory for the bytes that a stream sends at once. `out` is empty.
   void lend(std::string& out) { out.swap(buffer_); }
@@ -23,10 +37,17 @@ class EventTexts {
 
  private:
   static constexpr size_t kMaxBuffer = 256 * 1024, kMaxShared = 64 * 1024;
+  static constexpr size_t kSmall = 1024, kSmallOnes = 256;
+
+  struct Known {
+    std::string subject, reply, headers, body;
+    std::string event;  // empty: there was no message
+  };
 
   std::string buffer_;
-  std::string subject_, reply_, headers_, body_,
-      event_;  // of the last message; event_ is empty: there was none
+  std::vector<Known> small_;  // messages of up to kSmall bytes, by their hash
+  Known large_;
+  std::string run_, run_events_;
 };
 
 }  // namespace pipit::http_api

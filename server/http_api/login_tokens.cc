@@ -5,7 +5,8 @@
 namespace pipit::http_api {
 
 size_t Shown::size() const {
-  size_t size = sizeof(Shown) + connect.size();
+  size_t size = sizeof(Shown) + credentials.user.size() + credentials.password.size() +
+                credentials.token.size();
   for (const auto& [name, value] : headers) size += name.size() + value.size();
   return size;
 }

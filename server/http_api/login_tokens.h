@@ -15,11 +15,13 @@
 #include <utility>
 #include <vector>
 
+#include "server/accounts/auth.h"
+
 namespace pipit::http_api {
 
 // What a client has shown.
 struct Shown {
-  std::string connect;                                       // the line CONNECT
+  Credentials credentials;
   std::vector<std::pair<std::string, std::string>> headers;  // as WsUpgrade::headers
 
   size_t size() const;

@@ -6,7 +6,6 @@
 
 #include "protocol/go_duration.h"
 #include "protocol/headers.h"
-#include "protocol/json_writer.h"
 #include "protocol/quote.h"
 #include "protocol/subject.h"
 #include "server/http_api/stream_feed.h"
@@ -165,35 +164,19 @@ Refusal read_request(const net::HttpHead& head, Request& request) {
   return {};
 }
 
-std::string connect_line(const net::HttpHead& head) {
-  std::string user, password, token;
+Credentials credentials_of(const net::HttpHead& head) {
+  Credentials given;
   const std::string_view shown = head.field("Authorization").value_or("");
   const std::string_view scheme = shown.substr(0, shown.find(' '));
   const std::string_view rest = net::trim(shown.substr(scheme.size()));
   if (net::equals_ignoring_case(scheme, "Bearer")) {
-    token = rest;
+    given.token = rest;
   } else if (net::equals_ignoring_case(scheme, "Basic")) {
     const std::string both = net::base64_decode(rest).value_or("");
-    user = both.substr(0, both.find(':'));
-    if (user.size() < both.size()) password = both.substr(user.size() + 1);
+    given.user = both.substr(0, both.find(':'));
+    if (given.user.size() < both.size()) given.password = both.substr(given.user.size() + 1);
   }
-  std::string line = "CONNECT ";
-  proto::JsonWriter(line)
-      .begin_object()
-      .field("verbose", false)
-      .field("pedantic", false)
-      .field("headers", true)
-      .field("no_responders", true)
-      .field("protocol", 1)
-      .field("lang", "http")
-      .field("version", "1.1")
-      .field("name", "")
-      .field("user", user)
-      .field("pass", password)
-      .field("auth_token", token)
-      .field("jwt", token)
-      .end_object();
-  return line + "\r\n";
+  return given;
 }
 
 }  // namespace pipit::http_api

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "pipit/slow_consumer.h"
+#include "server/accounts/auth.h"
 #include "transport/http_head.h"
 
 namespace pipit::http_api {
@@ -42,7 +43,7 @@ struct Request {
 // Fills in `request`.
 Refusal read_request(const net::HttpHead& head, Request& request);
 
-// CONNECT with the credentials of the Authorization header.
-std::string connect_line(const net::HttpHead& head);
+// Of the Authorization header.
+Credentials credentials_of(const net::HttpHead& head);
 
 }  // namespace pipit::http_api

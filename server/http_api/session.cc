@@ -7,14 +7,13 @@
 #include <utility>
 
 #include "protocol/errors.h"
-#include "protocol/limits.h"
 #include "protocol/sha256.h"
 #include "server/broker/reactor.h"
 #include "server/connection/connection.h"
-#include "server/crypto/identity.h"
 #include "server/http_api/answer.h"
 #include "server/http_api/event_texts.h"
 #include "server/http_api/late_senders.h"
+#include "transport/handover_stream.h"
 
 namespace pipit::http_api {
 
@@ -27,12 +26,12 @@ constexpr size_t kMaxAhead =
     net::kMaxHttpHead;  // bytes that are read before the request before them is answered
 constexpr size_t kMaxSkipped =
     64 * 1024;  // of a body that nobody wants; beyond it the connection is closed
-constexpr size_t kBatch = 64 * 1024;            // of events, for one call into the kernel
-constexpr int64_t kIdleNs = 75 * kNsPerSecond;  // as nginx keeps connections
-constexpr int64_t kHeadNs = 10 * kNsPerSecond;
-constexpr int64_t kSlowestBody = 8 * 1024;  // bytes in a second, after kHeadNs
-constexpr int64_t kAwakeNs = 15 * kNsPerSecond;
-constexpr uint8_t kStuckMax = 4;
+constexpr size_t kBatch = 64 * 1024;  // of events, for one call into the kernel
+// The credentials are given to Connection::expect_login(), because a token may be longer than max_control_line.
+constexpr std::string_view kConnect =
+    R"(CONNECT {"verbose":false,"pedantic":false,"headers":true,"no_responders":true,)"
+    R"("protocol":1,"lang":"http","version":"1.1"})"
+    "\r\n";
 
 // Without a rule of the configuration, pages of other sites are refused: their request would carry the cookies and the
 // network of the visitor. A proxy may have ended TLS.
@@ -48,10 +47,16 @@ std::optional<std::string> fault_of_page(const net::HttpHead& head,
 
 std::array<uint8_t, 32> digest_of(const Shown& shown) {
   proto::Sha256 digest;
-  digest.add(shown.connect);
+  const auto add = [&digest](std::string_view text) {
+    digest.add(std::to_string(text.size()) + " ");
+    digest.add(text);
+  };
+  add(shown.credentials.user);
+  add(shown.credentials.password);
+  add(shown.credentials.token);
   for (const auto& [name, value] : shown.headers) {
-    digest.add("\n");
-    digest.add(value);
+    add(name);
+    add(value);
   }
   return digest.finish();
 }
@@ -59,11 +64,12 @@ std::array<uint8_t, 32> digest_of(const Shown& shown) {
 }  // namespace
 
 void serve(Reactor& reactor, Connection& connection, const net::WsUpgrade& request,
-           const net::WsHandshakeRules& rules, const Shared& shared) {
+           const net::WsHandshakeRules& rules, const Shared& shared, BeginWebsocket begin_websocket) {
   Session* session = nullptr;
   connection.translate([&](std::unique_ptr<net::ByteStream> below) {
-    auto made = std::make_unique<Session>(reactor, connection, rules, shared, std::move(below),
-                                          request.request);
+    auto made =
+        std::make_unique<Session>(reactor, connection, rules, shared, std::move(begin_websocket),
+                                  std::move(below), request.request);
     session = made.get();
     return made;
   });
@@ -73,7 +79,8 @@ void serve(Reactor& reactor, Connection& connection, const net::WsUpgrade& reque
 
 Shared make_shared_state(const Shared& other) {
   return {other.tokens != nullptr ? other.tokens : std::make_shared<LoginTokens>(),
-          std::make_shared<EventTexts>(), std::make_shared<LateSenders>()};
+          std::make_shared<EventTexts>(), std::make_shared<LateSenders>(),
+          std::make_shared<StreamPolls>()};
 }
 
 void close_rest(const Shared& shared) {
@@ -81,11 +88,13 @@ void close_rest(const Shared& shared) {
 }
 
 Session::Session(Reactor& reactor, Connection& client, const net::WsHandshakeRules& rules,
-                 Shared shared, std::unique_ptr<net::ByteStream> below, std::string read)
+                 Shared shared, BeginWebsocket begin_websocket,
+                 std::unique_ptr<net::ByteStream> below, std::string read)
     : reactor_(reactor),
       client_(client),
       rules_(rules),
       shared_(std::move(shared)),
+      begin_websocket_(std::move(begin_websocket)),
       below_(std::move(below)),
       peer_(below_->peer()),
       work_timer_(*this, &Session::on_work_timer),
@@ -94,6 +103,7 @@ Session::Session(Reactor& reactor, Connection& client, const net::WsHandshakeRul
       in_(std::move(read)) {}
 
 Session::~Session() {
+  leave_polls();
   reactor_.timers().cancel(work_timer_);
   reactor_.timers().cancel(deadline_);
   reactor_.timers().cancel(retry_timer_);
@@ -114,9 +124,12 @@ void Session::set_deadline(int64_t delay_ns) {
 
 void Session::on_work_timer() {
   if (!later_.empty() && step_ != Step::body) tell(std::exchange(later_, {}));
-  if (step_ == Step::ready) carry_out();
+  if (step_ == Step::ready) wait_for_turn();
   if (step_ == Step::skip_body) take_body();
   if (step_ == Step::head) read_head();
+  if (up_ == nullptr) return;
+  send();
+  if (step_ == Step::upgrade && out_.empty() && !starved_) return upgrade();
   if (step_ == Step::over && out_.empty()) return end();
   watch_input();
 }
@@ -136,45 +149,17 @@ void Session::on_deadline() {
       return refuse(504, "no reply in time");
     case Step::events:
       return keep_awake();
+    case Step::paced:
+      carry_out();
+      return watch_input();
     case Step::login:
     case Step::ready:
       return;  // the Connection sees to an end
     case Step::skip_body:
+    case Step::upgrade:
     case Step::over:
       return end();
   }
-}
-
-// Proxies close a connection without traffic after 30 s or a minute, so an empty comment is sent before. A client whose
-// machine is gone acknowledges none of these, and its connection is closed.
-void Session::keep_awake() {
-  const size_t unsent = below_->unsent_bytes();
-  stuck_ = unsent > 0 && unsent >= unsent_ ? static_cast<uint8_t>(stuck_ + 1) : uint8_t{0};
-  unsent_ = unsent;
-  if (stuck_ > kStuckMax) return end(ETIMEDOUT);
-  if (std::exchange(quiet_, true) && out_.empty()) {
-    out_ += ":\n\n";
-    send();
-  }
-  if (feed_ != nullptr) {
-    feed_->ask_now();
-    ask_stream();
-  }
-  set_deadline(kAwakeNs);
-}
-
-// Of a client that sends a body. It may pause because the Connection takes no more for now.
-void Session::judge_pace() {
-  if (paused_ || !told_.empty()) {
-    body_begun_ns_ = reactor_.now_ns();
-    return set_deadline(kHeadNs);
-  }
-  const int64_t allowed_ns =
-      kHeadNs + static_cast<int64_t>(body_read_) * (kNsPerSecond / kSlowestBody);
-  const int64_t left_ns = body_begun_ns_ + allowed_ns - reactor_.now_ns();
-  if (left_ns > 0) return set_deadline(left_ns);
-  keeps_alive_ = false;
-  refuse(408, "the body does not come in time");
 }
 
 void Session::end(int sys_errno) {
@@ -258,6 +243,11 @@ void Session::read_head() {
       return parsed == net::HttpParse::bad ? refuse(400, "malformed HTTP request")
                                            : refuse(431, "the head of the request is too large");
     }
+    if (head.has_token("Upgrade", "websocket")) {
+      step_ = Step::upgrade;
+      set_deadline(kHeadNs);
+      return plan_work();
+    }
     const Refusal refusal = judge(head);
     const bool asks_first = head.method == "OPTIONS" && refusal.status == 0;
     const std::string preflight = asks_first ? preflight_answer(head) : std::string();
@@ -268,20 +258,30 @@ void Session::read_head() {
     } else if (refusal.status != 0) {
       if (!refusal.allow.empty()) cors_.append("Allow: ").append(refusal.allow).append("\r\n");
       refuse(refusal.status, refusal.text);
-    } else if (connect_.empty()) {
-      carry_out();
+    } else if (logged_in_) {
+      wait_for_turn();
     } else {
       step_ = Step::login;
-      tell_and_ask(std::exchange(connect_, {}));
+      tell_and_ask(std::string(kConnect));
     }
   }
 }
 
+// The WebSocket reads its request again. It has a Connection of its own, so nothing of an earlier login counts for it.
+void Session::upgrade() {
+  if (below_ended_ || client_.closing()) return end();
+  below_->keep_unsent_below(0);
+  auto line = std::make_unique<net::HandoverStream>(std::move(below_));
+  line->start(this);
+  line->give_back(std::exchange(in_, {}));
+  client_.pass_on([&](Connection& next) { return begin_websocket_(next, std::move(line)); });
+}
+
 Refusal Session::judge(const net::HttpHead& head) {
+  release_token();
   request_ = Request();
   error_.clear();
   cors_.clear();
-  connect_.clear();
   body_ = RequestBody(head);
   keeps_alive_ =
       head.version == "HTTP/1.1" && !head.has_token("Connection", "close") && head.method != "HEAD";
@@ -304,13 +304,11 @@ Refusal Session::judge(const net::HttpHead& head) {
     if (client_.crowded()) return {429, std::string(proto::err::kMaxAddressConnections)};
     forwarded_ = client.forwarded_chain;
   }
-  Shown shown{connect_line(head), std::move(client.headers)};
+  Shown shown{credentials_of(head), std::move(client.headers)};
   if (!request_.token.empty()) {
     std::optional<Shown> found = shared_.tokens->use(request_.token, reactor_.now_ns());
-    if (!found) {
-      request_.token.clear();
-      return {401, "the token is not valid any more: POST /token returns a new one"};
-    }
+    if (!found) return {401, "the token is not valid any more: POST /token returns a new one"};
+    uses_token_ = true;
     shown = std::move(*found);
   }
   if (request_.kind == Kind::token) shown_ = shown;
@@ -318,22 +316,25 @@ Refusal Session::judge(const net::HttpHead& head) {
   if (logged_in_ && login == login_) return {};
   login_ = login;
   logged_in_ = false;
-  connect_ = shown.connect;
-  client_.expect_login(std::move(shown.headers));
+  client_.expect_login(std::move(shown.credentials), std::move(shown.headers));
   return {};
 }
 
-int64_t Session::max_payload() const {
-  const int64_t max = reactor_.settings().options.max_payload;
-  return max < 0 ? proto::kMaxSize : max;
+void Session::release_token() {
+  if (std::exchange(uses_token_, false)) shared_.tokens->release(request_.token, reactor_.now_ns());
 }
 
-bool Session::is_too_large(uint64_t body_size) const {
-  return body_size + request_.headers.size() > static_cast<uint64_t>(max_payload());
-}
-
-std::string Session::size_fault() const {
-  return "the message is larger than max_payload, " + std::to_string(max_payload()) + " bytes";
+// A request waits before it takes effect, because its client need not wait for the answer to send the next one.
+void Session::wait_for_turn() {
+  if (up_ == nullptr) return;
+  const std::optional<int64_t> wait_ns =
+      client_.book(std::max<size_t>(request_.subjects.size(), 1),
+                   static_cast<size_t>(body_.left()) + request_.headers.size());
+  if (!wait_ns)
+    return refuse(429, "faster than max_msgs_per_second or max_bytes_per_second allow");
+  if (*wait_ns == 0) return carry_out();
+  step_ = Step::paced;
+  set_deadline(*wait_ns);
 }
 
 void Session::carry_out() {
@@ -343,23 +344,7 @@ void Session::carry_out() {
     return answer(token_answer(token, LoginTokens::kLifeNs / kNsPerSecond, cors_, !keeps_alive_));
   }
   id_ = std::to_string(++requests_) + ".";
-  if (request_.kind == Kind::subscribe) {
-    if (request_.slow_consumer) client_.choose_slow_rule(*request_.slow_consumer);
-    std::string lines;
-    size_t subscriptions = 0;
-    for (const std::string& subject : request_.subjects) {
-      lines.append("SUB ").append(subject).append(" ");
-      if (!request_.queue.empty()) lines.append(request_.queue).append(" ");
-      lines.append(id_).append(std::to_string(subscriptions++)).append("\r\n");
-    }
-    if (!request_.stream.empty()) {
-      feed_ = std::make_unique<StreamFeed>(request_.stream, request_.subjects[0], request_.last_id);
-      request_.inbox += make_unique_id();
-      lines.append("SUB ").append(request_.inbox).append(" ").append(id_).append("stream\r\n");
-    }
-    step_ = Step::answer;
-    return tell_and_ask(std::move(lines));
-  }
+  if (request_.kind == Kind::subscribe) return subscribe();
   body_read_ = 0;
   body_begun_ns_ = reactor_.now_ns();
   set_deadline(kHeadNs);
@@ -373,73 +358,6 @@ void Session::carry_out() {
     send();
   }
   take_body();
-}
-
-// The payload has to follow.
-void Session::begin_publish(uint64_t body_size) {
-  std::string lines, reply;
-  if (request_.kind == Kind::request) {
-    reply = request_.inbox + make_unique_id();
-    lines = "SUB " + reply + " " + id_ + "\r\nUNSUB " + id_ + " 1\r\n";
-    reply += ' ';
-  }
-  const std::string& headers = request_.headers;
-  lines.append(headers.empty() ? "PUB " : "HPUB ")
-      .append(request_.subjects[0])
-      .append(" ")
-      .append(reply);
-  if (!headers.empty()) lines.append(std::to_string(headers.size())).append(" ");
-  lines.append(std::to_string(headers.size() + body_size)).append("\r\n").append(headers);
-  step_ = Step::body;
-  tell(lines);
-}
-
-// As far as it is in in_.
-void Session::take_body() {
-  if (step_ == Step::body) return pass_body();
-  if (step_ != Step::collect && step_ != Step::skip_body) return;
-  std::string_view rest = in_;
-  body_.take(rest, step_ == Step::collect ? &collected_ : nullptr);
-  const size_t taken = in_.size() - rest.size();
-  body_read_ += taken;
-  in_.erase(0, taken);
-  if (step_ == Step::collect) return judge_collected();
-  if (!body_.fault().empty()) return end();
-  if (!body_.complete()) return;
-  step_ = Step::head;
-  set_deadline(kIdleNs);
-}
-
-void Session::pass_body() {
-  const size_t size = static_cast<size_t>(std::min<uint64_t>(in_.size(), body_.left()));
-  if (size > 0) body_.skip(size);
-  body_read_ += size;
-  const std::string read = std::exchange(in_, {});
-  in_ = read.substr(size);
-  tell(std::string_view(read).substr(0, size));
-  if (body_.complete() && step_ == Step::body) after_body();
-}
-
-void Session::judge_collected() {
-  if (!body_.fault().empty() || is_too_large(collected_.size())) {
-    collected_ = std::string();
-    keeps_alive_ = false;
-    return body_.fault().empty() ? refuse(413, size_fault()) : refuse(400, body_.fault());
-  }
-  if (!body_.complete()) return;
-  begin_publish(collected_.size());
-  tell(std::exchange(collected_, {}));
-  if (step_ == Step::body) after_body();
-}
-
-void Session::after_body() {
-  step_ = Step::answer;
-  if (request_.kind == Kind::request)
-    set_deadline(request_.timeout_ns);
-  else
-    reactor_.timers().cancel(deadline_);
-  tell_and_ask("\r\n");
-  if (!later_.empty()) plan_work();
 }
 
 void Session::tell_and_ask(std::string text) {
@@ -480,6 +398,14 @@ size_t Session::write(std::span<const iovec> parts) {
     starved_ = true;
     return 0;
   }
+  if (step_ == Step::events && feed_ == nullptr && from_server_.between_operations()) {
+    size_t size = 0;
+    for (const iovec& part : parts) size += part.iov_len;
+    if (size <= EventTexts::kMaxRun) {
+      write_run(parts);
+      return size;
+    }
+  }
   if (step_ == Step::events) shared_.texts->lend(out_);
   for (const iovec& part : parts) {
     std::string_view bytes(static_cast<const char*>(part.iov_base), part.iov_len);
@@ -495,11 +421,15 @@ size_t Session::write(std::span<const iovec> parts) {
   return taken;
 }
 
+size_t Session::write_below(std::string_view bytes) {
+  const iovec part{const_cast<char*>(bytes.data()), bytes.size()};
+  const size_t taken = below_->write({&part, 1});
+  unsent_ += taken;
+  return taken;
+}
+
 bool Session::send() {
-  if (!out_.empty()) {
-    const iovec part{out_.data(), out_.size()};
-    out_.erase(0, below_->write({&part, 1}));
-  }
+  if (!out_.empty()) out_.erase(0, write_below(out_));
   if (!out_.empty()) return false;
   shared_.texts->take_back(out_);
   return true;
@@ -507,7 +437,7 @@ bool Session::send() {
 
 void Session::on_writable() {
   if (!send() || up_ == nullptr) return;
-  if (step_ == Step::over) plan_work();
+  if (step_ == Step::over || step_ == Step::upgrade) plan_work();
   ask_stream();
   if (std::exchange(starved_, false)) up_->on_writable();
 }
@@ -521,11 +451,7 @@ void Session::on_event(proto::ServerText::Event event) {
     plan_work();
   } else if (event == Event::error) {
     if (error_.empty()) error_ = from_server_.error();
-    if (step_ != Step::events) return;
-    // The browser connects again, and gets the error as an answer if it lasts.
-    out_.append(": ").append(from_server_.error()).append("\n\n");
-    step_ = Step::over;
-    plan_work();
+    if (step_ == Step::events) end_events(from_server_.error());
   }
 }
 
@@ -563,57 +489,9 @@ void Session::on_pong() {
   }
 }
 
-// A message for a reader of a stream: a part of an answer, or `announced` by its publisher.
-void Session::on_stored(bool announced) {
-  if (announced) return feed_->announce(from_server_.body());
-  if (step_ != Step::answer && step_ != Step::events) return;
-  std::string events;
-  const std::string fault = feed_->take(from_server_, events);
-  if (!fault.empty() && step_ == Step::answer) {
-    return refuse(404, "stream " + request_.stream + ": " + fault);
-  }
-  if (step_ == Step::answer) begin_events();
-  out_ += events;
-  if (!events.empty()) quiet_ = false;
-  if (fault.empty()) return;
-  // The browser tries again later.
-  out_.append(": ").append(fault).append("\n\n");
-  step_ = Step::over;
-  plan_work();
-}
-
-// The next messages are asked for when the client has taken the last ones.
-void Session::ask_stream() {
-  if (feed_ == nullptr || up_ == nullptr || !out_.empty() || !error_.empty()) return;
-  const std::string body = feed_->next_request();
-  if (!body.empty()) {
-    later_.append("PUB ").append(feed_->api()).append(" ").append(request_.inbox).append(" ");
-    later_.append(std::to_string(body.size())).append("\r\n").append(body).append("\r\n");
-    // A right that is missing shows before the PONG.
-    if (step_ == Step::answer) {
-      ++pongs_due_;
-      later_ += "PING\r\n";
-    }
-    return plan_work();
-  }
-  const int64_t delay = feed_->retry_delay_ns();
-  if (delay > 0 && !retry_timer_.armed())
-    reactor_.timers().arm(retry_timer_, reactor_.after(delay));
-}
-
-void Session::on_retry() {
-  feed_->ask_again();
-  ask_stream();
-}
-
-void Session::begin_events() {
-  step_ = Step::events;
-  out_ += events_head(cors_);
-  set_deadline(kAwakeNs);
-}
-
 void Session::answer(std::string_view text) {
   out_.append(text);
+  if (client_.leave_client()) forwarded_.reset();
   step_ = !keeps_alive_ ? Step::over : body_.complete() ? Step::head : Step::skip_body;
   set_deadline(keeps_alive_ ? kIdleNs : kHeadNs);
   plan_work();
@@ -635,7 +513,9 @@ void Session::close(uint16_t code, std::string_view why) {
   reactor_.timers().cancel(work_timer_);
   reactor_.timers().cancel(deadline_);
   reactor_.timers().cancel(retry_timer_);
-  if (!request_.token.empty()) shared_.tokens->release(request_.token, reactor_.now_ns());
+  leave_polls();
+  release_token();
+  if (below_ == nullptr) return;
   const std::string_view reason = error_.empty() ? why : std::string_view(error_);
   if (waits() || (step_ == Step::head && !in_.empty()))
     out_ += text_answer(status_of_error(reason), reason, cors_, true);

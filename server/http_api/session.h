@@ -1,7 +1,7 @@
 // Session: translates between one HTTP connection and the NATS protocol.
 //
 // To its Connection it is a stream on which a client of NATS speaks. So a request by HTTP takes the way of any other
-// client: logins, permissions, limits, rates and traces are those of a WebSocket, and nothing of them stands here.
+// client: logins, permissions, limits and traces are those of a WebSocket, and nothing of them stands here.
 //
 //   POST /pub   CONNECT, PING | PUB, PING                    the PONG: 204
 //   POST /req   CONNECT, PING | SUB, UNSUB 1, PUB, PING      the message: 200
@@ -10,7 +10,8 @@
 // With `stream=`, events are the answers to requests of a StreamFeed, and the messages only announce them.
 //
 // An -ERR before the PONG is the answer. Several requests may follow each other on one connection, which a proxy may
-// share among users: where the credentials differ from those before, another CONNECT comes first.
+// share among users: where the credentials differ from those before, another CONNECT comes first. A request for
+// a WebSocket ends the session, and a new Connection gets the stream.
 //
 // The Connection owns the session, as any stream. write() never calls back, so what is to be said to the Connection
 // after it waits for work_timer_.
@@ -30,6 +31,7 @@
 #include "server/http_api/request.h"
 #include "server/http_api/request_body.h"
 #include "server/http_api/stream_feed.h"
+#include "server/http_api/stream_polls.h"
 #include "transport/byte_stream.h"
 #include "transport/http_head.h"
 #include "transport/ws_handshake.h"
@@ -41,11 +43,13 @@ class Reactor;
 
 namespace pipit::http_api {
 
-class Session final : public net::ByteStream, private net::StreamHandler {
+class Session final : public net::ByteStream,
+                      private net::StreamHandler,
+                      private StreamPolls::Reader {
  public:
   // `read`: what was read already, a whole head at least.
   Session(Reactor& reactor, Connection& client, const net::WsHandshakeRules& rules, Shared shared,
-          std::unique_ptr<net::ByteStream> below, std::string read);
+          BeginWebsocket begin_websocket, std::unique_ptr<net::ByteStream> below, std::string read);
   ~Session() override;
   // After INFO has been written, if the client was not refused.
   void begin() { plan_work(); }
@@ -54,7 +58,9 @@ class Session final : public net::ByteStream, private net::StreamHandler {
   size_t write(std::span<const iovec> parts) override;
   size_t held_bytes() const override { return out_.size(); }
   size_t unsent_bytes() const override { return below_ == nullptr ? 0 : below_->unsent_bytes(); }
-  void keep_unsent_below(size_t bytes) override { below_->keep_unsent_below(bytes); }
+  void keep_unsent_below(size_t bytes) override {
+    if (below_ != nullptr) below_->keep_unsent_below(bytes);
+  }
   void pause_reading() override { paused_ = true; }
   void resume_reading() override;
   void trust() override { below_->trust(); }
@@ -63,15 +69,20 @@ class Session final : public net::ByteStream, private net::StreamHandler {
   const net::PeerAddress& peer() const override { return peer_; }
 
  private:
+  static constexpr int64_t kHeadNs = 10 * kNsPerSecond;
+  static constexpr int64_t kIdleNs = 75 * kNsPerSecond;  // as nginx keeps connections
+
   enum class Step : uint8_t {
     head,       // of the next request
     login,      // the PONG after CONNECT
     ready,      // logged in
+    paced,      // until the limits of its rate allow the request
     body,       // passes to the Connection
     collect,    // of a body in chunks, until its length is known
     answer,     // the server's
     events,     // until the client goes
     skip_body,  // of a request that was refused
+    upgrade,    // to a WebSocket, when out_ is sent
     over,       // the connection ends when out_ is sent
   };
 
@@ -90,7 +101,17 @@ class Session final : public net::ByteStream, private net::StreamHandler {
   void read_head();
   // Fills in what is known of the request. A status other than 0: it is refused.
   Refusal judge(const net::HttpHead& head);
+  void release_token();
+  void upgrade();
+  void wait_for_turn();
   void carry_out();
+  void tell(std::string_view text);  // the Connection
+  // With a PING behind it. The PONG says that all before it has been answered.
+  void tell_and_ask(std::string text);
+  void tell_rest();
+  void watch_input();
+
+  // session_body.cc
   int64_t max_payload() const;
   bool is_too_large(uint64_t body_size) const;
   std::string size_fault() const;
@@ -100,50 +121,59 @@ class Session final : public net::ByteStream, private net::StreamHandler {
   void judge_collected();
   void judge_pace();
   void after_body();
-  void tell(std::string_view text);  // the Connection
-  // With a PING behind it. The PONG says that all before it has been answered.
-  void tell_and_ask(std::string text);
-  void tell_rest();
-  void watch_input();
 
   // From the Connection to HTTP.
   void on_event(proto::ServerText::Event event);
   void on_message();
   void on_pong();
-  void begin_events();
-  void on_stored(bool announced);
-  void ask_stream();
-  void on_retry();
   void answer(std::string_view text);
   void refuse(int status, std::string_view text);
   // False: the HTTP connection did not take all of out_.
   bool send();
-  void keep_awake();
+  // Returns how many bytes it took.
+  size_t write_below(std::string_view bytes);
   void end(int sys_errno = 0);
+
+  // session_events.cc
+  void subscribe();
+  void begin_events();
+  // Ends them with a comment that says why.
+  void end_events(std::string_view why);
+  // As write(), of bytes that begin with an operation: most event streams send the same at the same time.
+  void write_run(std::span<const iovec> run);
+  void keep_awake();
+  void on_stored(bool announced);
+  void ask_stream();
+  void on_retry();
+  void leave_polls();
+  // StreamPolls::Reader
+  bool poll() override;
+  void wake() override;
 
   // A request waits for its answer.
   bool waits() const {
-    return step_ == Step::login || step_ == Step::ready || step_ == Step::body ||
-           step_ == Step::collect || step_ == Step::answer;
+    return step_ == Step::login || step_ == Step::ready || step_ == Step::paced ||
+           step_ == Step::body || step_ == Step::collect || step_ == Step::answer;
   }
 
   Reactor& reactor_;
   Connection& client_;
   const net::WsHandshakeRules& rules_;
   const Shared shared_;
-  std::unique_ptr<net::ByteStream> below_;  // null: close() has given it to the LateSenders
+  const BeginWebsocket begin_websocket_;
+  std::unique_ptr<net::ByteStream> below_;  // null: a WebSocket or the LateSenders have it
   const net::PeerAddress peer_;
   net::StreamHandler* up_ = nullptr;  // the Connection; null: it has closed the stream
   MemberTimer<Session> work_timer_, deadline_, retry_timer_;
   std::unique_ptr<StreamFeed> feed_;  // of an event stream that reads from a stream
+  std::optional<StreamPolls::Seat> seat_;
   proto::ServerText from_server_;
-  std::string in_;       // bytes read from the HTTP connection, and not processed
-  std::string out_;      // for the HTTP client
-  std::string told_;     // for the Connection, while it is paused
-  std::string later_;    // for the Connection, from the next call of on_work_timer() on
-  std::string connect_;  // the line that logs in for this request; empty: as before
-  std::string cors_;     // headers for each answer to this request
-  std::string error_;    // the server's first, to this request
+  std::string in_;     // bytes read from the HTTP connection, and not processed
+  std::string out_;    // for the HTTP client
+  std::string told_;   // for the Connection, while it is paused
+  std::string later_;  // for the Connection, from the next call of on_work_timer() on
+  std::string cors_;   // headers for each answer to this request
+  std::string error_;  // the server's first, to this request
   Request request_;
   Shown shown_;                                // for the token that this request asks for
   std::optional<std::string> forwarded_ = "";  // X-Forwarded-For of the client that was let in last
@@ -155,11 +185,12 @@ class Session final : public net::ByteStream, private net::StreamHandler {
   uint64_t requests_ = 0;
   std::string id_;  // what the ids of the subscriptions of this request begin with
   uint32_t pongs_due_ = 0;
-  size_t unsent_ = 0;  // at the last look of keep_awake()
+  size_t unsent_ = 0;  // in the kernel at the last look of keep_awake(), and written since
   size_t filled_ = 0;  // bytes of in_ before the room for the next read
   uint8_t stuck_ = 0;  // looks since the client has taken anything
   Step step_ = Step::head;
   bool logged_in_ = false;
+  bool uses_token_ = false;    // that of request_
   bool paused_ = false;        // by the Connection
   bool below_paused_ = false;  // by us
   bool below_ended_ = false;   // it brings no more

@@ -10,17 +10,27 @@
 #include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
 #include "server/http_api/answer.h"
+#include "server/http_api/stored_headers.h"
 
 namespace pipit::http_api {
 namespace {
-
-constexpr std::string_view kBeginning = "1970-01-01T00:00:00Z";
 
 std::optional<uint64_t> sequence_in(std::string_view text) {
   uint64_t seq = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), seq);
   if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
   return seq;
+}
+
+std::optional<int64_t> time_in(std::string_view text) {
+  std::string fault;
+  const std::optional<proto::Timestamp> time = proto::parse_rfc3339(text, fault);
+  if (!time) return std::nullopt;
+  return std::clamp<int64_t>(time->unix_ns(), 0, INT64_MAX - 1);
+}
+
+std::string text_of_time(int64_t time_ns) {
+  return proto::format_rfc3339(proto::timestamp_utc(time_ns));
 }
 
 std::string id_line(uint64_t seq, std::string_view time) {
@@ -33,76 +43,120 @@ StreamFeed::StreamFeed(const std::string& stream, std::string subject, std::stri
     : api_("$JS.API.DIRECT.GET." + stream), subject_(std::move(subject)) {
   if (last_id.empty()) return;
   const size_t blank = last_id.find(' ');
-  seen_ = sequence_in(last_id.substr(0, blank)).value_or(0);
+  const uint64_t seq = sequence_in(last_id.substr(0, blank)).value_or(0);
   if (blank == last_id.npos)
-    next_seq_ = seen_ + 1;
+    first_seq_ = seq + 1;
   else
-    since_ = last_id.substr(blank + 1);
+    read_ = sent_ = {seq, time_in(last_id.substr(blank + 1)).value_or(0)};
 }
 
 bool StreamFeed::is_id(std::string_view last_id) {
   const size_t blank = last_id.find(' ');
-  std::string fault;
   return sequence_in(last_id.substr(0, blank)).has_value() &&
-         (blank == last_id.npos ||
-          proto::parse_rfc3339(last_id.substr(blank + 1), fault).has_value());
+         (blank == last_id.npos || time_in(last_id.substr(blank + 1)).has_value());
+}
+
+bool StreamFeed::poll() {
+  if (asked_ != Asked::nothing || wants_ || failures_ > 0) return false;
+  return polls_ = true;
 }
 
 std::string StreamFeed::next_request() {
-  if (asks_ || !std::exchange(wants_, false)) return {};
-  asks_ = true;
+  if (asked_ != Asked::nothing || (!wants_ && !polls_)) return {};
+  const bool reads = std::exchange(wants_, false);
+  polls_ = silent_ = checks_ = false;
   std::string body;
   proto::JsonWriter json(body);
   json.begin_object();
-  if (next_seq_ == 0 && since_.empty()) {
-    json.field("last_by_subj", subject_);
-  } else {
-    if (next_seq_ > 0)
-      json.field("seq", next_seq_);
-    else
-      json.field("start_time", since_);
-    json.field("next_by_subj", subject_).field("batch", kBatch).field("max_bytes", kMaxBytes);
+  if (!read_ && first_seq_ == 0) {
+    asked_ = Asked::last;
+    json.field("last_by_subj", subject_).end_object();
+    return body;
   }
-  json.end_object();
+  json.field("next_by_subj", subject_);
+  if (!read_) {
+    asked_ = Asked::from_sequence;
+    json.field("seq", first_seq_);
+  } else if (!reads) {
+    asked_ = Asked::for_newer;
+    json.field("start_time", text_of_time(read_->time_ns + 1)).end_object();
+    return body;
+  } else if (std::exchange(lost_, false) || read_->seq == 0) {
+    asked_ = Asked::from_time;
+    json.field("start_time", text_of_time(read_->time_ns));
+  } else {
+    asked_ = Asked::from_sequence;
+    checks_ = true;
+    json.field("seq", read_->seq);
+  }
+  json.field("batch", kBatch).field("max_bytes", uint64_t{kMaxBytes + read_size_}).end_object();
   return body;
 }
 
 std::string StreamFeed::take(const proto::ServerText& answer, std::string& out) {
-  const std::string_view headers = answer.headers(), status = proto::header_status(headers);
-  const auto number = [headers](std::string_view name) {
-    return sequence_in(proto::header_value(headers, name).value_or("0")).value_or(0);
-  };
-  const bool asked_for_start = next_seq_ == 0 && since_.empty();
-  if (status.empty()) {
-    const uint64_t seq = number("Nats-Sequence");
-    const std::string_view time = proto::header_value(headers, "Nats-Time-Stamp").value_or("");
-    const bool is_seen = next_seq_ == 0 && seq <= seen_ && time == since_;
-    next_seq_ = seq + 1;
-    if (asked_for_start) {
-      asks_ = false;
-      out.append(id_line(seq, time)).append("\n");
-    } else if (!is_seen) {
-      out += id_line(seq, time);
-      append_stored_event(out, answer);
-    }
-    const auto found = std::ranges::find(announced_, std::hash<std::string_view>()(answer.body()));
-    if (found != announced_.end()) announced_.erase(found);
-    tries_ = 0;
-    return {};
-  }
-  asks_ = false;
-  if (status == "204") {
-    wants_ = number("Nats-Num-Pending") > 0;
-  } else if (status == "404") {
-    if (!asked_for_start) return {};
-    since_ = kBeginning;
-    out.append(id_line(0, kBeginning)).append("\n");
-  } else if (status == "503") {
-    return "there is no such stream, or it has no allow_direct";
-  } else {
-    return "the stream cannot be read: " + std::string(headers.substr(9, headers.find('\r') - 9));
-  }
+  silent_ = false;
+  if (asked_ == Asked::nothing) return {};
+  if (asked_ == Asked::for_newer) found_ns_ = 0;
+  const std::optional<StoredHeaders> headers = StoredHeaders::read(answer.headers());
+  if (!headers) return take_status(answer.headers(), out);
+  has_read_ = true;
+  failures_ = 0;
+  take_message(*headers, answer, out);
   return {};
+}
+
+void StreamFeed::take_message(const StoredHeaders& headers, const proto::ServerText& answer,
+                              std::string& out) {
+  const Place place{headers.seq, time_in(headers.time).value_or(0)};
+  if (asked_ == Asked::for_newer) {
+    asked_ = Asked::nothing;
+    found_ns_ = place.time_ns;
+    wants_ = true;
+    return;
+  }
+  // An earlier time at a later sequence means that the clock was set back: by time that message would not be found.
+  if (std::exchange(checks_, false) && read_)
+    lost_ = place != *read_ && (place.seq <= read_->seq || place.time_ns >= read_->time_ns);
+  if (lost_) return;
+  read_ = place;
+  read_size_ = answer.headers().size() + answer.body().size();
+  if (asked_ == Asked::last) {
+    asked_ = Asked::nothing;
+    begin_at(place, out);
+  } else if (place.seq > sent_.seq || place.time_ns > sent_.time_ns) {
+    sent_ = place;
+    out += id_line(place.seq, headers.time);
+    append_stored_event(out, headers, answer.body());
+  } else {
+    return;
+  }
+  const auto found = std::ranges::find(announced_, std::hash<std::string_view>()(answer.body()));
+  if (found != announced_.end()) announced_.erase(found);
+  tries_ = 0;
+}
+
+std::string StreamFeed::take_status(std::string_view headers, std::string& out) {
+  const Asked asked = std::exchange(asked_, Asked::nothing);
+  const std::string_view status = proto::header_status(headers);
+  if (status != "204" && status != "404") {
+    if (has_read_ && ++failures_ < kFailuresMax) return {};
+    if (status == "503") return "there is no such stream, or it has no allow_direct";
+    const std::string_view line = headers.substr(0, headers.find('\r'));
+    return "the stream cannot be read: " + std::string(line.substr(line.find(' ') + 1));
+  }
+  has_read_ = true;
+  failures_ = 0;
+  if (asked == Asked::last) begin_at({}, out);
+  lost_ |= checks_;
+  wants_ |= lost_ || proto::header_value(headers, "Nats-Num-Pending").value_or("0") != "0";
+  return {};
+}
+
+// A page that connects again by itself needs an id before the first message. Browsers tell it only of events with data.
+void StreamFeed::begin_at(Place place, std::string& out) {
+  read_ = sent_ = place;
+  out.append("event: start\n").append(id_line(place.seq, text_of_time(place.time_ns)));
+  out.append("data: {}\n\n");
 }
 
 void StreamFeed::announce(std::string_view payload) {
@@ -112,12 +166,13 @@ void StreamFeed::announce(std::string_view payload) {
 }
 
 int64_t StreamFeed::retry_delay_ns() const {
-  return announced_.empty() ? 0 : std::min<int64_t>(int64_t{1'000'000} << tries_, 250'000'000);
+  if (failures_ > 0) return kSlowRetryNs;
+  return announced_.empty() ? 0 : std::min<int64_t>(int64_t{1'000'000} << tries_, kSlowRetryNs);
 }
 
 void StreamFeed::ask_again() {
   wants_ = true;
-  if (++tries_ == kTries) announced_.clear();
+  if (tries_ < kTries && ++tries_ == kTries) announced_.clear();
 }
 
 }  // namespace pipit::http_api

@@ -216,7 +216,8 @@ void Device::take_rates(const RateLimits& granted) {
   guard().rates = rates;
   const bool named = !unnamed_ && !details().user.empty();
   guard_->bucket =
-      named ? broker_.abuse.bucket_of(account_->name + (by_settings_ ? '/' : '\n') + details().user)
+      named ? broker_.abuse.bucket_of(account_->name + (by_settings_ ? '/' : '\n') + details().user,
+                                      reactor_.now_ns())
             : std::make_shared<RateBucket>();
 }
 

@@ -6,6 +6,7 @@ fuzz_needs = {
   'client': [server],
   'config': [server],
   'http': [transport],
+  'http_api': [server],
   'index': [store, sim_disk],
   'js_api': [jetstream],
   'mqtt': [protocol],

@@ -20,6 +20,9 @@
 #define LLVMFuzzerTestOneInput fuzz_http
 #include "tests/fuzz/fuzz_http.cc"
 #undef LLVMFuzzerTestOneInput
+#define LLVMFuzzerTestOneInput fuzz_http_api
+#include "tests/fuzz/fuzz_http_api.cc"
+#undef LLVMFuzzerTestOneInput
 #define LLVMFuzzerTestOneInput fuzz_index
 #include "tests/fuzz/fuzz_index.cc"
 #undef LLVMFuzzerTestOneInput
@@ -71,6 +74,7 @@ std::span<const FuzzTarget> fuzz_targets() {
     {"client", fuzz_client},
     {"config", fuzz_config},
     {"http", fuzz_http},
+    {"http_api", fuzz_http_api},
     {"index", fuzz_index},
     {"js_api", fuzz_js_api},
 #if PIPIT_NKEYS

@@ -4,15 +4,16 @@
 //   node --test-reporter=tap manual.test.mjs    in a network of its own, as the programs name ports
 import { build } from "esbuild";
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { exec, spawn } from "node:child_process";
 import { createSign, generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { createServer } from "node:http";
+import { createServer, request as passOn } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
 import { jetstreamManager } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
 import { Chromium } from "./chromium.mjs";
@@ -30,6 +31,14 @@ for (const [, code] of text.matchAll(/^```\w+\n(.*?)^```$/gms)) {
   writeFileSync(join(folder, name), code);
 }
 
+// The blocks of "Without a client" have no names.
+const blocksOf = (language) => [...text.slice(text.indexOf("\n## Without a client"))
+  .matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\`$`, "gms"))].map(([, code]) => code);
+const [plainPage, streamPage, tokenPage, ...otherPages] = blocksOf("html");
+const [curlLines, createLine, ...otherLines] = blocksOf("sh");
+deepEqual([...otherPages, ...otherLines], []);
+const pages = { plainPage, streamPage, tokenPage };
+
 const { privateKey, publicKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
 const kLeeway = 30;   // seconds that the broker accepts a token beyond its end
 let lifetime = 3600;  // seconds, of the next token, with this time
@@ -46,7 +55,15 @@ const server = createServer(async (request, response) => {
   const [, name, kind] = /^\/(\w+)(\.\w+)?/.exec(request.url) ?? [];
   if (name === "keys") {
     response.end(JSON.stringify({ keys: [{ ...publicKey.export({ format: "jwk" }), kid: "1", alg: "RS256" }] }));
-  } else if (name === "token") {
+  } else if (["sub", "pub", "req", "token"].includes(name)) {
+    const { url: path, method, headers } = request;
+    const passed = passOn({ host: "127.0.0.1", port: 8080, path, method, headers, agent: false }, (answer) => {
+      response.writeHead(answer.statusCode, answer.headers).flushHeaders();
+      answer.on("error", () => response.destroy()).pipe(response);
+    });
+    request.pipe(passed).on("error", () => response.destroy());
+    response.on("close", () => passed.destroy());
+  } else if (name === "jwt") {
     await tokensWaitFor;
     response.end(JSON.stringify({ access_token: token(), expires_in: lifetime }));
   } else if (kind === ".js") {
@@ -58,10 +75,15 @@ const server = createServer(async (request, response) => {
       globalThis.logged = [];
       globalThis.opened = 0;
       globalThis.WebSocket = class extends WebSocket { constructor(...given) { super(...given); ++opened; } };
+      globalThis.listens = new Promise((resolve) => {
+        globalThis.EventSource = class extends EventSource {
+          constructor(url) { super(url); this.addEventListener(/stream=/.test(url) ? "start" : "open", () => resolve()); }
+        };
+      });
       console.log = (...words) => { logged.push(words.join(" ")); globalThis.onlog?.(); };
       globalThis.addEventListener("error", (event) => console.log("error:", event.message));
       globalThis.addEventListener("unhandledrejection", (event) => console.log("error:", event.reason));
-      </script><script type="module" src="/${name}.js"></script>`);
+      </script>${pages[name] ?? `<script type="module" src="/${name}.js"></script>`}`);
   }
 });
 server.listen(8000, "127.0.0.1");
@@ -78,13 +100,19 @@ function start(command, ...words) {
   return child;
 }
 
-async function startBroker() {
-  const broker = start(process.env.PIPIT_SERVER, "-c", "chat.conf");
+async function startBroker(file = "chat.conf") {
+  const broker = start(process.env.PIPIT_SERVER, "-c", file);
   await within(new Promise((resolve, reject) => {
     broker.stderr.on("data", () => { if (/Server is ready/.test(broker.said)) resolve(); });
     broker.once("exit", () => reject(new Error(broker.said)));
   }), "start of the broker");
   return broker;
+}
+
+async function stopBroker() {
+  const ended = once(broker, "exit");
+  broker.kill("SIGTERM");
+  await within(ended, "end of the broker");
 }
 
 let broker = await startBroker();
@@ -165,9 +193,7 @@ test("a page misses nothing of a stream while its token is renewed", async () =>
 
 test("what a visitor writes offline is stored once", () => inPage("offline", async () => {
   await chromium.evaluate("new Promise((r) => { const look = () => globalThis.say ? r() : setTimeout(look, 10); look(); })");
-  const ended = once(broker, "exit");
-  broker.kill("SIGTERM");
-  await within(ended, "end of the broker");
+  await stopBroker();
   await chromium.evaluate("void say('written offline')");
   broker = await startBroker();
   await chromium.evaluate("say('and online')");
@@ -189,8 +215,59 @@ for (const name of ["watch", "files"]) logsWhatItSays(name);
 
 test("the client is bundled as the manual shows", async () => {
   for (const [, command] of text.matchAll(/^ {4}((?:npx|echo) .*)$/gm)) {
-    const shell = start("sh", "-c", command);
-    equal((await once(shell, "exit"))[0], 0, shell.said);
+    const run = start("sh", "-c", command);
+    equal((await once(run, "exit"))[0], 0, run.said);
   }
   for (const name of ["chat", "nats"]) ok(readFileSync(join(folder, `public/${name}.js`)).length > 100_000);
+});
+
+const shell = async (command) => (await promisify(exec)(command, { timeout: kTimeLimitMs })).stdout;
+const publish = async (subject, data) => {
+  const nats = await connect({ servers: "127.0.0.1:4222", user: "backend", pass: environment.BACKEND_PASSWORD });
+  await nats.request(subject, data, { timeout: kTimeLimitMs });
+  await nats.close();
+};
+
+test("a page with a token misses nothing over restarts, also before its first message", async () => {
+  await stopBroker();
+  writeFileSync(join(folder, "chat.conf"), files["chat.conf"].replace("websocket {", "websocket { http_api: true"));
+  broker = await startBroker();
+  await inPage("tokenPage", async () => {
+    await chromium.evaluate("listens");
+    for (const expected of [["first"], ["first", "second"]]) {
+      await stopBroker();
+      broker = await startBroker();
+      await publish("chat.ben", expected.at(-1));
+      deepEqual(await logged(expected.length), expected);
+    }
+  });
+});
+
+test("curl subscribes, publishes and asks", async () => {
+  await stopBroker();
+  broker = await startBroker("http.conf");
+  const service = await connect({ servers: "127.0.0.1:4222" });
+  service.subscribe("time", { callback: (_, message) => message.respond("noon") });
+  await service.flush();
+  const [subscribe, say, ask] = curlLines.trim().split("\n");
+  const listener = spawn("sh", ["-c", `exec ${subscribe}`], { stdio: ["ignore", "pipe", "ignore"] });
+  running.push(listener);
+  let heard = "";
+  listener.stdout.on("data", (chunk) => { heard += chunk; });
+  // curl does not say when it has subscribed.
+  for (const deadline = Date.now() + kTimeLimitMs; !heard.includes("}\n\n") && Date.now() < deadline;) await shell(say);
+  ok(heard.startsWith('data: {"subject":"greet.joe","data":"hello"}\n\n'), heard);
+  equal(await shell(ask), "noon");
+  await service.close();
+});
+
+test("pages read events, and those of a stream", async () => {
+  equal(JSON.parse(await shell(createLine)).config?.name, "CHAT");
+  for (const [name, expected] of [["plainPage", "chat.ben hello"], ["streamPage", "hello"]]) {
+    await inPage(name, async () => {
+      await chromium.evaluate("listens");
+      await publish("chat.ben", "hello");
+      deepEqual(await logged(1), [expected]);
+    });
+  }
 });

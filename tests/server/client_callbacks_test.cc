@@ -284,4 +284,25 @@ TEST_CASE("a client whose callbacks are too slow gets the newest message of each
   for (size_t i = 0; i < kSubjects; ++i) CHECK(last[i] == kCount - (kSubjects - i) % kSubjects);
 }
 
+TEST_CASE("a slow client that drains a subscription gets the messages that wait") {
+  constexpr size_t kCount = 3000;
+  ThreadsWorld world(1, local_options());
+  ClientOptions rules;
+  rules.slow_consumer = {{"price.*", SlowConsumer::keep_newest}};
+  const auto slow = std::move(world.server->connect(rules)).value();
+  const auto busy = std::move(world.server->connect({})).value();
+  size_t heard = 0;
+  Tally drained;
+  Subscription prices = subscribed(*slow, "price.*", [&](const MessageView&) { ++heard; });
+  const Subscription start = subscribed(*busy, "start", [&](const MessageView&) {
+    for (size_t n = 0; n < kCount; ++n)
+      publish(*busy, "price." + std::to_string(n), std::string(200, ' '));
+    CHECK(prices.drain([&] { drained.add(); }).ok());
+  });
+  for (const auto& client : {slow.get(), busy.get()}) REQUIRE(client->flush(kLong).ok());
+  publish(*busy, "start", "");
+  REQUIRE(drained.reaches(1));
+  CHECK(heard == kCount);
+}
+
 }  // namespace client_callbacks_test

@@ -89,7 +89,10 @@ TEST_CASE("what was sent meanwhile is not replaced") {
 TEST_CASE("the oldest are dropped beyond a megabyte") {
   LateReader reader({{"log.*", SlowConsumer::drop_oldest}, {">", SlowConsumer::keep_newest}});
   const std::string payload(10'000, 'x');
-  for (int i = 0; i < 200; ++i) CHECK(reader.keep("log." + std::to_string(i), payload));
+  for (int i = 0; i < 199; ++i) CHECK(reader.keep("log." + std::to_string(i), payload));
+  CHECK(reader.late.take_dropped() == 0);
+  reader.now_ns += 100 * kMs;
+  CHECK(reader.keep("log.199", payload));
   CHECK(reader.keep("a", "1"));
   CHECK(reader.late.bytes() <= LateMessages::kOldestMax + 1000);
   const uint64_t dropped = reader.late.take_dropped();
@@ -99,6 +102,24 @@ TEST_CASE("the oldest are dropped beyond a megabyte") {
   CHECK(rest.back() == "a 1");
   CHECK(reader.keep("log.large", std::string(2 * LateMessages::kOldestMax, 'x')));
   CHECK(reader.take().size() == 1);
+}
+
+TEST_CASE("memory for a burst is limited") {
+  LateReader reader({{">", SlowConsumer::drop_oldest}}, 8 * LateMessages::kOldestMax);
+  for (int i = 0; i < 100; ++i) {
+    CHECK(reader.keep("a", std::string(100'000, 'x')));
+    CHECK(reader.late.bytes() <= 4 * LateMessages::kOldestMax);
+  }
+  CHECK(reader.late.bytes() <= LateMessages::kOldestMax);
+}
+
+TEST_CASE("replies to the latest requests are not kept, whatever their subjects") {
+  LateReader reader({{">", SlowConsumer::keep_newest}});
+  for (size_t i = 0; i <= LateMessages::kMaxReplies; ++i)
+    reader.late.expect_reply("me." + std::to_string(i));
+  CHECK(reader.keep("me.0", ""));
+  CHECK_FALSE(reader.keep("me.1", ""));
+  CHECK_FALSE(reader.keep("me." + std::to_string(LateMessages::kMaxReplies), ""));
 }
 
 TEST_CASE("memory for the newest messages is limited") {

@@ -204,6 +204,34 @@ def never_drops_replies_and_stored_messages():
         equal([m.data for m in got if m.reply.startswith(b"$JS.ACK")], [b"job %d" % n for n in range(100)])
 
 
+def never_drops_replies_to_other_inboxes():
+    with started() as server:
+        reader, prices = reader_of(server), Prices(server)
+        reader.subscribe("price.>")
+        reader.publish("service", reply="price.inbox")
+        reader.flush()
+        prices.publish_until_dropped(server)
+        for number in range(100):
+            prices.client.publish("price.inbox", b"%09d" % number)
+        prices.client.publish("price.end", b"end")
+        prices.client.flush()
+        got = read_until(reader, lambda got: got and got[-1].data == b"end")
+        equal(numbers(message for message in got if message.subject == b"price.inbox" and message.data), list(range(100)))
+
+
+def drains(prefix):
+    """Clients end a subscription by UNSUB and PING, and take the PONG for the end of its messages."""
+    with started() as server:
+        reader, prices = reader_of(server), Prices(server)
+        reader.subscribe(f"{prefix}.>")
+        reader.flush()
+        prices.publish_until_dropped(server, prefix)
+        reader.send(b"UNSUB 2\r\n")
+        reader.flush()
+        check(prices.last in numbers(reader.kept), "the last message is missing")
+        equal(len(reader.kept) + of_reader(server)["dropped_msgs"], prices.last)
+
+
 def others_are_cut():
     """The default, while a reader with rules outlives write_deadline."""
     with started("300ms") as server:
@@ -248,6 +276,9 @@ tap([("a TCP client gets the newest message of each subject", lambda: keeps_newe
      ("a WebSocket with compression gets the newest message of each subject", lambda: keeps_newest(True)),
      ("the oldest messages are dropped, the others come without a gap", drops_oldest),
      ("replies and messages of consumers are never dropped", never_drops_replies_and_stored_messages),
+     ("replies are never dropped, whatever the inbox", never_drops_replies_to_other_inboxes),
+     ("the newest messages come before the end of a subscription", lambda: drains("price")),
+     ("the last megabyte comes before the end of a subscription", lambda: drains("log")),
      ("without rules a slow client is cut off", others_are_cut),
      ("a reload changes the rules of connected clients", a_reload_changes_rules),
      ("the configuration names faults", faults_are_named)])

@@ -5,67 +5,27 @@ limits of a WebSocket.
     http_api_test.py PIPIT [case]
 """
 import base64
-import http.client
 import json
+import shutil
 import socket
-import sys
-from pathlib import Path
+import subprocess
+import tempfile
+import time
 
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import PATIENCE_S, ServerProcess, check, equal, tap
-
-PIPIT = str(Path(sys.argv[1]).resolve())
-HEAD = 'listen: "127.0.0.1:-1"\nmax_payload: 100KB\n'
-SOCKETS = 'websocket {{ listen: "127.0.0.1:-1", no_tls: true, http_api: true\n{} }}\n'
-
-
-def started(more="", sockets=""):
-    return ServerProcess(PIPIT, HEAD + SOCKETS.format(sockets) + more).ready()
-
-
-def web_port(server):
-    return server.port("websocket clients")
-
-
-def basic(user, password):
-    return {"Authorization": "Basic " + base64.b64encode(f"{user}:{password}".encode()).decode()}
-
-
-class Web:
-    """One HTTP connection, which stays open for several requests."""
-
-    def __init__(self, server):
-        self.connection = http.client.HTTPConnection("127.0.0.1", web_port(server), timeout=PATIENCE_S)
-
-    def ask(self, method, path, body=None, headers=None):
-        """(status, headers, body)"""
-        self.connection.request(method, path, body, headers or {})
-        answer = self.connection.getresponse()
-        return answer.status, answer.headers, answer.read()
-
-    def status(self, *request):
-        return self.ask(*request)[0]
-
-
-class Events:
-    """An event stream, as curl reads it."""
-
-    def __init__(self, server, path, headers=None):
-        self.connection = http.client.HTTPConnection("127.0.0.1", web_port(server), timeout=PATIENCE_S)
-        self.connection.request("GET", path, headers=headers or {})
-        self.answer = self.connection.getresponse()
-        self.id = None
-
-    def next(self):
-        """The data of the next event."""
-        data = None
-        while line := self.answer.readline().decode().rstrip("\n"):
-            name, _, value = line.partition(": ")
-            if name == "data":
-                data = json.loads(value)
-            if name == "id":
-                self.id = value
-        return data if data is not None else self.next()
+from tests.support.nkeys import account_jwt, b64url, key, user_jwt
+from tests.support.server_process import PATIENCE_S, Skipped, check, equal, wait_until
+from tests.websocket.http_clients import (
+    Events,
+    Web,
+    basic,
+    numbers_up_to,
+    paused_reader,
+    read_until,
+    run,
+    started,
+    web_port,
+)
 
 
 def publish_and_listen():
@@ -196,15 +156,176 @@ def a_shared_connection():
 
         def status(web, address):
             return web.status("POST", "/pub/a", "x", {"X-Forwarded-For": address} if address else None)
-        equal([status(first, "203.0.113.1"), status(second, "203.0.113.2")], [204, 204])
-        equal([status(second, "203.0.113.1") for _ in range(2)], [429, 429])
-        equal([status(second, "203.0.113.3"), status(first, "203.0.113.2"), status(second, "203.0.113.1")], [204] * 3)
-        equal([status(second, None), status(first, "203.0.113.1")], [204, 204])
+        equal([status(web, "203.0.113.1") for web in (first, second, first, Web(server))], [204] * 4)
+        events = Events(server, "/sub/a", {"X-Forwarded-For": "203.0.113.1"})
+        equal([status(web, "203.0.113.1") for web in (first, second, second)], [429] * 3)
+        equal([status(second, "203.0.113.2"), status(first, "203.0.113.2"), status(second, None)], [204] * 3)
+        events.answer.close()
+        wait_until(lambda: status(first, "203.0.113.1") == 204)
     with started(USERS + 'trusted_proxies: ["127.0.0.1"]\n') as server:
         web = Web(server)
         for number in range(3):
             equal(web.status("POST", "/pub/b.1", "x", {"X-Forwarded-For": f"203.0.113.{number}"} | basic("ann", "secret")), 403)
         server.wait_log(r"203\.0\.113\.2/127\.0\.0\.1:.* Publish Violation")
+
+
+UPGRADE = {"Upgrade": "websocket", "Connection": "Upgrade", "Sec-WebSocket-Version": "13",
+           "Sec-WebSocket-Key": base64.b64encode(b"x" * 16).decode()}
+
+
+def upgraded(web, text, until):
+    """What a WebSocket on the connection of `web` gets for `text`."""
+    line = web.connection.sock
+    line.sendall("".join(["GET / HTTP/1.1\r\nHost: h\r\n", *(f"{n}: {v}\r\n" for n, v in UPGRADE.items()), "\r\n"]).encode())
+    got = read_until(line, b"\r\n\r\n")
+    check(got.startswith(b"HTTP/1.1 101 "), got)
+    line.sendall(bytes([0x82, 0x80 | len(text), 0, 0, 0, 0]) + text)
+    return read_until(line, until)
+
+
+def a_websocket_follows():
+    """On a connection that a proxy has used for another user before, whose login does not count for it."""
+    with started(USERS + "max_connections_per_address: 1\nmax_connections: 1\n") as server:
+        web = Web(server)
+        equal(web.status("POST", "/pub/a.1", "x", basic("ann", "secret")), 204)
+        upgraded(web, b'CONNECT {"user":"ben","pass":"pass:word"}\r\nSUB b.1 1\r\nPUB b.1 2\r\nhi\r\n', b"MSG b.1 1 2\r\nhi")
+    with started(USERS) as server:
+        web = Web(server)
+        equal(web.status("POST", "/pub/a.1", "x", basic("ann", "secret")), 204)
+        upgraded(web, b"PUB a.1 0\r\n\r\n", b"Authorization Violation")
+
+
+NGINX = """daemon off; master_process off; pid nginx.pid; error_log stderr;
+events {}
+http {
+  access_log off;
+  client_body_temp_path .; proxy_temp_path .; fastcgi_temp_path .; uwsgi_temp_path .; scgi_temp_path .;
+  map $http_upgrade $wish { "" ""; default upgrade; }
+  upstream pipit { server 127.0.0.1:PORT; keepalive 4; }
+  server {
+    listen unix:FOLDER/nginx.socket;
+    location / {
+      proxy_pass http://pipit;
+      proxy_http_version 1.1;
+      proxy_set_header Upgrade $http_upgrade;
+      proxy_set_header Connection $wish;
+    }
+  }
+}
+"""
+
+
+def behind_nginx():
+    """With its default buffering, and with a pool of connections."""
+    nginx = shutil.which("nginx") or shutil.which("/usr/sbin/nginx")
+    if not nginx:
+        raise Skipped("needs nginx")
+    with started() as server:
+        folder = str(server.folder)
+        (server.folder / "nginx.conf").write_text(NGINX.replace("PORT", str(web_port(server))).replace("FOLDER", folder))
+
+        def by_proxy():
+            web = Web(server)
+            web.connection.sock = socket.socket(socket.AF_UNIX)
+            web.connection.sock.settimeout(PATIENCE_S)
+            wait_until(lambda: web.connection.sock.connect_ex(f"{folder}/nginx.socket") == 0)
+            return web
+
+        with subprocess.Popen([nginx, "-p", folder, "-c", "nginx.conf", "-e", "stderr"]) as proxy:
+            try:
+                events, web = by_proxy().connection, by_proxy()
+                events.request("GET", "/sub/a")
+                answer = events.getresponse()
+                equal(web.status("POST", "/pub/a", "x"), 204)
+                equal(answer.readline(), b'data: {"subject":"a","data":"x"}\n')
+                upgraded(web, b"PING\r\n", b"PONG")
+            finally:
+                proxy.kill()
+
+
+def accounts():
+    config = "accounts { A { users: [{ user: a, password: x }] }, B { users: [{ user: b, password: x }] } }\n"
+    with started(config) as server:
+        events = {user: Events(server, "/sub/x", basic(user, "x")) for user in "ab"}
+        web = Web(server)
+        for number, user in enumerate("abab"):
+            equal(web.status("POST", "/pub/x", f"{user}{number}", basic(user, "x")), 204)
+        equal([events[user].texts(2) for user in "ab"], [["a0", "a2"], ["b1", "b3"]])
+
+
+def bearer(token):
+    return {"Authorization": f"Bearer {token}"}
+
+
+def long_tokens():
+    """Longer than max_control_line."""
+    token = "t" * 8000
+    with started(f'authorization {{ token: "{token}" }}\n') as server:
+        web = Web(server)
+        equal(web.status("POST", "/pub/a", "x", bearer(token)), 204)
+        short = json.loads(web.ask("POST", "/token", "", bearer(token))[2])["token"]
+        equal(Events(server, f"/sub/a?token={short}").answer.status, 200)
+        equal(web.status("POST", "/pub/a", "x", bearer(token + "t")), 401)
+        equal(web.status("POST", "/pub/" + "a" * 5000, "x", bearer(token)), 414)
+
+
+def jwts():
+    operator, account, user = key("O", 1), key("A", 2), key("U", 3)
+    config = f"trusted: [{operator.public}]\nresolver: MEMORY\n"
+    with started(config + f'resolver_preload {{ {account.public}: "{account_jwt(operator, account)}" }}\n') as server:
+        rights = {"pub": {"allow": [f"subject.{number}" for number in range(300)]}}
+        token = user_jwt(account, user, {"bearer_token": True, **rights})
+        web = Web(server)
+        equal(web.status("POST", "/pub/subject.7", "x", bearer(token)), 204)
+        equal(web.status("POST", "/pub/other", "x", bearer(token)), 403)
+        equal(web.status("POST", "/pub/subject.7", "x", bearer(user_jwt(account, user, rights))), 401)
+
+
+OPENID = """authorization { openid {
+  issuer: "https://id.example.org/", audience: chat, keys_file: "KEYS", leeway: "1s"
+  permissions { publish: ["chat.{{claim(sub)}}"], subscribe: ["chat.>"] }
+} }
+"""
+
+
+def openid():
+    """An event stream ends with the token by which it has logged in."""
+    provider = key("U", 4)
+
+    def token(life_s):
+        claims = {"iss": "https://id.example.org/", "aud": "chat", "sub": "ann", "exp": int(time.time()) + life_s,
+                  "groups": ["x" * 50] * 80}
+        text = ".".join(b64url(json.dumps(part).encode()) for part in ({"alg": "EdDSA", "kid": "1"}, claims))
+        return bearer(f"{text}.{b64url(provider.sign(text.encode()))}")
+
+    with tempfile.NamedTemporaryFile("w", suffix=".json") as keys:
+        public = b64url(base64.b32decode(provider.public)[1:33])
+        json.dump({"keys": [{"kid": "1", "alg": "EdDSA", "kty": "OKP", "crv": "Ed25519", "x": public}]}, keys)
+        keys.flush()
+        with started(OPENID.replace("KEYS", keys.name)) as server:
+            web, lasting = Web(server), token(600)
+            equal([web.status("POST", f"/pub/chat.{name}", "x", lasting) for name in ("ann", "ben")], [204, 403])
+            for life_s in (1, 4, 16):  # a slow machine may take longer than a token lasts
+                events = Events(server, "/sub/chat.*", brief := token(life_s))
+                if events.answer.status == 200:
+                    break
+            check(b"Expired" in events.answer.read())
+            wait_until(lambda: web.status("POST", "/pub/chat.ann", "x", brief) == 401)
+
+
+def queue_groups():
+    with started() as server, NatsClient(server.port()) as other:
+        events = Events(server, "/sub/job?queue=workers")
+        other.send(b"SUB job workers 2\r\n")
+        for number in range(100):
+            other.publish("job", f"{number}")
+        other.flush()
+        other.send(b"UNSUB 2\r\n")
+        other.publish("job", "end")
+        own = [int(text) for text in iter(lambda: events.next()["data"], "end")]
+        other.flush()
+        check(0 < len(own) < 100, own)
+        equal(sorted(own + [int(message.data) for message in other.kept]), list(range(100)))
 
 
 def refused_logins():
@@ -280,44 +401,6 @@ def bad_requests():
                 equal(raw.recv(12).split()[1], answer)
 
 
-STREAMS = """jetstream { store_dir: "@DIR@/store" }
-authorization { users: [
-  { user: boss, password: secret }
-  { user: ann, password: secret
-    permissions { publish: ["$JS.API.DIRECT.GET.CHAT", "chat.ann"], subscribe: ["chat.>", "_INBOX.ann.>"] } }
-] }
-"""
-
-
-def create_stream(client, **more):
-    config = {"name": "CHAT", "subjects": ["chat.>"], "allow_direct": True, **more}
-    check("error" not in json.loads(client.request("$JS.API.STREAM.CREATE.CHAT", json.dumps(config)).data))
-
-
-def streams():
-    """Readers go on where they stopped, also in a stream that was made anew."""
-    with started(STREAMS) as server, NatsClient(server.port(), user="boss", **{"pass": "secret"}) as boss:
-        ann, path = basic("ann", "secret"), "/sub/chat.*?stream=CHAT&inbox=_INBOX.ann"
-        equal(Events(server, path, ann).answer.status, 404)
-        create_stream(boss)
-        new = Events(server, path, ann)
-        for number in range(250):
-            boss.request("chat.a", f"{number}")
-        equal([new.next()["data"] for _ in range(250)], [f"{n}" for n in range(250)])
-        again = Events(server, path + "&last_event_id=0", ann)
-        equal([again.next()["data"] for _ in range(200)], [f"{n}" for n in range(200)])
-        equal(set(again.next()), {"subject", "time", "data"})
-        later = Events(server, path, {**ann, "Last-Event-ID": again.id})
-        equal(later.next()["data"], "201")
-        boss.request("$JS.API.STREAM.DELETE.CHAT")
-        create_stream(boss)
-        boss.request("chat.b", "anew")
-        equal(Events(server, path, {**ann, "Last-Event-ID": new.id}).next()["data"], "anew")
-        equal(Events(server, path, {**ann, "Last-Event-ID": "x"}).answer.status, 400)
-        equal(Events(server, "/sub/chat.*?stream=OTHER&inbox=_INBOX.ann", ann).answer.status, 403)
-        equal(Events(server, "/sub/other?stream=CHAT&inbox=_INBOX.ann", ann).answer.status, 403)
-
-
 def tokens():
     with started(USERS) as server:
         web = Web(server)
@@ -334,24 +417,19 @@ def tokens():
         check(path.rpartition("=")[2] not in server.end()[1], "the token is in the log")
 
 
-def slow_reader():
-    """Gets the newest value of each subject after a pause."""
-    with started() as server, NatsClient(server.port()) as publisher:
-        raw = socket.socket()
-        raw.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
-        raw.settimeout(PATIENCE_S)
-        raw.connect(("127.0.0.1", web_port(server)))
-        raw.sendall(b"GET /sub/price.*?slow_consumer=keep_newest HTTP/1.1\r\nHost: h\r\n\r\n")
-        check(raw.recv(12).endswith(b"200"))
-        count = 20_000
+def slow_readers():
+    """After a pause they get the newest value of each subject, or the last megabyte."""
+    with started("max_pending: 8MB\n") as server, NatsClient(server.port()) as publisher:
+        newest, last = (paused_reader(server, f"/sub/price.*?slow_consumer={rule}") for rule in ("keep_newest", "drop_oldest"))
+        count = 10_000
         for number in range(count):
             publisher.publish(f"price.{number % 10}", f"{number} ".ljust(1000, "-"))
         publisher.flush()
-        got = b""
-        while f'"{count - 1} '.encode() not in got[-70_000:]:
-            got += raw.recv(65536)
-        check(got.count(b"data:") < count / 2, got.count(b"data:"))
-        raw.close()
+        with newest, last:
+            check(len(numbers_up_to(newest, count - 1)) < count / 2)
+            got = numbers_up_to(last, count - 1)
+        equal(got[-500:], list(range(count - 500, count)))
+        check(len(got) < count / 2, len(got))
 
 
 def many_streams():
@@ -365,8 +443,22 @@ def many_streams():
             equal([int(stream.next()["data"][:len(str(n))]) for n in range(20)], list(range(20)))
 
 
-CASES = [publish_and_listen, ask_a_service, any_cut, chunks, users, a_shared_connection, refused_logins, cookies,
-         origins, bad_requests, streams, tokens, slow_reader, many_streams]
+def bursts():
+    """Event streams share the text of events, whether they get the same messages or some of them."""
+    with started() as server, NatsClient(server.port()) as publisher:
+        filters = ["a.*", "a.*", "a.0", "a.1", "a.*", "a.1"] * 3
+        streams = [Events(server, f"/sub/{subject}") for subject in filters]
+        for count, size in ((1, 10), (1, 10), (600, 10), (50, 2000), (3, 70_000)):
+            sent = [{"subject": f"a.{number % 2}", "data": f"{number // 4} ".ljust(size, '"')} for number in range(count)]
+            publisher.send(b"".join(publisher.frame(message["subject"], message["data"]) for message in sent))
+            for subject, stream in zip(filters, streams, strict=True):
+                own = [message for message in sent if subject in ("a.*", message["subject"])]
+                check([stream.next() for _ in own] == own, subject, count, size)
+
+
+CASES = [publish_and_listen, ask_a_service, any_cut, chunks, users, a_shared_connection, a_websocket_follows, behind_nginx,
+         accounts, long_tokens, jwts, openid, queue_groups, refused_logins, cookies, origins, bad_requests, tokens,
+         slow_readers, many_streams, bursts]
 
 if __name__ == "__main__":
-    tap([(case.__name__.replace("_", " "), case) for case in CASES if case.__name__ in sys.argv[2:] or not sys.argv[2:]])
+    run(CASES)

@@ -1,0 +1,201 @@
+// Proves what clients of HTTP get as time passes: slow readers and senders, tokens, and limits for rates.
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "tests/websocket/http_world.h"
+
+namespace http_time_test {
+
+using namespace pipit;
+using test::HttpLine;
+using test::HttpWorld;
+
+namespace {
+
+std::string get(const std::string& path) { return "GET " + path + " HTTP/1.1\r\nHost: h\r\n\r\n"; }
+
+std::string post(const std::string& path, const std::string& body = "x",
+                 const std::string& headers = "") {
+  return "POST " + path + " HTTP/1.1\r\nHost: h\r\n" + headers +
+         "Content-Length: " + std::to_string(body.size()) + "\r\n\r\n" + body;
+}
+
+size_t count(HttpLine& line, std::string_view text) {
+  const std::string& all = line.pipe.written();
+  size_t found = 0;
+  for (size_t at = all.find(text); at != all.npos; at = all.find(text, at + 1)) ++found;
+  return found;
+}
+
+Options with_rate(int64_t messages) {
+  Options options;
+  options.websocket.max_msgs_per_second = messages;
+  options.trusted_proxies = {"10.0.0.1"};
+  return options;
+}
+
+// Publishes 20 KB a second to four subjects, of which `reader` takes `bytes`. Returns the seconds until it was closed.
+int publish_for(HttpWorld& world, HttpLine& reader, size_t bytes, int seconds) {
+  const auto healthy = world.connect(get("/sub/p.*")), publisher = world.connect("");
+  reader.stop_reading();
+  int second = 0;
+  for (; second < seconds && !reader.pipe.closed(); ++second) {
+    for (int i = 0; i < 4; ++i)
+      world.send(*publisher, post("/pub/p." + std::to_string(i), std::string(5000, 'x')));
+    reader.take(bytes);
+    world.pass(kNsPerSecond);
+  }
+  CHECK(count(*healthy, "data:") == static_cast<size_t>(4 * second));
+  return second;
+}
+
+}  // namespace
+
+TEST_CASE("an event stream that is always behind stays open while it is read") {
+  HttpWorld world({});
+  const auto reader = world.connect(get("/sub/p.*?slow_consumer=keep_newest"));
+  CHECK(publish_for(world, *reader, 4000, 200) == 200);
+}
+
+TEST_CASE("an event stream that is read one byte a second is closed, and others get everything") {
+  for (const std::string rule : {"disconnect", "drop_oldest", "keep_newest"}) {
+    HttpWorld world({});
+    const auto reader = world.connect(get("/sub/p.*?slow_consumer=" + rule));
+    CHECK(publish_for(world, *reader, 1, 200) < (rule == "disconnect" ? 20 : 120));
+  }
+}
+
+TEST_CASE("a quiet event stream gets comments, and is closed if they are not acknowledged") {
+  HttpWorld world({});
+  const auto there = world.connect(get("/sub/a")), gone = world.connect(get("/sub/a"));
+  gone->stop_reading();
+  for (int second = 0; second < 120; ++second) world.pass(kNsPerSecond);
+  CHECK(count(*there, "\n:\n") >= 6);
+  CHECK_FALSE(there->pipe.closed());
+  CHECK(gone->pipe.closed());
+}
+
+TEST_CASE("a request that never ends is refused, and nothing of it is published") {
+  HttpWorld world({});
+  const auto reader = world.connect(get("/sub/a"));
+  const std::string head = "POST /pub/a HTTP/1.1\r\nHost: h\r\n";
+  for (const std::string& begin :
+       {head + "Content-Length: 1000\r\n\r\n", head + "Transfer-Encoding: chunked\r\n\r\nfff\r\n",
+        post("/pub/b") + head + "Long: "}) {
+    const auto sender = world.connect(begin);
+    for (int second = 0; second < 45; ++second) {
+      CHECK(sender->has(" 408 ") == (second > (begin.ends_with("Long: ") ? 9 : 10)));
+      world.send(*sender, "x");
+      world.pass(kNsPerSecond);
+    }
+    CHECK(sender->pipe.closed());
+  }
+  CHECK_FALSE(reader->has("data:"));
+}
+
+TEST_CASE("a token comes at once, and is valid for a minute after its last use") {
+  HttpWorld world({});
+  const auto page = world.connect(post("/pub/a"));
+  const auto new_path = [&] {
+    page->pipe.written().clear();
+    world.send(*page, post("/token", ""));
+    REQUIRE(page->has(R"({"token":")"));
+    const std::string rest = page->pipe.written().substr(page->pipe.written().find(":\"") + 2);
+    return "/sub/a?token=" + rest.substr(0, rest.find('"'));
+  };
+  const std::string used = new_path(), unused = new_path();
+  world.pass(59 * kNsPerSecond);
+  const auto events = world.connect(get(used));
+  CHECK(events->has(" 200 "));
+  world.pass(2 * kNsPerSecond);
+  CHECK(world.connect(get(unused))->has(" 401 "));
+  const auto again = world.connect(get(used));
+  CHECK(again->has(" 200 "));
+  // A refused request neither uses nor renews it.
+  events->pipe.end();
+  again->pipe.end();
+  world.pass(0);
+  world.pass(59 * kNsPerSecond);
+  world.connect(get(used + "&unknown=1"))->pipe.end();
+  world.pass(2 * kNsPerSecond);
+  CHECK(world.connect(get(used))->has(" 401 "));
+}
+
+TEST_CASE("a rate holds for an address that opens a connection for each request") {
+  HttpWorld world(with_rate(5));
+  const auto reader = world.connect(get("/sub/a"), "192.0.2.9");
+  std::vector<std::shared_ptr<HttpLine>> lines;
+  for (int i = 0; i < 100; ++i) {
+    lines.push_back(world.connect(post("/pub/a"), "2001:db8::" + std::to_string(i + 1)));
+    lines.back()->pipe.end();
+    world.pass(0);
+  }
+  CHECK(count(*reader, "data:") == 5);
+  CHECK(world.connect(post("/pub/b"), "192.0.2.1")->has(" 204 "));
+  world.pass(2 * kNsPerSecond);
+  CHECK(count(*reader, "data:") == 15);
+  world.pass(20 * kNsPerSecond);
+  const auto with = [&lines](std::string_view status) {
+    return std::ranges::count_if(lines, [status](const auto& line) { return line->has(status); });
+  };
+  CHECK(count(*reader, "data:") == 56);  // those that have had to wait for 10 s at most
+  CHECK(with(" 204 ") == 56);
+  CHECK(with(" 429 ") == 44);
+}
+
+TEST_CASE("behind a proxy each visitor has a rate of its own, also on a shared connection") {
+  HttpWorld world(with_rate(5));
+  const auto proxy = world.connect("", "10.0.0.1");
+  for (int i = 0; i < 11; ++i)
+    world.send(*proxy,
+               post("/pub/a", "x", "X-Forwarded-For: 192.0.2." + std::to_string(i % 2) + "\r\n"));
+  CHECK(count(*proxy, " 204 ") == 10);
+  world.pass(kNsPerSecond / 5);
+  CHECK(count(*proxy, " 204 ") == 11);
+}
+
+TEST_CASE("the rate of a user outlasts its connections, whatever their addresses") {
+  Options options = with_rate(0);
+  options.websocket.max_bytes_per_second = 1000;
+  options.authorization.users.resize(1);
+  options.authorization.users[0].name = "ann";
+  options.authorization.users[0].password = "x";
+  HttpWorld world(options);
+  const std::string ann = "Authorization: Basic YW5uOng=\r\nConnection: close\r\n";
+  const std::string body(500, 'x');
+  CHECK(world.connect(post("/pub/a", body, ann), "192.0.2.1")->has(" 204 "));
+  const std::string chunked = "POST /pub/a HTTP/1.1\r\n" + ann +
+                              "Transfer-Encoding: chunked\r\n\r\n1f4\r\n" + body + "\r\n0\r\n\r\n";
+  CHECK(world.connect(chunked, "192.0.2.2")->has(" 204 "));
+  const auto third = world.connect(post("/pub/a", body, ann), "192.0.2.3");
+  CHECK_FALSE(third->has(" 204 "));
+  world.pass(kNsPerSecond / 2);
+  CHECK(third->has(" 204 "));
+}
+
+TEST_CASE("buckets of addresses without a client are forgotten") {
+  AbuseGuard guard;
+  const auto used = [&guard](size_t number, int64_t now_ns) {
+    const std::shared_ptr<RateBucket> bucket = guard.bucket_of(std::to_string(number), now_ns);
+    bucket->take({1, 0}, 0, now_ns);
+    return std::weak_ptr(bucket);
+  };
+  std::vector<std::weak_ptr<RateBucket>> all;
+  const auto remembered = [&all] {
+    return static_cast<size_t>(
+        std::ranges::count_if(all, [](const auto& one) { return !one.expired(); }));
+  };
+  for (size_t i = 0; i < 5000; ++i) all.push_back(used(i, static_cast<int64_t>(i) * kNsPerSecond));
+  CHECK(remembered() <= 1024);
+  for (size_t i = 0; i < 2 * AbuseGuard::kMaxIdle + 5000; ++i)
+    all.push_back(used(5000 + i, 5000 * kNsPerSecond));
+  CHECK(remembered() >= AbuseGuard::kMaxIdle);
+  CHECK(remembered() <= 2 * AbuseGuard::kMaxIdle);
+}
+
+}  // namespace http_time_test
