@@ -115,7 +115,6 @@ server_sources = typed_files + mqtt_files + files(
   'http_api/session.cc',
   'http_api/session_body.cc',
   'http_api/session_events.cc',
-  'http_api/stored_headers.cc',
   'http_api/stream_feed.cc',
   'http_api/stream_polls.cc',
   'jetstream_host/js_host.cc',

@@ -1,12 +1,11 @@
 #include "server/client/jetstream_calls.h"
 
-#include <charconv>
-
 #include "protocol/go_duration.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
 #include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
+#include "protocol/stored_headers.h"
 #include "protocol/subject.h"
 #include "server/client/stream_records.h"
 
@@ -46,23 +45,21 @@ Result<Headers> headers_of(const PublishOptions& options, const char* where) {
 
 // A direct get answers with the message itself and says in headers what it is.
 Result<StoredMessage> read_direct(const MessageView& reply, const char* where) {
-  const std::string_view status = reply.status();
-  if (!status.empty()) {
+  const auto headers = proto::StoredHeaders::read(reply.headers);
+  if (!headers) {
+    const std::string_view status = reply.status();
     if (status == "404") return api_error(404, kNoMessageFound, "no message found", where);
     return Error{Errc::refused, 0, where, "status " + std::string(status)};
   }
   StoredMessage message;
-  message.subject = reply.header("Nats-Subject").value_or("");
-  const std::string_view seq = reply.header("Nats-Sequence").value_or("");
-  std::from_chars(seq.data(), seq.data() + seq.size(), message.seq);
+  message.subject = headers->subject;
+  message.seq = headers->seq;
   std::string fault;
-  if (const auto time = proto::parse_rfc3339(reply.header("Nats-Time-Stamp").value_or(""), fault))
+  if (const auto time = proto::parse_rfc3339(headers->time, fault))
     message.time = StoredTime(std::chrono::nanoseconds(time->unix_ns()));
   message.payload = reply.payload;
-  message.headers = reply.headers;
-  for (const std::string_view name :
-       {"Nats-Stream", "Nats-Subject", "Nats-Sequence", "Nats-Time-Stamp"})
-    proto::remove_header(message.headers, name);
+  message.headers = std::string(headers->own).append(proto::kHeaderEnd);
+  if (message.headers == proto::kHeaderBegin) message.headers.clear();
   return message;
 }
 

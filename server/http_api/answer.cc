@@ -9,7 +9,6 @@
 #include "protocol/headers.h"
 #include "protocol/json_writer.h"
 #include "protocol/utf8.h"
-#include "server/http_api/stored_headers.h"
 
 namespace pipit::http_api {
 namespace {
@@ -217,7 +216,7 @@ void append_event(std::string& out, const proto::ServerText& message) {
   write_content(json, out, message.headers(), message.body());
 }
 
-void append_stored_event(std::string& out, const StoredHeaders& headers, std::string_view body) {
+void append_stored_event(std::string& out, const proto::StoredHeaders& headers, std::string_view body) {
   out += "data: ";
   proto::JsonWriter json(out);
   json.begin_object().field("subject", headers.subject).field("time", headers.time);

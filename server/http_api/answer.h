@@ -5,11 +5,10 @@
 #include <string_view>
 
 #include "protocol/server_text.h"
+#include "protocol/stored_headers.h"
 #include "transport/http_head.h"
 
 namespace pipit::http_api {
-
-struct StoredHeaders;
 
 // The HTTP status for an -ERR of the server, or for the reason of a close.
 int status_of_error(std::string_view error);
@@ -32,6 +31,6 @@ std::string events_head(std::string_view extra);
 // that is no UTF-8 is "base64" instead of "data".
 void append_event(std::string& out, const proto::ServerText& message);
 // The same for a message that a stream has sent as the answer to a direct get. It has "time", and no "reply".
-void append_stored_event(std::string& out, const StoredHeaders& headers, std::string_view body);
+void append_stored_event(std::string& out, const proto::StoredHeaders& headers, std::string_view body);
 
 }  // namespace pipit::http_api

@@ -10,7 +10,6 @@
 #include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
 #include "server/http_api/answer.h"
-#include "server/http_api/stored_headers.h"
 
 namespace pipit::http_api {
 namespace {
@@ -97,7 +96,7 @@ std::string StreamFeed::take(const proto::ServerText& answer, std::string& out) 
   silent_ = false;
   if (asked_ == Asked::nothing) return {};
   if (asked_ == Asked::for_newer) found_ns_ = 0;
-  const std::optional<StoredHeaders> headers = StoredHeaders::read(answer.headers());
+  const std::optional<proto::StoredHeaders> headers = proto::StoredHeaders::read(answer.headers());
   if (!headers) return take_status(answer.headers(), out);
   has_read_ = true;
   failures_ = 0;
@@ -105,7 +104,7 @@ std::string StreamFeed::take(const proto::ServerText& answer, std::string& out) 
   return {};
 }
 
-void StreamFeed::take_message(const StoredHeaders& headers, const proto::ServerText& answer,
+void StreamFeed::take_message(const proto::StoredHeaders& headers, const proto::ServerText& answer,
                               std::string& out) {
   const Place place{headers.seq, time_in(headers.time).value_or(0)};
   if (asked_ == Asked::for_newer) {

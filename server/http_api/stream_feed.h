@@ -16,10 +16,9 @@
 #include <vector>
 
 #include "protocol/server_text.h"
+#include "protocol/stored_headers.h"
 
 namespace pipit::http_api {
-
-struct StoredHeaders;
 
 class StreamFeed {
  public:
@@ -62,7 +61,7 @@ class StreamFeed {
     bool operator==(const Place&) const = default;
   };
 
-  void take_message(const StoredHeaders& headers, const proto::ServerText& answer,
+  void take_message(const proto::StoredHeaders& headers, const proto::ServerText& answer,
                     std::string& out);
   std::string take_status(std::string_view headers, std::string& out);
   void begin_at(Place place, std::string& out);

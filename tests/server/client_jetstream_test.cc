@@ -194,6 +194,27 @@ TEST_CASE("a message is found, though a mirror without it answers direct gets") 
   }
 }
 
+TEST_CASE("a republished message is read with its place in the stream that was asked") {
+  StreamsWorld world;
+  const auto client = world.client();
+  JetStream js(*client, kLong);
+  StreamConfig origin = stream_of("ORIGIN", {"o"}), copy = stream_of("COPY", {"c.*"});
+  origin.more = R"("republish":{"src":"o","dest":"c.o"})";
+  copy.allow_direct = true;
+  good(js.create_stream(origin));
+  good(js.create_stream(copy));
+  good(js.publish("c.own", "plain"));
+  good(js.publish("o", "republished"));
+  const Deadline deadline(kPatience);
+  while (good(js.stream("COPY")).messages < 2 && !deadline.passed()) std::this_thread::yield();
+  const StoredMessage message = good(js.message("COPY", 2));
+  CHECK(message.subject == "c.o");
+  CHECK(message.seq == 2);
+  CHECK(message.headers.find("Nats-Stream: ORIGIN\r\n") != std::string::npos);
+  CHECK(message.headers.find("COPY") == std::string::npos);
+  CHECK(good(js.message("COPY", 1)).headers.empty());
+}
+
 TEST_CASE("messages come again after a nak, and not after term") {
   StreamsWorld world;
   const auto client = world.client();

@@ -1,8 +1,8 @@
-#include "server/http_api/stored_headers.h"
+#include "protocol/stored_headers.h"
 
 #include <charconv>
 
-namespace pipit::http_api {
+namespace pipit::proto {
 
 std::optional<StoredHeaders> StoredHeaders::read(std::string_view block) {
   // The first one that the stream appends. The values after it have no blanks.
@@ -21,4 +21,4 @@ std::optional<StoredHeaders> StoredHeaders::read(std::string_view block) {
   return headers;
 }
 
-}  // namespace pipit::http_api
+}  // namespace pipit::proto

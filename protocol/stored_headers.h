@@ -7,7 +7,7 @@
 #include <optional>
 #include <string_view>
 
-namespace pipit::http_api {
+namespace pipit::proto {
 
 // Its views point into the header block.
 struct StoredHeaders {
@@ -19,4 +19,4 @@ struct StoredHeaders {
   static std::optional<StoredHeaders> read(std::string_view block);
 };
 
-}  // namespace pipit::http_api
+}  // namespace pipit::proto
