@@ -161,11 +161,19 @@ void TcpListener::close() {
   }
 }
 
+void TcpListener::hold(bool held) {
+  if (fd_ < 0 || held == held_) return;
+  held_ = held;
+  watch();
+}
+
+void TcpListener::watch() { poll_.watch(held_ ? 0 : UV_READABLE); }
+
 void TcpListener::on_poll(void* self, int) { static_cast<TcpListener*>(self)->accept_all(); }
 
 void TcpListener::accept_all() {
   // on_accept may close() us: fd_ is looked at anew each time.
-  for (int i = 0; i < kAcceptsPerTurn && fd_ >= 0; ++i) {
+  for (int i = 0; i < kAcceptsPerTurn && fd_ >= 0 && !held_; ++i) {
     sockaddr_storage address{};
     socklen_t size = sizeof address;
     int fd =
@@ -181,7 +189,7 @@ void TcpListener::accept_all() {
     // Anything else is the fault of that one connection (ECONNABORTED and its like).
   }
   // libuv stops watching after an error on the socket.
-  if (fd_ >= 0) poll_.watch(UV_READABLE);
+  if (fd_ >= 0) watch();
 }
 
 void TcpListener::tell(int sys_errno) {
@@ -207,7 +215,7 @@ void TcpListener::pause() {
       [](uv_timer_t* timer) {
         auto& listener = *static_cast<TcpListener*>(timer->data);
         if (listener.spare_fd_ < 0) listener.spare_fd_ = open_spare();
-        listener.poll_.watch(UV_READABLE);
+        listener.watch();
       },
       kPauseMs, 0);
 }

@@ -39,12 +39,15 @@ class TcpListener {
   // Starts accepting on `loop`. The callbacks may close() the listener, not destroy it.
   Result<void> start(Loop& loop, OnAccept on_accept, OnExhausted on_exhausted = nullptr);
   void close();  // idempotent
+  // While it is held, new connections wait in the kernel's backlog. After start(); the callbacks may call it.
+  void hold(bool held);
   int port() const { return port_; }
   const std::string& host() const { return host_; }
 
  private:
   Result<void> bound(const std::string& host, int port, const char* where);  // to fd_, or not
   static void on_poll(void* self, int events);
+  void watch();
   void accept_all();
   void tell(int sys_errno);
   bool shed_one();  // false: not even that
@@ -58,6 +61,7 @@ class TcpListener {
   int fd_ = -1;
   int spare_fd_ = -1;
   int port_ = 0;
+  bool held_ = false;
   uv_timer_t* pause_ = nullptr;
 };
 

@@ -94,7 +94,7 @@ Result<void> Catalogue::recover(store::Clock& clock) {
           setup, api_error(JsErr::stream_offline_reason,
                            why + "; its name and messages stay until it is deleted")};
       const std::lock_guard lock(mutex_);
-      unopened_.insert(setup->name());
+      unopened_[setup->name()] = why;
     };
     auto kept = stores_.file.settings(id);
     if (!kept) {
@@ -144,7 +144,16 @@ const Catalogue::SetAside* Catalogue::find_set_aside(std::string_view name) cons
 
 std::vector<std::string> Catalogue::unopened() const {
   const std::lock_guard lock(mutex_);
-  return {unopened_.begin(), unopened_.end()};
+  std::vector<std::string> names;
+  names.reserve(unopened_.size());
+  for (const auto& each : unopened_) names.push_back(each.first);
+  return names;
+}
+
+std::string Catalogue::why_unopened(std::string_view name) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = unopened_.find(name);
+  return found == unopened_.end() ? std::string() : found->second;
 }
 
 SetupRef Catalogue::find(std::string_view name) const {

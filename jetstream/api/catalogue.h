@@ -7,7 +7,6 @@
 #include <map>
 #include <mutex>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -56,6 +55,8 @@ class Catalogue {
 
   // [any thread] The names of streams that the start could not open, until they are deleted.
   std::vector<std::string> unopened() const;
+  // [any thread] Why one of them could not be opened; empty: it is none of them.
+  std::string why_unopened(std::string_view name) const;
   // [any thread] Null: there is none, or it is set aside.
   SetupRef find(std::string_view name) const;
   // By name.
@@ -119,7 +120,7 @@ class Catalogue {
   StandingStreams standing_{stores_.reserved};
   std::map<std::string, SetAside, std::less<>> set_aside_;
   mutable std::mutex mutex_;  // of what follows
-  std::set<std::string, std::less<>> unopened_;
+  std::map<std::string, std::string, std::less<>> unopened_;  // by name: why
   std::map<std::string, SetupRef, std::less<>> streams_;
 };
 

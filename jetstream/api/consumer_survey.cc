@@ -12,7 +12,7 @@ namespace pipit::js {
 namespace {
 
 // The stream's reactor looks at so many before it does something else.
-constexpr size_t kSurveyStep = 256;
+constexpr size_t kSurveyStep = 128;
 
 }  // namespace
 

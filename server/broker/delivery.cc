@@ -220,6 +220,8 @@ void Delivery::route(const router::MatchResult* match, std::string_view to, Acco
     taken = deliver_here(*match, here, picked_here_, parcel);
     reactor_.mailbox().end_message();
     if (publisher != nullptr && reactor_.mailbox().congested()) reactor_.hold_congested(*publisher);
+  } else if (publisher != nullptr && publisher->is_client()) {
+    reactor_.counters().unheard.add(to, account.name, reactor_.now_ns());
   }
   if (request.end(taken)) answer_no_responders(*publisher, message);
   busy_ = false;

@@ -116,8 +116,10 @@ std::string Endpoint::refusal(std::string_view subject, std::string_view reply) 
 std::string Endpoint::subscribe(std::string_view subject, std::string_view queue,
                                 std::string_view sid) {
   if (queue == kSystemQueue ||
-      (access_ != nullptr && !access_->rights().may_subscribe(subject, queue)))
+      (access_ != nullptr && !access_->rights().may_subscribe(subject, queue))) {
+    count_violation(subject);
     return proto::err::subscribe_violation(subject, queue);
+  }
   // Those in the process were checked where they called.
   const bool by_wire = wire_ < Wire::inproc;
   const uint32_t max_tokens = reactor_.settings().options.max_sub_tokens;
@@ -213,6 +215,10 @@ bool Endpoint::has_right_to_publish(std::string_view subject) {
   if (domain.covers(subject)) [[unlikely]]
     return access_->may_publish(domain.resolved(subject), reactor_.verdicts(), reactor_.now_ns());
   return access_->may_publish(subject, reactor_.verdicts(), reactor_.now_ns());
+}
+
+void Endpoint::count_violation(std::string_view subject) {
+  reactor_.counters().forbidden.add(subject, account_->name, reactor_.now_ns());
 }
 
 bool Endpoint::has_lasting_right(std::string_view subject) {
@@ -444,6 +450,16 @@ Endpoint::Identity Endpoint::identity() const {
   return own;
 }
 
+void Endpoint::note_pending_peak() {
+  has_peak_ = true;
+  details().pending_peak.note(pending_bytes(), reactor_.now_ns());
+}
+
+uint64_t Endpoint::pending_peak(uint64_t pending) const {
+  if (!has_peak_ || details_ == nullptr) return pending;
+  return std::max(pending, details_->pending_peak.bytes(reactor_.now_ns()));
+}
+
 void Endpoint::add_to_sums(ReactorSnapshot& sums) const {
   sums.open_traffic += traffic_;
   sums.open_pending_bytes += pending_bytes();
@@ -464,6 +480,7 @@ ConnectionSnapshot Endpoint::snapshot(bool with_subscriptions) const {
   }
   s.rtt_ns = rtt_ns_;
   s.pending_bytes = pending_bytes();
+  s.pending_peak = pending_peak(s.pending_bytes);
   s.stalls = stalls_;
   s.dropped_msgs = dropped_;
   s.subscriptions = subscriptions_.size();

@@ -150,6 +150,8 @@ class Endpoint {
   void change_imports(const StreamImports* before, const StreamImports* now);
   ConnectionSnapshot snapshot(bool with_subscriptions) const;
   void add_to_sums(ReactorSnapshot& sums) const;
+  // The most of pending_bytes() lately: see PendingPeak. `pending`: what it is now.
+  uint64_t pending_peak(uint64_t pending) const;
   // The part of snapshot() that costs next to nothing.
   struct Figures {
     Traffic traffic;
@@ -260,6 +262,8 @@ class Endpoint {
   // Turns it away if they do not match; a slow check is the worker's.
   void check_again(const Secret& secret, const Credentials& given);
 
+  // Called when a full socket has room again: more has never waited since it filled up.
+  void note_pending_peak();
   // With `pending` bytes to come it is behind, or too slow and closed (no), or fine.
   Delivered judge(size_t pending);
   void slow_consumer(proto::CloseReason reason);
@@ -300,6 +304,7 @@ class Endpoint {
     std::vector<std::pair<std::string, std::string>> headers;
     std::string certificate;
     int64_t expires_ns = 0;  // when its login ends, by the reactor's clock; 0: never
+    PendingPeak pending_peak;
     bool tls_first = false;
     bool token = false;  // it showed one
   };
@@ -339,6 +344,7 @@ class Endpoint {
   bool opened_ : 1 = false;    // monitoring knows it
   bool closing_ : 1 = false;
   bool finished_ : 1 = false;
+  bool has_peak_ : 1 = false;  // in details_, which a look at all clients otherwise leaves alone
 
  private:
   // A subscription matched what is denied to the user: from then on each message is asked about, on
@@ -375,6 +381,7 @@ class Endpoint {
   void tell_account();
   void tell_system(ConnectionEvent::Kind kind);
   bool has_right_to_publish(std::string_view subject);
+  void count_violation(std::string_view subject);
   void expect_answer(std::string_view reply);
   void append_who(std::string& line) const;
 };

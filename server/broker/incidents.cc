@@ -6,17 +6,6 @@
 #include "server/broker/health_minute.h"
 
 namespace pipit {
-namespace {
-
-// Cut between two characters, so that it stays UTF-8.
-std::string shortened(std::string_view text) {
-  if (text.size() <= Incidents::kNameBytes) return std::string(text);
-  size_t end = Incidents::kNameBytes;
-  while (end > 0 && (static_cast<unsigned char>(text[end]) & 0xc0) == 0x80) --end;
-  return std::string(text.substr(0, end)) + "\u2026";
-}
-
-}  // namespace
 
 uint64_t Incidents::Guesser::recent(int64_t now_ns) const {
   const int64_t now = now_ns / health_minute_ns(), span = static_cast<int64_t>(by_minute.size());
@@ -29,9 +18,9 @@ uint64_t Incidents::Guesser::recent(int64_t now_ns) const {
 void Incidents::cut_off(const ConnectionSnapshot& client) {
   CutOff one;
   one.at_ns = client.stop_ns;
-  one.name = shortened(client.name);
-  one.user = shortened(client.user);
-  one.account = shortened(client.account);
+  one.name = shortened(client.name, kNameBytes);
+  one.user = shortened(client.user, kNameBytes);
+  one.account = shortened(client.account, kNameBytes);
   one.ip = client.ip;
   one.reason = client.reason;
   one.unsent = client.pending_bytes;
@@ -63,7 +52,7 @@ void Incidents::login_failed(std::string_view ip, std::string_view user, int64_t
   ++found->by_minute[static_cast<size_t>(found->minute % span)];
   ++found->total;
   found->last_ns = now_ns;
-  std::string name = shortened(user);
+  std::string name = shortened(user, kNameBytes);
   if (!name.empty() && found->users.size() < kUsers &&
       std::ranges::find(found->users, name) == found->users.end())
     found->users.push_back(std::move(name));

@@ -27,8 +27,10 @@ inline const HeldMessage* Endpoint::mapped(const proto::Message& message,
 }
 
 inline Endpoint::Refusal Endpoint::judge(const proto::Message& message, bool by_wire) {
-  if (!may_publish_to(message.subject)) [[unlikely]]
+  if (!may_publish_to(message.subject)) [[unlikely]] {
+    count_violation(message.subject);
     return Refusal::no_right;
+  }
   if (by_wire && refused(message.subject, message.reply)) [[unlikely]]
     return Refusal::reserved_name;
   return Refusal::none;

@@ -255,6 +255,8 @@ ReactorSnapshot Reactor::snapshot(const SnapshotRequest& request) const {
   s.stalled_clients = counters_.stalled_clients;
   s.disk_waits = counters_.disk_waits;
   s.dropped_msgs = counters_.dropped_msgs;
+  s.unheard_msgs = counters_.unheard.count;
+  s.permission_violations = counters_.forbidden.count;
   s.matches = counters_.matches;
   s.fanout_sum = counters_.fanout_sum;
   s.fanout_max = counters_.fanout_max;

@@ -41,6 +41,8 @@ struct ReactorCounters {
   uint64_t disk_waits = 0;  // times that a client paused, because the disk had not taken what was published
   uint64_t dropped_msgs = 0;  // for clients that read too slowly
   uint64_t matches = 0, fanout_sum = 0, fanout_max = 0;
+  SubjectTally unheard;    // messages of clients that no subscription, stream or import matched
+  SubjectTally forbidden;  // publishes and subscriptions that the permissions did not allow
 
   Traffic& traffic_of(const Account& account) {
     if (traffic.size() <= account.index) traffic.resize(account.index + 1);

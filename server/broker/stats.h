@@ -1,5 +1,6 @@
 // Stats: plain copies of what a reactor knows, made on its thread and read by monitoring elsewhere.
 #pragma once
+#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -64,6 +65,35 @@ struct Traffic {
   }
 };
 
+// How often something has happened to messages or subscriptions, and a recent example.
+struct SubjectTally {
+  uint64_t count = 0;
+  int64_t at_ns = 0;         // of the example, by the reactor's clock
+  std::string subject;       // shortened
+  std::string_view account;  // which outlives this
+
+  // Keeps one example for each turn of the reactor, so that a flood costs only the counting.
+  void add(std::string_view its_subject, std::string_view its_account, int64_t now_ns) {
+    if (count++ == 0 || now_ns != at_ns) keep(its_subject, its_account, now_ns);
+  }
+  void keep(std::string_view its_subject, std::string_view its_account, int64_t now_ns);
+  SubjectTally& operator+=(const SubjectTally& other);
+};
+
+// The most bytes that have waited for a client in this minute and the one before.
+class PendingPeak {
+ public:
+  void note(uint64_t bytes, int64_t now_ns);
+  uint64_t bytes(int64_t now_ns) const;
+
+ private:
+  uint32_t minute_ = 0;  // the one that latest_ is of
+  uint32_t latest_ = 0, before_ = 0;
+};
+
+// `text`, or its first `most` bytes and an ellipsis. It is cut between two characters, so that it stays UTF-8.
+std::string shortened(std::string_view text, size_t most);
+
 struct SubscriptionSnapshot {
   std::string subject, queue, sid;
   std::string_view account;
@@ -80,6 +110,7 @@ struct ConnectionSnapshot {
   std::string_view reason;  // static text, empty while open
   int64_t rtt_ns = 0;
   uint64_t pending_bytes = 0, stalls = 0, subscriptions = 0;
+  uint64_t pending_peak = 0;  // see PendingPeak
   uint64_t dropped_msgs = 0;  // as it read too slowly
   Traffic traffic;
   std::string name, lang, version, user;
@@ -106,6 +137,7 @@ struct ReactorSnapshot {
   uint64_t leaf_links = 0;
   uint64_t slow_consumers = 0, stale_connections = 0, stalled_clients = 0, disk_waits = 0;
   uint64_t dropped_msgs = 0;  // for clients that read too slowly
+  uint64_t unheard_msgs = 0, permission_violations = 0;
   uint64_t cache_lookups = 0, cache_hits = 0, cache_entries = 0;
   uint64_t matches = 0, fanout_sum = 0, fanout_max = 0;
   // Sums over the connections that are open now.

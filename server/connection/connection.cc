@@ -464,6 +464,7 @@ void Connection::watch_write() {
 
 void Connection::on_writable() {
   reactor_.awake();
+  note_pending_peak();
   blocked_ = false;
   flush();
   if (closing_ && outbound_.empty()) return hang_up();

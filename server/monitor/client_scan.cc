@@ -12,10 +12,10 @@
 namespace pipit {
 namespace {
 
-constexpr size_t kSlotsAtOnce = 1024;
+constexpr size_t kSlotsAtOnce = 512;
 constexpr size_t kSlotsWithTexts = 128;  // where names are compared
 
-uint64_t rank_of(const Endpoint::Figures& client, ClientOrder order) {
+uint64_t rank_of(const Endpoint::Figures& client, uint64_t peak, ClientOrder order) {
   switch (order) {
     case ClientOrder::unsent:
       break;
@@ -27,6 +27,8 @@ uint64_t rank_of(const Endpoint::Figures& client, ClientOrder order) {
       return static_cast<uint64_t>(std::max<int64_t>(client.rtt_ns, 0));
     case ClientOrder::subscriptions:
       return client.subscriptions;
+    case ClientOrder::peak:
+      return peak;
     case ClientOrder::age:
       return ~static_cast<uint64_t>(client.start_ns);
   }
@@ -65,8 +67,9 @@ struct ClientScan {
   void look(const Endpoint& client, Part& part) const {
     ++part.seen.clients;
     const Endpoint::Figures figures = client.figures();
-    if (figures.pending_bytes < wanted.unsent_from) return;
-    const uint64_t rank = rank_of(figures, wanted.order);
+    const uint64_t peak = client.pending_peak(figures.pending_bytes);
+    if (peak < wanted.peak_from) return;
+    const uint64_t rank = rank_of(figures, peak, wanted.order);
     const bool full = part.top.size() == wanted.most;
     if (wanted.most == 0 || (full && rank <= part.top.front().rank)) return;
     ConnectionSnapshot snapshot = client.snapshot(false);
@@ -85,6 +88,8 @@ struct ClientScan {
     for (Part& part : parts) {
       all.clients += part.seen.clients;
       all.traffic += part.seen.traffic;
+      all.unheard += part.seen.unheard;
+      all.forbidden += part.seen.forbidden;
       const std::vector<Traffic>& accounts = part.seen.traffic_of_accounts;
       if (all.traffic_of_accounts.size() < accounts.size())
         all.traffic_of_accounts.resize(accounts.size());
@@ -111,6 +116,8 @@ void scan_some(const std::shared_ptr<ClientScan>& scan, Reactor& reactor) {
   const auto& traffic = reactor.counters().traffic;
   part.seen.traffic_of_accounts.assign(traffic.begin(), traffic.end());
   for (const Traffic& each : traffic) part.seen.traffic += each;
+  part.seen.unheard = reactor.counters().unheard;
+  part.seen.forbidden = reactor.counters().forbidden;
   // acq_rel: whoever is last must see what all others stored.
   if (scan->missing.fetch_sub(1, std::memory_order_acq_rel) == 1)
     scan->broker.reactors[0]->mailbox().post([scan] { scan->finish(); });
@@ -125,7 +132,8 @@ std::optional<ClientOrder> client_order(std::string_view name) {
       {"out", ClientOrder::out},
       {"rtt", ClientOrder::rtt},
       {"subs", ClientOrder::subscriptions},
-      {"age", ClientOrder::age}};
+      {"age", ClientOrder::age},
+      {"peak", ClientOrder::peak}};
   for (const auto& [each, order] : kNames)
     if (each == name) return order;
   return std::nullopt;

@@ -15,14 +15,15 @@ namespace pipit {
 struct Broker;
 
 // What clients are sorted by, the highest first.
-enum class ClientOrder : uint8_t { unsent, in, out, rtt, subscriptions, age };
+enum class ClientOrder : uint8_t { unsent, in, out, rtt, subscriptions, age, peak };
 // By the names that /overviewz takes; nothing: it is none of them.
 std::optional<ClientOrder> client_order(std::string_view name);
 
 struct ClientsWanted {
   ClientOrder order = ClientOrder::unsent;
   size_t most = 10;
-  uint64_t unsent_from = 0;  // only clients for which this many bytes wait in the server
+  uint64_t peak_from =
+      0;             // only clients for which this many bytes have waited in the server lately
   std::string text;  // only clients with this in their name, user, account or address; empty: all
 };
 
@@ -30,6 +31,7 @@ struct ClientsSeen {
   uint64_t clients = 0;                      // all, not only those in `top`
   Traffic traffic;                           // since the start
   std::vector<Traffic> traffic_of_accounts;  // by Account::index
+  SubjectTally unheard, forbidden;           // as in ReactorCounters
   std::vector<ConnectionSnapshot> top;       // sorted
 };
 

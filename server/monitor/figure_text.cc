@@ -18,7 +18,14 @@ std::string count_text(uint64_t n, std::string_view one, std::string_view severa
 
 std::string name_text(std::string_view name) {
   const bool plain = std::ranges::all_of(name, [](char c) { return c >= 0x20 && c < 0x7f; });
-  return plain ? std::string(name) : "\u2068" + std::string(name) + "\u2069";
+  if (plain) return std::string(name);
+  // Marks in the name that begin or end an isolate or a paragraph would let its direction reach the text behind it.
+  std::string text(name);
+  for (const std::string_view mark : {"\u2066", "\u2067", "\u2068", "\u2069", "\u2029", "\u0085",
+                                      "\n", "\r", "\x1c", "\x1d", "\x1e"})
+    for (size_t at = 0; (at = text.find(mark, at)) != std::string::npos;)
+      text.replace(at, mark.size(), "\ufffd");
+  return "\u2068" + text + "\u2069";
 }
 
 std::string size_text(uint64_t bytes) {

@@ -273,12 +273,12 @@ std::vector<HealthReason> judge_health(const Broker& broker) {
                          "goes on by itself.";
     reasons.push_back(std::move(reason));
   }
-  for (auto& [account, stream] : unopened_streams(broker)) {
+  for (auto& [account, stream, why] : unopened_streams(broker)) {
     std::string text = "JetStream stream '";
     text.append(account).append(" > ").append(stream).append("' could not be recovered");
     HealthReason reason{HealthKind::stream, std::move(text), account, stream};
     reason.what = name_text(stream) + " could not be opened";
-    reason.more = "Its data is untouched. The log says why.";
+    reason.more = "Its data is untouched. The reason: " + why + ".";
     reason.todo = "Restore a backup, or delete the stream to free its name.";
     reasons.push_back(std::move(reason));
   }
@@ -293,6 +293,8 @@ std::vector<HealthReason> judge_health(const Broker& broker, const HealthFigures
       each.todo = "Purge or delete a stream (" + name_text(most->name) +
                   " is the largest), or make room in " + figures.store.folder +
                   ". Publishing then goes on by itself.";
+      each.account = most->account;
+      each.stream = most->name;
       each.show = Show::stream;
     }
   judge_disk(figures, reasons);

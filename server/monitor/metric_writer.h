@@ -4,6 +4,7 @@
 // The samples of a metric stand together: begin() opens a metric, and each sample() belongs to the
 // latest one.
 #pragma once
+#include <cstddef>
 #include <cstdint>
 #include <initializer_list>
 #include <string>
@@ -24,6 +25,8 @@ class MetricWriter {
   // Continues `text`, a result of text().
   explicit MetricWriter(std::string text = {}) : out_(std::move(text)) {}
 
+  // Makes room for `more` bytes, so that megabytes are not copied while the text grows.
+  void reserve(size_t more) { out_.reserve(out_.size() + more); }
   // Begins the metric `system`_`part`_`name`, such as gnatsd_varz_mem.
   void begin(std::string_view system, std::string_view part, std::string_view name,
              std::string_view help);

@@ -188,12 +188,14 @@ std::string labels_of_connection(std::string_view labels, const MonitorInput& in
 void write_connection_metrics(MetricWriter& out, std::string_view system, std::string_view labels,
                               const MonitorInput& in, const MonitorQuery& query) {
   ConnectionSnapshot sum;
-  uint64_t connections = 0, dropped = 0;
+  uint64_t connections = 0, dropped = 0, unheard = 0, violations = 0;
   std::vector<const ConnectionSnapshot*> single;
   std::vector<std::string> of_each;
   for (const ReactorSnapshot& reactor : in.reactors) {
     connections += reactor.connections;
     dropped += reactor.dropped_msgs;
+    unheard += reactor.unheard_msgs;
+    violations += reactor.permission_violations;
     sum.traffic += reactor.open_traffic;
     sum.pending_bytes += reactor.open_pending_bytes;
     sum.subscriptions += reactor.open_subscriptions;
@@ -210,6 +212,12 @@ void write_connection_metrics(MetricWriter& out, std::string_view system, std::s
   out.begin("pipit", "clients", "dropped_messages",
             "Messages that `slow_consumer` has dropped for clients that read too slowly");
   out.sample(labels, dropped);
+  out.begin("pipit", "clients", "unheard_messages",
+            "Messages of clients that no subscription or stream matched");
+  out.sample(labels, unheard);
+  out.begin("pipit", "clients", "permission_violations",
+            "Publishes and subscriptions that permissions did not allow");
+  out.sample(labels, violations);
   out.begin(system, "connz", "offset", "offset");
   out.sample(labels, uint64_t{0});
   out.begin(system, "connz", "limit", "limit");
@@ -226,6 +234,17 @@ void write_connection_metrics(MetricWriter& out, std::string_view system, std::s
     for (size_t i = 0; i < single.size(); ++i)
       out.sample(of_each[i], metric.value(*single[i], in.now_ns));
   }
+}
+
+void write_process_metrics(MetricWriter& out, std::string_view labels,
+                           const Overview::Picture& seen) {
+  out.begin("pipit", "process", "memory_limit_bytes",
+            "Memory of the machine, or the limit of the control group");
+  out.sample(labels, seen.mem_limit);
+  out.begin("pipit", "process", "open_files", "Open files, connections included");
+  out.sample(labels, seen.open_files);
+  out.begin("pipit", "process", "open_files_limit", "Most files that the process may have open");
+  out.sample(labels, seen.open_files_limit);
 }
 
 void write_health_metrics(MetricWriter& out, std::string_view system, std::string_view labels,
@@ -267,6 +286,8 @@ std::string metrics_text(MonitorInput& in, const MonitorQuery& query) {
   write_connection_metrics(out, system, labels, in, query);
   write_account_metrics(out, system, labels, in);
   write_health_metrics(out, system, labels, in.broker);
+  if (in.broker.overview != nullptr)
+    write_process_metrics(out, labels, in.broker.overview->latest());
   write_jetstream_metrics(out, in, query);
   return out.text();
 }

@@ -121,6 +121,17 @@ AllOfJetStream collect_all(const Broker& broker, const ConsumerDetailsRef& consu
   return all;
 }
 
+// A little more than their metrics take.
+size_t bytes_of_metrics(const AllOfJetStream& all) {
+  constexpr size_t kOfAStream = 8, kOfAConsumer = 10, kNameAndValue = 64, kAllElse = 16384;
+  size_t bytes = kAllElse;
+  for (const StreamMetrics& each : all.streams)
+    bytes += kOfAStream * (each.labels.size() + kNameAndValue);
+  for (const ConsumerMetrics& each : all.consumers)
+    bytes += kOfAConsumer * (each.labels.size() + kNameAndValue);
+  return bytes;
+}
+
 // Writes one metric of each of `things`.
 template <class Things, class Value>
 void write_each(MetricWriter& out, std::string_view system, const char* part, const char* name,
@@ -304,6 +315,7 @@ void add_stream_metrics(Broker& broker, const MonitorQuery& query, ConsumerDetai
     const std::string_view system = jetstream_system(query);
     const AllOfJetStream all = collect_all(broker, consumers, labels_of_server(broker));
     MetricWriter out(std::move(text));
+    out.reserve(bytes_of_metrics(all));
     write_accounts_and_streams(out, system, all);
     write_followers(out, system, all);
     write_consumers(out, system, all, now_ns);

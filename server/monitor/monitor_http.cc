@@ -1,11 +1,19 @@
 #include "server/monitor/monitor_http.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <map>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
 
 #include "pipit_config.h"
 #include "server/broker/broker.h"
@@ -23,12 +31,28 @@
 namespace pipit {
 namespace {
 
-constexpr size_t kMaxPeers = 256;                          // one more, and the oldest has to go
+constexpr size_t kMaxPeers = 256;                          // further ones wait in the kernel
 constexpr int64_t kRequestDeadlineNs = 10 * kNsPerSecond;  // for the whole head
 // How long a client may read nothing of its answer. The kernel reports room for more only after a
 // megabyte or so, which a slow line takes a minute to carry.
 constexpr int64_t kUnreadDeadlineNs = 60 * kNsPerSecond;
+// When there is no room for further peers, these shorter deadlines apply.
+constexpr int64_t kCrowdedRequestNs = kNsPerSecond, kCrowdedUnreadNs = 3 * kNsPerSecond;
+constexpr int64_t kCrowdedLookNs = 100 * kNsPerMs;
 constexpr size_t kFirstBuffer = 4096;  // of a request's head; it grows to net::kMaxHttpHead
+
+bool has_unread_input(int fd) {
+  int bytes = 0;
+  return ioctl(fd, FIONREAD, &bytes) == 0 && bytes > 0;
+}
+
+// How long a connection that was just accepted has waited in the kernel without sending anything.
+int64_t silent_in_backlog_ns(int fd) {
+  tcp_info info{};
+  socklen_t size = sizeof info;
+  if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0 || has_unread_input(fd)) return 0;
+  return int64_t{info.tcpi_last_data_recv} * kNsPerMs;
+}
 
 std::string http_date() {
   const time_t now = time(nullptr);
@@ -106,24 +130,42 @@ std::string clean_path(std::string_view path) {
 }  // namespace
 
 struct MonitorHttp::Impl {
+  using Body = std::shared_ptr<const std::string>;  // null: none
+
   // One request and its answer; then the connection is closed.
   class Peer final : public net::StreamHandler {
    public:
-    Peer(Impl& owner, uint64_t id, std::unique_ptr<net::HandoverStream> stream)
-        : owner_(owner), id_(id), stream_(std::move(stream)), timer_(*this, &Peer::on_deadline) {
+    // `fd` is the socket of `stream`.
+    Peer(Impl& owner, uint64_t id, int fd, std::unique_ptr<net::HandoverStream> stream)
+        : owner_(owner),
+          id_(id),
+          fd_(fd),
+          stream_(std::move(stream)),
+          timer_(*this, &Peer::on_deadline),
+          waited_since_ns_(owner.now_ns() - silent_in_backlog_ns(fd)) {
       buffer_.resize(kFirstBuffer);
       arm(kRequestDeadlineNs);
     }
     ~Peer() override { owner_.home().timers().cancel(timer_); }
     void start() { stream_->start(this); }
     // `body` is sent behind `text`, and not copied: it may be large.
-    void answer(std::string text, std::string body = {}) {
+    void answer(std::string text, Body body = nullptr) {
       out_ = std::move(text);
       body_ = std::move(body);
       send();
     }
     bool ended() const { return ended_; }
-    bool answered() const { return !out_.empty(); }
+    // True if the server has waited too long for this peer to send its request, or to read its answer. A peer that
+    // waits for the server is never idle.
+    bool is_idle(int64_t now_ns) {
+      if (ended_) return false;
+      if (!asked_) return now_ns - waited_since_ns_ >= kCrowdedRequestNs && !has_unread_input(fd_);
+      if (out_.empty() || now_ns - waited_since_ns_ < kCrowdedUnreadNs) return false;
+      const size_t before = std::exchange(unsent_, stream_->unsent_bytes());
+      if (unsent_ >= before) return true;
+      waited_since_ns_ = now_ns;
+      return false;
+    }
     const net::PeerAddress& address() const { return stream_->peer(); }
     // The stream with all that was read from it, for the next handler. Not inside a callback.
     std::unique_ptr<net::ByteStream> give_up() {
@@ -161,6 +203,7 @@ struct MonitorHttp::Impl {
                                  "431 Request Header Fields Too Large", "", false));
       }
       stream_->pause_reading();
+      asked_ = true;
       owner_.home().timers().cancel(timer_);  // gathering a large answer may take long
       owner_.serve(id_, head);
     }
@@ -169,12 +212,15 @@ struct MonitorHttp::Impl {
     void on_deadline() { end(); }
     void send() {
       if (ended_) return;
+      const std::string_view body = body_ == nullptr ? std::string_view() : *body_;
       const size_t of_body = sent_ - std::min(sent_, out_.size());
       const std::array<iovec, 2> parts = {
           {{out_.data() + (sent_ - of_body), out_.size() - (sent_ - of_body)},
-           {body_.data() + of_body, body_.size() - of_body}}};
+           {const_cast<char*>(body.data()) + of_body, body.size() - of_body}}};
       sent_ += stream_->write(parts);
-      if (sent_ == out_.size() + body_.size()) return end();
+      if (sent_ == out_.size() + body.size()) return end();
+      waited_since_ns_ = owner_.now_ns();
+      unsent_ = stream_->unsent_bytes();
       arm(kUnreadDeadlineNs);
     }
     void arm(int64_t span_ns) {
@@ -184,20 +230,31 @@ struct MonitorHttp::Impl {
 
     Impl& owner_;
     const uint64_t id_;
+    const int fd_;
     std::unique_ptr<net::HandoverStream> stream_;
     MemberTimer<Peer> timer_;
-    std::string buffer_, out_, body_;
+    int64_t waited_since_ns_;  // for its request; later, for it to read
+    std::string buffer_, out_;
+    Body body_;
     size_t filled_ = 0, sent_ = 0;
-    bool ended_ = false;
+    size_t unsent_ = 0;  // bytes in the kernel at waited_since_ns_
+    bool asked_ = false, ended_ = false;
+  };
+
+  // A request for a page that has to be gathered from the reactors.
+  struct Reader {
+    uint64_t id;
+    bool head_only;
+    std::string_view type;  // static text
   };
 
   explicit Impl(Broker& shared) : broker(shared) {}
 
   Reactor& home() { return *broker.reactors[0]; }
+  int64_t now_ns() { return home().after(0); }
 
   void accept(net::Loop& loop, int fd, net::PeerAddress from) {
     home().awake();
-    if (peers.size() >= kMaxPeers) make_room();
     const uint64_t id = ++last_id;
     auto stream =
         broker.tls
@@ -206,39 +263,47 @@ struct MonitorHttp::Impl {
                   [this](std::function<void()> call) { home().mailbox().post(std::move(call)); },
                   false, {})
             .stream;
-    auto peer =
-        std::make_unique<Peer>(*this, id, std::make_unique<net::HandoverStream>(std::move(stream)));
+    auto peer = std::make_unique<Peer>(*this, id, fd,
+                                       std::make_unique<net::HandoverStream>(std::move(stream)));
     Peer& started = *peer;
     peers.emplace(id, std::move(peer));
     started.start();
+    keep_room();
   }
 
-  // Those who connect and say nothing must not keep a probe from its answer, nor cost a slow reader the rest
-  // of a large one.
-  void make_room() {
-    const auto oldest = [this](bool answered) {
-      return std::ranges::find_if(peers, [answered](const auto& each) {
-        return !each.second->ended() && each.second->answered() == answered;
-      });
-    };
-    auto found = oldest(false);
-    if (found == peers.end()) found = oldest(true);
-    if (found != peers.end()) found->second->end();
+  // Idle peers must not keep a probe from its answer. If all peers are busy, new ones wait until one has ended.
+  void keep_room() {
+    const auto is_open = [](const auto& each) { return !each.second->ended(); };
+    bool full = static_cast<size_t>(std::ranges::count_if(peers, is_open)) >= kMaxPeers;
+    if (full) {
+      const auto idle = std::ranges::find_if(
+          peers, [now = now_ns()](const auto& each) { return each.second->is_idle(now); });
+      full = idle == peers.end();
+      if (full)
+        home().timers().arm(room_timer, home().after(kCrowdedLookNs));
+      else
+        idle->second->end();
+    }
+    listener.hold(full);
   }
 
   // Not destroyed inside its own callback: at the end of the turn.
   void forget(uint64_t id) {
-    home().mailbox().post([this, id] { peers.erase(id); });
+    home().mailbox().post([this, id] {
+      peers.erase(id);
+      keep_room();
+    });
   }
 
   void serve(uint64_t id, const net::HttpHead& head);
-  void reply(uint64_t id, std::string text, std::string body = {}) {
+  void reply(uint64_t id, std::string text, Body body = nullptr) {
     const auto found = peers.find(id);
     if (found != peers.end()) found->second->answer(std::move(text), std::move(body));
   }
   std::string base_path() const;
   std::string index_page() const;
   bool shows_page(const net::HttpHead& head) const;
+  void gather(const std::string& target, MonitorPage page, const MonitorQuery& query);
   void serve_overview(uint64_t id, std::string_view query, bool head_only);
   void serve_socket(uint64_t id, const net::HttpHead& head);
 
@@ -247,6 +312,10 @@ struct MonitorHttp::Impl {
   net::TlsScratch tls_scratch;
   std::map<uint64_t, std::unique_ptr<Peer>> peers;  // oldest first
   uint64_t last_id = 0;
+  MemberTimer<Impl> room_timer{*this, &Impl::keep_room};
+  // By path and query, while that page is gathered: the requests that have come since. They share the next answer, so
+  // that nobody gets figures that are older than the request.
+  std::map<std::string, std::vector<Reader>> next_readers;
 };
 
 // What the paths of all endpoints begin with, as in "/nats"; empty: nothing.
@@ -293,7 +362,6 @@ void MonitorHttp::Impl::serve(uint64_t id, const net::HttpHead& head) {
   if (const std::string base = base_path(); !base.empty()) {
     if (!path.starts_with(base)) return not_found();
     path.remove_prefix(base.size());
-    if (path == "/") return not_found();  // the index is at the base path itself
     if (path.empty()) path = "/";
   }
   if (path == "/subscriptionsz") path = "/subsz";
@@ -305,7 +373,14 @@ void MonitorHttp::Impl::serve(uint64_t id, const net::HttpHead& head) {
     return reply(id, response("404 Not Found", kText, "No Raft nodes registered", "", head_only));
   const auto* const found = std::find_if(kPages.begin(), kPages.end(),
                                          [&](const auto& one) { return one.first == path; });
-  if (broker.overview != nullptr && broker.settings()->options.monitor_page) {
+  const bool has_page = broker.overview != nullptr && broker.settings()->options.monitor_page;
+  // The pages that nats-server has are open to every site, as they are there.
+  const bool is_own =
+      path == "/metrics" || (has_page && path == "/overviewz") || (path == "/" && shows_page(head));
+  if (is_own && is_from_other_site(broker.options, head))
+    return reply(id, response("403 Forbidden", kText, "requests from other sites are refused\n", "",
+                              head_only));
+  if (has_page) {
     if (path == "/overviewz") return serve_overview(id, query_text, head_only);
     if (path == "/nats") return serve_socket(id, head);
   }
@@ -332,14 +407,28 @@ void MonitorHttp::Impl::serve(uint64_t id, const net::HttpHead& head) {
   const std::string_view type = page != MonitorPage::metrics ? "application/json"
                                 : open_metrics               ? kOpenMetrics
                                                              : kPrometheusText;
-  answer_page(
-      broker, page, query,
-      [this, id, head_only, type](std::string body) {
-        std::string head_text =
-            response_head("200 OK", type, body.size(), "Access-Control-Allow-Origin: *\r\n");
-        reply(id, std::move(head_text), head_only ? std::string() : std::move(body));
-      },
-      true);
+  const auto [readers, is_first] =
+      next_readers.try_emplace(std::string(path) + '?' + std::string(query_text));
+  readers->second.push_back({id, head_only, type});
+  if (is_first) gather(readers->first, page, query);
+}
+
+void MonitorHttp::Impl::gather(const std::string& target, MonitorPage page,
+                               const MonitorQuery& query) {
+  const auto answer = [this, target, page, query,
+                       readers = std::exchange(next_readers[target], {})](std::string text) {
+    const Body body = std::make_shared<const std::string>(std::move(text));
+    const std::string_view open =
+        page == MonitorPage::metrics ? "" : "Access-Control-Allow-Origin: *\r\n";
+    for (const Reader& each : readers)
+      reply(each.id, response_head("200 OK", each.type, body->size(), open),
+            each.head_only ? nullptr : body);
+    if (next_readers[target].empty())
+      next_readers.erase(target);
+    else
+      gather(target, page, query);
+  };
+  answer_page(broker, page, query, answer, true);
 }
 
 void MonitorHttp::Impl::serve_overview(uint64_t id, std::string_view text, bool head_only) {
@@ -365,6 +454,7 @@ void MonitorHttp::Impl::serve_socket(uint64_t id, const net::HttpHead& head) {
     if (there == peers.end() || there->second->ended()) return;
     std::unique_ptr<net::ByteStream> stream = there->second->give_up();
     peers.erase(there);
+    keep_room();
     if (broker.serve_page) broker.serve_page(std::move(stream));
   });
 }
@@ -387,6 +477,7 @@ Result<void> MonitorHttp::start(net::Loop& loop) {
 void MonitorHttp::close() {
   impl_->listener.close();
   impl_->peers.clear();
+  if (impl_->room_timer.armed()) impl_->home().timers().cancel(impl_->room_timer);
 }
 
 int MonitorHttp::port() const { return impl_->listener.port(); }

@@ -259,8 +259,9 @@ std::vector<StreamOfAccount> unopened_streams(const Broker& broker) {
   std::vector<StreamOfAccount> unopened;
   if (broker.jetstream == nullptr) return unopened;
   for (const js::Manager* const account : broker.jetstream->all())
-    for (std::string& stream : account->catalogue().unopened())
-      unopened.push_back({account->settings().account, std::move(stream)});
+    for (const std::string& stream : account->catalogue().unopened())
+      unopened.push_back(
+          {account->settings().account, stream, account->catalogue().why_unopened(stream)});
   return unopened;
 }
 

@@ -30,7 +30,7 @@ void ask_consumers(const Broker& broker, const MonitorQuery& query,
 std::optional<Error> store_fault(const Broker& broker);
 // [any thread] Streams that the start could not open.
 struct StreamOfAccount {
-  std::string account, stream;
+  std::string account, stream, why;
 };
 std::vector<StreamOfAccount> unopened_streams(const Broker& broker);
 

@@ -8,6 +8,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/health_minute.h"
 #include "server/broker/reactor.h"
+#include "server/monitor/control_groups.h"
 #include "server/monitor/figure_text.h"
 #include "server/monitor/overview_json.h"
 #include "server/monitor/process_usage.h"
@@ -20,12 +21,11 @@ namespace {
 
 constexpr int64_t kFreshNs = kNsPerSecond;  // a picture that is younger is used again
 constexpr int64_t kPatienceNs = 3 * kNsPerSecond;
-constexpr size_t kEvents = 50;
 constexpr size_t kSlowClients = 10, kClientsShown = 100, kStreamsShown = 500, kConsumersShown = 200;
 constexpr uint64_t kSlowFrom = 1 << 20;  // unsent bytes
 constexpr size_t kMaxText = 256;         // of a filter
-// A look at the streams may take a 400th of one core.
-constexpr int64_t kRestFactor = 400;
+// A look at the streams may take a 600th of one core.
+constexpr int64_t kRestFactor = 600;
 constexpr int64_t kRestMostNs = 60 * kNsPerSecond;
 
 int64_t step_ns() { return health_minute_ns() / 6; }
@@ -109,8 +109,28 @@ void Overview::stop() {
 
 void Overview::on_timer() {
   Reactor& home = *broker_.reactors[0];
-  home.timers().arm(timer_, home.after(step_ns()));
+  // At the beginning of each step: a timer that drifts would leave out points of the history.
+  home.timers().arm(timer_, home.after(step_ns() - now_ns() % step_ns()));
+  look_at_process();
   look();
+}
+
+void Overview::look_at_process() {
+  picture_.mem_limit = memory_limit_bytes(kControlGroupRoot, own_control_groups());
+  picture_.open_files_limit = open_files_limit();
+  if (const std::optional<uint64_t> files = open_files_by_kernel())
+    picture_.open_files = *files;
+  else if (!counting_)
+    count_open_files({});
+}
+
+void Overview::count_open_files(OpenFileCount count) {
+  if (stopped_) return;
+  counting_ = !count.step();
+  if (counting_)
+    broker_.reactors[0]->mailbox().post([this, count] { count_open_files(count); });
+  else
+    picture_.open_files = count.files();
 }
 
 void Overview::look() {
@@ -118,7 +138,8 @@ void Overview::look() {
   looking_ = true;
   ClientsWanted slow;
   slow.most = kSlowClients;
-  slow.unsent_from = kSlowFrom;
+  slow.order = ClientOrder::peak;
+  slow.peak_from = kSlowFrom;
   scan_clients(broker_, slow, [this](ClientsSeen clients) {
     if (stopped_) return;
     if (now_ns() < rest_until_ns_) return take(std::move(clients), std::move(picture_.store));
@@ -214,8 +235,9 @@ void Overview::judge_growth(HealthFigures& figures) const {
   figures.disk_full_in_ns = static_cast<int64_t>(std::min(left, 1e9) * 1e9);
 }
 
-void Overview::add_event(int64_t at_ns, Event::Level level, std::string text) {
-  events_.push_front({at_ns, level, std::move(text)});
+void Overview::add_event(int64_t at_ns, Event::Level level, std::string_view text) {
+  events_.push_front({at_ns, level, shortened(text, kEventBytes)});
+  events_.front().text.shrink_to_fit();
   if (events_.size() > kEvents) events_.pop_back();
 }
 
@@ -293,6 +315,8 @@ void Overview::answer(const OverviewQuery& query,
                           });
     case OverviewQuery::View::streams:
       streams.streams = kStreamsShown;
+      streams.consumers = 0;
+      streams.finish = write_list_of_streams;
       break;
     case OverviewQuery::View::stream:
       streams.streams = 1;

@@ -20,6 +20,7 @@
 #include "server/monitor/client_scan.h"
 #include "server/monitor/health_reasons.h"
 #include "server/monitor/history.h"
+#include "server/monitor/process_usage.h"
 #include "server/monitor/stream_figures.h"
 
 namespace pipit {
@@ -47,14 +48,21 @@ class Overview {
     Level level = Level::good;
     std::string text;
   };
+  static constexpr size_t kEvents = 50, kEventBytes = 400;  // longer texts are shortened
+  // The most memory that the history and the events take. An allocation has up to 32 bytes besides its text.
+  static constexpr size_t kKeptBytes =
+      sizeof(History) + kEvents * (sizeof(Event) + kEventBytes + 32);
+  static_assert(kKeptBytes <= size_t{64} * 1024);
+
   // What was found last.
   struct Picture {
     int64_t at_ns = 0;  // Unix time; 0: nothing yet
     HistoryPoint now;
     uint64_t clients = 0, waiting = 0;
     int64_t disk_full_in_ns = -1;  // as HealthFigures has it
-    ClientsSeen seen;              // its `top` are clients for which very much is unsent
+    ClientsSeen seen;              // its `top` are clients for which very much was unsent lately
     StoreFigures store;
+    uint64_t mem_limit = 0, open_files = 0, open_files_limit = 0;  // as of the latest timer
     std::vector<HealthReason> reasons;
   };
 
@@ -72,12 +80,14 @@ class Overview {
 
  private:
   void on_timer();
+  void look_at_process();
+  void count_open_files(OpenFileCount count);
   void answer_all();
   void look();
   void take(ClientsSeen clients, StoreFigures store);
   void note_point(const ClientsSeen& clients);
   void note_events(const HealthFigures& figures);
-  void add_event(int64_t at_ns, Event::Level level, std::string text);
+  void add_event(int64_t at_ns, Event::Level level, std::string_view text);
   void judge_growth(HealthFigures& figures) const;
   void answer(const OverviewQuery& query, const std::function<void(std::string json)>& then);
   int64_t now_ns() const;  // Unix time
@@ -87,7 +97,7 @@ class Overview {
   MemberTimer<Overview> patience_timer_;  // those who wait for a look get the last picture then
   CpuMeter cpu_;
   std::shared_ptr<StreamWatch> streams_;  // used by one look at a time, on its thread
-  bool looking_ = false, stopped_ = false;
+  bool looking_ = false, counting_ = false, stopped_ = false;
   int64_t rest_until_ns_ = 0;  // streams are not looked at before, so that it costs little
   // The traffic at the latest point in the history, and at the latest look.
   Traffic before_, previous_;

@@ -53,11 +53,23 @@ void write_server(JsonWriter& w, const Broker& broker, const Overview::Picture& 
         .field("websocket_tls", o.websocket.tls.enabled());
   w.field("login", settings->login_required(Wire::tcp));
   w.field("max_pending", o.max_pending).field("max_connections", o.max_connections);
+  w.field("mem_limit", now.mem_limit).field("open_files", now.open_files);
+  w.field("open_files_limit", now.open_files_limit);
   w.field("jetstream", now.store.enabled);
   if (now.store.enabled) {
     w.field("store_dir", now.store.folder).field("disk_size", now.store.disk_size);
     w.field("disk_free", now.store.disk_free).field("max_storage", now.store.max_storage);
     w.field("storage", now.store.storage);
+  }
+  w.end_object();
+}
+
+void write_tally(JsonWriter& w, std::string_view name, const Broker& broker,
+                 const SubjectTally& tally) {
+  w.key(name).begin_object().field("count", tally.count);
+  if (tally.count > 0) {
+    w.field("subject", tally.subject).field("account", tally.account);
+    w.field("at", ms(broker.wall_ns(tally.at_ns)));
   }
   w.end_object();
 }
@@ -90,6 +102,7 @@ void write_history(JsonWriter& w, const Overview& overview, uint64_t since) {
   w.end_object();
   w.key("history").begin_object();
   w.field("step", ms(health_minute_ns() / 6)).field("points", uint64_t{History::kPoints});
+  w.field("most_bytes", uint64_t{Overview::kKeptBytes});
   if (history.count() > 0) {
     const uint64_t from = std::max(history.first(), std::min(since, history.last()) + 1);
     w.field("first", from).field("last", history.last());
@@ -181,7 +194,7 @@ void write_clients(JsonWriter& w, std::string_view name,
     w.field("over", wire_name(each.wire));
     w.field("lang", each.lang).field("version", each.version).field("subs", each.subscriptions);
     w.field("in", each.traffic.in_msgs).field("out", each.traffic.out_msgs);
-    w.field("unsent", each.pending_bytes);
+    w.field("unsent", each.pending_bytes).field("pending_peak", each.pending_peak);
     w.field("rtt", static_cast<double>(each.rtt_ns) / kNsPerMs);
     w.field("age", ms(now_ns - each.start_ns)).end_object();
   }
@@ -229,23 +242,35 @@ void write_incidents(JsonWriter& w, const Broker& broker) {
   w.end_array();
 }
 
+void write_found_streams(JsonWriter& w, const StoreFigures& store) {
+  w.field("store_at", ms(store.at_ns)).field("streams_total", store.streams);
+  write_streams(w, store.largest);
+}
+
 void write_list(JsonWriter& w, const Broker& broker, const OverviewQuery& query,
                 const OverviewList& list, int64_t now_ns) {
-  if (query.view == View::overview) return;
+  if (query.view == View::overview || !list.store.list_json.empty()) return;
   w.key("list").begin_object();
   if (query.view == View::clients) {
     write_clients(w, "clients", list.clients.top, now_ns);
     write_accounts(w, broker, list.clients);
     write_incidents(w, broker);
   } else {
-    w.field("streams_total", list.store.streams);
-    write_streams(w, list.store.largest);
+    write_found_streams(w, list.store);
     if (query.view == View::stream) write_consumers(w, list.store.behind);
   }
   w.end_object();
 }
 
 }  // namespace
+
+void write_list_of_streams(StoreFigures& store) {
+  JsonWriter w(store.list_json);
+  w.begin_object();
+  write_found_streams(w, store);
+  w.end_object();
+  store.largest.clear();
+}
 
 std::string overview_json(const Broker& broker, const Overview& overview,
                           const OverviewQuery& query, const OverviewList& list) {
@@ -258,7 +283,10 @@ std::string overview_json(const Broker& broker, const Overview& overview,
   write_history(w, overview, query.since);
   w.field("clients", now.clients).field("streams_total", now.store.streams);
   w.field("consumers_total", now.store.consumers);
+  write_tally(w, "unheard_msgs", broker, now.seen.unheard);
+  write_tally(w, "permission_violations", broker, now.seen.forbidden);
   if (query.view == View::overview) {
+    w.field("store_at", ms(now.store.at_ns));
     write_consumers(w, now.store.behind);
     write_streams(w, now.store.largest);
     write_clients(w, "slow", now.seen.top, now.at_ns);
@@ -274,6 +302,7 @@ std::string overview_json(const Broker& broker, const Overview& overview,
     w.end_array();
   }
   write_list(w, broker, query, list, now.at_ns);
+  if (!list.store.list_json.empty()) out.append(",\"list\":").append(list.store.list_json);
   w.end_object();
   return out;
 }

@@ -11,6 +11,8 @@ struct OverviewList {
   ClientsSeen clients{};
   StoreFigures store{};
 };
+// [any thread] Replaces `store.largest` by its JSON, for the view of all streams. That may be hundreds of kilobytes.
+void write_list_of_streams(StoreFigures& store);
 std::string overview_json(const Broker& broker, const Overview& overview,
                           const OverviewQuery& query, const OverviewList& list);
 

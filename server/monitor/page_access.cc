@@ -40,6 +40,14 @@ net::WsHandshakeRules page_handshake_rules(const Options& options) {
   return rules;
 }
 
+bool is_from_other_site(const Options& options, const net::HttpHead& head) {
+  // Browsers send this by https and to their own machine. It stays true behind a proxy that changes Host.
+  if (const auto site = head.field("Sec-Fetch-Site"))
+    return *site != "same-origin" && *site != "none" && head.field("Sec-Fetch-Dest") != "document";
+  if (!head.field("Host")) return head.field("Origin").has_value();
+  return net::origin_fault(head, page_handshake_rules(options)).has_value();
+}
+
 std::string fault_of_page_client(const Broker& broker, const net::HttpHead& head,
                                  const net::PeerAddress& peer) {
   if (!PIPIT_WEBSOCKET) return "websocket is left out of this build";

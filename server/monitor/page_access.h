@@ -1,4 +1,5 @@
-// Who may connect to /nats of the monitoring port, the WebSocket by which the page shows and sends messages.
+// Which sites may ask for the page and its figures, and who may connect to /nats of the monitoring port, the
+// WebSocket by which the page shows and sends messages.
 //
 // Whoever reaches the monitoring port must not read messages by that alone. So a client has to log in there as a user
 // of the server; no_auth_user does not count. Where the server has no users, only programs on its own machine are let
@@ -17,6 +18,9 @@ struct Options;
 
 // Which pages may connect: this one.
 net::WsHandshakeRules page_handshake_rules(const Options& options);
+// True if a browser sends the request for a page of another site. A link that a person follows from there is no such
+// request, because that site does not get the answer.
+bool is_from_other_site(const Options& options, const net::HttpHead& head);
 // Why a request is refused; empty: it may become a client. [reactor 0]
 std::string fault_of_page_client(const Broker& broker, const net::HttpHead& head,
                                  const net::PeerAddress& peer);

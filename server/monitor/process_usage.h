@@ -1,9 +1,31 @@
-// Memory of this process.
+// Memory and open files of this process, and their limits.
 #pragma once
 #include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
 
 namespace pipit {
 
 int64_t resident_bytes();
+
+// The memory of the machine, or less if a control group limits it. `root` and `membership`: see control_groups().
+uint64_t memory_limit_bytes(const std::string& root, std::string_view membership);
+
+uint64_t open_files_limit();
+// Nothing before Linux 6.2, which does not tell; then OpenFileCount counts them.
+std::optional<uint64_t> open_files_by_kernel();
+
+// Counts open files in steps, each of which takes a fraction of a millisecond.
+class OpenFileCount {
+ public:
+  OpenFileCount();
+  // True if all are counted.
+  bool step();
+  uint64_t files() const { return files_; }
+
+ private:
+  uint64_t next_ = 0, end_, files_ = 0;  // descriptors from next_ to end_ are still to be tried
+};
 
 }  // namespace pipit

@@ -3,6 +3,7 @@
 #pragma once
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -57,15 +58,20 @@ struct StreamFigures {
   int64_t refused_full_ns = 0;        // the latest one, because the stream was full
 };
 
+struct StoreFigures;
+
 // What a look at the streams is to return.
 struct StreamsWanted {
   size_t streams = 4, consumers = 6;  // at most so many in StoreFigures::largest and ::behind
   std::string text = {};  // only streams with this in their name, account or subjects; empty: all
   std::string account = {}, stream = {};  // only this one; empty: all
+  // If set, it is called with the result on the thread that has looked: for work that would hold up a reactor.
+  std::function<void(StoreFigures&)> finish = {};
 };
 
 struct StoreFigures {
   bool enabled = false;  // false: there is no JetStream, and nothing else is set
+  int64_t at_ns = 0;     // of the look
   int64_t took_ns = 0;   // CPU time of the look
   std::string folder;
   uint64_t disk_size = 0, disk_free = 0;
@@ -78,6 +84,7 @@ struct StoreFigures {
   std::vector<ConsumerFigures> behind{};  // the furthest first; those in trouble are among them
   std::vector<StreamFigures> largest{};   // the largest first
   std::vector<StreamFigures> troubled{};  // full ones that refuse messages, and damaged ones
+  std::string list_json = {};             // see write_list_of_streams()
 
   void add(const StreamFigures& stream) {
     ++streams;

@@ -251,6 +251,7 @@ StoreFigures StreamWatch::look(const js::JetStream& jetstream, const StreamsWant
   const Now now{now_ns, start_ns, !wanted.stream.empty()};
   StoreFigures all;
   all.enabled = true;
+  all.at_ns = now_ns;
   all.folder = jetstream.settings().folder;
   all.max_storage = jetstream.settings().max->file.load();
   struct statvfs disk;
@@ -315,6 +316,7 @@ void look_at_streams(Broker& broker, const std::shared_ptr<StreamWatch>& watch,
     const int64_t began = clock_now_ns(CLOCK_THREAD_CPUTIME_ID);
     StoreFigures figures =
         watch->look(jetstream, wanted, broker.start_wall_ns, clock_now_ns(CLOCK_REALTIME));
+    if (wanted.finish) wanted.finish(figures);
     figures.took_ns = clock_now_ns(CLOCK_THREAD_CPUTIME_ID) - began;
     broker.reactors[0]->mailbox().post(
         [then, figures = std::move(figures)]() mutable { then(std::move(figures)); });

@@ -320,6 +320,7 @@ void Device::watch_write() {
 
 void Device::on_writable() {
   reactor_.awake();
+  note_pending_peak();
   blocked_ = false;
   flush();
   if (closing_ && outbound_.empty() && !awaits_end_) hang_up();

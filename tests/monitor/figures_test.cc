@@ -1,15 +1,21 @@
 // What monitoring keeps of the past, and how it words figures.
 #include <doctest/doctest.h>
+#include <fcntl.h>
+#include <unistd.h>
 
 #include <cmath>
+#include <filesystem>
 #include <string>
 #include <vector>
 
 #include "pipit/options.h"
 #include "server/broker/health_minute.h"
 #include "server/broker/incidents.h"
+#include "server/broker/stats.h"
 #include "server/monitor/figure_text.h"
 #include "server/monitor/history.h"
+#include "server/monitor/process_usage.h"
+#include "tests/support/temp_dir.h"
 
 namespace pipit {
 namespace {
@@ -51,6 +57,61 @@ TEST_CASE("figures are worded as people read them") {
   CHECK(span_text(6 * 86400 * kNsPerSecond) == "6 days");
   CHECK(name_text("billing") == "billing");
   CHECK(name_text("\u202eabc") == "\u2068\u202eabc\u2069");
+  CHECK(name_text("a\u2069\u202eb") == "\u2068a\ufffd\u202eb\u2069");
+}
+
+TEST_CASE("the peak of what waits for a client stays for a minute at least, and two at most") {
+  const int64_t minute = health_minute_ns(), start = 1000 * minute;
+  PendingPeak peak;
+  peak.note(900, start + minute - 1);
+  peak.note(100, start + minute - 1);
+  peak.note(500, start + minute);
+  CHECK(peak.bytes(start + 2 * minute - 1) == 900);
+  CHECK(peak.bytes(start + 2 * minute) == 500);
+  CHECK(peak.bytes(start + 3 * minute) == 0);
+}
+
+TEST_CASE("the tallies of reactors are added, and the latest example is kept") {
+  SubjectTally early, late;
+  early.add("a", "A", 1);
+  early.add("b", "A", 2);
+  late.add(std::string(127, 'c') + "\u00e4", "C", 3);
+  late += early;
+  early += late;
+  CHECK(late.count == 3);
+  CHECK(late.subject == std::string(127, 'c') + "\u2026");
+  CHECK(early.account == "C");
+}
+
+TEST_CASE("the limit of memory is the smallest of the control groups and the machine") {
+  const test::TempDir root;
+  for (const char* const folder : {"a/b", "memory/c"})
+    std::filesystem::create_directories(root.path() / folder);
+  root.write("a/memory.max", "2097152\n");
+  root.write("a/b/memory.max", "max\n");
+  root.write("memory/c/memory.limit_in_bytes", "1048576\n");
+  root.write("memory/memory.limit_in_bytes", "9223372036854771712\n");
+  const auto machine = static_cast<uint64_t>(sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE));
+  CHECK(memory_limit_bytes(root.path(), "0::/a/b\n") == 2097152);
+  CHECK(memory_limit_bytes(root.path(), "3:cpu:/\n4:memory:/c\n") == 1048576);
+  CHECK(memory_limit_bytes(root.path(), "4:memory:/\n") == machine);
+  CHECK(memory_limit_bytes(root.path(), "") == machine);
+}
+
+TEST_CASE("open files are counted in steps where the kernel does not tell") {
+  const auto counted = [] {
+    OpenFileCount count;
+    while (!count.step()) {
+    }
+    return count.files();
+  };
+  const uint64_t before = counted();
+  const int low = open("/dev/null", O_RDONLY | O_CLOEXEC), high = fcntl(low, F_DUPFD_CLOEXEC, 900);
+  REQUIRE(high >= 900);
+  CHECK(counted() == before + 2);
+  close(low);
+  close(high);
+  CHECK(counted() == before);
 }
 
 TEST_CASE("failed logins count for ten minutes, and the busiest addresses are remembered") {

@@ -18,6 +18,7 @@ from pathlib import Path
 
 from tests.jetstream.api.backup_test import api
 from tests.jetstream.api.damage_test import flip
+from tests.monitor.spoil_stream import spoil_streams
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import ServerProcess, Skipped, check, equal, tap, wait_until
 
@@ -238,6 +239,24 @@ def damaged_messages():
         await_end(server, "damaged")
 
 
+def a_stream_that_cannot_be_opened():
+    with start() as server:
+        with NatsClient(server.port()) as client:
+            add_stream(client)
+            publish(client)
+        server.stop()
+        spoil_streams(server.folder / "js")
+        server.launch()
+        reason = await_reason(server.ready(), "stream_not_opened", "trouble", healthz=503)
+        equal(reason["what"], "S could not be opened")
+        equal(reason["more"], "Its data is untouched. The reason: its definition cannot be read.")
+        check("'$G > S' could not be recovered" in json.loads(server.get("/healthz")[2])["error"])
+        with NatsClient(server.port()) as client:
+            api(client, "STREAM.DELETE.S")
+        await_end(server, "stream_not_opened")
+        equal(server.get("/healthz")[0], 200)
+
+
 def certificates_that_end():
     with ServerProcess(PIPIT, CONFIG) as folder:
         def certify(days):
@@ -291,4 +310,4 @@ def a_full_disk():
 tap([(case.__name__.replace("_", " "), case) for case in (
     consumers_that_do_not_read, consumers_that_are_too_slow, messages_that_are_given_up, full_streams,
     clients_that_are_cut_off, failed_logins, no_room_for_clients, no_open_files_left, damaged_messages,
-    configurations_that_are_not_taken, certificates_that_end, a_full_disk)], at_once=4)
+    configurations_that_are_not_taken, certificates_that_end, a_stream_that_cannot_be_opened, a_full_disk)], at_once=4)

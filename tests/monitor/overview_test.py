@@ -6,11 +6,14 @@ WebSocket at /nats that lets in only its own page and people who log in.
 """
 import gzip
 import http.client
+import os
+import resource
+import socket
 import sys
 from pathlib import Path
 
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import PATIENCE_S, ServerProcess, WebClient, check, equal, tap, wait_until
+from tests.support.server_process import PATIENCE_S, Client, ServerProcess, WebClient, check, equal, tap, wait_until
 
 PIPIT = str(Path(sys.argv[1]).resolve())
 CONFIG = 'listen: "127.0.0.1:-1"\nhttp: "127.0.0.1:-1"\n'
@@ -64,8 +67,87 @@ def figures():
         equal(len(again["in"]), again["last"] - history["last"])
         equal(server.json("/broker/overviewz?view=clients&text=ME%3C")["list"]["clients"][0]["name"], "<i>me</i>")
         equal(server.json("/broker/overviewz?view=clients&text=you")["list"]["clients"], [])
+        equal([each["name"] for each in server.json("/broker/overviewz?view=streams")["list"]["streams"]], ["S"])
         equal(server.json("/broker/overviewz?view=streams&text=no")["list"]["streams"], [])
         equal(server.json("/broker/overviewz?view=stream&account=$G&stream=S")["list"]["consumers"], [])
+
+
+def the_page_below_a_base_path():
+    with start("http_base_path: /broker\n") as server:
+        for path in ("/broker", "/broker/"):
+            check(gzip.decompress(ask(server, path, Accept_Encoding="gzip")[2]).startswith(b"<!doctype html>"))
+            check(b'href="/broker/varz"' in ask(server, path)[2])
+
+
+def requests_from_other_sites():
+    with start() as server:
+        own = f"http://127.0.0.1:{server.monitor_port()}"
+        foreign = [{"Origin": "http://other.example"}, {"Origin": "null"}, {"Origin": "http://127.0.0.1:1"},
+                   {"Sec_Fetch_Site": "cross-site", "Sec_Fetch_Dest": "script"},
+                   {"Sec_Fetch_Site": "same-site", "Sec_Fetch_Dest": "iframe"}]
+        welcome = [{}, {"Origin": own}, {"Sec_Fetch_Site": "none"},
+                   {"Sec_Fetch_Site": "same-origin", "Origin": "https://proxy.example"},
+                   {"Sec_Fetch_Site": "cross-site", "Sec_Fetch_Dest": "document"}]  # a link
+        for path in ("/", "/overviewz", "/metrics"):
+            for headers in foreign + welcome:
+                status, fields, _ = ask(server, path, Accept_Encoding="gzip", **headers)
+                equal((path, headers, status), (path, headers, 403 if headers in foreign else 200))
+                check("Access-Control-Allow-Origin" not in fields, path)
+        for path in ("/varz", "/healthz"):  # as with nats-server
+            status, fields, _ = ask(server, path, Origin="http://other.example")
+            equal((status, fields["Access-Control-Allow-Origin"]), (200, "*"))
+        with socket.create_connection(("127.0.0.1", server.monitor_port()), timeout=PATIENCE_S) as without_host:
+            without_host.sendall(b"GET /overviewz HTTP/1.0\r\nOrigin: http://other.example\r\n\r\n")
+            check(b" 403 " in without_host.recv(100))
+
+
+def metric(server, name):
+    return int(server.get("/metrics")[2].partition(f"\n{name}{{")[2].partition("\n")[0].rpartition(" ")[2])
+
+
+def messages_that_do_not_arrive():
+    rights = 'permissions { publish { deny: "secret.>" }, subscribe { deny: "hidden" } }'
+    with start(f"reactors: 2\nauthorization {{ users: [{{user: a, password: b, {rights}}}] }}\n") as server:
+        first, second = (Client(server.port(), user="a", **{"pass": "b"}) for _ in range(2))
+        first.send("SUB orders 1\r\nPUB orders 0\r\n\r\nPUB ordres 0\r\n\r\nSUB hidden 2")
+        first.flush()
+        second.flush()  # its reactor has read the clock since
+        second.send("PUB orders 0\r\n\r\nPUB odrers 0\r\n\r\nPUB secret.1 0\r\n")
+        second.flush()
+
+        def tallies():
+            told = server.json("/overviewz")
+            return [(told[name]["count"], told[name].get("subject"), told[name].get("account"))
+                    for name in ("unheard_msgs", "permission_violations")]
+        wait_until(lambda: tallies() == [(2, "odrers", "$G"), (2, "secret.1", "$G")])
+        equal(metric(server, "pipit_clients_unheard_messages"), 2)
+        equal(metric(server, "pipit_clients_permission_violations"), 2)
+
+
+def a_client_that_was_slow():
+    with start('write_deadline: "5m"\n') as server, NatsClient(server.port()) as publisher, \
+         NatsClient(server.port(), name="slow") as slow:
+        slow.subscribe("big")
+        slow.flush()
+        for _ in range(40):
+            publisher.publish("big", b"x" * 500_000)
+        publisher.flush()
+        for _ in range(40):
+            slow.next()
+        [client] = server.json("/overviewz?view=clients&text=slow")["list"]["clients"]
+        check(client["unsent"] < 100 and 5_000_000 < client["pending_peak"] < 21_000_000, client)
+        wait_until(lambda: [each["name"] for each in server.json("/overviewz")["slow"]] == ["slow"])
+
+
+def the_limits_of_the_process():
+    with ServerProcess(PIPIT, CONFIG, preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (200, 200))) as server:
+        told = server.ready().json("/overviewz")["server"]
+        equal(told["open_files_limit"], 200)
+        check(abs(told["open_files"] - len(os.listdir(f"/proc/{server.pid}/fd"))) <= 5, told)
+        check(server.json("/varz")["mem"] < told["mem_limit"] <= os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGESIZE"))
+        equal(metric(server, "pipit_process_open_files_limit"), 200)
+        equal(metric(server, "pipit_process_memory_limit_bytes"), told["mem_limit"])
+        check(metric(server, "pipit_process_open_files") > 3)
 
 
 def questions_that_make_no_sense():
@@ -116,4 +198,6 @@ def messages_without_users():
 
 
 tap([(case.__name__.replace("_", " "), case) for case in (
-    the_page, figures, questions_that_make_no_sense, messages_for_those_who_log_in, messages_without_users)])
+    the_page, figures, the_page_below_a_base_path, requests_from_other_sites, messages_that_do_not_arrive,
+    a_client_that_was_slow, the_limits_of_the_process, questions_that_make_no_sense, messages_for_those_who_log_in,
+    messages_without_users)])

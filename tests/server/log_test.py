@@ -77,8 +77,13 @@ def log_in_utc():
 def log_for_machines():
     # systemd starts services in this way.
     as_service = 'JOURNAL_STREAM=$(stat -Lc %d:%i /proc/self/fd/2) exec "$0" "$@"'
-    with ServerProcess("/bin/sh", args=["-c", as_service, PIPIT, *LOCAL, "--log_json", "-D"]) as server:
+    with ServerProcess("/bin/sh", args=["-c", as_service, PIPIT, *LOCAL, "-m", "-1", "--log_json", "-D"]) as server:
+        port = int(server.wait_log(r"Listening for client connections on \S*:(\d+)")[1])
         server.wait_log(r"Server is ready")
+        Client(port).send("NONSENSE")
+        server.wait_log(r"^<3>.*unknown protocol operation")
+        equal(server.get("/healthz?stream=S")[0], 400)
+        server.wait_log(r"^<4>.*Healthcheck failed")
         _, log = server.stop()
     levels = set()
     for line in log.splitlines():
@@ -87,7 +92,7 @@ def log_for_machines():
         equal(sorted(entry), ["level", "message", "pid", "time"])
         equal(entry["pid"], server.pid)
         levels.add((entry["level"], severity))
-    equal(levels, {("info", "5"), ("debug", "7")})
+    equal(levels, {("error", "3"), ("warning", "4"), ("info", "5"), ("debug", "7")})
 
 
 def debug_and_trace():

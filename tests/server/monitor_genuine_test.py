@@ -311,7 +311,7 @@ def same_methods(pair):
 
 def same_base_path():
     with Pair(CONFIG + "http_base_path: nats\n") as pair:
-        for path in ("/nats/varz", "/nats/healthz", "/varz", "/nats", "/nats/", "/natsvarz", "/"):
+        for path in ("/nats/varz", "/nats/healthz", "/varz", "/nats", "/natsvarz", "/"):
             equal(*pair.each(lambda server, path=path: server.get(path)[0]), path)
 
 

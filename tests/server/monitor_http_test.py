@@ -6,6 +6,8 @@ requests, and more connections than it keeps; and that it goes on answering mean
 """
 import json
 import re
+import resource
+import signal
 import socket
 import sys
 import threading
@@ -13,7 +15,7 @@ import time
 from pathlib import Path
 from urllib.parse import urljoin
 
-from tests.support.server_process import Client, PATIENCE_S, ServerProcess, check, tap
+from tests.support.server_process import Client, PATIENCE_S, ServerProcess, Skipped, check, tap
 
 PIPIT = str(Path(sys.argv[1]).resolve())
 
@@ -155,6 +157,50 @@ def a_long_answer_to_who_does_not_read(server):
         client.close()
 
 
+def a_thousand_scrapers():
+    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    if most < 1500 or int(Path("/proc/sys/net/core/somaxconn").read_text()) < 1024:
+        raise Skipped("the system allows too few connections")
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    config = 'listen: "127.0.0.1:-1"\nhttp: "127.0.0.1:-1"\njetstream { store_dir: "@DIR@/js" }\n'
+    with ServerProcess(PIPIT, config=config).ready() as server:
+        paths = ["/healthz" if i % 100 == 50 else "/metrics" for i in range(1010)]
+        server.send(signal.SIGSTOP)  # so that all are there at once
+        scrapers = [dial(server) for _ in paths]
+        for connection, path in zip(scrapers, paths, strict=True):
+            connection.sendall(f"GET {path} HTTP/1.1\r\nHost: x\r\n\r\n".encode())
+        server.send(signal.SIGCONT)
+        texts = set()
+        for connection, path in zip(scrapers, paths, strict=True):
+            head, _, body = rest(connection).partition("\r\n\r\n")
+            check(status(head) == "HTTP/1.1 200 OK", path, head)
+            check(body.endswith("# EOF\n" if path == "/metrics" else '"ok"}'), path, body[-100:])
+            texts.add(body)
+        # Each text counts the requests so far: the last one was made when all had come, and many were shared.
+        check(any(re.search(r"http_req_stats_metrics\S* 1000\n", text) for text in texts))
+        check(len(texts) < 500, len(texts))
+
+
+def more_who_do_not_read_than_it_keeps():
+    with ServerProcess(PIPIT, config='listen: "127.0.0.1:-1"\nhttp: "127.0.0.1:-1"\n').ready() as server:
+        client = Client(server.port())
+        client.send("\r\n".join(f"SUB {'a' * 1000}.{i} {i}" for i in range(200)))
+        client.flush()
+        stuck = [socket.socket() for _ in range(260)]
+        for connection in stuck:
+            # With small segments the kernel takes only some kilobytes of an answer.
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 536)
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 2048)
+            connection.connect(("127.0.0.1", server.monitor_port()))
+            connection.sendall(b"GET /subsz?subs=1 HTTP/1.1\r\nHost: x\r\n\r\n")
+        alive(server)
+        # The probe got the place of one of them. The others are still served.
+        stuck[-1].settimeout(PATIENCE_S)
+        check(len(json.loads(rest(stuck[-1]).partition("\r\n\r\n")[2])["subscriptions_list"]) >= 200)
+        for connection in [client, *stuck]:
+            connection.close()
+
+
 class SlowReader:
     """Reads a large answer steadily, for longer than the server waits for a request."""
 
@@ -233,6 +279,8 @@ def main():
              ("heads that do not come", start_slowly)]
             + [(name, lambda case=case: case(server)) for name, case in CASES]
             + [("the page's links work with http_base_path", links_below_a_base_path),
+               ("1,000 scrapers at once all get their answer, and so do probes among them", a_thousand_scrapers),
+               ("readers that are stuck make room for a probe", more_who_do_not_read_than_it_keeps),
                ("who reads a large answer steadily gets all of it", reader.has_all),
                ("are cut off in the end", cut_off)])
 

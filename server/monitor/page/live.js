@@ -135,7 +135,7 @@ function showResult() {
 }
 
 views.live = () => {
-  if (!nats) return state() + section(data.server.login ? "Sign in to see and send messages" : "See and send messages", "", login());
+  if (!nats) return state() + section(data.server.login ? "Sign in to see and send messages" : "See and send messages", "", login()) + facts(strayFacts());
   const subject = live.subject;
   const heard = live.error ? `<span class="bad">${esc(live.error)}</span>` : live.paused ? "paused" : live.more ? "more than 100 a second; not all are shown"
     : live.messages.length ? `the latest ${num(Math.min(live.messages.length, kShown))}` : subject ? "nothing has arrived yet" : "";
@@ -144,7 +144,7 @@ views.live = () => {
     live.messages.length ? messageTable(live.messages.slice(0, kShown)) : subject ? "<p>Publish something beside, and it appears here.</p>" : ""}</section>` +
     `<div class="stack"><section><div class="head"><h2>Publish</h2></div><form class="row" id="publish"><label class="wide">Subject<input class="mono" id="to" autocomplete="off" spellcheck="false"></label>` +
     `<label class="whole">Message<textarea id="payload" spellcheck="false"></textarea></label><label class="whole">Headers, one a line<textarea id="headers" class="low" spellcheck="false" placeholder="Nats-Msg-Id: 88415"></textarea></label>` +
-    `<button class="main" type="submit">Publish</button><button type="button" id="request">Request a reply</button><button type="button" id="who">Who would get it?</button></form></section>${showResult()}</div></div>`;
+    `<button class="main" type="submit">Publish</button><button type="button" id="request">Request a reply</button><button type="button" id="who">Who would get it?</button></form></section>${showResult()}${facts(strayFacts())}</div></div>`;
 };
 
 // ---- messages of a stream, by number: that takes them from nobody

@@ -78,6 +78,11 @@ async function ask() {
   clearTimeout(timer);
   timer = setTimeout(ask, view === at.view && args === at.args.join("/") ? 2000 : 0);
 }
+// A broker with many streams looks at them less often than it is asked, so rates go by the time of that look.
+function stamp(part) {
+  for (const key of ["streams", "consumers", "clients", "accounts"])
+    if (Array.isArray(part[key])) for (const row of part[key]) row.seen = part.store_at ?? data.at;
+}
 function take(answer, withList) {
   if (data && data.server.id !== answer.server.id) { Object.assign(hour, { last: 0, rows: {} }); counters.clear(); }
   // What a view other than the overview leaves out stays as it was.
@@ -87,9 +92,9 @@ function take(answer, withList) {
     list = answer.list ?? {};
     listAt = performance.now();
     ++lists;
-    for (const row of [...(list.streams ?? []), ...(list.clients ?? []), ...(list.accounts ?? [])]) row.seen = data.at;
+    stamp(list);
   }
-  for (const row of answer.streams ?? []) row.seen = data.at;
+  stamp(answer);
   forgetOldCounters();
 }
 

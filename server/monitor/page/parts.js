@@ -14,8 +14,9 @@ const ago = ms => Math.max(0, data.at - ms);
 
 // ---- the pace of what only counts up: from two answers
 const counters = new Map();
-function pace(key, count, when = data.at) {
+function pace(key, count, when) {
   const was = counters.get(key);
+  if (when < was?.when) return was.pace;  // another view has had newer figures
   if (!was || count < was.count) { counters.set(key, { count, when }); return undefined; }
   if (when - was.when >= 1500) {
     was.pace = (count - was.count) * 1000 / (when - was.when);
@@ -24,7 +25,7 @@ function pace(key, count, when = data.at) {
   return was.pace;
 }
 function forgetOldCounters() {
-  for (const [key, was] of counters) if (data.at - was.when > 60000) counters.delete(key);
+  for (const [key, was] of counters) if (data.at - was.when > 120000) counters.delete(key);
 }
 
 function keepHour(history) {
@@ -32,7 +33,6 @@ function keepHour(history) {
   if (last === undefined) return;
   for (const key of ["in", "out", "waiting", "clients", "disk", "cpu", "memory"]) {
     const row = hour.rows[key] ??= new Array(kPoints).fill(null);
-    for (let i = Math.max(hour.last + 1, first); i < first; ++i) row.push(null);
     if (hour.last && first > hour.last + 1) row.push(...new Array(Math.min(kPoints, first - hour.last - 1)).fill(null));
     row.push(...history[key]);
     row.splice(0, row.length - kPoints);
@@ -42,7 +42,7 @@ function keepHour(history) {
 
 // ---- why a consumer is where it is
 function why(c) {
-  const read = pace(`read ${c.account} ${c.stream} ${c.name}`, c.delivered), lag = c.oldest ? ago(c.oldest) : 0;
+  const read = reading(c), lag = c.oldest ? ago(c.oldest) : 0;
   if (c.paused) return ["", "paused"];
   if (!c.waiting) {
     const idle = c.delivered_at ? ago(c.delivered_at) : 0;
@@ -58,10 +58,11 @@ function why(c) {
   if (read > (arrive ?? 0) * 1.02) return ["", `catching up, ${span(1000 * c.waiting / (read - (arrive ?? 0)))} to go`];
   return [lag > 300000 ? "warn" : "", "slower than messages arrive"];
 }
+const reading = c => pace(`read ${c.account} ${c.stream} ${c.name}`, c.delivered, c.seen);
 // What comes for a consumer: what it reads, and by how much more waits.
 function arriving(c) {
   const key = `${c.account} ${c.stream} ${c.name}`;
-  return pace(`arrive ${key}`, c.delivered + c.waiting);
+  return pace(`arrive ${key}`, c.delivered + c.waiting, c.seen);
 }
 
 // ---- tables: rows keep their order while pointer or focus is in one

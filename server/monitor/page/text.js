@@ -2,11 +2,12 @@
 // Figures and names as text. A figure keeps its unit and its digits, so that it does not jump about.
 const GB = 2 ** 30, MB = 2 ** 20;
 const esc = text => String(text ?? "").replace(/[&<>"']/g, c => `&#${c.charCodeAt()};`);
-// Of users: it stays what it is, also where it is written from right to left.
-const own = text => `<bdi>${esc(text)}</bdi>`;
+// Of users: it stays what it is, also where it is written from right to left. Marks that begin or end an isolate would
+// let its direction reach the text behind it. Only long words are broken, or a narrow table would break all.
+const own = text => `<bdi${/\S{13}/.test(text) ? ' class="long"' : ""}>${esc(text).replace(/[\u2066-\u2069\u2029]/g, "\ufffd")}</bdi>`;
 const num = n => n === undefined || n === null ? "–" : Math.round(n).toLocaleString("en");
 const figure = n => n < 1e7 ? num(n) : (n / 1e6).toFixed(1) + " M";  // 7 characters at most
-const bytes = (b, unit = b >= GB ? "GB" : b >= MB ? "MB" : "KB") =>
+const bytes = (b, unit = b >= GB ? "GB" : b >= MB ? "MB" : "KB") => unit === "KB" && b > 0 && b < 1024 ? "&lt; 1 KB" :
   (b / { GB, MB, KB: 1024 }[unit]).toFixed(unit === "KB" ? 0 : 1) + " " + unit;
 const two = n => String(n).padStart(2, "0");
 const time = ms => { const t = new Date(ms); return `${two(t.getHours())}:${two(t.getMinutes())}:${two(t.getSeconds())}`; };

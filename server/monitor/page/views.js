@@ -3,8 +3,9 @@
 const rowsOfHour = s => [
   ["Messages in", "in", figure, "/s"], ["Messages out", "out", figure, "/s"],
   ...(s.jetstream ? [["Waiting to be read", "waiting", figure, ""]] : []), ["Clients", "clients", figure, ""],
-  ...(s.jetstream ? [["Disk used", "disk", b => (b / GB).toFixed(1), `GB of ${(s.disk_size / GB).toFixed(0)}`, s.disk_size]] : []),
-  ["CPU", "cpu", v => v.toFixed(0), `% of ${s.cores > 1 ? s.cores + " cores" : "a core"}`], ["Memory", "memory", b => (b / MB).toFixed(0), "MB"]];
+  ...(s.jetstream ? [s.disk_size < 10 * GB ? ["Disk used", "disk", b => num(b / MB), `MB of ${num(s.disk_size / MB)}`, s.disk_size]
+    : ["Disk used", "disk", b => (b / GB).toFixed(1), `GB of ${num(s.disk_size / GB)}`, s.disk_size]] : []),
+  ["CPU", "cpu", v => v.toFixed(0), `% of ${s.cores > 1 ? s.cores + " cores" : "a core"}`], ["Memory", "memory", b => num(b / MB), `MB of ${s.mem_limit < 10 * GB ? num(s.mem_limit / MB) : num(s.mem_limit / GB) + " GB"}`]];
 
 function hourTable() {
   const s = data.server, i = cursor, step = data.history.step, back = (kPoints - 1 - i) * step;
@@ -20,10 +21,10 @@ function hourTable() {
       `<path class="area" d="M${p[0].split(" ")[0]} 100L${p.join("L")}L${p.at(-1).split(" ")[0]} 100z"/><path d="M${p.join("L")}"/>`).join("")}${
       limit ? mark("limit", 0, y(limit), kPoints, y(limit)) : ""}${marks.map(x => mark("event", x.toFixed(1))).join("")}${back ? mark("", i) : ""}</svg>`;
   };
-  const bad = key => data.reasons.some(r => ({ disk: /^(store|disk)/, waiting: /^(stopped|will_miss|unread|slower)$/, clients: /^no_connections$/ })[key]?.test(r.kind));
+  const reasonOf = key => data.reasons.find(r => ({ disk: /^(store|disk)/, waiting: /^(stopped|will_miss|unread|slower)$/, clients: /^no_connections$/ })[key]?.test(r.kind));
   const body = rowsOfHour(s).map(([title, key, show, unit, limit]) => {
     const row = values(key), known = row.filter(v => v !== null);
-    return `<tr><th scope="row">${title} <small>${unit}</small></th><td class="now${bad(key) ? " bad" : ""}">${row[i] === null ? "–" : show(row[i])}</td>` +
+    return `<tr><th scope="row">${title} <small>${unit}</small></th><td class="now${{ trouble: " bad", attention: " warn" }[reasonOf(key)?.level] ?? ""}">${row[i] === null ? "–" : show(row[i])}</td>` +
       `<td class="plot">${plot(row, limit)}</td><td class="n soft wideonly">${known.length ? show(Math.max(...known)) : "–"}</td></tr>`;
   });
   return `<section aria-labelledby="h-hour"><table id="hour"><col class="w1"><col class="w2"><col><col class="w5 wideonly"><thead><tr><th scope="col"><h2 id="h-hour">Last hour</h2></th>` +
@@ -35,18 +36,27 @@ function hourTable() {
 const consumerColumns = (...more) => [
   column("Waiting", c => c.waiting, c => num(c.waiting), "n"),
   column("Oldest", c => c.oldest ? ago(c.oldest) : 0, c => c.waiting && c.oldest ? span(ago(c.oldest)) : "–", "n"),
-  column("Read /s", c => pace(`read ${c.account} ${c.stream} ${c.name}`, c.delivered), c => num(pace(`read ${c.account} ${c.stream} ${c.name}`, c.delivered)), "n wideonly"),
+  column("Read /s", reading, c => num(reading(c)), "n wideonly"),
   column("New /s", arriving, c => num(arriving(c)), "n wideonly"), ...more,
   column("Why", c => why(c)[1], c => { const [css, text] = why(c); return `<span class="${css}">${text}</span>`; })];
 const clientName = column("Client", c => c.name || c.user || c.ip,
   c => `${own(c.name || "without a name")}<small>${c.user ? own(c.user) + " in " : ""}${own(c.account)}</small>`);
 const unsent = column("Unsent", c => c.unsent, c => c.unsent ? bytes(c.unsent, "MB") : "0", "n");
-const ofLimit = column("Of its limit", c => c.unsent, c => share(c.unsent, data.server.max_pending), "n");
+const ofLimit = column("Of its limit", c => c.pending_peak, c => share(c.pending_peak, data.server.max_pending), "n");
+const peak = column("Peak", c => c.pending_peak, c => bytes(c.pending_peak, "MB"), "n");
 const trip = column("Round trip", c => c.rtt, c => c.rtt.toFixed(1) + " ms", "n wideonly");
 const streamLink = s => `<a href="${href("stream", s.account, s.name)}">${own(s.name)}</a>`;
 const newRate = s => pace(`stream ${s.account} ${s.name}`, s.last_seq, s.seen);
 const subjects = s => s.subjects.map(own).join(", ") + (s.more_subjects ? ` and ${num(s.more_subjects)} more` : "");
 const kRefused = { disk: "disk full", storage_limit: "max_file_store", stream_limit: "stream full", too_large: "too large", other: "not as expected" };
+
+const fact = (title, value, unit = "") => `<div><dt>${title}</dt><dd>${value} <small>${unit}</small></dd></div>`;
+// The two usual reasons why nothing arrives: a subject that is misspelt, or forbidden.
+function strayFacts() {
+  const tally = (title, t) => fact(title, num(t.count), t.count ? `last on <code>${own(t.subject)}</code> in ${own(t.account)} at ${time(t.at)}` : "");
+  return tally("Messages that reached nobody", data.unheard_msgs) + tally("Refused by permissions", data.permission_violations);
+}
+const facts = html => `<section><dl class="facts">${html}</dl></section>`;
 
 function happened() {
   const row = e => `<tr><td class="n soft" style="width:6em">${time(e.at)}</td><td>${esc(e.text)}</td></tr>`;
@@ -73,13 +83,14 @@ const asked = () => state() + '<p class="soft">Asking the broker …</p>';
 
 const views = {
   overview() {
+    if (!data.events) return asked();  // the page was opened at another view
     if (!data.clients && !data.streams_total)
       return `${state()}<div class="two">${hourTable()}<div class="stack">${welcome()}${noStreams()}</div></div>`;
     const consumers = data.consumers.slice(0, 6), n = data.consumers_total;
     return `${state()}<div class="two"><div class="stack">${hourTable()}${happened()}</div><div class="stack">${
       n ? section("Consumers", consumers.length < n ? `the ${consumers.length} furthest behind of ${num(n)}` : "", table("behind", "Consumers furthest behind", [
         column("Consumer", c => c.name, c => `<a href="${href("stream", c.account, c.stream)}">${own(c.name)}</a><small>${own(c.stream)}</small>`), ...consumerColumns()], consumers, { column: 2, way: -1 })) : ""}${
-      section("Slow clients", data.slow.length ? "more than 1 MB waits in the broker for them" : "", data.slow.length ? table("slow", "Slow clients", [clientName, column("Address", c => c.ip, null, "wideonly"), unsent, ofLimit, trip], data.slow, { column: 2, way: -1 }) : "<p>None.</p>")}${
+      section("Slow clients", data.slow.length ? "more than 1 MB has waited for them in the last minute" : "", data.slow.length ? table("slow", "Slow clients", [clientName, column("Address", c => c.ip, null, "wideonly"), { ...unsent, css: "n wideonly" }, peak, ofLimit, trip], data.slow, { column: 3, way: -1 }) : "<p>None.</p>")}${
       data.streams_total ? section("Streams", data.streams_total > 4 ? `the 4 largest of ${num(data.streams_total)}` : "", table("largest", "The largest streams", [column("Stream", s => s.name, streamLink),
         column("New /s", newRate, s => num(newRate(s)), "n"), column("Size", s => s.bytes, s => bytes(s.bytes), "n"), column("Of its limit", s => s.max_bytes ? s.bytes / s.max_bytes : 0, s => share(s.bytes, s.max_bytes), "n")], data.streams, { column: 2, way: -1 })) : noStreams()}</div></div>`;
   },
@@ -100,7 +111,6 @@ const views = {
     if (!listAt) return asked();
     const s = list.streams?.find(x => x.account === at.args[0] && x.name === at.args[1]);
     if (!s) return state() + section("No such stream", "", `<p>It may have been deleted. <a href="${href("streams")}">All streams</a></p>`);
-    const fact = (title, value, unit = "") => `<div><dt>${title}</dt><dd>${value} <small>${unit}</small></dd></div>`;
     const rate = newRate(s), left = s.max_bytes && rate > 0 && s.messages ? (s.max_bytes - s.bytes) / (rate * s.bytes / s.messages) * 1000 : 0;
     const then = s.discard_new ? "then new messages are refused" : "then the oldest messages go";
     const refused = Object.entries(s.refused).map(([reason, n]) => `${num(n)} ${kRefused[reason]}`).join(", ");
@@ -118,7 +128,9 @@ const views = {
     if (!listAt) return asked();
     const all = list.clients ?? [], rate = (c, way) => pace(`client ${c.cid} ${way}`, c[way], c.seen);
     const accountRate = (a, way) => pace(`account ${a.name} ${way}`, a[way], a.seen);
-    return `${state()}<section><div class="head"><h2>Clients</h2><span class="soft">${all.length < data.clients ? `${num(all.length)} of ${num(data.clients)}; the broker has sorted them` : ""}</span>${filterBox}</div>${
+    const s = data.server, limits = fact("Connected", num(data.clients), s.max_connections > 0 ? `of ${num(s.max_connections)}` : "") +
+      fact("Open files", num(s.open_files), `of ${num(s.open_files_limit)}`);
+    return `${state()}${facts(limits + strayFacts())}<section><div class="head"><h2>Clients</h2><span class="soft">${all.length < data.clients ? `${num(all.length)} of ${num(data.clients)}; the broker has sorted them` : ""}</span>${filterBox}</div>${
       table("clients", "Clients", [clientName, column("Address", c => c.ip), column("Over", c => c.over, null, "wideonly"), column("Library", c => `${c.lang} ${c.version}`.trim(), null, "wideonly"),
         column("In /s", c => rate(c, "in"), c => num(rate(c, "in")), "n wideonly"), column("Out /s", c => rate(c, "out"), c => num(rate(c, "out")), "n wideonly"), unsent, trip,
         column("Connected for", c => c.age, c => span(c.age), "n wideonly")], all, { column: 6, way: -1 })}</section><div class="two">${

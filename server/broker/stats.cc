@@ -1,0 +1,46 @@
+#include "server/broker/stats.h"
+
+#include <algorithm>
+
+#include "server/broker/health_minute.h"
+
+namespace pipit {
+
+std::string shortened(std::string_view text, size_t most) {
+  if (text.size() <= most) return std::string(text);
+  size_t end = most;
+  while (end > 0 && (static_cast<unsigned char>(text[end]) & 0xc0) == 0x80) --end;
+  return std::string(text.substr(0, end)) + "\u2026";
+}
+
+void SubjectTally::keep(std::string_view its_subject, std::string_view its_account,
+                        int64_t now_ns) {
+  constexpr size_t kSubjectBytes = 128;
+  if (subject != its_subject) subject = shortened(its_subject, kSubjectBytes);
+  account = its_account;
+  at_ns = now_ns;
+}
+
+SubjectTally& SubjectTally::operator+=(const SubjectTally& other) {
+  const uint64_t sum = count + other.count;
+  if (other.count > 0 && (count == 0 || other.at_ns > at_ns)) *this = other;
+  count = sum;
+  return *this;
+}
+
+void PendingPeak::note(uint64_t bytes, int64_t now_ns) {
+  if (const auto minute = static_cast<uint32_t>(now_ns / health_minute_ns()); minute != minute_) {
+    before_ = minute - minute_ == 1 ? latest_ : 0;
+    latest_ = 0;
+    minute_ = minute;
+  }
+  latest_ = static_cast<uint32_t>(std::clamp<uint64_t>(bytes, latest_, UINT32_MAX));
+}
+
+uint64_t PendingPeak::bytes(int64_t now_ns) const {
+  PendingPeak now = *this;
+  now.note(0, now_ns);
+  return std::max(now.latest_, now.before_);
+}
+
+}  // namespace pipit
