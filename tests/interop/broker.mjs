@@ -24,13 +24,14 @@ export class Broker {
 
   // reactors: threads of a Pipit; compression: permessage-deflate; authorization: text of that block;
   // more: text beside the blocks; webMore: text in that for WebSockets; cookies: "user" and "pass" of a page log it in; tls, websocketTls:
-  // texts of such blocks; http, https: monitoring by it; jetstream: with a store that stays over restarts.
+  // texts of such blocks; http, https: monitoring by it; jetstream: with a store that stays over restarts;
+  // program: what is started instead of the broker under test, with the same arguments.
   static async start({ reactors = 1, compression = false, authorization = "", tls = "",
                        websocketTls = "", cookies = false, http = false, https = false, jetstream = false,
-                       more = "", webMore = "" } = {}) {
+                       more = "", webMore = "", program = binary } = {}) {
     const broker = new Broker();
     broker.#options =
-      { reactors, compression, authorization, tls, websocketTls, cookies, http, https, jetstream, more, webMore };
+      { reactors, compression, authorization, tls, websocketTls, cookies, http, https, jetstream, more, webMore, program };
     try {
       await broker.#launch();
     } catch (error) {
@@ -100,7 +101,7 @@ export class Broker {
     writeFileSync(file, this.#config());
     const watcher = watch(this.#directory);
     try {
-      this.#child = spawn(binary, ["-c", file], { stdio: ["ignore", "pipe", "pipe"] });
+      this.#child = spawn(this.#options.program, ["-c", file], { stdio: ["ignore", "pipe", "pipe"] });
       const keep = (chunk) => { this.#log = (this.#log + chunk).slice(-10_000); };
       this.#child.stdout.on("data", keep);
       this.#child.stderr.on("data", keep);

@@ -73,6 +73,18 @@ export class Chromium {
     return Buffer.from(data, "base64");
   }
 
+  // As if the system were set to "dark" or "light".
+  async prefer(scheme) {
+    await this.#call("Emulation.setEmulatedMedia", { features: [{ name: "prefers-color-scheme", value: scheme }] });
+  }
+
+  // What the page keeps: bytes of JavaScript, and nodes, those outside the document too.
+  async memory() {
+    await this.#call("HeapProfiler.collectGarbage");
+    const { usedSize } = await this.#call("Runtime.getHeapUsage");
+    return { bytes: usedSize, nodes: (await this.#call("Memory.getDOMCounters")).nodes };
+  }
+
   // A key of the keyboard, by its name: "Tab", "Enter".
   async press(key) {
     const code = { Tab: 9, Enter: 13 }[key];

@@ -1,7 +1,7 @@
 // The example pages in a real browser, as their visitors use them: several people, pages that go and come
 // back, and a broker that is restarted.
 //
-//   node --test-reporter=tap examples.test.mjs [reactors]
+//   node --test-reporter=tap examples.test.mjs [reactors [tabs of the dashboard [further readers of it]]]
 //
 // With PICTURES=folder it leaves there what the pages look like.
 import * as transport from "@nats-io/transport-node";
@@ -13,7 +13,10 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { isDeepStrictEqual } from "node:util";
+import { WebSocket } from "ws";
 import { Broker } from "./broker.mjs";
 import { isBack } from "./buckets.mjs";
 import { Chromium } from "./chromium.mjs";
@@ -293,27 +296,85 @@ test("the page of notifications catches up after a restart of the broker, and sa
   await chromium.shown("status", "No broker at ws://");
 });
 
-test("prices.py: a page that stands still for a while goes on with the newest prices", async () => {
+// Reads what the page of prices.py reads, at less cost than a tab. It keeps the bytes until it is asked.
+class PriceReader {
+  #chunks = [];
+  #rest = "";
+  #prices = {};
+
+  static async open(page) {
+    const reader = new PriceReader(), { origin, searchParams } = new URL(page);
+    reader.socket = new WebSocket(searchParams.get("server"), { origin });
+    reader.socket.on("message", (chunk) => {
+      if (chunk.includes("PING\r\n")) reader.socket.send("PONG\r\n");
+      reader.#chunks.push(chunk);
+      if (reader.#chunks.length > 1000) reader.prices();
+    });
+    await within(once(reader.socket, "message"), "greeting of the broker");
+    reader.socket.send('CONNECT {"verbose":false}\r\nSUB price.* 1\r\n');
+    return reader;
+  }
+
+  // The newest of each share, by its name.
+  prices() {
+    const text = this.#rest + Buffer.concat(this.#chunks.splice(0)).toString("latin1");
+    for (const [, name, price] of text.matchAll(/MSG price\.(\w+) 1 \d+\r\n(\S+) \d+\r\n/g)) this.#prices[name] = Number(price);
+    this.#rest = text.slice(-64);
+    return this.#prices;
+  }
+}
+
+test("prices.py: every tab and reader ends with the newest prices, also those that stood still", async () => {
+  const [tabCount, readerCount] = [Number(process.argv[3] ?? 2), Number(process.argv[4] ?? 4)];
   const script = fileURLToPath(new URL("../../docs/examples/prices.py", import.meta.url));
   const program = spawn("python3", [script, "--port", "0", "--broker", process.env.PIPIT_SERVER],
                         { stdio: ["ignore", "pipe", "inherit"] });
   const exit = once(program, "close");
+  const tabs = [], readers = [];
+  let waits = true;
   try {
     const [line] = await within(once(createInterface({ input: program.stdout }), "line"), "start of prices.py");
-    await chromium.open(line.split(" ")[0]);
-    await comesTrue("[...shares.values()].every(({ price }) => price > 0)");
-    await look("prices");
+    const page = line.split(" ")[0];
+    while (tabs.length < tabCount) {
+      tabs.push(await chromium.open(page));
+      await comesTrue("[...shares.values()].every(({ price }) => price > 0)");
+      if (tabs.length === 1) await look("prices");
+    }
+    // This tab is too slow, until the broker has dropped prices for it.
     await chromium.evaluate(`(async () => {
       while (dropped() < 2000) {
         for (const end = performance.now() + 700; performance.now() < end;);
         await new Promise((resolve) => setTimeout(resolve));
       }
     })()`);
-    const had = await chromium.evaluate("received");
-    await comesTrue(`received > ${had} + 1000`);
+    while (readers.length < readerCount) readers.push(await PriceReader.open(page));
+    const comesAbout = (what, probe) => within((async () => { while (waits && !await probe()) await sleep(50); })(), what);
+    await comesAbout("a price of each share", () => readers.every((one) => Object.keys(one.prices()).length === 500));
+    // The market closes while a tab and a reader stand still.
+    readers.at(-1).socket.pause();
+    await chromium.evaluate(`void setTimeout(() => { for (const end = performance.now() + 1000; performance.now() < end;); })`);
+    await sleep(700);
+    program.kill("SIGSTOP");
+    readers.at(-1).socket.resume();
+    await comesAbout("the same prices everywhere", async () => {
+      const newest = readers[0].prices();
+      for (const tab of tabs) {
+        chromium.show(tab);
+        const drawn = await chromium.evaluate("Object.fromEntries([...shares].map(([name, { drawn }]) => [name, drawn]))");
+        if (!isDeepStrictEqual(drawn, newest)) return false;
+      }
+      return readers.every((one) => isDeepStrictEqual(one.prices(), newest));
+    });
   } finally {
+    waits = false;
+    for (const { socket } of readers) socket.terminate();
     program.kill("SIGTERM");
+    program.kill("SIGCONT");
     equal((await within(exit, "end of prices.py"))[0], 0);
+    for (const tab of tabs) {
+      chromium.show(tab);
+      await chromium.evaluate(`setTimeout(() => { location.href = "about:blank"; }), 0`);
+    }
   }
 });
 

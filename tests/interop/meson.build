@@ -50,7 +50,9 @@ if node.found()
     env: interop_env, depends: pipit, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 200)
   test('interop events', node, args: ['--test-reporter=tap', files('events.test.mjs')], env: interop_env, depends: pipit,
     suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 200)
-  test('interop page', node, args: ['--test-reporter=tap', files('page.test.mjs')], env: interop_env, depends: pipit,
+  test('interop page', node, args: ['--test-reporter=tap', files('page.test.mjs')],
+    env: interop_env + (sanitized ? {} : {'PIPIT_SHORT_MINUTES': short_minutes.full_path()}),
+    depends: [pipit] + (sanitized ? [] : [short_minutes]),
     suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 200)
   test('interop web_port', node, args: ['--test-reporter=tap', files('web_port.test.mjs')],
     env: {'WEB_PORT': examples['web_port'].full_path()}, depends: examples['web_port'],

@@ -1,29 +1,42 @@
 // The page of the monitoring port in a real browser, with a real broker behind it: what it shows of an empty broker and
-// of a busy one, names that look like markup, the keyboard alone, a telephone's width, and messages.
+// of a busy one, names that look like markup, the keyboard alone, a telephone's width, and messages; reasons of health,
+// a proxy that ends TLS, and a week in accelerated time.
 //
-//   node --test-reporter=tap page.test.mjs
+//   node --test-reporter=tap page.test.mjs [seconds that the week takes]
 //
+// Cases in accelerated time need PIPIT_SHORT_MINUTES=build/.../tests/monitor/pipit_short_minutes.
 // With PICTURES=folder it leaves there what the page looks like.
 import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
 import { deepEqual, equal, match, ok } from "node:assert/strict";
+import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { webcrypto } from "node:crypto";
+import { once } from "node:events";
 import { writeFileSync } from "node:fs";
+import { createServer } from "node:net";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
 import { Broker } from "./broker.mjs";
+import { Certificates } from "./certificates.mjs";
 import { Chromium } from "./chromium.mjs";
+import { within } from "./deadline.mjs";
 
 globalThis.crypto ??= webcrypto;
 const kEvil = `<img src=x onerror="document.title='taken'"> &"'\u202etxt.exe`;
 const broker = await Broker.start({ jetstream: true, http: true });
 const url = broker.monitorUrl;
-const chromium = await Chromium.start();
+const certificates = new Certificates();
+const chromium = await Chromium.start([`--ignore-certificate-errors-spki-list=${certificates.serverSpki}`]);
+const shortMinutes = process.env.PIPIT_SHORT_MINUTES;
+const accelerated = { skip: !shortMinutes && "PIPIT_SHORT_MINUTES is not set" };
 let client;
 after(async () => {
   await chromium.close();
   await client?.close();
   await broker.close();
+  certificates.remove();
 });
 
 // Resolves with the text of the element once it matches.
@@ -41,7 +54,9 @@ async function look(name) {
   for (const width of [390, 1360]) {
     const picture = await chromium.picture(width, width < 500 ? 1600 : 1100);
     if (process.env.PICTURES) writeFileSync(join(process.env.PICTURES, `${name}-${width}.png`), picture);
-    equal(await chromium.evaluate("document.documentElement.scrollWidth"), width, `width of ${name}`);
+    ok(await chromium.evaluate("document.documentElement.scrollWidth") <= width, `width of ${name}`);
+    deepEqual(await chromium.evaluate(`[...document.querySelectorAll(".scroll")]
+      .filter((one) => one.scrollWidth > one.clientWidth).map((one) => one.id)`), [], `tables of ${name} that scroll`);
   }
 }
 
@@ -59,7 +74,11 @@ test("names are text, whatever they look like", async () => {
   await manager.streams.add({ name: "ORDERS", subjects: ["orders.>"] });
   await manager.consumers.add("ORDERS", { durable_name: "billing", ack_policy: "explicit" });
   for (let i = 0; i < 20; ++i) await jetstream(client).publish("orders.5.created", JSON.stringify({ id: i, note: kEvil }));
-  await shows("#behind", /billing/);
+  const long = "L".repeat(120);
+  await manager.streams.add({ name: long, subjects: [long], max_msgs: 1, discard: "new" });
+  await manager.consumers.add(long, { durable_name: long, ack_policy: "explicit" });
+  for (let i = 0; i < 2; ++i) await client.request(long, "", { timeout: 60_000 });
+  await shows("main", /LLL is full and refuses messages[^]*billing/);
   await look("busy");
   await go("#/clients");
   ok((await shows("#clients", /onerror/)).includes(kEvil));
@@ -68,6 +87,44 @@ test("names are text, whatever they look like", async () => {
   await go("#/streams");
   await shows("#streams", /ORDERS[^]*20/);
   await look("streams");
+  await manager.streams.delete(long);
+});
+
+test("the page is dark as the system is, until the person chooses", async () => {
+  const colours = () => chromium.evaluate(`(({ backgroundColor, color }) => [backgroundColor, color].map((one) =>
+    one.match(/\\d+/g).every((part) => part < 64) ? "dark" : "light"))(getComputedStyle(document.body))`);
+  await go("#/");
+  await shows("#behind", /billing/);
+  deepEqual(await colours(), ["light", "dark"]);
+  await chromium.prefer("dark");
+  deepEqual(await colours(), ["dark", "light"]);
+  await shows("#theme", /Light/);
+  await look("busy-dark");
+  await chromium.evaluate("document.getElementById('theme').click()");
+  deepEqual(await colours(), ["light", "dark"]);
+  await chromium.open(url + "#/stream/%24G/ORDERS");
+  await chromium.prefer("dark");
+  deepEqual(await colours(), ["light", "dark"]);
+  // It was opened at another view, and has no figures of the overview yet.
+  await shows("#of", /billing/);
+  await chromium.evaluate(`location.hash = "#/"; go()`);
+  await shows("#behind", /billing/);
+});
+
+test("the page names subjects that reach nobody, and a name cannot turn the text behind it", async () => {
+  client.publish("ordres.\u2069\u202e<b>5");
+  await go("#/clients");
+  match(await shows(".facts", /ordres/), /Open files\s+\d+ of [\d,]+\s+Messages that reached nobody\s+1 last on ordres\.\ufffd\u202e<b>5 in \$G/);
+  await look("unheard");
+});
+
+test("rates stay what they are while the broker repeats its last look at the streams", async () => {
+  deepEqual(await chromium.evaluate(`[[0, 0, 0], [4000, 4000, 400], [6000, 4000, 400], [8000, 8000, 800]].map(([at, looked, count]) => {
+    const now = Date.now() - Date.now() % 1e7 + 2e7, consumer = { name: "steady", delivered: count };
+    take({ ...data, at: now + at, store_at: now + looked, consumers: [consumer], history: { step: 10000 } });
+    return reading(consumer) ?? null;
+  })`), [null, 100, 100, 100]);
+  await chromium.open(url);
 });
 
 test("messages are watched, published and read again", async () => {
@@ -121,4 +178,194 @@ test("a broker that does not answer is told of, and seen again", async () => {
   match(await shows("#state", /No answer/), /has not answered since/);
   await broker.restart();
   await shows("#state", /Healthy/);
+});
+
+// Runs `work` with a broker of its own, which the page shows, and a client of it.
+async function withBroker(options, work) {
+  const own = await Broker.start({ jetstream: true, http: true, ...options });
+  let connection;
+  try {
+    connection = await connect({ servers: own.url, name: `billing ${kEvil}`, maxReconnectAttempts: -1, reconnectTimeWait: 20 });
+    await work(own, connection, await jetstreamManager(connection, { timeout: 60_000 }));
+  } finally {
+    await chromium.evaluate(`setTimeout(() => { location.href = "about:blank"; }), 0`);
+    await connection?.close();
+    await own.close();
+  }
+}
+function script(name, text) {
+  writeFileSync(certificates.path(name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
+  return certificates.path(name);
+}
+// Does `step` again and again until `promise` is settled.
+async function until(promise, step) {
+  let over = false;
+  promise.catch(() => {}).then(() => { over = true; });
+  while (!over) await step();
+  return promise;
+}
+const healthz = async (own) => (await fetch(`${own.monitorUrl}/healthz`)).status;
+
+test("a consumer that has stopped is told of until it reads again", accelerated, () =>
+  withBroker({ program: shortMinutes }, async (own, connection, manager) => {
+    await manager.streams.add({ name: "ORDERS", subjects: ["orders"] });
+    await manager.consumers.add("ORDERS", { durable_name: "billing", ack_policy: "explicit", max_ack_pending: 2 });
+    for (let i = 0; i < 5; ++i) await jetstream(connection).publish("orders", "", { timeout: 60_000 });
+    const held = [];
+    let onMessage = (message) => held.push(message);
+    connection.subscribe("worker", { callback: (_, message) => onMessage(message) });
+    connection.publish("$JS.API.CONSUMER.MSG.NEXT.ORDERS.billing", "10", { reply: "worker" });
+    await chromium.open(own.monitorUrl);
+    match(await shows("#reasons", /billing has stopped reading ORDERS/), /Look into the logs of .*billing <img/);
+    await shows("#behind", /2 of 2 unac/);
+    equal(await chromium.evaluate("document.title.slice(0, 12)"), "✕ In trouble");
+    equal(await healthz(own), 200);
+    await look("stopped");
+    onMessage = (message) => message.respond("+ACK");
+    held.forEach(onMessage);
+    await shows("#state", /Healthy/);
+    await shows("main", /Over: billing has stopped reading ORDERS/);
+  }));
+
+const unshare = ["--user", "--map-root-user", "--mount"];
+test("a disk that fills up is told of until there is room again",
+  { skip: accelerated.skip || (spawnSync("unshare", [...unshare, "true"]).status !== 0 && "no file system can be mounted here") }, () => {
+    // The store is beside the configuration, on a disk that only the broker sees.
+    const program = script("small_disk", `store=$(dirname "$2")/store; mkdir -p "$store"
+      exec unshare ${unshare.join(" ")} sh -c 'mount -t tmpfs -o size=64m none "$0" && exec "$@"' "$store" "${shortMinutes}" "$@"`);
+    return withBroker({ program }, async (own, connection, manager) => {
+      await manager.streams.add({ name: "SENSORS", subjects: ["sensors"] });
+      const store = (bytes) => jetstream(connection).publish("sensors", new Uint8Array(bytes), { timeout: 60_000 });
+      await chromium.open(own.monitorUrl);
+      // Each step takes a share of the room, so the disk is always about to be full, but not full.
+      const told = await until(shows("#reasons", /The disk is full in about/), async () => {
+        const { server } = await (await fetch(`${own.monitorUrl}/overviewz`)).json();
+        if (server.disk_free < 8e6) await manager.streams.purge("SENSORS");
+        else await store(Math.min(Math.ceil(server.disk_free / 100), 1e6));
+        await sleep(50);
+      });
+      match(told, /Give SENSORS a limit/);
+      match(await shows("#hour", /Disk used/), /Disk used\s+MB of 64/);
+      equal(await healthz(own), 200);
+      await look("disk");
+      await manager.streams.purge("SENSORS");
+      await shows("#state", /Healthy/);
+    });
+  });
+
+test("a stream that could not be opened is told of until it is deleted", () =>
+  withBroker({}, async (own, connection, manager) => {
+    await manager.streams.add({ name: "ORDERS", subjects: ["orders"] });
+    const { server } = await (await fetch(`${own.monitorUrl}/overviewz`)).json();
+    await own.stop();
+    execFileSync("python3", [fileURLToPath(new URL("../monitor/spoil_stream.py", import.meta.url)),
+                             server.store_dir.replace(/\/jetstream$/, "")]);
+    await own.restart();
+    await chromium.open(own.monitorUrl);
+    match(await shows("#reasons", /ORDERS could not be opened/), /its definition cannot be read/);
+    equal(await healthz(own), 503);
+    await look("unopened");
+    const again = await connect({ servers: own.url });
+    await again.request("$JS.API.STREAM.DELETE.ORDERS", "", { timeout: 60_000 }).finally(() => again.close());
+    await shows("#state", /Healthy/);
+    equal(await healthz(own), 200);
+  }));
+
+test("the page works below a base path, directly and behind nginx that ends TLS", async () => {
+  const own = await Broker.start({ http: true, more: "http_base_path: /broker", authorization: "user: ann, password: secret" });
+  // nginx inherits a socket whose port the kernel has chosen.
+  const socket = createServer().listen(0, "127.0.0.1");
+  await once(socket, "listening");
+  const { port } = socket.address(), folder = certificates.path("");
+  writeFileSync(join(folder, "nginx.conf"), `daemon off; pid nginx.pid; events {}
+    http {
+      access_log off;
+      proxy_max_temp_file_size 0;
+      ${["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((what) => `${what}_temp_path ${what};`).join(" ")}
+      server {
+        listen 127.0.0.1:${port} ssl;
+        ssl_certificate server.pem;
+        ssl_certificate_key server.key;
+        location /broker/ {
+          proxy_pass ${own.monitorUrl};
+          proxy_http_version 1.1;
+          proxy_set_header Upgrade $http_upgrade;
+          proxy_set_header Connection "upgrade";
+          proxy_set_header Host $http_host;
+        }
+      }
+    }`);
+  const nginx = spawn("nginx", ["-p", folder, "-c", "nginx.conf", "-e", "stderr"], {
+    env: { PATH: `${process.env.PATH}:/usr/sbin`, NGINX: "3;" }, stdio: ["ignore", "ignore", "inherit", socket._handle.fd] });
+  const exit = once(nginx, "close");
+  socket.close();
+  try {
+    for (const address of [`${own.monitorUrl}/broker`, `https://localhost:${port}/broker/`]) {
+      await chromium.open(`${address}#/live/news`);
+      await shows("#state", /Healthy/);
+      await chromium.evaluate(`document.getElementById("user").value = "ann";
+        document.getElementById("password").value = "secret";
+        document.getElementById("login").requestSubmit()`);
+      await shows("main", /Watch a subject/);
+      await chromium.evaluate(`document.getElementById("to").value = "news";
+        document.getElementById("payload").value = "it arrives";
+        document.getElementById("publish").requestSubmit()`);
+      await shows(".messages", /it arrives/);
+    }
+  } finally {
+    nginx.kill("SIGTERM");
+    await own.close();
+    await within(exit, "end of nginx");
+  }
+});
+
+test("a page that is open for a week, while clients and streams come and go, keeps no more than at first", accelerated, () => {
+  const kWeekMs = 7 * 86400_000, weekMs = 1000 * Number(process.argv[2] ?? 4), speed = kWeekMs / weekMs;
+  const program = script("fast_week", `PIPIT_MINUTE_NS=${Math.round(60e9 / speed)} exec "${shortMinutes}" "$@"`);
+  // Each visitor takes the last place, which is a reason of health and so makes events.
+  return withBroker({ program, more: "max_connections: 2" }, async (own, connection, manager) => {
+    await chromium.open(own.monitorUrl);
+    await shows("main", /Last hour/);
+    // The page takes its time from the broker's answers, so those are accelerated too.
+    await chromium.evaluate(`{
+      const plain = take, start = data.at, later = (ms) => ms && start + (ms - start) * ${speed};
+      take = (answer, withList) => {
+        for (const part of [answer, answer.list ?? {}]) part.store_at = later(part.store_at);
+        plain({ ...answer, at: later(answer.at) }, withList);
+      };
+    }`);
+    const seen = (view, isFull) => chromium.evaluate(`(async () => {
+      do {
+        while (asking) await new Promise((resolve) => setTimeout(resolve, 1));
+        at = { view: "${view}", args: [] };
+        listAt = 0;
+        await ask();
+      } while (data.reasons.some(({ kind }) => kind === "no_connections") !== ${isFull});
+    })()`);
+    let round = 0;
+    // At least so many rounds, so that a slow machine sees as much come and go.
+    async function live(rounds, ms) {
+      for (const end = performance.now() + ms; rounds-- > 0 || performance.now() < end;) {
+        const name = `S${++round}`, visitor = await connect({ servers: own.url, name: `visitor ${round}` });
+        await manager.streams.add({ name, subjects: [name], storage: "memory" });
+        await manager.consumers.add(name, { durable_name: name, ack_policy: "explicit" });
+        await visitor.request(name, "", { timeout: 60_000 });
+        await seen("clients", true);
+        await visitor.close();
+        await seen("overview", false);
+        await manager.streams.delete(name);
+      }
+      const { mem } = await (await fetch(`${own.monitorUrl}/varz`)).json();
+      return { ...await chromium.memory(), mem, ...await chromium.evaluate(`({ counters: counters.size,
+        points: Math.max(...Object.values(hour.rows).map((row) => row.length)), events: data.events.length })`) };
+    }
+    const first = await live(25, weekMs / 7), last = await live(35, weekMs * 6 / 7);
+    const told = JSON.stringify({ round, first, last });
+    equal(last.points, 360, told);
+    equal(last.events, 50, told);
+    ok(last.counters <= 30, told);
+    ok(last.nodes < first.nodes + 500, told);  // reasons and marks in the plots come and go
+    ok(last.bytes < first.bytes + 1e6, told);
+    ok(last.mem < first.mem + 4e6, told);
+  });
 });
