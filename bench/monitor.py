@@ -1,0 +1,152 @@
+#!/usr/bin/env python3
+"""Measures what monitoring costs a server with 10,000 connections and 1,000 streams, each with a consumer that is behind.
+
+    PYTHONPATH=. python3 bench/monitor.py PIPIT [FIGURE ...]
+
+Figures: scrape, page, held, memory. All together take less than two minutes. CPU time is what the server uses more than
+when nobody asks, so other programs hardly matter for it. The time for which a reactor is held is a round trip, and
+needs a quiet machine.
+"""
+
+import functools
+import json
+import resource
+import select
+import socket
+import statistics
+import sys
+import time
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack
+from pathlib import Path
+
+from tests.support.nats_client import NatsClient
+from tests.support.server_process import ServerProcess
+
+CONNECTIONS, STREAMS = 10_000, 1_000
+# With one reactor, all connections and consumers are where monitoring runs.
+CONFIG = """
+listen: "127.0.0.1:-1", http: "127.0.0.1:-1", reactors: 1
+jetstream { store_dir: "@DIR@/store" }
+"""
+# The page asks every 2 s. For each view: its query, every how many questions it adds that, and the questions to measure.
+VIEWS = {
+    "overview": ("", 1, 5),
+    "streams": ("&view=streams", 5, 5),
+    "one stream": ("&view=stream&account=$G&stream=S1", 1, 5),
+    "clients": ("&view=clients", 2, 5),
+}
+OVERVIEW = "/overviewz?since=18446744073709551615"  # an open page has the history already
+Row = tuple[str, float, float, str]  # what, figure, limit, unit
+
+
+def fill(server: ServerProcess, stack: ExitStack) -> None:
+    client = stack.enter_context(NatsClient(server.port()))
+    for i in range(STREAMS):
+        consumer = {"stream_name": f"S{i}", "config": {"durable_name": "reader", "ack_policy": "explicit"}}
+        for subject, body in (
+            (f"$JS.API.STREAM.CREATE.S{i}", {"name": f"S{i}", "subjects": [f"s.{i}"]}),
+            (f"$JS.API.CONSUMER.DURABLE.CREATE.S{i}.reader", consumer),
+            (f"s.{i}", {"number": i}),
+        ):
+            answer = json.loads(client.request(subject, json.dumps(body)).data)
+            if "error" in answer:
+                raise SystemExit(f"{subject}: {answer['error']}")
+    port = server.port()
+    for i in range(CONNECTIONS):
+        connection = stack.enter_context(socket.create_connection(("127.0.0.1", port)))
+        connection.sendall(f'CONNECT {{"verbose":false,"name":"client-{i}"}}\r\nSUB c.{i} 1\r\nPING\r\n'.encode())
+    time.sleep(3)  # the server sends each new client a PING after 2 s
+    if server.json("/varz")["connections"] <= CONNECTIONS:
+        raise SystemExit("the server has refused connections")
+
+
+def cpu_ns(server: ServerProcess) -> int:
+    return sum(int((task / "schedstat").read_text().split()[0]) for task in Path(f"/proc/{server.pid}/task").iterdir())
+
+
+@functools.cache
+def percent_when_nobody_asks(server: ServerProcess) -> float:
+    before, start = cpu_ns(server), time.monotonic()
+    time.sleep(10)  # the server looks at itself once in that time
+    return (cpu_ns(server) - before) / (time.monotonic() - start) / 1e7
+
+
+def percent_of_a_core(server: ServerProcess, paths: list[str], every_s: float) -> float:
+    anyway = percent_when_nobody_asks(server)
+    before, start = cpu_ns(server), time.monotonic()
+    for done, path in enumerate(paths, 1):
+        if server.get(path)[0] != 200:
+            raise SystemExit(f"{path} is refused")
+        time.sleep(max(start + done * every_s - time.monotonic(), 0))
+    return (cpu_ns(server) - before) / (time.monotonic() - start) / 1e7 - anyway
+
+
+def scrape(server: ServerProcess) -> Iterator[Row]:
+    yield "CPU of a scrape every 5 s", percent_of_a_core(server, ["/metrics"] * 4, 5), 1, "% of a core"
+
+
+def page(server: ServerProcess) -> Iterator[Row]:
+    for view, (query, every, count) in VIEWS.items():
+        paths = [OVERVIEW + (query if i % every == 0 else "") for i in range(count)]
+        yield f"CPU of an open page: {view}", percent_of_a_core(server, paths, 2), 0.5, "% of a core"
+
+
+def longest_round_trip_ms(server: ServerProcess, client: NatsClient, path: str) -> float:
+    """Of a client that sends one PING after the other while the server works on `path`."""
+    longest = 0.0
+    with socket.create_connection(("127.0.0.1", server.monitor_port())) as browser:
+        answer = select.poll()
+        answer.register(browser, select.POLLIN)
+        client.flush()
+        start = time.perf_counter()
+        browser.sendall(f"GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
+        while not answer.poll(0) or browser.recv(1 << 20):
+            client.flush()
+            longest = max(longest, time.perf_counter() - start)
+            start = time.perf_counter()
+    return longest * 1000
+
+
+def held(server: ServerProcess) -> Iterator[Row]:
+    with NatsClient(server.port()) as client:
+        for view, (query, _, _) in VIEWS.items():
+            longest = []
+            for _ in range(5):
+                time.sleep(1.01)  # for a second the server answers with the figures that it has
+                longest.append(longest_round_trip_ms(server, client, OVERVIEW + query))
+            yield f"a reactor is held by the page: {view} (median of 5)", statistics.median(longest), 1, "ms"
+
+
+def memory(server: ServerProcess) -> Iterator[Row]:
+    """The history has a fixed size, and the events are bounded in number and length. The server adds that up."""
+    if most := server.json(OVERVIEW)["history"].get("most_bytes"):
+        yield "memory of history and events, at most", most / 1024, 64, "KB"
+
+
+FIGURES: dict[str, Callable[[ServerProcess], Iterator[Row]]] = {
+    "scrape": scrape,
+    "page": page,
+    "held": held,
+    "memory": memory,
+}
+
+
+def main() -> None:
+    if len(sys.argv) < 2 or not set(sys.argv[2:]) <= set(FIGURES):
+        raise SystemExit(__doc__)
+    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    if most < CONNECTIONS + 200:
+        raise SystemExit(f"{CONNECTIONS + 200} open files are needed, and {most} are allowed")
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    with ServerProcess(sys.argv[1], CONFIG) as server, ExitStack() as stack:
+        fill(server.ready(), stack)
+        print("| what | figure | limit | |\n|---|---|---|---|")
+        for name in sys.argv[2:] or FIGURES:
+            for what, figure, limit, unit in FIGURES[name](server):
+                verdict = "reached" if figure <= limit else "missed"
+                print(f"| {what} | {figure:.2f} {unit} | {limit} {unit} | {verdict} |", flush=True)
+
+
+if __name__ == "__main__":
+    main()
