@@ -45,10 +45,12 @@ if sodium.found() or tls_found
 endif
 mqtt_files = files('mqtt/mqtt_absent.cc')
 if get_option('mqtt').allowed()
-  mqtt_files = files('mqtt/catch_up.cc', 'mqtt/collector.cc', 'mqtt/device.cc', 'mqtt/device_deliver.cc', 'mqtt/device_login.cc', 'mqtt/device_publish.cc', 'mqtt/device_queue.cc', 'mqtt/device_release.cc',
-                     'mqtt/device_subscribe.cc', 'mqtt/front.cc', 'mqtt/message_headers.cc', 'mqtt/records.cc', 'mqtt/retained.cc',
-                     'mqtt/service.cc', 'mqtt/session_record.cc', 'mqtt/sessions.cc', 'mqtt/stream_answers.cc', 'mqtt/stream_port.cc', 'mqtt/stream_reader.cc',
-                     'mqtt/upkeep.cc', 'mqtt/wills.cc')
+  mqtt_files = files('mqtt/catch_up.cc', 'mqtt/collector.cc', 'mqtt/device.cc', 'mqtt/device_deliver.cc',
+                     'mqtt/device_login.cc', 'mqtt/device_publish.cc', 'mqtt/device_queue.cc', 'mqtt/device_subscribe.cc',
+                     'mqtt/filters.cc', 'mqtt/front.cc', 'mqtt/load.cc', 'mqtt/memory_queues.cc', 'mqtt/message_headers.cc',
+                     'mqtt/open_session.cc', 'mqtt/open_session_releases.cc', 'mqtt/queues.cc', 'mqtt/records.cc',
+                     'mqtt/retained.cc', 'mqtt/service.cc', 'mqtt/session_record.cc', 'mqtt/sessions.cc',
+                     'mqtt/stream_look.cc', 'mqtt/stream_port.cc', 'mqtt/stream_reader.cc', 'mqtt/upkeep.cc', 'mqtt/wills.cc')
 endif
 certificate_files = files('accounts/callout/certificate_names' + (tls_found ? '' : '_absent') + '.cc')
 # The library's own, in two halves: what runs with every message, or for each of 100,000 users of a

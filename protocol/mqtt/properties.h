@@ -53,6 +53,7 @@ enum class PropertyPlace : uint8_t {
 // What clients send. The texts are views of the packet.
 struct Properties {
   bool has(Property property) const { return (seen >> static_cast<unsigned>(property) & 1U) != 0; }
+  void forget(Property property) { seen &= ~(uint64_t{1} << static_cast<unsigned>(property)); }
 
   uint64_t seen = 0;  // a bit for each Property
   uint32_t message_expiry = 0, session_expiry = 0, will_delay = 0,

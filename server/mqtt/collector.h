@@ -1,8 +1,10 @@
-// Collector: messages of streams for MQTT clients that are away.
+// Collector: listens in place of sessions, and copies into their queues what no publisher puts there:
 //
-// What a NATS client publishes to a stream is as safe as an MQTT message with QoS 1. While a session with such a
-// subscription has no connection, the collector listens in its place and stores a copy in $MQTT_msgs. A client that is
-// connected gets the message itself.
+// - What a NATS client publishes to a stream. It is as safe as an MQTT message with QoS 1, so it takes the same way to each
+//   session with such a subscription, whether its client is connected or not.
+// - Messages with QoS 1 and 2 for shared subscriptions. The collector is the member of the queue group for each such
+//   session, and prefers those whose client is connected.
+//
 // It also hears of retained messages that NATS clients set by publishing to $MQTT.rmsgs.
 //
 // One for each account, on the first reactor, which owns it.
@@ -11,34 +13,37 @@
 #include <functional>
 #include <map>
 #include <mutex>
+#include <set>
 #include <string>
 #include <string_view>
+#include <tuple>
+#include <utility>
 #include <vector>
 
 #include "server/broker/endpoint.h"
-#include "server/buffers/outgoing.h"
 #include "server/mqtt/session.h"
 
 namespace pipit::mqtt {
 
+class Realm;
+
 class Collector final : public Endpoint {
  public:
-  // `retained` is called inside a delivery with each retained message that a NATS client sets.
-  using Retained = std::function<void(const proto::Message& message)>;
-  // The subjects of the account's streams.
-  using Streams = std::function<std::vector<std::string>()>;
-  // Stores a message. Called outside of deliveries.
-  using Copy = std::function<void(std::string_view subject, std::string_view headers,
-                                  std::string_view payload)>;
-  static Collector& open(Reactor& reactor, const Account& account, Retained retained,
-                         Streams streams, Copy copy, std::function<void()> closed);
-  Collector(Reactor& reactor, uint32_t slot, uint64_t cid, const Account& account,
-            Retained retained, Streams streams, Copy copy, std::function<void()> closed);
+  // `closed` is called when the reactor closes it.
+  static Collector& open(Reactor& reactor, Realm& realm, std::function<void()> closed);
+  Collector(Reactor& reactor, uint32_t slot, uint64_t cid, Realm& realm,
+            std::function<void()> closed);
 
-  // [the reactor] Messages that were not given to `copy` yet.
-  bool has_collected() const { return !collected_.empty(); }
-  // [any thread] The client of this session is away, or back. In effect when this returns.
-  void listen_for(const Session& session, bool is_away);
+  // [any thread] A session wants other things than before. In effect when this returns.
+  void change(std::string_view client_id, const std::vector<Wish>& before,
+              const std::vector<Wish>& now, bool is_present);
+  // [any thread] The client that has these wishes has come or gone.
+  void be_present(std::string_view client_id, const std::vector<Wish>& wishes, bool is_present);
+
+  // [the reactor] Whether there are copies that are not on the disk.
+  bool is_copying() const { return !collected_.empty() || copying_ > 0; }
+  // [the reactor] Whether it has copied a message of a stream since the last call.
+  bool has_copied() { return std::exchange(has_copied_, false); }
 
   // Endpoint
   Delivered deliver(const router::SubRef& ref, const proto::Message& message,
@@ -48,24 +53,38 @@ class Collector final : public Endpoint {
   bool send_lame_duck() override { return false; }
 
  private:
+  // A session as a member of a queue group: the group, its pattern, and the hash of the client id.
+  using Seat = std::tuple<std::string, std::string, std::string>;
+  struct Collected {
+    HeldMessage held;
+    std::string hash;  // of the one client that gets it; empty: all do that want it
+  };
+
   void on_held() override {}
   void on_released() override {}
   void on_close() override;
   size_t pending_bytes() const override { return 0; }
   const net::PeerAddress& peer() const override;
+  void add(const Wish& wish, const std::string& hash, bool is_present);
+  void remove(const Wish& wish, const std::string& hash);
+  Delivered deliver_shared(uint32_t number, const proto::Message& message,
+                           const net::SlabRef& slab);
 
-  const Retained retained_;
-  const Streams streams_;
-  const Copy copy_;
+  Realm& realm_;
   const std::function<void()> closed_;
-  const uint32_t heard_since_;  // the generation of its SubRefs, which have no subscriptions here
-  std::mutex mutex_;            // of what follows
-  std::map<std::string, uint32_t, std::less<>>
-      wanted_by_;  // patterns, and how many sessions have them
+  // The generation of its SubRefs, which have no subscriptions here. SubRef::sub is the number of a seat, or 0.
+  const uint32_t heard_since_;
+  std::mutex mutex_;                                        // of what follows
+  std::map<std::string, uint32_t, std::less<>> wanted_by_;  // patterns, and how many have them
+  std::map<Seat, uint32_t> numbers_;
+  std::map<uint32_t, Seat> seats_;
+  std::set<Seat> present_;
+  uint32_t last_number_ = 0;
   // Of the reactor:
-  int64_t looked_ns_ = 0;  // at the streams
-  std::vector<std::string> stream_subjects_;
-  std::vector<HeldMessage> collected_;
+  std::vector<Collected> collected_;
+  std::string last_taker_;  // the hash of who has got the message of an absent member last
+  size_t copying_ = 0;
+  bool has_copied_ = false;
 };
 
 }  // namespace pipit::mqtt

@@ -1,7 +1,6 @@
 #include "server/mqtt/device.h"
 
 #include <algorithm>
-#include <chrono>
 #include <cstring>
 #include <utility>
 
@@ -53,8 +52,7 @@ Device::Device(Reactor& reactor, uint32_t slot, uint64_t cid, Wire wire)
       idle_timer_(*this, &Device::on_idle_timer),
       write_timer_(*this, &Device::on_write_timer),
       last_read_ns_(reactor.now_ns()),
-      max_payload_(reactor.settings().options.max_payload),
-      window_(static_cast<uint16_t>(reactor.settings().options.mqtt.max_ack_pending)) {
+      max_payload_(reactor.settings().options.max_payload) {
   wants_.echo = wants_.headers = true;
 }
 
@@ -120,9 +118,13 @@ bool Device::close_as_surplus() {
   return true;
 }
 
-int64_t Device::now_s() const {
-  const auto now = std::chrono::system_clock::now().time_since_epoch();
-  return std::chrono::duration_cast<std::chrono::seconds>(now).count();
+Origin Device::origin() const { return {cid_, slot_, reactor_.index()}; }
+
+// There are packet ids for so many of each kind.
+void Device::take_window() {
+  const uint32_t most = reactor_.settings().options.mqtt.max_ack_pending;
+  window_ = std::min(receive_maximum_,
+                     static_cast<uint16_t>(std::clamp<uint32_t>(most, 1, kLastQueuedId - 2)));
 }
 
 // ---- What comes.
@@ -232,19 +234,8 @@ void Device::on_acknowledgement(Packet type, std::string_view body) {
   if (const Reason why = read_acknowledgement(body, version_, ack); why != Reason::success)
     return fail(why, "an acknowledgement that is not valid");
   if (type == Packet::pubrel) return on_release(ack.packet_id);
-  const auto flight = std::ranges::find(flights_, ack.packet_id, &Flight::packet_id);
-  if (type == Packet::pubrec && !is_error(ack.reason)) {
-    if (flight != flights_.end()) return release_flight(*flight);
-    return send(
-        acknowledgement(Packet::pubrel, version_, ack.packet_id, Reason::packet_id_not_found));
-  }
-  if (flight == flights_.end()) return;
-  const std::string settled = std::move(flight->ack);
-  if (&*flight != &flights_.back()) *flight = std::move(flights_.back());
-  flights_.pop_back();
-  if (!settled.empty()) port()->publish(settled, {}, {});
-  send_waiting();
-  ask_for_more();
+  if (type == Packet::pubrec && !is_error(ack.reason)) return on_received(ack.packet_id);
+  end_flight(ack.packet_id);
 }
 
 void Device::on_disconnect(std::string_view body) {
@@ -286,8 +277,7 @@ void Device::flush() {
       sends_will_ = false;
       end_session();
     }
-    if ((!settled_.empty() || wants_more_) && !closing_) send_settled();
-    if (!releasing_.empty() && !closing_) save_releases();
+    if (kept_ != nullptr && kept_->has_work && !closing_) tend_queue();
   }
   if (finished_) return;
   if (!outbound_.empty()) {
@@ -298,12 +288,9 @@ void Device::flush() {
   }
   last_slab_.reset();
   last_body_ = nullptr;
-  if (waiting_ != nullptr && !blocked_ && !closing_ && may_send(waiting_->front().qos)) {
-    // In the next turn, as others have work, too.
-    reactor_.mailbox().post([home = &reactor_, self = Origin{cid_, slot_, reactor_.index()}] {
-      if (Endpoint* const found = home->find(self)) static_cast<Device*>(found)->send_waiting();
-    });
-  }
+  // In the next turn, as others have work, too.
+  if (!blocked_ && !closing_ && may_send_waiting())
+    reactor_.mailbox().post(on_me([](Device& device) { device.send_waiting(); }));
 }
 
 // As for clients of NATS: what was pending when the stream took less than all must be gone in time.
@@ -332,7 +319,8 @@ void Device::on_write_timer() {
 }
 
 size_t Device::pending_bytes() const {
-  return outbound_.pending() + waiting_bytes_ + (finished_ ? 0 : stream_->held_bytes());
+  return outbound_.pending() + (waiting_ == nullptr ? 0 : waiting_->bytes) +
+         (finished_ ? 0 : stream_->held_bytes());
 }
 
 // ---- Its life.
@@ -370,7 +358,7 @@ void Device::on_close() {
   reactor_.timers().cancel(idle_timer_);
   reactor_.timers().cancel(write_timer_);
   if (!awaits_end_) stream_->pause_reading();
-  waiting_.reset();
+  if (kept_ == nullptr) waiting_.reset();
   // A will cannot be published inside a delivery.
   if (reactor_.delivery().busy()) {
     sends_will_ = true;
@@ -394,16 +382,8 @@ void Device::end_session() {
   if (will_ != nullptr && state_ == State::open) publish_will();
   if (!holds_session_) return;
   holds_session_ = false;
-  const bool kept = realm_->records().is_kept() && state_ == State::open;
-  if (kept) return_flights();
-  if (kept && is_recorded_ && session_expiry_s_ == 0) {
-    Session over;
-    over.client_id = details().name;
-    over.consumer = consumer_;
-    realm_->records().drop_session(*port(), over);
-  }
-  realm_->sessions().release(details().name, {cid_, slot_, reactor_.index()},
-                             state_ == State::open ? save_session() : nullptr, reactor_.now_ns());
+  if (kept_ != nullptr) return leave_session();
+  realm_->sessions().release(details().name, origin(), nullptr, reactor_.now_ns());
 }
 
 void Device::hang_up() {
@@ -432,6 +412,13 @@ void Device::yield_session() {
 void Device::on_settings(const Settings& before) {
   const Settings& now = reactor_.settings();
   take_limits(admitted_to_ == nullptr ? AccountLimits() : broker_.limits_of(account()));
+  if (state_ == State::open && !closing_) {
+    const uint16_t window = window_;
+    take_window();
+    if (window_ > window) reactor_.mailbox().post(on_me([](Device& me) { me.send_waiting(); }));
+    if (kept_ != nullptr && now.options.mqtt.ack_wait_ns != before.options.mqtt.ack_wait_ns)
+      save_session(nullptr);
+  }
   if (state_ != State::open || now.login_version == before.login_version) return;
   if (!by_settings_) {
     const LoginProof* const proof = details_ == nullptr ? nullptr : details_->proof.get();

@@ -8,8 +8,7 @@
 //   device_publish.cc    what it publishes, its will
 //   device_subscribe.cc  filters, retained messages
 //   device_deliver.cc    what it is sent
-//   device_queue.cc      messages that JetStream keeps
-//   device_release.cc    the end of messages with QoS 2 that it was sent
+//   device_queue.cc      the queue of its session
 #pragma once
 #include <cstdint>
 #include <deque>
@@ -17,8 +16,10 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
+#include <unordered_set>
 #include <vector>
 
 #include "protocol/mqtt/packets.h"
@@ -28,6 +29,7 @@
 #include "server/buffers/inbound.h"
 #include "server/buffers/outbound.h"
 #include "server/mqtt/device_guard.h"
+#include "server/mqtt/open_session.h"
 #include "server/mqtt/session.h"
 #include "server/mqtt/wills.h"
 #include "transport/byte_stream.h"
@@ -36,7 +38,7 @@
 namespace pipit::mqtt {
 
 class Realm;
-class StreamPort;
+struct StoredPublish;
 
 class Device final : public Endpoint, private net::StreamHandler {
  public:
@@ -60,6 +62,8 @@ class Device final : public Endpoint, private net::StreamHandler {
   void yield_session();
   // [Sessions] The session that this device waited for is there.
   void collect_session();
+  // [OpenSession] PUBREL may be sent for these packet ids, and others may be free again.
+  void on_releases(const std::vector<uint16_t>& saved);
 
   // Endpoint
   Delivered deliver(const router::SubRef& ref, const proto::Message& message,
@@ -77,33 +81,64 @@ class Device final : public Endpoint, private net::StreamHandler {
   using Reason = proto::mqtt::Reason;
   using Version = proto::mqtt::Version;
 
+  // Messages of the queue have packet ids up to this one, which follow from their sequences: a message has the same id
+  // after a restart of the server, and a client that had it with QoS 2 knows it by that. Others have the ids above.
+  static constexpr uint16_t kLastQueuedId = 32768;
+  static uint16_t packet_id_of(uint64_t stream_seq) {
+    return static_cast<uint16_t>(stream_seq % kLastQueuedId + 1);
+  }
+
+  // How a subscription gets messages with QoS 1 and 2.
+  enum class Way : uint8_t {
+    live,   // from their publisher
+    joins,  // it is new, and the queue is being told of it
+    moves,  // the same for one that had QoS 0: it gets them live with QoS 0 meanwhile
+    queue,
+  };
   // What was granted for a subscription, by the slot of its record.
   struct Granted {
     uint32_t id = 0;  // the subscription identifier; 0: none
     uint8_t qos = 0;
-    bool no_local = false, retain_as_published = false;
-    bool leading_wildcard = false;  // topics that begin with '$' do not match
-    bool parent = false;  // the record for "a" that a filter "a/#" has beside that for "a.>"
-    bool shared = false;
-    bool queue = false;  // no filter, but what JetStream delivers for the session
+    Way way = Way::live;
+    bool no_local : 1 = false, retain_as_published : 1 = false;
+    bool leading_wildcard : 1 = false;  // topics that begin with '$' do not match
+    bool parent : 1 = false;  // the record for "a" that a filter "a/#" has beside that for "a.>"
+    bool shared : 1 = false;
   };
-  // A message on its way to the client.
+  // A message on its way to the client; see DueMessage.
   struct Sending {
     const proto::Message& message;
     const net::SlabRef& slab;
     uint8_t qos = 0;
     bool retain = false;
-    uint32_t subscription_id = 0;
-    const std::vector<uint32_t>* more_ids = nullptr;  // of other subscriptions that match
+    std::span<const uint32_t> subscription_ids = {};
+    uint64_t stream_seq = 0;
+    uint16_t packet_id = 0;
+    bool duplicate = false, is_state = false;
   };
   struct Waiting {
-    proto::Message message;
-    net::SlabRef slab;
-    uint8_t qos;
-    bool retain;
-    uint32_t subscription_id;
-    // The payload of a retained message is shared by all who wait for it.
-    size_t weight() const { return sizeof(Waiting) + (retain ? 0 : message.payload.size()); }
+    std::deque<DueMessage> messages;
+    size_t bytes = 0, states = 0;
+  };
+  // Messages that were sent live while the queue was told of a subscription. It may have them, too.
+  struct Moved {
+    std::unordered_multiset<size_t> keys;  // as content_key()
+    uint64_t until_seq = UINT64_MAX;       // later ones of the queue are not among them
+    bool is_open = true;                   // more may come
+  };
+  // What a device has whose session outlives the connection, or has done so before.
+  struct Kept {
+    enum class Queue : uint8_t { closed, opens, open };
+    std::shared_ptr<OpenSession> open;
+    std::vector<uint64_t> settled;  // messages that the queue may forget; for flush()
+    std::unique_ptr<Moved> moved;
+    uint64_t last_seq = 0;    // that the queue has sent on this connection
+    uint32_t asked = 0;       // messages that it was asked for and has not sent
+    uint32_t generation = 0;  // of the SubRef by which it sends; 0: there is none
+    Queue queue = Queue::closed;
+    bool has_work = false;     // for flush()
+    bool repeats = false;      // the queue has sent a message again since it was asked
+    bool saves_again = false;  // in a second
   };
 
   // Endpoint
@@ -135,10 +170,11 @@ class Device final : public Endpoint, private net::StreamHandler {
   void watch_write();
   void hang_up();
   void end_session();
+  Origin origin() const;
+  void take_window();
   void arm_idle_timer(int64_t delay_ns);
   void on_idle_timer();
   void on_write_timer();
-  int64_t now_s() const;  // Unix time
 
   // device_login.cc
   void on_connect(std::string_view body);
@@ -157,7 +193,9 @@ class Device final : public Endpoint, private net::StreamHandler {
   void pace(size_t size);
   void on_pace_timer() { release(kHoldPace); }
   void join();
-  void begin(const std::shared_ptr<Session>& session);
+  void claim_session();
+  void take_session(const std::shared_ptr<Session>& former, bool is_over);
+  void begin(bool resumes);
   void refuse(Reason why, std::string_view what, proto::CloseReason reason);
   void expire_at(int64_t unix_ns);
 
@@ -167,13 +205,19 @@ class Device final : public Endpoint, private net::StreamHandler {
   // Is the topic one of the server's own?
   bool is_reserved(std::string_view topic, bool to_read = false) const;
   void publish_packet(const proto::mqtt::PublishPacket& packet);
+  ReceivedPublishes& received();
   void receive(uint16_t packet_id, ReceivedPublish&& publish);
   void save_received(uint16_t packet_id);
   void on_release(uint16_t packet_id);
+  void finish_release(uint16_t packet_id, const std::string& error);
   void publish_one(const proto::Message& message, const net::SlabRef& slab, uint8_t qos,
                    bool retain);
   void keep_retained(std::string_view subject);
   void publish_will();
+  // For a message that publish_one() has routed. Null: nothing of it is to be stored.
+  std::shared_ptr<StoredPublish> to_store(const proto::Message& message, const net::SlabRef& slab,
+                                          uint8_t qos);
+  void count_stored(const std::string& error);
   friend class pipit::Endpoint;
   static constexpr bool kByWire = true;
   void accept_publish() override;
@@ -185,57 +229,55 @@ class Device final : public Endpoint, private net::StreamHandler {
   void on_subscribe(std::string_view body);
   void finish_subscribe(const Subscribing& subscribing);
   void on_unsubscribe(std::string_view body);
-  Reason add_filter(const proto::mqtt::RequestedFilter& requested, uint32_t id, bool restored);
+  void end_moves(Subscribing& subscribing, const std::string& error);
+  Reason add_filter(const proto::mqtt::RequestedFilter& requested, uint32_t id, Way way);
+  Way way_of(const proto::mqtt::RequestedFilter& requested);
+  void remember_filter(std::string_view filter, Way before);
   bool listen_to(std::string_view pattern, std::string_view queue, const std::string& sid,
                  const Granted& granted);
   bool remove_filter(std::string_view filter);
   void send_retained(std::string_view filter, const Granted& granted);
   void look_for_overlaps(std::string_view pattern);
-  void restore(const Session& session);
-  std::shared_ptr<Session> save_session();
 
   // device_deliver.cc
-  bool deliver_once(const SubscriptionRecord& sub, const proto::Message& message,
-                    const net::SlabRef& slab, uint64_t origin_cid, Sending& sending);
+  bool is_for(const Granted& granted, std::string_view subject, bool is_own) const {
+    return !(granted.no_local && is_own) && !(granted.leading_wildcard && subject.front() == '$');
+  }
   // Sends it now, or keeps it until the client has acknowledged enough others.
   void send_or_keep(const Sending& sending);
+  bool may_send(uint8_t qos, uint64_t stream_seq) const;
+  void transmit(const Sending& sending);
   // False: nothing was written, because the message has expired or is too large for the client.
-  bool write_publish(const Sending& sending, uint16_t packet_id, bool duplicate);
-  // Whether this message comes from the consumer of the session as well, now or when the queue is open.
-  bool is_queued(const Granted& granted, uint8_t qos) const {
-    return qos > 0 && !granted.shared && !consumer_.empty();
-  }
-  bool may_send(uint8_t qos) const { return qos == 0 || flights_.size() < window_; }
+  bool write_publish(const Sending& sending, uint16_t packet_id);
   void send_waiting();
+  bool may_send_waiting() const;
   uint16_t next_packet_id();
+  static DueMessage due_of(const Sending& sending, HeldMessage held);
+  static Sending sending_of(const DueMessage& due);
 
   // device_queue.cc
-  bool keeps_messages() const;
-  StreamPort* port();
+  Session& session() const { return kept_->open->session(); }
+  StreamPort& port();
   std::function<void()> on_me(std::function<void(Device&)> then);
+  void resume();
+  // Saves the session, opens its queue, and calls `then` unless the device has closed. `then` may be null.
+  void save_session(std::function<void(Device&, const std::string& queue_error)> then);
+  void save_later();
   void open_queue();
+  void rewind_queue(const QueueState* queue);
+  void close_queue();
+  std::string inbox() const;
   void ask_for_more();
-  Delivered deliver_stored(SubscriptionRecord& sub, const proto::Message& message,
-                           const net::SlabRef& slab);
-  void settle(std::string ack);
-  void send_settled();
-  void return_flights();
-  void recover_flights();
-  void inherit_queue(const std::vector<std::string>& consumers);
-  void save_subscriptions(bool consumer_too,
-                          std::function<void(Device&, const std::string& error)> then);
-  // `received_seq`: as StoredPublish.
-  void store(const proto::Message& message, const net::SlabRef& slab, uint8_t qos, bool retain,
-             proto::mqtt::Packet ack, uint16_t packet_id, uint64_t received_seq = 0);
-  void stored(proto::mqtt::Packet ack, uint16_t packet_id, const std::string& error);
-
-  // device_release.cc
-  // PUBREC has come.
-  void release_flight(Flight& flight);
-  void save_releases();
-  void settle_releases(const std::vector<uint16_t>& packet_ids);
-  void confirm_release(uint64_t stream_seq);
-  void settle_release(uint16_t packet_id, uint64_t stream_seq, const std::string& ack);
+  Delivered deliver_stored(const proto::Message& message, const net::SlabRef& slab);
+  void take_queued(const proto::Message& message, const net::SlabRef& slab, uint64_t seq,
+                   bool duplicate);
+  bool match_queued(Sending& sending, bool shared, std::vector<uint32_t>& ids);
+  bool was_sent_live(const Sending& sending);
+  void settle(uint64_t seq);
+  void tend_queue();
+  void on_received(uint16_t packet_id);
+  void end_flight(uint16_t packet_id);
+  void leave_session();
 
   static constexpr uint8_t kHoldSession = 64, kHoldStore = 128;
   static constexpr uint8_t kRefusalsLogged = 16;
@@ -251,47 +293,39 @@ class Device final : public Endpoint, private net::StreamHandler {
   int64_t max_payload_;
 
   std::vector<Granted> granted_;
-  std::vector<SessionSubscription> kept_;  // of a session that outlives the connection
-  std::vector<Flight> flights_;
-  std::unique_ptr<std::deque<Waiting>> waiting_;
-  size_t waiting_bytes_ = 0;  // see Waiting::weight()
+  std::unique_ptr<Kept> kept_;        // null: its session began and ends with the connection
+  std::vector<Flight> flights_;       // the oldest first
+  std::unique_ptr<Waiting> waiting_;  // null: nothing waits
   std::unique_ptr<WillMessage> will_;
-  std::unique_ptr<ReceivedPublishes> received_;
+  std::unique_ptr<ReceivedPublishes> received_;  // if there is no `kept_`
   std::unique_ptr<std::map<uint16_t, std::string>> aliases_;
-  net::SlabRef last_slab_;  // of the message that deliver_once() has sent last
+  net::SlabRef last_slab_;  // of the message that overlapping filters have matched last
   const char* last_body_ = nullptr;
   std::string mapped_;  // the subject of the message under way, if a mapping has changed it
   const Sending* publishing_ = nullptr;  // the message under way
-  std::string consumer_, inbox_;         // of $MQTT_msgs, and where it delivers; empty: none
-  std::vector<std::string> settled_;     // acknowledgements for JetStream
-  std::vector<uint16_t> releasing_;      // packet ids whose release is not on the disk
-  std::vector<Flight> settling_;  // released; JetStream has not confirmed their acknowledgement
-  uint64_t consumer_start_ = 0;   // as Session::consumer_start
-  int64_t attached_ns_ = 0;       // Unix time since which it gets what is published
-  uint32_t asked_ = 0;            // messages that the consumer was asked for and has not sent
-  uint32_t unstored_ = 0;         // publishes that wait for the disk
+  uint32_t unstored_ = 0;                // publishes that wait for the disk
   uint32_t session_expiry_s_ = 0;
-  uint32_t max_packet_ = 0;  // that the client takes; 0: any
-  uint16_t window_;          // messages with QoS 1 and 2 that may be unacknowledged
+  uint32_t max_packet_ = 0;                // that the client takes; 0: any
+  uint16_t receive_maximum_ = UINT16_MAX;  // as the client has said
+  uint16_t window_ = 1;                    // messages with QoS 1 and 2 that may be unacknowledged
   uint16_t keep_alive_s_ = 0;
-  uint16_t last_packet_id_ = 0;
+  uint16_t last_packet_id_ = kLastQueuedId;
   State state_ = State::expects_connect;
   Version version_ = Version::v311;
-  uint8_t refusals_ = 0;          // that are in the log
-  bool wants_more_ : 1 = false;   // messages of the consumer
-  bool is_recorded_ : 1 = false;  // JetStream has a record of the session
+  uint8_t refusals_ = 0;  // that are in the log
   bool clean_start_ : 1 = true;
   bool holds_session_ : 1 = false;  // as Sessions knows it, or waits for it
   bool by_settings_ : 1 = true;
   bool unnamed_ : 1 = false;        // it gave no credentials
   bool is_named_here_ : 1 = false;  // its client id is the server's choice
   bool blocked_ : 1 = false;
-  bool overlaps_ : 1 = false;    // two filters may match one message
-  bool sends_will_ : 1 = false;  // it closes, and the will is due
-  bool awaits_end_ : 1 = false;  // it has left, and closes the connection itself
-  bool refused_ : 1 = false;     // the message under way
-  bool saves_releases_ : 1 = false;
-  bool proxied_ : 1 = false;  // the known address may be that of a proxy
+  bool overlaps_ : 1 = false;      // two filters may match one message
+  bool sends_will_ : 1 = false;    // it closes, and the will is due
+  bool awaits_end_ : 1 = false;    // it has left, and closes the connection itself
+  bool refused_ : 1 = false;       // the message under way
+  bool is_retained_ : 1 = false;   // the message under way has changed Retained
+  bool has_no_local_ : 1 = false;  // one of its subscriptions
+  bool proxied_ : 1 = false;       // the known address may be that of a proxy
 };
 
 }  // namespace pipit::mqtt

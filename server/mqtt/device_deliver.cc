@@ -2,7 +2,9 @@
 // others.
 #include <algorithm>
 #include <cstring>
+#include <optional>
 #include <utility>
+#include <vector>
 
 #include "protocol/mqtt/topics.h"
 #include "protocol/subject.h"
@@ -10,6 +12,7 @@
 #include "server/broker/reactor.h"
 #include "server/mqtt/device.h"
 #include "server/mqtt/message_headers.h"
+#include "server/mqtt/own_copy.h"
 #include "server/mqtt/service.h"
 
 namespace pipit::mqtt {
@@ -21,27 +24,70 @@ namespace {
 // Bytes pending after which a device is flushed within a turn, and after which retained messages wait for the next one.
 constexpr size_t kFlushedEarly = 64 * 1024, kRetainedAhead = 1024 * 1024;
 
+size_t weight_of(const DueMessage& due) {
+  return sizeof(DueMessage) + (due.is_state ? 0 : due.held.message.payload.size());
+}
+
 }  // namespace
 
+// A client gets one copy for all its filters that match, with the highest QoS of them.
 Delivered Device::deliver(const router::SubRef& ref, const proto::Message& message,
                           const net::SlabRef& slab, uint64_t origin_cid) {
+  if (kept_ != nullptr && ref.generation == kept_->generation) return deliver_stored(message, slab);
   SubscriptionRecord* const sub = wanted(ref, message.subject, origin_cid);
   if (sub == nullptr) return Delivered::no;
   const Granted& granted = granted_[sub->slot];
-  if (granted.queue) return deliver_stored(*sub, message, slab);
-  if ((granted.no_local && origin_cid == cid_) ||
-      (granted.leading_wildcard && message.subject.front() == '$'))
-    return Delivered::no;
-  uint8_t published_qos = 0;
-  if (message.header_size > 0 && (origin_cid & kDeviceBit) != 0)
-    published_qos = qos_in(message.headers()).value_or(0);
-  const bool retain = granted.retain_as_published && (origin_cid & kDeviceBit) != 0 &&
-                      is_marked_retained(message.headers());
-  Sending sending{message, slab, std::min(published_qos, granted.qos), retain, granted.id, nullptr};
+  if (!is_for(granted, message.subject, origin_cid == cid_)) return Delivered::no;
+  const bool by_device = (origin_cid & kDeviceBit) != 0;
+  uint8_t published = 0;
+  if (by_device)
+    published = message.header_size > 0 ? qos_in(message.headers()).value_or(0) : uint8_t{0};
+  else if ((granted.qos > 0 || granted.way != Way::live || overlaps_) && !granted.shared &&
+           ref.import == 0 && realm_->is_in_stream(reactor_, message))
+    published = 1;
+  // The queues of an account have only what is published in it.
+  const bool is_queued = published > 0 && ref.import == 0;
+  // The Collector is the member of the group for this one.
+  if (granted.shared && is_queued && granted.way == Way::queue) return Delivered::no;
+
+  Sending sending{message, slab};
+  bool is_wanted = false, comes_by_queue = false;
+  const auto count = [&](const Granted& each) {
+    const Way way = is_queued ? each.way : Way::live;
+    comes_by_queue = comes_by_queue || way == Way::queue;
+    if (way == Way::queue || (way == Way::joins && !each.shared)) return false;
+    is_wanted = true;
+    if (way == Way::live) sending.qos = std::max(sending.qos, std::min(published, each.qos));
+    sending.retain = sending.retain || (each.retain_as_published && by_device &&
+                                        is_marked_retained(message.headers()));
+    return each.id != 0;
+  };
+  std::vector<uint32_t> ids;
+  if (!overlaps_ || granted.shared) {
+    if (count(granted)) sending.subscription_ids = {&granted.id, 1};
+  } else {
+    if (last_slab_ && last_slab_.get() == slab.get() && last_body_ == message.body().data())
+      return Delivered::yes;
+    // While it is held, nobody writes another message to the same place.
+    last_slab_ = slab.share();
+    last_body_ = message.body().data();
+    reactor_.mark_dirty(*this);
+    subscriptions_.for_each([&](const SubscriptionRecord& other) {
+      const Granted& each = granted_[other.slot];
+      const bool matches =
+          &other == sub || (!each.shared && is_for(each, message.subject, origin_cid == cid_) &&
+                            proto::matches(other.subject(), message.subject));
+      if (matches && count(each)) ids.push_back(each.id);
+    });
+    sending.subscription_ids = ids;
+  }
+  if (comes_by_queue || !is_wanted) return Delivered::yes;
+
   Delivered result = Delivered::yes;
   const size_t size = message.payload.size();
   const auto max_pending = static_cast<size_t>(reactor_.settings().options.max_pending);
-  if (outbound_.pending() + waiting_bytes_ + size > max_pending / 4 * 3) [[unlikely]] {
+  if (outbound_.pending() + (waiting_ == nullptr ? 0 : waiting_->bytes) + size >
+      max_pending / 4 * 3) [[unlikely]] {
     if (!blocked_ && !outbound_.empty()) {
       reactor_.mailbox().publish();
       blocked_ = !outbound_.flush(*stream_, reactor_.chunks());
@@ -49,93 +95,106 @@ Delivered Device::deliver(const router::SubRef& ref, const proto::Message& messa
     result = judge(pending_bytes() + size);
     if (result == Delivered::no) return result;
   }
-  if (granted.qos > 0 && session_expiry_s_ != 0 && (origin_cid & kDeviceBit) == 0)
-    realm_->records().touch();
-  const bool queued = is_queued(granted, sending.qos);
-  if (overlaps_ && !granted.shared) {
-    if (!deliver_once(*sub, message, slab, origin_cid, sending)) return result;
-  } else if (!queued) {
-    send_or_keep(sending);
-  }
-  if (!queued) count_out(*sub, message.reply, message.body().size(), account_traffic());
+  if (is_queued && !granted.shared && kept_ != nullptr && kept_->moved && kept_->moved->is_open)
+    kept_->moved->keys.insert(content_key(message.subject, message.body()));
+  send_or_keep(sending);
+  count_out(*sub, message.reply, message.body().size(), account_traffic());
   return result;
 }
 
-// One copy for all filters of this client that match, with the highest QoS of them. False: it was sent already.
-bool Device::deliver_once(const SubscriptionRecord& sub, const proto::Message& message,
-                          const net::SlabRef& slab, uint64_t origin_cid, Sending& sending) {
-  if (last_slab_ && last_slab_.get() == slab.get() && last_body_ == message.body().data())
-    return false;
-  // While it is held, nobody writes another message to the same place.
-  last_slab_ = slab.share();
-  last_body_ = message.body().data();
-  std::vector<uint32_t> ids;
-  const uint8_t published_qos =
-      (origin_cid & kDeviceBit) != 0 ? qos_in(message.headers()).value_or(0) : uint8_t{0};
-  subscriptions_.for_each([&](const SubscriptionRecord& other) {
-    const Granted& granted = granted_[other.slot];
-    if (&other == &sub || granted.shared || granted.queue ||
-        (granted.no_local && origin_cid == cid_) ||
-        (granted.leading_wildcard && message.subject.front() == '$') ||
-        !proto::matches(other.subject(), message.subject))
-      return;
-    sending.qos = std::max(sending.qos, std::min(published_qos, granted.qos));
-    if (granted.id != 0) ids.push_back(granted.id);
-  });
-  sending.more_ids = &ids;
-  if (!is_queued(granted_[sub.slot], sending.qos)) send_or_keep(sending);
-  return true;
+DueMessage Device::due_of(const Sending& sending, HeldMessage held) {
+  return {std::move(held),    {sending.subscription_ids.begin(), sending.subscription_ids.end()},
+          sending.stream_seq, sending.packet_id,
+          sending.qos,        sending.retain,
+          sending.duplicate,  sending.is_state};
 }
 
+Device::Sending Device::sending_of(const DueMessage& due) {
+  return {due.held.message, due.held.slab, due.qos,       due.retain,  due.subscription_ids,
+          due.stream_seq,   due.packet_id, due.duplicate, due.is_state};
+}
+
+// Only a live message with QoS 0 may pass those that wait, and no retained one: that may be older.
 void Device::send_or_keep(const Sending& sending) {
-  const bool in_order =
-      waiting_ == nullptr || (sending.qos == 0 && !sending.retain && !waiting_->front().retain);
-  if (in_order && may_send(sending.qos) &&
-      (!sending.retain || outbound_.pending() < kRetainedAhead)) {
-    uint16_t packet_id = 0;
-    if (sending.qos > 0) {
-      packet_id = next_packet_id();
-      flights_.push_back({packet_id, sending.qos, false, {}});
-    }
-    if (!write_publish(sending, packet_id, false) && packet_id != 0) flights_.pop_back();
-    return;
-  }
-  if (waiting_ == nullptr) waiting_ = std::make_unique<std::deque<Waiting>>();
-  waiting_->push_back({sending.message, sending.slab.share(), sending.qos, sending.retain,
-                       sending.subscription_id});
-  waiting_bytes_ += waiting_->back().weight();
+  const bool in_order = waiting_ == nullptr || (sending.qos == 0 && sending.stream_seq == 0 &&
+                                                !sending.is_state && waiting_->states == 0);
+  if (in_order && may_send(sending.qos, sending.stream_seq) &&
+      (!sending.is_state || outbound_.pending() < kRetainedAhead))
+    return transmit(sending);
+  if (waiting_ == nullptr) waiting_ = std::make_unique<Waiting>();
+  waiting_->messages.push_back(due_of(sending, {sending.message, sending.slab.share()}));
+  waiting_->bytes += weight_of(waiting_->messages.back());
+  waiting_->states += sending.is_state;
   reactor_.mark_dirty(*this);
 }
 
+bool Device::may_send(uint8_t qos, uint64_t stream_seq) const {
+  if (qos == 0) return true;
+  if (flights_.size() >= window_) return false;
+  if (stream_seq == 0) return true;
+  const uint16_t packet_id = packet_id_of(stream_seq);
+  const std::vector<Release>& releases = session().releases;
+  return std::ranges::find(flights_, packet_id, &Flight::packet_id) == flights_.end() &&
+         std::ranges::find(releases, packet_id, &Release::packet_id) == releases.end();
+}
+
+void Device::transmit(const Sending& sending) {
+  uint16_t packet_id = sending.packet_id;
+  if (sending.qos > 0 && packet_id == 0)
+    packet_id = sending.stream_seq != 0 ? packet_id_of(sending.stream_seq) : next_packet_id();
+  if (!write_publish(sending, packet_id) || sending.qos == 0) {
+    if (sending.stream_seq != 0) settle(sending.stream_seq);
+    return;
+  }
+  flights_.push_back({sending.stream_seq, packet_id, sending.qos});
+  if (kept_ == nullptr || sending.stream_seq != 0) return;
+  DueMessage& copy = session().due.emplace_back(due_of(sending, own_copy(sending.message)));
+  copy.packet_id = packet_id;
+  copy.duplicate = true;
+}
+
+bool Device::may_send_waiting() const {
+  if (waiting_ == nullptr) return false;
+  const DueMessage& next = waiting_->messages.front();
+  return may_send(next.qos, next.stream_seq);
+}
+
+// Outside of deliveries.
 void Device::send_waiting() {
   if (closing_) return;
-  while (waiting_ != nullptr && may_send(waiting_->front().qos) &&
-         outbound_.pending() < kRetainedAhead) {
-    const Waiting next = std::move(waiting_->front());
-    waiting_->pop_front();
-    waiting_bytes_ -= next.weight();
-    if (waiting_->empty()) waiting_.reset();
-    uint16_t packet_id = 0;
-    if (next.qos > 0) {
-      packet_id = next_packet_id();
-      flights_.push_back({packet_id, next.qos, false, {}});
-    }
-    const bool written = write_publish(
-        {next.message, next.slab, next.qos, next.retain, next.subscription_id, nullptr}, packet_id,
-        false);
-    if (!written && packet_id != 0) flights_.pop_back();
+  while (may_send_waiting() && outbound_.pending() < kRetainedAhead) {
+    const DueMessage next = std::move(waiting_->messages.front());
+    waiting_->messages.pop_front();
+    waiting_->bytes -= weight_of(next);
+    waiting_->states -= next.is_state;
+    if (waiting_->messages.empty()) waiting_.reset();
+    transmit(sending_of(next));
   }
+  ask_for_more();
 }
 
 uint16_t Device::next_packet_id() {
-  do {
-    if (++last_packet_id_ == 0) last_packet_id_ = 1;
-  } while (std::ranges::find(flights_, last_packet_id_, &Flight::packet_id) != flights_.end());
-  return last_packet_id_;
+  const auto is_taken = [this](uint16_t id) {
+    return std::ranges::find(flights_, id, &Flight::packet_id) != flights_.end() ||
+           (kept_ != nullptr && std::ranges::find(session().releases, id, &Release::packet_id) !=
+                                    session().releases.end());
+  };
+  // A client that acknowledges faster than the disk writes may leave none free. Then it gets one that it has completed.
+  for (uint32_t tries = 0;; ++tries) {
+    if (++last_packet_id_ == 0) last_packet_id_ = kLastQueuedId + 1;
+    if (!is_taken(last_packet_id_)) return last_packet_id_;
+    if (tries >= kLastQueuedId &&
+        std::ranges::find(flights_, last_packet_id_, &Flight::packet_id) == flights_.end())
+      return last_packet_id_;
+  }
 }
 
-bool Device::write_publish(const Sending& sending, uint16_t packet_id, bool duplicate) {
+bool Device::write_publish(const Sending& sending, uint16_t packet_id) {
   const proto::Message& message = sending.message;
+  const std::optional<int64_t> expiry = expiry_in(message.headers());
+  const int64_t now_s = expiry ? unix_time_s() : 0;
+  // A client that may have a message with QoS 2 has to hear the end of it.
+  if (expiry && *expiry <= now_s && !(sending.duplicate && sending.qos == 2)) return false;
   const bool simple = proto::mqtt::is_simple_subject(message.subject);
   const std::string odd = simple ? std::string() : proto::mqtt::topic_of_subject(message.subject);
   const size_t topic_size = simple ? message.subject.size() : odd.size();
@@ -147,16 +206,14 @@ bool Device::write_publish(const Sending& sending, uint16_t packet_id, bool dupl
   }
   if (version_ == Version::v5) {
     proto::mqtt::PropertyWriter properties;
-    if (!append_properties(message.headers(), message.reply, now_s(), properties)) return false;
-    if (sending.subscription_id != 0)
-      properties.number(proto::mqtt::Property::subscription_id, sending.subscription_id);
-    if (sending.more_ids != nullptr)
-      for (const uint32_t id : *sending.more_ids)
-        properties.number(proto::mqtt::Property::subscription_id, id);
+    append_properties(message.headers(), message.reply, now_s, sending.stream_seq != 0, properties);
+    for (const uint32_t id : sending.subscription_ids)
+      properties.number(proto::mqtt::Property::subscription_id, id);
     properties.append_to(rest);
   }
-  const PublishHead head = proto::mqtt::publish_head(sending.qos, sending.retain, duplicate,
-                                                     topic_size, rest.size() + body.size());
+  const PublishHead head =
+      proto::mqtt::publish_head(sending.qos, sending.retain, sending.duplicate && sending.qos > 0,
+                                topic_size, rest.size() + body.size());
   const size_t size = head.size + topic_size + rest.size() + body.size();
   if (max_packet_ != 0 && size > max_packet_) return false;
   ChunkPool& chunks = reactor_.chunks();

@@ -55,7 +55,7 @@ void Device::on_connect(std::string_view body) {
     session_expiry_s_ = properties.session_expiry;
   else
     session_expiry_s_ = packet.clean_start ? 0 : Session::kNeverExpires;
-  if (properties.receive_maximum != 0) window_ = std::min(window_, properties.receive_maximum);
+  if (properties.receive_maximum != 0) receive_maximum_ = properties.receive_maximum;
   max_packet_ = properties.maximum_packet_size;
   if (properties.has(Property::authentication_method))
     return refuse(Reason::bad_authentication_method, "authentication methods are not supported",
@@ -92,7 +92,10 @@ bool Device::take_will(const proto::mqtt::Will& will) {
   if (const std::string_view response = will.properties.response_topic;
       proto::mqtt::is_valid_topic(response))
     will_->reply = proto::mqtt::subject_of_topic(response);
-  will_->headers = headers_of(will.qos, will.properties, now_s());
+  proto::mqtt::Properties properties = will.properties;
+  if (properties.has(Property::message_expiry)) will_->expiry_s = properties.message_expiry;
+  properties.forget(Property::message_expiry);
+  will_->headers = headers_of(will.qos, properties, 0);
   will_->payload = will.payload;
   will_->qos = will.qos;
   will_->retain = will.retain;
@@ -271,26 +274,49 @@ void Device::join() {
   accepted_ = true;
   state_ = State::joins;
   realm_ = &broker_.mqtt->realm(account());
-  if (!realm_->records().load(reactor_, on_me([](Device& device) { device.join(); }))) {
-    hold(kHoldSession);
-    return release(kHoldAuth);
-  }
+  const auto loaded = [home = &reactor_, self = origin()](bool is_ready) {
+    auto* const device = static_cast<Device*>(home->find(self));
+    if (device == nullptr) return;
+    if (is_ready) return device->claim_session();
+    device->refuse(Reason::server_unavailable, {}, CloseReason::kicked);
+  };
+  if (realm_->load(reactor_, loaded)) return claim_session();
+  hold(kHoldSession);
+  release(kHoldAuth);
+}
+
+void Device::claim_session() {
   holds_session_ = true;
   const Sessions::Claimed claimed =
-      realm_->sessions().claim(details().name, {cid_, slot_, reactor_.index()}, reactor_.now_ns());
-  if (!claimed.waits) return begin(claimed.session);
+      realm_->sessions().claim(details().name, origin(), reactor_.now_ns());
+  if (!claimed.waits) return take_session(claimed.session, claimed.is_over);
   hold(kHoldSession);
   release(kHoldAuth);
 }
 
 void Device::collect_session() {
-  if (closing_) return;
-  begin(realm_->sessions().collect(details().name, {cid_, slot_, reactor_.index()}));
+  if (!closing_) take_session(realm_->sessions().collect(details().name, origin()), false);
 }
 
-void Device::begin(const std::shared_ptr<Session>& session) {
-  const bool resumes = session != nullptr && !clean_start_;
+// A session that is not resumed is gone from the disk before CONNACK says so.
+void Device::take_session(const std::shared_ptr<Session>& former, bool is_over) {
+  if (former == nullptr && session_expiry_s_ == 0) return begin(false);
+  kept_ = std::make_unique<Kept>();
+  kept_->open = std::make_shared<OpenSession>(*realm_, reactor_, origin(),
+                                              former ? former : std::make_shared<Session>());
+  if (former == nullptr) session().client_id = details().name;
+  if (former == nullptr || (!clean_start_ && !is_over)) return begin(former != nullptr);
+  hold(kHoldSession);
+  release(kHoldAuth);
+  kept_->open->drop(on_me([](Device& device) {
+    if (device.session_expiry_s_ == 0) device.kept_.reset();
+    device.begin(false);
+  }));
+}
+
+void Device::begin(bool resumes) {
   state_ = State::open;
+  take_window();
   realm_->wills().client_is_back(details().name, resumes);
   note(ConnectionEvent::Kind::authenticated);
   proto::mqtt::PropertyWriter properties;
@@ -303,10 +329,7 @@ void Device::begin(const std::shared_ptr<Session>& session) {
   }
   send(connack(version_, resumes, Reason::success, properties));
   stream_->trust();
-  if (resumes)
-    restore(*session);
-  else if (session != nullptr && session->is_recorded && realm_->records().is_kept())
-    realm_->records().drop_session(*port(), *session);
+  if (kept_ != nullptr) resume();
   on_idle_timer();  // which plans the next look at the keep-alive
   release(kHoldAuth | kHoldSession);
 }

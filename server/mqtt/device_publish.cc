@@ -6,6 +6,7 @@
 
 #include "protocol/mqtt/topics.h"
 #include "protocol/quote.h"
+#include "protocol/short_hash.h"
 #include "server/broker/broker.h"
 #include "server/broker/publishing.h"
 #include "server/broker/reactor.h"
@@ -25,6 +26,13 @@ namespace {
 constexpr std::string_view kSystemTopics[] = {"$JS", "$MQTT", "$SYS"};
 constexpr uint16_t kMaxAlias = 32;
 constexpr size_t kMaxAliasBytes = 64 * 1024;
+constexpr uint32_t kMaxUnstored = 1024;
+
+proto::mqtt::Reason reason_of(const std::string& store_error) {
+  using proto::mqtt::Reason;
+  if (store_error.empty()) return Reason::success;
+  return may_pass(store_error) ? Reason::quota_exceeded : Reason::unspecified_error;
+}
 
 // A large payload stays in the slab that it was read into, which `context` keeps alive.
 void release_payload(void* context) { net::SlabRef(static_cast<net::Slab*>(context)).reset(); }
@@ -98,7 +106,7 @@ void Device::publish_packet(const PublishPacket& packet) {
   std::string made;
   std::string_view headers = plain_headers(packet.qos);
   if (packet.properties.seen != 0 || packet.retain) {
-    made = headers_of(packet.qos, packet.properties, now_s());
+    made = headers_of(packet.qos, packet.properties, unix_time_s());
     if (packet.retain) mark_retained(made);
     headers = made;
   }
@@ -120,74 +128,161 @@ void Device::publish_packet(const PublishPacket& packet) {
     message = composed.message;
     own = composed.own ? composed.own.share() : reactor_.inproc().area().slab().share();
   }
-  if (packet.qos < 2) {
-    publish_one(message, own, packet.qos, packet.retain);
-    if (!refused_ && (packet.qos == 1 || packet.retain) && realm_->records().is_kept())
-      return store(message, own, packet.qos, packet.retain, Packet::puback, packet.packet_id);
-    if (packet.qos == 1)
-      send(acknowledgement(Packet::puback, version_, packet.packet_id,
-                           refused_ ? Reason::not_authorized : Reason::success));
+  if (packet.qos == 2) return receive(packet.packet_id, {{message, std::move(own)}, packet.retain});
+  publish_one(message, own, packet.qos, packet.retain);
+  const uint16_t packet_id = packet.qos == 1 ? packet.packet_id : uint16_t{0};
+  const std::shared_ptr<StoredPublish> publish = to_store(message, own, packet.qos);
+  if (publish == nullptr) {
+    if (packet_id != 0)
+      send(acknowledgement(Packet::puback, version_, packet_id, Reason::not_authorized));
     return;
   }
-  receive(packet.packet_id, {{message, std::move(own)}, packet.retain});
+  // Only version 5 can refuse a message.
+  publish->insists = packet_id != 0 && version_ != Version::v5;
+  publish->done = [home = &reactor_, self = origin(), packet_id](const std::string& error) {
+    auto* const device = static_cast<Device*>(home->find(self));
+    if (device == nullptr) return;
+    device->count_stored(error);
+    if (packet_id != 0 && (error.empty() || device->version_ == Version::v5))
+      device->send(acknowledgement(Packet::puback, device->version_, packet_id, reason_of(error)));
+  };
+  if (++unstored_ >= kMaxUnstored) hold(kHoldStore);
+  realm_->records().store(port(), publish);
+}
+
+std::shared_ptr<StoredPublish> Device::to_store(const proto::Message& message,
+                                                const net::SlabRef& slab, uint8_t qos) {
+  if (refused_ || (qos == 0 && !is_retained_)) return nullptr;
+  auto publish = std::make_shared<StoredPublish>();
+  publish->held = {message, slab.share()};
+  publish->subject = mapped_.empty() ? message.subject : std::string_view(mapped_);
+  if (is_retained_) publish->user = details().user;
+  if (has_no_local_ && qos > 0) publish->from = proto::short_hash(details().name);
+  publish->qos = qos;
+  publish->to_queues = qos > 0;
+  publish->to_retained = is_retained_;
+  publish->insists = true;
+  return publish;
+}
+
+// Perhaps inside a delivery.
+void Device::count_stored(const std::string& error) {
+  if (--unstored_ == kMaxUnstored / 2)
+    reactor_.mailbox().post(on_me([](Device& device) { device.release(kHoldStore); }));
+  if (!error.empty() && refusals_ < kRefusalsLogged) {
+    ++refusals_;
+    say(LogLevel::error, "a message could not be stored: " + error);
+  }
+}
+
+ReceivedPublishes& Device::received() {
+  if (kept_ != nullptr) return session().received;
+  if (received_ == nullptr) received_ = std::make_unique<ReceivedPublishes>();
+  return *received_;
 }
 
 // A message with QoS 2 is published with its PUBREL, so once, however often the PUBLISH comes.
 void Device::receive(uint16_t packet_id, ReceivedPublish&& publish) {
-  if (received_ == nullptr) received_ = std::make_unique<ReceivedPublishes>();
-  const auto [known, is_new] = received_->try_emplace(packet_id, std::move(publish));
+  const auto [known, is_new] = received().try_emplace(packet_id, std::move(publish));
   if (!is_new && !known->second.is_stored) return;  // its PUBREC follows
-  if (!is_new || !keeps_messages())
+  if (!is_new || session_expiry_s_ == 0 || !realm_->queues().is_kept())
     return send(acknowledgement(Packet::pubrec, version_, packet_id, Reason::success));
   known->second.is_stored = false;
-  if (is_recorded_) return save_received(packet_id);
+  if (session().record_hash != 0) return save_received(packet_id);
   // Without a record of the session nobody would find the message after a restart.
   hold(kHoldSession);
-  save_subscriptions(false, [packet_id](Device& device, const std::string&) {
+  save_session([packet_id](Device& device, const std::string&) {
     device.save_received(packet_id);
     device.release(kHoldSession);
   });
 }
 
 void Device::save_received(uint16_t packet_id) {
-  const auto received = received_->find(packet_id);
-  if (received == received_->end()) return;
-  realm_->records().save_received(*port(), details().name, packet_id, received->second.held.message,
-                                  [home = &reactor_, self = Origin{cid_, slot_, reactor_.index()},
-                                   packet_id](const std::string& error, uint64_t seq) {
-                                    if (Endpoint* const found = home->find(self)) {
-                                      Device& device = static_cast<Device&>(*found);
-                                      const auto saved = device.received_->find(packet_id);
-                                      if (saved == device.received_->end()) return;
-                                      saved->second.is_stored = true;
-                                      saved->second.stored_seq = seq;
-                                      if (!error.empty()) device.received_->erase(saved);
-                                      ++device.unstored_;
-                                      device.stored(Packet::pubrec, packet_id, error);
-                                    }
-                                  });
+  const auto saved = [open = kept_->open, home = &reactor_, self = origin(), packet_id](
+                         const std::string& error, uint64_t seq) {
+    ReceivedPublishes& all = open->session().received;
+    all[packet_id].is_stored = error.empty();
+    all[packet_id].stored_seq = error.empty() ? seq : 0;
+    if (auto* const device = static_cast<Device*>(home->find(self))) {
+      device->count_stored(error);
+      if (error.empty() || device->version_ == Version::v5)
+        device->send(
+            acknowledgement(Packet::pubrec, device->version_, packet_id, reason_of(error)));
+      if (device->version_ != Version::v5 && may_pass(error))
+        device->port().in_a_second(
+            device->on_me([packet_id](Device& again) { again.save_received(packet_id); }));
+      else if (!error.empty())
+        all.erase(packet_id);
+    }
+    open->end_write();
+  };
+  if (++unstored_ >= kMaxUnstored) hold(kHoldStore);
+  session().has_side_records = true;
+  kept_->open->begin_write();
+  realm_->records().save_received(port(), details().name, packet_id,
+                                  received()[packet_id].held.message, saved);
 }
 
+// The message stays among the received ones until the queues have it and its copy on the disk is deleted. A server that is
+// killed in between stores it again, under the same id.
 void Device::on_release(uint16_t packet_id) {
-  if (received_ != nullptr) {
-    if (const auto found = received_->find(packet_id); found != received_->end()) {
-      const ReceivedPublish publish = std::move(found->second);
-      received_->erase(found);
-      const proto::Message& message = publish.held.message;
-      publish_one(message, publish.held.slab, 2, publish.retain);
-      if (!refused_ && realm_->records().is_kept())
-        return store(message, publish.held.slab, 2, publish.retain, Packet::pubcomp, packet_id,
-                     publish.stored_seq);
-    }
+  const auto found = received().find(packet_id);
+  if (found == received().end())
+    return send(acknowledgement(Packet::pubcomp, version_, packet_id, Reason::success));
+  ReceivedPublish& known = found->second;
+  if (!known.is_stored) return fail(Reason::protocol_error, "a PUBREL before its PUBREC");
+  if (++known.answers_due > 1) return;
+  const proto::Message& message = known.held.message;
+  if (!std::exchange(known.is_published, true)) {
+    publish_one(message, known.held.slab, 2, known.retain);
+    known.mapped = mapped_;
+    known.is_refused = refused_;
   }
-  send(acknowledgement(Packet::pubcomp, version_, packet_id, Reason::success));
+  mapped_ = known.mapped;
+  refused_ = known.is_refused;
+  is_retained_ = known.retain;
+  const std::shared_ptr<OpenSession> open = kept_ == nullptr ? nullptr : kept_->open;
+  const auto finish = [open, home = &reactor_, self = origin(),
+                       packet_id](const std::string& error) {
+    if (auto* const device = static_cast<Device*>(home->find(self)))
+      device->finish_release(packet_id, error);
+    if (open == nullptr) return;
+    if (error.empty()) open->session().received.erase(packet_id);
+    open->end_write();
+  };
+  const auto stored = [finish, to = &port(), seq = known.stored_seq](const std::string& error) {
+    to->later([finish, to, seq, error] {
+      if (!error.empty() || seq == 0) return finish(error);
+      Records::drop_received(*to, seq, [finish](const std::string&) { finish({}); });
+    });
+  };
+  if (++unstored_ >= kMaxUnstored) hold(kHoldStore);
+  if (open != nullptr) open->begin_write();
+  const std::shared_ptr<StoredPublish> publish = to_store(message, known.held.slab, 2);
+  if (publish == nullptr) return stored({});
+  if (known.stored_seq != 0) publish->id = "q2-" + std::to_string(known.stored_seq);
+  // The client sends PUBREL again when it is back.
+  if (open != nullptr) publish->gives_up = [open] { return open->has_ended(); };
+  publish->done = stored;
+  realm_->records().store(port(), publish);
+}
+
+void Device::finish_release(uint16_t packet_id, const std::string& error) {
+  count_stored(error);
+  if (!error.empty())
+    return fail(Reason::quota_exceeded, "a message with QoS 2 could not be stored",
+                CloseReason::kicked);
+  const uint32_t answers = received()[packet_id].answers_due;
+  received().erase(packet_id);
+  for (uint32_t i = 0; i < answers; ++i)
+    send(acknowledgement(Packet::pubcomp, version_, packet_id, Reason::success));
 }
 
 void Device::publish_one(const proto::Message& message, const net::SlabRef& slab, uint8_t qos,
                          bool retain) {
-  const Sending sending{message, slab, qos, retain, 0, nullptr};
+  const Sending sending{message, slab, qos, retain};
   publishing_ = &sending;
-  refused_ = false;
+  refused_ = is_retained_ = false;
   mapped_.clear();
   publish(*this, message, slab);
   publishing_ = nullptr;
@@ -203,11 +298,15 @@ void Device::accept_publish() {
 void Device::keep_retained(std::string_view subject) {
   const proto::Message& message = publishing_->message;
   const MqttOptions& options = reactor_.settings().options.mqtt;
-  if (message.body().empty()) return realm_->retained().remove(subject);
-  if (realm_->retained().set(subject, message.reply, message.headers(), message.body(),
-                             publishing_->qos,
-                             {options.max_retained_messages, options.max_retained_bytes}))
+  if (message.body().empty()) {
+    // Whoever gets an acknowledgement waits for the disk, also if another client has just removed the message.
+    is_retained_ = realm_->retained().remove(subject) || publishing_->qos > 0;
     return;
+  }
+  is_retained_ = realm_->retained().set(
+      subject, message.reply, message.headers(), message.body(), publishing_->qos,
+      {options.max_retained_messages, options.max_retained_bytes});
+  if (is_retained_) return;
   if (refusals_ < kRefusalsLogged) {
     ++refusals_;
     say(LogLevel::warning,
@@ -231,17 +330,10 @@ void Device::publish_will() {
     const int64_t delay_ns = int64_t{std::min(will->delay_s, session_expiry_s_)} * kNsPerSecond;
     return realm_->wills().delay(details().name, std::move(*will), reactor_.now_ns() + delay_ns);
   }
-  Outgoing out;
-  out.subject = will->subject;
-  out.reply = will->reply;
-  out.headers = will->headers;
-  out.bytes = will->payload;
-  const Composed composed = compose(out, reactor_.inproc().area(), false);
-  const net::SlabRef slab =
-      composed.own ? composed.own.share() : reactor_.inproc().area().slab().share();
-  publish_one(composed.message, slab, will->qos, will->retain);
-  if (!refused_ && (will->qos > 0 || will->retain) && realm_->records().is_kept())
-    store(composed.message, slab, will->qos, will->retain, Packet::puback, 0);
+  const HeldMessage held = will->message(unix_time_s());
+  publish_one(held.message, held.slab, will->qos, will->retain);
+  if (const auto publish = to_store(held.message, held.slab, will->qos))
+    realm_->records().store(port(), publish);
   reactor_.mailbox().publish();
 }
 

@@ -1,6 +1,5 @@
-// Messages that JetStream keeps: those with QoS 1 and 2 for sessions that outlive their connection, and what this device
-// publishes with such a QoS. A session has one consumer of the stream $MQTT_msgs, from which a connected device asks for
-// as many messages as it may have unacknowledged.
+// The queue of a session that outlives its connection (queues.h), as its device uses it. It asks for as many messages as it
+// may have unacknowledged, and sends them in the order of their sequences. Also the acknowledgements of all that it sends.
 #include <algorithm>
 #include <functional>
 #include <utility>
@@ -9,303 +8,346 @@
 #include "protocol/subject.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
-#include "server/crypto/identity.h"
 #include "server/mqtt/device.h"
+#include "server/mqtt/filters.h"
 #include "server/mqtt/message_headers.h"
+#include "server/mqtt/own_copy.h"
 #include "server/mqtt/service.h"
-#include "server/mqtt/stream_answers.h"
 
 namespace pipit::mqtt {
 
 using proto::mqtt::Packet;
 
-namespace {
-
-// The id of the subscription by which the consumer delivers. No filter begins with a zero byte.
-constexpr std::string_view kQueueId("\0queue", 6);
-constexpr std::string_view kNextMessages = "$JS.API.CONSUMER.MSG.NEXT.$MQTT_msgs.";
-constexpr std::string_view kConsumerInfo = "$JS.API.CONSUMER.INFO.$MQTT_msgs.";
-constexpr uint32_t kMaxUnstored = 1024;
-// After a start, messages up to this many sequences apart are asked for again at once; others when ack_wait is over.
-constexpr uint64_t kMaxRecovered = 200'000;
-
-// Refuses the messages `seq` to `last`, some thousand in each turn of the reactor. Their acknowledgements go to `begin`,
-// the sequence, and `end`.
-void refuse_delivered(StreamPort& port, const std::string& begin, uint64_t seq, uint64_t last,
-                      const std::string& end, const std::function<void()>& then) {
-  constexpr uint64_t kPerTurn = 2048;
-  std::string subject = begin;
-  for (uint64_t left = kPerTurn; seq <= last && left > 0; ++seq, --left) {
-    subject.resize(begin.size());
-    subject.append(std::to_string(seq)).append(end);
-    port.publish(subject, {}, "-NAK");
-  }
-  if (seq > last) return then();
-  port.later([&port, begin, seq, last, end, then] {
-    refuse_delivered(port, begin, seq, last, end, then);
-  });
-}
-
-}  // namespace
-
-bool Device::keeps_messages() const {
-  return session_expiry_s_ != 0 && realm_->records().is_kept();
-}
-
-StreamPort* Device::port() { return realm_->records().port(reactor_); }
+StreamPort& Device::port() { return realm_->port(reactor_); }
 
 // Calls `then` with this device, outside of deliveries, unless it has closed.
 std::function<void()> Device::on_me(std::function<void(Device&)> then) {
-  return [home = &reactor_, self = Origin{cid_, slot_, reactor_.index()}, then = std::move(then)] {
+  return [home = &reactor_, self = origin(), then = std::move(then)] {
     if (Endpoint* const found = home->find(self)) then(static_cast<Device&>(*found));
   };
 }
 
-// ---- What it gets.
+// ---- The session.
 
+// After CONNACK.
+void Device::resume() {
+  Session& own = session();
+  own.expiry_s = session_expiry_s_;
+  for (const SessionSubscription& sub : own.subscriptions)
+    (void)add_filter({sub.filter, sub.qos, sub.no_local, sub.retain_as_published, 2}, sub.id,
+                     sub.by_queue ? Way::queue : Way::live);
+  realm_->upkeep().be_present(own.client_id, own.collected, true);
+  // The client may remember ids of messages that a restart has lost.
+  last_packet_id_ = static_cast<uint16_t>(kLastQueuedId + reactor_.now_ns() % (kLastQueuedId - 1));
+  for (const Release& release : own.releases) {
+    if (release.is_completed) continue;
+    flights_.push_back({release.stream_seq, release.packet_id, 2, true});
+    send(acknowledgement(Packet::pubrel, version_, release.packet_id, Reason::success));
+  }
+  for (const DueMessage& due : std::exchange(own.due, {})) {
+    const std::string_view subject = due.held.message.subject;
+    const PermissionSet* const rights = access_ == nullptr ? nullptr : &access_->rights();
+    if (rights == nullptr ||
+        (rights->may_subscribe(subject, {}) && rights->may_receive(subject, {})))
+      send_or_keep(sending_of(due));
+  }
+  if (!closing_) save_session(nullptr);
+}
+
+void Device::save_session(std::function<void(Device&, const std::string& queue_error)> then) {
+  kept_->open->save([home = &reactor_, self = origin(),
+                     then = std::move(then)](const OpenSession::Saved& saved) {
+    auto* const device = static_cast<Device*>(home->find(self));
+    if (device == nullptr) return;
+    const std::string& error = saved.queue_error.empty() ? saved.record_error : saved.queue_error;
+    if (!error.empty()) device->save_later();
+    if (!error.empty() && device->refusals_ < kRefusalsLogged) {
+      ++device->refusals_;
+      device->say(LogLevel::error, "the session could not be stored yet: " + error);
+    }
+    if (saved.is_other_queue) {
+      device->close_queue();
+      device->kept_->last_seq = 0;
+    }
+    device->open_queue();
+    if (then) then(*device, saved.queue_error);
+  });
+}
+
+void Device::save_later() {
+  if (std::exchange(kept_->saves_again, true)) return;
+  port().in_a_second(on_me([](Device& device) {
+    device.kept_->saves_again = false;
+    device.save_session(nullptr);
+  }));
+}
+
+// The connection has ended. What the client has not acknowledged comes again when it is back.
+void Device::leave_session() {
+  close_queue();
+  Session& own = session();
+  own.expiry_s = state_ == State::open ? session_expiry_s_ : 0;  // else it is being dropped
+  for (const uint64_t seq : std::exchange(kept_->settled, {}))
+    realm_->queues().acknowledge(port(), own.consumer, seq);
+  for (const Flight& flight : flights_)
+    if (flight.stream_seq != 0 && flight.qos == 2 && !flight.received)
+      own.unanswered.push_back(flight);
+  if (const std::unique_ptr<Waiting> waiting = std::move(waiting_))
+    for (DueMessage& due : waiting->messages) {
+      if (due.stream_seq != 0 && due.qos == 2 && due.duplicate)
+        own.unanswered.push_back({due.stream_seq, packet_id_of(due.stream_seq), 2});
+      if (due.stream_seq != 0 || due.qos == 0) continue;
+      if (!due.is_state) due.held = own_copy(due.held.message);
+      own.due.push_back(std::move(due));
+    }
+  kept_->open->end();
+}
+
+// ---- The queue.
+
+std::string Device::inbox() const {
+  return "$MQTT.sub." + std::to_string(number()) + "." + std::to_string(kept_->generation);
+}
+
+// The queue sends nothing between the look and the first request, as earlier requests have no listener any more.
 void Device::open_queue() {
-  if (consumer_.empty() || subscriptions_.find(kQueueId) != nullptr || closing_) return;
-  inbox_ = "$MQTT.sub." + make_unique_id().substr(0, 22);
-  // Its rights are about topics: this subject is the server's own.
-  std::unique_ptr<Access> rights = std::move(access_);
-  const int64_t most = std::exchange(max_subscriptions_, -1);
-  (void)subscribe(inbox_, {}, kQueueId);
-  max_subscriptions_ = most;
-  access_ = std::move(rights);
-  const SubscriptionRecord* const sub = subscriptions_.find(kQueueId);
-  if (sub == nullptr) return;
-  if (granted_.size() <= sub->slot) granted_.resize(sub->slot + 1);
-  granted_[sub->slot] = {};
-  granted_[sub->slot].queue = true;
-  asked_ = 0;
-  attached_ns_ = broker_.wall_ns(reactor_.now_ns());
+  if (kept_->queue != Kept::Queue::closed) return;
+  if (session().consumer.empty()) return rewind_queue(nullptr);
+  kept_->queue = Kept::Queue::opens;
+  realm_->queues().look(port(), {session().consumer},
+                        [home = &reactor_, self = origin()](const QueueLook& look) {
+                          auto* const device = static_cast<Device*>(home->find(self));
+                          if (device == nullptr || device->kept_->queue != Kept::Queue::opens)
+                            return;
+                          device->kept_->queue = Kept::Queue::closed;
+                          const QueueState* const queue = look.find(device->session().consumer);
+                          if (queue == nullptr) return device->save_later();
+                          device->rewind_queue(queue);
+                        });
+}
+
+// Null: the session has none.
+void Device::rewind_queue(const QueueState* queue) {
+  kept_->open->settle_releases(queue == nullptr ? UINT64_MAX : queue->delivered_seq);
+  // The client may have these, and they do not come again: it has to hear that their ids are free.
+  std::erase_if(session().unanswered, [&](const Flight& flight) {
+    if (queue != nullptr && std::ranges::binary_search(queue->unacknowledged, flight.stream_seq, {},
+                                                       &QueueState::Sent::stream_seq))
+      return false;
+    flights_.push_back({flight.stream_seq, flight.packet_id, 2, true});
+    kept_->open->release(flight);
+    return true;
+  });
+  if (queue == nullptr) return;
+  realm_->queues().rewind(port(), *queue);
+  kept_->queue = Kept::Queue::open;
+  if (realm_->queues().is_kept()) {
+    // It is no subscription of the client, so its rights and limits do not apply, and monitoring does not show it.
+    kept_->generation = reactor_.next_generation();
+    account().interest.insert(inbox(), {}, {slot_, 0, kept_->generation, reactor_.index()});
+  }
   ask_for_more();
 }
 
-void Device::ask_for_more() {
-  if (inbox_.empty() || closing_ || state_ != State::open) return;
-  const size_t taken = flights_.size() + asked_;
-  if (taken >= window_) return;
-  const size_t free = window_ - taken;
-  // Seldom, as each request costs as much as a message.
-  if (asked_ > 0 && free * 2 < window_) return;
-  asked_ += static_cast<uint32_t>(free);
-  port()->publish(std::string(kNextMessages) + consumer_, {},
-                  "{\"batch\":" + std::to_string(free) + "}", inbox_);
+void Device::close_queue() {
+  if (kept_->generation != 0)
+    account().interest.remove(inbox(), {}, {slot_, 0, kept_->generation, reactor_.index()});
+  kept_->generation = kept_->asked = 0;
+  kept_->queue = Kept::Queue::closed;
 }
 
-Delivered Device::deliver_stored(SubscriptionRecord& sub, const proto::Message& message,
-                                 const net::SlabRef& slab) {
-  if (!message.subject.starts_with(Records::kMessages)) {  // a status: the request has ended
-    asked_ = 0;
-    wants_more_ = true;
-    reactor_.mark_dirty(*this);
-    return Delivered::yes;
+// Outside of deliveries.
+void Device::ask_for_more() {
+  if (kept_ == nullptr || kept_->queue != Kept::Queue::open || closing_) return;
+  const size_t taken =
+      flights_.size() + kept_->asked + (waiting_ == nullptr ? 0 : waiting_->messages.size());
+  if (taken >= window_) return;
+  const size_t free = window_ - taken;
+  if (kept_->generation == 0) {
+    const auto wake = [home = &reactor_, again = on_me([](Device& me) { me.ask_for_more(); })] {
+      home->mailbox().post(again);
+    };
+    for (const MemoryQueues::Queued& next :
+         realm_->queues().memory().take(session().consumer, kept_->last_seq, free, wake))
+      if (!closing_) take_queued(next.held->message, next.held->slab, next.seq, next.was_taken);
+    return;
   }
-  if (asked_ > 0) --asked_;
-  proto::Message own = message;
-  own.subject.remove_prefix(Records::kMessages.size());
-  own.reply = {};
+  // Seldom, as each request costs as much as a message.
+  if (kept_->asked > 0 && free * 2 < window_) return;
+  // Messages whose ack_wait is over come first, and must not use up the request.
+  const size_t count = std::exchange(kept_->repeats, false) ? window_ - kept_->asked : free;
+  kept_->asked += static_cast<uint32_t>(count);
+  Queues::ask(port(), session().consumer, count, inbox());
+}
+
+Delivered Device::deliver_stored(const proto::Message& message, const net::SlabRef& slab) {
+  if (closing_) return Delivered::no;
   const StoredPlace place = place_of(message.reply);
-  count_out(sub, {}, message.body().size(), account_traffic());
-  const uint8_t published = std::max<uint8_t>(qos_in(message.headers()).value_or(1), 1);
-  Sending sending{own, slab, 0, false, 0, nullptr};
-  std::vector<uint32_t> ids;
-  subscriptions_.for_each([&](const SubscriptionRecord& other) {
-    const Granted& granted = granted_[other.slot];
-    if (granted.queue || granted.shared || granted.qos == 0 ||
-        !proto::matches(other.subject(), own.subject) ||
-        (granted.leading_wildcard && own.subject.front() == '$'))
-      return;
-    sending.qos = std::max(sending.qos, std::min(published, granted.qos));
-    if (granted.id != 0) ids.push_back(granted.id);
-  });
-  sending.more_ids = &ids;
-  const auto known = std::ranges::find_if(flights_, [&](const Flight& flight) {
-    return flight.stream_seq == place.stream_seq && flight.ack == message.reply;
-  });
-  // A copy for those who are away, and this client was there. Rather twice than not at all.
-  constexpr int64_t kInDoubtNs = 50 * kNsPerMs;
-  const bool has_it = place.ts_ns > attached_ns_ + kInDoubtNs && is_missed(message.headers());
-  // Whoever has unsubscribed meanwhile gets it no more, and neither does a user without the right to it.
-  if (sending.qos == 0 || place.stream_seq == 0 || has_it || known != flights_.end() ||
-      (access_ != nullptr && !access_->rights().may_receive(own.subject, {}))) {
-    settle(std::string(message.reply));
+  if (place.stream_seq == 0 || !message.subject.starts_with(kQueueSubjects)) {
+    // A status: the consumer was deleted, or JetStream ends.
+    reactor_.mailbox().post(on_me([generation = kept_->generation](Device& device) {
+      if (device.kept_->generation != generation) return;
+      device.close_queue();
+      device.save_later();
+    }));
     return Delivered::yes;
   }
-  // The same message has the same packet id after a restart of the server, too: a client that had it with QoS 2 knows it
-  // by that.
-  auto packet_id = static_cast<uint16_t>(place.stream_seq % UINT16_MAX + 1);
-  const auto taken = std::ranges::find(flights_, packet_id, &Flight::packet_id);
-  if (taken != flights_.end()) {
-    if (taken->released && taken->stream_seq == place.stream_seq) {
-      // JetStream sends again what the client has already.
-      taken->ack = message.reply;
-      send(acknowledgement(Packet::pubrel, version_, packet_id, Reason::success));
-      return Delivered::yes;
-    }
-    packet_id = next_packet_id();
-  }
-  flights_.push_back({packet_id, sending.qos, false, std::string(message.reply), place.stream_seq});
-  if (!write_publish(sending, packet_id, place.deliveries > 1)) {
-    flights_.pop_back();
-    settle(std::string(message.reply));
-  }
+  if (kept_->asked > 0) --kept_->asked;
+  proto::Message own = message;
+  own.subject.remove_prefix(kQueueSubjects.size());
+  own.reply = {};
+  take_queued(own, slab, place.stream_seq, place.deliveries > 1);
   return Delivered::yes;
 }
 
-// JetStream may forget the message. Inside a delivery this waits for flush().
-void Device::settle(std::string ack) {
-  settled_.push_back(std::move(ack));
+// Perhaps inside a delivery.
+void Device::take_queued(const proto::Message& message, const net::SlabRef& slab, uint64_t seq,
+                         bool duplicate) {
+  kept_->has_work = true;
+  reactor_.mark_dirty(*this);
+  proto::Message own = message;
+  bool shared = false;
+  if (own.subject.starts_with(kOwnSubjects)) {
+    const std::string prefix = own_prefix(Queues::hash_in(session().consumer));
+    shared = own.subject.starts_with(prefix) && own.subject.size() > prefix.size();
+    if (!shared) return settle(seq);
+    own.subject.remove_prefix(prefix.size());
+  }
+  Sending sending{own, slab};
+  sending.stream_seq = seq;
+  sending.duplicate = duplicate;
+  if (seq <= kept_->last_seq) {
+    // ack_wait is over. Version 5 allows no second copy on the same connection.
+    kept_->repeats = true;
+    const auto flight = std::ranges::find(flights_, seq, &Flight::stream_seq);
+    if (flight == flights_.end() || flight->received || version_ == Version::v5) return;
+    std::vector<uint32_t> none;
+    (void)match_queued(sending, shared, none);
+    sending.qos = flight->qos;
+    (void)write_publish(sending, flight->packet_id);
+    return;
+  }
+  kept_->last_seq = seq;
+  Session& kept = session();
+  // The client has it already. tend_queue() tells the queue.
+  if (std::ranges::find(kept.releases, seq, &Release::stream_seq) != kept.releases.end()) return;
+  std::vector<uint32_t> ids;
+  bool is_wanted = match_queued(sending, shared, ids) && !was_sent_live(sending);
+  // A message that went with QoS 2 ends with it, whatever has become of the subscription.
+  if (std::erase_if(kept.unanswered,
+                    [seq](const Flight& each) { return each.stream_seq == seq; })) {
+    sending.qos = 2;
+    is_wanted = true;
+  }
+  if (!is_wanted || (access_ != nullptr && !access_->rights().may_receive(own.subject, {})))
+    return settle(seq);
+  sending.subscription_ids = ids;
+  ++traffic_.out_msgs;
+  ++account_traffic().out_msgs;
+  traffic_.out_bytes += own.body().size();
+  account_traffic().out_bytes += own.body().size();
+  send_or_keep(sending);
+}
+
+// False: no subscription wants it. One may have ended since, or have begun later.
+bool Device::match_queued(Sending& sending, bool shared, std::vector<uint32_t>& ids) {
+  const std::string_view subject = sending.message.subject, headers = sending.message.headers();
+  const uint8_t published = std::max<uint8_t>(qos_in(headers).value_or(1), 1);
+  const bool is_own = sender_in(headers) == Queues::hash_in(session().consumer);
+  const int64_t missed_ns = missed_at(headers).value_or(0);
+  bool is_wanted = false;
+  subscriptions_.for_each([&](SubscriptionRecord& record) {
+    const Granted& granted = granted_[record.slot];
+    if (granted.shared != shared || (shared && is_wanted) || !is_for(granted, subject, is_own) ||
+        !proto::matches(record.subject(), subject))
+      return;
+    const std::string_view filter = record.sid().substr(0, record.sid().size() - granted.parent);
+    const std::vector<SessionSubscription>& all = session().subscriptions;
+    const auto sub = std::ranges::find(all, filter, &SessionSubscription::filter);
+    if (sub == all.end()) return;
+    if (sub->by_queue && sending.stream_seq > sub->after_seq &&
+        (missed_ns == 0 || missed_ns >= sub->since_ns)) {
+      is_wanted = true;
+      sending.qos = std::max(sending.qos, std::min(published, granted.qos));
+    } else if (sub->by_queue || shared) {
+      return;
+    }
+    ++record.delivered;
+    sending.retain = sending.retain || (granted.retain_as_published && is_marked_retained(headers));
+    if (granted.id != 0) ids.push_back(granted.id);
+  });
+  return is_wanted;
+}
+
+bool Device::was_sent_live(const Sending& sending) {
+  if (kept_->moved == nullptr) return false;
+  if (sending.stream_seq > kept_->moved->until_seq) {
+    kept_->moved.reset();
+    return false;
+  }
+  std::unordered_multiset<size_t>& keys = kept_->moved->keys;
+  const auto found = keys.find(content_key(sending.message.subject, sending.message.body()));
+  if (found == keys.end()) return false;
+  keys.erase(found);
+  return true;
+}
+
+// The queue may forget the message. Inside a delivery it cannot be told.
+void Device::settle(uint64_t seq) {
+  kept_->settled.push_back(seq);
+  kept_->last_seq = std::max(kept_->last_seq, seq);
+  kept_->has_work = true;
   reactor_.mark_dirty(*this);
 }
 
-void Device::send_settled() {
-  for (const std::string& ack : std::exchange(settled_, {})) port()->publish(ack, {}, {});
-  if (wants_more_ || !inbox_.empty()) ask_for_more();
-  wants_more_ = false;
+void Device::tend_queue() {
+  kept_->has_work = false;
+  for (const uint64_t seq : std::exchange(kept_->settled, {}))
+    realm_->queues().acknowledge(port(), session().consumer, seq);
+  kept_->open->settle_releases(kept_->last_seq);
+  ask_for_more();
+  reactor_.mailbox().publish();
 }
 
-// What the client has not acknowledged comes again when it is back, and at once.
-void Device::return_flights() {
-  for (const Flight& flight : flights_)
-    if (!flight.ack.empty() && !flight.released) port()->publish(flight.ack, {}, "-NAK");
-}
+// ---- Acknowledgements of the client.
 
-// After a start of the server, JetStream waits for acknowledgements to what was sent before. They are refused here, so
-// that the messages come again now, except for those with QoS 2 that the client has.
-void Device::recover_flights() {
-  const std::string consumer = consumer_;
-  settling_ = flights_;
-  std::vector<uint64_t> released;
-  released.reserve(flights_.size());
-  for (const Flight& flight : flights_) released.push_back(flight.stream_seq);
-  const auto confirm = [home = &reactor_,
-                        self = Origin{cid_, slot_, reactor_.index()}](uint64_t seq) {
-    if (Endpoint* const found = home->find(self)) static_cast<Device*>(found)->confirm_release(seq);
-  };
-  port()->ask(std::string(kConsumerInfo) + consumer, {}, {}, broker_.options.mqtt.js_api_timeout_ns,
-              [this_device = on_me([](Device& device) { device.open_queue(); }), port = port(),
-               consumer, released, confirm](const StreamPort::Answer* answer) {
-                if (!error_in(answer).empty()) return port->later(this_device);
-                port->later([port, consumer, this_device, released, confirm,
-                             progress = read_consumer_progress(answer->body)] {
-                  const uint64_t delivered = progress.delivered.stream_seq;
-                  const uint64_t floor = progress.ack_floor.stream_seq;
-                  if (progress.ack_pending == 0 || delivered - floor > kMaxRecovered)
-                    return this_device();
-                  const std::string place = std::to_string(progress.ack_floor.consumer_seq + 1);
-                  const std::string begin = "$JS.ACK.$MQTT_msgs." + consumer + ".1.";
-                  const std::string end = "." + place + ".0.0";
-                  std::string subject;
-                  for (const uint64_t seq : released) {
-                    subject = begin;
-                    subject.append(std::to_string(seq)).append(end);
-                    if (seq <= floor) {
-                      confirm(seq);
-                      continue;
-                    }
-                    port->ask(subject, {}, {}, 5 * kNsPerSecond,
-                              [confirm, seq](const StreamPort::Answer*) { confirm(seq); });
-                  }
-                  refuse_delivered(*port, begin, floor + 1, delivered, end, this_device);
-                });
-              });
-}
-
-// One consumer takes the place of those that nats-server has made, and begins where the first of them is.
-void Device::inherit_queue(const std::vector<std::string>& consumers) {
-  realm_->records().find_start(
-      *port(), consumers, 0,
-      [consumers, home = &reactor_, self = Origin{cid_, slot_, reactor_.index()}](uint64_t start) {
-        Endpoint* const found = home->find(self);
-        if (found == nullptr) return;
-        Device& device = static_cast<Device&>(*found);
-        device.consumer_start_ = start;
-        device.save_subscriptions(true, [consumers](Device& saved, const std::string& error) {
-          if (!error.empty())
-            return saved.say(LogLevel::error, "the session could not be stored: " + error);
-          for (const std::string& old : consumers)
-            saved.realm_->records().drop_consumer(*saved.port(), old);
-          saved.open_queue();
-        });
-      });
-}
-
-// The session and its consumer get the subscriptions of today; then `then` is called. `consumer_too`: one with QoS 1 or 2
-// has changed.
-void Device::save_subscriptions(bool consumer_too,
-                                std::function<void(Device&, const std::string& error)> then) {
-  Records& records = realm_->records();
-  std::vector<std::string> patterns;
-  subscriptions_.for_each([&](const SubscriptionRecord& sub) {
-    const Granted& granted = granted_[sub.slot];
-    if (!granted.queue && !granted.shared && granted.qos > 0) patterns.emplace_back(sub.subject());
-  });
-  if (consumer_too && consumer_.empty() && !patterns.empty())
-    consumer_ = proto::short_hash(details().name) + "_" + make_unique_id().substr(0, 22);
-  is_recorded_ = true;
-  struct Both {
-    int left;
-    std::string error;
-  };
-  const bool update = consumer_too && !patterns.empty();
-  const auto both = std::make_shared<Both>(Both{update ? 2 : 1, {}});
-  const auto one_done = [both, port = port(), home = &reactor_,
-                         self = Origin{cid_, slot_, reactor_.index()},
-                         then = std::move(then)](const std::string& error) {
-    if (!error.empty()) both->error = error;
-    if (--both->left > 0) return;
-    port->later([both, home, self, then] {
-      if (Endpoint* const found = home->find(self)) then(static_cast<Device&>(*found), both->error);
-    });
-  };
-  Session session;
-  session.client_id = details().name;
-  session.subscriptions = kept_;
-  session.expiry_s = session_expiry_s_;
-  session.consumer = consumer_;
-  session.consumer_start = consumer_start_;
-  records.save_session(*port(), session, one_done);
-  if (update) records.update_consumer(*port(), consumer_, consumer_start_, patterns, one_done);
-}
-
-// ---- What it publishes.
-
-// Stores a message that was routed already; the client gets its acknowledgement when the message is on the disk.
-void Device::store(const proto::Message& message, const net::SlabRef& slab, uint8_t qos,
-                   bool retain, Packet ack, uint16_t packet_id, uint64_t received_seq) {
-  auto publish = std::make_shared<StoredPublish>();
-  publish->held = {message, slab.share()};
-  publish->subject = mapped_.empty() ? message.subject : std::string_view(mapped_);
-  if (retain) publish->user = details().user;
-  publish->qos = qos;
-  publish->retain = retain;
-  publish->received_seq = received_seq;
-  // Before version 5 there is no way to refuse a message, and one with QoS 2 was accepted before.
-  publish->insists = qos > 0 && (version_ != Version::v5 || qos == 2);
-  if (qos > 0) {
-    if (++unstored_ >= kMaxUnstored) hold(kHoldStore);
-    publish->done = [ack, packet_id, home = &reactor_,
-                     self = Origin{cid_, slot_, reactor_.index()}](const std::string& error) {
-      if (Endpoint* const found = home->find(self))
-        static_cast<Device*>(found)->stored(ack, packet_id, error);
-    };
+// PUBREC.
+void Device::on_received(uint16_t packet_id) {
+  const auto flight = std::ranges::find(flights_, packet_id, &Flight::packet_id);
+  const bool is_known = flight != flights_.end();
+  if (kept_ == nullptr || (!is_known && packet_id > kLastQueuedId))
+    return send(acknowledgement(Packet::pubrel, version_, packet_id,
+                                is_known ? Reason::success : Reason::packet_id_not_found));
+  // It answers a message of an earlier connection, which comes again.
+  if (!is_known) return;
+  if (!std::exchange(flight->received, true)) {
+    std::erase_if(session().due, [&](const DueMessage& due) { return due.packet_id == packet_id; });
+    return kept_->open->release(*flight);
   }
-  realm_->records().store(*port(), publish);
+  const auto release = std::ranges::find(session().releases, packet_id, &Release::packet_id);
+  if (release != session().releases.end() && release->is_saved)
+    send(acknowledgement(Packet::pubrel, version_, packet_id, Reason::success));
 }
 
-// Inside a delivery.
-void Device::stored(Packet ack, uint16_t packet_id, const std::string& error) {
-  if (--unstored_ == kMaxUnstored / 2)
-    reactor_.mailbox().post(on_me([](Device& device) { device.release(kHoldStore); }));
-  if (!error.empty() && refusals_ < kRefusalsLogged) {
-    ++refusals_;
-    say(LogLevel::error, "a message could not be stored: " + error);
-  }
-  if (error.empty() || version_ == Version::v5)
-    send(acknowledgement(ack, version_, packet_id,
-                         error.empty() ? Reason::success : Reason::quota_exceeded));
+void Device::on_releases(const std::vector<uint16_t>& saved) {
+  for (const uint16_t packet_id : saved)
+    send(acknowledgement(Packet::pubrel, version_, packet_id, Reason::success));
+  send_waiting();
+}
+
+// PUBACK, PUBCOMP, or a PUBREC that refuses the message.
+void Device::end_flight(uint16_t packet_id) {
+  const auto found = std::ranges::find(flights_, packet_id, &Flight::packet_id);
+  if (found == flights_.end()) return;
+  const Flight flight = *found;
+  flights_.erase(found);
+  if (kept_ != nullptr && flight.received)
+    kept_->open->complete(packet_id);
+  else if (flight.stream_seq != 0)
+    realm_->queues().acknowledge(port(), session().consumer, flight.stream_seq);
+  else if (kept_ != nullptr)
+    std::erase_if(session().due, [&](const DueMessage& due) { return due.packet_id == packet_id; });
+  send_waiting();
 }
 
 }  // namespace pipit::mqtt

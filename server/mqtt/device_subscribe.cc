@@ -8,6 +8,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/mqtt/device.h"
+#include "server/mqtt/filters.h"
 #include "server/mqtt/service.h"
 
 namespace pipit::mqtt {
@@ -18,31 +19,11 @@ using proto::mqtt::RequestedFilter;
 
 namespace {
 
-constexpr std::string_view kShare = "$share/";
 // Beyond this many subscriptions, each new one is taken to overlap with others.
 constexpr size_t kOverlapsLookedFor = 256;
 
-struct SharedFilter {
-  std::string_view group, filter;  // no group: it is not shared
-};
-
-// Nothing: "$share/" without a group or a filter.
-std::optional<SharedFilter> split_shared(std::string_view filter) {
-  if (!filter.starts_with(kShare)) return SharedFilter{{}, filter};
-  const std::string_view rest = filter.substr(kShare.size());
-  const size_t slash = rest.find('/');
-  if (slash == rest.npos || slash == 0 || slash + 1 == rest.size()) return {};
-  const SharedFilter split{rest.substr(0, slash), rest.substr(slash + 1)};
-  if (split.group.find_first_of("+#") != split.group.npos) return {};
-  return split;
-}
-
 // The id of the second record of a filter that ends in "/#". No filter has a zero byte.
 std::string parent_id(std::string_view filter) { return std::string(filter) + '\0'; }
-
-bool has_parent(std::string_view filter) { return filter.size() > 2 && filter.ends_with("/#"); }
-
-std::string_view parent_of(std::string_view filter) { return filter.substr(0, filter.size() - 2); }
 
 }  // namespace
 
@@ -63,36 +44,72 @@ void Device::on_subscribe(std::string_view body) {
     return fail(why, "a SUBSCRIBE that is not valid");
   last_activity_ns_ = last_read_ns_;
   Subscribing subscribing{packet.packet_id, {}};
-  bool queued = false;
-  // Most clients subscribe again whenever they connect, and all at once after a power cut.
-  bool is_known = is_recorded_;
   for (const RequestedFilter& requested : packet.filters) {
-    const bool is_new = subscriptions_.find(requested.filter) == nullptr;
-    const auto kept = std::ranges::find(kept_, requested.filter, &SessionSubscription::filter);
-    const SessionSubscription before = kept == kept_.end() ? SessionSubscription() : *kept;
-    const Reason reason = add_filter(requested, packet.properties.subscription_id, false);
-    is_known = is_known && (is_error(reason) || (!kept_.empty() && kept_.back() == before));
+    const SubscriptionRecord* const known = subscriptions_.find(requested.filter);
+    const Way before = known == nullptr ? Way::live : granted_[known->slot].way;
     const bool retained =
-        requested.retain_handling == 0 || (requested.retain_handling == 1 && is_new);
+        requested.retain_handling == 0 || (requested.retain_handling == 1 && known == nullptr);
+    const Reason reason =
+        add_filter(requested, packet.properties.subscription_id, way_of(requested));
+    if (kept_ != nullptr && !is_error(reason)) remember_filter(requested.filter, before);
     subscribing.filters.push_back(
         {std::string(requested.filter), reason, retained && !is_error(reason)});
-    queued = queued || reason == Reason::granted_qos1 || reason == Reason::granted_qos2;
   }
-  if (!keeps_messages() || is_known) return finish_subscribe(subscribing);
+  if (kept_ == nullptr) return finish_subscribe(subscribing);
   hold(kHoldSession);
-  save_subscriptions(queued, [subscribing](Device& device, const std::string& error) {
-    Subscribing stored = subscribing;
-    if (!error.empty()) {
-      device.say(LogLevel::error, "the session could not be stored: " + error);
-      for (Subscribing::One& one : stored.filters)
-        if (one.reason == Reason::granted_qos1 || one.reason == Reason::granted_qos2) {
-          (void)device.remove_filter(one.filter);
-          one = {one.filter, Reason::quota_exceeded, false};
-        }
-    }
-    device.open_queue();
-    device.finish_subscribe(stored);
+  save_session([subscribing](Device& device, const std::string& error) mutable {
+    device.end_moves(subscribing, error);
+    device.finish_subscribe(subscribing);
     device.release(kHoldSession);
+  });
+}
+
+Device::Way Device::way_of(const RequestedFilter& requested) {
+  const SubscriptionRecord* const known = subscriptions_.find(requested.filter);
+  if (known != nullptr && granted_[known->slot].way != Way::live) return granted_[known->slot].way;
+  if (kept_ == nullptr || requested.qos == 0) return Way::live;
+  return known == nullptr ? Way::joins : Way::moves;
+}
+
+void Device::remember_filter(std::string_view filter, Way before) {
+  const Granted& granted = granted_[subscriptions_.find(filter)->slot];
+  std::vector<SessionSubscription>& all = session().subscriptions;
+  const auto found = std::ranges::find(all, filter, &SessionSubscription::filter);
+  SessionSubscription& sub = found != all.end() ? *found : all.emplace_back();
+  sub.filter = filter;
+  sub.id = granted.id;
+  sub.qos = granted.qos;
+  sub.no_local = granted.no_local;
+  sub.retain_as_published = granted.retain_as_published;
+  sub.by_queue = granted.way != Way::live;
+  if (before != Way::live || !sub.by_queue) return;
+  sub.after_seq = SessionSubscription::kNotBegun;
+  sub.since_ns = broker_.wall_ns(reactor_.now_ns());
+  if (kept_->moved == nullptr) kept_->moved = std::make_unique<Moved>();
+  kept_->moved->is_open = true;
+  kept_->moved->until_seq = UINT64_MAX;
+}
+
+// The queue has the new subscriptions, or could not take them.
+void Device::end_moves(Subscribing& subscribing, const std::string& error) {
+  bool is_changed = false;
+  for (Subscribing::One& one : subscribing.filters) {
+    const SubscriptionRecord* const sub = subscriptions_.find(one.filter);
+    if (error.empty() || (sub != nullptr && granted_[sub->slot].way != Way::joins &&
+                          granted_[sub->slot].way != Way::moves))
+      continue;
+    is_changed = remove_filter(one.filter) || is_changed;
+    if (!is_error(one.reason)) one = {one.filter, Reason::quota_exceeded, false};
+  }
+  if (is_changed) save_session(nullptr);
+  for (Granted& granted : granted_)
+    if (granted.way != Way::live) granted.way = Way::queue;
+  if (kept_->moved == nullptr || !std::exchange(kept_->moved->is_open, false)) return;
+  if (kept_->moved->keys.empty()) return kept_->moved.reset();
+  realm_->queues().look(port(), {}, [home = &reactor_, self = origin()](const QueueLook& look) {
+    const auto* const device = static_cast<Device*>(home->find(self));
+    Moved* const moved = device == nullptr ? nullptr : device->kept_->moved.get();
+    if (moved != nullptr && !moved->is_open) moved->until_seq = look.last_seq;
   });
 }
 
@@ -108,12 +125,13 @@ void Device::finish_subscribe(const Subscribing& subscribing) {
   }
 }
 
-Device::Reason Device::add_filter(const RequestedFilter& requested, uint32_t id, bool restored) {
+Device::Reason Device::add_filter(const RequestedFilter& requested, uint32_t id, Way way) {
   const std::optional<SharedFilter> split = split_shared(requested.filter);
   if (!split || !proto::mqtt::is_valid_filter(split->filter)) return Reason::invalid_topic_filter;
   if (is_reserved(split->filter, true)) return Reason::not_authorized;
   Granted granted;
   granted.id = id;
+  granted.way = way;
   granted.qos = requested.qos;
   if (granted.qos == 2 && reactor_.settings().options.mqtt.downgrade_qos2_subscribe)
     granted.qos = 1;
@@ -122,21 +140,15 @@ Device::Reason Device::add_filter(const RequestedFilter& requested, uint32_t id,
   granted.leading_wildcard = split->filter.front() == '+' || split->filter.front() == '#';
   granted.shared = !split->group.empty();
   if (granted.shared && granted.no_local) return Reason::protocol_error;
-  const std::string pattern = proto::mqtt::pattern_of_filter(split->filter);
-  const std::string queue =
-      granted.shared ? proto::mqtt::subject_of_topic(split->group) : std::string();
+  const std::vector<Wish> wishes = wishes_of(requested.filter);
   const std::string filter(requested.filter);
-  if (!listen_to(pattern, queue, filter, granted)) return Reason::not_authorized;
+  if (!listen_to(wishes[0].pattern, wishes[0].group, filter, granted))
+    return Reason::not_authorized;
   // Whoever may not receive "a" still gets all below it.
-  if (has_parent(split->filter)) {
-    granted.parent = true;
-    (void)listen_to(proto::mqtt::pattern_of_filter(parent_of(split->filter)), queue,
-                    parent_id(filter), granted);
-  }
-  if (session_expiry_s_ != 0 && !restored) {
-    std::erase_if(kept_, [&](const SessionSubscription& kept) { return kept.filter == filter; });
-    kept_.push_back({filter, id, granted.qos, granted.no_local, granted.retain_as_published});
-  }
+  granted.parent = true;
+  if (wishes.size() > 1)
+    (void)listen_to(wishes[1].pattern, wishes[1].group, parent_id(filter), granted);
+  has_no_local_ = has_no_local_ || granted.no_local;
   return static_cast<Reason>(granted.qos);
 }
 
@@ -180,12 +192,14 @@ void Device::send_retained(std::string_view filter, const Granted& granted) {
       const proto::Message& message = retained->held.message;
       if (granted.leading_wildcard && message.subject.front() == '$') continue;
       if (access_ != nullptr && !access_->rights().may_receive(message.subject, {})) continue;
-      send_or_keep({message, retained->held.slab, std::min(granted.qos, retained->qos), true,
-                    granted.id, nullptr});
+      Sending sending{message, retained->held.slab, std::min(granted.qos, retained->qos), true};
+      if (granted.id != 0) sending.subscription_ids = {&granted.id, 1};
+      sending.is_state = true;
+      send_or_keep(sending);
       if (pending_bytes() > most) return slow_consumer(CloseReason::slow_consumer_pending);
     }
   };
-  if (has_parent(filter)) send_all(parent_of(filter));
+  if (!parent_of(filter).empty()) send_all(parent_of(filter));
   if (!closing_) send_all(filter);
 }
 
@@ -199,65 +213,25 @@ void Device::on_unsubscribe(std::string_view body) {
   for (const std::string_view filter : packet.filters)
     reasons.push_back(remove_filter(filter) ? Reason::success : Reason::no_subscription_existed);
   const std::string answer = suback(Packet::unsuback, version_, packet.packet_id, reasons);
-  if (!keeps_messages()) return send(answer);
+  if (kept_ == nullptr) return send(answer);
   hold(kHoldSession);
-  save_subscriptions(!consumer_.empty(), [answer](Device& device, const std::string&) {
+  save_session([answer](Device& device, const std::string&) {
     device.send(answer);
     device.release(kHoldSession);
   });
 }
 
+// The session may have a filter that the user has no right to any more.
 bool Device::remove_filter(std::string_view filter) {
-  SubscriptionRecord* const sub = subscriptions_.find(filter);
-  if (sub == nullptr) return false;
-  remove_subscription(*sub);
+  const bool was_kept = kept_ != nullptr && std::erase_if(session().subscriptions,
+                                                          [&](const SessionSubscription& kept) {
+                                                            return kept.filter == filter;
+                                                          }) > 0;
   if (SubscriptionRecord* const parent = subscriptions_.find(parent_id(filter)))
     remove_subscription(*parent);
-  std::erase_if(kept_, [&](const SessionSubscription& kept) { return kept.filter == filter; });
-  return true;
-}
-
-void Device::restore(const Session& session) {
-  kept_ = session.subscriptions;
-  consumer_ = session.consumer;
-  consumer_start_ = session.consumer_start;
-  is_recorded_ = session.is_recorded;
-  flights_ = session.flights;
-  if (!session.received.empty()) {
-    received_ = std::make_unique<ReceivedPublishes>();
-    for (const auto& [packet_id, publish] : session.received)
-      received_->try_emplace(packet_id,
-                             ReceivedPublish{{publish.held.message, publish.held.slab.share()},
-                                             publish.retain,
-                                             true,
-                                             publish.stored_seq});
-  }
-  for (const SessionSubscription& sub : session.subscriptions)
-    (void)add_filter({sub.filter, sub.qos, sub.no_local, sub.retain_as_published, 2}, sub.id, true);
-  for (const Flight& flight : flights_)
-    send(acknowledgement(Packet::pubrel, version_, flight.packet_id, Reason::success));
-  if (keeps_messages() && !session.inherited.empty()) return inherit_queue(session.inherited);
-  if (!keeps_messages() || consumer_.empty()) return;
-  if (session.is_from_record)
-    recover_flights();
-  else
-    open_queue();
-}
-
-// Null: the session ends with the connection.
-std::shared_ptr<Session> Device::save_session() {
-  if (session_expiry_s_ == 0) return nullptr;
-  auto session = std::make_shared<Session>();
-  session->client_id = details().name;
-  session->subscriptions = std::move(kept_);
-  session->expiry_s = session_expiry_s_;
-  session->consumer = consumer_;
-  session->consumer_start = consumer_start_;
-  session->is_recorded = is_recorded_;
-  if (received_ != nullptr) session->received = std::move(*received_);
-  for (Flight& flight : flights_)
-    if (flight.released) session->flights.push_back(std::move(flight));
-  return session;
+  SubscriptionRecord* const sub = subscriptions_.find(filter);
+  if (sub != nullptr) remove_subscription(*sub);
+  return sub != nullptr || was_kept;
 }
 
 }  // namespace pipit::mqtt

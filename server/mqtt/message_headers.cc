@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <chrono>
+#include <functional>
 #include <span>
 
 #include "protocol/ascii.h"
@@ -23,7 +25,19 @@ constexpr std::string_view kPub = "Nmqtt-Pub", kContentType = "Content-Type",
                            kCorrelation = "Nmqtt-Correlation", kExpires = "Nmqtt-Expires",
                            kTextMark = "Nmqtt-Text", kUserText = "Nmqtt-User",
                            kRetain = "Nmqtt-Retain", kMissed = "Nmqtt-Missed",
-                           kResponse = "Nmqtt-Response", kOwnPrefix = "Nmqtt-";
+                           kResponse = "Nmqtt-Response", kOwnPrefix = "Nmqtt-",
+                           kKeptPrefix = "Nmqtt-Kept-", kSender = "Nmqtt-From";
+
+bool is_plain(std::string_view headers) {
+  return headers.empty() || std::ranges::find(kPlain, headers) != kPlain.end();
+}
+
+// Of lines that begin with `from`.
+void rename_lines(std::string& headers, std::string_view from, std::string_view to) {
+  const std::string begin = "\n" + std::string(from);
+  for (size_t at = headers.find(begin); at != headers.npos; at = headers.find(begin, at + 1))
+    headers.replace(at + 1, from.size(), to);
+}
 
 bool is_plain_value(std::string_view value) {
   return proto::is_header_value(value) &&
@@ -67,9 +81,10 @@ int64_t number_in(std::string_view text) {
 }
 
 // `line`: without its end.
-bool append_line(std::string_view line, int64_t now_s, proto::mqtt::PropertyWriter& out) {
+void append_line(std::string_view line, int64_t now_s, proto::mqtt::PropertyWriter& out) {
+  if (line.starts_with(kKeptPrefix)) line.remove_prefix(kKeptPrefix.size());
   const size_t colon = line.find(':');
-  if (colon == line.npos) return true;
+  if (colon == line.npos) return;
   const std::string_view name = line.substr(0, colon);
   std::string_view value = line.substr(colon + 1);
   while (!value.empty() && (value.front() == ' ' || value.front() == '\t')) value.remove_prefix(1);
@@ -80,9 +95,8 @@ bool append_line(std::string_view line, int64_t now_s, proto::mqtt::PropertyWrit
     if (const auto data = net::base64_decode(value)) out.text(Property::correlation_data, *data);
   } else if (name == kExpires) {
     const int64_t left_s = number_in(value) - now_s;
-    if (left_s <= 0) return false;
     out.four_bytes(Property::message_expiry,
-                   static_cast<uint32_t>(std::min<int64_t>(left_s, UINT32_MAX)));
+                   static_cast<uint32_t>(std::clamp<int64_t>(left_s, 1, UINT32_MAX)));
   } else if (name == kResponse) {
     out.text(Property::response_topic, proto::mqtt::topic_of_subject(value));
   } else if (name == kTextMark) {
@@ -98,12 +112,16 @@ bool append_line(std::string_view line, int64_t now_s, proto::mqtt::PropertyWrit
              proto::mqtt::is_text(value)) {
     out.user(name, value);
   }
-  return true;
 }
 
 }  // namespace
 
 std::string_view plain_headers(uint8_t qos) { return kPlain[qos]; }
+
+int64_t unix_time_s() {
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  return std::chrono::duration_cast<std::chrono::seconds>(now).count();
+}
 
 std::string headers_of(uint8_t qos, const proto::mqtt::Properties& properties, int64_t now_s) {
   std::string block(plain_headers(qos));
@@ -117,7 +135,7 @@ std::string headers_of(uint8_t qos, const proto::mqtt::Properties& properties, i
         net::base64_encode({reinterpret_cast<const uint8_t*>(data.data()), data.size()}));
   }
   if (properties.has(Property::message_expiry))
-    proto::append_header(block, kExpires, std::to_string(now_s + properties.message_expiry));
+    mark_expiry(block, now_s + properties.message_expiry);
   if (properties.payload_format == 1) proto::append_header(block, kTextMark, "1");
   for (const auto& [name, value] : properties.user) {
     if (proto::is_header_name(name) && name != kContentType && !name.starts_with(kOwnPrefix) &&
@@ -135,25 +153,57 @@ std::string headers_of(uint8_t qos, const proto::mqtt::Properties& properties, i
 }
 
 void mark_retained(std::string& headers) { proto::append_header(headers, kRetain, "1"); }
-void mark_missed(std::string& headers, std::string_view subject) {
-  constexpr std::string_view kMessageId = "Nats-Msg-Id";
-  const std::string id(proto::header_value(headers, kMessageId).value_or(std::string_view()));
-  if (!headers.empty()) proto::remove_headers_beginning(headers, "Nats-");
-  // What its stream takes once is copied once.
-  if (!id.empty()) proto::append_header(headers, kMessageId, id + " " + std::string(subject));
-  proto::set_header(headers, kPub, "1");
-  proto::append_header(headers, kMissed, "1");
-}
-bool is_missed(std::string_view headers) {
-  return std::ranges::find(kPlain, headers) == kPlain.end() &&
-         proto::header_value(headers, kMissed).has_value();
-}
-void add_response(std::string& headers, std::string_view reply) {
-  proto::append_header(headers, kResponse, reply);
-}
+
 bool is_marked_retained(std::string_view headers) {
-  return std::ranges::find(kPlain, headers) == kPlain.end() &&
-         proto::header_value(headers, kRetain).has_value();
+  return !is_plain(headers) && proto::header_value(headers, kRetain).has_value();
+}
+
+void mark_expiry(std::string& headers, int64_t at_s) {
+  proto::append_header(headers, kExpires, std::to_string(at_s));
+}
+
+std::optional<int64_t> expiry_in(std::string_view headers) {
+  const auto value = is_plain(headers) ? std::nullopt : proto::header_value(headers, kExpires);
+  if (!value) return {};
+  return number_in(*value);
+}
+
+std::string stored_headers(std::string_view headers, std::string_view reply) {
+  std::string stored(headers);
+  rename_lines(stored, "Nats-", "Nmqtt-Kept-Nats-");
+  if (!reply.empty()) proto::append_header(stored, kResponse, reply);
+  return stored;
+}
+
+std::string restore_headers(std::string& headers) {
+  std::string reply(proto::header_value(headers, kResponse).value_or(std::string_view()));
+  if (!reply.empty()) proto::remove_header(headers, kResponse);
+  rename_lines(headers, kKeptPrefix, {});
+  return reply;
+}
+
+void mark_sender(std::string& headers, std::string_view hash) {
+  proto::append_header(headers, kSender, hash);
+}
+
+std::string_view sender_in(std::string_view headers) {
+  return is_plain(headers) ? std::string_view()
+                           : proto::header_value(headers, kSender).value_or(std::string_view());
+}
+
+void mark_missed(std::string& headers, int64_t stored_ns) {
+  proto::set_header(headers, kPub, "1");
+  proto::set_header(headers, kMissed, std::to_string(std::max<int64_t>(stored_ns, 1)));
+}
+
+std::optional<int64_t> missed_at(std::string_view headers) {
+  const auto value = is_plain(headers) ? std::nullopt : proto::header_value(headers, kMissed);
+  if (!value) return {};
+  return *value == "1" ? 0 : number_in(*value);
+}
+
+size_t content_key(std::string_view subject, std::string_view payload) {
+  return std::hash<std::string_view>()(subject) * 31 + std::hash<std::string_view>()(payload);
 }
 
 std::optional<uint8_t> qos_in(std::string_view headers) {
@@ -164,19 +214,18 @@ std::optional<uint8_t> qos_in(std::string_view headers) {
   return static_cast<uint8_t>(value->front() - '0');
 }
 
-bool append_properties(std::string_view headers, std::string_view reply, int64_t now_s,
-                       proto::mqtt::PropertyWriter& out) {
+void append_properties(std::string_view headers, std::string_view reply, int64_t now_s,
+                       bool is_queued, proto::mqtt::PropertyWriter& out) {
   if (!reply.empty()) out.text(Property::response_topic, proto::mqtt::topic_of_subject(reply));
-  if (std::ranges::find(kPlain, headers) != kPlain.end()) return true;
+  if (is_plain(headers)) return;
   size_t at = headers.find("\r\n");  // behind the version
   while (at != headers.npos && at + 2 < headers.size()) {
     const size_t end = headers.find("\r\n", at + 2);
     const std::string_view line = headers.substr(at + 2, end - at - 2);
     if (line.empty()) break;
-    if (!append_line(line, now_s, out)) return false;
+    if (!is_queued || !line.starts_with("Nats-Msg-Id:")) append_line(line, now_s, out);
     at = end;
   }
-  return true;
 }
 
 }  // namespace pipit::mqtt

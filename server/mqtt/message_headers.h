@@ -8,8 +8,14 @@
 //   Nmqtt-Text: 1             the payload is UTF-8
 //   name: value               a user property. Nmqtt-User: <name>=<value> with %XX, if these are no valid header
 //
-// The response topic is the reply subject.
+// The response topic is the reply subject. A message in one of MQTT's own streams may have these as well:
+//
+//   Nmqtt-Response: a.b       its reply subject
+//   Nmqtt-Kept-Nats-X: y      the header Nats-X, which would tell the stream what to do
+//   Nmqtt-From: LDWVWtTn      the hash of the client that has published it and does not want it
+//   Nmqtt-Missed: 1           a copy of a message of a stream; a larger number says when that got it, Unix time in ns
 #pragma once
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -24,21 +30,34 @@ namespace pipit::mqtt {
 std::string_view plain_headers(uint8_t qos);
 inline constexpr std::string_view kPlainHeaderSize = "26";
 
+// The clock by which messages expire.
+int64_t unix_time_s();
 // `now_s`: Unix time.
 std::string headers_of(uint8_t qos, const proto::mqtt::Properties& properties, int64_t now_s);
 // Added to the headers of a message that was published with RETAIN.
 void mark_retained(std::string& headers);
-// The response topic of a message that is stored, where it has no reply subject.
-void add_response(std::string& headers, std::string_view reply);
-// Of a copy that was stored for clients that are away: those that are there have the message itself.
-// Headers that tell the publisher's stream what to do are left out.
-void mark_missed(std::string& headers, std::string_view subject);
-bool is_missed(std::string_view headers);
+// For a message that begins its life now and has no expiry yet. `at_s`: Unix time.
+void mark_expiry(std::string& headers, int64_t at_s);
+// Nothing: it does not expire.
+std::optional<int64_t> expiry_in(std::string_view headers);
+
+// For one of MQTT's own streams, and back: restore_headers() returns the reply subject.
+std::string stored_headers(std::string_view headers, std::string_view reply);
+std::string restore_headers(std::string& headers);
+void mark_sender(std::string& headers, std::string_view hash);
+// Empty: it is not marked.
+std::string_view sender_in(std::string_view headers);
+// `stored_ns`: 0 for a message that its stream gets just now; missed_at() is 0 then, too.
+void mark_missed(std::string& headers, int64_t stored_ns);
+std::optional<int64_t> missed_at(std::string_view headers);
+// Is the same for a message and its stored copy.
+size_t content_key(std::string_view subject, std::string_view payload);
+
 bool is_marked_retained(std::string_view headers);
 // The QoS of the publisher. Nothing: the message was not published by an MQTT client.
 std::optional<uint8_t> qos_in(std::string_view headers);
-// False: the message has expired.
-bool append_properties(std::string_view headers, std::string_view reply, int64_t now_s,
-                       proto::mqtt::PropertyWriter& out);
+// `is_queued`: the headers are those of $MQTT_msgs.
+void append_properties(std::string_view headers, std::string_view reply, int64_t now_s,
+                       bool is_queued, proto::mqtt::PropertyWriter& out);
 
 }  // namespace pipit::mqtt

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "protocol/subject.h"
-#include "server/buffers/outgoing.h"
+#include "server/mqtt/own_copy.h"
 
 namespace pipit::mqtt {
 namespace {
@@ -20,15 +20,8 @@ int64_t Retained::weight(const RetainedMessage& message) {
 
 bool Retained::set(std::string_view subject, std::string_view reply, std::string_view headers,
                    std::string_view payload, uint8_t qos, const Limits& limits) {
-  Outgoing out;
-  out.subject = subject;
-  out.reply = reply;
-  out.headers = headers;
-  out.bytes = payload;
   auto made = std::make_shared<RetainedMessage>();
-  made->held.slab = net::make_slab(static_cast<uint32_t>(out.room()));
-  TextCursor at{reinterpret_cast<char*>(made->held.slab.bytes())};
-  made->held.message = out.write(at);
+  made->held = own_copy(subject, reply, headers, payload);
   made->qos = qos;
   const std::unique_lock lock(mutex_);
   const auto found = by_subject_.find(subject);
@@ -44,12 +37,13 @@ bool Retained::set(std::string_view subject, std::string_view reply, std::string
   return true;
 }
 
-void Retained::remove(std::string_view subject) {
+bool Retained::remove(std::string_view subject) {
   const std::unique_lock lock(mutex_);
   const auto found = by_subject_.find(subject);
-  if (found == by_subject_.end()) return;
+  if (found == by_subject_.end()) return false;
   bytes_ -= weight(*found->second);
   by_subject_.erase(found);
+  return true;
 }
 
 std::vector<RetainedRef> Retained::find(std::string_view pattern) const {

@@ -30,7 +30,8 @@ class Retained {
   // In place of the former message of its subject. False: a limit is reached, and nothing was changed.
   bool set(std::string_view subject, std::string_view reply, std::string_view headers,
            std::string_view payload, uint8_t qos, const Limits& limits);
-  void remove(std::string_view subject);
+  // False: there was none.
+  bool remove(std::string_view subject);
   // Those that match `pattern`, by subject.
   std::vector<RetainedRef> find(std::string_view pattern) const;
 

@@ -5,6 +5,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/mqtt/device.h"
+#include "server/mqtt/message_headers.h"
 
 namespace pipit::mqtt {
 namespace {
@@ -20,7 +21,10 @@ void tell_device(Broker& broker, const Origin& device, std::function<void(Device
 }  // namespace
 
 Realm::Realm(Broker& broker, const Account& account)
-    : sessions_({[&broker](const Origin& holder) {
+    : broker_(broker),
+      account_(account),
+      locals_(broker.reactors.size()),
+      sessions_({[&broker](const Origin& holder) {
                    tell_device(broker, holder, [](Device& device) { device.yield_session(); });
                  },
                  [&broker](const Origin& waiting) {
@@ -28,31 +32,64 @@ Realm::Realm(Broker& broker, const Account& account)
                  },
                  [&broker](const Origin& waiting) {
                    tell_device(broker, waiting, [](Device& device) { device.yield_session(); });
-                 },
-                 [this, &broker](const std::shared_ptr<const Session>& session, bool is_away) {
-                   if (broker.jetstream == nullptr || session->consumer.empty()) return;
-                   upkeep_.listen_for(session, is_away);
                  }}),
-      records_(broker, account, sessions_, retained_),
+      records_(broker, retained_, queues_,
+               [this](const std::string& queue) { upkeep_.overflows(queue); }),
       upkeep_(broker, account, *this) {
   Reactor& first = *broker.reactors[0];
   first.mailbox().post([this, &first] { upkeep_.begin(first); });
 }
 
+// On the first reactor, so that Upkeep has begun by then.
+bool Realm::load(Reactor& reactor, std::function<void(bool is_ready)> ready) {
+  const std::lock_guard lock(mutex_);
+  if (loaded_ == Loaded::kept) return true;
+  if (loaded_ == Loaded::in_memory && waiting_.empty()) {
+    const Sessions::Counts counts = sessions_.counts();
+    if (counts.connected + counts.absent > 0 || !has_jetstream(broker_, account_)) return true;
+  }
+  waiting_.emplace_back(&reactor, std::move(ready));
+  if (waiting_.size() > 1) return false;
+  Reactor& first = *broker_.reactors[0];
+  first.mailbox().post(
+      [this, &first] { load_realm(*this, first, [this](Loaded loaded) { finish_load(loaded); }); });
+  return false;
+}
+
+void Realm::finish_load(Loaded loaded) {
+  const std::lock_guard lock(mutex_);
+  loaded_ = loaded;
+  for (auto& [reactor, ready] : std::exchange(waiting_, {}))
+    reactor->mailbox().post([tell = std::move(ready), loaded] { tell(loaded != Loaded::failed); });
+}
+
+StreamPort& Realm::port(Reactor& reactor) {
+  StreamPort*& port = locals_[reactor.index()].port;
+  if (port == nullptr) port = &StreamPort::open(reactor, account_, [&port] { port = nullptr; });
+  return *port;
+}
+
+bool Realm::is_in_stream(Reactor& reactor, const proto::Message& message) {
+  return queues_.is_kept() &&
+         locals_[reactor.index()].streams.take(broker_, account_, message, reactor.now_ns());
+}
+
 void Realm::publish(StreamPort& port, const WillMessage& will) {
+  auto publish = std::make_shared<StoredPublish>();
+  publish->held = will.message(unix_time_s());
+  const proto::Message& message = publish->held.message;
   if (will.retain && will.payload.empty())
-    retained_.remove(will.subject);
+    (void)retained_.remove(will.subject);
   else if (will.retain)
-    (void)retained_.set(will.subject, will.reply, will.headers, will.payload, will.qos,
+    (void)retained_.set(will.subject, will.reply, message.headers(), will.payload, will.qos,
                         {INT64_MAX, INT64_MAX});
-  port.publish(will.subject, will.headers, will.payload, will.reply);
-  if (!records_.is_kept()) return;
-  if (will.retain && will.payload.empty())
-    records_.drop_retained(port, will.subject, nullptr);
-  else if (will.retain)
-    records_.save_retained(port, will.subject, will.headers, will.payload, {}, will.qos, nullptr);
-  if (will.qos > 0)
-    port.publish(std::string(Records::kMessages) + will.subject, will.headers, will.payload);
+  port.publish(will.subject, message.headers(), will.payload, will.reply);
+  publish->subject = will.subject;
+  publish->qos = will.qos;
+  publish->to_queues = will.qos > 0;
+  publish->to_retained = will.retain;
+  publish->insists = true;
+  records_.store(port, publish);
 }
 
 Realm& Service::realm(const Account& account) {

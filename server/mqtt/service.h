@@ -3,12 +3,17 @@
 // Lives as long as the reactors. Any thread.
 #pragma once
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
+#include <utility>
+#include <vector>
 
 #include "server/accounts/account.h"
 #include "server/mqtt/front.h"
+#include "server/mqtt/load.h"
+#include "server/mqtt/queues.h"
 #include "server/mqtt/records.h"
 #include "server/mqtt/retained.h"
 #include "server/mqtt/sessions.h"
@@ -26,20 +31,44 @@ class Realm {
  public:
   Realm(Broker& broker, const Account& account);
 
+  // [any reactor] True: clients can be served. Else `ready` is called on that reactor, with false if they cannot. A load
+  // that has failed is tried again for the next client, and so is one that has found no JetStream if there is no session.
+  bool load(Reactor& reactor, std::function<void(bool is_ready)> ready);
+
+  const Account& account() const { return account_; }
   Sessions& sessions() { return sessions_; }
   Retained& retained() { return retained_; }
+  Queues& queues() { return queues_; }
   Records& records() { return records_; }
   Wills& wills() { return wills_; }
   Upkeep& upkeep() { return upkeep_; }
+  // [that reactor]
+  StreamPort& port(Reactor& reactor);
+  // [that reactor] Whether a stream of the account stores this message of a NATS client.
+  bool is_in_stream(Reactor& reactor, const proto::Message& message);
   // [the reactor of the port] Publishes in place of a client that has gone.
   void publish(StreamPort& port, const WillMessage& will);
 
  private:
+  // What the thread of one reactor alone uses.
+  struct Local {
+    StreamPort* port = nullptr;
+    StreamSubjects streams;
+  };
+  void finish_load(Loaded loaded);
+
+  Broker& broker_;
+  const Account& account_;
+  std::vector<Local> locals_;
   Sessions sessions_;
   Retained retained_;
+  Queues queues_;
   Records records_;
   Wills wills_;
   Upkeep upkeep_;
+  std::mutex mutex_;  // of what follows
+  Loaded loaded_ = Loaded::failed;
+  std::vector<std::pair<Reactor*, std::function<void(bool)>>> waiting_;  // for the load
 };
 
 class Service {

@@ -1,5 +1,5 @@
-// Session: what the server remembers of an MQTT client between two connections. A plain value: the device that is
-// connected owns it, else Sessions does. What has to outlive the server is in a record (session_record.h).
+// Session: what the server remembers of an MQTT client between two connections. A plain value: an OpenSession owns it while
+// the client is connected, else Sessions does. What has to outlive the server is in a record (session_record.h).
 #pragma once
 #include <cstdint>
 #include <map>
@@ -11,29 +11,67 @@
 namespace pipit::mqtt {
 
 struct SessionSubscription {
+  static constexpr uint64_t kNotBegun = UINT64_MAX, kBeginning = kNotBegun - 1;
+
   std::string filter;  // as in SUBSCRIBE
   uint32_t id = 0;     // the subscription identifier; 0: none
   uint8_t qos = 0;
   bool no_local = false, retain_as_published = false;
-  bool operator==(const SessionSubscription&) const = default;
+  // Messages with QoS 1 and 2 reach it through the queue of the session. One that is lowered to QoS 0 keeps this way until
+  // its connection ends, so that no message falls between the two ways.
+  bool by_queue = false;
+  // The queue may have earlier messages that match, which were kept for others.
+  uint64_t after_seq =
+      0;  // of $MQTT_msgs. OpenSession::save() replaces kNotBegun, by way of kBeginning
+  int64_t since_ns = 0;  // Unix time; for what catch_up() copies
+};
+
+// A subject pattern whose messages a session wants in its queue.
+struct Wish {
+  std::string pattern;
+  std::string group;  // the queue group of a shared subscription; empty: it is not shared
+  bool operator==(const Wish&) const = default;
 };
 
 // A message that was sent with QoS 1 or 2, and that the client has not acknowledged completely.
 struct Flight {
+  uint64_t stream_seq = 0;  // in the queue; 0: the message is not from there
   uint16_t packet_id = 0;
   uint8_t qos = 1;
-  bool released = false;  // QoS 2: PUBREC has come, and PUBREL follows or was sent
-  // Where JetStream expects the acknowledgement. Empty: it expects none, or has it already.
-  std::string ack;
-  uint64_t stream_seq = 0;  // in $MQTT_msgs; 0: the message is not stored there
+  bool received = false;  // QoS 2: PUBREC has come, and PUBREL follows or was sent
+};
+
+// A message with QoS 2 for which the client has sent PUBREC. Its packet id is not used again as long as this exists.
+struct Release {
+  uint64_t stream_seq = 0;  // as in Flight
+  uint16_t packet_id = 0;
+  bool is_saved = false;      // on the disk, so PUBREL may be sent
+  bool is_settling = false;   // the queue was asked to forget the message,
+  bool is_settled = false;    // and has this on the disk
+  bool is_completed = false;  // PUBCOMP has come
+};
+
+// A message for a client that is not sent yet, or has to be sent again.
+struct DueMessage {
+  HeldMessage held;
+  std::vector<uint32_t> subscription_ids;
+  uint64_t stream_seq = 0;  // as in Flight
+  uint16_t packet_id = 0;   // under which it was sent before; 0: none
+  uint8_t qos = 0;
+  bool retain = false, duplicate = false;
+  bool is_state = false;  // from Retained, which shares its bytes among all who wait for it
 };
 
 // A message that was received with QoS 2. It is published when the client has sent PUBREL for it.
 struct ReceivedPublish {
   HeldMessage held;
   bool retain = false;
-  bool is_stored = true;    // false: PUBREC waits until it is
-  uint64_t stored_seq = 0;  // in $MQTT_qos2in; 0: it is in memory only
+  bool is_stored = true;      // false: PUBREC waits until it is
+  bool is_published = false;  // PUBREL has come, but the message is not in the queues yet
+  bool is_refused = false;    // then, for lack of the right
+  std::string mapped = {};    // its subject then, if a mapping has changed it
+  uint32_t answers_due = 0;   // PUBCOMP packets that wait for the disk
+  uint64_t stored_seq = 0;    // in $MQTT_qos2in; 0: it is in memory only
 };
 using ReceivedPublishes = std::map<uint16_t, ReceivedPublish>;  // by packet id
 
@@ -42,18 +80,18 @@ struct Session {
 
   std::string client_id;
   std::vector<SessionSubscription> subscriptions;
-  std::vector<Flight> flights;  // released ones
+  std::vector<Wish> collected;  // what the Collector listens to for it
+  std::vector<Release> releases;
+  std::vector<Flight> unanswered;  // from the queue with QoS 2, by an earlier connection
+  // Unacknowledged messages that are not from the queue, such as retained ones, the oldest first. In memory only.
+  std::vector<DueMessage> due;
   ReceivedPublishes received;
-  uint32_t expiry_s = 0;  // after the connection has ended; 0: the session ends with it
-  // The consumer of $MQTT_msgs that has the messages of this session; empty: none yet.
-  std::string consumer;
-  uint64_t consumer_start = 0;  // the sequence at which it began; 0: with what was new then
+  std::string consumer;  // the name of its queue; empty: it has none
   // Consumers that nats-server has made for the subscriptions. The one above takes their place.
   std::vector<std::string> inherited;
-  bool is_recorded = false;
-  // The server has started since the client was connected: JetStream still waits for acknowledgements to messages that
-  // nobody will send.
-  bool is_from_record = false;
+  size_t record_hash = 0;         // of the record on the disk; 0: there is none
+  uint32_t expiry_s = 0;          // after the connection has ended; 0: the session ends with it
+  bool has_side_records = false;  // the disk may have releases or received messages of it
 };
 
 }  // namespace pipit::mqtt

@@ -16,7 +16,6 @@ using proto::JsonReader;
 struct OwnPart {
   std::vector<SessionSubscription> subscriptions;
   std::string consumer;
-  uint64_t start = 0;
   int64_t expiry_s = Session::kNeverExpires;
 };
 struct InheritedConsumer {
@@ -24,6 +23,7 @@ struct InheritedConsumer {
 };
 struct Record {
   std::string id;
+  bool clean = false;
   std::map<std::string, int64_t, std::less<>> subs;
   std::map<std::string, proto::JsonText, std::less<>> cons;
   std::optional<OwnPart> own;
@@ -43,6 +43,8 @@ constexpr proto::JsonField<SessionSubscription> kSubscriptionFields[] = {
        json.read(qos);
        s.qos = static_cast<uint8_t>(std::clamp<int64_t>(qos, 0, 2));
      }},
+    {"after_seq", [](JsonReader& json, SessionSubscription& s) { json.read(s.after_seq); }},
+    {"since", [](JsonReader& json, SessionSubscription& s) { json.read(s.since_ns); }},
     {"no_local", [](JsonReader& json, SessionSubscription& s) { json.read(s.no_local); }},
     {"retain_as_published",
      [](JsonReader& json, SessionSubscription& s) { json.read(s.retain_as_published); }},
@@ -53,7 +55,6 @@ constexpr proto::JsonField<OwnPart> kOwnFields[] = {
     {"subscriptions",
      [](JsonReader& json, OwnPart& o) { json.read(o.subscriptions, kSubscription, false); }},
     {"consumer", [](JsonReader& json, OwnPart& o) { json.read(o.consumer); }},
-    {"start", [](JsonReader& json, OwnPart& o) { json.read(o.start); }},
     {"expiry", [](JsonReader& json, OwnPart& o) { json.read(o.expiry_s); }},
 };
 constexpr proto::JsonShape<OwnPart> kOwnShape{"pipit", kOwnFields};
@@ -65,6 +66,7 @@ constexpr proto::JsonShape<InheritedConsumer> kInherited{"ConsumerConfig", kInhe
 
 constexpr proto::JsonField<Record> kRecordFields[] = {
     {"id", [](JsonReader& json, Record& r) { json.read(r.id); }},
+    {"clean", [](JsonReader& json, Record& r) { json.read(r.clean); }},
     {"subs", [](JsonReader& json, Record& r) { json.read(r.subs); }},
     {"cons", [](JsonReader& json, Record& r) { json.read(r.cons); }},
     {"pipit", [](JsonReader& json, Record& r) { json.read(r.own, kOwnShape); }},
@@ -73,7 +75,8 @@ constexpr proto::JsonShape<Record> kRecord{"mqttPersistedSession", kRecordFields
 
 }  // namespace
 
-std::string write_session_record(const Session& session, std::string_view origin) {
+std::string write_session_record(const Session& session, std::string_view origin,
+                                 const std::vector<TheirConsumer>& consumers) {
   std::string text;
   proto::JsonWriter json(text);
   json.begin_object().field("origin", origin).field("id", session.client_id);
@@ -82,13 +85,25 @@ std::string write_session_record(const Session& session, std::string_view origin
     if (!sub.filter.starts_with("$share/"))
       json.field(proto::mqtt::pattern_of_filter(sub.filter), int{sub.qos});
   json.end_object();
+  if (!consumers.empty()) {
+    json.key("cons").begin_object();
+    for (const TheirConsumer& each : consumers) {
+      json.key(each.subscription).begin_object().field("durable_name", each.name);
+      json.field("deliver_policy", "new").field("ack_policy", "explicit");
+      json.field("ack_wait", each.ack_wait_ns).field("filter_subject", each.filter_subject);
+      json.field("replay_policy", "instant").field("max_ack_pending", each.max_ack_pending);
+      json.field("deliver_subject", each.deliver_subject).end_object();
+    }
+    json.end_object();
+  }
   json.key("pipit").begin_object().field("expiry", session.expiry_s);
   json.field("consumer", session.consumer);
-  if (session.consumer_start != 0) json.field("start", session.consumer_start);
   json.key("subscriptions").begin_array();
   for (const SessionSubscription& sub : session.subscriptions) {
     json.begin_object().field("filter", sub.filter).field("qos", int{sub.qos});
     if (sub.id != 0) json.field("id", sub.id);
+    if (sub.qos > 0 && sub.after_seq != 0) json.field("after_seq", sub.after_seq);
+    if (sub.qos > 0 && sub.since_ns != 0) json.field("since", sub.since_ns);
     if (sub.no_local) json.field("no_local", true);
     if (sub.retain_as_published) json.field("retain_as_published", true);
     json.end_object();
@@ -97,25 +112,28 @@ std::string write_session_record(const Session& session, std::string_view origin
   return text;
 }
 
+size_t hash_of_record(const Session& session) {
+  return std::hash<std::string>()(write_session_record(session, {})) | 1;
+}
+
 std::optional<Session> read_session_record(std::string_view json) {
   Record record;
   if (!proto::read_json_request(json, false, record, kRecord).empty() || record.id.empty())
     return {};
   Session session;
   session.client_id = std::move(record.id);
-  session.is_recorded = session.is_from_record = true;
-  session.expiry_s = Session::kNeverExpires;
   if (record.own) {
     session.subscriptions = std::move(record.own->subscriptions);
     session.consumer = std::move(record.own->consumer);
-    session.consumer_start = record.own->start;
     session.expiry_s = static_cast<uint32_t>(record.own->expiry_s);
-    return session;
+  } else {
+    session.expiry_s = record.clean ? 0 : Session::kNeverExpires;
+    for (const auto& [pattern, qos] : record.subs)
+      session.subscriptions.push_back({proto::mqtt::filter_of_pattern(pattern), 0,
+                                       static_cast<uint8_t>(std::clamp<int64_t>(qos, 0, 2))});
   }
-  for (const auto& [pattern, qos] : record.subs)
-    session.subscriptions.push_back({proto::mqtt::filter_of_pattern(pattern), 0,
-                                     static_cast<uint8_t>(std::clamp<int64_t>(qos, 0, 2)), false,
-                                     false});
+  for (SessionSubscription& sub : session.subscriptions) sub.by_queue = sub.qos > 0;
+  session.record_hash = hash_of_record(session);
   for (const auto& [subject, config] : record.cons) {
     InheritedConsumer consumer;
     if (proto::read_json_request(config.text, false, consumer, kInherited).empty() &&

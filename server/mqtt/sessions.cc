@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "pipit/options.h"
+#include "protocol/short_hash.h"
 
 namespace pipit::mqtt {
 namespace {
@@ -27,18 +28,14 @@ Sessions::Claimed Sessions::claim(const std::string& client_id, const Origin& de
   Entry& entry = entries_[client_id];
   if (!entry.holder) {
     entry.holder = device;
-    std::shared_ptr<Session> session = std::exchange(entry.parked, nullptr);
-    if (session == nullptr) return {};
+    if (entry.parked == nullptr) return {};
     --absent_;
-    notify_.away(session, false);
-    entry.parked = session;
-    if (is_over(entry, now_ns, 0)) session = nullptr;
-    entry.parked = nullptr;
-    return {std::move(session), false};
+    const bool over = is_over(entry, now_ns, 0);
+    return {std::move(entry.parked), false, over};
   }
   if (entry.waiting) notify_.turn_away(*entry.waiting);
   entry.waiting = device;
-  notify_.yield(*entry.holder);
+  if (!is_same(entry.holder, kServer)) notify_.yield(*entry.holder);
   return {nullptr, true};
 }
 
@@ -60,6 +57,7 @@ void Sessions::release(const std::string& client_id, const Origin& device,
     return;
   }
   if (!is_same(entry.holder, device)) return;
+  if (is_same(entry.holder, kServer)) --dropping_;
   if (entry.parked != nullptr) session = std::move(entry.parked);
   entry.holder = std::exchange(entry.waiting, std::nullopt);
   if (entry.holder) {
@@ -70,7 +68,6 @@ void Sessions::release(const std::string& client_id, const Origin& device,
     entries_.erase(found);
     return;
   }
-  notify_.away(session, true);
   entry.parked = std::move(session);
   entry.parked_ns = now_ns;
   ++absent_;
@@ -80,7 +77,6 @@ void Sessions::park(std::shared_ptr<Session> session, int64_t now_ns) {
   const std::lock_guard lock(mutex_);
   Entry& entry = entries_[session->client_id];
   if (entry.holder || entry.parked != nullptr) return;
-  notify_.away(session, true);
   entry.parked = std::move(session);
   entry.parked_ns = now_ns;
   ++absent_;
@@ -89,13 +85,14 @@ void Sessions::park(std::shared_ptr<Session> session, int64_t now_ns) {
 Sessions::Expired Sessions::expire(int64_t now_ns, int64_t max_ns, size_t most) {
   Expired expired;
   const std::lock_guard lock(mutex_);
-  std::erase_if(entries_, [&](const auto& each) {
-    if (each.second.holder || !is_over(each.second, now_ns, max_ns)) return false;
-    notify_.away(each.second.parked, false);
-    expired.sessions.push_back(each.second.parked);
-    return true;
-  });
-  absent_ -= expired.sessions.size();
+  const auto take = [&](Entry& entry) {
+    expired.sessions.push_back(std::move(entry.parked));
+    entry.holder = kServer;
+    --absent_;
+    ++dropping_;
+  };
+  for (auto& [client_id, entry] : entries_)
+    if (!entry.holder && is_over(entry, now_ns, max_ns)) take(entry);
   if (absent_ <= most) return expired;
   expired.surplus = absent_ - most;
   std::vector<std::pair<int64_t, std::string>> away;
@@ -103,19 +100,27 @@ Sessions::Expired Sessions::expire(int64_t now_ns, int64_t max_ns, size_t most) 
     if (!entry.holder) away.emplace_back(entry.parked_ns, client_id);
   const auto last = away.begin() + static_cast<std::ptrdiff_t>(expired.surplus);
   std::nth_element(away.begin(), last - 1, away.end());
-  for (auto each = away.begin(); each != last; ++each) {
-    const auto found = entries_.find(each->second);
-    notify_.away(found->second.parked, false);
-    expired.sessions.push_back(std::move(found->second.parked));
-    entries_.erase(found);
-  }
-  absent_ = most;
+  for (auto each = away.begin(); each != last; ++each) take(entries_[each->second]);
   return expired;
 }
 
 Sessions::Counts Sessions::counts() const {
   const std::lock_guard lock(mutex_);
-  return {entries_.size() - absent_, absent_};
+  return {entries_.size() - absent_ - dropping_, absent_};
+}
+
+std::map<std::string, Sessions::Client, std::less<>> Sessions::clients() const {
+  std::vector<Client> all;
+  {
+    const std::lock_guard lock(mutex_);
+    for (const auto& [client_id, entry] : entries_) all.push_back({client_id, !entry.holder});
+  }
+  std::map<std::string, Client, std::less<>> by_hash;
+  for (Client& client : all) {
+    std::string hash = proto::short_hash(client.id);
+    by_hash.emplace(std::move(hash), std::move(client));
+  }
+  return by_hash;
 }
 
 }  // namespace pipit::mqtt

@@ -6,6 +6,7 @@
 #pragma once
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -21,6 +22,8 @@ namespace pipit::mqtt {
 
 class Sessions {
  public:
+  static constexpr Origin kServer = {};
+
   // Tells a device something on its own reactor.
   struct Notify {
     // Another connection wants its session: it closes, and release() follows.
@@ -29,14 +32,13 @@ class Sessions {
     std::function<void(const Origin& waiting)> hand_over;
     // A newer connection waits in its place.
     std::function<void(const Origin& waiting)> turn_away;
-    // The client of this session is away from now on; false: it is back, or the session is over.
-    std::function<void(const std::shared_ptr<const Session>& session, bool is_away)> away;
   };
   explicit Sessions(Notify notify) : notify_(std::move(notify)) {}
 
   struct Claimed {
     std::shared_ptr<Session> session;  // null: there was none
     bool waits = false;                // hand_over() or turn_away() follows
+    bool is_over = false;              // its time is: whoever has claimed it drops it
   };
   Claimed claim(const std::string& client_id, const Origin& device, int64_t now_ns);
   // After hand_over(). Null: there is no session, and the device begins a new one.
@@ -50,7 +52,8 @@ class Sessions {
     std::vector<std::shared_ptr<Session>> sessions;
     size_t surplus = 0;  // the last ones of these: there were more than `most`
   };
-  // Deletes sessions of absent clients whose time is over, and those that are away longest if there are more than `most`.
+  // Takes the sessions of absent clients whose time is over, and those that are away longest if there are more than `most`.
+  // The caller holds them as kServer, and releases each when it has dropped it.
   // `max_ns`: the time of all of them; 0: no limit.
   Expired expire(int64_t now_ns, int64_t max_ns, size_t most);
 
@@ -58,6 +61,12 @@ class Sessions {
     size_t connected = 0, absent = 0;
   };
   Counts counts() const;
+  struct Client {
+    std::string id;
+    bool is_absent = false;
+  };
+  // By the hash of the client id. It takes a moment for each.
+  std::map<std::string, Client, std::less<>> clients() const;
 
  private:
   struct Entry {
@@ -70,7 +79,7 @@ class Sessions {
   const Notify notify_;
   mutable std::mutex mutex_;
   std::unordered_map<std::string, Entry> entries_;
-  size_t absent_ = 0;
+  size_t absent_ = 0, dropping_ = 0;
 };
 
 }  // namespace pipit::mqtt

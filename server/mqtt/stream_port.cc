@@ -15,6 +15,17 @@ namespace pipit::mqtt {
 namespace {
 
 constexpr int64_t kLookForLateNs = kNsPerSecond;
+constexpr std::string_view kNoAnswer = "JetStream did not answer in time",
+                           kNoJetStream = "JetStream is not available";
+
+// Of the acknowledgement of a publish; 0: it has none.
+uint64_t stored_seq(std::string_view body) {
+  constexpr std::string_view kSeq = "\"seq\":";
+  uint64_t seq = 0;
+  if (const size_t at = body.find(kSeq); at != body.npos)
+    std::from_chars(body.data() + at + kSeq.size(), body.data() + body.size(), seq);
+  return seq;
+}
 
 }  // namespace
 
@@ -39,16 +50,27 @@ StoredPlace place_of(std::string_view reply) {
 }
 
 std::string error_in(const StreamPort::Answer* answer) {
-  if (answer == nullptr) return "JetStream did not answer in time";
+  if (answer == nullptr) return std::string(kNoAnswer);
   constexpr std::string_view kErrorMark = "\"error\":{", kDescriptionMark = "\"description\":\"";
   const std::string_view body = answer->body;
-  if (answer->headers.starts_with("NATS/1.0 503")) return "JetStream is not available";
+  if (answer->headers.starts_with("NATS/1.0 503")) return std::string(kNoJetStream);
   const size_t at = body.substr(0, 512).find(kErrorMark);
   if (at == body.npos) return {};
   const size_t text = body.find(kDescriptionMark, at);
   if (text == body.npos) return "unknown error";
   const size_t begin = text + kDescriptionMark.size();
   return std::string(body.substr(begin, body.find('"', begin) - begin));
+}
+
+bool is_lack_of_room(std::string_view error) {
+  return error.starts_with("insufficient") || error.starts_with("resource limits exceeded") ||
+         error.find("o space left") != error.npos || error == "maximum bytes exceeded" ||
+         error == "maximum messages exceeded";
+}
+
+bool may_pass(std::string_view error) {
+  return is_lack_of_room(error) || error == kNoAnswer || error == kNoJetStream ||
+         error == "too many requests";
 }
 
 StreamPort& StreamPort::open(Reactor& reactor, const Account& account,
@@ -81,6 +103,13 @@ StreamPort::~StreamPort() { reactor_.timers().cancel(late_timer_); }
 
 const net::PeerAddress& StreamPort::peer() const { return reactor_.inproc().address(); }
 
+Origin StreamPort::origin() const { return {cid_, slot_, reactor_.index()}; }
+
+int64_t StreamPort::patience_ns() const {
+  constexpr int64_t kLeastNs = 60 * kNsPerSecond;
+  return std::max(broker_.options.mqtt.js_api_timeout_ns, kLeastNs);
+}
+
 void StreamPort::publish(std::string_view subject, std::string_view headers,
                          std::string_view payload, std::string_view reply) {
   if (closing_) return;
@@ -106,6 +135,36 @@ void StreamPort::ask(std::string_view subject, std::string_view headers, std::st
   if (closing_) return answered(nullptr);
   const uint64_t number = expect(timeout_ns, false, std::move(answered));
   publish(subject, headers, payload, inbox_ + std::to_string(number));
+}
+
+void StreamPort::write(std::string_view subject, std::string_view headers, std::string_view payload,
+                       Written done) {
+  ask(subject, headers, payload, patience_ns(),
+      [this, done = std::move(done)](const Answer* answer) {
+        later([done, error = error_in(answer), seq = answer ? stored_seq(answer->body) : 0] {
+          done(error, seq);
+        });
+      });
+}
+
+void StreamPort::call_api(std::string what, std::string body, Done done) {
+  calls_.push_back({std::move(what), std::move(body), std::move(done)});
+  send_calls();
+}
+
+void StreamPort::send_calls() {
+  constexpr size_t kAtOnce = 16;
+  while (calling_ < kAtOnce && !calls_.empty()) {
+    Call next = std::move(calls_.front());
+    calls_.pop_front();
+    ++calling_;
+    write("$JS.API." + next.what, {}, next.body,
+          [this, done = std::move(next.done)](const std::string& error, uint64_t) {
+            --calling_;
+            send_calls();
+            if (done) done(error);
+          });
+  }
 }
 
 uint64_t StreamPort::listen(std::string_view subject, std::string_view payload, int64_t timeout_ns,
@@ -134,10 +193,9 @@ void StreamPort::in_a_second(std::function<void()> task) {
 }
 
 void StreamPort::later(std::function<void()> task) {
-  reactor_.mailbox().post(
-      [home = &reactor_, self = Origin{cid_, slot_, reactor_.index()}, task = std::move(task)] {
-        if (home->find(self) != nullptr) task();
-      });
+  reactor_.mailbox().post([home = &reactor_, self = origin(), task = std::move(task)] {
+    if (home->find(self) != nullptr) task();
+  });
 }
 
 Delivered StreamPort::deliver(const router::SubRef& ref, const proto::Message& message,

@@ -4,6 +4,7 @@
 // It is an internal endpoint without rights of its own to check: what devices may do is decided before.
 #pragma once
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <string>
@@ -24,11 +25,21 @@ class StreamPort final : public Endpoint {
   // nothing can be published in it.
   using Answered = std::function<void(const Answer* answer)>;
 
+  // Called later, outside of deliveries, unless the port closes. `error`: empty if JetStream has done it.
+  using Done = std::function<void(const std::string& error)>;
+  using Written = std::function<void(const std::string& error, uint64_t seq)>;
+
   // [the reactor] `closed` is called when the reactor closes it.
   static StreamPort& open(Reactor& reactor, const Account& account, std::function<void()> closed);
   StreamPort(Reactor& reactor, uint32_t slot, uint64_t cid, const Account& account,
              std::function<void()> closed);
   ~StreamPort() override;
+
+  Reactor& reactor() const { return reactor_; }
+  Origin origin() const;
+  // How long an answer is waited for that needs the disk. Whoever gives up earlier cannot know what is stored.
+  int64_t patience_ns() const;
+  size_t calls() const { return calls_.size(); }  // of call_api() that wait for their turn
 
   // All that follows: [the reactor] not inside a delivery.
 
@@ -37,6 +48,12 @@ class StreamPort final : public Endpoint {
   // One answer.
   void ask(std::string_view subject, std::string_view headers, std::string_view payload,
            int64_t timeout_ns, Answered answered);
+  // Publishes to a stream.
+  void write(std::string_view subject, std::string_view headers, std::string_view payload,
+             Written done);
+  // A request to "$JS.API." and `what`. They are executed in the order of the calls, and only some are sent at a time:
+  // the API drops all if too many wait. `done` may be null.
+  void call_api(std::string what, std::string body, Done done);
   // Any number of messages, each within `timeout_ns` after the one before, until stop() is called with the number that
   // this returns. A null answer is the last one.
   uint64_t listen(std::string_view subject, std::string_view payload, int64_t timeout_ns,
@@ -62,12 +79,18 @@ class StreamPort final : public Endpoint {
     bool many;
   };
 
+  struct Call {
+    std::string what, body;
+    Done done;
+  };
+
   void on_held() override {}
   void on_released() override {}
   void on_close() override;
   size_t pending_bytes() const override { return 0; }
   const net::PeerAddress& peer() const override;
   void on_late_timer();
+  void send_calls();
   void call(uint64_t number, const Answer& answer);
   uint64_t expect(int64_t timeout_ns, bool many, Answered answered);
 
@@ -76,6 +99,8 @@ class StreamPort final : public Endpoint {
       many_inbox_;  // the same for many. They may have names of their own, so each has a subscription
   std::map<uint64_t, Question> waiting_;
   uint64_t next_ = 1;
+  std::deque<Call> calls_;
+  size_t calling_ = 0;  // sent, and not answered
   std::function<void()> closed_, tick_;
   std::vector<std::function<void()>> soon_;
   ComposeArea area_;
@@ -92,5 +117,9 @@ StoredPlace place_of(std::string_view reply);
 
 // What JetStream's API has answered. Empty: it has done what was asked; else its error.
 std::string error_in(const StreamPort::Answer* answer);
+// Whether such an error says that the disk, the store or the account is full.
+bool is_lack_of_room(std::string_view error);
+// Whether the same request may succeed later.
+bool may_pass(std::string_view error);
 
 }  // namespace pipit::mqtt

@@ -5,6 +5,8 @@
 
 #include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
+#include "server/broker/broker.h"
+#include "server/broker/reactor.h"
 #include "server/crypto/identity.h"
 
 namespace pipit::mqtt {
@@ -26,14 +28,18 @@ void read_all(const std::shared_ptr<Reading>& reading) {
   // The last message says that none follows, and then the end of the request is told.
   const auto take_one = [reading](const StreamPort::Answer* message) {
     if (reading->over) return;
-    const bool last = message == nullptr || message->headers.starts_with("NATS/1.0 4");
-    if (!last) reading->take(*message);
-    if (!last && !message->reply.ends_with(".0")) return;
+    const bool is_status = message == nullptr || message->headers.starts_with("NATS/1.0 ");
+    if (!is_status) reading->take(*message);
+    if (!is_status && !message->reply.ends_with(".0")) return;
     reading->over = true;
-    reading->port.later([reading] {
+    std::string error = message == nullptr ? error_in(message) : std::string();
+    if (is_status && message != nullptr && !message->headers.starts_with("NATS/1.0 404") &&
+        !message->headers.starts_with("NATS/1.0 408"))
+      error = message->headers.substr(0, message->headers.find('\r'));
+    reading->port.later([reading, error] {
       reading->port.stop(reading->question);
-      reading->port.publish(std::string(kConsumerApi) + "DELETE." + reading->place, {}, {});
-      reading->done({});
+      reading->port.call_api("CONSUMER.DELETE." + reading->place, {}, nullptr);
+      reading->done(error);
     });
   };
   reading->question =
@@ -43,7 +49,7 @@ void read_all(const std::shared_ptr<Reading>& reading) {
 
 }  // namespace
 
-void read_stream(StreamPort& port, const StreamRead& what, int64_t timeout_ns,
+void read_stream(StreamPort& port, const StreamRead& what,
                  std::function<void(const StreamPort::Answer& message)> take,
                  std::function<void(const std::string& error)> done) {
   const std::string consumer = "read_" + make_unique_id().substr(0, 22);
@@ -59,15 +65,14 @@ void read_stream(StreamPort& port, const StreamRead& what, int64_t timeout_ns,
   if (!what.filter.empty()) json.field("filter_subject", what.filter);
   json.field("mem_storage", true).field("inactive_threshold", 60 * kNsPerSecond);
   json.end_object().end_object();
+  const int64_t timeout_ns = port.reactor().broker().options.mqtt.js_api_timeout_ns;
   const auto reading = std::make_shared<Reading>(
       Reading{port, what.stream + "." + consumer, timeout_ns, std::move(take), std::move(done)});
-  port.ask(std::string(kConsumerApi) + "CREATE." + reading->place, {}, body, timeout_ns,
-           [reading](const StreamPort::Answer* answer) {
-             reading->port.later([reading, error = error_in(answer)] {
-               if (!error.empty()) return reading->done(error);
-               read_all(reading);
-             });
-           });
+  port.call_api("CONSUMER.CREATE." + reading->place, std::move(body),
+                [reading](const std::string& error) {
+                  if (!error.empty()) return reading->done(error);
+                  read_all(reading);
+                });
 }
 
 }  // namespace pipit::mqtt

@@ -16,8 +16,8 @@ struct StreamRead {
 };
 
 // [the reactor of the port, not inside a delivery] `take` is called inside a delivery with each message; then `done`,
-// outside. `error`: why the stream cannot be read, or nothing.
-void read_stream(StreamPort& port, const StreamRead& what, int64_t timeout_ns,
+// outside. `error`: why the stream cannot be read to its end, or nothing.
+void read_stream(StreamPort& port, const StreamRead& what,
                  std::function<void(const StreamPort::Answer& message)> take,
                  std::function<void(const std::string& error)> done);
 

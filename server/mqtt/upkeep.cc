@@ -1,6 +1,7 @@
 #include "server/mqtt/upkeep.h"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 #include <vector>
 
@@ -10,8 +11,8 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/broker/reactor_snapshots.h"
-#include "server/mqtt/catch_up.h"
 #include "server/mqtt/message_headers.h"
+#include "server/mqtt/open_session.h"
 #include "server/mqtt/service.h"
 #if PIPIT_JETSTREAM
 #include "jetstream/jetstream.h"
@@ -32,49 +33,36 @@ void Upkeep::begin(Reactor& reactor) {
   port_ = &StreamPort::open(reactor, account_, [this] { port_ = nullptr; });
   port_->each_second([this] { tend(); });
   const std::lock_guard lock(mutex_);
-  collector_ = &Collector::open(
-      reactor, account_,
-      [this](const proto::Message& message) {
-        realm_.records().take_retained(message.subject, message.headers(), message.body());
-      },
-      [this] { return stream_subjects(); },
-      [this](std::string_view subject, std::string_view headers, std::string_view payload) {
-        if (port_ == nullptr) return;
-        realm_.records().touch();
-        ++copying_;
-        port_->ask(subject, headers, payload, broker_.options.mqtt.js_api_timeout_ns,
-                   [this](const StreamPort::Answer*) { --copying_; });
-      },
-      [this] {
-        const std::lock_guard closing(mutex_);
-        collector_ = nullptr;
-      });
-  begun_ = true;
-  for (const auto& [session, is_away] : std::exchange(early_, {}))
-    collector_->listen_for(*session, is_away);
+  collector_ = &Collector::open(reactor, realm_, [this] {
+    const std::lock_guard closing(mutex_);
+    collector_ = nullptr;
+  });
 }
 
-void Upkeep::listen_for(const std::shared_ptr<const Session>& session, bool is_away) {
+void Upkeep::collect(std::string_view client_id, const std::vector<Wish>& before,
+                     const std::vector<Wish>& now, bool is_present) {
   const std::lock_guard lock(mutex_);
-  if (collector_ != nullptr)
-    collector_->listen_for(*session, is_away);
-  else if (!begun_)
-    early_.emplace_back(session, is_away);
+  if (collector_ != nullptr) collector_->change(client_id, before, now, is_present);
 }
 
-std::vector<std::string> Upkeep::stream_subjects() const {
-  std::vector<std::string> subjects;
-  for (const UserStream& stream : user_streams(broker_, account_))
-    subjects.insert(subjects.end(), stream.subjects.begin(), stream.subjects.end());
-  return subjects;
+void Upkeep::be_present(std::string_view client_id, const std::vector<Wish>& wishes,
+                        bool is_present) {
+  const std::lock_guard lock(mutex_);
+  if (collector_ != nullptr) collector_->be_present(client_id, wishes, is_present);
+}
+
+uint64_t Upkeep::dropped() const {
+  return dropped_.load(std::memory_order_relaxed) + realm_.queues().memory().dropped();
 }
 
 void Upkeep::tend() {
   publish_wills();
   end_sessions();
   note_progress();
-  const bool full = realm_.records().was_full();
-  if ((full || reactor_->now_ns() >= look_ns_) && !looks_) look_at_queues(full);
+  if (!looks_ && shortening_ == 0) {
+    const bool full = realm_.records().was_full();
+    if (full || reactor_->now_ns() >= look_ns_) look_at_queues(full);
+  }
   if (reactor_->now_ns() >= figures_ns_) tell_figures();
 }
 
@@ -95,83 +83,130 @@ void Upkeep::end_sessions() {
                          proto::quoted(expired.sessions.back()->client_id) + ", account " +
                          account_.name);
   had_surplus_ = expired.surplus > 0;
-  for (const auto& session : expired.sessions)
-    if (session->is_recorded && realm_.records().is_kept())
-      realm_.records().drop_session(*port_, *session);
+  for (const auto& session : expired.sessions) {
+    session->expiry_s = 0;
+    shortened_.erase(session->consumer);
+    std::make_shared<OpenSession>(realm_, *reactor_, Sessions::kServer, session)->end();
+  }
 }
 
 // What comes now may be on its way to this reactor for a moment.
 void Upkeep::note_progress() {
   constexpr int64_t kOnItsWayNs = kNsPerSecond / 2;
-  Records& records = realm_.records();
-  if (!records.is_kept()) return;
+  if (collector_ == nullptr) return;
   // The second write is for what has come just before the first one.
-  if (records.was_touched()) progress_writes_ = 2;
-  if (progress_writes_ == 0 || copying_ > 0 || collector_ == nullptr ||
-      collector_->has_collected() || stream_subjects().empty())
-    return;
+  if (collector_->has_copied()) progress_writes_ = 2;
+  if (progress_writes_ == 0 || collector_->is_copying()) return;
   --progress_writes_;
-  records.save_progress(*port_, broker_.wall_ns(reactor_->now_ns()) - kOnItsWayNs);
+  Records::save_progress(*port_, broker_.wall_ns(reactor_->now_ns()) - kOnItsWayNs);
 }
 
 void Upkeep::look_at_queues([[maybe_unused]] bool full) {
   look_ns_ = reactor_->now_ns() + kQueuesEveryNs;
 #if PIPIT_JETSTREAM
-  if (!realm_.records().is_kept() || realm_.sessions().counts().absent == 0) return;
+  if (!realm_.queues().is_kept() || (!full && realm_.sessions().counts().absent == 0)) return;
   js::Manager* const manager = broker_.jetstream->find(account_.name);
   if (manager == nullptr) return;
   looks_ = true;
-  const auto most = static_cast<uint64_t>(reactor_->settings().options.mqtt.max_queued_messages);
-  manager->survey_consumers([this, most, full, began_ns = reactor_->now_ns(),
-                             home = reactor_](const js::Manager::ConsumerSurvey& survey) {
-    Surplus surplus;
-    std::pair<std::string, uint64_t> longest;
-    if (const auto found = survey.find("$MQTT_msgs"); found != survey.end())
+  const MqttOptions& options = reactor_->settings().options.mqtt;
+  manager->survey_consumers([this, full, began_ns = reactor_->now_ns(), home = reactor_,
+                             most = full ? 0 : static_cast<uint64_t>(options.max_queued_messages),
+                             stuck_ns = broker_.wall_ns(reactor_->now_ns()) - options.ack_wait_ns](
+                                const js::Manager::ConsumerSurvey& survey) {
+    std::vector<LongQueue> queues;
+    if (const auto found = survey.find(std::string(kQueueStream)); found != survey.end())
       for (const js::ConsumerState& state : found->second) {
-        if (state.report.waiting != 0) continue;  // its client is there
-        if (state.pending > most)
-          surplus.emplace_back(state.consumer->name(), state.pending - most);
-        if (state.pending > longest.second) longest = {state.consumer->name(), state.pending};
+        const js::ConsumerReport& report = state.report;
+        const bool is_stuck = report.ack_pending > 0 && report.acked_ns < stuck_ns &&
+                              (report.delivered_ns < stuck_ns || report.redelivered > 0);
+        if (state.pending + report.ack_pending > most)
+          queues.push_back({state.consumer->name(), state.pending + report.ack_pending, is_stuck});
       }
-    // Without room for others, the longest queue gives half back.
-    if (full && surplus.empty() && longest.second > 0)
-      surplus.emplace_back(longest.first, (longest.second + 1) / 2);
-    home->mailbox().post([this, surplus, began_ns] { shorten_all(surplus, began_ns); });
+    home->mailbox().post([this, queues, full, began_ns] { shorten_all(queues, full, began_ns); });
   });
 #endif
 }
 
-void Upkeep::shorten_all(const Surplus& surplus, int64_t began_ns) {
+// A client that is connected and takes its messages loses none.
+void Upkeep::shorten_all(const std::vector<LongQueue>& queues, bool full, int64_t began_ns) {
   looks_ = false;
   if (port_ == nullptr) return;
   // With very many sessions a look takes its time.
   look_ns_ = std::max(look_ns_, reactor_->now_ns() + 20 * (reactor_->now_ns() - began_ns));
-  for (const auto& [consumer, count] : surplus) shorten(consumer, count);
+  if (queues.empty()) return;
+  const auto most = static_cast<uint64_t>(reactor_->settings().options.mqtt.max_queued_messages);
+  const auto clients = realm_.sessions().clients();
+  const LongQueue* longest = nullptr;
+  std::string_view its_client;
+  for (const LongQueue& queue : queues) {
+    const auto client = clients.find(Queues::hash_in(queue.name));
+    if (client == clients.end() || (!client->second.is_absent && !queue.is_stuck)) continue;
+    if (queue.messages > most) {
+      tell_dropped(queue.name, client->second.id,
+                   "it has more messages than max_queued_messages (" + std::to_string(most) + ")");
+      shorten(queue.name, queue.messages - most);
+      full = false;
+    }
+    if (longest != nullptr && queue.messages <= longest->messages) continue;
+    longest = &queue;
+    its_client = client->second.id;
+  }
+  if (!full || longest == nullptr) return;
+  tell_dropped(longest->name, its_client,
+               "the store is full (max_file_store, the limit of the account, or the disk), and "
+               "its queue is the longest");
+  shorten(longest->name, (longest->messages + 1) / 2);
 }
 
-// The oldest messages of an absent client are acknowledged in its place.
-void Upkeep::shorten(const std::string& consumer, uint64_t surplus) {
-  const uint64_t count = std::min(surplus, kDroppedAtOnce);
-  if (shortened_[consumer] == 0)
-    broker_.log.line(
-        LogLevel::warning,
-        "MQTT: an absent client has more messages than max_queued_messages, or there is no "
-        "room for others: its oldest messages are dropped; consumer " +
-            consumer + " of $MQTT_msgs, account " + account_.name);
-  shortened_[consumer] += count;
+void Upkeep::overflows(const std::string& queue) {
+  reactor_->mailbox().post([this, queue] {
+    const auto clients = realm_.sessions().clients();
+    if (const auto client = clients.find(Queues::hash_in(queue)); client != clients.end())
+      tell_dropped(queue, client->second.id,
+                   "it has more messages than max_queued_messages, or more bytes than max_pending");
+  });
+}
+
+void Upkeep::tell_dropped(const std::string& queue, std::string_view client_id,
+                          std::string_view why) {
+  if (!shortened_.insert(queue).second) return;
+  broker_.log.line(LogLevel::warning, "MQTT: the oldest messages of client " +
+                                          proto::quoted(client_id) + " of account " +
+                                          account_.name + " are dropped: " + std::string(why));
+}
+
+// The oldest messages are acknowledged in place of the client: first those that it was sent.
+void Upkeep::shorten(const std::string& queue, uint64_t count) {
+  realm_.queues().look(*port_, {queue}, [this, queue, count](const QueueLook& look) {
+    if (look.queues.empty()) return;
+    const std::vector<QueueState::Sent>& sent = look.queues.front().unacknowledged;
+    const uint64_t known = std::min<uint64_t>(count, sent.size());
+    for (size_t i = 0; i < known; ++i)
+      realm_.queues().acknowledge(*port_, queue, sent[i].stream_seq);
+    dropped_.fetch_add(known, std::memory_order_relaxed);
+    if (count > known) drop_next(queue, std::min(count - known, kDroppedAtOnce));
+  });
+}
+
+void Upkeep::drop_next(const std::string& queue, uint64_t count) {
   const auto question = std::make_shared<uint64_t>(0);
   const auto left = std::make_shared<uint64_t>(count);
+  ++shortening_;
   *question = port_->listen(
-      std::string(kNextOf) + consumer, "{\"batch\":" + std::to_string(count) + ",\"no_wait\":true}",
+      std::string(kNextOf) + queue, "{\"batch\":" + std::to_string(count) + ",\"no_wait\":true}",
       10 * kNsPerSecond, [this, question, left](const StreamPort::Answer* answer) {
-        const bool is_message =
-            answer != nullptr && answer->subject.starts_with(Records::kMessages);
+        if (*left == 0) return;
+        const bool is_message = answer != nullptr && answer->subject.starts_with(kQueueSubjects);
         if (is_message) {
           dropped_.fetch_add(1, std::memory_order_relaxed);
-          --*left;
           port_->later([this, ack = std::string(answer->reply)] { port_->publish(ack, {}, {}); });
         }
-        if (!is_message || *left == 0) port_->later([this, question] { port_->stop(*question); });
+        *left = is_message ? *left - 1 : 0;
+        if (*left > 0) return;
+        port_->later([this, question] {
+          port_->stop(*question);
+          --shortening_;
+        });
       });
 }
 

@@ -5,8 +5,8 @@
 #include <atomic>
 #include <cstdint>
 #include <map>
-#include <memory>
 #include <mutex>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -27,24 +27,33 @@ class Upkeep {
 
   // [the first reactor] Once.
   void begin(Reactor& reactor);
-  // [any thread] As Collector::listen_for().
-  void listen_for(const std::shared_ptr<const Session>& session, bool is_away);
-  // [any thread] Messages that were dropped, because an absent client had too many.
-  uint64_t dropped() const { return dropped_.load(std::memory_order_relaxed); }
+  // [any thread, after begin()] As Collector::change() and Collector::be_present().
+  void collect(std::string_view client_id, const std::vector<Wish>& before,
+               const std::vector<Wish>& now, bool is_present);
+  void be_present(std::string_view client_id, const std::vector<Wish>& wishes, bool is_present);
+  // [any thread] A queue in memory has begun to drop messages.
+  void overflows(const std::string& queue);
+  // [any thread] Messages that were dropped, because a client had too many.
+  uint64_t dropped() const;
 
  private:
+  struct LongQueue {
+    std::string name;
+    uint64_t messages = 0;
+    bool is_stuck = false;  // nothing of it was acknowledged for ack_wait
+  };
+
   void tend();
-  std::vector<std::string> stream_subjects() const;
   void publish_wills();
   void end_sessions();
   // Remembers up to when messages of streams were copied.
   void note_progress();
   // `full`: there was no room for a message.
   void look_at_queues(bool full);
-  // Consumers of absent clients, and how many of their messages are to be dropped.
-  using Surplus = std::vector<std::pair<std::string, uint64_t>>;
-  void shorten_all(const Surplus& surplus, int64_t began_ns);
-  void shorten(const std::string& consumer, uint64_t surplus);
+  void shorten_all(const std::vector<LongQueue>& queues, bool full, int64_t began_ns);
+  void shorten(const std::string& queue, uint64_t count);
+  void drop_next(const std::string& queue, uint64_t count);
+  void tell_dropped(const std::string& queue, std::string_view client_id, std::string_view why);
   void tell_figures();
   void tell(std::string_view topic, const std::string& value);
 
@@ -55,17 +64,14 @@ class Upkeep {
   StreamPort* port_ = nullptr;      // null: the reactor closes
   std::mutex mutex_;                // of what follows
   Collector* collector_ = nullptr;  // null: the reactor closes, or has not begun
-  bool begun_ = false;
-  std::vector<std::pair<std::shared_ptr<const Session>, bool>>
-      early_;                                             // for listen_for(), before it has begun
+  // Of the reactor:
   int64_t look_ns_ = 0;                                   // when the queues are looked at next
   int64_t figures_ns_ = 0;                                // when the figures are told next
   bool looks_ = false;                                    // at the queues
   std::map<std::string, std::string, std::less<>> told_;  // the latest value of each topic
-  std::map<std::string, uint64_t>
-      shortened_;            // consumers whose queue was too long, and by how many messages
-  size_t copying_ = 0;       // messages of streams whose copies are not on the disk
-  int progress_writes_ = 1;  // that are due, one a second
+  std::set<std::string> shortened_;                       // queues that the log has named
+  size_t shortening_ = 0;                                 // requests for messages to be dropped
+  int progress_writes_ = 0;                               // that are due, one a second
   bool had_surplus_ = false;
   std::atomic<uint64_t> dropped_{0};
 };

@@ -2,7 +2,17 @@
 
 #include <utility>
 
+#include "server/mqtt/message_headers.h"
+#include "server/mqtt/own_copy.h"
+
 namespace pipit::mqtt {
+
+HeldMessage WillMessage::message(int64_t now_s) const {
+  std::string all = headers;
+  if (expiry_s) mark_expiry(all, now_s + *expiry_s);
+  if (retain) mark_retained(all);
+  return own_copy(subject, reply, all, payload);
+}
 
 void Wills::delay(const std::string& client_id, WillMessage will, int64_t due_ns) {
   const std::lock_guard lock(mutex_);

@@ -5,8 +5,11 @@
 #include <cstdint>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
+
+#include "server/buffers/held_message.h"
 
 namespace pipit::mqtt {
 
@@ -15,6 +18,10 @@ struct WillMessage {
   uint8_t qos = 0;
   bool retain = false;
   uint32_t delay_s = 0;
+  std::optional<uint32_t> expiry_s;  // counts from when it is published
+
+  // `now_s`: Unix time.
+  HeldMessage message(int64_t now_s) const;
 };
 
 class Wills {

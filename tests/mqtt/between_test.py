@@ -56,7 +56,7 @@ def case_a_message_of_a_stream_for_a_client_that_is_away(both):
     message = lamp.next()
     equal((message.payload, message.qos), (b"while it is away", 1))
     check(b'"seq":3' in program.request("cmd.lamp", b"again here").data)
-    equal([m.payload for m in lamp.waiting()], [b"again here"])
+    equal([(m.payload, m.qos) for m in lamp.take(1) + lamp.waiting()], [(b"again here", 1)])
 
 
 def case_headers_of_a_publisher_stay_with_its_stream(both):

@@ -108,11 +108,10 @@ class Reader:
                 self.got[2].append(message.payload)
             self.unreleased.add(message.packet_id)
             self.device.send(numbered(0x50, message.packet_id))
-        elif message.qos == 1:
+        else:
+            equal(message.qos, 1)
             self.got[1].append(message.payload)
             self.device.send(numbered(0x40, message.packet_id))
-        else:  # of the NATS client, while the reader was there
-            self.got[1].append(message.payload)
         return True
 
 

@@ -1,0 +1,250 @@
+#include "server/mqtt/load.h"
+
+#include <algorithm>
+#include <charconv>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "protocol/header_edit.h"
+#include "protocol/headers.h"
+#include "protocol/json_writer.h"
+#include "protocol/short_hash.h"
+#include "server/broker/broker.h"
+#include "server/broker/reactor.h"
+#include "server/mqtt/catch_up.h"
+#include "server/mqtt/filters.h"
+#include "server/mqtt/message_headers.h"
+#include "server/mqtt/open_session.h"
+#include "server/mqtt/own_copy.h"
+#include "server/mqtt/service.h"
+#include "server/mqtt/session_record.h"
+#include "server/mqtt/stream_reader.h"
+
+namespace pipit::mqtt {
+namespace {
+
+// A stream without a limit of its own gets the server's default, which is less than there may be sessions.
+constexpr int64_t kMaxSessionConsumers = 1'000'000;
+
+struct StreamSettings {
+  std::string_view name, subjects;
+  bool by_interest, one_a_subject;
+};
+constexpr StreamSettings kStreams[] = {{"$MQTT_sess", "$MQTT.sess.>", false, true},
+                                       {"$MQTT_rmsgs", "$MQTT.rmsgs.>", false, true},
+                                       {"$MQTT_qos2in", "$MQTT.qos2.in.>", false, true},
+                                       {"$MQTT_msgs", "$MQTT.msgs.>", true, false}};
+constexpr size_t kSessions = 0, kReceivedMessages = 2, kReadAtStart = 3;
+
+std::string stream_json(const StreamSettings& stream) {
+  std::string text;
+  proto::JsonWriter json(text);
+  json.begin_object().field("name", stream.name).key("subjects").begin_array();
+  json.value(stream.subjects).end_array();
+  json.field("retention", stream.by_interest ? "interest" : "limits").field("storage", "file");
+  json.field("max_msgs_per_subject", stream.one_a_subject ? 1 : -1);
+  json.field("max_consumers", stream.by_interest ? kMaxSessionConsumers : int64_t{-1});
+  json.field("max_msgs", -1).field("max_bytes", -1).field("max_msg_size", -1);
+  json.field("num_replicas", 1).field("discard", "old").end_object();
+  return text;
+}
+
+class Loader : public std::enable_shared_from_this<Loader> {
+ public:
+  Loader(Realm& realm, Reactor& reactor, std::function<void(Loaded)> done)
+      : realm_(realm),
+        reactor_(reactor),
+        broker_(reactor.broker()),
+        port_(realm.port(reactor)),
+        done_(std::move(done)),
+        had_streams_(std::ranges::all_of(kStreams, [&](const StreamSettings& stream) {
+          return has_stream(broker_, port_.account(), stream.name);
+        })) {}
+
+  // A stream that nats-server has made may have other settings: it is used as it is.
+  void create(size_t which) {
+    if (which == std::size(kStreams)) return read(0);
+    const StreamSettings& stream = kStreams[which];
+    if (has_stream(broker_, port_.account(), stream.name)) return create(which + 1);
+    port_.call_api("STREAM.CREATE." + std::string(stream.name), stream_json(stream),
+                   [self = shared_from_this(), which](const std::string& error) {
+                     if (error.empty()) return self->create(which + 1);
+                     self->not_created(kStreams[which].name, error);
+                   });
+  }
+
+ private:
+  void not_created(std::string_view stream, const std::string& error) {
+    const bool has_queues = has_stream(broker_, port_.account(), kQueueStream);
+    if (has_queues || (may_pass(error) && !is_lack_of_room(error)))
+      return fail(std::string(stream) + " cannot be created: " + error);
+    broker_.log.line(LogLevel::warning, "MQTT sessions of account " + port_.account().name +
+                                            " are kept in memory only: " + error);
+    done_(Loaded::in_memory);
+  }
+
+  void fail(const std::string& why) {
+    broker_.log.line(LogLevel::error, "MQTT clients of account " + port_.account().name +
+                                          " are refused for now: " + why);
+    done_(Loaded::failed);
+  }
+
+  void read(size_t which) {
+    if (which == kReadAtStart) return mend();
+    StreamRead what;
+    what.stream = kStreams[which].name;
+    what.filter = kStreams[which].subjects;
+    what.last_of_subject = true;
+    const auto self = shared_from_this();
+    read_stream(
+        port_, what,
+        [self, which](const StreamPort::Answer& message) { self->take(which, message); },
+        [self, which, stream = what.stream](const std::string& error) {
+          if (!error.empty()) return self->fail(stream + " cannot be read: " + error);
+          self->read(which + 1);
+        });
+  }
+
+  void take(size_t which, const StreamPort::Answer& message) {
+    if (which == kSessions) return take_session(message);
+    if (which == kReceivedMessages) return take_received(message);
+    if (!realm_.records().take_retained(message.subject, message.headers, message.body))
+      markers_.push_back(place_of(message.reply).stream_seq);
+  }
+
+  void take_session(const StreamPort::Answer& message) {
+    std::string_view name = message.subject.substr(kSessionSubjects.size());
+    if (name == Records::kProgressToken) {
+      std::from_chars(message.body.data(), message.body.data() + message.body.size(),
+                      copied_until_ns_);
+    } else if (name.ends_with(Records::kReleasedToken)) {
+      name.remove_suffix(Records::kReleasedToken.size());
+      releases_.emplace(name, message.body);
+    } else if (auto session = read_session_record(message.body)) {
+      const std::string hash = proto::short_hash(session->client_id);
+      // Of a nats-server with a domain. The record is written under the hash alone from now on.
+      if (name != hash) aliens_.push_back(place_of(message.reply).stream_seq);
+      if (name != hash) session->record_hash = 0;
+      if (name == hash || !sessions_.contains(hash))
+        sessions_[hash] = std::make_shared<Session>(std::move(*session));
+    } else {
+      has_unknown_ = true;
+    }
+  }
+
+  // $MQTT.qos2.in.<hash>.<packet id>; nats-server has the client id instead of the hash.
+  void take_received(const StreamPort::Answer& message) {
+    const std::string_view name = message.subject.substr(Records::kReceived.size());
+    const size_t dot = name.rfind('.');
+    auto session = sessions_.find(name.substr(0, dot));
+    if (session == sessions_.end())
+      session = sessions_.find(proto::short_hash(name.substr(0, dot)));
+    uint16_t packet_id = 0;
+    if (dot != name.npos)
+      std::from_chars(name.data() + dot + 1, name.data() + name.size(), packet_id);
+    const uint64_t seq = place_of(message.reply).stream_seq;
+    const auto subject = proto::header_value(message.headers, "Nmqtt-Subject");
+    if (session == sessions_.end() || packet_id == 0 || !subject) return unowned_.push_back(seq);
+    std::string headers(message.headers);
+    proto::remove_header(headers, "Nmqtt-Subject");
+    const std::string reply = restore_headers(headers);
+    ReceivedPublish received;
+    received.held = own_copy(*subject, reply, headers, message.body);
+    received.retain = is_marked_retained(headers);
+    received.stored_seq = seq;
+    session->second->received.insert_or_assign(packet_id, std::move(received));
+    session->second->has_side_records = true;
+  }
+
+  // Each session gets its queue back before a message can be published.
+  void mend() {
+    realm_.queues().be_kept();
+    const std::vector<std::string> queues = queue_names(broker_, port_.account());
+    drop_leftovers(queues);
+    for (const auto& [hash, session] : sessions_) {
+      if (const auto text = releases_.find(hash); text != releases_.end()) {
+        session->releases = Records::read_releases(text->second);
+        session->has_side_records = true;
+      }
+      std::vector<Wish> wishes = wishes_of(*session);
+      const bool is_whole =
+          session->record_hash != 0 && session->inherited.empty() &&
+          (wishes.empty() || std::ranges::binary_search(queues, session->consumer));
+      realm_.upkeep().collect(session->client_id, {}, wishes, false);
+      session->collected = std::move(wishes);
+      if (is_whole) continue;
+      ++saving_;
+      std::make_shared<OpenSession>(realm_, reactor_, Origin(), session)
+          ->save([self = shared_from_this()](const OpenSession::Saved& saved) {
+            self->has_unsaved_ |= !saved.queue_error.empty() || !saved.record_error.empty();
+            if (--self->saving_ == 0) self->copy_missed();
+          });
+    }
+    if (saving_ == 0) copy_missed();
+  }
+
+  void drop_leftovers(const std::vector<std::string>& queues) {
+    for (const uint64_t seq : markers_) Records::drop_marker(port_, seq);
+    // A record that is missing or cannot be read may name them.
+    if (!had_streams_ || has_unknown_) return;
+    for (const uint64_t seq : unowned_) Records::drop_received(port_, seq, nullptr);
+    std::set<std::string_view> named;
+    for (const auto& [hash, session] : sessions_) {
+      named.insert(session->consumer);
+      named.insert(session->inherited.begin(), session->inherited.end());
+    }
+    for (const std::string& queue : queues)
+      if (Queues::is_name(queue) && !named.contains(queue))
+        realm_.queues().drop(port_, queue, nullptr);
+  }
+
+  // Before any client is served, so that what comes next comes after.
+  void copy_missed() {
+    if (!has_unsaved_)
+      for (const uint64_t seq : aliens_)
+        port_.call_api("STREAM.MSG.DELETE.$MQTT_sess", "{\"seq\":" + std::to_string(seq) + "}",
+                       nullptr);
+    std::set<std::string> patterns;
+    for (const auto& [hash, session] : sessions_)
+      for (const Wish& wish : session->collected)
+        if (wish.group.empty()) patterns.insert(wish.pattern);
+    CatchUp what;
+    what.patterns.assign(patterns.begin(), patterns.end());
+    what.since_unix_ns = copied_until_ns_;
+    what.most = static_cast<size_t>(broker_.options.mqtt.max_queued_messages);
+    catch_up(port_, realm_.records(), std::move(what),
+             [self = shared_from_this(), now_ns = broker_.wall_ns(reactor_.now_ns())] {
+               Records::save_progress(self->port_, now_ns);
+               for (const auto& [hash, session] : std::exchange(self->sessions_, {}))
+                 self->realm_.sessions().park(session, self->reactor_.now_ns());
+               self->done_(Loaded::kept);
+             });
+  }
+
+  Realm& realm_;
+  Reactor& reactor_;
+  Broker& broker_;
+  StreamPort& port_;
+  const std::function<void(Loaded)> done_;
+  const bool had_streams_;
+  std::map<std::string, std::shared_ptr<Session>, std::less<>> sessions_;  // by hash
+  std::map<std::string, std::string> releases_;  // by hash, as Records writes them
+  // Sequences of what is to be deleted: in $MQTT_rmsgs, $MQTT_qos2in and $MQTT_sess.
+  std::vector<uint64_t> markers_, unowned_, aliens_;
+  int64_t copied_until_ns_ = 0;  // see Records::save_progress()
+  size_t saving_ = 0;
+  bool has_unknown_ = false, has_unsaved_ = false;  // records
+};
+
+}  // namespace
+
+void load_realm(Realm& realm, Reactor& reactor, std::function<void(Loaded)> done) {
+  if (!has_jetstream(reactor.broker(), realm.account())) return done(Loaded::in_memory);
+  std::make_shared<Loader>(realm, reactor, std::move(done))->create(0);
+}
+
+}  // namespace pipit::mqtt

@@ -1,0 +1,135 @@
+#include "server/mqtt/memory_queues.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "protocol/subject.h"
+#include "server/mqtt/own_copy.h"
+
+namespace pipit::mqtt {
+namespace {
+
+std::string key_of_pattern(std::string_view pattern) {
+  const std::string dotted = std::string(pattern) + '.';
+  size_t end = 0;
+  while (end < dotted.size()) {
+    const size_t dot = dotted.find('.', end);
+    if (dot == end + 1 && (dotted[end] == '*' || dotted[end] == '>')) break;
+    end = dot + 1;
+  }
+  return dotted.substr(0, end);
+}
+
+}  // namespace
+
+void MemoryQueues::unlist(Queue& queue) {
+  for (const std::string& pattern : queue.patterns) {
+    const auto [from, to] = by_prefix_.equal_range(key_of_pattern(pattern));
+    by_prefix_.erase(
+        std::find_if(from, to, [&](const auto& each) { return each.second == &queue; }));
+  }
+}
+
+void MemoryQueues::set(const std::string& name, std::vector<std::string> patterns) {
+  const std::lock_guard lock(mutex_);
+  Queue& queue = queues_[name];
+  unlist(queue);
+  queue.name = name;
+  queue.patterns = std::move(patterns);
+  for (const std::string& pattern : queue.patterns)
+    by_prefix_.emplace(key_of_pattern(pattern), &queue);
+}
+
+void MemoryQueues::drop(const std::string& name) {
+  const std::lock_guard lock(mutex_);
+  const auto found = queues_.find(name);
+  if (found == queues_.end()) return;
+  unlist(found->second);
+  queues_.erase(found);
+}
+
+QueueLook MemoryQueues::look(const std::vector<std::string>& names) const {
+  const std::lock_guard lock(mutex_);
+  QueueLook look;
+  look.last_seq = last_seq_;
+  for (const std::string& name : names) {
+    const auto found = queues_.find(name);
+    if (found == queues_.end()) continue;
+    QueueState& state = look.queues.emplace_back();
+    state.name = name;
+    state.patterns = found->second.patterns;
+    state.delivered_seq = last_seq_;
+    for (const Queued& message : found->second.messages) {
+      if (!message.was_taken) break;
+      state.unacknowledged.push_back({message.seq, 0});
+    }
+  }
+  return look;
+}
+
+bool MemoryQueues::push(Queue& queue, const Queued& message, const Limits& limits) {
+  const bool had_dropped = queue.has_dropped;
+  queue.messages.push_back(message);
+  queue.bytes += message.held->slab.capacity();
+  while (queue.messages.size() > 1 &&
+         (queue.messages.size() > limits.messages || queue.bytes > limits.bytes)) {
+    queue.bytes -= queue.messages.front().held->slab.capacity();
+    queue.messages.pop_front();
+    queue.has_dropped = true;
+    dropped_.fetch_add(1, std::memory_order_relaxed);
+  }
+  if (queue.wake) std::exchange(queue.wake, nullptr)();
+  return queue.has_dropped && !had_dropped;
+}
+
+std::vector<std::string> MemoryQueues::add(std::string_view subject, std::string_view headers,
+                                           std::string_view payload, const Limits& limits) {
+  std::vector<std::string> overflowing;
+  const std::string dotted = std::string(subject) + '.';
+  const std::lock_guard lock(mutex_);
+  Queued message{++last_seq_, nullptr};
+  for (size_t end = 0;; end = dotted.find('.', end) + 1) {
+    const auto [from, to] = by_prefix_.equal_range(std::string_view(dotted).substr(0, end));
+    for (auto at = from; at != to; ++at) {
+      Queue& queue = *at->second;
+      const bool has_it = !queue.messages.empty() && queue.messages.back().seq == message.seq;
+      if (has_it || std::ranges::none_of(queue.patterns, [&](const std::string& pattern) {
+            return proto::matches(pattern, subject);
+          }))
+        continue;
+      if (message.held == nullptr)
+        message.held = std::make_shared<HeldMessage>(own_copy(subject, {}, headers, payload));
+      if (push(queue, message, limits)) overflowing.push_back(queue.name);
+    }
+    if (end == dotted.size()) return overflowing;
+  }
+}
+
+std::vector<MemoryQueues::Queued> MemoryQueues::take(const std::string& name, uint64_t after_seq,
+                                                     size_t most, std::function<void()> wake) {
+  std::vector<Queued> taken;
+  const std::lock_guard lock(mutex_);
+  const auto found = queues_.find(name);
+  if (found == queues_.end()) return taken;
+  std::deque<Queued>& messages = found->second.messages;
+  for (auto at = std::ranges::upper_bound(messages, after_seq, {}, &Queued::seq);
+       at != messages.end() && taken.size() < most; ++at) {
+    taken.push_back(*at);
+    at->was_taken = true;
+  }
+  if (taken.size() < most) found->second.wake = std::move(wake);
+  return taken;
+}
+
+void MemoryQueues::acknowledge(const std::string& name, uint64_t seq) {
+  const std::lock_guard lock(mutex_);
+  const auto found = queues_.find(name);
+  if (found == queues_.end()) return;
+  Queue& queue = found->second;
+  const auto at = std::ranges::lower_bound(queue.messages, seq, {}, &Queued::seq);
+  if (at == queue.messages.end() || at->seq != seq) return;
+  queue.bytes -= at->held->slab.capacity();
+  queue.messages.erase(at);
+}
+
+}  // namespace pipit::mqtt

@@ -1,0 +1,64 @@
+// MemoryQueues: the queues of sessions in an account without JetStream. They end with the server. Any thread.
+#pragma once
+#include <atomic>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/buffers/held_message.h"
+#include "server/mqtt/stream_look.h"
+
+namespace pipit::mqtt {
+
+class MemoryQueues {
+ public:
+  struct Queued {
+    uint64_t seq = 0;
+    std::shared_ptr<const HeldMessage> held;
+    bool was_taken = false;
+  };
+  // Of each queue. Beyond them its oldest messages are dropped.
+  struct Limits {
+    size_t messages = 0, bytes = 0;
+  };
+
+  void set(const std::string& name, std::vector<std::string> patterns);
+  void drop(const std::string& name);
+  QueueLook look(const std::vector<std::string>& names) const;
+  // To all queues that take `subject`. Returns the names of those that have dropped a message for the first time.
+  std::vector<std::string> add(std::string_view subject, std::string_view headers,
+                               std::string_view payload, const Limits& limits);
+  // The next messages behind `after_seq`. If there are fewer than `most`, add() calls `wake` once, with a lock held.
+  std::vector<Queued> take(const std::string& name, uint64_t after_seq, size_t most,
+                           std::function<void()> wake);
+  void acknowledge(const std::string& name, uint64_t seq);
+  uint64_t dropped() const { return dropped_.load(std::memory_order_relaxed); }
+
+ private:
+  struct Queue {
+    std::string name;
+    std::vector<std::string> patterns;
+    std::deque<Queued> messages;
+    size_t bytes = 0;
+    std::function<void()> wake;
+    bool has_dropped = false;
+  };
+  using Index = std::multimap<std::string, Queue*, std::less<>>;
+  void unlist(Queue& queue);
+  // True: it has dropped a message for the first time.
+  bool push(Queue& queue, const Queued& message, const Limits& limits);
+
+  mutable std::mutex mutex_;  // of what follows
+  std::map<std::string, Queue> queues_;
+  Index by_prefix_;  // of their patterns: the tokens before the first wildcard, each with a dot
+  uint64_t last_seq_ = 0;
+  std::atomic<uint64_t> dropped_{0};
+};
+
+}  // namespace pipit::mqtt

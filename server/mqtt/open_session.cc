@@ -1,0 +1,171 @@
+#include "server/mqtt/open_session.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "protocol/short_hash.h"
+#include "server/broker/reactor.h"
+#include "server/mqtt/filters.h"
+#include "server/mqtt/service.h"
+#include "server/mqtt/session_record.h"
+
+namespace pipit::mqtt {
+
+StreamPort& OpenSession::port() { return realm_.port(reactor_); }
+
+void OpenSession::save(std::function<void(const Saved&)> done) {
+  steps_.push_back({false, std::move(done)});
+  if (steps_.size() == 1) run_next();
+}
+
+void OpenSession::drop(std::function<void()> done) {
+  steps_.push_back({true, [done = std::move(done)](const Saved&) {
+                      if (done) done();
+                    }});
+  if (steps_.size() == 1) run_next();
+}
+
+void OpenSession::run_next() {
+  saved_ = std::make_unique<Saved>();
+  if (steps_.front().drops) return run_drop();
+  for (SessionSubscription& sub : session_->subscriptions)
+    if (sub.after_seq == SessionSubscription::kNotBegun)
+      sub.after_seq = SessionSubscription::kBeginning;
+  std::vector<std::string> names = session_->inherited;
+  if (!session_->consumer.empty()) names.push_back(session_->consumer);
+  realm_.queues().look(
+      port(), std::move(names),
+      [self = shared_from_this()](const QueueLook& look) { self->set_queue(look); });
+}
+
+void OpenSession::set_queue(const QueueLook& look) {
+  Session& session = *session_;
+  const QueueState* const old = look.find(session.consumer);
+  for (SessionSubscription& sub : session.subscriptions)
+    // Also for a stream that was made anew, and counts from the start.
+    if (sub.after_seq > look.last_seq && sub.after_seq != SessionSubscription::kNotBegun)
+      sub.after_seq = look.last_seq;
+  uint64_t start_seq = 0;
+  if (old == nullptr) inherit(look, start_seq);
+  const std::vector<std::string> patterns = queue_patterns(session);
+  const bool was_named = !session.consumer.empty();
+  saved_->is_other_queue = was_named && (old == nullptr || patterns.empty());
+  const std::string name = patterns.empty() ? std::string()
+                           : was_named      ? session.consumer
+                                            : Queues::new_name(session.client_id);
+  const auto then = [self = shared_from_this(), name,
+                     wishes = wishes_of(session)](const std::string& error) {
+    if (!error.empty() && !name.empty()) {
+      self->saved_->queue_error = error;
+      return self->finish_step();
+    }
+    self->session_->consumer = name;
+    self->collect(wishes);
+    self->write_record();
+  };
+  if (!patterns.empty()) return realm_.queues().set(port(), name, old, start_seq, patterns, then);
+  if (old != nullptr) return realm_.queues().drop(port(), old->name, then);
+  then({});
+}
+
+// One queue takes the place of the consumers that nats-server has made. Each subscription goes on where its own ones are.
+void OpenSession::inherit(const QueueLook& look, uint64_t& start_seq) {
+  if (session_->inherited.empty()) return;
+  for (SessionSubscription& sub : session_->subscriptions) {
+    uint64_t done_seq = look.last_seq;
+    for (const Wish& wish : wishes_of(sub.filter))
+      for (const QueueState& theirs : look.queues)
+        if (std::ranges::find(theirs.patterns, wish.pattern) != theirs.patterns.end())
+          done_seq = std::min(done_seq, theirs.unacknowledged.empty()
+                                            ? theirs.delivered_seq
+                                            : theirs.unacknowledged.front().stream_seq - 1);
+    sub.after_seq = done_seq;
+    start_seq = start_seq == 0 ? done_seq + 1 : std::min(start_seq, done_seq + 1);
+  }
+}
+
+void OpenSession::collect(std::vector<Wish> wishes) {
+  if (!realm_.queues().is_kept())
+    std::erase_if(wishes, [](const Wish& wish) { return wish.group.empty(); });
+  if (wishes == session_->collected) return;
+  realm_.upkeep().collect(session_->client_id, session_->collected, wishes, !has_ended_);
+  session_->collected = std::move(wishes);
+}
+
+void OpenSession::write_record() {
+  const size_t hash = hash_of_record(*session_);
+  if (!realm_.queues().is_kept() || hash == session_->record_hash) return finish_step();
+  realm_.records().save_session(
+      port(), *session_, [self = shared_from_this(), hash](const std::string& error) {
+        self->saved_->record_error = error;
+        if (error.empty()) {
+          self->session_->record_hash = hash;
+          for (const std::string& theirs : std::exchange(self->session_->inherited, {}))
+            self->realm_.queues().drop(self->port(), theirs, nullptr);
+        }
+        self->finish_step();
+      });
+}
+
+void OpenSession::finish_step() {
+  const std::unique_ptr<Saved> saved = std::move(saved_);
+  const auto done = std::move(steps_.front().done);
+  steps_.erase(steps_.begin());
+  if (!steps_.empty()) run_next();
+  if (done) done(*saved);
+  give_back();
+}
+
+// The record goes first: a queue that no record names is deleted at the next start.
+void OpenSession::run_drop() {
+  drop_waits_ = writes_ > 0;
+  if (drop_waits_) return;
+  collect({});
+  realm_.records().drop_session(port(), *session_, [self = shared_from_this()](const std::string&) {
+    Session over = std::exchange(*self->session_, {});
+    self->session_->client_id = std::move(over.client_id);
+    if (!over.consumer.empty()) over.inherited.push_back(std::move(over.consumer));
+    for (const std::string& name : over.inherited)
+      self->realm_.queues().drop(self->port(), name, nullptr);
+    self->finish_step();
+  });
+}
+
+void OpenSession::end_write() {
+  if (--writes_ > 0 || !has_ended_) return;
+  reactor_.mailbox().post([self = shared_from_this()] {
+    if (self->drop_waits_) return self->run_drop();
+    self->give_back();
+  });
+}
+
+void OpenSession::end() {
+  has_ended_ = true;
+  Session& session = *session_;
+  realm_.upkeep().be_present(session.client_id, session.collected, false);
+  if (session.expiry_s == 0) return drop(nullptr);
+  bool is_lowered = false;
+  for (SessionSubscription& sub : session.subscriptions)
+    if (sub.by_queue && sub.qos == 0) sub.by_queue = false, is_lowered = true;
+  if (is_lowered || (realm_.queues().is_kept() && hash_of_record(session) != session.record_hash))
+    return save(nullptr);
+  // Later, as the device may be closed in the middle of its own work.
+  begin_write();
+  end_write();
+}
+
+void OpenSession::give_back() {
+  if (!has_ended_ || session_ == nullptr || !steps_.empty() || writes_ > 0) return;
+  std::shared_ptr<Session> session = std::move(session_);
+  // The client has no PUBREC for these, and sends them again.
+  std::erase_if(session->received, [](const auto& each) { return !each.second.is_stored; });
+  for (auto& [packet_id, publish] : session->received) publish.answers_due = 0;
+  for (Release& release : session->releases) release.is_settling = release.is_settled;
+  const std::string client_id = session->client_id;
+  if (session->expiry_s == 0) session = nullptr;
+  // The next holder may be on another reactor, and shall find the acknowledgements of this one at the queue.
+  reactor_.mailbox().publish();
+  realm_.sessions().release(client_id, holder_, std::move(session), reactor_.now_ns());
+}
+
+}  // namespace pipit::mqtt

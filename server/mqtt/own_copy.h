@@ -1,0 +1,29 @@
+// A message in memory of its own, for whoever keeps it long: the slab that it came in holds many others.
+#pragma once
+#include <cstdint>
+#include <string_view>
+
+#include "server/buffers/held_message.h"
+#include "server/buffers/outgoing.h"
+
+namespace pipit::mqtt {
+
+inline HeldMessage own_copy(std::string_view subject, std::string_view reply,
+                            std::string_view headers, std::string_view payload) {
+  Outgoing out;
+  out.subject = subject;
+  out.reply = reply;
+  out.headers = headers;
+  out.bytes = payload;
+  HeldMessage held;
+  held.slab = net::make_slab(static_cast<uint32_t>(out.room()));
+  TextCursor at{reinterpret_cast<char*>(held.slab.bytes())};
+  held.message = out.write(at);
+  return held;
+}
+
+inline HeldMessage own_copy(const proto::Message& message) {
+  return own_copy(message.subject, message.reply, message.headers(), message.body());
+}
+
+}  // namespace pipit::mqtt

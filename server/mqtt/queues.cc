@@ -1,0 +1,100 @@
+#include "server/mqtt/queues.h"
+
+#include <utility>
+
+#include "protocol/json_writer.h"
+#include "protocol/short_hash.h"
+#include "server/broker/broker.h"
+#include "server/broker/reactor.h"
+#include "server/crypto/identity.h"
+
+namespace pipit::mqtt {
+namespace {
+
+constexpr size_t kHashLetters = 8, kUniqueLetters = 22;
+
+// JetStream looks at the two sequences alone.
+std::string ack_subject(std::string_view name, uint64_t stream_seq, uint64_t consumer_seq) {
+  std::string subject;
+  subject.reserve(96);
+  subject.append("$JS.ACK.$MQTT_msgs.").append(name).append(".1.");
+  subject.append(std::to_string(stream_seq)).append(".").append(std::to_string(consumer_seq));
+  return subject.append(".0.0");
+}
+
+}  // namespace
+
+std::string Queues::new_name(std::string_view client_id) {
+  return proto::short_hash(client_id) + "_" + make_unique_id().substr(0, kUniqueLetters);
+}
+
+bool Queues::is_name(std::string_view consumer) {
+  return consumer.size() == kHashLetters + 1 + kUniqueLetters && consumer.find('_') == kHashLetters;
+}
+
+void Queues::look(StreamPort& port, std::vector<std::string> names,
+                  std::function<void(const QueueLook&)> then) {
+  if (!is_kept())
+    return port.later([this, names = std::move(names), then] { then(memory_.look(names)); });
+  look_at_consumers(port.reactor(), port.account(), std::move(names),
+                    [home = &port.reactor(), self = port.origin(), then](const QueueLook& look) {
+                      if (home->find(self) != nullptr) then(look);
+                    });
+}
+
+void Queues::set(StreamPort& port, const std::string& name, const QueueState* old,
+                 uint64_t start_seq, const std::vector<std::string>& patterns, Done done) {
+  // A device asks for no more than it may have unacknowledged, so its consumer needs no limit.
+  constexpr int64_t kNoLimit = -1;
+  const MqttOptions& options = port.reactor().settings().options.mqtt;
+  if (!is_kept()) memory_.set(name, patterns);
+  if (!is_kept() || (old != nullptr && old->patterns == patterns &&
+                     old->ack_wait_ns == options.ack_wait_ns && old->max_ack_pending == kNoLimit))
+    return port.later([done = std::move(done)] { done({}); });
+  if (old != nullptr) start_seq = old->start_seq;
+  std::string body;
+  proto::JsonWriter json(body);
+  json.begin_object().field("stream_name", kQueueStream).key("config").begin_object();
+  json.field("durable_name", name).field("name", name).field("ack_policy", "explicit");
+  json.field("deliver_policy", start_seq == 0 ? "new" : "by_start_sequence");
+  if (start_seq != 0) json.field("opt_start_seq", start_seq);
+  json.field("ack_wait", options.ack_wait_ns).field("max_ack_pending", kNoLimit);
+  json.field("mem_storage", old != nullptr ? old->in_memory : options.consumer_memory_storage);
+  json.key("filter_subjects").begin_array();
+  for (const std::string& pattern : patterns) json.value(std::string(kQueueSubjects) + pattern);
+  json.end_array().end_object().end_object();
+  port.call_api("CONSUMER.CREATE.$MQTT_msgs." + name, std::move(body), std::move(done));
+}
+
+void Queues::drop(StreamPort& port, const std::string& name, Done done) {
+  if (is_kept()) return port.call_api("CONSUMER.DELETE.$MQTT_msgs." + name, {}, std::move(done));
+  memory_.drop(name);
+  if (done) port.later([done = std::move(done)] { done({}); });
+}
+
+void Queues::rewind(StreamPort& port, const QueueState& queue) const {
+  if (!is_kept()) return;
+  for (const QueueState::Sent& sent : queue.unacknowledged) {
+    const std::string subject = ack_subject(queue.name, sent.stream_seq, sent.consumer_seq);
+    // The message may wait for a redelivery already. A delay takes it out of that line, so that it joins the end.
+    port.publish(subject, {}, "-NAK 1h");
+    port.publish(subject, {}, "-NAK");
+  }
+}
+
+void Queues::ask(StreamPort& port, const std::string& name, size_t count, std::string_view inbox) {
+  port.publish("$JS.API.CONSUMER.MSG.NEXT.$MQTT_msgs." + name, {}, std::to_string(count), inbox);
+}
+
+void Queues::acknowledge(StreamPort& port, const std::string& name, uint64_t seq, Done done) {
+  if (is_kept() && !name.empty()) {
+    if (!done) return port.publish(ack_subject(name, seq, 0), {}, {});
+    return port.write(
+        ack_subject(name, seq, 0), {}, {},
+        [done = std::move(done)](const std::string& error, uint64_t) { done(error); });
+  }
+  memory_.acknowledge(name, seq);
+  if (done) port.later([done = std::move(done)] { done({}); });
+}
+
+}  // namespace pipit::mqtt

@@ -1,0 +1,56 @@
+// Queues: the messages with QoS 1 and 2 that wait for the sessions of one account. Each session has one queue, which is a
+// consumer of the stream $MQTT_msgs; in an account without JetStream it is one of MemoryQueues.
+//
+// A queue sends each message once, in the order of their sequences, and keeps it until it is acknowledged.
+//
+// [the reactor of the port, not inside a delivery] All functions that take a port. Callbacks are called there, later and
+// outside of deliveries, unless the server stops.
+#pragma once
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/mqtt/memory_queues.h"
+#include "server/mqtt/stream_look.h"
+#include "server/mqtt/stream_port.h"
+
+namespace pipit::mqtt {
+
+class Queues {
+ public:
+  using Done = StreamPort::Done;
+
+  // [any thread] Whether the account's sessions are in JetStream.
+  bool is_kept() const { return kept_.load(std::memory_order_acquire); }
+  void be_kept() { kept_.store(true, std::memory_order_release); }
+  MemoryQueues& memory() { return memory_; }
+
+  // A name for a new queue of this client, and what all such names have in common with those of nats-server.
+  static std::string new_name(std::string_view client_id);
+  static bool is_name(std::string_view consumer);
+  static std::string_view hash_in(std::string_view name) { return name.substr(0, name.find('_')); }
+
+  void look(StreamPort& port, std::vector<std::string> names,
+            std::function<void(const QueueLook&)> then);
+  // The queue takes these patterns from now on, and has the settings of today. Nothing is written if that is so already.
+  // `old`: null creates it; then it begins at `start_seq`, or for 0 with the next message.
+  void set(StreamPort& port, const std::string& name, const QueueState* old, uint64_t start_seq,
+           const std::vector<std::string>& patterns, Done done);
+  void drop(StreamPort& port, const std::string& name, Done done);
+
+  // Its unacknowledged messages are sent again before all others, the oldest first.
+  void rewind(StreamPort& port, const QueueState& queue) const;
+  // JetStream sends up to `count` messages to `inbox`.
+  static void ask(StreamPort& port, const std::string& name, size_t count, std::string_view inbox);
+  // `done`: when the acknowledgement is on the disk; it may be null.
+  void acknowledge(StreamPort& port, const std::string& name, uint64_t seq, Done done = nullptr);
+
+ private:
+  std::atomic<bool> kept_{false};
+  MemoryQueues memory_;
+};
+
+}  // namespace pipit::mqtt

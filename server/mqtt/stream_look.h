@@ -1,0 +1,73 @@
+// What MQTT reads of JetStream directly, because the API does not tell it, or only after a wait for the disk. Nothing here
+// changes anything. In a build without JetStream there are no streams.
+//
+// [a reactor] All of it.
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "protocol/message.h"
+
+namespace pipit {
+struct Account;
+struct Broker;
+class Reactor;
+}  // namespace pipit
+
+namespace pipit::mqtt {
+
+inline constexpr std::string_view kQueueStream = "$MQTT_msgs", kQueueSubjects = "$MQTT.msgs.";
+
+bool has_jetstream(const Broker& broker, const Account& account);
+bool has_stream(const Broker& broker, const Account& account, std::string_view name);
+// The names of the consumers of $MQTT_msgs, sorted.
+std::vector<std::string> queue_names(const Broker& broker, const Account& account);
+
+struct UserStream {
+  std::string name;
+  std::vector<std::string> subjects;
+};
+// The streams of an account, without the server's own.
+std::vector<UserStream> user_streams(const Broker& broker, const Account& account);
+
+// The subjects of user_streams(), for one reactor.
+class StreamSubjects {
+ public:
+  // Whether one of the streams takes this message. Inside a delivery, too.
+  bool take(const Broker& broker, const Account& account, const proto::Message& message,
+            int64_t now_ns);
+
+ private:
+  int64_t next_look_ns_ = 0;
+  std::vector<std::shared_ptr<const void>> setups_;  // of which `subjects_` was made
+  std::vector<std::string> subjects_;
+};
+
+struct QueueState {
+  struct Sent {
+    uint64_t stream_seq = 0, consumer_seq = 0;
+  };
+  std::string name;
+  std::vector<std::string> patterns;  // sorted, without kQueueSubjects
+  uint64_t delivered_seq = 0;         // it has sent no later message
+  std::vector<Sent> unacknowledged;   // the oldest first
+  // Settings of its consumer.
+  uint64_t start_seq = 0;  // 0: it began with what was new then
+  int64_t ack_wait_ns = 0, max_ack_pending = 0;
+  bool in_memory = false;
+};
+struct QueueLook {
+  uint64_t last_seq = 0;           // of all queued messages
+  std::vector<QueueState> queues;  // those that exist
+  const QueueState* find(std::string_view name) const;
+};
+// [not inside a delivery] Calls `then` on `reactor`, unless the server stops. What it sees includes everything that
+// `reactor` has published or received before.
+void look_at_consumers(Reactor& reactor, const Account& account, std::vector<std::string> names,
+                       std::function<void(const QueueLook&)> then);
+
+}  // namespace pipit::mqtt

@@ -1,0 +1,303 @@
+#!/usr/bin/env python3
+"""The queue of an MQTT session: what gets into it, in which order it comes out, and with which options.
+
+queue_test.py PIPIT [CASE]
+"""
+
+import sys
+import threading
+
+from tests.mqtt.device import PINGRESP, PUBREL, Message, packet
+from tests.mqtt.home import MEMORY, STORE, Home, payloads, run_cases
+from tests.support.server_process import check, equal, wait_until
+
+COMMANDS = {"name": "CMD", "subjects": ["cmd.>"]}
+
+
+def unanswered(device, count):
+    return [device.next(acknowledge=False) for _ in range(count)]
+
+
+def sent_by_now(device):
+    """Without acknowledging them."""
+    device.send(packet(0xC0))
+    device.expect(PINGRESP)
+    return unanswered(device, len(device.kept))
+
+
+def case_what_was_not_acknowledged_comes_again_in_order():
+    for store in (STORE, MEMORY):
+        with Home(store=store) as home:
+            lamp, hub = home.keeper("lamp"), home.device()
+            lamp.subscribe("x", qos=1)
+            for number in range(10):
+                hub.publish("x", b"%d" % number, qos=1)
+            first = unanswered(lamp, 10)
+            for message in first[:3] + first[5:6]:
+                lamp.acknowledge(message)
+            lamp.goodbye()
+            hub.publish("x", "new", qos=1)
+            lamp = home.keeper("lamp")
+            equal(lamp.take(6), [message._replace(duplicate=True) for message in first[3:5] + first[6:]])
+            equal([(m.payload, m.duplicate) for m in lamp.take(1)], [(b"new", False)])
+
+
+def case_a_reload_of_users_leaves_it_open():
+    users = 'authorization { users: [{user: l, password: l, permissions {subscribe: "in.>"}}, {user: h, password: h}] }'
+    with Home(top=users) as home:
+        lamp, hub = home.keeper("lamp", user="l", password="l"), home.device(user="h", password="h")
+        lamp.subscribe("in/x", qos=1)
+        home.reload("password: h}", "password: h}, {user: n, password: n}")
+        hub.publish("in/x", "after", qos=1)
+        equal(payloads(lamp.take(1)), [b"after"])
+
+
+def case_after_ack_wait_it_is_the_same_message():
+    with Home('ack_wait: "50ms"') as home:
+        old, new = home.keeper("old"), home.keeper("new", 5)
+        for lamp in (old, new):
+            lamp.subscribe("x", qos=2)
+        home.device().publish("x", "once", qos=2)
+        first, *again = unanswered(old, 4)
+        equal(again, [first._replace(duplicate=True)] * 3)
+        equal(payloads(unanswered(new, 1) + sent_by_now(new)), [b"once"])
+
+
+def case_a_reload_of_its_limits():
+    with Home('max_ack_pending: 2, ack_wait: "1h"') as home:
+        lamp, hub = home.keeper("lamp"), home.device()
+        lamp.subscribe("x", qos=1)
+        for number in range(9):
+            hub.publish("x", b"%d" % number, qos=1)
+        equal(payloads(unanswered(lamp, 2) + sent_by_now(lamp)), [b"0", b"1"])
+        home.reload("max_ack_pending: 2", "max_ack_pending: 5")
+        equal(payloads(unanswered(lamp, 3) + sent_by_now(lamp)), [b"2", b"3", b"4"])
+        home.reload('"1h"', '"2h"')
+        info = "CONSUMER.INFO.$MQTT_msgs." + home.queues()[0]
+        wait_until(lambda: home.api(info)["config"]["ack_wait"] == 7200 * 10**9)
+
+
+def case_messages_of_a_stream_have_qos_1():
+    with Home() as home:
+        home.api("STREAM.CREATE.CMD", COMMANDS)
+        lamp, clean = home.keeper("lamp"), home.device()
+        for client in (lamp, clean):
+            client.subscribe("cmd/#", qos=2)
+        home.program().request("cmd.door", "open")
+        equal([(m.payload, m.qos) for m in unanswered(lamp, 1) + clean.take(1)], [(b"open", 1)] * 2)
+        equal([(m.payload, m.duplicate) for m in home.keeper("lamp").take(1)], [(b"open", True)])
+
+
+def case_a_restart_brings_nothing_from_before_the_subscription():
+    with Home() as home:
+        home.api("STREAM.CREATE.CMD", COMMANDS)
+        home.device().goodbye()
+        home.program().request("cmd.door", "before")
+        lamp = home.keeper("lamp")
+        lamp.subscribe("cmd/#", qos=1)
+        lamp.goodbye()
+        home.restart()
+        home.program().request("cmd.door", "after")
+        equal(payloads(home.keeper("lamp").take(1)), [b"after"])
+
+
+def case_a_new_subscription_gets_nothing_that_waits_for_others():
+    with Home() as home:
+        other, lamp, hub = home.keeper("other"), home.keeper("lamp"), home.device()
+        other.subscribe("b", qos=1)
+        other.goodbye()
+        lamp.subscribe("a", qos=1)
+        lamp.goodbye()
+        hub.publish("b", "before", qos=1)
+        lamp = home.keeper("lamp", 5, [(0x21, 1)])
+        hub.publish("a", "blocks", qos=1)
+        blocking = lamp.next(acknowledge=False)
+        hub.publish("b", "before", qos=1)
+        lamp.subscribe("b", qos=1)
+        lamp.acknowledge(blocking)
+        hub.publish("b", "after", qos=1)
+        equal(payloads(lamp.take(1)), [b"after"])
+
+
+def case_the_last_unsubscribe_ends_it():
+    with Home() as home:
+        lamp, hub = home.keeper("lamp"), home.device()
+        lamp.subscribe("x", qos=2)
+        hub.publish("x", "half", qos=2)
+        half = lamp.next(acknowledge=False)
+        lamp.unsubscribe("x")
+        lamp.goodbye()
+        hub.publish("x", "nobody", qos=1)
+        equal(home.queues(), [])
+        wait_until(lambda: home.stored("$MQTT_msgs") == 0)
+        equal(home.keeper("lamp").expect(PUBREL), half.packet_id.to_bytes(2, "big"))
+
+
+def case_one_that_is_missing_is_made_anew():
+    with Home("consumer_memory_storage: true") as home:
+        lamp = home.keeper("lamp")
+        lamp.subscribe("x", qos=1)
+        home.restart()
+        hub = home.device()
+        hub.publish("x", "after the restart", qos=1)
+        lamp = home.keeper("lamp")
+        equal(payloads(lamp.take(1)), [b"after the restart"])
+        for is_there in (True, False):
+            if not is_there:
+                lamp.goodbye()
+            home.api("CONSUMER.DELETE.$MQTT_msgs." + home.queues()[0])
+            if not is_there:
+                lamp = home.keeper("lamp")
+            wait_until(home.queues)
+            hub.publish("x", "anew", qos=1)
+            equal(payloads(lamp.take(1)), [b"anew"])
+
+
+def case_a_session_that_is_resumed_to_end_with_its_connection():
+    with Home() as home:
+        lamp, hub = home.keeper("lamp", 5), home.device()
+        lamp.subscribe("x", qos=1)
+        lamp.goodbye()
+        hub.publish("x", "1", qos=1)
+        lamp = home.device("lamp", 5, clean=False)
+        check(lamp.session_present)
+        hub.publish("x", "2", qos=1)
+        equal(payloads(lamp.take(2)), [b"1", b"2"])
+        lamp.goodbye()
+        check(not home.keeper("lamp", 5).session_present)
+        wait_until(lambda: not home.queues())
+
+
+def another_qos_under_traffic(home, change):
+    lamp, hub, done, count = home.keeper("lamp"), home.device(), threading.Event(), 0
+    lamp.subscribe("t/#", qos=0)
+
+    def publish():
+        nonlocal count
+        while not done.is_set():
+            for last in (False, False, True):
+                hub.publish("t/x", b"%d" % count, qos=1, wait=last)
+                count += 1
+
+    publisher = threading.Thread(target=publish)
+    publisher.start()
+    try:
+        got = lamp.take(5)
+        for name, qos in change:
+            lamp.subscribe(name, qos=qos)
+            got += lamp.take(20)
+    finally:
+        done.set()
+        publisher.join()
+    hub.publish("t/x", b"%d" % count, qos=1)
+    while int(got[-1].payload) < count:
+        got += lamp.take(1)
+    equal([int(payload) for payload in payloads(got)], list(range(count + 1)))
+    equal(got[-1].qos, change[-1][1])
+    home.device("lamp").goodbye()
+
+
+def case_another_qos_under_traffic():
+    for store in (STORE, MEMORY):
+        with Home(store=store, top="reactors: 2") as home:
+            for _ in range(3):
+                another_qos_under_traffic(home, [("t/#", 1), ("t/#", 0), ("t/#", 1), ("t/#", 0)])
+                another_qos_under_traffic(home, [("t/x", 1)])
+
+
+def case_qos_0_collects_nothing_for_an_absent_client():
+    with Home() as home:
+        lamp = home.keeper("lamp")
+        lamp.subscribe("x", qos=1)
+        lamp.subscribe("x", qos=0)
+        lamp.goodbye()
+        wait_until(lambda: not home.queues())
+
+
+def case_a_retained_message_comes_before_a_newer_one():
+    with Home() as home:
+        hub = home.device()
+        for number in range(40):
+            hub.publish(f"r/{number:02}", "old", qos=1, retain=True)
+        lamp = home.keeper("lamp", 5, [(0x21, 20)])
+        lamp.subscribe("r/#", qos=1)
+        hub.publish("r/39", "new", qos=1, retain=True)
+        first = unanswered(lamp, 20)
+        equal(sent_by_now(lamp), [])
+        for message in first[:10]:
+            lamp.acknowledge(message)
+        first += unanswered(lamp, 10)
+        lamp.goodbye()
+        rest = home.keeper("lamp", 5, [(0x21, 20)]).take(31)
+        equal(rest[:20], [message._replace(duplicate=True) for message in first[10:]])
+        equal([(m.topic, m.payload) for m in rest[-2:]], [("r/39", b"old"), ("r/39", b"new")])
+
+
+def case_options_of_a_subscription():
+    no_local, retain_as_published = 4, 8
+    for store in (STORE, MEMORY):
+        with Home(store=store) as home:
+            lamp = home.keeper("lamp", 5)
+            lamp.subscribe("x", qos=1, options=no_local | retain_as_published, properties=[(0x0B, 7)])
+            lamp.publish("x", "own", qos=1)
+            home.keeper("hub").publish("x", "other", qos=2, retain=True)
+            equal([(m.payload, m.retain, m.properties) for m in lamp.take(1)], [(b"other", True, ((0x0B, 7),))])
+
+
+def case_properties_do_not_steer_the_store():
+    properties = ((0x26, ("Nats-Expected-Stream", "ORDERS")), (0x26, ("Nats-Msg-Id", "same")))
+    with Home() as home:
+        lamp, hub = home.keeper("lamp", 5), home.keeper("hub", 5)
+        lamp.subscribe("x", qos=1)
+        lamp.goodbye()
+        for qos in (1, 2, 1):
+            equal(hub.publish("x", "x", qos=qos, retain=True, properties=properties), 0)
+        home.restart()
+        lamp = home.keeper("lamp", 5)
+        lamp.subscribe("x")
+        equal([message.properties for message in lamp.take(4)], [properties] * 4)
+
+
+def case_a_shared_subscription_loses_nothing():
+    for store in (STORE, MEMORY):
+        with Home(store=store, top="reactors: 1") as home:
+            hub, one, other = home.device(), home.keeper("one"), home.keeper("other", 5)
+            one.subscribe("$share/g/jobs/#", qos=1)
+            hub.publish("jobs/a", "unacknowledged", qos=1)
+            one.next(acknowledge=False)
+            one.goodbye()
+            hub.publish("jobs", "nobody is there", qos=1)
+            if store:
+                wait_until(lambda home=home: home.stored("$MQTT_msgs") == 2)
+            other.subscribe("$share/g/jobs/#", qos=1)
+            for number in range(10):
+                hub.publish("jobs/b", b"%d" % number, qos=1)
+            equal(sorted(payloads(other.take(10))), [b"%d" % number for number in range(10)])
+            if store:
+                home.restart()
+            got = home.keeper("one").take(2)
+            equal([(m.topic, m.payload) for m in got], [("jobs/a", b"unacknowledged"), ("jobs", b"nobody is there")])
+
+
+def case_messages_expire():
+    with Home() as home:
+        hub = home.device(version=5)
+        hub.subscribe("will", "clock")
+        dying = home.device(version=5, will=Message("will", b"gone"), will_properties=[(2, 3)])
+        lamp = home.keeper("lamp")
+        lamp.subscribe("short", "long", qos=1)
+        lamp.goodbye()
+        hub.publish("short", "x", qos=1, retain=True, properties=[(2, 1)])
+        # The server's own clock says when that time is over.
+        home.device(version=5, properties=[(0x11, 9)], will=Message("clock", b""), will_properties=[(0x18, 3)]).close()
+        equal(hub.next().topic, "clock")
+        dying.close()
+        equal(payloads(hub.take(1)), [b"gone"])
+        hub.publish("long", "x", qos=1)
+        lamp = home.keeper("lamp")
+        lamp.subscribe("short", qos=1)
+        equal([message.topic for message in lamp.take(1) + lamp.waiting()], ["long"])
+
+
+if __name__ == "__main__":
+    run_cases(globals(), sys.argv[2:])

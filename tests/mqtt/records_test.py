@@ -1,0 +1,161 @@
+#!/usr/bin/env python3
+"""What MQTT writes to JetStream and reads at a start: writes that follow deletions, a full store, streams that fail.
+
+records_test.py PIPIT [CASE]
+"""
+
+import sys
+
+from tests.mqtt.device import CONNACK, SUBACK, packet, text
+from tests.mqtt.home import MEMORY, STORE, Home, payloads, run_cases
+from tests.support.server_process import check, equal, wait_until
+
+SMALL = STORE.replace("1G", "2M")
+
+
+def fill(hub, topic):
+    """Until the store refuses a message. Returns how many it has taken."""
+    count = 0
+    while (code := hub.publish(topic, b"x" * 100_000, qos=1)) == 0:
+        count += 1
+    equal(code, 0x97)
+    return count
+
+
+def case_a_retained_message_right_after_its_removal():
+    with Home() as home:
+        hub = home.device()
+        for number in range(20):
+            hub.publish(f"r/{number:02}", "old", qos=1, retain=True)
+        for number in range(20):
+            hub.publish(f"r/{number:02}", "", retain=True)
+            hub.publish(f"r/{number:02}", "new", qos=1, retain=True)
+        hub.publish("r/00", "", qos=1, retain=True)
+        wait_until(lambda: home.stored("$MQTT_rmsgs") == 19)
+        home.restart()
+        lamp = home.device()
+        lamp.subscribe("r/#")
+        equal(payloads(lamp.waiting()), [b"new"] * 19)
+
+
+def case_a_session_right_after_a_clean_start():
+    names = [f"lamp {number}" for number in range(20)]
+    with Home() as home:
+        for name in names:
+            home.keeper(name, 5).subscribe("old", qos=1)
+        lamps = [home.keeper(name, 5, clean=True, expect=None) for name in names]
+        for lamp in lamps:
+            lamp.send(packet(0x82, b"\0\1\0" + text("new") + b"\1"))
+        for lamp in lamps:
+            lamp.expect(CONNACK)
+            lamp.expect(SUBACK)
+        home.restart()
+        hub = home.device()
+        for topic in ("old", "new"):
+            hub.publish(topic, topic, qos=1)
+        for name in names:
+            lamp = home.keeper(name, 5)
+            equal((lamp.session_present, payloads(lamp.take(1))), (True, [b"new"]))
+        wait_until(lambda: len(home.queues()) == len(names))
+
+
+def case_a_session_without_subscriptions():
+    with Home() as home:
+        home.keeper("lamp").goodbye()
+        wait_until(lambda: home.json("/varz")["mqtt"]["absent_sessions"] == 1)
+        home.restart()
+        check(home.keeper("lamp").session_present)
+
+
+def case_only_a_full_store_shortens_a_queue():
+    with Home(store=SMALL) as home:
+        lamp, hub = home.keeper("lamp"), home.device(version=5)
+        lamp.subscribe("x", qos=1)
+        lamp.goodbye()
+        for _ in range(5):
+            hub.publish("x", "small", qos=1)
+        # A stream takes no more than 64 KiB of headers.
+        equal(hub.publish("other", "x", qos=1, properties=[(0x26, ("long", "x" * 40_000))] * 2), 0x80)
+        # The server looks at the queues each second, and has done so twice when this session ends.
+        home.device("clock", 5, properties=[(0x11, 2)]).goodbye()
+        wait_until(lambda: [home.json("/varz")["mqtt"][key] for key in ("clients", "absent_sessions")] == [1, 1])
+        equal(home.json("/varz")["mqtt"]["dropped_messages"], 0)
+        fill(hub, "x")
+        home.wait_log(r'the oldest messages of client "lamp" of account \$G are dropped: the store is full \(max_file_store')
+        wait_until(lambda: hub.publish("other", "x", qos=1) == 0)
+
+
+def case_a_full_store_takes_new_subscriptions():
+    with Home('ack_wait: "1h"', store=SMALL) as home:
+        slow, hub = home.keeper("slow"), home.device(version=5)
+        slow.subscribe("big", qos=1)
+        hub.publish("state", "x", qos=1, retain=True)
+        count = fill(hub, "big")
+        lamp = home.keeper("lamp")
+        equal(lamp.subscribe("x", qos=1), [1])
+        home.wait_log("the session could not be stored yet")
+        home.device().publish("state", "", retain=True)
+        wait_until(lambda: home.stored("$MQTT_rmsgs") == 0)
+        slow.take(count)
+        wait_until(lambda: home.stored("$MQTT_sess") == 3)
+        home.restart()
+        home.device().publish("x", "kept", qos=1)
+        equal(payloads(home.keeper("lamp").take(1)), [b"kept"])
+
+
+def case_a_hanging_client_cannot_keep_the_store_full():
+    with Home('ack_wait: "100ms"', store=SMALL) as home:
+        hanging, hub = home.keeper("hanging", 5), home.device(version=5)
+        hanging.subscribe("big", qos=1)
+        fill(hub, "big")
+        wait_until(lambda: hub.publish("other", "x", qos=1) == 0)
+        home.wait_log('the oldest messages of client "hanging"')
+
+
+def case_a_queue_in_memory_has_a_limit():
+    with Home("max_queued_messages: 3", store=MEMORY) as home:
+        lamp, hub = home.keeper("lamp"), home.device()
+        lamp.subscribe("x/#", qos=2)
+        lamp.goodbye()
+        for number in range(5):
+            hub.publish("x/y" if number % 2 else "x", b"%d" % number, qos=2)
+        home.wait_log('the oldest messages of client "lamp"')
+        equal(home.json("/varz")["mqtt"]["dropped_messages"], 2)
+        equal(payloads(home.keeper("lamp").take(3)), [b"2", b"3", b"4"])
+
+
+def case_records_that_cannot_be_read_refuse_clients_for_now():
+    with Home() as home:
+        home.api("STREAM.CREATE.$MQTT_rmsgs", {"name": "$MQTT_rmsgs", "subjects": ["$MQTT.rmsgs.>"], "retention": "workqueue"})
+        home.device(expect=3)
+        home.wait_log(r"refused for now: \$MQTT_rmsgs cannot be read")
+        home.api("STREAM.DELETE.$MQTT_rmsgs")
+        home.keeper("lamp").subscribe("x", qos=1)
+        home.restart()
+        check(home.keeper("lamp").session_present)
+
+
+def case_streams_that_cannot_be_made_are_tried_again():
+    with Home() as home:
+        home.api("STREAM.CREATE.OTHER", {"name": "OTHER", "subjects": ["$MQTT.sess.>"]})
+        home.device().goodbye()
+        home.wait_log("are kept in memory only")
+        home.api("STREAM.DELETE.OTHER")
+        wait_until(lambda: home.json("/varz")["mqtt"]["clients"] == 0)
+        home.keeper("lamp").subscribe("x", qos=1)
+        home.restart()
+        check(home.keeper("lamp").session_present)
+
+
+def case_a_queue_without_a_session_is_deleted():
+    with Home() as home:
+        home.keeper("lamp").subscribe("x", qos=1)
+        home.api("CONSUMER.CREATE.$MQTT_msgs.own", {"stream_name": "$MQTT_msgs", "config": {"durable_name": "own"}})
+        home.api("STREAM.PURGE.$MQTT_sess")
+        home.restart()
+        home.device()
+        wait_until(lambda: home.queues() == ["own"])
+
+
+if __name__ == "__main__":
+    run_cases(globals(), sys.argv[2:])
