@@ -73,13 +73,18 @@ std::string StreamFeed::next_request() {
     return body;
   }
   json.field("next_by_subj", subject_);
+  if (!reads) {
+    asked_ = Asked::for_newer;
+    if (read_)
+      json.field("start_time", text_of_time(read_->time_ns + 1));
+    else
+      json.field("seq", first_seq_);
+    json.end_object();
+    return body;
+  }
   if (!read_) {
     asked_ = Asked::from_sequence;
     json.field("seq", first_seq_);
-  } else if (!reads) {
-    asked_ = Asked::for_newer;
-    json.field("start_time", text_of_time(read_->time_ns + 1)).end_object();
-    return body;
   } else if (std::exchange(lost_, false) || read_->seq == 0) {
     asked_ = Asked::from_time;
     json.field("start_time", text_of_time(read_->time_ns));

@@ -116,7 +116,7 @@ def messages_without_a_publisher():
         create_stream(client, subject_transform={"src": "chat.>", "dest": "said.>"})
         create_stream(client, "MIRROR", subjects=[], mirror={"name": "CHAT"})
         create_stream(client, "ALL", subjects=[], sources=[{"name": "CHAT"}])
-        readers = [Events(server, f"/sub/said.*?stream={name}") for name in ("CHAT", "MIRROR", "ALL") * 20]
+        readers = [Events(server, f"/sub/said.*?stream={name}") for name in ("CHAT", "MIRROR", "ALL&last_event_id=0") * 20]
         deadline = time.monotonic() + PATIENCE_S
         for number in range(6):
             client.request("chat.a", f"{number}")
