@@ -2,6 +2,7 @@
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <time.h>
@@ -39,11 +40,17 @@ constexpr int64_t kUnreadDeadlineNs = 60 * kNsPerSecond;
 // When there is no room for further peers, these shorter deadlines apply.
 constexpr int64_t kCrowdedRequestNs = kNsPerSecond, kCrowdedUnreadNs = 3 * kNsPerSecond;
 constexpr int64_t kCrowdedLookNs = 100 * kNsPerMs;
+constexpr int64_t kLostLookNs = kNsPerSecond;
 constexpr size_t kFirstBuffer = 4096;  // of a request's head; it grows to net::kMaxHttpHead
 
 bool has_unread_input(int fd) {
   int bytes = 0;
   return ioctl(fd, FIONREAD, &bytes) == 0 && bytes > 0;
+}
+
+bool has_hung_up(int fd) {
+  pollfd socket{fd, POLLRDHUP, 0};
+  return poll(&socket, 1, 0) > 0;
 }
 
 // How long a connection that was just accepted has waited in the kernel without sending anything.
@@ -156,11 +163,12 @@ struct MonitorHttp::Impl {
     }
     bool ended() const { return ended_; }
     // True if the server has waited too long for this peer to send its request, or to read its answer. A peer that
-    // waits for the server is never idle.
+    // waits for the server is idle only if it has given up, as scrapers do while a disk hangs.
     bool is_idle(int64_t now_ns) {
       if (ended_) return false;
       if (!asked_) return now_ns - waited_since_ns_ >= kCrowdedRequestNs && !has_unread_input(fd_);
-      if (out_.empty() || now_ns - waited_since_ns_ < kCrowdedUnreadNs) return false;
+      if (now_ns - waited_since_ns_ < kCrowdedUnreadNs) return false;
+      if (out_.empty()) return has_hung_up(fd_);
       const size_t before = std::exchange(unsent_, stream_->unsent_bytes());
       if (unsent_ >= before) return true;
       waited_since_ns_ = now_ns;
@@ -248,6 +256,16 @@ struct MonitorHttp::Impl {
     std::string_view type;  // static text
   };
 
+  // A page that is being gathered. Requests that come meanwhile share the next answer, so that nobody gets figures that
+  // are older than the request.
+  struct Gathering {
+    MonitorPage page;
+    MonitorQuery query;
+    std::vector<Reader> readers = {}, next_readers = {};
+    std::weak_ptr<const std::string> work = {};  // expired: the callback was dropped
+  };
+  using Gatherings = std::map<std::string, Gathering>;  // by path and query
+
   explicit Impl(Broker& shared) : broker(shared) {}
 
   Reactor& home() { return *broker.reactors[0]; }
@@ -303,7 +321,12 @@ struct MonitorHttp::Impl {
   std::string base_path() const;
   std::string index_page() const;
   bool shows_page(const net::HttpHead& head) const;
-  void gather(const std::string& target, MonitorPage page, const MonitorQuery& query);
+  void forget_gone(std::vector<Reader>& readers) const {
+    std::erase_if(readers, [this](const Reader& each) { return !peers.contains(each.id); });
+  }
+  void gather(Gatherings::iterator entry);
+  void on_gathered(const std::string& target, std::string text);
+  void gather_lost();
   void serve_overview(uint64_t id, std::string_view query, bool head_only);
   void serve_socket(uint64_t id, const net::HttpHead& head);
 
@@ -313,9 +336,8 @@ struct MonitorHttp::Impl {
   std::map<uint64_t, std::unique_ptr<Peer>> peers;  // oldest first
   uint64_t last_id = 0;
   MemberTimer<Impl> room_timer{*this, &Impl::keep_room};
-  // By path and query, while that page is gathered: the requests that have come since. They share the next answer, so
-  // that nobody gets figures that are older than the request.
-  std::map<std::string, std::vector<Reader>> next_readers;
+  Gatherings gatherings;
+  MemberTimer<Impl> lost_timer{*this, &Impl::gather_lost};
 };
 
 // What the paths of all endpoints begin with, as in "/nats"; empty: nothing.
@@ -407,28 +429,48 @@ void MonitorHttp::Impl::serve(uint64_t id, const net::HttpHead& head) {
   const std::string_view type = page != MonitorPage::metrics ? "application/json"
                                 : open_metrics               ? kOpenMetrics
                                                              : kPrometheusText;
-  const auto [readers, is_first] =
-      next_readers.try_emplace(std::string(path) + '?' + std::string(query_text));
-  readers->second.push_back({id, head_only, type});
-  if (is_first) gather(readers->first, page, query);
+  const auto [entry, is_first] = gatherings.try_emplace(
+      std::string(path) + '?' + std::string(query_text), Gathering{page, query});
+  std::vector<Reader>& next = entry->second.next_readers;
+  if (next.size() >= 2 * kMaxPeers) forget_gone(next);
+  next.push_back({id, head_only, type});
+  if (is_first) gather(entry);
 }
 
-void MonitorHttp::Impl::gather(const std::string& target, MonitorPage page,
-                               const MonitorQuery& query) {
-  const auto answer = [this, target, page, query,
-                       readers = std::exchange(next_readers[target], {})](std::string text) {
-    const Body body = std::make_shared<const std::string>(std::move(text));
-    const std::string_view open =
-        page == MonitorPage::metrics ? "" : "Access-Control-Allow-Origin: *\r\n";
-    for (const Reader& each : readers)
-      reply(each.id, response_head("200 OK", each.type, body->size(), open),
-            each.head_only ? nullptr : body);
-    if (next_readers[target].empty())
-      next_readers.erase(target);
-    else
-      gather(target, page, query);
-  };
-  answer_page(broker, page, query, answer, true);
+// For all readers of the entry that are still there. Without any, it erases the entry.
+void MonitorHttp::Impl::gather(Gatherings::iterator entry) {
+  Gathering& one = entry->second;
+  for (const Reader& each : std::exchange(one.next_readers, {})) one.readers.push_back(each);
+  forget_gone(one.readers);
+  if (one.readers.empty()) {
+    gatherings.erase(entry);
+    return;
+  }
+  const auto target = std::make_shared<const std::string>(entry->first);
+  one.work = target;
+  if (!lost_timer.armed()) home().timers().arm(lost_timer, home().after(kLostLookNs));
+  answer_page(
+      broker, one.page, one.query,
+      [this, target](std::string text) { on_gathered(*target, std::move(text)); }, true);
+}
+
+void MonitorHttp::Impl::on_gathered(const std::string& target, std::string text) {
+  const auto entry = gatherings.find(target);
+  if (entry == gatherings.end()) return;  // the port is closed
+  const Body body = std::make_shared<const std::string>(std::move(text));
+  const std::string_view open =
+      entry->second.page == MonitorPage::metrics ? "" : "Access-Control-Allow-Origin: *\r\n";
+  for (const Reader& each : std::exchange(entry->second.readers, {}))
+    reply(each.id, response_head("200 OK", each.type, body->size(), open),
+          each.head_only ? nullptr : body);
+  gather(entry);
+}
+
+// An account that loses JetStream by a reload drops the questions that wait for it.
+void MonitorHttp::Impl::gather_lost() {
+  for (auto entry = gatherings.begin(); entry != gatherings.end();)
+    if (const auto each = entry++; each->second.work.expired()) gather(each);
+  if (!gatherings.empty()) home().timers().arm(lost_timer, home().after(kLostLookNs));
 }
 
 void MonitorHttp::Impl::serve_overview(uint64_t id, std::string_view text, bool head_only) {
@@ -477,7 +519,9 @@ Result<void> MonitorHttp::start(net::Loop& loop) {
 void MonitorHttp::close() {
   impl_->listener.close();
   impl_->peers.clear();
-  if (impl_->room_timer.armed()) impl_->home().timers().cancel(impl_->room_timer);
+  impl_->gatherings.clear();
+  for (MemberTimer<Impl>* const timer : {&impl_->room_timer, &impl_->lost_timer})
+    if (timer->armed()) impl_->home().timers().cancel(*timer);
 }
 
 int MonitorHttp::port() const { return impl_->listener.port(); }

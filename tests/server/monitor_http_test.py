@@ -201,6 +201,26 @@ def more_who_do_not_read_than_it_keeps():
             connection.close()
 
 
+def scrapes_during_reloads():
+    """An account that loses JetStream drops the questions that wait for it."""
+    def config(on):
+        accounts = "".join(f"B{i} {{ {'jetstream: enabled' if on else ''} }}\n" for i in range(8))
+        return ('listen: "127.0.0.1:-1"\nhttp: "127.0.0.1:-1"\njetstream { store_dir: "@DIR@/js" }\n'
+                f"accounts {{ A {{ jetstream: enabled }}\n{accounts} }}\n")
+
+    with ServerProcess(PIPIT, config=config(True)).ready() as server:
+        for number in range(1, 13):
+            server.config.write_text(config(number % 2 == 0).replace("@DIR@", str(server.folder)))
+            server.send(signal.SIGHUP)
+            for _ in range(5):
+                scrapers = [dial(server) for _ in range(4)]
+                for i, connection in enumerate(scrapers):
+                    connection.sendall(f"GET /jsz?consumers=1&limit={20 + i} HTTP/1.1\r\nHost: x\r\n\r\n".encode())
+                for connection in scrapers:
+                    check(status(rest(connection)) == "HTTP/1.1 200 OK")
+            server.wait_log("Reloaded server configuration", number)
+
+
 class SlowReader:
     """Reads a large answer steadily, for longer than the server waits for a request."""
 
@@ -281,6 +301,7 @@ def main():
             + [("the page's links work with http_base_path", links_below_a_base_path),
                ("1,000 scrapers at once all get their answer, and so do probes among them", a_thousand_scrapers),
                ("readers that are stuck make room for a probe", more_who_do_not_read_than_it_keeps),
+               ("scrapes are answered while reloads take JetStream from accounts", scrapes_during_reloads),
                ("who reads a large answer steadily gets all of it", reader.has_all),
                ("are cut off in the end", cut_off)])
 

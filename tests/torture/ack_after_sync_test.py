@@ -8,81 +8,16 @@ that is, so there is nothing to time.
 The test is tried on servers that acknowledge before the sync: Pipit with `sync_interval: 2m`, and a
 stream with `persist_mode: async`. There the early ack has to be found.
 """
-import fcntl
 import json
-import os
-import select
-import sys
 import threading
-from pathlib import Path
 
-from tests.support.nats_client import PATIENCE_S, NatsClient
-from tests.support.server_process import Missing, ServerProcess, tap, wait_until
+from tests.support.nats_client import NatsClient
+from tests.support.server_process import tap, wait_until
+from tests.torture.gated import Gated
 
-PIPIT, GATE = (str(Path(argument).resolve()) for argument in sys.argv[1:3])
-CONFIG = """
-listen: "127.0.0.1:-1", http: "127.0.0.1:-1", reactors: 2
-jetstream {{ store_dir: "@DIR@/store"{} }}
-"""
 MESSAGES = 20
 PUBLISHERS = 2  # one on each reactor
 FLOOD = 6000  # messages of each, together more than may wait for the disk
-ROUNDS = 50  # of PING and PONG, in which what was on its way between threads arrives
-
-
-class Gated:
-    """with Gated() as server: its syncs pass until shut()."""
-
-    def __init__(self, more=""):
-        self.asked, asked = os.pipe()
-        self.gate, path = None, Path(os.environ.get("TMPDIR", "/tmp")) / f"pipit-gate-{os.getpid()}"
-        path.write_text("")
-        self.path = path
-        self.server = ServerProcess(PIPIT, config=CONFIG.format(more), pass_fds=(asked,), env={
-            **os.environ, "LD_PRELOAD": GATE, "SYNC_GATE": str(path), "SYNC_GATE_ASKED": str(asked)})
-        os.close(asked)
-        self.client = NatsClient(self.server.ready().port())
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.open()
-        self.client.close()
-        self.server.__exit__()
-        os.close(self.asked)
-        self.path.unlink()
-
-    def shut(self):
-        self.gate = self.path.open("r")
-        fcntl.flock(self.gate, fcntl.LOCK_EX)
-
-    def open(self):
-        if self.gate:
-            self.gate.close()
-            self.gate = None
-
-    def wait_asked(self):
-        if not select.select([self.asked], [], [], PATIENCE_S)[0]:
-            raise Missing("nothing was synced")
-        os.read(self.asked, 65536)
-
-    def api(self, call, body=""):
-        answer = json.loads(self.client.request("$JS.API." + call, body).data)
-        assert "error" not in answer, answer
-        return answer
-
-    def ask(self, subject, body):
-        """Sends the request and returns where its answer will come."""
-        inbox = self.client.new_inbox()
-        self.client.publish(subject, body, reply=inbox)
-        return inbox
-
-    def arrived(self):
-        """What has come meanwhile."""
-        for _ in range(ROUNDS):
-            self.client.flush()
-        return [message.data for message in self.client.kept]
 
 
 def acks_wait():

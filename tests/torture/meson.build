@@ -26,6 +26,9 @@ if not sanitized
   test('torture, acks after the sync', python,
     args: [files('ack_after_sync_test.py'), pipit, sync_gate], env: torture_env,
     suite: 'torture', protocol: 'tap', timeout: 120)
+  test('torture, monitoring beside a disk that hangs', python,
+    args: [files('hanging_disk_test.py'), pipit, sync_gate], env: torture_env,
+    suite: 'torture', protocol: 'tap', timeout: 180)
   machine = shared_module('machine', 'machine.c', name_prefix: '',
     dependencies: dependency('dl'), override_options: ['c_std=gnu11'])
   test('torture, an odd machine', python,
