@@ -3,20 +3,25 @@
 
     PYTHONPATH=. python3 bench/leaf.py PIPIT [FIGURE ...]     genuine: $NATS_SERVER, else nats-server on the PATH
 
-Figures: link, hub, memory, heal, outbox. CPU time is that of the server's process, so other programs hardly matter for it.
+Figures: link, hub, memory, heal, outbox. Prints a table of each with its limit, in about three minutes, and ends with status 1
+if one is missed. CPU time is that of the server's process, so other programs hardly matter for it; `outbox` needs a quiet machine.
 """
 
 import json
 import socket
+import statistics
 import sys
+import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from typing import NamedTuple
 
 from tests.leaf.joined import HUB, JOINED, PIPIT, leaf_port, meet
 from tests.leaf.outbox_test import OUTBOX, edge
+from tests.leaf.remotes_test import make_certificate
 from tests.support.line import Line
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import ServerProcess, genuine_server
@@ -25,15 +30,16 @@ SPOKE = """
 listen: "127.0.0.1:-1", http: "127.0.0.1:-1", server_name: spoke
 leafnodes { remotes [ { url: "nats://app:app@127.0.0.1:PORT" } ] }
 """
+STORE = 'jetstream { store_dir: "@DIR@/js" }\n'
 IN_FLIGHT = 4 << 20  # bytes that are sent and not received yet
 SIZE = 128
 WINDOW = 4000  # publishes without an acknowledgement
-SERVERS = {"nats-server": genuine_server(), "pipit": PIPIT}
+RUNS = 3  # of which the median counts
 
 
 def cpu_seconds(server: ServerProcess) -> float:
-    fields = Path(f"/proc/{server.process.pid}/stat").read_text().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / 100
+    threads = Path(f"/proc/{server.process.pid}/task").glob("*/schedstat")
+    return sum(int(thread.read_text().split()[0]) for thread in threads) / 1e9
 
 
 class Received:
@@ -118,11 +124,15 @@ def hub(binary: str, edges: int = 100, count: int = 500_000) -> float:
         return (cpu_seconds(server) - before) * 1e6 / count
 
 
-def memory(binary: str) -> float:
+def memory(binary: str, tls: bool) -> float:
     """MB of a leaf node at rest that has JetStream and a bucket."""
-    with ServerProcess(genuine_server(), config=HUB) as far:
-        config = SPOKE.replace("PORT", str(leaf_port(far))) + 'jetstream { store_dir: "@DIR@/js" }\n'
-        with ServerProcess(binary, config=config) as near:
+    with tempfile.TemporaryDirectory() as folder:
+        own = f', tls {{ {make_certificate(f"{folder}/hub")} }}' if tls else ""
+        trust = f', tls {{ ca_file: "{folder}/hub.pem" }}' if tls else ""
+        with (
+            ServerProcess(genuine_server(), config=HUB.replace("no_advertise: true", "no_advertise: true" + own)) as far,
+            ServerProcess(binary, config=SPOKE.replace('PORT"', f'{leaf_port(far)}"{trust}') + STORE) as near,
+        ):
             near.wait_log("Leafnode connection created")
             client = NatsClient(near.port())
             bucket = {"name": "KV_b", "subjects": ["$KV.b.>"], "max_msgs_per_subject": 1, "allow_direct": True}
@@ -131,7 +141,7 @@ def memory(binary: str) -> float:
                 client.request(f"$KV.b.k{number}", b"value")
             time.sleep(3)
             status = Path(f"/proc/{near.process.pid}/status").read_text()
-            return int(status.partition("VmRSS:")[2].split()[0]) / 1024
+            return int(status.partition("VmRSS:")[2].split()[0]) * 1024 / 1e6
 
 
 def heal(binary: str, outages: int = 10) -> float:
@@ -155,8 +165,8 @@ def heal(binary: str, outages: int = 10) -> float:
     return total / outages
 
 
-def outbox(count: int = 100_000) -> None:
-    """Messages a second after an outage, beside what the same hub takes from a client of its own."""
+def outbox(count: int = 200_000) -> tuple[float, float]:
+    """Messages a second after an outage, and what the same hub takes from a client of its own."""
     with edge(OUTBOX.replace("100M", "200M")) as (near, far, here, there, line):
         client = NatsClient(far.port())
         client.subscribe("stored", 2)
@@ -182,20 +192,60 @@ def outbox(count: int = 100_000) -> None:
         near.wait_log(JOINED, 2)
         begin, first = time.monotonic(), messages(there, "telemetry")
         wait_until(lambda: time.sleep(0.02) or messages(there, "telemetry") == 2 * count)
-        rate = (2 * count - first) / (time.monotonic() - begin)
-        print(f"outbox: {rate:,.0f} messages a second, {local:,.0f} of a local client: {rate / local:.2f}")
+        return (2 * count - first) / (time.monotonic() - begin), local
 
 
-def main() -> None:
-    wanted = sys.argv[2:] or ["link", "hub", "memory", "heal", "outbox"]
-    for figure in (link, hub, memory, heal):
-        if figure.__name__ in wanted:
-            found = {name: figure(binary) for name, binary in SERVERS.items()}
-            each = ", ".join(f"{name} {value:.2f}" for name, value in found.items())
-            print(f"{figure.__name__}: {each}: {found['pipit'] / found['nats-server']:.2f}", flush=True)
+class Row(NamedTuple):
+    what: str
+    pipit: float
+    beside: float
+    limit: float
+    is_ratio: bool = True  # else the limit is for Pipit's own figure
+    is_least: bool = False
+
+    def figure(self) -> float:
+        return self.pipit / self.beside if self.is_ratio else self.pipit
+
+    def is_reached(self) -> bool:
+        return self.figure() >= self.limit if self.is_least else self.figure() <= self.limit
+
+    def text(self) -> str:
+        own, beside = (f"{value:,.0f}" if value > 1000 else f"{value:.2f}" for value in (self.pipit, self.beside))
+        limit = f"at {'least' if self.is_least else 'most'} {self.limit:g}"
+        cells = [self.what, own, beside, f"{self.figure():.2f}", limit, "reached" if self.is_reached() else "missed"]
+        return f"| {' | '.join(cells)} |"
+
+
+def of_both(measure: Callable[[str], float], runs: int = RUNS) -> tuple[float, float]:
+    """Of Pipit and of nats-server."""
+    own, beside = (statistics.median(measure(binary) for _ in range(runs)) for binary in (PIPIT, genuine_server()))
+    return own, beside
+
+
+def rows(wanted: list[str]) -> Iterator[Row]:
+    if "link" in wanted:
+        yield Row("CPU of a message from a client of the edge over the link, µs", *of_both(link), 0.30)
+    if "hub" in wanted:
+        yield Row("CPU of a message at a hub with 100 edges, µs", *of_both(hub), 0.35)
+    if "memory" in wanted:
+        what = "memory of an edge with JetStream, a link and a bucket, MB"
+        yield Row(what, *of_both(lambda binary: memory(binary, tls=False), 1), 10, is_ratio=False)
+        yield Row("the same with TLS, MB", *of_both(lambda binary: memory(binary, tls=True), 1), 16, is_ratio=False)
+    if "heal" in wanted:
+        yield Row("from a healed line to the first message, s", *of_both(heal, 1), 0.5)
     if "outbox" in wanted:
-        outbox()
+        own, local = (statistics.median(each) for each in zip(*(outbox() for _ in range(RUNS)), strict=True))
+        yield Row("outbox after an outage, beside a client of the hub, messages a second", own, local, 0.9, is_least=True)
+
+
+def main() -> int:
+    print("| what | Pipit | nats-server | figure | limit | result |\n|---|---|---|---|---|---|")
+    missed = False
+    for row in rows(sys.argv[2:] or ["link", "hub", "memory", "heal", "outbox"]):
+        print(row.text(), flush=True)
+        missed = missed or not row.is_reached()
+    return int(missed)
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())

@@ -159,6 +159,18 @@ void Manager::begin_stop() {
 
 void Manager::forget_streams() { catalogue_->forget(); }
 
+std::string Manager::execute_here(const std::string& endpoint, std::string body) {
+  std::string response =
+      api_->execute({std::string(Api::kPrefix) + endpoint, {}, {}, std::move(body)});
+  (void)api_->take_headers();
+  (void)api_->take_follow_up();
+  if (started_)
+    tell_changes();
+  else
+    changes_.clear();  // nobody listens yet
+  return response;
+}
+
 void Manager::execute(const ApiRequest& request) {
   std::string response = api_->execute(request);
   std::string headers = api_->take_headers();

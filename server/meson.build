@@ -10,7 +10,7 @@ if get_option('jetstream')
                           'jetstream_host/foreign_streams.cc', 'jetstream_host/jetstream_accounts.cc',
                           'jetstream_host/jetstream_setup.cc', 'jetstream_host/start_watch.cc',
                           'jetstream_host/store_folder.cc',
-                          'leaf/outbox_lookup.cc',
+                          'leaf/outbox_lookup.cc', 'leaf/outbox_stream.cc',
                           'monitor/metrics_jetstream.cc', 'monitor/monitor_jetstream.cc',
                           'monitor/stream_watch.cc')
   check_files = files('crypto/aes256.cc', 'process/check_store.cc', 'process/earlier_copy.cc',
@@ -18,7 +18,8 @@ if get_option('jetstream')
                       'process/import_store.cc', 'process/nats_store.cc', 'process/sealed_files.cc',
                       'process/store_secrets.cc')
   typed_files = files('client/consumption.cc', 'client/deliveries.cc', 'client/jetstream_calls.cc',
-                      'leaf/outbox.cc', 'leaf/outbox_delivery.cc', 'leaf/outbox_window.cc')
+                      'leaf/hub_streams.cc', 'leaf/outbox.cc', 'leaf/outbox_aside.cc', 'leaf/outbox_delivery.cc',
+                      'leaf/outbox_marks.cc', 'leaf/outbox_window.cc')
 endif
 # Logins by keys, and what JWTs say that are signed with them.
 key_login_files = files('accounts/jwt/operator_mode_absent.cc', 'config/config_operator_absent.cc')

@@ -1,7 +1,5 @@
 #include "server/reactor_loop.h"
 
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -21,12 +19,6 @@ namespace {
 // How long what comes by sockets may stay unseen while the program's own clients keep poll() busy:
 // a look costs what ten messages between them do.
 constexpr int64_t kLookNs = 50'000;
-
-// On a slow line a PONG would else wait behind megabytes in the kernel.
-void keep_little_unsent(int fd) {
-  const int most = 64 * 1024;
-  setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &most, sizeof most);
-}
 
 }  // namespace
 
@@ -156,7 +148,6 @@ void ReactorLoop::adopt_here(Arrival&& arrival) {
 }
 
 void ReactorLoop::accept_leaf(Arrival&& arrival) {
-  keep_little_unsent(arrival.fd);
   SpokeLink::accept(reactor_, Wire::leaf, [&](SpokeLink& link) {
     TlsListeners::Wrapped wrapped = broker_.tls.wrap(
         TlsPort::leaf,
@@ -209,7 +200,6 @@ void ReactorLoop::serve_page(std::unique_ptr<net::ByteStream> stream,
 std::unique_ptr<net::ByteStream> ReactorLoop::join(DialedHub& dialed) {
   // With TLS or WebSocket what was read already is no more what the socket gave.
   const bool as_read = dialed.session == nullptr && !dialed.websocket;
-  keep_little_unsent(dialed.fd);
   std::unique_ptr<net::ByteStream> stream =
       std::make_unique<net::TcpStream>(loop_, std::exchange(dialed.fd, -1), std::move(dialed.peer),
                                        as_read ? std::move(dialed.read_already) : std::string());

@@ -59,6 +59,8 @@ class WsClientStream final : public ByteStream, private StreamHandler {
 
   size_t write(std::span<const iovec> parts) override;
   size_t held_bytes() const override { return held_.size() - sent_; }
+  size_t unsent_bytes() const override { return below_->unsent_bytes(); }
+  void keep_unsent_below(size_t bytes) override { below_->keep_unsent_below(bytes); }
   void pause_reading() override { below_->pause_reading(); }
   void resume_reading() override { below_->resume_reading(); }
   void start(StreamHandler* handler) override;

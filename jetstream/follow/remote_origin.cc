@@ -175,6 +175,8 @@ std::string RemoteOrigin::consumer_request(const std::string& name) const {
     config.opt_start_time.reset();
     config.ack_policy = AckPolicy::explicitly;
     config.max_deliver = -1;
+    // The consumer outlasts a short cut, and acknowledgements do not. What comes again is acknowledged again.
+    config.ack_wait_ns = 20 * kNsASecond;
     config.max_ack_pending = kMostUnacknowledged;
     config.direct = false;
   }

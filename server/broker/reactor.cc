@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "server/broker/broker.h"
+#include "server/leaf/link_id.h"
 #include "server/threads/callback_scope.h"
 
 namespace pipit {
@@ -244,6 +245,14 @@ void Reactor::bury(Endpoint& endpoint) { graveyard_.push_back(endpoint.slot()); 
 proto::ConnectParser& Reactor::connect_parser() {
   if (connect_parser_ == nullptr) connect_parser_ = std::make_unique<proto::ConnectParser>();
   return *connect_parser_;
+}
+
+Endpoint* Reactor::find_link(uint64_t number) {
+  const auto found = std::ranges::find_if(slots_, [number](const auto& each) {
+    return each != nullptr && each->is_link() && !each->closing() &&
+           shown_number(each->cid()) == shown_number(number);
+  });
+  return found == slots_.end() ? nullptr : found->get();
 }
 
 ReactorSnapshot Reactor::snapshot(const SnapshotRequest& request) const {

@@ -119,6 +119,8 @@ class Reactor {
     Endpoint* const client = at(static_cast<uint32_t>(found - cids_.begin()));
     return client != nullptr && client->is_client() && !client->closing() ? client : nullptr;
   }
+  // The same for connections with other servers, by the number that /leafz shows or by their cid().
+  Endpoint* find_link(uint64_t number);
   void mark_dirty(Endpoint& endpoint) {
     if (endpoint.dirty) return;
     endpoint.dirty = true;

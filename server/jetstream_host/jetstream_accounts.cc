@@ -15,6 +15,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/jetstream_host/js_host.h"
+#include "server/leaf/outbox_stream.h"
 
 namespace pipit {
 namespace {
@@ -90,6 +91,7 @@ void begin(Broker& broker, js::JetStream& jetstream, const std::string& account)
         if (const auto back = manager.bring_back(true); !back)
           broker.log.line(LogLevel::error,
                           "JetStream of account " + account + ": " + back.error().text);
+        manager.run_on_worker([&broker, &manager] { settle_outbox_streams(broker, manager); });
         // A reload that came meanwhile found nothing to end.
         follow_options(broker, jetstream);
       });
@@ -146,6 +148,7 @@ Result<void> open_jetstream_accounts(Broker& broker, js::JetStream& jetstream) {
     js::Manager& manager = add(broker, jetstream, account, hosts);
     for (size_t i = 0; i < hosts.size(); ++i) hosts[i]->take_in(manager.guest(i));
     PIPIT_TRY(manager.bring_back(false));
+    settle_outbox_streams(broker, manager);
   }
   return {};
 }

@@ -138,12 +138,13 @@ std::optional<proto::LeafInfo> as_leaf_info(std::string_view line) {
 }
 
 // TLS begins after the first INFO, or before it with `handshake_first`.
-std::string begin_tls(SecureSocket& socket, const LeafUrl& url, const LeafTls& tls) {
+std::string begin_tls(SecureSocket& socket, DialedHub& dialed, const LeafTls& tls) {
   auto context = load_hub_tls(tls);
   if (!context.ok()) return context.error().text;
   socket.extend(within(tls.timeout_ns));
-  std::string fault = socket.secure(std::move(context).value(), url.host);
+  std::string fault = socket.secure(std::move(context).value(), dialed.url.tls_host());
   if (fault.empty()) return {};
+  dialed.was_hung_up = fault.find("certificate") == fault.npos;
   return "TLS handshake error: " + (socket.timed_out() ? "it takes too long" : fault);
 }
 
@@ -159,8 +160,9 @@ std::string greet(SecureSocket& socket, const LeafRemote& remote, DialedHub& dia
   if (proxy)
     if (std::string fault = pass_proxy(socket, remote.proxy, dialed); !fault.empty()) return fault;
   const bool first = url.websocket ? url.secure : remote.tls.enabled && remote.tls.handshake_first;
+  dialed.connect_ns = std::chrono::nanoseconds(TimedSocket::Clock::now() - begin).count();
   if (first)
-    if (std::string fault = begin_tls(socket, url, remote.tls); !fault.empty()) return fault;
+    if (std::string fault = begin_tls(socket, dialed, remote.tls); !fault.empty()) return fault;
   socket.extend(within(remote.first_info_timeout_ns));
   if (!early.empty())
     if (std::string fault = socket.send_all(early); !fault.empty()) return fault;
@@ -177,7 +179,7 @@ std::string greet(SecureSocket& socket, const LeafRemote& remote, DialedHub& dia
   if (secure && !early.empty()) return "the hub asks for TLS now";
   // Nothing is due before this side has answered. In the clear it could be anybody's word.
   if (secure && !dialed.read_already.empty()) return "the hub speaks out of turn";
-  return secure && !first ? begin_tls(socket, url, remote.tls) : std::string();
+  return secure && !first ? begin_tls(socket, dialed, remote.tls) : std::string();
 }
 
 }  // namespace

@@ -30,7 +30,8 @@ struct DialedHub {
   std::string read_already;                      // bytes that followed the INFO
   std::optional<net::WsClientFrames> websocket;  // nullopt: no WebSocket
   std::string fault;                             // why dialing failed; empty: it succeeded
-  int64_t connect_ns = 0;                        // until the hub's INFO had arrived
+  int64_t connect_ns = 0;                        // until the hub's INFO had arrived, or TLS began
+  bool was_hung_up = false;                      // `fault` is that the handshake of TLS was not finished
 };
 
 class HubDialer {

@@ -16,11 +16,13 @@ constexpr int64_t kJoinTimeoutNs = 10 * kNsPerSecond;
 constexpr int64_t kLoopPauseNs = 30 * kNsPerSecond;
 constexpr int64_t kVersionPauseNs = 5 * kNsPerSecond;
 
+// Messages on subjects of the outbox pass the link by forward() only.
 SubjectPermissions rules_of_hub(const proto::LeafSubjects& hub,
-                                const std::vector<std::string>& denied, bool is_spoke) {
+                                const std::vector<std::string>& denied, const LeafRemote& remote) {
   SubjectPermissions rules{hub.allow, hub.deny};
   rules.deny.insert(rules.deny.end(), denied.begin(), denied.end());
-  if (is_spoke) keep_apis_apart(rules);
+  rules.deny.insert(rules.deny.end(), remote.outbox.subjects.begin(), remote.outbox.subjects.end());
+  if (!remote.hub) keep_apis_apart(rules);
   return rules;
 }
 
@@ -69,12 +71,24 @@ void HubLink::join_hub(const proto::LeafInfo& info) {
   const std::string hub =
       first_info_.server_name.empty() ? first_info_.server_id : first_info_.server_name;
   events_.on_joined(hub);
+  imports_ = info.import_rules;
   join({hub, first_info_.headers, first_info_.max_payload},
-       LeafRules(rules_of_hub(info.export_rules, remote_.deny_exports, !remote_.hub),
-                 rules_of_hub(info.import_rules, remote_.deny_imports, !remote_.hub)),
+       LeafRules(rules_of_hub(info.export_rules, remote_.deny_exports, remote_),
+                 rules_of_hub(info.import_rules, remote_.deny_imports, remote_), false,
+                 hears(events_.inbox + "1") ? events_.inbox : ""),
        remote_.isolate);
   allow_forwarding({info.export_rules.allow, info.export_rules.deny});
-  if (events_.on_open) events_.on_open(*this);
+}
+
+bool HubLink::hears(std::string_view subject) const {
+  Permissions rights;
+  rights.publish = {imports_.allow, imports_.deny};
+  return PermissionSet(rights).may_publish(subject);
+}
+
+// A hub announces all its interest before it answers a PING.
+void HubLink::on_announced() {
+  if (events_.on_open) after_round_trip([this] { events_.on_open(*this); });
 }
 
 // The hub closes the connection if it wants to.

@@ -3,6 +3,7 @@
 // Interest of the hub is not passed on to other hubs. JetStream's API, key-value buckets and object stores of the two
 // sides stay separate: clients reach those of the other side only by the name of its domain.
 #pragma once
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -17,11 +18,13 @@ namespace pipit {
 
 class HubLink final : public LeafLink {
  public:
-  // Called on the reactor of the link.
+  // Callbacks are called on the reactor of the link.
   struct Events {
     std::function<void(const std::string& hub)> on_joined;
-    // The interest of both sides is announced from now on.
+    // For an outbox: both sides know each other's interest.
     std::function<void(HubLink& link)> on_open = {};
+    // Of the same: messages whose subjects begin so are taken despite `deny_imports`.
+    std::string inbox = {};
     // Other addresses of the hub: "host:port".
     std::function<void(const std::vector<std::string>& urls)> on_urls;
     // The last call. A new attempt may be made after `pause_ns`.
@@ -38,9 +41,16 @@ class HubLink final : public LeafLink {
 
   // The name of the hub's JetStream; empty: it has none.
   const std::string& domain() const { return first_info_.domain; }
+  // Bytes of headers and payload that the hub takes.
+  size_t max_message() const {
+    return first_info_.max_payload > 0 ? static_cast<size_t>(first_info_.max_payload) : SIZE_MAX;
+  }
+  // Whether the hub's permissions let it send this literal subject.
+  bool hears(std::string_view subject) const;
 
  private:
   void on_info(const proto::LeafInfo& info) override;
+  void on_announced() override;
   void on_late() override;
   void on_error(std::string_view text) override;
   void on_loop() override;
@@ -51,6 +61,7 @@ class HubLink final : public LeafLink {
   const bool by_websocket_;
   const proto::LeafInfo first_info_;
   const Events events_;
+  proto::LeafSubjects imports_;  // the rules of the hub
   std::string error_;  // the last one that the hub has sent
   int64_t pause_ns_ = 0;
 };

@@ -5,7 +5,9 @@
 #include <functional>
 #include <utility>
 
+#include "protocol/errors.h"
 #include "protocol/quote.h"
+#include "protocol/subject.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/config/host_port.h"
@@ -15,16 +17,25 @@
 namespace pipit {
 namespace {
 
-// Messages on subjects of the outbox pass the link by forward() only.
-LeafRemote without_outbox(LeafRemote remote) {
-  for (std::vector<std::string>* const denied : {&remote.deny_imports, &remote.deny_exports})
-    denied->insert(denied->end(), remote.outbox.subjects.begin(), remote.outbox.subjects.end());
+// The hub keeps back what `deny_imports` names: also the subjects of the outbox, and never its answers. The link applies
+// all rules itself, too.
+LeafRemote as_announced(LeafRemote remote, const Outbox* outbox) {
+  if (outbox == nullptr) return remote;
+  std::vector<std::string>& denied = remote.deny_imports;
+  denied.insert(denied.end(), remote.outbox.subjects.begin(), remote.outbox.subjects.end());
+  std::erase_if(denied, [answers = outbox->inbox() + '*'](const std::string& pattern) {
+    return proto::collide(pattern, answers);
+  });
   return remote;
 }
 
 // A hub whose INFO takes longer is far away.
 constexpr int64_t kSlowNs = 300 * kNsPerMs;
 constexpr std::chrono::seconds kLongOutage{60};
+
+bool is_ip_address(const std::string& host) {
+  return host.find(':') != host.npos || host.find_first_not_of("0123456789.") == host.npos;
+}
 
 // The pause between attempts in the first minute. A configured `reconnect` above 1 s is not shortened.
 int64_t soon(int64_t reconnect_ns) {
@@ -36,13 +47,13 @@ int64_t soon(int64_t reconnect_ns) {
 HubRemote::HubRemote(Broker& broker, LeafRemote remote, MakeStream make_stream)
     : broker_(broker),
       remote_(std::move(remote)),
-      linked_(without_outbox(remote_)),
       make_stream_(std::move(make_stream)),
       account_(broker.accounts.get(remote_.account)),
       home_(*broker.reactors[std::hash<std::string>()(remote_.urls.front() + account_.name) %
                              broker.reactors.size()]),
       outbox_(remote_.outbox.subjects.empty() ? nullptr
                                               : std::make_shared<Outbox>(broker, home_, remote_)),
+      announced_(as_announced(remote_, outbox_.get())),
       changed_(std::chrono::steady_clock::now()) {
   for (const std::string& text : remote_.urls)
     if (auto url = parse_leaf_url(text)) urls_.push_back(std::move(*url));
@@ -65,12 +76,11 @@ void HubRemote::start() {
   if (!remote_.disabled) dial_after(0);
 }
 
-void HubRemote::stop(bool for_good) {
+void HubRemote::stop() {
   stopped_.store(true);
   dialer_.cancel();
   thread_.stop();
-  if (outbox_ && for_good) outbox_->retire();
-  if (outbox_ && !for_good) outbox_->stop();
+  if (outbox_) outbox_->stop();
   home_.mailbox().post([self = shared_from_this()] {
     if (Endpoint* const link = self->home_.find(self->link()))
       link->close(proto::CloseReason::client_closed);
@@ -107,11 +117,14 @@ void HubRemote::dial() {
       connect);
   if (stopped_.load()) return;
   connect.clear();
+  is_far_ = dialed->connect_ns > kSlowNs && (dialed->info.tls_required || !may_say_early(url));
   if (!dialed->fault.empty()) {
     slow_plain_.erase(url.shown());
+    // The hub has ended the handshake. Other faults of TLS are this side's.
+    if (is_far_ && dialed->was_hung_up) advise_timeout();
   } else if (!early) {
     if (dialed->connect_ns > kSlowNs && dialed->session == nullptr) slow_plain_.insert(url.shown());
-    dialed->fault = say_hello(broker_, *settings, account_, linked_, *dialed, connect);
+    dialed->fault = say_hello(broker_, *settings, account_, announced_, *dialed, connect);
   }
   if (dialed->fault.empty()) {
     home_.mailbox().post(
@@ -129,15 +142,25 @@ void HubRemote::dial() {
   dial_after(pause_ns());
 }
 
+bool HubRemote::may_say_early(const LeafUrl& url) const {
+  return !url.websocket && !url.secure && !remote_.tls.enabled && remote_.credentials.empty() &&
+         remote_.nkey.empty();
+}
+
+void HubRemote::advise_timeout() {
+  if (advised_.exchange(true)) return;
+  say(true, "The line of the " + shown() +
+                " is slow, and the hub gives up before the login arrives. The hub needs a longer "
+                "`timeout` in `authorization` and in `tls` of its `leafnodes`, such as 10");
+}
+
 // Far away a hub may give up before the answer to its INFO arrives. Passwords are sent in the clear only where the hub
 // has wanted that before.
 bool HubRemote::early_hello(const Settings& settings, const LeafUrl& url, std::string& connect) {
-  if (!slow_plain_.contains(url.shown()) || url.websocket || url.secure || remote_.tls.enabled ||
-      !remote_.credentials.empty() || !remote_.nkey.empty())
-    return false;
+  if (!slow_plain_.contains(url.shown()) || !may_say_early(url)) return false;
   DialedHub hub;
   hub.url = url;
-  return say_hello(broker_, settings, account_, linked_, hub, connect).empty();
+  return say_hello(broker_, settings, account_, announced_, hub, connect).empty();
 }
 
 // Short outages end soon after the line is back. After a long one a hub that comes back does not meet all leaf nodes at
@@ -178,6 +201,7 @@ void HubRemote::take(const std::shared_ptr<DialedHub>& dialed, const std::string
   events.on_joined = [self = shared_from_this(), where](const std::string& hub) {
     self->attempts_ = 0;
     self->connected_ = true;
+    self->advised_ = false;
     {
       const std::lock_guard lock(self->mutex_);
       self->changed_ = std::chrono::steady_clock::now();
@@ -185,14 +209,17 @@ void HubRemote::take(const std::shared_ptr<DialedHub>& dialed, const std::string
     self->say(false, "Leafnode connection created for account: " + self->account_.name + " (" +
                          where + ", " + proto::quoted(hub) + ")");
   };
-  if (outbox_) events.on_open = [outbox = outbox_](HubLink& link) { outbox->link_up(link); };
+  if (outbox_) {
+    events.on_open = [outbox = outbox_](HubLink& link) { outbox->link_up(link); };
+    events.inbox = outbox_->inbox();
+  }
   events.on_urls = [self = shared_from_this(), url = dialed->url](
                        const std::vector<std::string>& urls) { self->discover(url, urls); };
   events.on_gone = [self = shared_from_this()](std::string_view why, int64_t pause_ns) {
     self->on_gone(why, pause_ns);
   };
   std::unique_ptr<net::ByteStream> stream = make_stream_(home_.index(), *dialed);
-  const HubLink& link = HubLink::open(home_, account_, linked_, *dialed, connect, std::move(stream),
+  const HubLink& link = HubLink::open(home_, account_, remote_, *dialed, connect, std::move(stream),
                                       std::move(events));
   const std::lock_guard lock(mutex_);
   if (!link.closing()) link_ = {link.cid(), link.slot(), home_.index()};
@@ -207,6 +234,8 @@ void HubRemote::discover(const LeafUrl& by, const std::vector<std::string>& urls
     if (!address) continue;
     LeafUrl url = by;
     url.host = address->host;
+    // Certificates name hosts, and servers advertise addresses.
+    url.tls_name = is_ip_address(url.host) && !is_ip_address(by.tls_host()) ? by.tls_host() : "";
     url.port = address->port;
     found.push_back(std::move(url));
   }
@@ -229,6 +258,7 @@ void HubRemote::on_gone(std::string_view why, int64_t pause_ns) {
   say(false, "Leafnode connection closed: " + std::string(why) + " - Account: " + account_.name);
   if (stopped_.load()) return;
   const std::shared_ptr<const Settings> settings = broker_.settings();
+  if (!was_joined && is_far_ && why != proto::err::kAuthorization && pause_ns == 0) advise_timeout();
   if (why == kDuplicateLeaf)
     say(true, "Another server called " + proto::quoted(settings->tcp_info.server_name) +
                   " has joined the same account of the hub. Each needs a server_name of its own");

@@ -48,32 +48,35 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
   std::string shown() const;
   void start();
   // Closes the link, cancels the running attempt to connect, waits for its end, and makes no more attempts.
-  // `for_good`: the configuration has its outbox no more.
-  void stop(bool for_good = false);
+  void stop();
 
  private:
   void dial_after(int64_t delay_ns);
   void dial();
   int64_t pause_ns();
   int64_t pause_after(std::string_view why);
+  bool may_say_early(const LeafUrl& url) const;
   bool early_hello(const Settings& settings, const LeafUrl& url, std::string& connect);
   Origin link();
   LeafUrl next_url();
   void take(const std::shared_ptr<DialedHub>& dialed, const std::string& connect);
   void discover(const LeafUrl& by, const std::vector<std::string>& urls);
   void on_gone(std::string_view why, int64_t pause_ns);
+  void advise_timeout();
   void say(bool is_error, const std::string& text) const;
 
   Broker& broker_;
   const LeafRemote remote_;
-  const LeafRemote linked_;  // the same, without the subjects of its outbox
   const MakeStream make_stream_;
   Account& account_;
   Reactor& home_;
   const std::shared_ptr<Outbox> outbox_;
+  const LeafRemote announced_;  // `remote_` as the hub is told of it
   HubDialer dialer_;
   std::atomic<bool> stopped_{false}, connected_{false};
   std::atomic<uint32_t> attempts_{0};  // since the last link
+  std::atomic<bool> is_far_{false};    // the last INFO took long, and the login had to wait for it
+  std::atomic<bool> advised_{false};   // see advise_timeout(); since the last link
   // Of the thread that dials:
   size_t turn_ = 0;  // of the next url
   Random random_;

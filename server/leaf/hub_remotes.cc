@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "server/broker/broker.h"
+#include "server/leaf/outbox_stream.h"
 
 namespace pipit {
 
@@ -11,16 +12,14 @@ void HubRemotes::take_settings() {
   if (stopped_) return;
   const std::shared_ptr<const Settings> settings = broker_.settings();
   const std::vector<LeafRemote>& wanted = settings->options.leafnodes.remotes;
+  bool had_outbox = false;
   std::erase_if(remotes_, [&](const std::shared_ptr<HubRemote>& remote) {
     if (std::ranges::find(wanted, remote->options()) != wanted.end()) return false;
-    const auto has_same = [&](const LeafRemote& options) {
-      return options.account == remote->options().account &&
-             options.outbox.stream == remote->options().outbox.stream &&
-             !options.outbox.subjects.empty();
-    };
-    remote->stop(std::ranges::none_of(wanted, has_same));
+    had_outbox = had_outbox || remote->outbox();
+    remote->stop();
     return true;
   });
+  if (had_outbox) settle_outbox_streams(broker_);
   for (const LeafRemote& options : wanted) {
     const auto is_same = [&](const auto& remote) { return remote->options() == options; };
     if ((options.disabled && options.outbox.subjects.empty()) ||

@@ -20,26 +20,33 @@ void LeafLink::allow_forwarding(SubjectPermissions sent) {
   forwarded_ = std::make_unique<router::MatchCache>(account().interest, kSubjects);
 }
 
-LeafLink::Forwarded LeafLink::forward(const Outgoing& message) {
-  if (closing_ || !joined_ || forwards_ == nullptr) return Forwarded::nobody;
-  if (peer_.max_payload > 0 && message.size() > static_cast<size_t>(peer_.max_payload))
-    return Forwarded::too_large;
-  const router::MatchResult& match = *forwarded_->find(message.subject);
+// `groups`: the queue groups that get it at the other side.
+bool LeafLink::is_heard(std::string_view subject, std::string& groups) {
+  const router::MatchResult& match = *forwarded_->find(subject);
   const auto is_here = [this](const router::SubRef& ref) {
     return ref.connection == slot_ && ref.reactor == reactor_.index() &&
            ref.import >= router::kByLink;
   };
   const auto is_near = [](const router::SubRef& ref) { return ref.import < router::kByLink; };
-  bool is_heard = std::ranges::any_of(match.plain, is_here);
-  std::string groups;
   for (const router::QueueGroup& group : match.groups) {
     if (!std::ranges::any_of(group.members, is_here) || std::ranges::any_of(group.members, is_near))
       continue;
     groups += (groups.empty() ? "" : " ") + group.name;
-    is_heard = true;
   }
-  if (!is_heard) return Forwarded::nobody;
-  if (!reactor_.verdicts().allowed(*forwards_, message.subject)) return Forwarded::denied;
+  return !groups.empty() || std::ranges::any_of(match.plain, is_here);
+}
+
+LeafLink::Reach LeafLink::reach(std::string_view subject) {
+  if (closing_ || !joined_ || forwards_ == nullptr) return Reach::nobody;
+  if (!reactor_.verdicts().allowed(*forwards_, subject)) return Reach::denied;
+  std::string groups;
+  return is_heard(subject, groups) ? Reach::somebody : Reach::nobody;
+}
+
+void LeafLink::forward(const Outgoing& message) {
+  if (closing_) return;
+  std::string groups;
+  is_heard(message.subject, groups);
   write_gathered();
   const std::string_view headers = peer_.headers ? message.headers : std::string_view();
   const std::string header_size = headers.empty() ? "" : std::to_string(headers.size());
@@ -58,7 +65,6 @@ LeafLink::Forwarded LeafLink::forward(const Outgoing& message) {
     traffic->out_bytes += headers.size() + message.bytes.size();
   }
   reactor_.mark_dirty(*this);
-  return Forwarded::yes;
 }
 
 }  // namespace pipit

@@ -23,6 +23,8 @@ constexpr int64_t kFirstPingNs = kNsPerSecond;
 constexpr int64_t kLeafLingerNs = 100 * kNsPerMs;
 // Bytes pending after which a link is flushed within a turn.
 constexpr size_t kLeafEarlyFlush = 64 * 1024;
+// Bytes that the kernel may hold unsent. On a slow line a PONG would else wait behind megabytes there.
+constexpr size_t kLeafUnsent = 64 * 1024;
 constexpr std::string_view kAckReplies = "$JS.ACK.";
 constexpr size_t kAnnouncedPerTurn = 4096;
 // Within this time the other side has to answer a PING if another server has its name.
@@ -66,6 +68,7 @@ LeafLink::~LeafLink() {
 
 void LeafLink::open(std::unique_ptr<net::ByteStream> stream) {
   stream_ = std::move(stream);
+  stream_->keep_unsent_below(kLeafUnsent);
   stream_->start(this);
 }
 
@@ -114,9 +117,9 @@ void LeafLink::interest_complete() { reactor_.timers().arm(announce_timer_, reac
 void LeafLink::announce_more() {
   if (closing_ || !interest_->complete()) return;
   if (interest_->tell_more(*this, kAnnouncedPerTurn))
-    reactor_.timers().arm(announce_timer_, reactor_.now_ns());
-  else
-    release(kHoldAuth);
+    return reactor_.timers().arm(announce_timer_, reactor_.now_ns());
+  on_announced();
+  release(kHoldAuth);
 }
 
 void LeafLink::on_settings(const Settings&) {
@@ -184,7 +187,7 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
 }
 
 void LeafLink::say_too_large(std::string_view subject, size_t size) {
-  if (too_large_++ < kRefusalsSaid)
+  if (dropped_++ < kRefusalsSaid)
     say(LogLevel::warning, "a message of " + std::to_string(size) + " bytes on " +
                                std::string(subject) + " is not sent: \"" + peer_.server_name +
                                "\" takes up to " + std::to_string(peer_.max_payload));
@@ -279,26 +282,39 @@ void LeafLink::flush() {
 void LeafLink::flush_written() {
   if (finished_ || outbound_.empty()) return;
   reactor_.mailbox().publish();
+  has_written_ = true;
   blocked_ = !outbound_.flush(*stream_, reactor_.chunks());
   watch_write();
 }
 
-// As for clients: what was pending when the stream took less than all must be gone in time.
+// The other side has to take some bytes in time, not a whole message: that may need minutes on a slow line. max_pending
+// limits what waits.
 void LeafLink::watch_write() {
   if (!blocked_) {
     if (write_timer_.armed() && !closing_) reactor_.timers().cancel(write_timer_);
     return;
   }
-  if (closing_ || (write_timer_.armed() && outbound_.marked())) return;
-  outbound_.mark();
+  unsent_ = stream_->unsent_bytes();
+  if (!closing_ && !write_timer_.armed())
+    reactor_.timers().arm(write_timer_, reactor_.after(write_deadline_ns()));
+}
+
+int64_t LeafLink::write_deadline_ns() const {
   const Options& options = reactor_.settings().options;
-  const int64_t deadline_ns = options.leafnodes.write_deadline_ns;
-  reactor_.timers().arm(write_timer_, reactor_.after(deadline_ns > 0 ? deadline_ns
-                                                                     : options.write_deadline_ns));
+  const int64_t own = options.leafnodes.write_deadline_ns;
+  return own > 0 ? own : options.write_deadline_ns;
+}
+
+// The kernel reports room only after some ten kilobytes.
+void LeafLink::look_at_progress() {
+  if (!blocked_) return;
+  const size_t unsent = stream_->unsent_bytes();
+  if (unsent < std::exchange(unsent_, unsent)) progress_ns_ = reactor_.now_ns();
 }
 
 void LeafLink::on_writable() {
   reactor_.awake();
+  progress_ns_ = reactor_.now_ns();
   blocked_ = false;
   flush();
   if (closing_ && outbound_.empty()) hang_up();
@@ -306,6 +322,9 @@ void LeafLink::on_writable() {
 
 void LeafLink::on_write_timer() {
   if (closing_) return hang_up();
+  look_at_progress();
+  if (const int64_t left = progress_ns_ + write_deadline_ns() - reactor_.now_ns(); left > 0)
+    return reactor_.timers().arm(write_timer_, reactor_.after(left));
   why_ = proto::reason_text(proto::CloseReason::slow_consumer_deadline);
   slow_consumer(proto::CloseReason::slow_consumer_deadline);
 }
@@ -380,9 +399,7 @@ void LeafLink::handle(proto::LeafEvent event) {
       outbound_.append_early(proto::kPong, reactor_.chunks());
       return reactor_.mark_dirty(*this);
     case LeafEvent::pong:
-      if (last_ping_ns_ != 0) rtt_ns_ = std::max<int64_t>(reactor_.now_ns() - last_ping_ns_, 1);
-      last_ping_ns_ = 0;
-      return;
+      return on_pong();
     case LeafEvent::info: {
       const auto info = proto::read_leaf_info(args.text);
       return info ? on_info(*info) : close(proto::CloseReason::protocol_violation);
@@ -470,11 +487,30 @@ void LeafLink::on_interest(bool begins) {
 
 // ---- Its life.
 
+void LeafLink::ping() {
+  ++pings_;
+  last_ping_ns_ = reactor_.now_ns();
+  send(proto::kPing);
+}
+
+void LeafLink::after_round_trip(std::function<void()> then) {
+  ping();
+  round_trips_.emplace_back(pings_, std::move(then));
+}
+
+void LeafLink::on_pong() {
+  if (pongs_ == pings_) return;
+  if (++pongs_ == pings_) rtt_ns_ = std::max<int64_t>(reactor_.now_ns() - last_ping_ns_, 1);
+  if (round_trips_.empty() || round_trips_.front().first != pongs_) return;
+  const std::function<void()> then = std::move(round_trips_.front().second);
+  round_trips_.pop_front();
+  then();
+}
+
 void LeafLink::prove_alive() {
   if (closing_ || !joined_) return;
   proving_ = true;
-  last_ping_ns_ = reactor_.now_ns();
-  send(proto::kPing);
+  ping();
   reactor_.timers().arm(ping_timer_, reactor_.after(kProofNs));
 }
 
@@ -482,17 +518,19 @@ void LeafLink::on_ping_timer() {
   if (!joined_) return on_late();
   if (proving_) return fail(kDuplicateLeaf, proto::CloseReason::stale_connection);
   const LeafnodeOptions& options = reactor_.settings().options.leafnodes;
+  const int64_t now = reactor_.now_ns();
+  // A PING waits behind what else is sent, so it is a sign of life that the other side takes that.
+  look_at_progress();
+  if (progress_ns_ > last_ping_ns_) silent_pings_ = 0;
   if (silent_pings_ >= std::max(options.ping_max, 1U)) {
     ++reactor_.counters().stale_connections;
     return fail(proto::err::kStale, proto::CloseReason::stale_connection);
   }
   // Any byte of the other side shows that the link is alive. The first PING measures the round trip.
-  const int64_t now = reactor_.now_ns();
-  if (rtt_ns_ == 0 || now - last_read_ns_ >= options.ping_interval_ns / 2) {
-    ++silent_pings_;
-    last_ping_ns_ = now;
-    send(proto::kPing);
-  }
+  const bool is_silent = rtt_ns_ == 0 || now - last_read_ns_ >= options.ping_interval_ns / 2;
+  if (is_silent) ++silent_pings_;
+  // A side that only receives gives such a sign, too: the other's PING may wait in a proxy behind megabytes.
+  if (!std::exchange(has_written_, false) || is_silent) ping();
   int64_t next = options.ping_interval_ns;
   if (details_ != nullptr && details_->expires_ns != 0) {
     if (now >= details_->expires_ns)

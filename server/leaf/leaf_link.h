@@ -10,11 +10,13 @@
 //
 // HubLink adds the tasks of the side that has opened the connection, SpokeLink those of the side that has accepted it.
 #pragma once
+#include <deque>
 #include <functional>
 #include <memory>
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "protocol/leaf/leaf_hello.h"
 #include "protocol/leaf/leaf_parser.h"
@@ -51,15 +53,18 @@ class LeafLink : public Endpoint, protected net::StreamHandler, private Interest
   void prove_alive();
   // Sends `text` as -ERR, logs it and closes the link.
   void fail(std::string_view text, proto::CloseReason reason);
-  // Sends a message over this link alone, whatever is announced and denied for messages of clients. Queue groups with a
-  // member on this side do not get it.
-  enum class Forwarded : uint8_t {
-    yes,
+  // Who would get a message of forward() with this literal subject.
+  enum class Reach : uint8_t {
+    somebody,
     nobody,  // the other side has no subscriber for it
     denied,  // by the other side
-    too_large,
   };
-  Forwarded forward(const Outgoing& message);
+  Reach reach(std::string_view subject);
+  // Sends a message over this link alone, whatever is denied for messages of clients. Queue groups with a member on this
+  // side do not get it. Call it only where reach() finds somebody, and the other side takes the size.
+  void forward(const Outgoing& message);
+  // Calls `then` when the other side has read all that was sent so far; never if the link closes before.
+  void after_round_trip(std::function<void()> then);
 
  protected:
   // `cid`: see link_id.h.
@@ -83,6 +88,8 @@ class LeafLink : public Endpoint, protected net::StreamHandler, private Interest
   // The events that hubs and leaf nodes handle differently.
   virtual void on_info(const proto::LeafInfo&) {}
   virtual void on_connect(std::string_view json);
+  // All interest of the account is on its way to the other side.
+  virtual void on_announced() {}
   // The time of expect_within() is over.
   virtual void on_late() = 0;
   virtual void on_error(std::string_view text) = 0;
@@ -135,7 +142,12 @@ class LeafLink : public Endpoint, protected net::StreamHandler, private Interest
   void gather(const proto::Message& message, const net::SlabRef& slab);
   void write_gathered();
   void flush_written();
+  bool is_heard(std::string_view subject, std::string& groups);
   void watch_write();
+  int64_t write_deadline_ns() const;
+  void look_at_progress();
+  void ping();
+  void on_pong();
   void hang_up();
   void announce_more();
   void on_ping_timer();
@@ -159,8 +171,12 @@ class LeafLink : public Endpoint, protected net::StreamHandler, private Interest
   std::string why_;                                // the reason for closing
   MemberTimer<LeafLink> ping_timer_, write_timer_, announce_timer_;
   int64_t last_read_ns_, last_ping_ns_ = 0;
-  uint32_t silent_pings_ = 0;  // PINGs since the other side last sent a byte
-  uint32_t too_large_ = 0;     // messages that were not sent
+  int64_t progress_ns_ = 0;    // when the other side last took bytes that had to wait
+  size_t unsent_ = 0;          // ByteStream::unsent_bytes(), while the stream is blocked
+  uint32_t silent_pings_ = 0;  // PINGs since the last sign of life
+  uint64_t pings_ = 0, pongs_ = 0;
+  std::deque<std::pair<uint64_t, std::function<void()>>> round_trips_;  // by the number of their PING
+  bool has_written_ = false;  // since the last turn of `ping_timer_`
   bool admitted_ = true;
   bool joined_ = false;
   bool proving_ = false;  // see prove_alive()

@@ -32,9 +32,6 @@ class LeafOutbound {
   }
   // Ahead of all but the first batch.
   void append_early(std::string_view text, ChunkPool& pool) { batches_.front().append(text, pool); }
-  // As Outbound: of the first batch.
-  void mark() { batches_.front().mark(); }
-  bool marked() const { return batches_.front().marked(); }
   // Shows the stream what is pending. True if it took everything.
   bool flush(net::ByteStream& stream, ChunkPool& pool) {
     while (batches_.front().flush(stream, pool)) {

@@ -11,8 +11,9 @@ void keep_apis_apart(SubjectPermissions& rules) {
   for (const char* const own : {"$JS.API.>", "$KV.>", "$OBJ.>"}) rules.deny.emplace_back(own);
 }
 
-LeafRules::LeafRules(SubjectPermissions sent, SubjectPermissions taken, bool enforced)
-    : allowed_(taken.allow), enforced_(enforced) {
+LeafRules::LeafRules(SubjectPermissions sent, SubjectPermissions taken, bool enforced,
+                     std::string inbox)
+    : allowed_(taken.allow), enforced_(enforced), inbox_(std::move(inbox)) {
   // Each server keeps the sessions of its own MQTT clients.
   for (SubjectPermissions* const rules : {&sent, &taken}) rules->deny.emplace_back("$MQTT.>");
   Permissions rights;
@@ -28,7 +29,7 @@ bool LeafRules::may_want(std::string_view pattern) const {
 }
 
 bool LeafRules::announces(std::string_view pattern) const {
-  if (is_answer(pattern)) return true;
+  if (is_answer(pattern) || is_for_inbox(pattern)) return true;
   if (!taken_->may_subscribe(pattern, {})) return false;
   return allowed_.empty() || std::ranges::any_of(allowed_, [&](const std::string& allowed) {
            return proto::collide(allowed, pattern);

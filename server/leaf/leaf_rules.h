@@ -18,8 +18,9 @@ void keep_apis_apart(SubjectPermissions& rules);
 class LeafRules {
  public:
   // `sent`: subjects that may pass to the other side; `taken`: subjects accepted from it. With `enforced` the link is
-  // closed if the other side does not keep to them.
-  LeafRules(SubjectPermissions sent, SubjectPermissions taken, bool enforced = false);
+  // closed if the other side does not keep to them. Subjects that begin with `inbox` are always accepted; empty: none.
+  LeafRules(SubjectPermissions sent, SubjectPermissions taken, bool enforced = false,
+            std::string inbox = {});
 
   bool enforced() const { return enforced_; }
   // Whether a message with this literal subject may pass to the other side. Asked for each message.
@@ -30,7 +31,7 @@ class LeafRules {
   bool may_want(std::string_view pattern) const;
   // Whether a message with this literal subject is accepted from the other side.
   bool takes(std::string_view subject) const {
-    return taken_->may_publish(subject) || is_answer(subject);
+    return taken_->may_publish(subject) || is_answer(subject) || is_for_inbox(subject);
   }
   // Whether interest in `pattern` is announced. False if all subjects that it matches are denied.
   bool announces(std::string_view pattern) const;
@@ -38,10 +39,14 @@ class LeafRules {
  private:
   // Answers to requests that have crossed the border of an account.
   static bool is_answer(std::string_view subject) { return subject.starts_with("_R_."); }
+  bool is_for_inbox(std::string_view subject) const {
+    return !inbox_.empty() && subject.starts_with(inbox_);
+  }
 
   std::unique_ptr<const PermissionSet> sent_, taken_;
   std::vector<std::string> allowed_;  // `allow` of `taken`; empty: all subjects
   bool enforced_;
+  std::string inbox_;
 };
 
 }  // namespace pipit

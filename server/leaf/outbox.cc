@@ -3,11 +3,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "jetstream/config/stream_config.h"
-#include "pipit/jetstream.h"
 #include "protocol/headers.h"
 #include "protocol/json_writer.h"
 #include "protocol/sha256.h"
+#include "server/accounts/jwt/operator_mode.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/client/consumption.h"
@@ -15,15 +14,13 @@
 #include "server/client/jetstream_calls.h"
 #include "server/client/stream_records.h"
 #include "server/crypto/identity.h"
+#include "server/leaf/outbox_stream.h"
 
 namespace pipit {
 namespace {
 
 constexpr const char* kOutbox = "outbox";
-constexpr const char* kDeleted = "deleted";  // the count differs each time, and is said once
 constexpr std::string_view kConsumer = "hub";
-// Marks the stream, so that no other one is taken for it.
-constexpr const char* kMark = js::kOutboxKey.data();
 constexpr std::chrono::milliseconds kAgain{1000}, kTick{250}, kIdleTick{1000};
 constexpr std::chrono::seconds kPullExpires{30};
 constexpr int64_t kLookEveryNs = 2 * kNsPerSecond;
@@ -39,7 +36,12 @@ Outgoing request_of(std::string_view subject, std::string_view reply, std::strin
 }  // namespace
 
 Outbox::Outbox(Broker& broker, Reactor& home, const LeafRemote& remote)
-    : broker_(broker), home_(home), account_(remote.account), options_(remote.outbox) {
+    : broker_(broker),
+      home_(home),
+      account_(remote.account),
+      options_(remote.outbox),
+      deny_exports_(remote.deny_exports),
+      answer_inbox_("_INBOX." + make_unique_id() + ".") {
   status_.stream = options_.stream;
   status_.account = account_.empty() ? "$G" : account_;
 }
@@ -61,47 +63,19 @@ void Outbox::stop() {
   });
 }
 
-void Outbox::retire() {
-  home_.mailbox().post([self = shared_from_this()] {
-    if (self->client_) self->client_->close();
-    self->reads_ = false;
-    self->link_ = nullptr;
-    if (self->connect()) self->free_stream();
-  });
-}
-
-// Clients and the connection to the hub get messages on its subjects as if there had been no outbox.
-void Outbox::free_stream() {
-  const auto end = [self = shared_from_this()](const Result<MessageView>& answer) {
-    if (!answer.ok()) self->set_fault("cannot be removed: " + answer.error().text);
-    self->stopped_ = true;
-    self->client_->close();
-  };
-  ask("STREAM.INFO." + options_.stream, {}, [this, end](Result<MessageView> answer) {
-    if (!answer.ok()) return end(answer);
-    const auto stream = read_stream_info(answer.value().payload, kOutbox);
-    if (!stream.ok() || !stream.value().config.metadata.contains(kMark)) return end(answer);
-    const uint64_t left = stream.value().messages;
-    if (left == 0) return ask("STREAM.DELETE." + options_.stream, {}, end);
-    StreamConfig config = stream.value().config;
-    config.subjects = {"retired." + options_.stream};
-    say(true,
-        "is not configured any more. " + std::to_string(left) + " messages stay in its stream");
-    ask("STREAM.UPDATE." + config.name, write_stream_config(config), end);
-  });
-}
-
-void Outbox::say(bool is_bad, const std::string& text, const std::string& once) {
-  // Once, until all is well again. Subjects may be many.
-  constexpr size_t kSaid = 100;
-  if (said_.size() >= kSaid || !said_.insert(once.empty() ? text : once).second) return;
+// Once, until all is well again. False: it was said before.
+bool Outbox::say(bool is_bad, const std::string& text, const std::string& once) {
+  constexpr size_t kSaid = 100;  // subjects may be many
+  if (said_.size() >= kSaid || !said_.insert(once.empty() ? text : once).second) return false;
   broker_.log.line(is_bad ? LogLevel::warning : LogLevel::info,
                    "Outbox '" + options_.stream + "': " + text);
+  return true;
 }
 
-void Outbox::set_fault(const std::string& why) {
+void Outbox::set_fault(const std::string& why, std::string_view event) {
+  if (why.empty() && !status_.fault.empty()) said_.clear();
   note([&](OutboxInfo& status) { status.fault = why; });
-  if (!why.empty()) say(true, why);
+  if (!why.empty() && say(true, why) && !event.empty()) tell(event, status_.waiting, why);
 }
 
 // For programs that watch the outbox.
@@ -119,34 +93,27 @@ void Outbox::tell(std::string_view what, uint64_t count, const std::string& why)
 
 // ---- The stream and its consumer.
 
-bool Outbox::connect() {
+void Outbox::open() {
+  if (stopped_) return;
   ClientOptions options;
   options.name = "outbox " + options_.stream;
   options.account = account_;
   auto made = make_client(broker_, home_, options);
-  if (!made.ok()) {
-    set_fault("has no client: " + made.error().text);
-    return false;
-  }
+  if (!made.ok()) return set_fault("has no client: " + made.error().text);
   client_ = std::move(made).value();
   home_.inproc().serve(client_);
-  return true;
-}
-
-void Outbox::open() {
-  if (stopped_ || !connect()) return;
-  const auto listen = [this](std::string& inbox, void (Outbox::*take)(const MessageView&)) {
-    inbox = client_->make_inbox() + ".";
-    auto made = client_->subscribe(inbox + "*", {}, [weak = weak_from_this(), take](const auto& m) {
-      if (const auto self = weak.lock()) (self.get()->*take)(m);
-    });
-    return made.ok() ? std::move(made).value() : nullptr;
-  };
-  pulled_ = listen(pull_inbox_, &Outbox::on_pulled);
   answers_ = listen(answer_inbox_, &Outbox::on_answer);
-  if (!pulled_ || !answers_) return set_fault("cannot subscribe");
+  if (!answers_) return set_fault("cannot subscribe");
   make_stream();
   tick();
+}
+
+std::shared_ptr<SubscriptionState> Outbox::listen(const std::string& inbox,
+                                                  void (Outbox::*take)(const MessageView&)) {
+  auto made = client_->subscribe(inbox + "*", {}, [weak = weak_from_this(), take](const auto& m) {
+    if (const auto self = weak.lock()) (self.get()->*take)(m);
+  });
+  return made.ok() ? std::move(made).value() : nullptr;
 }
 
 void Outbox::ask(const std::string& api, const std::string& body, const Then& then) {
@@ -157,13 +124,26 @@ void Outbox::ask(const std::string& api, const std::string& body, const Then& th
         if (self && !self->stopped_) then(std::move(answer));
       },
       kOutbox);
-  if (!asked.ok()) open_later(asked.error().text);
+  if (!asked.ok()) then(asked.error());
+}
+
+// All that was read and not acknowledged comes again after make_stream().
+void Outbox::stop_reading() {
+  if (pulled_) client_->close_subscription(std::exchange(pulled_, nullptr));
+  end_lookup();
+  for (const Entry* const entry : window_.all())
+    if (entry->attempt > 0 && (entry->state != Entry::State::waiting || entry->may_repeat))
+      marks_.suspect(entry->message);
+  window_.clear();
+  marks_.forget_answers();
 }
 
 void Outbox::open_later(const std::string& why) {
+  stop_reading();
   set_fault(why);
+  fetch_account(broker_, account_);
   (void)client_->call_later(
-      pulled_, kAgain,
+      answers_, kAgain,
       [weak = weak_from_this()](const auto&) {
         const auto self = weak.lock();
         if (self && !self->stopped_) self->make_stream();
@@ -172,39 +152,38 @@ void Outbox::open_later(const std::string& why) {
 }
 
 void Outbox::make_stream() {
-  StreamConfig config;
-  config.name = options_.stream;
-  config.description = "messages on their way to the hub of a leaf node";
-  config.subjects = options_.subjects;
-  config.retention = Retention::workqueue;
-  config.max_bytes = options_.max_bytes > 0 ? options_.max_bytes : -1;
-  config.max_age = std::chrono::nanoseconds(options_.max_age_ns);
-  config.metadata[kMark] = "1";
-  ask("STREAM.INFO." + config.name, {}, [this, config](Result<MessageView> answer) {
+  ask("STREAM.INFO." + options_.stream, {}, [this](Result<MessageView> answer) {
     if (!answer.ok()) return open_later(answer.error().text);
     const auto there = read_stream_info(answer.value().payload, kOutbox);
     if (!there.ok() && there.error().code != Errc::not_found) return open_later(there.error().text);
-    if (there.ok() && !there.value().config.metadata.contains(kMark))
+    if (there.ok() && !is_outbox_stream(there.value().config))
       return open_later("there is another stream of this name; set `stream` of the outbox");
     const auto made = update_or_create(
-        *client_, config, kTimeout,
+        *client_, outbox_stream(options_), kTimeout,
         [weak = weak_from_this()](const Result<StreamInfo>& stream) {
           const auto self = weak.lock();
           if (!self || self->stopped_) return;
           if (!stream.ok())
             return self->open_later("its stream cannot be made: " + stream.error().text);
-          // The same after each start. The name tells devices apart whose disks are copies of each other.
-          const auto created = stream.value().created.time_since_epoch().count();
-          const std::string& name = self->broker_.settings()->options.server_name;
-          self->id_ = proto::sha256_hex(name + ' ' + self->account_ + ' ' + self->options_.stream +
-                                        ' ' + std::to_string(created));
-          self->id_.resize(12);
-          self->sent_before_ = stream.value().last_seq;
-          self->make_consumer();
+          self->take_stream(stream.value());
         },
         kOutbox);
     if (!made.ok()) open_later(made.error().text);
   });
+}
+
+void Outbox::take_stream(const StreamInfo& stream) {
+  // The same after each start. The server's name tells devices apart whose disks are copies of each other.
+  std::string name = proto::sha256_hex(broker_.settings()->options.server_name + ' ' + account_ +
+                                       ' ' + options_.stream + ' ' +
+                                       std::to_string(stream.created.time_since_epoch().count()));
+  name.resize(12);
+  if (name != marks_.name()) {
+    marks_ = OutboxMarks(std::move(name));
+    sent_before_ = stream.last_seq;
+    left_before_.reset();
+  }
+  make_consumer();
 }
 
 void Outbox::make_consumer() {
@@ -230,17 +209,26 @@ void Outbox::make_consumer() {
 }
 
 void Outbox::begin_reading() {
-  reads_ = true;
-  asked_ = 0;
-  set_fault({});
-  say(false, "ready");
-  pull();
+  ask("STREAM.INFO." + options_.stream, {}, [this](const Result<MessageView>& answer) {
+    if (!answer.ok()) return open_later(answer.error().text);
+    const auto stream = read_stream_info(answer.value().payload, kOutbox);
+    if (!stream.ok()) return open_later(stream.error().text);
+    count_deleted(stream.value());
+    // A new one, so that nothing arrives that was asked for before the consumer was reset.
+    pull_inbox_ = client_->make_inbox() + ".";
+    pulled_ = listen(pull_inbox_, &Outbox::on_pulled);
+    if (!pulled_) return open_later("cannot subscribe");
+    asked_ = 0;
+    if (aside_.empty() && !is_deaf_) set_fault({});
+    if (!std::exchange(rewinds_, false)) say(false, "ready");
+    pump();
+  });
 }
 
 // ---- Reading ahead.
 
 void Outbox::pull() {
-  if (!reads_ || stopped_ || link_ == nullptr) return;
+  if (!pulled_ || stopped_ || link_ == nullptr) return;
   const int64_t now = home_.now_ns();
   if (asked_ > 0 && now - asked_ns_ > 2 * std::chrono::nanoseconds(kPullExpires).count())
     asked_ = 0;
@@ -256,50 +244,49 @@ void Outbox::pull() {
   asked_ = request.batch;
   asked_ns_ = now;
   const std::string subject = std::string(kApiPrefix) + pull_api(options_.stream, kConsumer);
-  (void)client_->publish(request_of(subject, pull_inbox_ + "x", write_pull(request)), kOutbox);
+  const std::string reply = pull_inbox_ + std::to_string(++pulls_);
+  (void)client_->publish(request_of(subject, reply, write_pull(request)), kOutbox);
+}
+
+void Outbox::on_pull_status(const MessageView& message) {
+  // "Batch Completed" follows the last message of a request, so the next one is out by then.
+  if (message.subject != pull_inbox_ + std::to_string(pulls_)) return;
+  const std::string_view status = message.status(), text = status_text(message);
+  asked_ = 0;
+  large_ = status == "409" && text.find("MaxBytes") != text.npos;
+  if (status == "503" || (status == "409" && !large_ && text.find("Completed") == text.npos))
+    return open_later("its consumer is gone");
+  pull();
 }
 
 void Outbox::on_pulled(const MessageView& message) {
   const auto place = JetStream::delivery(message);
-  if (!place.ok()) {
-    const std::string_view status = message.status();
-    asked_ = 0;
-    if (status == "409" && status_text(message).find("MaxBytes") != std::string_view::npos)
-      large_ = true;
-    if (status == "503" || (status == "409" && !large_ &&
-                            status_text(message).find("Completed") == std::string_view::npos)) {
-      reads_ = false;
-      return open_later("its consumer is gone");
-    }
-    return pull();
-  }
+  if (!place.ok()) return on_pull_status(message);
   --asked_;
-  const uint64_t seq = place.value().stream_seq;
-  if (next_seq_ > 0 && seq > next_seq_) {
-    const uint64_t gone = seq - next_seq_;
-    note([&](OutboxInfo& status) { status.deleted += gone; });
-    say(true, std::to_string(gone) + " of the oldest messages were deleted before the hub had them",
-        kDeleted);
-    tell("DELETED", gone, "max_bytes or max_age");
-  }
-  next_seq_ = std::max(next_seq_, seq + 1);
+  pump_soon();
   OutboxMessage taken;
-  taken.seq = seq;
   taken.subject = message.subject;
+  if (aside_.contains(taken.subject)) return;
+  taken.seq = place.value().stream_seq;
+  taken.time_ms = static_cast<uint64_t>(
+      std::chrono::duration_cast<std::chrono::milliseconds>(place.value().time.time_since_epoch())
+          .count());
   taken.headers = message.headers;
   taken.payload = message.payload;
   taken.taken = message.reply;
   taken.id = message.header("Nats-Msg-Id").value_or("");
-  if (taken.id.empty()) taken.id = id_ + '-' + std::to_string(seq);
-  const bool may_be_sent = seq <= sent_before_ && may_be_sent_ > 0;
-  if (may_be_sent) --may_be_sent_;
-  window_.add(std::move(taken), may_be_sent);
-  if (asked_ == 0) pull();
-  // Those that may have been sent before are looked up together.
-  if (!window_.has_doubts() || asked_ == 0) pump_soon();
+  if (taken.id.empty()) taken.id = marks_.id_of(taken);
+  using Verdict = OutboxMarks::Verdict;
+  // One that comes again was refused.
+  const bool may_be_sent =
+      place.value().attempt <= 1 && (taken.seq <= sent_before_ || marks_.is_suspect(taken));
+  const Verdict verdict = may_be_sent ? marks_.judge(taken) : Verdict::missing;
+  if (verdict == Verdict::stored) return done(taken);
+  window_.add(std::move(taken), verdict == Verdict::unasked, home_.now_ns()).may_repeat =
+      verdict == Verdict::unknown;
 }
 
-// After what else arrives in this turn: the hub answers several messages at once.
+// After what else arrives in this turn: messages are read, and answered, several at once.
 void Outbox::pump_soon() {
   if (std::exchange(pumps_soon_, true)) return;
   home_.mailbox().post([self = shared_from_this()] {
@@ -310,48 +297,70 @@ void Outbox::pump_soon() {
 
 void Outbox::tick() {
   if (stopped_ || client_->closed()) return;
-  const int64_t now = home_.now_ns();
-  window_.look_at_clock(now);
-  if (now - left_out_ns_ > kNsPerSecond / 2) window_.release();
-  if (reads_) {
-    pull();
+  if (pulled_ && link_ != nullptr) {
+    constexpr size_t kProbed = 1000;
+    look_for_late();
+    look_at_aside(kProbed);
+    if (rewinds_ && window_.on_way() == 0 && !looks_) rewind();
     pump();
-    if (now - looked_ns_ > kLookEveryNs) look_for_deleted();
   }
+  if (pulled_ && home_.now_ns() - looked_ns_ > kLookEveryNs) look_at_stream();
+  if (const uint64_t count = std::exchange(repeated_, 0); count > 0) {
+    say(true,
+        std::to_string(count) +
+            " messages are sent again, though the hub may have had them: that cannot be looked up",
+        "repeated");
+    tell("REPEATED", count, "the hub's streams do not tell whether they had these messages");
+  }
+  const bool is_busy = link_ != nullptr && (window_.count() > 0 || !aside_.empty());
   (void)client_->call_later(
-      pulled_, window_.count() > 0 && link_ != nullptr ? kTick : kIdleTick,
+      answers_, is_busy ? kTick : kIdleTick,
       [weak = weak_from_this()](const auto&) {
         if (const auto self = weak.lock()) self->tick();
       },
       kOutbox);
 }
 
-// A full stream deletes its oldest messages, which nobody would notice until the line is back.
-void Outbox::look_for_deleted() {
+void Outbox::look_at_stream() {
   looked_ns_ = home_.now_ns();
-  ask("STREAM.INFO." + options_.stream, {}, [this](const Result<MessageView>& answer) {
-    if (!answer.ok()) return;
-    const auto stream = read_stream_info(answer.value().payload, kOutbox);
-    if (!stream.ok()) {
-      reads_ = false;
-      return open_later("its stream is gone");
-    }
-    const uint64_t first = stream.value().first_seq;
-    const uint64_t gone = next_seq_ > 0 && first > next_seq_ ? first - next_seq_ : 0;
-    note([&](OutboxInfo& status) {
-      status.waiting = stream.value().messages;
-      status.waiting_bytes = stream.value().bytes;
-      status.deleted += gone;
-    });
-    if (stream.value().messages == 0 && !status().fault.empty()) set_fault({});
-    if (gone == 0) return;
-    next_seq_ = first;
-    say(true,
-        "is full or its messages are too old: the oldest are deleted, " +
-            std::to_string(status().deleted) + " so far",
-        kDeleted);
-    tell("DELETED", gone, "max_bytes or max_age");
+  ask("STREAM.INFO." + options_.stream, {},
+      [this, pulled = pulled_](const Result<MessageView>& answer) {
+        if (!answer.ok() || pulled != pulled_) return;
+        const auto stream = read_stream_info(answer.value().payload, kOutbox);
+        if (!stream.ok()) return open_later("its stream is gone");
+        count_deleted(stream.value());
+        marks_.forget_before(stream.value().first_seq);
+        if (stream.value().first_seq > sent_before_ && !looks_) marks_.forget_answers();
+        if (stream.value().messages == 0 && aside_.empty() && !is_deaf_) set_fault({});
+        // The messages that were set aside are deleted. Others may have come since the stream has answered.
+        if (stream.value().messages == 0 && !aside_.empty()) {
+          aside_.clear();
+          rewinds_ = true;
+        }
+      });
+}
+
+// A full stream deletes its oldest messages and tells nobody. They are those that have left the stream, without those that
+// the hub has acknowledged, or still gets because they were read before.
+void Outbox::count_deleted(const StreamInfo& stream) {
+  const std::vector<const Entry*> read = window_.all();
+  const int64_t held = std::ranges::count_if(
+      read, [&](const Entry* entry) { return entry->message.seq < stream.first_seq; });
+  const int64_t left = static_cast<int64_t>(stream.last_seq - stream.messages) -
+                       static_cast<int64_t>(status_.sent + status_.deleted) - held;
+  if (!left_before_) left_before_ = left;
+  const auto gone = static_cast<uint64_t>(std::max<int64_t>(left - *left_before_, 0));
+  note([&](OutboxInfo& status) {
+    status.waiting = stream.messages;
+    status.waiting_bytes = stream.bytes;
+    status.deleted += gone;
   });
+  if (gone == 0) return;
+  say(true,
+      "is full or its messages are too old: the oldest are deleted, " +
+          std::to_string(status_.deleted) + " so far",
+      "deleted");
+  tell("DELETED", gone, "max_bytes or max_age");
 }
 
 }  // namespace pipit

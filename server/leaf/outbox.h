@@ -7,9 +7,10 @@
 //
 //   outbox.cc           the stream, its consumer, and what is read ahead
 //   outbox_delivery.cc  messages on their way, and the answers of the hub
+//   outbox_aside.cc     subjects that the hub does not take
 //   outbox_lookup.cc    asks the hub which messages it has, where that is not known
 //
-// Lives on the reactor of the link. start(), stop() and status() are for any thread.
+// Lives on the reactor of the link. start(), stop(), status() and inbox() are for any thread.
 #pragma once
 #include <chrono>
 #include <cstdint>
@@ -17,16 +18,21 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "pipit/jetstream.h"
 #include "pipit/message.h"
 #include "pipit/options.h"
 #include "pipit/result.h"
+#include "server/accounts/permission_set.h"
 #include "server/client/client_link.h"
+#include "server/leaf/hub_streams.h"
+#include "server/leaf/outbox_marks.h"
 #include "server/leaf/outbox_window.h"
 
 namespace pipit {
@@ -41,38 +47,42 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
 
   void start();
   void stop();
-  // Instead of stop(), if the configuration has this outbox no more: its stream takes no messages from now on. Those that
-  // are left stay there.
-  void retire();
   OutboxInfo status() const;
+  // Begins the subjects on which the hub answers: "_INBOX.<random>."
+  const std::string& inbox() const { return answer_inbox_; }
 
-  // [home] Messages can pass. `link` lives until link_down().
+  // [home] Both sides know each other's interest. `link` lives until link_down().
   void link_up(HubLink& link);
   void link_down();
 
  private:
   using Then = std::function<void(Result<MessageView>)>;
+  using Entry = OutboxWindow::Entry;
   static constexpr size_t kMostMessages = 8192, kMostBytes = 16u << 20;
   static constexpr size_t kLeastOnWay = 64u << 10;
   static constexpr std::chrono::milliseconds kTimeout{10'000};
 
   // outbox.cc
-  bool connect();
   void open();
-  void free_stream();
+  std::shared_ptr<SubscriptionState> listen(const std::string& inbox,
+                                            void (Outbox::*take)(const MessageView&));
   void open_later(const std::string& why);
+  void stop_reading();
   void make_stream();
+  void take_stream(const StreamInfo& stream);
   void make_consumer();
   void begin_reading();
   void ask(const std::string& api, const std::string& body, const Then& then);
   void pull();
   void on_pulled(const MessageView& message);
+  void on_pull_status(const MessageView& message);
   void pump_soon();
   void tick();
-  void look_for_deleted();
-  void say(bool is_bad, const std::string& text, const std::string& once = {});
+  void look_at_stream();
+  void count_deleted(const StreamInfo& stream);
+  bool say(bool is_bad, const std::string& text, const std::string& once = {});
   void tell(std::string_view what, uint64_t count, const std::string& why);
-  void set_fault(const std::string& why);
+  void set_fault(const std::string& why, std::string_view event = {});
   template <class Change>
   void note(const Change& change) {
     const std::lock_guard lock(mutex_);
@@ -81,26 +91,35 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
 
   // outbox_delivery.cc
   void pump();
-  bool send(OutboxWindow::Entry& entry, const std::string& behind);
+  bool send(Entry& entry, const std::string& behind);
+  size_t room_for(const std::string& subject) const;
+  bool can_follow(const OutboxMessage& message, const OutboxMessage& before);
+  void count_repeated(const Entry& entry);
+  void look_for_late();
   void on_answer(const MessageView& message);
-  void on_refusal(uint64_t seq, uint32_t attempt, const Error& error);
+  void on_stored(const OutboxWindow::Answer& answer);
+  void on_refusal(const OutboxWindow::Answer& answer, const Error& error);
   void give_up(uint64_t seq, const std::string& why);
   void done(const OutboxMessage& message);
-  void pause(const std::string& why, int64_t span_ns);
-  void leave_out(const std::string& subject, const std::string& why);
+  void pause(int64_t span_ns);
+
+  // outbox_aside.cc
+  enum class Obstacle : uint8_t { none, deny_exports, no_right, nobody, no_answer };
+  Obstacle obstacle_of(const std::string& subject);
+  bool waits_for(const std::string& subject, Obstacle obstacle);
+  void set_aside(const std::string& subject, Obstacle obstacle);
+  void drop(Entry& entry);
+  bool may_return(const std::string& subject, int64_t not_before_ns);
+  void look_at_aside(size_t most);
+  void rewind();
 
   // outbox_lookup.cc
-  // A stream of the hub that takes subjects of the outbox.
-  struct HubStream {
-    std::string name;
-    std::vector<std::string> subjects;
-    bool keeps = true;  // messages stay there until a limit is reached
-  };
   void look_up();
+  void take_streams(const Result<MessageView>& answer);
   void look_up_messages();
   bool try_again(const Error& error);
   void found(const std::string& subject, bool keeps, const Result<MessageView>& answer);
-  void settle(const std::string& subject, const std::string& last_id, bool is_certain);
+  void settle(const std::string& subject, std::optional<std::string_view> newest, bool is_complete);
   void ask_hub(const std::string& api, const std::string& body, Then then);
   void end_lookup();
 
@@ -108,50 +127,66 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   Reactor& home_;
   const std::string account_;
   const LeafOutbox options_;
+  const SubjectRules deny_exports_;
+  const std::string answer_inbox_;
   mutable std::mutex mutex_;
-  OutboxInfo status_;  // under mutex_
+  OutboxInfo status_;  // changed under mutex_
 
   // Of the reactor:
   bool stopped_ = false;
   std::shared_ptr<ClientLink> client_;
-  std::shared_ptr<SubscriptionState> pulled_, answers_;  // what is read, and what the hub says
-  std::string pull_inbox_, answer_inbox_;
-  std::string id_;             // begins the ids of messages that have none
-  bool reads_ = false;         // the consumer is there
-  bool pumps_soon_ = false;
-  // Messages up to this sequence, and at most so many, may have been sent before this outbox began.
-  uint64_t sent_before_ = 0;
-  size_t may_be_sent_ = kMostMessages;
-  uint64_t next_seq_ = 0;      // the sequence behind the last one that was read; 0: none was
-  int64_t asked_ = 0;          // messages that are asked for and not there yet
-  int64_t asked_ns_ = 0;
-  bool large_ = false;         // the next message has more bytes than were asked for
-  HubLink* link_ = nullptr;
-  bool answers_come_ = false;  // the hub has answered on this link
-  OutboxWindow window_;
-  std::vector<OutboxMessage> stored_;  // by the last answer
-  size_t most_on_way_ = 4 * kLeastOnWay;  // bytes; rises while the hub answers quickly
-  int64_t slower_ns_ = 0;                 // when that was last lowered
-  int64_t latency_ns_ = kNsPerSecond / 2;  // of answers, on average
-  int64_t looked_for_late_ns_ = 0;
-  int64_t answered_ns_ = 0;  // when the hub answered last
-  int64_t paused_until_ns_ = 0;
-  int64_t looked_ns_ = 0;
-  int64_t left_out_ns_ = 0;  // when a subject was last found that the hub does not take
-  // Since when that is so, by subject. A new leader of the hub's stream needs a moment.
-  std::map<std::string, int64_t, std::less<>> missing_;
+  std::shared_ptr<SubscriptionState> answers_;  // what the hub says; timers belong to it, too
   std::set<std::string> said_;
+  HubStreams streams_;
+  OutboxWindow window_{streams_};
+  OutboxMarks marks_;
+
+  // Reading:
+  std::shared_ptr<SubscriptionState> pulled_;  // null: the consumer is not ready
+  std::string pull_inbox_;
+  uint64_t pulls_ = 0;  // ends the reply subject of the last one
+  int64_t asked_ = 0;   // messages that are asked for and not there yet
+  int64_t asked_ns_ = 0;
+  bool large_ = false;        // the next message has more bytes than were asked for
+  uint64_t sent_before_ = 0;  // messages up to this sequence may have been sent before this outbox began
+  int64_t looked_ns_ = 0;
+  // Messages that had left the stream when counting began, less those that were counted then.
+  std::optional<int64_t> left_before_;
+
+  // Sending:
+  HubLink* link_ = nullptr;  // null: messages cannot pass
+  bool is_deaf_ = false;     // the hub of this link may not answer
+  bool pumps_soon_ = false;
+  bool answers_come_ = false;          // the hub has stored the last message
+  std::vector<OutboxMessage> stored_;  // by the last answer
+  size_t most_on_way_ = 4 * kLeastOnWay;   // bytes; rises while the hub answers quickly
+  int64_t slower_ns_ = 0;                  // when that was last lowered
+  int64_t latency_ns_ = kNsPerSecond / 2;  // of answers, on average
+  int64_t pinged_ns_ = 0, ponged_ns_ = 0;  // see look_for_late(); 0: that has not happened
+  int64_t paused_until_ns_ = 0;
+  uint64_t repeated_ = 0;  // not reported yet
+  // Of the messages before `sent_before_`, so many more count as repeated. No more were on their way.
+  size_t may_be_repeated_ = kMostMessages;
+
+  // Subjects whose messages stay in the stream, and the time before which each is not tried again.
+  std::map<std::string, int64_t> aside_;
+  std::string probed_;                // the one of them that was looked at last
+  bool rewinds_ = false;              // one of them can pass: reading begins again when nothing is on its way
+  int64_t stuck_ns_ = 0;              // since when the next message has no subscriber at the hub; 0: it has
+  int64_t unanswered_pause_ns_ = 0;   // the last one of a subject without answers
+
   // A lookup:
   bool looks_ = false;
-  std::vector<HubStream> streams_;
-  bool is_told_ = false;  // these are all
-  size_t open_questions_ = 0;
-  int silent_lookups_ = 0;  // in a row that the hub has not answered
-  // Sequences and ids of the messages that are looked for, by subject, and subjects that are not asked about yet.
-  std::map<std::string, std::vector<std::pair<uint64_t, std::string>>, std::less<>> sought_;
-  std::vector<std::string> to_ask_;
-  uint64_t repeated_ = 0;
-  std::map<std::string, Then, std::less<>> questions_;  // to the hub, by the end of their reply subject
+  bool wants_list_ = false;  // one is due, although no message is in doubt
+  bool is_told_ = false;     // the hub has listed its streams
+  int64_t listed_ns_ = 0;
+  int64_t heard_ns_ = 0;       // when it began, or got its last answer
+  int64_t failing_ns_ = 0;     // since when lookups fail; 0: they do not
+  int64_t mute_until_ns_ = 0;  // the hub is not asked, because it did not answer for long
+  std::vector<HubStreams::Stream> listing_;
+  std::map<std::string, std::vector<uint64_t>> sought_;  // sequences by subject
+  std::vector<std::string> to_ask_;                      // subjects
+  std::map<std::string, Then, std::less<>> questions_;   // to the hub, by the end of their reply subject
   uint64_t question_ = 0;
 };
 

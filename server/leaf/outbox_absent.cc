@@ -1,15 +1,16 @@
 // A build without JetStream: left_out() has refused every outbox, so this one does nothing.
 #include "server/leaf/outbox.h"
+#include "server/leaf/outbox_stream.h"
 
 namespace pipit {
 
 Outbox::Outbox(Broker& broker, Reactor& home, const LeafRemote& remote)
-    : broker_(broker), home_(home), account_(remote.account), options_(remote.outbox) {}
+    : broker_(broker), home_(home), options_(remote.outbox), deny_exports_(remote.deny_exports) {}
 void Outbox::start() {}
 void Outbox::stop() {}
-void Outbox::retire() {}
 OutboxInfo Outbox::status() const { return {}; }
 void Outbox::link_up(HubLink&) {}
 void Outbox::link_down() {}
+void settle_outbox_streams(Broker&) {}
 
 }  // namespace pipit

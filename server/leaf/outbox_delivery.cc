@@ -14,17 +14,45 @@ namespace pipit {
 namespace {
 
 constexpr const char* kDelivery = "outbox";
-// The hub answers at once, unless its stream has no leader or the line is slow.
-constexpr int64_t kAnswerNs = 10 * kNsPerSecond, kQuickAnswerNs = 2 * kNsPerSecond;
+// The hub answers at once what it has read, unless its stream has no leader or its disk is slow.
+constexpr int64_t kLongestAnswerNs = 5 * kNsPerSecond, kQuickAnswerNs = kNsPerSecond;
 constexpr int64_t kPauseNs = kNsPerSecond;
 constexpr size_t kMostOnWay = 16u << 20;
-constexpr uint16_t kWrongLastId = 10070, kIsInProcess = 10158;
-// Errors of a stream that has no room or no leader at present.
-constexpr uint16_t kLater[] = {10002, 10008, 10023, 10028, 10047, 10077, 10118};
+// More than the outbox adds to a message, apart from ids that publishers have given.
+constexpr size_t kAddedBytes = 256;
+constexpr uint16_t kWrongLastId = 10070, kIsInProcess = 10158, kTooManyRequests = 429;
+// Errors of a stream that has no room at present, and of one that has no leader.
+constexpr uint16_t kNoRoom[] = {10002, 10023, 10028, 10047, 10077}, kNoLeader[] = {10008, 10118};
 
-// Most answers say so, in the words of nats-server. Others are parsed.
-bool is_stored(std::string_view answer) {
-  return answer.starts_with(R"({"stream":")") && answer.find(R"("error")") == answer.npos;
+struct HubReceipt {
+  std::string_view stream;
+  uint64_t seq = 0;
+  bool is_error = false, is_duplicate = false;
+};
+
+// nullopt: it is not JetStream's, but the reply of some subscriber. Parsing JSON would cost as much as all else.
+std::optional<HubReceipt> read_receipt(std::string_view text) {
+  constexpr std::string_view kStream = R"("stream":")", kSeq = R"("seq":)";
+  const size_t stream = text.find(kStream);
+  if (!text.starts_with('{') || stream == text.npos) return std::nullopt;
+  HubReceipt receipt;
+  receipt.stream = text.substr(stream + kStream.size());
+  receipt.stream = receipt.stream.substr(0, receipt.stream.find('"'));
+  receipt.is_error = text.find(R"("error":{)") != text.npos;
+  receipt.is_duplicate = text.find(R"("duplicate":true)") != text.npos;
+  if (const size_t seq = text.find(kSeq); seq != text.npos)
+    std::from_chars(text.data() + seq + kSeq.size(), text.data() + text.size(), receipt.seq);
+  if (!receipt.is_error && !receipt.is_duplicate && receipt.seq == 0) return std::nullopt;
+  return receipt;
+}
+
+// The publisher's, without those that were about the stream of this outbox or an earlier one.
+std::string own_headers(const OutboxMessage& message) {
+  std::string headers = message.headers;
+  if (headers.empty()) return headers;
+  proto::remove_headers_beginning(headers, "Nats-Expected-");
+  proto::remove_header(headers, OutboxMarks::kHeader);
+  return headers;
 }
 
 Outgoing outgoing_to_hub(std::string_view subject, std::string_view reply, std::string_view headers,
@@ -40,12 +68,20 @@ Outgoing outgoing_to_hub(std::string_view subject, std::string_view reply, std::
 }  // namespace
 
 void Outbox::link_up(HubLink& link) {
+  if (stopped_) return;
+  // Without answers each message would be sent, and stored, again and again.
+  if (!link.hears(answer_inbox_ + "1")) {
+    is_deaf_ = true;
+    return set_fault("sends nothing, because the hub could not answer: the user of the remote needs "
+                     "the right to subscribe to _INBOX.>",
+                     "DENIED");
+  }
+  if (std::exchange(is_deaf_, false)) set_fault({});
   link_ = &link;
-  paused_until_ns_ = 0;
+  paused_until_ns_ = pinged_ns_ = ponged_ns_ = stuck_ns_ = failing_ns_ = mute_until_ns_ = 0;
   most_on_way_ = 4 * kLeastOnWay;
   answers_come_ = false;
-  answered_ns_ = home_.now_ns();
-  pull();
+  wants_list_ = true;
   pump();
 }
 
@@ -55,160 +91,222 @@ void Outbox::link_down() {
   window_.doubt();
 }
 
-// Nothing more is sent for this span, and the log says why.
-void Outbox::pause(const std::string& why, int64_t span_ns) {
+// Nothing is sent for this span, and then one message at first.
+void Outbox::pause(int64_t span_ns) {
   paused_until_ns_ = home_.now_ns() + span_ns;
-  if (!why.empty()) set_fault(why);
-}
-
-// Messages of other subjects pass meanwhile.
-void Outbox::leave_out(const std::string& subject, const std::string& why) {
-  constexpr size_t kMissingMost = 1000;
-  left_out_ns_ = home_.now_ns();
-  window_.park(subject);
-  auto since = missing_.find(subject);
-  if (since == missing_.end() && missing_.size() < kMissingMost)
-    since = missing_.emplace(subject, left_out_ns_).first;
-  if (since != missing_.end() && left_out_ns_ - since->second > 2 * kNsPerSecond)
-    set_fault(why + subject);
+  answers_come_ = false;
 }
 
 void Outbox::pump() {
   const int64_t now = home_.now_ns();
-  if (link_ == nullptr || !reads_ || looks_ || now < paused_until_ns_) return;
-  // Answers that took 100 ms so far are lost after two seconds.
-  const int64_t patience = std::clamp(20 * latency_ns_, kQuickAnswerNs, kAnswerNs);
-  if (window_.on_way() > 0 && now - looked_for_late_ns_ > kQuickAnswerNs / 10 &&
-      window_.doubt((looked_for_late_ns_ = now) - patience) > 0 && now - answered_ns_ > kAnswerNs)
-    set_fault("the hub does not answer: is there a stream for all subjects?");
-  if (window_.has_doubts()) {
+  pull();
+  if (link_ == nullptr || !pulled_ || looks_ || now < paused_until_ns_) return;
+  if (window_.has_doubts() || (wants_list_ && (window_.count() > 0 || !aside_.empty()))) {
     if (window_.on_way() == 0) look_up();
     return;
   }
+  // A subject that can pass again is not overtaken by others.
+  constexpr size_t kProbed = 8;
+  look_at_aside(kProbed);
+  if (rewinds_) return;
   std::string behind;
   // One at first: there may be no stream, and others who listen.
-  while (window_.on_way_bytes() < most_on_way_ && (answers_come_ || window_.on_way() == 0)) {
-    OutboxWindow::Entry* const entry = window_.next(behind);
-    if (entry == nullptr || !send(*entry, behind)) return;
+  while (link_ != nullptr && window_.on_way_bytes() < most_on_way_ &&
+         (answers_come_ || window_.on_way() == 0)) {
+    Entry* const entry = window_.next(behind, now);
+    if (entry == nullptr || !send(*entry, behind)) break;
   }
+  pull();
+}
+
+// Bytes of headers and payload that the hub takes.
+size_t Outbox::room_for(const std::string& subject) const {
+  const HubStreams::Stream* const stream = streams_.listed(subject);
+  const size_t room = link_->max_message();
+  return stream != nullptr && stream->max_message > 0 ? std::min(room, stream->max_message) : room;
+}
+
+// Whether send() will send `message` right behind `before`.
+bool Outbox::can_follow(const OutboxMessage& message, const OutboxMessage& before) {
+  if (window_.on_way_bytes() + before.size() >= most_on_way_ || marks_.is_overtaken(message) ||
+      message.size() + before.id.size() + kAddedBytes > room_for(message.subject))
+    return false;
+  return message.subject == before.subject ||
+         (!aside_.contains(message.subject) && obstacle_of(message.subject) == Obstacle::none);
 }
 
 // False: nothing more can be sent now.
-bool Outbox::send(OutboxWindow::Entry& entry, const std::string& behind) {
+bool Outbox::send(Entry& entry, const std::string& behind) {
   const OutboxMessage& message = entry.message;
-  std::string headers = message.headers;
-  // They were about the stream of the outbox.
-  if (!headers.empty()) proto::remove_headers_beginning(headers, "Nats-Expected-");
+  if (!aside_.contains(message.subject))
+    if (const Obstacle obstacle = obstacle_of(message.subject); obstacle != Obstacle::none) {
+      if (waits_for(message.subject, obstacle)) return false;
+      set_aside(message.subject, obstacle);
+    }
+  if (aside_.contains(message.subject)) {
+    drop(entry);
+    return true;
+  }
+  stuck_ns_ = 0;
+  std::string headers = own_headers(message);
   proto::set_header(headers, "Nats-Msg-Id", message.id);
+  if (const std::string mark = marks_.header_of(message); !mark.empty())
+    proto::append_header(headers, OutboxMarks::kHeader, mark);
   if (!behind.empty()) proto::append_header(headers, "Nats-Expected-Last-Msg-Id", behind);
-  const bool is_last =
-      !answers_come_ || window_.on_way_bytes() + message.size() >= most_on_way_;
-  const bool is_silent = !window_.needs_answer(entry, is_last);
+  // Without the headers of the outbox only its being alone keeps a message in its place.
+  const bool is_bare = headers.size() + message.payload.size() > room_for(message.subject);
+  const bool is_alone = is_bare || marks_.is_overtaken(message);
+  if (is_alone && window_.on_way() > 0) return false;
+  if (is_bare) headers = own_headers(message);
+  if (headers.size() + message.payload.size() > link_->max_message()) {
+    give_up(message.seq, "it is larger than the hub takes");
+    return true;
+  }
+  const Entry* const follower = is_alone ? nullptr : window_.follower();
+  const bool is_silent = follower != nullptr && can_follow(follower->message, message);
   std::string reply;
   if (!is_silent)
     reply = answer_inbox_ + std::to_string(message.seq) + '-' + std::to_string(entry.attempt + 1);
-  switch (link_->forward(outgoing_to_hub(message.subject, reply, headers, message.payload))) {
-    case LeafLink::Forwarded::yes:
-      window_.sent(entry, home_.now_ns(), is_silent);
-      if (!missing_.empty()) missing_.erase(message.subject);
-      return true;
-    case LeafLink::Forwarded::nobody:
-      leave_out(std::string(message.subject), "the hub has no stream for the subject ");
-      return true;
-    case LeafLink::Forwarded::denied:
-      leave_out(std::string(message.subject), "the hub does not allow to publish to ");
-      return true;
-    case LeafLink::Forwarded::too_large:
-      give_up(message.seq, "it is larger than the hub takes");
-      return true;
+  link_->forward(outgoing_to_hub(message.subject, reply, headers, message.payload));
+  if (entry.may_repeat) count_repeated(entry);
+  window_.sent(entry, home_.now_ns(), is_silent);
+  if (is_alone) window_.hold();
+  return true;
+}
+
+void Outbox::count_repeated(const Entry& entry) {
+  if (entry.attempt == 0 && !marks_.is_suspect(entry.message)) {
+    if (may_be_repeated_ == 0) return;
+    --may_be_repeated_;
   }
-  return false;
+  ++repeated_;
+  note([](OutboxInfo& status) { ++status.repeated; });
+  window_.ask_always();
+}
+
+// A slow line may need minutes for a message. So an answer is only late some time after the hub has answered a PING that
+// was sent behind the question.
+void Outbox::look_for_late() {
+  const int64_t now = home_.now_ns(), since = looks_ ? heard_ns_ : window_.oldest_ns();
+  const int64_t patience =
+      looks_ ? kLongestAnswerNs : std::clamp(10 * latency_ns_, kQuickAnswerNs, kLongestAnswerNs);
+  if (since == 0 || (pinged_ns_ != 0 && ponged_ns_ == 0)) return;
+  if (pinged_ns_ <= since) {
+    if (now - since < kQuickAnswerNs) return;
+    pinged_ns_ = now;
+    ponged_ns_ = 0;
+    return link_->after_round_trip([weak = weak_from_this()] {
+      if (const auto self = weak.lock()) self->ponged_ns_ = self->home_.now_ns();
+    });
+  }
+  if (now - ponged_ns_ < patience) return;
+  answers_come_ = false;
+  if (looks_)
+    try_again(Error{Errc::timeout, 0, kDelivery, "its JetStream does not answer"});
+  else
+    window_.doubt_unanswered(pinged_ns_);
 }
 
 // The end of the reply subject: "SEQ-ATTEMPT" of a message, or "?NUMBER" of a question.
 void Outbox::on_answer(const MessageView& message) {
+  if (stopped_ || link_ == nullptr) return;
   const std::string_view about = message.subject.substr(answer_inbox_.size());
   if (const auto question = questions_.find(about); question != questions_.end()) {
+    // Subscribers of all subjects get the questions, too.
+    if (message.payload.find("io.nats.jetstream.api") == message.payload.npos) return;
     const Then then = std::move(question->second);
     questions_.erase(question);
+    heard_ns_ = home_.now_ns();
     return then(message);
   }
-  answers_come_ = true;
-  answered_ns_ = home_.now_ns();
-  uint64_t seq = 0;
-  uint32_t attempt = 0;
+  OutboxWindow::Answer answer;
   const char* const end = about.data() + about.size();
-  const auto first = std::from_chars(about.data(), end, seq);
+  const auto first = std::from_chars(about.data(), end, answer.seq);
   if (first.ptr == end || *first.ptr != '-') return;
-  std::from_chars(first.ptr + 1, end, attempt);
-  if (!is_stored(message.payload)) {
-    const auto stored = message.status() == "503"
-                            ? Result<PubAck>(Error{Errc::no_responders, 0, kDelivery, "no stream"})
-                            : read_pub_ack(message.payload, kDelivery);
-    if (!stored.ok()) {
-      on_refusal(seq, attempt, stored.error());
-      return pump();
-    }
+  std::from_chars(first.ptr + 1, end, answer.attempt);
+  const std::optional<HubReceipt> receipt = read_receipt(message.payload);
+  if (receipt) answer.stream = streams_.number_by_name(receipt->stream);
+  if (!receipt) {
+    if (message.status() != "503") return;
+    on_refusal(answer, Error{Errc::no_responders, 0, kDelivery, "no stream answers"});
+  } else if (!receipt->is_error) {
+    answer.hub_seq = receipt->is_duplicate ? 0 : receipt->seq;
+    on_stored(answer);
+  } else if (const auto ack = read_pub_ack(message.payload, kDelivery); !ack.ok()) {
+    if (ack.error().api_code != 0) on_refusal(answer, ack.error());
   }
-  const int64_t sent_ns = window_.oldest_ns();
-  const bool is_new = message.payload.find(R"("duplicate":true)") == message.payload.npos;
+  pump_soon();
+}
+
+void Outbox::on_stored(const OutboxWindow::Answer& answer) {
+  const int64_t now = home_.now_ns(), sent_ns = window_.oldest_ns();
   stored_.clear();
-  window_.stored(seq, attempt, is_new, stored_);
+  window_.stored(answer, now, stored_);
   if (stored_.empty()) return;
+  answers_come_ = true;
   size_t size = 0;
   for (const OutboxMessage& taken : stored_) {
     size += taken.size();
     done(taken);
   }
-  if (!status_.fault.empty() && home_.now_ns() - left_out_ns_ > 5 * kNsPerSecond) {
+  if (!status_.fault.empty() && aside_.empty()) {
     set_fault({});
-    said_.clear();
     say(false, "the hub stores messages again");
   }
-  // More may be on its way while answers come soon; a PONG must not wait behind megabytes on a slow line.
-  const int64_t now = home_.now_ns();
+  // More may be on its way while answers come soon; other messages must not wait behind megabytes on a slow line.
   if (sent_ns > 0) latency_ns_ += (now - sent_ns - latency_ns_) / 16;
-  if (window_.oldest_ns() == 0 || now - window_.oldest_ns() < kNsPerSecond / 2) {
+  const int64_t oldest_ns = window_.oldest_ns();
+  if (oldest_ns == 0 ? now - sent_ns < kNsPerSecond : now - oldest_ns < kNsPerSecond / 2) {
     most_on_way_ = std::min(most_on_way_ + size, kMostOnWay);
-  } else if (now - window_.oldest_ns() > 2 * kNsPerSecond && now - slower_ns_ > 2 * kNsPerSecond) {
+  } else if (oldest_ns != 0 && now - oldest_ns > 2 * kNsPerSecond &&
+             now - slower_ns_ > 2 * kNsPerSecond) {
     most_on_way_ = std::max(most_on_way_ / 2, kLeastOnWay);
     slower_ns_ = now;
   }
-  pump();
 }
 
 void Outbox::done(const OutboxMessage& message) {
+  marks_.stored(message);
   (void)client_->publish(outgoing_to_hub(message.taken, {}, {}, "+ACK"), kDelivery);
   note([](OutboxInfo& status) { ++status.sent; });
-  if (window_.count() < kMostMessages / 2) pull();
 }
 
-void Outbox::on_refusal(uint64_t seq, uint32_t attempt, const Error& error) {
+void Outbox::on_refusal(const OutboxWindow::Answer& answer, const Error& error) {
   if (error.api_error == kWrongLastId) {
-    const size_t colon = error.text.rfind(": ");
-    const std::string last = colon == error.text.npos ? "" : error.text.substr(colon + 2);
-    return window_.refused_behind(seq, attempt, last, home_.now_ns());
+    constexpr std::string_view kBefore = "ID: ";
+    const size_t at = error.text.find(kBefore);
+    const std::string last = at == error.text.npos ? "" : error.text.substr(at + kBefore.size());
+    return window_.refused_behind(answer, last, last.starts_with(marks_.name()), home_.now_ns());
   }
-  if (error.api_error == kIsInProcess) {
-    window_.refused_now(seq, attempt);
-    return pause({}, kPauseNs / 10);
+  if (error.api_error == kIsInProcess || error.api_code == kTooManyRequests) {
+    window_.refused_now(answer);
+    most_on_way_ = kLeastOnWay;
+    return pause(kPauseNs / 10);
   }
-  const bool is_later = error.code == Errc::no_responders || error.api_code >= 500 ||
-                        std::ranges::find(kLater, error.api_error) != std::end(kLater);
-  if (!is_later) return give_up(seq, error.text);
-  window_.refused_now(seq, attempt);
-  pause("the hub cannot store messages now: " + error.text, kPauseNs);
+  const auto is_one_of = [&](const auto& errors) {
+    return std::ranges::find(errors, error.api_error) != std::end(errors);
+  };
+  if (error.code != Errc::no_responders && error.api_code < 500 && !is_one_of(kNoRoom) &&
+      !is_one_of(kNoLeader))
+    return give_up(answer.seq, error.text);
+  window_.refused_now(answer);
+  pause(kPauseNs);
+  set_fault("the hub cannot store messages now: " + error.text,
+            is_one_of(kNoRoom) ? "HUB_FULL" : "");
 }
 
 // The message stays in the outbox, and is tried again later, behind others.
 void Outbox::give_up(uint64_t seq, const std::string& why) {
   OutboxMessage message;
   if (!window_.take(seq, false, message)) return;
+  marks_.refused(message);
   (void)client_->publish(
       outgoing_to_hub(message.taken, {}, {}, "-NAK {\"delay\": 600000000000}"), kDelivery);
   note([](OutboxInfo& status) { ++status.refused; });
-  say(true, "the hub refuses message " + std::to_string(seq) + " on " + message.subject +
-                ", which is tried again in 10 minutes: " + why);
+  say(true,
+      "the hub refuses message " + std::to_string(seq) + " on " + message.subject +
+          ", which is tried again in 10 minutes: " + why,
+      message.subject + ' ' + why);
   tell("REFUSED", 1, why);
 }
 

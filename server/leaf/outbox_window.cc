@@ -8,250 +8,311 @@ namespace pipit {
 
 using State = OutboxWindow::Entry::State;
 
-void OutboxWindow::add(OutboxMessage message, bool doubtful) {
-  auto place = entries_.end();
-  if (!entries_.empty() && entries_.back().message.seq >= message.seq) {
-    if (place_of(message.seq) < entries_.size()) return;
-    place = std::ranges::lower_bound(entries_, message.seq, {},
-                                     [](const Entry& entry) { return entry.message.seq; });
-    from_ = 0;
-  }
+// ---- Entries.
+
+OutboxWindow::Entry& OutboxWindow::add(OutboxMessage message, bool doubtful, int64_t now_ns) {
+  const bool is_new = entries_.empty() || entries_.back().message.seq < message.seq;
+  const size_t place = is_new ? entries_.size() : place_of(message.seq);
+  if (is_new || entries_[place].message.seq != message.seq)
+    entries_.emplace(entries_.begin() + static_cast<std::ptrdiff_t>(place))->state = State::gone;
+  Entry& entry = entries_[place];
+  if (entry.state != State::gone) return entry;
+  from_ = std::min(from_, place);
   bytes_ += message.size();
-  Entry& entry = *entries_.emplace(place);
-  entry.message = std::move(message);
-  if (doubtful) {
-    entry.state = State::doubtful;
-    ++doubtful_;
-  } else if (!parked_.empty() && parked_.contains(entry.message.subject)) {
-    entry.state = State::parked;
-  }
+  entry = {.message = std::move(message),
+           .state = doubtful ? State::doubtful : State::waiting,
+           .added_ns = now_ns};
+  if (doubtful) ++doubtful_;
+  return entry;
 }
 
 size_t OutboxWindow::place_of(uint64_t seq) const {
   const auto found = std::ranges::lower_bound(
       entries_, seq, {}, [](const Entry& entry) { return entry.message.seq; });
-  if (found == entries_.end() || found->message.seq != seq) return entries_.size();
   return static_cast<size_t>(found - entries_.begin());
 }
 
-OutboxWindow::Entry* OutboxWindow::on_way(uint64_t seq, uint32_t attempt) {
+OutboxWindow::Entry* OutboxWindow::find(uint64_t seq) {
   const size_t place = place_of(seq);
   if (place == entries_.size()) return nullptr;
   Entry& entry = entries_[place];
-  return entry.state == State::sent && entry.attempt == attempt ? &entry : nullptr;
+  return entry.message.seq == seq && entry.state != State::gone ? &entry : nullptr;
+}
+
+OutboxWindow::Entry* OutboxWindow::on_way(uint64_t seq, uint32_t attempt) {
+  Entry* const entry = find(seq);
+  const bool is_it = entry != nullptr && entry->state == State::sent && entry->attempt == attempt;
+  return is_it ? entry : nullptr;
 }
 
 void OutboxWindow::leave_state(const Entry& entry) {
-  if (entry.state == State::sent) {
-    --on_way_;
-    on_way_bytes_ -= entry.message.size();
-    if (by_subject()) busy_.erase(entry.message.subject);
-  }
   if (entry.state == State::doubtful) --doubtful_;
+  if (entry.state != State::sent) return;
+  --on_way_;
+  on_way_bytes_ -= entry.message.size();
+  if (entry.is_silent) --silent_on_way_;
+  if (pace_ == Pace::by_subject) busy_.erase(entry.message.subject);
 }
 
 void OutboxWindow::change(Entry& entry, State state) {
   leave_state(entry);
   entry.state = state;
   if (state == State::doubtful) ++doubtful_;
-  if (state == State::waiting) from_ = 0;
+  if (state == State::waiting) from_ = std::min(from_, place_of(entry.message.seq));
 }
 
-void OutboxWindow::break_chain() {
-  if (!by_subject()) holds_ = true;
-  last_id_.clear();
+OutboxMessage OutboxWindow::remove(Entry& entry) {
+  change(entry, State::gone);
+  bytes_ -= entry.message.size();
+  return std::exchange(entry.message, {.seq = entry.message.seq});
 }
 
-OutboxWindow::Entry* OutboxWindow::next(std::string& behind) {
-  if (doubtful_ > 0) return nullptr;
-  if (holds_ && on_way_ > 0) return nullptr;
-  holds_ = false;
-  if (std::exchange(ends_by_subject_, false)) by_subject_until_ns_ = 0;
-  if (has_others_ && !by_subject() && on_way_ >= std::max(kLeastRun, 2 * std::max(run_, usual_run_)))
-    return nullptr;
-  // An older message of the subject may be on its way, so the next ones are looked at, too.
-  size_t looked = 0;
+void OutboxWindow::trim() {
+  while (!entries_.empty() && entries_.front().state == State::gone) {
+    entries_.pop_front();
+    if (from_ > 0) --from_;
+  }
+}
+
+std::vector<const OutboxWindow::Entry*> OutboxWindow::all() const {
+  std::vector<const Entry*> all;
+  for (const Entry& entry : entries_)
+    if (entry.state != State::gone) all.push_back(&entry);
+  return all;
+}
+
+int64_t OutboxWindow::oldest_ns() {
+  for (; !asked_.empty(); asked_.pop_front())
+    if (const Entry* const entry = on_way(asked_.front().first, asked_.front().second))
+      return entry->sent_ns;
+  return 0;
+}
+
+void OutboxWindow::clear() {
+  for (Entry& entry : entries_) change(entry, State::gone);
+  trim();
+  bytes_ = 0;
+  asked_.clear();
+  hub_seqs_.clear();
+}
+
+// ---- What is sent next.
+
+void OutboxWindow::resume(int64_t now_ns) {
+  resumed_ns_ = now_ns;
+  catches_up_ = false;
+}
+
+// Requires: the entry at `from_` waits.
+OutboxWindow::Pace OutboxWindow::wanted_pace(int64_t now_ns) {
+  if (now_ns - others_ns_ > kOthersNs) has_others_ = false;
+  if (now_ns < short_runs_until_ns_) return Pace::by_subject;
+  const int64_t waited_ns = now_ns - std::max(entries_[from_].added_ns, resumed_ns_);
+  if (has_others_ ? waited_ns > kWaitBesideOthersNs : waited_ns > kWaitNs || count() >= kBacklog)
+    catches_up_ = true;
+  if (catches_up_) return Pace::chain;
+  return has_others_ ? Pace::by_subject : Pace::single;
+}
+
+OutboxWindow::Entry* OutboxWindow::next(std::string& behind, int64_t now_ns) {
+  if (entries_.empty()) catches_up_ = false;
   while (from_ < entries_.size() && entries_[from_].state != State::waiting) ++from_;
-  for (size_t i = from_; i < entries_.size() && looked < kLookedAt; ++i) {
-    Entry& entry = entries_[i];
+  if (doubtful_ > 0 || from_ == entries_.size()) return nullptr;
+  const Pace wanted = wanted_pace(now_ns);
+  behind.clear();
+  if (on_way_ == 0) {
+    // The hub has stored all earlier messages, so the order is safe without a condition.
+    pace_ = wanted;
+    holds_ = is_broken_ = false;
+    turn_end_ = 0;
+    next_ = from_;
+    stream_ = streams_.number_of(entries_[next_].message.subject);
+    return &entries_[next_];
+  }
+  if (pace_ == Pace::single && wanted == Pace::chain) pace_ = wanted;
+  if (holds_ || pace_ != wanted || pace_ == Pace::single) return nullptr;
+  if (pace_ == Pace::by_subject) return next_by_subject();
+  behind = last_id_;
+  return next_in_chain();
+}
+
+OutboxWindow::Entry* OutboxWindow::next_by_subject() {
+  size_t looked = 0;
+  for (next_ = from_; next_ < entries_.size() && looked < kLookedAt; ++next_) {
+    Entry& entry = entries_[next_];
     if (entry.state != State::waiting) continue;
+    if (!busy_.contains(entry.message.subject)) return &entry;
     ++looked;
-    if (by_subject() && busy_.contains(entry.message.subject)) continue;
-    // If no message is on its way, the hub has stored all earlier ones, and the order is safe without a condition. With
-    // one, its stream would refuse a message that follows another publisher's, and live subscribers would get it twice.
-    behind = by_subject() || on_way_ == 0 ? std::string() : last_id_;
-    next_ = i;
-    return &entry;
   }
   return nullptr;
 }
 
-bool OutboxWindow::needs_answer(const Entry& entry, bool is_last) const {
-  const bool is_chained = !by_subject() && !last_id_.empty() && !has_others_ && !asks_always_;
-  const bool is_followed =
-      next_ + 1 < entries_.size() && entries_[next_ + 1].state == State::waiting && !is_last;
-  return !is_chained || !is_followed || entry.attempt > 0 || entry.message.seq < last_silent_ ||
-         silent_ >= kSilentMost || silent_bytes_ + entry.message.size() > kSilentBytes;
+OutboxWindow::Entry* OutboxWindow::next_in_chain() {
+  if (has_others_ && on_way_ >= std::max(kLeastRun, 2 * std::max(run_, usual_run_))) return nullptr;
+  for (next_ = turn_end_ == 0 ? from_ : place_of(last_seq_); next_ < entries_.size(); ++next_) {
+    Entry& entry = entries_[next_];
+    if (turn_end_ != 0 && entry.message.seq > turn_end_) break;
+    if (entry.state != State::waiting) continue;
+    if (streams_.number_of(entry.message.subject) == stream_) return &entry;
+    if (turn_end_ == 0) turn_end_ = entries_.back().message.seq;
+  }
+  hold();
+  return nullptr;
+}
+
+const OutboxWindow::Entry* OutboxWindow::follower() const {
+  if (pace_ != Pace::chain || has_others_ || asks_always_ || next_ + 1 >= entries_.size())
+    return nullptr;
+  const Entry &entry = entries_[next_], &behind = entries_[next_ + 1];
+  const bool is_due = silent_ >= kSilentMost || silent_bytes_ + entry.message.size() > kSilentBytes;
+  const bool follows = behind.state == State::waiting &&
+                       (turn_end_ == 0 || behind.message.seq <= turn_end_) &&
+                       streams_.number_of(behind.message.subject) == stream_;
+  return follows && !is_due && entry.attempt == 0 && on_way_ > 0 ? &behind : nullptr;
 }
 
 void OutboxWindow::sent(Entry& entry, int64_t now_ns, bool is_silent) {
   entry.state = State::sent;
   entry.is_silent = is_silent;
+  entry.may_repeat = false;
   ++entry.attempt;
   entry.sent_ns = now_ns;
   ++on_way_;
   on_way_bytes_ += entry.message.size();
   silent_ = is_silent ? silent_ + 1 : 0;
   silent_bytes_ = is_silent ? silent_bytes_ + entry.message.size() : 0;
-  if (is_silent) last_silent_ = entry.message.seq;
-  if (by_subject())
-    busy_.insert(entry.message.subject);
+  if (is_silent)
+    ++silent_on_way_;
   else
-    last_id_ = entry.message.id;
+    asked_.emplace_back(entry.message.seq, entry.attempt);
+  if (pace_ == Pace::by_subject) busy_.insert(entry.message.subject);
+  last_id_ = entry.message.id;
+  last_seq_ = entry.message.seq;
 }
 
-OutboxMessage OutboxWindow::remove(size_t place) {
-  leave_state(entries_[place]);
-  if (place < from_) --from_;
-  bytes_ -= entries_[place].message.size();
-  OutboxMessage message = std::move(entries_[place].message);
-  entries_.erase(entries_.begin() + static_cast<std::ptrdiff_t>(place));
-  return message;
+// ---- What the hub says.
+
+// Silent messages get no answer through those behind them any more.
+void OutboxWindow::break_chain() {
+  hub_seqs_.clear();
+  if (pace_ == Pace::by_subject) return;
+  holds_ = is_broken_ = true;
+  for (auto each = entries_.begin(); silent_on_way_ > 0; ++each)
+    if (each->state == State::sent && each->is_silent) change(*each, State::doubtful);
 }
 
 bool OutboxWindow::take(uint64_t seq, bool is_stored, OutboxMessage& out) {
-  const size_t place = place_of(seq);
-  if (place == entries_.size()) return false;
-  out = remove(place);
+  Entry* const entry = find(seq);
+  if (entry == nullptr) return false;
+  const bool was_sent = entry->state == State::sent;
+  out = remove(*entry);
   if (is_stored) {
+    hub_seqs_.clear();
     stored_.push_back(out.id);
     if (stored_.size() > kRemembered) stored_.pop_front();
-  } else {
-    doubt_silent();
+  } else if (was_sent) {
     break_chain();
   }
+  trim();
   return true;
 }
 
-void OutboxWindow::stored(uint64_t seq, uint32_t attempt, bool is_new,
-                          std::vector<OutboxMessage>& out) {
-  size_t place = place_of(seq);
-  if (place == entries_.size()) return;
-  const size_t before = out.size();
-  // The answer to an earlier attempt does not cover messages that were sent after it.
-  if (is_new && on_way(seq, attempt) != nullptr)
-    for (size_t i = 0; i < place;) {
-      if (entries_[i].state != State::sent || !entries_[i].is_silent) {
-        ++i;
-        continue;
-      }
-      out.push_back(remove(i));
-      --place;
-    }
-  out.push_back(remove(place));
-  run_ += out.size() - before;
-  if (run_ >= kAlone) has_others_ = false;
-  for (size_t i = before; i < out.size(); ++i) stored_.push_back(out[i].id);
-  while (stored_.size() > kRemembered) stored_.pop_front();
-}
-
-// What the hub has of these is not known after a refusal.
-void OutboxWindow::doubt_silent() {
-  for (Entry& entry : entries_)
-    if (entry.state == State::sent && entry.is_silent) change(entry, State::doubtful);
-}
-
-void OutboxWindow::refused_behind(uint64_t seq, uint32_t attempt, std::string_view last_id,
-                                  int64_t now_ns) {
-  Entry* const entry = on_way(seq, attempt);
+void OutboxWindow::stored(const Answer& answer, int64_t now_ns, std::vector<OutboxMessage>& out) {
+  const Entry* const entry = find(answer.seq);
   if (entry == nullptr) return;
-  const bool is_first = !holds_;
+  // The answer to an earlier attempt, or about a duplicate, says nothing of the messages that were sent before it.
+  const bool covers = answer.hub_seq != 0 && on_way(answer.seq, answer.attempt) != nullptr;
+  if (streams_.learn(entry->message.subject, answer.stream) || !covers) break_chain();
+  const size_t last = place_of(answer.seq);
+  size_t first = last;
+  while (first > 0 && entries_[first - 1].state == State::sent && entries_[first - 1].is_silent)
+    --first;
+  for (size_t i = first; i <= last; ++i) {
+    out.push_back(remove(entries_[i]));
+    stored_.push_back(out.back().id);
+  }
+  while (stored_.size() > kRemembered) stored_.pop_front();
+  trim();
+  run_ += last - first + 1;
+  if (covers) notice_gap(answer, last - first + 1, now_ns);
+}
+
+// The hub's sequence has risen by more than the `count` messages that it has just acknowledged, and those whose answers
+// may be lost.
+void OutboxWindow::notice_gap(const Answer& answer, size_t count, int64_t now_ns) {
+  const uint64_t before = std::exchange(hub_seqs_[answer.stream], answer.hub_seq);
+  if (before != 0 && answer.hub_seq > before + count + on_way_ + doubtful_) notice_others(now_ns);
+}
+
+void OutboxWindow::notice_others(int64_t now_ns) {
+  others_ns_ = now_ns;
+  if (std::exchange(has_others_, true)) return;
+  resume(now_ns);
+}
+
+void OutboxWindow::refused_behind(const Answer& answer, std::string_view last_id, bool is_own,
+                                  int64_t now_ns) {
+  Entry* const entry = on_way(answer.seq, answer.attempt);
+  if (entry == nullptr) return;
+  const bool is_first = !is_broken_;
+  const bool is_misled = streams_.learn(entry->message.subject, answer.stream);
   change(*entry, State::waiting);
-  doubt_silent();
   break_chain();
-  if (!is_first || by_subject()) return;
-  const bool is_own = std::ranges::find(stored_, last_id) != stored_.end() ||
-                      std::ranges::any_of(entries_, [&](const Entry& each) {
-                        return each.message.id == last_id;
-                      });
-  if (is_own) {
-    // Nothing else has come in between, so what was sent before it and is not answered was lost.
-    for (Entry& each : entries_) {
-      if (&each == entry) break;
-      if (each.state == State::sent && each.message.id != last_id) change(each, State::waiting);
-    }
+  if (!is_first) return;
+  // What was sent before it and is not answered was lost, or its answer was.
+  for (auto each = entries_.begin(); &*each != entry; ++each)
+    if (each->state == State::sent) change(*each, State::doubtful);
+  // Where the hub does not list its streams, each new subject may be another one's.
+  if (is_misled) {
+    if (++misled_ % kMisledMost == 0) collided(true, now_ns);
     return;
   }
-  somebody_else(now_ns);
+  // Publishers at the edge may give ids, too.
+  const auto has_it = [&](const Entry& each) { return each.message.id == last_id; };
+  if (is_own || (!last_id.empty() && (std::ranges::find(stored_, last_id) != stored_.end() ||
+                                      std::ranges::any_of(entries_, has_it))))
+    return;
+  collided(!last_id.empty(), now_ns);
 }
 
-void OutboxWindow::somebody_else(int64_t now_ns) {
-  has_others_ = true;
-  usual_run_ = (usual_run_ + run_ + 1) / 2;
+// A stream that has no last id may have been started again, so it takes a second time to believe in other publishers.
+void OutboxWindow::collided(bool is_certain, int64_t now_ns) {
+  const int64_t before_ns = std::exchange(collided_ns_, now_ns);
+  if (!is_certain && !has_others_ && (before_ns == 0 || now_ns - before_ns > kOthersNs)) return;
+  notice_others(now_ns);
+  usual_run_ = (usual_run_ + run_) / 2;
   run_ = 0;
-  if (usual_run_ < subjects()) by_subject_until_ns_ = now_ns + kBySubjectNs;
+  if (usual_run_ <= subjects()) short_runs_until_ns_ = now_ns + kWaitBesideOthersNs;
 }
 
 // Of the next messages.
 size_t OutboxWindow::subjects() const {
   std::unordered_set<std::string_view> all;
-  for (size_t i = 0; i < std::min(entries_.size(), kLookedAt); ++i)
-    all.insert(entries_[i].message.subject);
+  for (size_t i = from_; i < std::min(entries_.size(), from_ + kLookedAt); ++i)
+    if (entries_[i].state != State::gone) all.insert(entries_[i].message.subject);
   return all.size();
 }
 
-void OutboxWindow::refused_now(uint64_t seq, uint32_t attempt) {
-  Entry* const entry = on_way(seq, attempt);
+void OutboxWindow::refused_now(const Answer& answer) {
+  Entry* const entry = on_way(answer.seq, answer.attempt);
   if (entry == nullptr) return;
   change(*entry, State::waiting);
-  doubt_silent();
   break_chain();
 }
 
-size_t OutboxWindow::doubt(int64_t before_ns) {
+void OutboxWindow::doubt() {
+  for (Entry& entry : entries_)
+    if (entry.state == State::sent) change(entry, State::doubtful);
+  break_chain();
+}
+
+void OutboxWindow::doubt_unanswered(int64_t before_ns) {
   for (Entry& entry : entries_)
     if (entry.state == State::sent && entry.sent_ns < before_ns) {
+      if (!entry.is_silent) ++entry.unanswered;
       change(entry, State::doubtful);
-      break_chain();
     }
-  return doubtful_;
+  break_chain();
 }
-
-void OutboxWindow::park(const std::string& subject) {
-  parked_.insert(subject);
-  for (Entry& entry : entries_)
-    if (entry.state == State::waiting && entry.message.subject == subject)
-      entry.state = State::parked;
-}
-
-void OutboxWindow::release() {
-  if (parked_.empty()) return;
-  parked_.clear();
-  for (Entry& entry : entries_)
-    if (entry.state == State::parked) change(entry, State::waiting);
-}
-
-int64_t OutboxWindow::oldest_ns() const {
-  const auto oldest = std::ranges::find(entries_, State::sent, &Entry::state);
-  return oldest == entries_.end() ? 0 : oldest->sent_ns;
-}
-
-void OutboxWindow::send_again(uint64_t seq) {
-  const size_t place = place_of(seq);
-  if (place < entries_.size()) change(entries_[place], State::waiting);
-}
-
-std::vector<const OutboxMessage*> OutboxWindow::doubtful() const {
-  std::vector<const OutboxMessage*> all;
-  for (const Entry& entry : entries_)
-    if (entry.state == State::doubtful) all.push_back(&entry.message);
-  return all;
-}
-
-void OutboxWindow::look_at_clock(int64_t now_ns) {
-  if (by_subject() && now_ns >= by_subject_until_ns_) holds_ = ends_by_subject_ = true;
-}
-
-void OutboxWindow::clear() { *this = {}; }
 
 }  // namespace pipit

@@ -40,6 +40,7 @@ void write_leaf(proto::JsonWriter& w, const ConnectionSnapshot& link, bool with_
   w.field("rtt", proto::format_go_duration(link.rtt_ns / 1000 * 1000));
   w.field("in_msgs", link.traffic.in_msgs).field("out_msgs", link.traffic.out_msgs);
   w.field("in_bytes", link.traffic.in_bytes).field("out_bytes", link.traffic.out_bytes);
+  if (link.dropped_msgs > 0) w.field("too_large_msgs", link.dropped_msgs);
   w.field("subscriptions", link.subscriptions);
   if (with_subscriptions && !link.subscriptions_list.empty()) {
     w.key("subscriptions_list").begin_array();

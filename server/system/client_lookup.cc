@@ -44,7 +44,9 @@ void with_client(Broker& broker, uint64_t cid, std::function<std::string(Endpoin
   search->missing = broker.reactors.size();
   for (Reactor* const reactor : broker.reactors)
     reactor->mailbox().post([&broker, reactor, cid, search] {
-      if (Endpoint* const client = reactor->find_client(cid)) search->result = search->act(*client);
+      Endpoint* client = reactor->find_client(cid);
+      if (client == nullptr) client = reactor->find_link(cid);
+      if (client != nullptr) search->result = search->act(*client);
       // acq_rel: the last one must see what another has found.
       if (search->missing.fetch_sub(1, std::memory_order_acq_rel) > 1) return;
       broker.reactors[0]->mailbox().post([search] { search->then(std::move(search->result)); });

@@ -10,7 +10,7 @@ namespace pipit {
 struct Broker;
 class Endpoint;
 
-// [reactor 0] Has `act` done on the reactor of the client `cid`, and `then` called here with what it has
+// [reactor 0] Has `act` done on the reactor of the client or leaf node `cid`, and `then` called here with what it has
 // returned; nothing: there is no such client.
 void with_client(Broker& broker, uint64_t cid, std::function<std::string(Endpoint&)> act,
                  std::function<void(std::optional<std::string>)> then);

@@ -174,9 +174,7 @@ def an_outbox_bridges_an_outage():
     for name in "hub.conf", "van.conf":
         Path(name).write_text(configurations[name])
     with running("pipit", "-c", "van.conf", ready=4224), NatsClient(4224) as van:
-        # The outbox is made after the server accepts clients.
-        wait_until(lambda: b"OUTBOX" in van.request("telemetry.speed", "0").data)
-        for number in range(1, 20):
+        for number in range(20):
             equal(json.loads(van.request("telemetry.speed", str(number)).data)["stream"], "OUTBOX")
         with running("pipit", "-c", "hub.conf"), NatsClient(4222, user="office", **{"pass": "secret"}) as office:
             stream = {"name": "TELEMETRY", "subjects": ["telemetry.>"]}

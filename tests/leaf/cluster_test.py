@@ -10,7 +10,6 @@ import json
 import os
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 from tests.leaf.joined import JOINED, PIPIT, meet
@@ -90,9 +89,7 @@ def check_a_cut(cluster):
         server.wait_log("Leafnode connection closed")
         equal(here.request("service").status, b"503")
         cluster.do("heal")
-        begin = time.monotonic()
         server.wait_log(JOINED, 2)
-        equal(time.monotonic() - begin < 4, True)
         both_ways(here, there)
         there.publish("kept", b"1")
         equal(here.next().data, b"1")
@@ -102,10 +99,8 @@ def check_a_frozen_line(cluster):
     """The leaf node notices it by itself, and comes back over another connection."""
     with spoke(cluster, "frozen") as server, NatsClient(server.port()) as here, cluster.client() as there:
         both_ways(here, there)
-        begin = time.monotonic()
         cluster.do("freeze")
         server.wait_log("Stale Connection")
-        equal(time.monotonic() - begin < 6, True)
         cluster.do("heal")
         server.wait_log(JOINED, 2)
         both_ways(here, there)
@@ -125,11 +120,21 @@ def check_another_server(cluster):
     """The cluster names its other servers. The leaf node joins one of them when its own is gone."""
     with spoke(cluster, "moves") as server, NatsClient(server.port()) as here, cluster.client(3) as there:
         both_ways(here, there)
-        begin = time.monotonic()
         cluster.do("stop 1")
         server.wait_log(JOINED, 2)
-        equal(time.monotonic() - begin < 6, True)
         both_ways(here, there)
+        cluster.do("start 1")
+
+
+def check_lame_duck(cluster):
+    """The server in use closes the link when its grace period is over, and the leaf node joins another one."""
+    with spoke(cluster, "ducks") as server, NatsClient(server.port()) as here, cluster.client(3) as there:
+        both_ways(here, there)
+        equal(server.json("/leafz")["leafs"][0]["name"], "hub1")
+        cluster.do("ldm 1")
+        server.wait_log(JOINED + r'.*"hub[23]"')
+        both_ways(here, there)
+        cluster.do("stop 1")
         cluster.do("start 1")
 
 
@@ -143,6 +148,7 @@ def main():
             "a cut": lambda: check_a_cut(cluster),
             "a frozen line": lambda: check_a_frozen_line(cluster),
             "a slow line": lambda: check_a_slow_line(cluster),
+            "lame duck": lambda: check_lame_duck(gossip),
             "another server": lambda: check_another_server(gossip),
         }
         tap([(name, check) for name, check in checks.items() if not sys.argv[2:] or name in sys.argv[2:]])

@@ -12,12 +12,26 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from tests.leaf.joined import HUB, JOINED, PIPIT, alone, cases, meet, spoke_config
+from tests.leaf.joined import (
+    BY_THE_LINE,
+    GENUINE_SPOKE,
+    HUB,
+    JOINED,
+    PIPIT,
+    cases,
+    is_older,
+    leaf_port,
+    meet,
+    spoke_config,
+)
+from tests.support.line import Line
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import ServerProcess, Skipped, attempts, equal, genuine_server, genuine_version, tap
+from tests.support.server_process import ServerProcess, Skipped, attempts, equal, genuine_server, tap
 
 JETSTREAM = 'jetstream { store_dir: "@DIR@/js", domain: DOMAIN, max_mem: 16M, max_file: 256M }\n'
+JETSTREAM_HUB = HUB.replace("APP {", "APP { jetstream: enabled,") + JETSTREAM.replace("DOMAIN", "hub")
 COUNT = 200
+AT_ONCE = 200  # questions
 
 
 def api(client, request, body=None, prefix="$JS.API"):
@@ -44,13 +58,17 @@ def stored(client, stream):
     """All messages of a stream, as (sequence, subject, payload)."""
     state = api(client, f"STREAM.INFO.{stream}")["state"]
     found = []
-    for sequence in range(state["first_seq"], state["last_seq"] + 1):
-        message = client.request(f"$JS.API.STREAM.MSG.GET.{stream}", b'{"seq": %d}' % sequence)
-        told = json.loads(message.data)
-        if "message" in told:
-            found.append(told["message"])
-        else:
-            equal(told["error"]["err_code"], 10037)  # it was deleted
+    sequences = range(max(state["first_seq"], 1), state["last_seq"] + 1)
+    for first in range(0, len(sequences), AT_ONCE):
+        asked = {client.new_inbox(): sequence for sequence in sequences[first : first + AT_ONCE]}
+        get = f"$JS.API.STREAM.MSG.GET.{stream}"
+        client.send(b"".join(client.frame(get, b'{"seq": %d}' % number, reply=to) for to, number in asked.items()))
+        for inbox in asked:
+            told = json.loads(client.answer(inbox).data)
+            if "message" in told:
+                found.append(told["message"])
+            else:
+                equal(told["error"]["err_code"], 10037)  # it was deleted
     return found
 
 
@@ -68,14 +86,19 @@ def numbers(client, stream):
 
 
 @contextlib.contextmanager
-def both(more=""):
-    """A genuine hub and a Pipit that has joined it, each with JetStream."""
-    hub = HUB.replace("APP {", "APP { jetstream: enabled,") + JETSTREAM.replace("DOMAIN", "hub")
-    with alone(hub) as (far, line):
-        # Older hubs advertise addresses that lead past the line.
-        config = spoke_config(line.port, ", ignore_discovered_servers: true") + JETSTREAM.replace("DOMAIN", "edge") + more
-        with ServerProcess(PIPIT, config=config) as near:
-            near.wait_log(JOINED)
+def both(binaries=None, hub=JETSTREAM_HUB, login="app:app"):
+    """A hub and a server that has joined it, each with JetStream. `binaries`: of these two; else nats-server and Pipit."""
+    if not genuine_server():
+        raise Skipped("there is no nats-server")
+    of_hub, of_edge = binaries or (genuine_server(), PIPIT)
+    with ServerProcess(of_hub, config=hub) as far, Line(leaf_port(far)) as line:
+        if of_edge == PIPIT:
+            config = spoke_config(line.port, BY_THE_LINE)
+        else:
+            config = GENUINE_SPOKE.replace("NAME", "spoke").replace("PORT", str(line.port)).replace("MORE", "")
+        config = config.replace("app:app", login) + JETSTREAM.replace("DOMAIN", "edge")
+        with ServerProcess(of_edge, config=config) as near:
+            near.wait_log("Leafnode connection created")
             here, there = NatsClient(near.port()), NatsClient(far.port())
             meet(here, there)
             meet(there, here)
@@ -94,7 +117,7 @@ def copied_over_a_cut(origin, copy, line, near, config, domain):
         near.wait_log("Leafnode connection closed", number - 1)
         done = publish(origin, "orders.a", done)
         line.heal()
-        near.wait_log(JOINED, number)
+        near.wait_log("Leafnode connection created", number)
         wait_messages(copy, "copy", done)
     done = publish(origin, "orders.b", done)
     wait_messages(copy, "copy", done)
@@ -121,9 +144,85 @@ def test_a_source_at_the_hub():
         copied_over_a_cut(here, there, line, near, "sources", "edge")
 
 
+def test_copies_between_pipits():
+    for config in ("mirror", "sources"):
+        with both((PIPIT, PIPIT)) as (near, here, there, line):
+            copied_over_a_cut(there, here, line, near, config, "hub")
+        with both((PIPIT, PIPIT)) as (near, here, there, line):
+            copied_over_a_cut(here, there, line, near, config, "edge")
+
+
+def test_a_mirror_at_a_genuine_leaf_node():
+    with both((PIPIT, genuine_server())) as (_, here, there, __):
+        add_stream(there, "orders", subjects=["orders.*"])
+        done = publish(there, "orders.a", 0)
+        add_stream(here, "copy", mirror={"name": "orders", "external": {"api": "$JS.hub.API", "deliver": ""}})
+        wait_messages(here, "copy", done)
+        done = publish(there, "orders.b", done)
+        wait_messages(here, "copy", done)
+        equal(numbers(here, "copy"), list(range(done)))
+
+
+def test_a_mirror_needs_flow_control():
+    """The hub copies 12 MB of a leaf node, whose user may, or may not, receive the hub's answers to flow control."""
+    for may in [True] if is_older(14) else [True, False]:
+        sent = '["$JSC.R.>", "$JS.M.>", "meet.>"]'
+        taken = '["$JS.edge.API.CONSUMER.>", "meet.>"' + (', "$JS.FC.>"]' if may else "]")
+        user = f"{{ user: edge, password: edge, permissions: {{ publish: {sent}, subscribe: {taken} }} }}"
+        with both(hub=JETSTREAM_HUB.replace("password: app }", "password: app }, " + user), login="edge:edge") as ends:
+            _, here, there, _ = ends
+            add_stream(here, "large", subjects=["large"])
+            for _ in range(300):
+                here.request("large", b"x" * 40_000)
+            add_stream(there, "copy", mirror={"name": "large", "external": {"api": "$JS.edge.API", "deliver": ""}})
+            if may:
+                wait_messages(there, "copy", 300)
+                continue
+            for _ in attempts():
+                info = api(there, "STREAM.INFO.copy")
+                if "error" in info["mirror"]:
+                    break
+            equal([info["mirror"]["error"]["err_code"], info["state"]["messages"] < 300], [10228, True])
+
+
+def test_one_subject_in_streams_of_both_sides():
+    with both() as (_, here, there, __):
+        for client in (here, there):
+            add_stream(client, "twice", subjects=["twice"])
+        meet(there, here)
+        inbox = here.new_inbox()
+        here.publish("twice", b"1", reply=inbox)
+        told = [json.loads(here.answer(inbox).data) for _ in range(2)]
+        equal(sorted((one["domain"], one["seq"]) for one in told), [("edge", 1), ("hub", 1)])
+
+
+def test_a_push_consumer_at_the_hub():
+    with both() as (_, here, there, __):
+        add_stream(there, "orders", subjects=["orders.*"])
+        there.request("orders.a", b"one")
+        here.subscribe("pushed", 5)
+        meet(here, there)
+        config = {"durable_name": "c", "deliver_subject": "pushed", "ack_policy": "explicit"}
+        api(here, "CONSUMER.DURABLE.CREATE.orders.c", {"stream_name": "orders", "config": config}, "$JS.hub.API")
+        message = here.next()
+        equal((message.subject, message.data, b"@" in message.reply), (b"orders.a", b"one", False))
+        here.request(message.reply, b"+ACK")
+        equal(api(there, "CONSUMER.INFO.orders.c")["ack_floor"]["stream_seq"], 1)
+
+
+def test_a_bucket_is_reached_by_its_domain_only():
+    with both() as (_, here, there, __):
+        add_stream(there, "KV_b", subjects=["$KV.b.>"], max_msgs_per_subject=1, allow_direct=True)
+        meet(there, here)
+        equal(json.loads(here.request("$JS.hub.API.$KV.b.k", b"value").data)["seq"], 1)
+        equal(here.request("$JS.hub.API.DIRECT.GET.KV_b", b'{"last_by_subj": "$KV.b.k"}').data, b"value")
+        here.publish("$KV.b.k", b"stays here")
+        equal(json.loads(here.request("$JS.hub.API.$KV.b.k", b"next").data)["seq"], 2)
+
+
 def test_work_queues():
     """Each job arrives once, whoever copies and by which consumer, and none stays in the queue."""
-    if int(genuine_version().split(".")[1]) < 14:
+    if is_older(14):
         raise Skipped("older servers lose jobs or keep them")
     for retention in ("workqueue", "interest"):
         for named in (False, True):
@@ -147,6 +246,11 @@ def test_work_queues():
                     done = publish(origin, "jobs.a", done)
                     line.heal()
                     wait_messages(copy, "all", done)
+                    line.freeze()
+                    done = publish(origin, "jobs.a", done)
+                    line.cut()
+                    line.heal()
+                    wait_messages(copy, "all", done)
                     equal(numbers(copy, "all"), list(range(done)))
                     for _ in attempts():
                         if api(origin, "STREAM.INFO.jobs")["state"]["messages"] == 0:
@@ -157,7 +261,7 @@ def test_work_queues():
 
 def test_a_work_queue_of_an_older_server():
     """Its own consumers for copying delete messages that are lost on their way."""
-    if int(genuine_version().split(".")[1]) >= 14:
+    if not is_older(14):
         raise Skipped("newer servers have consumers that wait")
     with both() as (near, here, there, line):
         add_stream(there, "jobs", subjects=["jobs.*"], retention="workqueue")
@@ -185,6 +289,8 @@ def test_buckets_of_the_other_side():
     program = Path(__file__).resolve().parents[1] / "interop/by_domain.mjs"
     if not node or not (program.parent / "node_modules").exists():
         raise Skipped("there is no client in JavaScript")
+    if is_older(10):
+        raise Skipped("the client gives buckets metadata, which older servers do not know")
     with both() as (near, here, there, _):
         meet(here, there)
         for port, domain in ((near.port(), "hub"), (there.socket.getpeername()[1], "edge")):

@@ -13,18 +13,20 @@ import tempfile
 from pathlib import Path
 
 from tests.leaf.joined import (
+    ACCOUNTS,
     GENUINE_SPOKE,
     JOINED,
     PIPIT,
     cases,
     genuine_spoke,
+    is_older,
     leaf_port,
     meet,
     pipit_hub,
 )
 from tests.support.nats_client import NatsClient
 from tests.support.nkeys import Key, account_jwt, credentials, jwt, user_jwt
-from tests.support.server_process import ServerProcess, equal, tap
+from tests.support.server_process import ServerProcess, Skipped, equal, tap
 
 JETSTREAM = 'jetstream { store_dir: "@DIR@/js", domain: DOMAIN, max_mem: 16M, max_file: 64M }\n'
 
@@ -60,6 +62,8 @@ def test_tls():
             f"tls {{ {own}, handshake_first: auto }}": f", tls {{ {trust} }}",
         }
         for here, there in ways.items():
+            if "handshake_first: true" in there and is_older(10):
+                continue
             with pipit_hub(", " + here) as hub, genuine_spoke(leaf_port(hub), "spoke", there) as spoke:
                 hub.wait_log(JOINED)
                 work_together(hub, spoke)
@@ -70,19 +74,19 @@ def test_websockets():
         for block, scheme, more in (
             ("no_tls: true, compression: true", "ws", ""),
             ("no_tls: true, compression: true", "ws", ", ws_compression: true"),
-            (f"tls {{ {own} }}", "wss", f", tls {{ {trust} }}, compression: off"),
+            (f"tls {{ {own} }}", "wss", f", tls {{ {trust} }}"),
         ):
             with pipit_hub(config=f'websocket {{ listen: "127.0.0.1:-1", {block} }}') as hub:
                 port = int(hub.wait_log(r"Listening for websocket clients on \S*:(\d+)")[1])
                 config = GENUINE_SPOKE.replace("nats://", f"{scheme}://")
-                if "compression" not in more:
-                    more += ", compression: off"
                 with genuine_spoke(port, "spoke", more, config=config) as spoke:
                     hub.wait_log(JOINED)
                     work_together(hub, spoke)
 
 
 def test_a_key():
+    if is_older(11):
+        raise Skipped("remotes of older servers have no nkey")
     key = Key("U", 1)
     with pipit_hub(f", authorization {{ nkey: {key.public}, account: OTHER }}") as hub:
         config = GENUINE_SPOKE.replace("app:app@", "")
@@ -148,7 +152,8 @@ def test_services_of_other_accounts():
             equal((question.data, question.subject), (b"?", offered.encode()))
             # Each server names the account that the link belongs to there.
             info = json.loads(re.search(rb"Nats-Request-Info: (.*)\r", question.headers)[1])
-            equal(info["acc"], "APP" if service is other else "$G")
+            if service is other or not is_older(11):
+                equal(info["acc"], "APP" if service is other else "$G")
             service.publish(question.reply, b"!")
             equal(asker.answer(inbox).data, b"!")
         here.send(b"SUB new.* workers 6\r\n")
@@ -185,7 +190,52 @@ def test_exchanged_roles():
     with pipit_hub() as near, genuine_spoke(leaf_port(near), "boss", ", hub: true") as far:
         near.wait_log(JOINED)
         work_together(near, far)
-        equal([near.json("/leafz")["leafs"][0]["is_spoke"], far.json("/leafz")["leafs"][0]["is_spoke"]], [True, False])
+        equal(near.json("/leafz")["leafs"][0]["is_spoke"], True)
+        equal(far.json("/leafz")["leafs"][0].get("is_spoke", False), False)  # older servers do not say
+
+
+def test_who_am_i():
+    """Both servers answer a client of the leaf node."""
+    if is_older(10):
+        raise Skipped("older servers do not know the request")
+    with pipit_hub() as hub, genuine_spoke(leaf_port(hub), "spoke") as spoke:
+        client = NatsClient(spoke.ready().port())
+        meet(NatsClient(hub.port()), client)
+        inbox = client.new_inbox()
+        client.publish("$SYS.REQ.USER.INFO", reply=inbox)
+        equal({json.loads(client.answer(inbox).data)["server"]["name"] for _ in range(2)}, {"spoke", "hub"})
+
+
+def test_isolation():
+    """No leaf node is told of the interest of another one, and each talks with the hub."""
+    with (
+        pipit_hub(", isolate_leafnode_interest: true") as hub,
+        genuine_spoke(leaf_port(hub), "one") as one,
+        genuine_spoke(leaf_port(hub), "other") as other,
+    ):
+        here, first, second = (NatsClient(server.ready().port()) for server in (hub, one, other))
+        first.subscribe("of.one")
+        meet(first, here)
+        meet(here, second)
+        equal(second.request("of.one").status, b"503")
+        here.publish("of.one", b"1")
+        equal(first.next().data, b"1")
+
+
+def test_events_of_the_system_account():
+    accounts = ACCOUNTS.replace("accounts {", "system_account: SYS\naccounts { SYS { users: [ { user: sys, password: sys } ] }")
+    with pipit_hub(accounts=accounts) as hub, NatsClient(hub.port(), user="sys", **{"pass": "sys"}) as operator:
+        operator.subscribe("$SYS.ACCOUNT.APP.CONNECT", 2)
+        operator.subscribe("$SYS.ACCOUNT.APP.DISCONNECT", 3)
+        operator.flush()
+        with genuine_spoke(leaf_port(hub), "spoke"):
+            events = [operator.next()]
+            kick = json.dumps({"cid": hub.json("/leafz")["leafs"][0]["id"]})
+            equal(asked(operator, f"$SYS.REQ.SERVER.{operator.info['server_id']}.KICK", kick).get("error"), None)
+            events.append(operator.next())
+        told = [(one.subject.rpartition(b".")[2], json.loads(one.data)["client"]) for one in events]
+        equal([(what, who["kind"], who["name"]) for what, who in told],
+              [(b"CONNECT", "Leafnode", "spoke"), (b"DISCONNECT", "Leafnode", "spoke")])
 
 
 def test_a_loop():

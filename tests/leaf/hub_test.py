@@ -155,7 +155,9 @@ def test_order():
 
 
 def leaf(server, name):
-    return next(link for link in server.json("/leafz?subs=1")["leafs"] if link["name"] == name)
+    # Older servers give neither name nor role.
+    links = ({"name": name, "is_spoke": True, **link} for link in server.json("/leafz?subs=1")["leafs"])
+    return next(link for link in links if link["name"] == name)
 
 
 def test_interest_ends():

@@ -11,6 +11,7 @@ from tests.support.server_process import (
     Skipped,
     attempts,
     genuine_server,
+    genuine_version,
 )
 
 PIPIT = str(Path(sys.argv[1]).resolve())
@@ -27,6 +28,8 @@ SPOKE = """
 listen: "127.0.0.1:-1", http: "127.0.0.1:-1", server_name: spoke, reactors: REACTORS
 leafnodes { reconnect: "100ms", remotes [ { url: "nats://app:app@127.0.0.1:PORT" MORE } ] }
 """
+# Older hubs advertise addresses that lead past the line.
+BY_THE_LINE = ", ignore_discovered_servers: true"
 JOINED = r"Leafnode connection created for account: (\S+) "
 
 
@@ -47,6 +50,11 @@ leafnodes { remotes [ { url: "nats://app:app@127.0.0.1:PORT" MORE } ] }
 """
 
 
+def is_older(minor):
+    """Whether the genuine server is older than 2.`minor`."""
+    return not genuine_server() or int(genuine_version().split(".")[1]) < minor
+
+
 def leaf_port(hub):
     return int(hub.wait_log(r"Listening for leafnode connections on \S*:(\d+)")[1])
 
@@ -56,11 +64,11 @@ def spoke_config(port, more="", reactors=2):
 
 
 @contextlib.contextmanager
-def alone(hub=HUB):
-    """A genuine hub, and a line that leads to it."""
+def alone(hub=HUB, **slow):
+    """A genuine hub, and a line that leads to it. `slow`: see Line."""
     if not genuine_server():
         raise Skipped("there is no nats-server")
-    with ServerProcess(genuine_server(), config=hub) as far, Line(leaf_port(far)) as line:
+    with ServerProcess(genuine_server(), config=hub) as far, Line(leaf_port(far), **slow) as line:
         yield far, line
 
 

@@ -11,11 +11,17 @@ test('leaf node', python, args: [files('spoke_test.py'), pipit], env: python_env
   protocol: 'tap', timeout: 120)
 test('leaf node by its settings', python, args: [files('remotes_test.py'), pipit], env: python_env,
   suite: 'genuine', protocol: 'tap', timeout: 120)
+test('ways to a hub', python, args: [files('ways_test.py'), pipit], env: python_env, suite: 'genuine',
+  protocol: 'tap', timeout: 240)
 if get_option('jetstream')
   test('order of an outbox', executable('outbox_window_tests', 'outbox_window_test.cc',
       include_directories: build_root, dependencies: [server, test_main], override_options: light),
     suite: ['fast', 'unit'])
   test('streams over a leaf link', python, args: [files('external_test.py'), pipit], env: python_env,
+    suite: 'genuine', protocol: 'tap', timeout: 240)
+  test('outbox over kills and power cuts', python, args: [files('outbox_once_test.py'), pipit], env: python_env,
+    suite: 'genuine', protocol: 'tap', timeout: 400)
+  test('leaf node on a slow line', python, args: [files('slow_line_test.py'), pipit], env: python_env,
     suite: 'genuine', protocol: 'tap', timeout: 240)
   test('outbox', python, args: [files('outbox_test.py'), pipit], env: python_env, suite: 'genuine',
     protocol: 'tap', timeout: 240)

@@ -1,36 +1,88 @@
 #!/usr/bin/env python3
-"""Proves that an outbox brings every message to a stream of a genuine hub, once and in order, whatever happens to the line,
-the hub and the edge meanwhile.
+"""Proves that an outbox brings every message to a stream of a genuine hub, in order, and says what keeps it from
+that. outbox_once_test.py has outages in which messages could be doubled.
 
     outbox_test.py PIPIT [CASE]     genuine: $NATS_SERVER, else nats-server on the PATH
 """
 
+import base64
 import contextlib
 import json
-import shutil
 import signal
-import time
 
-from tests.leaf.external_test import JETSTREAM, add_stream, api, numbers, wait_messages
-from tests.leaf.joined import HUB, JOINED, PIPIT, alone, cases, leaf_port, meet, spoke_config
+from tests.leaf.external_test import JETSTREAM, JETSTREAM_HUB, add_stream, api, numbers, stored, wait_messages
+from tests.leaf.joined import BY_THE_LINE, JOINED, PIPIT, alone, cases, leaf_port, meet, spoke_config
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import ServerProcess, attempts, equal, tap
+from tests.support.nkeys import ACCOUNT_LIMITS, Key, account_jwt, jwt, user_jwt
+from tests.support.server_process import ServerProcess, attempts, check, equal, tap
 
 OUTBOX = ', outbox { subjects: ["telemetry.>"], max_bytes: 100M, max_age: "24h" }'
+READY = "Outbox 'OUTBOX': ready"
+
+
+def edge_config(line, outbox=OUTBOX):
+    return spoke_config(line.port, outbox + BY_THE_LINE) + JETSTREAM.replace("DOMAIN", "edge")
 
 
 @contextlib.contextmanager
-def edge(outbox=OUTBOX, **stream):
-    """A genuine hub with a stream for telemetry, and a Pipit with an outbox for it."""
-    hub = HUB.replace("APP {", "APP { jetstream: enabled,") + JETSTREAM.replace("DOMAIN", "hub")
-    with alone(hub) as (far, line):
-        config = spoke_config(line.port, outbox) + JETSTREAM.replace("DOMAIN", "edge")
-        with ServerProcess(PIPIT, config=config) as near:
+def edge(outbox=OUTBOX, rights=None, rate=0, **stream):
+    """A genuine hub with a stream for telemetry, and a Pipit with an outbox for it. `rights`: of the edge at the hub."""
+    user = "{ user: edge, password: edge" + (f", permissions: {{ {rights} }} }}" if rights else " }")
+    with alone(JETSTREAM_HUB.replace("password: app }", "password: app }, " + user), rate=rate) as (far, line):
+        there = NatsClient(far.ready().port())
+        add_stream(there, "telemetry", **{"subjects": ["telemetry.>"], **stream})
+        with ServerProcess(PIPIT, config=edge_config(line, outbox).replace("app:app", "edge:edge")) as near:
             near.wait_log(JOINED)
-            there = NatsClient(far.port())
-            add_stream(there, "telemetry", **{"subjects": ["telemetry.>"], **stream})
-            near.wait_log("Outbox 'OUTBOX': ready")
+            near.wait_log(READY)
             yield near, far, NatsClient(near.port()), there, line
+
+
+def state(server):
+    return server.json("/leafz")["outboxes"][0]
+
+
+def cut(near, line):
+    line.cut()
+    for _ in attempts():
+        if near.json("/leafz")["leafnodes"] == 0:
+            return
+    raise AssertionError("the link stays")
+
+
+def kill(server):
+    server.process.kill()
+    server.process.wait()
+
+
+def start(server):
+    """Returns a client."""
+    server.launch()
+    server.wait_log(READY)
+    return NatsClient(server.port())
+
+
+def backlog(client, first, count, subjects=("telemetry.a",)):
+    """As store(), but with one acknowledgement. The subjects take turns."""
+    frames = (client.frame(subjects[n % len(subjects)], b"%d" % n) for n in range(first, first + count - 1))
+    client.send(b"".join(frames))
+    last = first + count - 1
+    equal(json.loads(client.request(subjects[last % len(subjects)], b"%d" % last).data)["stream"], "OUTBOX")
+    return last + 1
+
+
+def watch(server):
+    """A client that gets the events of outboxes."""
+    client = NatsClient(server.port())
+    client.subscribe("$JS.EVENT.ADVISORY.OUTBOX.>")
+    client.flush()
+    return client
+
+
+def event(client):
+    message = client.next()
+    told = json.loads(message.data)
+    equal(message.subject.decode(), f"$JS.EVENT.ADVISORY.OUTBOX.{told['event']}.OUTBOX")
+    return told["event"]
 
 
 def store(client, first, count, subject="telemetry.a"):
@@ -55,27 +107,25 @@ def reload(server, config):
     server.send(signal.SIGHUP)
 
 
-def wait_empty(client):
+def wait_empty(client, but=0):
     for _ in attempts():
         left = api(client, "STREAM.INFO.OUTBOX")["state"]["messages"]
-        if left == 0:
+        if left == but:
             return
-    equal(left, 0)
+    equal(left, but)
 
 
 def test_an_outage_of_the_hub():
     with edge() as (near, far, here, there, line):
         done = store(here, 0, 10)
-        wait_messages(there, "telemetry", done)
-        there.close()
-        far.process.kill()
-        far.process.wait()
+        wait_empty(here)
+        far.stop()
         near.wait_log("Leafnode connection closed")
         done = store(here, done, 1000)
         equal(api(here, "STREAM.INFO.OUTBOX")["state"]["messages"], 1000)
         far.launch()
         line.target = leaf_port(far)
-        there = NatsClient(far.port())
+        there = NatsClient(far.ready().port())
         wait_messages(there, "telemetry", done)
         wait_empty(here)
         equal(numbers(there, "telemetry"), list(range(done)))
@@ -101,75 +151,169 @@ def test_live_subscribers():
         equal(wait_messages(there, "telemetry", 2)["state"]["messages"], 2)
 
 
-def test_a_hub_without_a_stream():
-    with edge(subjects=["other"]) as (near, _, here, there, __):
+def test_a_publish_right_after_the_first_start():
+    with alone(JETSTREAM_HUB) as (_, line), ServerProcess(PIPIT, config=edge_config(line)) as near:
+        store(NatsClient(near.port()), 0, 1)
+
+
+def test_operator_mode():
+    """The outbox does not wait for a client of its account."""
+    operator, system, account, user = Key("O", 1), Key("A", 2), Key("A", 3), Key("U", 4)
+    limits = {"limits": {**ACCOUNT_LIMITS, "mem_storage": -1, "disk_storage": -1, "streams": -1, "consumer": -1}}
+    trust = f"""
+    operator: {jwt("operator", operator, operator.public, {"system_account": system.public})}
+    resolver: MEMORY
+    resolver_preload {{
+      {system.public}: {account_jwt(operator, system)}
+      {account.public}: {account_jwt(operator, account, limits)}
+    }}
+    """
+    with alone(JETSTREAM_HUB) as (far, line):
+        there = NatsClient(far.ready().port())
+        add_stream(there, "telemetry", subjects=["telemetry.>"])
+        line.cut()
+        with ServerProcess(PIPIT, config=edge_config(line, f"{OUTBOX}, account: {account.public}") + trust) as near:
+            store(NatsClient(near.port(), jwt=user_jwt(account, user, {"bearer_token": True})), 0, 3)
+            kill(near)
+            near.launch()
+            line.heal()
+            wait_messages(there, "telemetry", 3)
+
+
+def test_a_subject_without_a_stream():
+    """More of its messages wait than the outbox reads ahead. Others pass, and it keeps its order."""
+    with edge(subjects=["telemetry.a"]) as (near, _, here, there, __):
+        events = watch(near)
+        done = backlog(here, 0, 9000, ["telemetry.b"])
+        store(here, 0, 5)
+        wait_messages(there, "telemetry", 5)
+        near.wait_log("the hub has no stream for the subject telemetry.b")
+        equal(event(events), "NO_STREAM")
+        add_stream(there, "late", subjects=["telemetry.b"])
+        done = store(here, done, 10, "telemetry.b")
+        wait_empty(here)
+        equal([numbers(there, "late"), numbers(there, "telemetry")], [list(range(done)), list(range(5))])
+        equal([state(near)["repeated"], state(near)["deleted"]], [0, 0])
+
+
+def test_a_subject_with_a_subscriber_and_no_stream():
+    with edge(subjects=["telemetry.a"]) as (near, far, here, there, __):
+        listener = NatsClient(far.port())
+        listener.subscribe("telemetry.b")
+        meet(listener, here)
+        store(here, 0, 3, "telemetry.b")
         store(here, 0, 3)
-        near.wait_log("the hub has no stream for the subject telemetry.a")
-        add_stream(there, "late", subjects=["telemetry.*"])
-        wait_messages(there, "late", 3)
+        near.wait_log("the hub has no stream for the subject telemetry.b")
+        wait_messages(there, "telemetry", 3)
+        add_stream(there, "late", subjects=["telemetry.b"])
+        wait_empty(here)
         equal(numbers(there, "late"), [0, 1, 2])
 
 
-def test_what_the_hub_has_is_not_sent_again():
-    """The hub forgets ids after 100 ms, and its acknowledgements are lost with the line."""
-    with edge(duplicate_window=100_000_000) as (near, _, here, there, line):
-        done = store(here, 0, 5)
-        wait_messages(there, "telemetry", done)
-        wait_empty(here)
-        for number in (1, 2, 3):
-            for subject in ("telemetry.a", "telemetry.b"):
-                for _ in range(200):
-                    here.publish(subject, b"%d" % done)
-                    done += 1
-            line.cut()
-            near.wait_log("Leafnode connection closed", number)
-            time.sleep(0.2)
+def test_two_streams_at_the_hub():
+    """Messages are not sent again and again, also if the edge may not list the streams."""
+    for rights in (None, 'publish: ["telemetry.>"]'):
+        with edge(rights=rights, subjects=["telemetry.a"]) as (near, _, here, there, line):
+            add_stream(there, "b", subjects=["telemetry.b"])
+            cut(near, line)
+            done = backlog(here, 0, 2000, ["telemetry.a", "telemetry.b"])
             line.heal()
-            near.wait_log(JOINED, number + 1)
-            wait_messages(there, "telemetry", done)
             wait_empty(here)
-        equal(numbers(there, "telemetry"), list(range(done)))
+            equal([numbers(there, "telemetry"), numbers(there, "b")], [list(range(0, done, 2)), list(range(1, done, 2))])
+            sent = near.json("/leafz")["leafs"][0]["out_msgs"]
+            check(sent < 4 * done, sent, "messages were sent")
 
 
-def test_the_edge_is_killed():
-    with edge(duplicate_window=100_000_000) as (near, _, here, there, __):
+def test_two_edges_on_one_stream():
+    """Subscribers at the hub get each message once. The line is slow, so that it mixes what the edges send."""
+    with (
+        edge(rate=64_000) as (_, far, here, there, line),
+        ServerProcess(PIPIT, config=edge_config(line).replace("name: spoke", "name: second")) as second,
+    ):
+        edges = {"telemetry.a": here, "telemetry.b": NatsClient(second.port())}
+        listener = NatsClient(far.port())
+        listener.subscribe("telemetry.>")
+        listener.flush()
         done = 0
-        for _ in range(4):
-            done = store(here, done, 300)
-            near.process.kill()
-            near.process.wait()
-            time.sleep(0.2)
-            near.launch()
-            near.wait_log("Outbox 'OUTBOX': ready")
-            here = NatsClient(near.port())
-        wait_messages(there, "telemetry", done)
+        for subject, client in 2 * [*edges.items()]:
+            done = store(client, done, 1, subject)
+            wait_empty(client)
+        for _ in range(5):
+            for subject, client in edges.items():
+                client.send(b"".join(client.frame(subject, b"%1000d" % n) for n in range(done, done + 20)))
+                done += 20
+            wait_messages(there, "telemetry", done)
+        listener.flush()
+        equal(sorted(int(message.data) for message in listener.kept), list(range(done)))
+
+
+def test_a_subscriber_that_replies():
+    """Its replies are no answers of a stream."""
+    with edge(subjects=["other"]) as (near, far, here, there, __):
+        service = NatsClient(far.port())
+        service.subscribe("telemetry.>")
+        meet(service, here)
+        store(here, 0, 1)
+        question = service.next()
+        for reply in (b"ok", b"", b'{"error":{"code":400,"description":"no"}}', b'{"stream":"mine"}'):
+            service.publish(question.reply, reply)
+        meet(here, service)
+        add_stream(there, "late", subjects=["telemetry.>"])
+        wait_messages(there, "late", 1)
+        equal(state(near)["refused"], 0)
+
+
+def test_deny_imports_lets_answers_pass():
+    with edge(OUTBOX + ', deny_imports: [">"]') as (near, _, here, there, __):
+        here.subscribe("_INBOX.of.a.client", 9)
+        store(here, 0, 3)
         wait_empty(here)
-        equal(numbers(there, "telemetry"), list(range(done)))
+        equal([numbers(there, "telemetry"), there.request("_INBOX.of.a.client").status], [[0, 1, 2], b"503"])
+        equal(state(near)["repeated"], 0)
 
 
-def test_a_power_cut_at_the_edge():
-    """The hub has all messages, but that they were removed was not on the disk yet. They are looked up, not sent again."""
-    with edge(duplicate_window=100_000_000) as (near, _, here, there, line):
-        done = 0
-        for subject in ("telemetry.a", "telemetry.b"):
-            line.cut()
-            near.wait_log("Leafnode connection closed")
-            done = store(here, done, 300, subject)
-            shutil.copytree(near.folder / "js", near.folder / "kept")
+def test_a_hub_that_may_not_answer():
+    with edge(rights='subscribe: ["meet.>"]') as (near, _, here, there, __):
+        store(here, 0, 3)
+        near.wait_log(r"needs the right to subscribe to _INBOX\.>")
+        meet(there, here)
+        equal([numbers(there, "telemetry"), "_INBOX" in state(near)["error"]], [[], True])
+
+
+def test_subjects_that_are_denied():
+    more = OUTBOX + ', deny_exports: ["telemetry.secret"]'
+    with edge(more, rights='publish: { deny: ["telemetry.forbidden"] }') as (near, _, here, there, __):
+        events = watch(near)
+        for number, subject in enumerate(("telemetry.secret", "telemetry.forbidden", "telemetry.a")):
+            store(here, number, 1, subject)
+        wait_messages(there, "telemetry", 1)
+        equal([numbers(there, "telemetry"), event(events), event(events)], [[2], "DENIED", "DENIED"])
+        near.wait_log("deny_exports of the remote does not allow to send telemetry.secret")
+        near.wait_log("the hub does not allow to publish to telemetry.forbidden")
+
+
+def test_messages_of_the_largest_size():
+    """They have no room for the headers of the outbox."""
+    for size, stream in ((1 << 20, {}), (1000, {"max_msg_size": 1000})):
+        with edge(**stream) as (near, _, here, there, line):
+            cut(near, line)
+            payloads = [b"1", b"x" * size, b"y" * (size - 20), b"4"]
+            for payload in payloads:
+                equal(json.loads(here.request("telemetry.a", payload).data)["stream"], "OUTBOX")
             line.heal()
-            wait_messages(there, "telemetry", done)
             wait_empty(here)
-            near.process.kill()
-            near.process.wait()
-            shutil.rmtree(near.folder / "js")
-            (near.folder / "kept").rename(near.folder / "js")
-            near.launch()
-            near.wait_log("Outbox 'OUTBOX': ready")
-            here = NatsClient(near.port())
-            done = store(here, done, 10, subject)
-            wait_messages(there, "telemetry", done)
-            wait_empty(here)
-        equal(numbers(there, "telemetry"), list(range(done)))
+            equal([base64.b64decode(one["data"]) for one in stored(there, "telemetry")] == payloads, True)
+
+
+def test_a_full_stream_at_the_hub():
+    with edge(max_msgs=10, discard="new") as (near, _, here, there, __):
+        events = watch(near)
+        store(here, 0, 100)
+        equal(event(events), "HUB_FULL")
+        near.wait_log("the hub cannot store messages now: maximum messages exceeded")
+        api(there, "STREAM.UPDATE.telemetry", {"name": "telemetry", "subjects": ["telemetry.>"]})
+        wait_empty(here)
+        equal(numbers(there, "telemetry"), list(range(100)))
 
 
 def test_two_hubs():
@@ -188,68 +332,96 @@ def test_two_hubs():
 
 
 def test_a_message_that_the_hub_refuses():
-    """It stays, and others pass."""
-    with edge(max_msg_size=100) as (near, _, here, there, __):
+    """It stays, and others pass. A restart neither takes it for stored, nor those behind it for deleted."""
+    with edge(max_msg_size=1000) as (near, _, here, there, __):
+        events = watch(near)
         store(here, 0, 2)
-        here.request("telemetry.a", b"x" * 200)
-        store(here, 2, 2)
-        wait_messages(there, "telemetry", 4)
-        equal(numbers(there, "telemetry"), [0, 1, 2, 3])
+        here.request("telemetry.a", b" " * 2000 + b"2")
+        store(here, 3, 20)
+        wait_messages(there, "telemetry", 22)
         near.wait_log("the hub refuses message 3 on telemetry.a, .*: message size exceeds maximum allowed")
-        equal(api(here, "STREAM.INFO.OUTBOX")["state"]["messages"], 1)
-        told = near.json("/leafz")["outboxes"][0]
-        equal([told["sent"], told["refused"], told["deleted"]], [4, 1, 0])
+        wait_empty(here, 1)
+        equal([event(events), state(near)["sent"], state(near)["refused"]], ["REFUSED", 22, 1])
+        near.stop()
+        here = start(near)
+        store(here, 23, 1)
+        wait_messages(there, "telemetry", 23)
+        wait_empty(here, 1)
+        equal([state(near)["refused"], state(near)["deleted"]], [1, 0])
+        near.stop()
+        api(there, "STREAM.UPDATE.telemetry", {"name": "telemetry", "subjects": ["telemetry.>"]})
+        wait_empty(start(near))
+        equal(numbers(there, "telemetry"), [0, 1, *range(3, 24), 2])
 
 
 def test_a_full_outbox():
-    with edge(OUTBOX.replace("100M", "20K")) as (near, _, here, there, line):
-        here.subscribe("$JS.EVENT.ADVISORY.OUTBOX.DELETED.OUTBOX", 5)
-        done = store(here, 0, 10)
-        wait_messages(there, "telemetry", 10)
-        line.cut()
-        near.wait_log("Leafnode connection closed")
-        here.send(b"UNSUB 5\r\n")
-        done = store(here, done, 3000)
-        near.wait_log("the oldest are deleted|of the oldest messages were deleted")
-        line.heal()
-        wait_empty(here)
-        # What the outbox had read before it noticed the cut arrives too; between that and the newest there is a gap.
-        left = numbers(there, "telemetry")[10:]
-        equal((left, left[-1]), (sorted(set(left)), done - 1))
-        for _ in attempts():
-            if near.json("/leafz")["outboxes"][0]["deleted"] == 3000 - len(left):
-                break
-        equal(near.json("/leafz")["outboxes"][0]["deleted"], 3000 - len(left))
+    for starts_offline in (False, True):
+        with edge(OUTBOX.replace("100M", "20K")) as (near, _, here, there, line):
+            done = store(here, 0, 10)
+            wait_empty(here)
+            cut(near, line)
+            if starts_offline:
+                near.stop()
+                here = start(near)
+            events = watch(near)
+            done = backlog(here, done, 2000)
+            near.wait_log("the oldest are deleted")
+            equal(event(events), "DELETED")
+            line.heal()
+            wait_empty(here)
+            left = numbers(there, "telemetry")[10:]
+            equal((left, left[-1]), (sorted(set(left)), done - 1))
+            for _ in attempts():
+                if state(near)["deleted"] == 2000 - len(left):
+                    break
+            equal(state(near)["deleted"], 2000 - len(left))
+
+
+def test_an_outbox_that_is_removed_before_a_start():
+    for left in (0, 3):
+        with edge() as (near, _, here, there, line):
+            cut(near, line)
+            store(here, 0, left)
+            near.stop()
+            near.config.write_text(edge_config(line, "").replace("@DIR@", str(near.folder)))
+            near.launch()
+            here = NatsClient(near.port())
+            equal(here.request("telemetry.a").status, b"503")
+            equal(api(here, "STREAM.NAMES")["streams"] or [], ["OUTBOX"] if left else [])
+            if left:
+                near.wait_log("is not configured any more. 3 messages stay in its stream")
+            line.heal()
+            meet(there, here)
+            equal(json.loads(here.request("telemetry.a").data)["stream"], "telemetry")
 
 
 def test_reloads():
     with edge() as (near, _, here, there, line):
         done = store(here, 0, 10)
-        wait_messages(there, "telemetry", 10)
+        wait_empty(here)
         line.cut()
         near.wait_log("Leafnode connection closed")
         done = store(here, done, 100)
-        js = JETSTREAM.replace("DOMAIN", "edge")
         # Other limits, and another subject: what waits stays.
-        reload(near, spoke_config(line.port, OUTBOX.replace('"telemetry.>"', '"telemetry.>", "more"')) + js)
-        near.wait_log("Outbox 'OUTBOX': ready", 2)
+        reload(near, edge_config(line, OUTBOX.replace('"telemetry.>"', '"telemetry.>", "more"')))
+        near.wait_log(READY, 2)
         equal(json.loads(here.request("more").data)["stream"], "OUTBOX")
         # Without the outbox its messages stay in the stream, which takes no more.
-        reload(near, spoke_config(line.port) + js)
+        reload(near, edge_config(line, ""))
         near.wait_log("101 messages stay in its stream")
         for _ in attempts():
             if api(here, "STREAM.INFO.OUTBOX")["config"]["subjects"] == ["retired.OUTBOX"]:
                 break
         equal(here.request("telemetry.a").status, b"503")
-        reload(near, spoke_config(line.port, OUTBOX) + js)
-        near.wait_log("Outbox 'OUTBOX': ready", 3)
+        reload(near, edge_config(line))
+        near.wait_log(READY, 3)
         done = store(here, done, 10)
         line.heal()
         wait_messages(there, "telemetry", done)
         equal(numbers(there, "telemetry"), list(range(done)))
         # The hub has no stream for the other subject, which holds up nobody.
-        equal(api(here, "STREAM.INFO.OUTBOX")["state"]["messages"], 1)
+        wait_empty(here, 1)
 
 
 if __name__ == "__main__":
-    tap(cases(globals()), at_once=3)
+    tap(cases(globals()), at_once=4)

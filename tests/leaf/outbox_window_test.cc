@@ -1,4 +1,5 @@
-// The order of an outbox, against a hub that loses messages, has other publishers, and does not always answer.
+// The order of an outbox, against a hub that loses messages, has other publishers, and does not always answer; and what
+// the newest message of a subject tells.
 #include "server/leaf/outbox_window.h"
 
 #include <doctest/doctest.h>
@@ -11,21 +12,19 @@
 #include <string>
 #include <vector>
 
+#include "protocol/header_edit.h"
+#include "server/leaf/outbox_marks.h"
+
 namespace pipit {
 namespace {
 
+constexpr int64_t kSecond = 1'000'000'000;
+
 // A stream as nats-server has it: it checks the id of the last message, and knows the ids that it has.
-struct HubModel {
-  struct Sent {
-    uint64_t seq;
-    uint32_t attempt;
-    std::string id, subject, behind;
-    bool is_silent = false;
-  };
+struct StreamModel {
   struct Stored {
     std::string id, subject;
   };
-  std::deque<Sent> on_way;
   std::vector<Stored> stored;
   std::set<std::string> ids;
 
@@ -33,166 +32,228 @@ struct HubModel {
 };
 
 struct OutboxRun {
+  struct Sent {
+    uint64_t seq;
+    uint32_t attempt;
+    std::string id, subject, behind;
+    bool is_silent = false;
+  };
   std::mt19937_64 random;
-  OutboxWindow window;
-  HubModel hub;
-  uint64_t next = 1, total;
+  HubStreams streams;
+  OutboxWindow window{streams};
+  std::deque<Sent> on_way;
+  std::map<std::string, StreamModel> hub;
+  uint64_t next = 1, total, sends = 0;
   size_t subjects;
-  int64_t now = 1'000'000'000;
+  bool loses = false, answers = true, has_others = false, has_two_streams = false;
+  int64_t now = kSecond;
 
-  OutboxRun(uint64_t seed, uint64_t count, size_t many) : random(seed), total(count), subjects(many) {}
+  OutboxRun(uint64_t seed, uint64_t count, size_t many)
+      : random(seed), total(count), subjects(many) {}
   bool chance(int percent) { return static_cast<int>(random() % 100) < percent; }
+  std::string stream_of(const std::string& subject) const {
+    return has_two_streams && subject == "s.1" ? "second" : "first";
+  }
 
   void fill() {
-    while (next <= total && window.count() < 40) {
-      OutboxMessage message;
-      message.seq = next;
-      message.id = "edge-" + std::to_string(next);
-      message.subject = "s." + std::to_string(random() % subjects);
-      ++next;
-      window.add(std::move(message), false);
-    }
+    for (; next <= total && window.count() < 40; ++next)
+      window.add({.seq = next,
+                  .subject = "s." + std::to_string(random() % subjects),
+                  .id = "edge-" + std::to_string(next)},
+                 false, now);
   }
   void send() {
     std::string behind;
     while (window.on_way() < 20) {
-      OutboxWindow::Entry* const entry = window.next(behind);
+      OutboxWindow::Entry* const entry = window.next(behind, now);
       if (entry == nullptr) return;
-      const bool is_silent = !window.needs_answer(*entry, window.on_way() == 19);
-      hub.on_way.push_back({entry->message.seq, entry->attempt + 1, entry->message.id,
-                            entry->message.subject, behind, is_silent});
+      const bool is_silent = window.on_way() < 19 && window.follower() != nullptr;
+      on_way.push_back({entry->message.seq, entry->attempt + 1, entry->message.id,
+                        entry->message.subject, behind, is_silent});
       window.sent(*entry, now, is_silent);
+      ++sends;
     }
   }
-  void hub_takes(bool loses, bool answers, bool has_others) {
-    if (has_others && chance(10)) hub.stored.push_back({"other-" + std::to_string(now), "s.0"});
-    if (hub.on_way.empty()) return;
-    const HubModel::Sent sent = hub.on_way.front();
-    hub.on_way.pop_front();
+  void hub_takes() {
+    if (has_others && chance(10))
+      hub["first"].stored.push_back({"other-" + std::to_string(now), "s.0"});
+    if (on_way.empty()) return;
+    const Sent sent = on_way.front();
+    on_way.pop_front();
     if (loses && chance(10)) return;
-    const bool is_new = !hub.ids.contains(sent.id);
-    if (!sent.behind.empty() && sent.behind != hub.last_id() && is_new) {
-      if (!sent.is_silent && (answers || chance(95))) window.refused_behind(sent.seq, sent.attempt, hub.last_id(), now);
+    StreamModel& stream = hub[stream_of(sent.subject)];
+    OutboxWindow::Answer answer{sent.seq, sent.attempt,
+                                streams.number_by_name(stream_of(sent.subject))};
+    const bool is_answered = !sent.is_silent && (answers || chance(95));
+    if (!sent.behind.empty() && sent.behind != stream.last_id()) {
+      if (is_answered)
+        window.refused_behind(answer, stream.last_id(), stream.last_id().starts_with("edge-"), now);
       return;
     }
-    if (hub.ids.insert(sent.id).second) hub.stored.push_back({sent.id, sent.subject});
+    // Its window for duplicates is over at once, so a message that is sent again without a lookup is doubled.
+    stream.ids.insert(sent.id);
+    stream.stored.push_back({sent.id, sent.subject});
+    answer.hub_seq = stream.stored.size();
     std::vector<OutboxMessage> taken;
-    if (!sent.is_silent && (answers || chance(95)))
-      window.stored(sent.seq, sent.attempt, is_new, taken);
+    if (is_answered) window.stored(answer, now, taken);
   }
   // As a connection that comes back.
   void look_up() {
-    hub.on_way.clear();
+    on_way.clear();
     window.doubt();
-    std::map<uint64_t, std::string> doubtful;
-    for (const OutboxMessage* const message : window.doubtful())
-      doubtful[message->seq] = message->id;
-    for (const auto& [seq, id] : doubtful) {
+    std::vector<uint64_t> doubtful;
+    for (const OutboxWindow::Entry* const entry : window.all())
+      if (entry->state == OutboxWindow::Entry::State::doubtful)
+        doubtful.push_back(entry->message.seq);
+    for (const uint64_t seq : doubtful) {
+      OutboxWindow::Entry& entry = *window.find(seq);
       OutboxMessage taken;
-      if (hub.ids.contains(id))
+      if (hub[stream_of(entry.message.subject)].ids.contains(entry.message.id))
         window.take(seq, true, taken);
       else
-        window.send_again(seq);
+        window.send_again(entry);
     }
   }
-  void finish(bool loses, bool answers, bool has_others) {
+  void finish(int64_t step_ns = kSecond) {
     for (int step = 0; step < 200'000 && (next <= total || window.count() > 0); ++step) {
-      now += 1'000'000'000;
-      window.look_at_clock(now);
       fill();
+      now += step_ns;
       send();
-      for (int i = 0; i < 5; ++i) hub_takes(loses, answers, has_others);
-      if (hub.on_way.empty() && (window.on_way() > 0 || window.has_doubts())) look_up();
-      if (chance(1)) look_up();
+      for (int i = 0; i < 5; ++i) hub_takes();
+      if (on_way.empty() && (window.on_way() > 0 || window.has_doubts())) look_up();
+      if (loses && chance(1)) look_up();
     }
     REQUIRE(window.count() == 0);
     REQUIRE(window.bytes() == 0);
   }
-  std::vector<uint64_t> own(const std::string& subject = {}) const {
+  std::vector<uint64_t> own(const std::string& stream, const std::string& subject = {}) {
     std::vector<uint64_t> all;
-    for (const HubModel::Stored& stored : hub.stored)
+    for (const StreamModel::Stored& stored : hub[stream].stored)
       if (stored.id.starts_with("edge-") && (subject.empty() || stored.subject == subject))
         all.push_back(std::stoull(stored.id.substr(5)));
     return all;
   }
 };
 
+OutboxMessage marked(const OutboxMarks& marks, uint64_t seq, uint64_t time_ms = 1000) {
+  OutboxMessage message{.seq = seq, .time_ms = time_ms, .subject = "a"};
+  message.id = marks.id_of(message);
+  return message;
+}
+
+// The marks of another process, which has asked a hub whose newest message is this one.
+OutboxMarks after_lookup(const OutboxMarks& marks, const OutboxMessage& newest) {
+  std::string headers;
+  proto::append_header(headers, "Nats-Msg-Id", newest.id);
+  if (const std::string mark = marks.header_of(newest); !mark.empty())
+    proto::append_header(headers, OutboxMarks::kHeader, mark);
+  OutboxMarks next("edge");
+  next.learn("a", headers, true);
+  return next;
+}
+
+using Verdict = OutboxMarks::Verdict;
+
 }  // namespace
 
 TEST_CASE("a hub that loses some of several messages gets all once and in order") {
   for (uint64_t seed = 0; seed < 50; ++seed) {
     OutboxRun run(seed, 500, 3);
-    run.finish(seed % 2 == 1, seed % 3 == 0, false);
-    const std::vector<uint64_t> own = run.own();
-    REQUIRE(own.size() == 500);
-    REQUIRE(std::ranges::is_sorted(own));
+    run.loses = seed % 2 == 1;
+    run.answers = seed % 3 == 0;
+    run.finish();
+    REQUIRE(run.own("first").size() == 500);
+    REQUIRE(std::ranges::is_sorted(run.own("first")));
   }
 }
 
 TEST_CASE("beside other publishers each subject keeps its order") {
   for (uint64_t seed = 0; seed < 50; ++seed) {
     OutboxRun run(seed, 500, 4);
-    run.finish(seed % 2 == 1, seed % 3 == 0, true);
-    REQUIRE(run.own().size() == 500);
+    run.loses = seed % 2 == 1;
+    run.answers = seed % 3 == 0;
+    run.has_others = true;
+    run.finish();
+    REQUIRE(run.own("first").size() == 500);
     for (size_t subject = 0; subject < 4; ++subject)
-      REQUIRE(std::ranges::is_sorted(run.own("s." + std::to_string(subject))));
+      REQUIRE(std::ranges::is_sorted(run.own("first", "s." + std::to_string(subject))));
   }
 }
 
-TEST_CASE("many are on their way at a time") {
+TEST_CASE("beside other publishers nothing is sent twice as long as the outbox keeps up") {
+  OutboxRun run(1, 500, 4);
+  run.has_others = true;
+  run.finish(kSecond / 1000);
+  CHECK(run.sends == 500);
+}
+
+TEST_CASE("two streams of the hub take turns") {
+  for (uint64_t seed = 0; seed < 20; ++seed) {
+    OutboxRun run(seed, 500, 3);
+    run.has_two_streams = true;
+    run.loses = seed % 2 == 1;
+    for (const char* const name : {"first", "second"}) run.hub[name].stored = {{"edge-0", "s.0"}};
+    if (seed % 4 < 2) run.streams.set({{"first", {"s.0", "s.2"}}, {"second", {"s.1"}}});
+    run.finish();
+    REQUIRE(run.own("first").size() + run.own("second").size() == 502);
+    REQUIRE(std::ranges::is_sorted(run.own("first")));
+    REQUIRE(std::ranges::is_sorted(run.own("second")));
+    if (!run.loses) CHECK(run.sends <= 560);
+  }
+}
+
+TEST_CASE("many are on their way at a time once they have waited") {
   OutboxRun run(1, 100, 1);
   run.fill();
   run.send();
+  CHECK(run.window.on_way() == 1);
+  run.now += kSecond;
+  run.send();
   CHECK(run.window.on_way() == 20);
-  CHECK(run.hub.on_way[0].behind.empty());
-  CHECK(run.hub.on_way[1].behind == "edge-1");
-}
-
-TEST_CASE("a subject without a stream holds up no other, and keeps its order") {
-  OutboxWindow window;
-  const auto add = [&](uint64_t seq, const char* subject) {
-    OutboxMessage message;
-    message.seq = seq;
-    message.id = std::to_string(seq);
-    message.subject = subject;
-    window.add(std::move(message), false);
-  };
-  std::string behind;
-  const auto next = [&] {
-    OutboxWindow::Entry* const entry = window.next(behind);
-    if (entry == nullptr) return uint64_t{0};
-    window.sent(*entry, 1);
-    return entry->message.seq;
-  };
-  add(1, "a");
-  add(2, "b");
-  add(3, "a");
-  window.park("a");
-  add(4, "a");
-  CHECK(next() == 2);
-  CHECK(next() == 0);
-  window.release();
-  CHECK(next() == 1);
-  CHECK(next() == 3);
-  CHECK(next() == 4);
+  CHECK(run.on_way[0].behind.empty());
+  CHECK(run.on_way[1].behind == "edge-1");
 }
 
 TEST_CASE("a message that comes again takes its old place") {
-  OutboxWindow window;
-  for (const uint64_t seq : {2U, 3U, 1U, 3U}) {
-    OutboxMessage message;
-    message.seq = seq;
-    message.id = std::to_string(seq);
-    window.add(std::move(message), false);
-  }
+  HubStreams streams;
+  OutboxWindow window(streams);
+  for (const uint64_t seq : {2U, 3U, 1U, 3U})
+    window.add({.seq = seq, .id = std::to_string(seq)}, false, 0);
   std::string behind;
   for (const uint64_t seq : {1U, 2U, 3U}) {
-    OutboxWindow::Entry* const entry = window.next(behind);
+    OutboxWindow::Entry* const entry = window.next(behind, kSecond);
     REQUIRE(entry != nullptr);
     CHECK(entry->message.seq == seq);
-    window.sent(*entry, 1);
+    window.sent(*entry, kSecond);
   }
-  CHECK(window.next(behind) == nullptr);
+  CHECK(window.next(behind, kSecond) == nullptr);
+}
+
+TEST_CASE("the newest message of a subject settles all others") {
+  const OutboxMarks marks("edge");
+  const OutboxMarks next = after_lookup(marks, marked(marks, 20'000));
+  CHECK(marks.judge(marked(marks, 1)) == Verdict::unasked);
+  CHECK(next.judge(marked(marks, 1)) == Verdict::stored);
+  CHECK(next.judge(marked(marks, 20'000)) == Verdict::stored);
+  CHECK(next.judge(marked(marks, 20'001)) == Verdict::missing);
+  // Its sequence was given a second time.
+  CHECK(next.judge(marked(marks, 5, 2000)) == Verdict::unknown);
+  const OutboxMarks other("other");
+  CHECK(after_lookup(other, marked(other, 9)).judge(marked(marks, 1)) == Verdict::unknown);
+}
+
+TEST_CASE("a refused message is not taken for stored, and hides nothing when it is stored later") {
+  OutboxMarks marks("edge");
+  marks.refused(marked(marks, 3));
+  const OutboxMarks next = after_lookup(marks, marked(marks, 9));
+  CHECK(next.judge(marked(marks, 3)) == Verdict::unknown);
+  CHECK(next.judge(marked(marks, 4)) == Verdict::stored);
+  REQUIRE(next.is_overtaken(marked(marks, 3)));
+  const OutboxMarks third = after_lookup(next, marked(marks, 3));
+  CHECK(third.judge(marked(marks, 3)) == Verdict::stored);
+  CHECK(third.judge(marked(marks, 9)) == Verdict::stored);
+  marks.forget_before(4);
+  CHECK(marks.header_of(marked(marks, 10)).empty());
 }
 
 }  // namespace pipit

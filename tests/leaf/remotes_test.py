@@ -19,6 +19,7 @@ from tests.leaf.joined import (
     alone,
     both_ways,
     cases,
+    is_older,
     joined,
     leaf_port,
     meet,
@@ -158,6 +159,59 @@ def test_operator_mode():
             far_off.wait_log(JOINED)
             # Two leaf nodes reach each other through the hub.
             meet(NatsClient(near.port()), NatsClient(far_off.port()))
+        file.write_text(credentials(user_jwt(account, user, {"allowed_connection_types": ["STANDARD"]}), user))
+        with ServerProcess(PIPIT, config=config) as near:
+            near.wait_log('Leafnode Error "Authorization Violation"')
+
+
+def test_services_and_mappings_of_the_hub():
+    hub = HUB.replace(
+        "APP {",
+        'APP { imports: [ { service: { account: OTHER, subject: "far" }, to: "near" } ], mappings: { "old.*": "new.$1" },',
+    ).replace("OTHER {", 'OTHER { exports: [ { service: "far" } ],')
+    with joined(hub=hub) as (far, near, _):
+        here, there, service = NatsClient(near.port()), NatsClient(far.port()), login(far, "other")
+        for sid in (5, 6):
+            service.send(b"SUB far workers %d\r\n" % sid)
+        service.flush()
+        there.send(b"SUB new.* workers 6\r\n")
+        meet(there, here)
+        inbox = here.new_inbox()
+        here.publish("near", b"?", reply=inbox)
+        service.publish(service.next().reply, b"!")
+        equal(here.answer(inbox).data, b"!")
+        service.flush()
+        equal(list(service.kept), [])
+        there.subscribe("new.*")
+        meet(there, here)
+        here.publish("old.1", b"mapped")
+        equal(there.next().subject, b"new.1")
+
+
+def test_exchanged_roles():
+    """Pipit connects, and is the hub."""
+    with joined(more=", hub: true") as (far, near, _):
+        meet(NatsClient(far.port()), NatsClient(near.port()))
+        meet(NatsClient(near.port()), NatsClient(far.port()))
+        equal(near.json("/leafz")["leafs"][0]["is_spoke"], False)
+        equal(far.json("/leafz")["leafs"][0].get("is_spoke", True), True)  # older servers do not say
+
+
+def test_two_hubs():
+    """Their clients do not hear each other, and those of the leaf node reach both."""
+    with alone() as (one, line), alone(HUB.replace("server_name: hub", "server_name: second")) as (other, second_line):
+        remote = f'remotes [ {{ url: "nats://app:app@127.0.0.1:{second_line.port}" }}, '
+        with ServerProcess(PIPIT, config=spoke_config(line.port).replace("remotes [", remote)) as near:
+            here, first, second = (NatsClient(server.ready().port()) for server in (near, one, other))
+            for client in (here, first, second):
+                client.subscribe("x")
+            for client in (first, second):
+                meet(client, here)
+                meet(here, client)
+            first.publish("x", b"of the first")
+            equal([here.next().data, first.next().data], [b"of the first"] * 2)
+            here.publish("x", b"of the leaf node")
+            equal([first.next().data, second.next().data], [b"of the leaf node"] * 2)
 
 
 def test_a_websocket():
@@ -285,13 +339,13 @@ def test_monitoring():
         equal(there.next().data, b"1234")
         own, other = near.json("/leafz?subs=1"), far.json("/leafz?subs=1")
         equal([own["leafnodes"], other["leafnodes"], near.json("/varz")["leafnodes"]], [1, 1, 1])
-        for server in (near, far):
+        for server in [near] if is_older(11) else [near, far]:
             equal(sorted(one["kind"] for one in server.json("/connz")["connections"]), ["Client", "Leafnode"])
             account = next(one for one in server.json("/accstatz")["account_statz"] if one["leafnodes"])
             equal([account["conns"], account["total_conns"]], [1, 2])
         link, back = own["leafs"][0], other["leafs"][0]
         equal([link["name"], link["is_spoke"], link["account"]], ["hub", True, "$G"])
-        equal([back["name"], back["is_spoke"]], ["spoke", False])
+        equal([back.get("name", "spoke"), back.get("is_spoke", False)], ["spoke", False])  # older servers do not say
         equal("to.hub" in link["subscriptions_list"], True)
         equal([set(back) - set(link), link["out_msgs"] == back["in_msgs"]], [set(), True])
         equal(near.get("/healthz?leaf-remotes-connected=true")[0], 200)

@@ -14,12 +14,13 @@ from tests.leaf.joined import (
     alone,
     both_ways,
     cases,
+    is_older,
     joined,
     meet,
     spoke_config,
 )
 from tests.support.nats_client import Message, NatsClient, header_block
-from tests.support.server_process import ServerProcess, equal, tap
+from tests.support.server_process import ServerProcess, Skipped, equal, tap
 
 
 def test_messages():
@@ -170,6 +171,8 @@ def test_a_short_silence():
 
 def test_who_am_i():
     """Both servers answer, the own one first."""
+    if is_older(10):
+        raise Skipped("older servers do not know the request")
     with joined() as (far, near, _):
         client = NatsClient(near.port())
         meet(client, NatsClient(far.port()))

@@ -1,22 +1,28 @@
-"""A line between two servers that a test can cut and freeze: a port on loopback that leads to another one."""
+"""A line between two servers that a test can cut, freeze and slow down: a port on loopback that leads to another one."""
 
-import selectors
+import contextlib
 import socket
 import threading
+import time
 from typing import Self
 
 
 class Line:
-    """with Line(target) as line: ... `target` may change at any time; connections that are open stay."""
+    """with Line(target) as line: ... `target` may change at any time; connections that are open stay.
+    `rate`: bytes a second in each direction, with small buffers; 0: as fast as it goes. `delay_s`: before each piece.
+    """
 
-    def __init__(self, target: int) -> None:
+    def __init__(self, target: int, rate: int = 0, delay_s: float = 0) -> None:
         self.target = target
+        self._rate, self._delay_s = rate, delay_s
         self.accepted = 0
         self._down = False
         self._moving = threading.Event()
         self._moving.set()
         self._open: list[socket.socket] = []
         self._listener = socket.create_server(("127.0.0.1", 0))
+        if rate:
+            self._listener.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16384)
         self.port: int = self._listener.getsockname()[1]
         threading.Thread(target=self._accept, daemon=True).start()
 
@@ -66,19 +72,25 @@ class Line:
                 return
             self.accepted += 1
             self._open += [near, far]
-            with far, selectors.DefaultSelector() as selector:
-                selector.register(near, selectors.EVENT_READ, far)
-                selector.register(far, selectors.EVENT_READ, near)
-                self._move(selector)
+            with far:
+                for end in (near, far):
+                    end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                back = threading.Thread(target=self._move, args=[far, near], daemon=True)
+                back.start()
+                self._move(near, far)
+                back.join()
 
-    def _move(self, selector: selectors.BaseSelector) -> None:
-        while True:
-            for key, _ in selector.select():
+    def _move(self, source: socket.socket, target: socket.socket) -> None:
+        with contextlib.suppress(OSError):
+            while piece := source.recv(self._rate // 10 or 1 << 18):
+                if self._delay_s:
+                    time.sleep(self._delay_s)
                 self._moving.wait()
-                try:
-                    piece = key.fileobj.recv(1 << 18)  # type: ignore[union-attr]
-                    if not piece:
-                        return
-                    key.data.sendall(piece)
-                except OSError:
-                    return
+                target.sendall(piece)
+                if self._rate:
+                    time.sleep(len(piece) / self._rate)
+        # A frozen line does not tell either that one end has gone.
+        self._moving.wait()
+        for end in (source, target):
+            with contextlib.suppress(OSError):
+                end.shutdown(socket.SHUT_RDWR)

@@ -36,8 +36,8 @@ if not sanitized
     suite: 'torture', protocol: 'tap', timeout: 120)
 endif
 if get_option('jetstream')
-  test('torture, a bad line to the hub', python, args: [files('bad_line_test.py'), pipit, '20'], env: torture_env,
-    suite: ['torture', 'genuine'], protocol: 'tap', timeout: 300)
-  test('torture, a bad line to a cluster', python, args: [files('bad_cluster_test.py'), pipit, '20'], env: torture_env,
-    suite: ['torture', 'genuine'], protocol: 'tap', timeout: 400)
+  test('torture, a bad line to the hub', python, args: [files('bad_line_test.py'), pipit, '60'], env: torture_env,
+    suite: ['torture', 'genuine'], protocol: 'tap', timeout: 500)
+  test('torture, a bad line to a cluster', python, args: [files('bad_cluster_test.py'), pipit, '60'], env: torture_env,
+    suite: ['torture', 'genuine'], protocol: 'tap', timeout: 600)
 endif

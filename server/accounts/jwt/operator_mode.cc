@@ -1,5 +1,7 @@
 #include "server/accounts/jwt/operator_mode.h"
 
+#include <chrono>
+#include <future>
 #include <memory>
 #include <string>
 #include <utility>
@@ -34,7 +36,19 @@ Result<void> begin_operator_mode(Broker& broker) {
                            !a.service)
         .empty();
   });
+  // An outbox has its stream before the first client comes. A resolver that is away does not hold up the start for long.
+  for (const LeafRemote& remote : broker.options.leafnodes.remotes) {
+    if (remote.outbox.subjects.empty()) continue;
+    const auto found = std::make_shared<std::promise<void>>();
+    const std::future<void> is_found = found->get_future();
+    broker.claims->find(remote.account, [found](const auto&) { found->set_value(); });
+    is_found.wait_for(std::chrono::seconds(5));
+  }
   return {};
+}
+
+void fetch_account(Broker& broker, const std::string& account) {
+  if (broker.claims != nullptr) broker.claims->find(account, [](const auto&) {});
 }
 
 std::shared_ptr<ClaimsDoor> open_claims_door(Broker& broker) {

@@ -6,6 +6,7 @@
 namespace pipit {
 
 Result<void> begin_operator_mode(Broker&) { return {}; }
+void fetch_account(Broker&, const std::string&) {}
 std::shared_ptr<ClaimsDoor> open_claims_door(Broker&) { return nullptr; }
 void add_key_judges(Broker&, LoginJudges&) {}
 

@@ -1,0 +1,94 @@
+// This part of Outbox sets subjects aside that the hub does not take. Their messages stay in the stream and take no room in
+// the window, so any number of them holds up no other subject. When one can pass again, the stream is read from its start.
+#include <algorithm>
+#include <string>
+
+#include "server/broker/reactor.h"
+#include "server/leaf/hub_link.h"
+#include "server/leaf/outbox.h"
+
+namespace pipit {
+namespace {
+
+// A stream that gets a new leader has no subscription meanwhile.
+constexpr int64_t kElectionNs = 15 * kNsPerSecond, kNewStreamNs = 2 * kNsPerSecond;
+// Each attempt with a subject that no stream answers holds up the others, and reaches the hub's subscribers again.
+constexpr int64_t kFirstSilenceNs = 5 * kNsPerSecond, kLongestSilenceNs = 600 * kNsPerSecond;
+constexpr int64_t kListEveryNs = 5 * kNsPerSecond;
+
+}  // namespace
+
+Outbox::Obstacle Outbox::obstacle_of(const std::string& subject) {
+  if (!deny_exports_.empty() && deny_exports_.find(subject, false)) return Obstacle::deny_exports;
+  switch (link_->reach(subject)) {
+    case LeafLink::Reach::denied:
+      return Obstacle::no_right;
+    case LeafLink::Reach::nobody:
+      return Obstacle::nobody;
+    case LeafLink::Reach::somebody:
+      break;
+  }
+  return Obstacle::none;
+}
+
+// True: all messages wait for a moment, which keeps the order between subjects if the obstacle goes.
+bool Outbox::waits_for(const std::string& subject, Obstacle obstacle) {
+  if (obstacle != Obstacle::nobody || !aside_.empty()) return false;
+  const int64_t now = home_.now_ns();
+  const bool is_listed = streams_.listed(subject) != nullptr;
+  if (stuck_ns_ == 0) {
+    stuck_ns_ = now;
+    wants_list_ = is_listed;  // the stream may be deleted
+  }
+  return now - stuck_ns_ < (is_listed ? kElectionNs : kNewStreamNs);
+}
+
+void Outbox::set_aside(const std::string& subject, Obstacle obstacle) {
+  int64_t not_before_ns = 0;
+  if (obstacle == Obstacle::no_answer) {
+    unanswered_pause_ns_ = std::clamp(2 * unanswered_pause_ns_, kFirstSilenceNs, kLongestSilenceNs);
+    not_before_ns = home_.now_ns() + unanswered_pause_ns_;
+  }
+  aside_[subject] = not_before_ns;
+  if (obstacle == Obstacle::deny_exports)
+    set_fault("deny_exports of the remote does not allow to send " + subject, "DENIED");
+  else if (obstacle == Obstacle::no_right)
+    set_fault("the hub does not allow to publish to " + subject, "DENIED");
+  else
+    set_fault("the hub has no stream for the subject " + subject, "NO_STREAM");
+}
+
+void Outbox::drop(Entry& entry) {
+  if (entry.may_repeat && entry.attempt > 0) marks_.suspect(entry.message);
+  OutboxMessage message;
+  window_.take(entry.message.seq, false, message);
+}
+
+bool Outbox::may_return(const std::string& subject, int64_t not_before_ns) {
+  return (home_.now_ns() >= not_before_ns || streams_.listed(subject) != nullptr) &&
+         obstacle_of(subject) == Obstacle::none;
+}
+
+// Looks at up to `most` subjects, and goes on behind them the next time.
+void Outbox::look_at_aside(size_t most) {
+  if (aside_.empty() || rewinds_) return;
+  const int64_t now = home_.now_ns();
+  auto each = aside_.upper_bound(probed_);
+  for (size_t left = std::min(most, aside_.size()); left > 0; --left, ++each) {
+    if (each == aside_.end()) each = aside_.begin();
+    if (may_return(each->first, each->second)) rewinds_ = true;
+    // Only the list shows a new stream for a subject that has a subscriber anyway.
+    if (each->second > now && is_told_ && now - listed_ns_ > kListEveryNs) wants_list_ = true;
+    if (left == 1) probed_ = each->first;
+  }
+}
+
+void Outbox::rewind() {
+  std::erase_if(aside_, [this](const auto& each) { return may_return(each.first, each.second); });
+  stuck_ns_ = 0;
+  wants_list_ = true;
+  stop_reading();
+  make_stream();
+}
+
+}  // namespace pipit

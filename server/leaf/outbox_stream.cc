@@ -1,0 +1,91 @@
+#include "server/leaf/outbox_stream.h"
+
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <vector>
+
+#include "jetstream/config/stream_config.h"
+#include "jetstream/jetstream.h"
+#include "server/broker/broker.h"
+#include "server/client/stream_records.h"
+
+namespace pipit {
+namespace {
+
+// Clients and the connection to the hub get messages on its subjects as if there had been no outbox.
+void retire_outbox_stream(Broker& broker, js::Manager& manager, const std::string& name) {
+  constexpr const char* kWhere = "outbox";
+  const auto say = [&](const std::string& text) {
+    broker.log.line(LogLevel::warning, "Outbox '" + name + "': " + text);
+  };
+  auto stream = read_stream_info(manager.execute_here("STREAM.INFO." + name, {}), kWhere);
+  if (stream.ok()) {
+    // First, so that no message is acknowledged between the count and the deletion.
+    StreamConfig config = stream.value().config;
+    config.subjects = {"retired." + name};
+    stream = read_stream_info(
+        manager.execute_here("STREAM.UPDATE." + name, write_stream_config(config)), kWhere);
+  }
+  if (stream.ok()) stream = read_stream_info(manager.execute_here("STREAM.INFO." + name, {}), kWhere);
+  if (!stream.ok()) return say("cannot be removed: " + stream.error().text);
+  if (const uint64_t left = stream.value().messages; left > 0)
+    return say("is not configured any more. " + std::to_string(left) +
+               " messages stay in its stream");
+  const auto deleted = read_success(manager.execute_here("STREAM.DELETE." + name, {}), kWhere);
+  if (!deleted.ok()) say("cannot be removed: " + deleted.error().text);
+}
+
+bool is_marked_as_outbox(const js::StreamSetup& stream) {
+  return stream.config.metadata.contains(js::kOutboxKey);
+}
+
+}  // namespace
+
+StreamConfig outbox_stream(const LeafOutbox& outbox) {
+  StreamConfig config;
+  config.name = outbox.stream;
+  config.description = "messages on their way to the hub of a leaf node";
+  config.subjects = outbox.subjects;
+  config.retention = Retention::workqueue;
+  config.max_bytes = outbox.max_bytes > 0 ? outbox.max_bytes : -1;
+  config.max_age = std::chrono::nanoseconds(outbox.max_age_ns);
+  config.metadata[std::string(js::kOutboxKey)] = "1";
+  return config;
+}
+
+bool is_outbox_stream(const StreamConfig& config) {
+  return config.metadata.contains(std::string(js::kOutboxKey));
+}
+
+void settle_outbox_streams(Broker& broker, js::Manager& manager) {
+  const std::shared_ptr<const Settings> settings = broker.settings();
+  std::vector<const LeafOutbox*> wanted;
+  for (const LeafRemote& remote : settings->options.leafnodes.remotes)
+    if (!remote.outbox.subjects.empty() &&
+        broker.accounts.get(remote.account).name == manager.settings().account)
+      wanted.push_back(&remote.outbox);
+  for (const js::SetupRef& stream : manager.catalogue().all())
+    if (is_marked_as_outbox(*stream) &&
+        std::ranges::find(wanted, stream->name(), &LeafOutbox::stream) == wanted.end())
+      retire_outbox_stream(broker, manager, stream->name());
+  for (const LeafOutbox* const outbox : wanted) {
+    const js::SetupRef there = manager.catalogue().find(outbox->stream);
+    if (there != nullptr &&
+        (!is_marked_as_outbox(*there) || there->config.subjects == outbox->subjects))
+      continue;
+    manager.execute_here((there != nullptr ? "STREAM.UPDATE." : "STREAM.CREATE.") + outbox->stream,
+                         write_stream_config(outbox_stream(*outbox)));
+  }
+}
+
+void settle_outbox_streams(Broker& broker) {
+  js::JetStream* const jetstream = broker.jetstream;
+  if (jetstream == nullptr) return;
+  jetstream->later([&broker, jetstream] {
+    for (js::Manager* const manager : jetstream->all())
+      manager->run_on_worker([&broker, manager] { settle_outbox_streams(broker, *manager); });
+  });
+}
+
+}  // namespace pipit

@@ -1,0 +1,24 @@
+// The streams of outboxes: their settings, and what happens to one whose outbox is not configured any more.
+#pragma once
+#include "pipit/jetstream.h"
+#include "pipit/leafnodes.h"
+
+namespace pipit {
+
+struct Broker;
+namespace js {
+class Manager;
+}
+
+// Any thread.
+StreamConfig outbox_stream(const LeafOutbox& outbox);
+bool is_outbox_stream(const StreamConfig& config);
+
+// Gives the account of `manager` the streams of the outboxes in the current settings. The stream of any other outbox takes
+// no more messages, and is deleted if it is empty. Outbox reports a stream that cannot be made.
+// [before the reactors run, so that no publish comes too early, or on the worker of `manager`]
+void settle_outbox_streams(Broker& broker, js::Manager& manager);
+// [any thread, while JetStream is open] The same for all accounts, soon.
+void settle_outbox_streams(Broker& broker);
+
+}  // namespace pipit

@@ -1,0 +1,187 @@
+#!/usr/bin/env python3
+"""Proves that an outbox doubles no message at a hub that forgets ids sooner than the edge is back: after cuts, kills,
+reloads and power cuts while a backlog drains. Where the hub cannot tell what it has, the edge says so.
+
+    outbox_once_test.py PIPIT [CASE]     genuine: $NATS_SERVER, else nats-server on the PATH
+
+POWER_CUTS sets the number of power cuts, SEED their moments.
+"""
+
+import os
+import random
+import shutil
+import signal
+import time
+
+from tests.leaf.external_test import api, numbers
+from tests.leaf.joined import cases
+from tests.leaf.outbox_test import (
+    OUTBOX,
+    READY,
+    backlog,
+    cut,
+    edge,
+    edge_config,
+    event,
+    kill,
+    reload,
+    start,
+    state,
+    store,
+    wait_empty,
+    watch,
+)
+from tests.support.nats_client import header_block
+from tests.support.server_process import attempts, check, equal, tap, wait_until
+
+FORGETS_S = 0.1
+SUBJECTS = ("telemetry.a", "telemetry.b", "telemetry.c")
+SEED = int(os.environ.get("SEED", random.randrange(10**6)))
+
+
+def forgetful_edge(**stream):
+    return edge(duplicate_window=int(FORGETS_S * 1e9), **stream)
+
+
+def at_hub(there):
+    return api(there, "STREAM.INFO.telemetry")["state"]["last_seq"]
+
+
+def wait_at_hub(there, count):
+    wait_until(lambda: at_hub(there) >= count)
+
+
+def let_the_hub_forget(far, there):
+    """Returns once it has stored what was on its way, and has forgotten the ids."""
+    wait_until(lambda: far.json("/leafz")["leafnodes"] == 0)
+    for _ in attempts():
+        before = at_hub(there)
+        time.sleep(3 * FORGETS_S)
+        if at_hub(there) == before:
+            return
+
+
+def keep_disk(near):
+    """Copies the store as it is at this moment, whatever the server is doing."""
+    near.send(signal.SIGSTOP)
+    os.waitpid(near.pid, os.WUNTRACED)
+    shutil.copytree(near.folder / "js", near.folder / "kept")
+    near.send(signal.SIGCONT)
+
+
+def lose_power(near, far, there):
+    """Nothing that was written since keep_disk() has reached the disk. Returns a client of the next process."""
+    kill(near)
+    shutil.rmtree(near.folder / "js")
+    (near.folder / "kept").rename(near.folder / "js")
+    let_the_hub_forget(far, there)
+    return start(near)
+
+
+def check_once(near, here, there, count):
+    wait_empty(here)
+    equal([at_hub(there), state(near)["repeated"]], [count, 0])
+    check(numbers(there, "telemetry") == list(range(count)), "the order has changed")
+
+
+def test_a_backlog_that_is_interrupted():
+    with forgetful_edge() as (near, far, here, there, line):
+        cut(near, line)
+        done = backlog(here, 0, 12_000, SUBJECTS)
+        line.heal()
+        wait_at_hub(there, 1000)
+        kill(near)
+        let_the_hub_forget(far, there)
+        here = start(near)
+        wait_at_hub(there, 4000)
+        reload(near, edge_config(line, OUTBOX + ", disabled: true"))
+        near.wait_log(READY, 2)
+        let_the_hub_forget(far, there)
+        reload(near, edge_config(line))
+        wait_at_hub(there, 8000)
+        cut(near, line)
+        let_the_hub_forget(far, there)
+        line.heal()
+        check_once(near, here, there, done)
+
+
+def test_more_removals_are_lost_than_messages_are_read_ahead():
+    with forgetful_edge() as (near, far, here, there, line):
+        cut(near, line)
+        done = backlog(here, 0, 10_000)
+        keep_disk(near)
+        line.heal()
+        wait_empty(here)
+        here = lose_power(near, far, there)
+        wait_empty(here)
+        equal([at_hub(there), state(near)["repeated"]], [done, 0])
+
+
+def test_power_cuts_at_any_moment():
+    """The disk is as it was at one random moment of the sending, and the hub has what was sent until a later one."""
+    dice, done, each = random.Random(SEED), 0, 300
+    print("# seed of the power cuts:", SEED)
+    with forgetful_edge() as (near, far, here, there, line):
+        for _ in range(int(os.environ.get("POWER_CUTS", "12"))):
+            cut(near, line)
+            done = backlog(here, done, each, SUBJECTS)
+            line.heal()
+            first, second = sorted(done - dice.randrange(each) for _ in range(2))
+            wait_at_hub(there, first)
+            time.sleep(dice.random() / 200)
+            keep_disk(near)
+            wait_at_hub(there, second)
+            here = lose_power(near, far, there)
+        check_once(near, here, there, done)
+
+
+def test_ids_of_the_publisher():
+    with forgetful_edge() as (near, far, here, there, line):
+        cut(near, line)
+        for number in range(50):
+            here.request("telemetry.a", b"%d" % number, header_block([(b"Nats-Msg-Id", b"own %d" % number)]))
+        keep_disk(near)
+        line.heal()
+        wait_empty(here)
+        check_once(near, lose_power(near, far, there), there, 50)
+
+
+def test_sequences_that_are_given_again():
+    """A disk is put back to an earlier state. The hub knows the ids of the messages that had these sequences before."""
+    with edge() as (near, far, here, there, line):
+        done = store(here, 0, 5)
+        wait_empty(here)
+        keep_disk(near)
+        done = store(here, done, 20)
+        wait_empty(here)
+        cut(near, line)
+        done = store(lose_power(near, far, there), done, 10)
+        kill(near)
+        here = start(near)
+        line.heal()
+        wait_empty(here)
+        equal(numbers(there, "telemetry"), list(range(done)))
+
+
+def test_a_hub_that_cannot_tell():
+    """The edge may not read its stream, or another publisher's message is the newest. Nothing is lost."""
+    for rights in ('publish: ["telemetry.>"]', None):
+        with forgetful_edge(rights=rights) as (near, far, here, there, line):
+            cut(near, line)
+            store(here, 0, 5)
+            keep_disk(near)
+            line.heal()
+            wait_empty(here)
+            there.request("telemetry.a", b"100")
+            cut(near, line)
+            here = lose_power(near, far, there)
+            events = watch(near)
+            line.heal()
+            equal(event(events), "REPEATED")
+            near.wait_log("messages are sent again, though the hub may have had them")
+            wait_empty(here)
+            equal([set(numbers(there, "telemetry")), state(near)["repeated"]], [{*range(5), 100}, 5])
+
+
+if __name__ == "__main__":
+    tap(cases(globals()), at_once=3)
