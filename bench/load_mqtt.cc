@@ -112,9 +112,10 @@ bool run_mqtt_idle(const Plan& plan, const Target& target, Report& report) {
       before = resident_bytes(target.pid);
       from = take_sample(target.pid);
     }
-    devices.push_back(
-        std::make_unique<Device>(target.port, "idle-" + std::to_string(devices.size()), true));
-    if (plan.qos > 0) devices.back()->subscribe("load/idle/0", plan.qos);
+    // QoS 1 is for a session that stays, with a topic and a queue of its own.
+    const std::string name = "idle-" + std::to_string(devices.size());
+    devices.push_back(std::make_unique<Device>(target.port, name, plan.qos == 0));
+    if (plan.qos > 0) devices.back()->subscribe("load/" + name + "/0", plan.qos);
   }
   report_rate(report, from, take_sample(target.pid), plan.count);
   report.set("resident_bytes_each", static_cast<double>(resident_bytes(target.pid) - before) /

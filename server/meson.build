@@ -53,6 +53,11 @@ if get_option('mqtt').allowed()
                      'mqtt/retained.cc', 'mqtt/service.cc', 'mqtt/session_record.cc', 'mqtt/sessions.cc',
                      'mqtt/stream_look.cc', 'mqtt/stream_port.cc', 'mqtt/stream_reader.cc', 'mqtt/upkeep.cc', 'mqtt/wills.cc')
 endif
+if get_option('mqtt').allowed() and get_option('jetstream')
+  check_files += files('process/backup_file.cc', 'process/export_backup.cc')
+else
+  check_files += files('process/export_backup_absent.cc')
+endif
 certificate_files = files('accounts/callout/certificate_names' + (tls_found ? '' : '_absent') + '.cc')
 # The library's own, in two halves: what runs with every message, or for each of 100,000 users of a
 # configuration; and the seldom one.

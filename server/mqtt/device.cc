@@ -1,6 +1,7 @@
 #include "server/mqtt/device.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <cstring>
 #include <utility>
 
@@ -398,9 +399,13 @@ void Device::hang_up() {
   finish();
 }
 
-void Device::on_end(int sys_errno, uint16_t, std::string_view) {
+void Device::on_end(int sys_errno, uint16_t, std::string_view why) {
   reactor_.awake();
   if (closing_) return hang_up();
+  if (!opened_ && sys_errno == EPROTO) {
+    say(LogLevel::error, "TLS handshake error: " + std::string(why));
+    return close(CloseReason::tls_handshake_error);
+  }
   close(sys_errno != 0 ? CloseReason::read_error : CloseReason::client_closed);
 }
 

@@ -148,7 +148,9 @@ void Device::transmit(const Sending& sending) {
   }
   flights_.push_back({sending.stream_seq, packet_id, sending.qos});
   if (kept_ == nullptr || sending.stream_seq != 0) return;
-  DueMessage& copy = session().due.emplace_back(due_of(sending, own_copy(sending.message)));
+  DueMessage& copy = session().due.emplace_back(
+      due_of(sending, sending.is_state ? HeldMessage{sending.message, sending.slab.share()}
+                                       : own_copy(sending.message)));
   copy.packet_id = packet_id;
   copy.duplicate = true;
 }

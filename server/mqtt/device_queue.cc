@@ -84,6 +84,8 @@ void Device::save_later() {
 
 // The connection has ended. What the client has not acknowledged comes again when it is back.
 void Device::leave_session() {
+  // A client that subscribes on each connection would else pile up retained messages that it never gets to.
+  constexpr size_t kMostDue = 1024;
   close_queue();
   Session& own = session();
   own.expiry_s = state_ == State::open ? session_expiry_s_ : 0;  // else it is being dropped
@@ -96,7 +98,8 @@ void Device::leave_session() {
     for (DueMessage& due : waiting->messages) {
       if (due.stream_seq != 0 && due.qos == 2 && due.duplicate)
         own.unanswered.push_back({due.stream_seq, packet_id_of(due.stream_seq), 2});
-      if (due.stream_seq != 0 || due.qos == 0) continue;
+      if (due.stream_seq != 0 || due.qos == 0 || (own.due.size() >= kMostDue && !due.duplicate))
+        continue;
       if (!due.is_state) due.held = own_copy(due.held.message);
       own.due.push_back(std::move(due));
     }

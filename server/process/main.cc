@@ -30,6 +30,7 @@
 #include "server/config/host_port.h"
 #include "server/process/check_store.h"
 #include "server/process/cpu_count.h"
+#include "server/process/export_backup.h"
 #include "server/process/flags.h"
 #include "server/process/import_store.h"
 #include "server/process/log_file.h"
@@ -123,8 +124,7 @@ int send_signal(const std::string& program, const std::string& command) {
     return kExitFailed;
   }
   if (targets.size() > 1 && !many) {
-    std::fprintf(stderr, "%s: multiple %s processes running:\n", program.c_str(),
-                 program.c_str());
+    std::fprintf(stderr, "%s: multiple %s processes running:\n", program.c_str(), program.c_str());
     for (const pid_t pid : targets) std::fprintf(stderr, "%d\n", pid);
     std::fprintf(stderr, "Name one of them: --signal %s=%d\n", name.c_str(), targets.front());
     return kExitFailed;
@@ -280,11 +280,10 @@ Result<void> write_pid(const ProcessOptions& process) {
 void change_files(const ProcessOptions& was, const ProcessOptions& now, LogFile& log) {
   if (!log.has(log_settings(now))) {
     const std::string& place = now.log_file.empty() ? now.remote_syslog : now.log_file;
-    if (!now.log_file.empty())
-      log.write(LogLevel::info, "The log goes on in " + now.log_file);
+    if (!now.log_file.empty()) log.write(LogLevel::info, "The log goes on in " + now.log_file);
     if (const auto changed = log.change(log_settings(now)); !changed.ok())
-      log.write(LogLevel::error, place_of(now, place) + changed.error().text +
-                                     "; the log goes on here");
+      log.write(LogLevel::error,
+                place_of(now, place) + changed.error().text + "; the log goes on here");
   }
   if (now.pid_file != was.pid_file && !now.pid_file.empty())
     if (const auto written = write_pid(now); !written.ok())
@@ -311,7 +310,8 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
   options.log = [&log](LogLevel level, std::string_view line) { log.write(level, line); };
   const bool plain_passwords = has_plain_passwords(options.authorization);
   const Options shown = without_users(options);
-  std::mutex reload_mutex;  // of `process`: a signal may ask for it, and who is in the system account
+  std::mutex
+      reload_mutex;  // of `process`: a signal may ask for it, and who is in the system account
   Server* running = nullptr;
   const auto reload_config = [&] {
     const std::lock_guard lock(reload_mutex);
@@ -441,6 +441,8 @@ int run(int argc, char** argv) {
   const std::string program = program_name(argc > 0 ? argv[0] : nullptr);
   if (argc > 1 && std::string_view(argv[1]) == "check")
     return check_store(program, {argv + 2, argv + argc});
+  if (argc > 1 && std::string_view(argv[1]) == "export")
+    return export_backup(program, {argv + 2, argv + argc});
   const bool imports = argc > 1 && std::string_view(argv[1]) == "import";
   std::vector<std::string> args(argv + std::min(argc, imports ? 2 : 1), argv + argc);
   ImportSource source;

@@ -54,6 +54,10 @@ if node.found()
     env: interop_env + (sanitized ? {} : {'PIPIT_SHORT_MINUTES': short_minutes.full_path()}),
     depends: [pipit] + (sanitized ? [] : [short_minutes]),
     suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 200)
+  if get_option('mqtt').allowed()
+    test('interop mqtt_browser', node, args: ['--test-reporter=tap', files('mqtt_browser.test.mjs')], env: interop_env,
+      depends: pipit, suite: 'interop', protocol: 'tap', timeout: 200)
+  endif
   test('interop web_port', node, args: ['--test-reporter=tap', files('web_port.test.mjs')],
     env: {'WEB_PORT': examples['web_port'].full_path()}, depends: examples['web_port'],
     suite: 'interop', protocol: 'tap', timeout: 200)

@@ -4,6 +4,9 @@
 between_test.py PIPIT [CASE]
 """
 
+import base64
+import json
+import signal
 import sys
 
 from tests.mqtt.device import Device
@@ -155,6 +158,26 @@ def case_over_a_leaf_node(both):
             equal([message.payload for message in lamp.take(1)], [b"once"])
             equal([message.payload for message in lamp.waiting()], [])
     both.device().waiting()
+
+
+def case_the_outbox_carries_what_devices_publish(_both):
+    hub = CONFIG.replace("max_mem", "domain: hub, max_mem") + "leafnodes { listen: 127.0.0.1:-1 }\nserver_name: hub\n"
+    with ServerProcess(sys.argv[1], config=hub) as far:
+        program = Both(far).program()
+        program.request("$JS.API.STREAM.CREATE.T", b'{"name":"T","subjects":["telemetry.>"]}')
+        remote = f'url: "nats-leaf://127.0.0.1:{far.port("leafnode connections")}", outbox {{ subjects: ["telemetry.>"] }}'
+        edge = CONFIG.replace("max_mem", "domain: edge, max_mem") + f"leafnodes {{ remotes [ {{ {remote} }} ] }}\n"
+        far.send(signal.SIGSTOP)
+        with ServerProcess(sys.argv[1], config=edge + "server_name: edge\n") as near:
+            sensor = Both(near.ready()).device("sensor", clean=False)
+            for number in range(9):
+                sensor.publish("telemetry/van 1", b"%d" % number, qos=number % 3)
+            near.stop(signal.SIGKILL)
+            near.launch()
+            far.send(signal.SIGCONT)
+            wait_until(lambda: b'"messages":9' in program.request("$JS.API.STREAM.INFO.T").data)
+        stored = [json.loads(program.request("$JS.API.STREAM.MSG.GET.T", b'{"seq":%d}' % seq).data) for seq in range(1, 10)]
+        equal([int(base64.b64decode(each["message"]["data"])) for each in stored], list(range(9)))
 
 
 def _reaches(sender, receiver):

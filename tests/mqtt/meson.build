@@ -1,7 +1,7 @@
 # MQTT 5 and 3.1.1, by clients that speak it packet by packet and by programs that people have.
 if get_option('mqtt').allowed()
   mqtt_tests = {'between': 'between MQTT and NATS', 'crowd': 'many clients', 'home': 'devices at home', 'kept': 'sessions', 'kill': 'sessions over kills', 'limits': 'small boxes', 'odd': 'odd packets', 'programs': 'known programs',
-                'model': 'sessions against a model', 'queue': 'queues', 'records': 'records', 'rights': 'logins and rights'}
+                'known': 'packets of known programs', 'model': 'sessions against a model', 'queue': 'queues', 'records': 'records', 'rights': 'logins and rights'}
   foreach name, what : mqtt_tests
     test('mqtt, ' + what, python, args: [files(name + '_test.py'), pipit], env: python_env, suite: 'mqtt',
       protocol: 'tap', timeout: 200)
@@ -10,4 +10,18 @@ if get_option('mqtt').allowed()
     protocol: 'tap', timeout: 200)
   test('mqtt, sessions of a nats-server', python, args: [files('inherited_test.py'), pipit], env: python_env,
     suite: 'genuine', protocol: 'tap', timeout: 200)
+  foreach name, what : {'export': 'sessions for a nats-server', 'genuine': 'beside a nats-server'}
+    test('mqtt, ' + what, python, args: [files(name + '_test.py'), pipit], env: python_env, suite: 'genuine',
+      protocol: 'tap', timeout: 200)
+  endforeach
+  test('mqtt, logins that a program decides', executable('mqtt_login_tests', 'login_test.cc',
+    include_directories: build_root, dependencies: [server, test_main, test_support, threads, libuv],
+    override_options: light), suite: 'mqtt', timeout: 120)
+  if not sanitized
+    add_languages('c', native: false)
+    mqtt_sync_gate = shared_module('mqtt_sync_gate', '../torture/sync_gate.c', name_prefix: '',
+      dependencies: dependency('dl'), override_options: ['c_std=gnu11'])
+    test('mqtt, acknowledgements after the sync', python, args: [files('sync_test.py'), pipit, mqtt_sync_gate],
+      env: python_env, suite: 'torture', protocol: 'tap', timeout: 200)
+  endif
 endif

@@ -14,7 +14,6 @@ from tests.support.server_process import ServerProcess, check, equal, tap
 CONFIG = """
 listen: 127.0.0.1:-1
 http: 127.0.0.1:-1
-max_payload: 200000
 jetstream { store_dir: "@DIR@/js", max_mem: 64M, max_file: 1G }
 mqtt { listen: 127.0.0.1:-1 }
 """
@@ -107,12 +106,13 @@ def case_large_payloads(odd):
     for version in (4, 5):
         device = odd.device(version=version)
         device.subscribe("large")
-        device.publish("large", b"1" * 200_000, qos=1)
-        equal(len(device.next().payload), 200_000)
-        device.publish("large", b"1" * 200_001, wait=False)
+        device.publish("large", b"1" * 2**20, qos=1)
+        equal(len(device.next().payload), 2**20)
+        device.publish("large", b"1" * (2**20 + 1), wait=False)
         if version == 5:
             equal(device.read()[1][0], 0x95)
         equal(device.read(), None)
+    odd.server.wait_log('a payload of 1048577 bytes on "large": max_payload is 1048576')
     closed = odd.server.json("/connz?state=closed")["connections"]
     equal(closed[-1]["reason"], "Maximum Message Payload Exceeded")
 

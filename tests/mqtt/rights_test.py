@@ -4,6 +4,7 @@
 rights_test.py PIPIT [CASE]
 """
 
+import contextlib
 import re
 import socket
 import ssl
@@ -157,6 +158,10 @@ def case_tls_and_certificates():
             f'mqtt {{ listen: 127.0.0.1:-1, tls {{ {files}, ca_file: "{folder}/lamp.pem", verify_and_map: true }} }}'
         )
         with server(mapped + "\n" + users) as home:
+            with contextlib.suppress(OSError):  # the handshake fails, or the first read
+                nobody = device(home, "nobody", wrap=secure, user="x", password="x", expect=None)
+                equal(nobody.read(), None)
+            home.wait_log("TLS handshake error")
             trust.load_cert_chain(f"{folder}/lamp.pem", f"{folder}/lamp.key")
             lamp = device(home, "lamp", wrap=secure)
             equal(lamp.publish("lamp", "x", qos=1), 0)

@@ -1,0 +1,167 @@
+#include "server/process/backup_file.h"
+
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <filesystem>
+#include <memory>
+#include <system_error>
+#include <utility>
+
+#include "jetstream/archive/archive_entries.h"
+#include "jetstream/archive/s2_stream.h"
+#include "jetstream/transfer/archived_state.h"
+
+namespace pipit {
+namespace {
+
+using js::archive::archive_fault;
+
+constexpr uint64_t kLargestEntry = 128u << 20;
+constexpr std::string_view kConsumerEntries = "consumers/";
+
+Error file_fault() { return {Errc::io, errno, "export", std::generic_category().message(errno)}; }
+
+class OpenFile final : public js::archive::ByteSource, public js::archive::ByteSink {
+ public:
+  Result<void> open(const std::string& path, const char* mode) {
+    file_.reset(std::fopen(path.c_str(), mode));
+    return file_ ? Result<void>() : file_fault();
+  }
+  Result<size_t> read(char* out, size_t size) override {
+    const size_t count = std::fread(out, 1, size, file_.get());
+    if (std::ferror(file_.get()) != 0) return file_fault();
+    return count;
+  }
+  Result<void> write(std::string_view bytes) override {
+    if (std::fwrite(bytes.data(), 1, bytes.size(), file_.get()) < bytes.size()) return file_fault();
+    return {};
+  }
+  Result<void> sync() {
+    if (std::fflush(file_.get()) != 0 || fsync(fileno(file_.get())) != 0) return file_fault();
+    return {};
+  }
+
+ private:
+  struct Close {
+    void operator()(std::FILE* file) const { (void)std::fclose(file); }
+  };
+  std::unique_ptr<std::FILE, Close> file_;
+};
+
+// The state and the consumers of a backup, and then its messages.
+class BackupEntries {
+ public:
+  Result<void> open(const std::string& path) {
+    PIPIT_TRY(file_.open(path, "rb"));
+    PIPIT_TRY(next());
+    if (head.name != "state.json") return archive_fault("the state of the stream is missing");
+    made_ns = head.time_ns;
+    auto read = js::read_archived_state(body_);
+    if (!read) return read.take_error();
+    state = read.value();
+    while (consumers.size() < state.consumers) {
+      PIPIT_TRY(next());
+      if (!head.name.starts_with(kConsumerEntries)) return archive_fault("a consumer is missing");
+      auto consumer = js::read_archived_consumer(head.name.substr(kConsumerEntries.size()), body_);
+      if (!consumer) return consumer.take_error();
+      consumers.push_back(std::move(consumer).value());
+    }
+    return {};
+  }
+
+  Result<void> each_message(const std::function<Result<void>(BackedUpMessage&)>& take) {
+    for (;;) {
+      PIPIT_TRY(next());
+      if (head.seq == 0) return {};
+      BackedUpMessage message{head.name, body_.substr(0, head.header_size),
+                              body_.substr(head.header_size)};
+      PIPIT_TRY(take(message));
+    }
+  }
+
+  js::archive::EntryHead head;  // of the latest entry
+  int64_t made_ns = 0;
+  js::ArchivedState state;
+  std::vector<js::ArchivedConsumer> consumers;
+
+ private:
+  Result<void> next() {
+    auto read = entries_.next();
+    if (!read) return read.take_error();
+    if (!read.value()) return archive_fault("it is truncated");
+    head = std::move(*read.value());
+    return entries_.read_body(body_, kLargestEntry);
+  }
+
+  OpenFile file_;
+  js::archive::S2Reader plain_{file_};
+  js::archive::EntryReader entries_{plain_};
+  std::string body_;
+};
+
+Result<void> write_entries(BackupEntries& from, const std::string& path,
+                           const std::function<void(BackedUpMessage&)>& change) {
+  OpenFile file;
+  PIPIT_TRY(file.open(path, "wb"));
+  js::archive::S2Writer compressed(file);
+  js::archive::EntryWriter to(compressed);
+  std::string state;
+  proto::JsonWriter json(state);
+  from.state.consumers = from.consumers.size();
+  js::write_archived_state(json, from.state);
+  PIPIT_TRY(to.write("state.json", from.made_ns, 0, {}, state));
+  for (const js::ArchivedConsumer& consumer : from.consumers)
+    PIPIT_TRY(to.write(std::string(kConsumerEntries) + consumer.config.name, from.made_ns, 0, {},
+                       js::write_archived_consumer(consumer)));
+  PIPIT_TRY(from.each_message([&](BackedUpMessage& message) {
+    if (change) change(message);
+    return to.write(message.subject, from.head.time_ns, from.head.seq, message.headers,
+                    message.payload);
+  }));
+  PIPIT_TRY(to.end());
+  PIPIT_TRY(compressed.end());
+  return file.sync();
+}
+
+Result<void> naming(const std::string& path, Result<void> outcome) {
+  if (outcome) return outcome;
+  Error error = outcome.take_error();
+  error.text = path + ": " + error.text;
+  return error;
+}
+
+}  // namespace
+
+BackupFile::BackupFile(const std::string& folder, std::string_view stream)
+    : path_(folder + "/" + std::string(stream) + "/stream.arc.s2") {}
+
+bool BackupFile::exists() const { return access(path_.c_str(), F_OK) == 0; }
+
+Result<void> BackupFile::read(const std::function<void(const BackedUpMessage&)>& take) const {
+  BackupEntries from;
+  PIPIT_TRY(naming(path_, from.open(path_)));
+  return naming(path_, from.each_message([&](BackedUpMessage& message) {
+    take(message);
+    return Result<void>();
+  }));
+}
+
+Result<void> BackupFile::rewrite(
+    const std::function<void(std::vector<js::ArchivedConsumer>&)>& consumers,
+    const std::function<void(BackedUpMessage&)>& message) const {
+  BackupEntries from;
+  PIPIT_TRY(naming(path_, from.open(path_)));
+  if (consumers) consumers(from.consumers);
+  const std::string fresh = path_ + ".new";
+  Result<void> outcome = write_entries(from, fresh, message);
+  std::error_code ignored;
+  std::filesystem::permissions(fresh, std::filesystem::status(path_, ignored).permissions(),
+                               ignored);
+  if (outcome && std::rename(fresh.c_str(), path_.c_str()) != 0) outcome = file_fault();
+  if (!outcome) (void)std::remove(fresh.c_str());
+  return naming(path_, std::move(outcome));
+}
+
+}  // namespace pipit

@@ -1,0 +1,16 @@
+// `pipit export DIR [--domain NAME]`: rewrites a backup of an account, so that a nats-server which restores it goes on with
+// the sessions of MQTT clients. Pipit can restore the result as well.
+//
+// A session has one consumer in Pipit. nats-server needs one for each subscription with QoS 1 or 2, and their settings in
+// the record of the session.
+#pragma once
+#include <string>
+#include <vector>
+
+namespace pipit {
+
+// `args`: what follows "export". The exit code: 0 done; 1 the backup cannot be read or written, and is as usable as before;
+// 2 the arguments make no sense.
+int export_backup(const std::string& program, const std::vector<std::string>& args);
+
+}  // namespace pipit

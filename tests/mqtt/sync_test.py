@@ -1,0 +1,131 @@
+#!/usr/bin/env python3
+"""A power cut takes what was not synced, so no packet promises anything before its sync has returned. A gate before every
+sync of the server (tests/torture/sync_gate.c) decides when that is.
+
+    sync_test.py PIPIT SYNC_GATE [CASE]
+"""
+
+import contextlib
+import fcntl
+import os
+import select
+import sys
+import tempfile
+from pathlib import Path
+
+from tests.mqtt.device import CONNACK, PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL, SUBACK, UNSUBACK, packet, text
+from tests.mqtt.home import STORE, Home, run_cases
+from tests.support.server_process import PATIENCE_S, check, equal, wait_until
+
+ROUNDS = 50  # of PING and PONG, in which what was on its way between threads arrives
+
+
+class Gated(Home):
+    def __init__(self, store=STORE):
+        self.asked, self._asks = os.pipe()
+        self.gate, self._path = tempfile.mkstemp(prefix="pipit-gate-")
+        names = {"LD_PRELOAD": str(Path(sys.argv[2]).resolve()), "SYNC_GATE": self._path, "SYNC_GATE_ASKED": str(self._asks)}
+        super().__init__(top="reactors: 2", store=store, pass_fds=(self._asks,), env={**os.environ, **names})
+
+    def __exit__(self, *_):
+        super().__exit__()
+        for descriptor in (self.asked, self._asks, self.gate):
+            os.close(descriptor)
+        os.unlink(self._path)
+
+    @contextlib.contextmanager
+    def shut(self):
+        while select.select([self.asked], [], [], 0)[0]:
+            os.read(self.asked, 65536)
+        fcntl.flock(self.gate, fcntl.LOCK_EX)
+        try:
+            yield
+        finally:
+            fcntl.flock(self.gate, fcntl.LOCK_UN)
+
+    def stay_silent(self, *devices):
+        """While a sync waits."""
+        check(select.select([self.asked], [], [], PATIENCE_S)[0], "nothing was synced")
+        with self.program() as program:
+            for _ in range(ROUNDS):
+                program.flush()
+        equal(select.select([device.socket for device in devices], [], [], 0)[0], [])
+
+    def answers_after_the_sync(self, device, request, answer, *others):
+        with self.shut():
+            device.send(request)
+            self.stay_silent(device, *others)
+        return device.expect(answer)
+
+
+def publish(first, topic, payload=b"x"):
+    return packet(first, text(topic) + b"\0\7" + payload)
+
+
+def case_a_message_with_qos_1():
+    with Gated() as home:
+        lamp, hub = home.keeper("lamp"), home.device()
+        lamp.subscribe("x", qos=1)
+        home.answers_after_the_sync(hub, publish(0x32, "x"), PUBACK, lamp)
+        equal(lamp.next().payload, b"x")
+
+
+def case_a_message_with_qos_2():
+    with Gated() as home:
+        lamp, hub = home.keeper("lamp"), home.keeper("hub")
+        lamp.subscribe("x", qos=2)
+        hub.subscribe("other")
+        home.answers_after_the_sync(hub, publish(0x34, "x"), PUBREC, lamp)
+        home.answers_after_the_sync(hub, packet(0x62, b"\0\7"), PUBCOMP, lamp)
+        packet_id = lamp.expect(PUBLISH)[3:5]
+        equal(home.answers_after_the_sync(lamp, packet(0x50, packet_id), PUBREL), packet_id)
+
+
+def case_a_retained_message_and_its_removal():
+    with Gated() as home:
+        hub = home.device()
+        for payload in (b"on", b""):
+            home.answers_after_the_sync(hub, publish(0x33, "state", payload), PUBACK)
+
+
+def case_subscriptions_and_a_clean_start():
+    with Gated() as home:
+        lamp = home.keeper("lamp")
+        for name, qos in (("live", 0), ("queued", 1), ("more", 1)):
+            home.answers_after_the_sync(lamp, packet(0x82, b"\0\1" + text(name) + bytes([qos])), SUBACK)
+        home.answers_after_the_sync(lamp, packet(0xA2, b"\0\2" + text("more")), UNSUBACK)
+        lamp.goodbye()
+        with home.shut():
+            lamp = home.device("lamp", expect=None)
+            home.stay_silent(lamp)
+        lamp.expect(CONNACK)
+
+
+def case_a_second_pubrel_on_the_next_connection():
+    with Gated() as home:
+        lamp, hub = home.keeper("lamp"), home.keeper("hub")
+        lamp.subscribe("x", qos=2)
+        hub.send(publish(0x34, "x"))
+        hub.expect(PUBREC)
+        with home.shut():
+            hub.send(packet(0x62, b"\0\7"))
+            home.stay_silent(hub)
+            hub = home.keeper("hub", expect=None)
+            hub.send(packet(0x62, b"\0\7"))
+            wait_until(lambda: home.json("/connz?state=closed&mqtt_client=hub")["connections"])
+        hub.connack()
+        hub.expect(PUBCOMP)
+        hub.publish("x", "next", qos=2)
+        equal([message.payload for message in lamp.take(2)], [b"x", b"next"])
+
+
+def case_the_gate_shows_an_early_acknowledgement():
+    with Gated(STORE.replace("{", '{ sync_interval: "2m",')) as home:
+        home.keeper("lamp").subscribe("x", qos=1)
+        hub = home.device()
+        with home.shut():
+            equal(hub.publish("x", "x", qos=1), 0)
+
+
+if __name__ == "__main__":
+    run_cases(globals(), sys.argv[3:])
