@@ -290,7 +290,8 @@ void Device::flush() {
   last_slab_.reset();
   last_body_ = nullptr;
   // In the next turn, as others have work, too.
-  if (!blocked_ && !closing_ && may_send_waiting())
+  if (!blocked_ && !closing_ &&
+      (may_send_waiting() || (kept_ != nullptr && std::exchange(kept_->is_ahead, false))))
     reactor_.mailbox().post(on_me([](Device& device) { device.send_waiting(); }));
 }
 
@@ -331,6 +332,8 @@ void Device::arm_idle_timer(int64_t delay_ns) {
 }
 
 void Device::on_idle_timer() {
+  // It is the server that the client waits for; each of its steps has an end.
+  if (state_ == State::joins) return;
   if (state_ != State::open) {
     if (login_ != nullptr && !login_->timed()) return;  // its judge sees to an end
     say(LogLevel::error, "no valid CONNECT in time");

@@ -133,11 +133,13 @@ class Device final : public Endpoint, private net::StreamHandler {
     std::vector<uint64_t> settled;  // messages that the queue may forget; for flush()
     std::unique_ptr<Moved> moved;
     uint64_t last_seq = 0;    // that the queue has sent on this connection
+    size_t asked_bytes = 0;   // that are left of the one request
     uint32_t asked = 0;       // messages that it was asked for and has not sent
     uint32_t generation = 0;  // of the SubRef by which it sends; 0: there is none
     Queue queue = Queue::closed;
     bool has_work = false;     // for flush()
     bool repeats = false;      // the queue has sent a message again since it was asked
+    bool is_ahead = false;     // too many bytes are pending to ask for more
     bool saves_again = false;  // in a second
   };
 
@@ -268,6 +270,7 @@ class Device final : public Endpoint, private net::StreamHandler {
   void close_queue();
   std::string inbox() const;
   void ask_for_more();
+  void tend_soon();
   Delivered deliver_stored(const proto::Message& message, const net::SlabRef& slab);
   void take_queued(const proto::Message& message, const net::SlabRef& slab, uint64_t seq,
                    bool duplicate);

@@ -172,7 +172,7 @@ void Device::send_waiting() {
     if (waiting_->messages.empty()) waiting_.reset();
     transmit(sending_of(next));
   }
-  ask_for_more();
+  if (kept_ != nullptr) tend_soon();
 }
 
 uint16_t Device::next_packet_id() {

@@ -161,11 +161,15 @@ void Device::close_queue() {
 
 // Outside of deliveries.
 void Device::ask_for_more() {
-  if (kept_ == nullptr || kept_->queue != Kept::Queue::open || closing_) return;
-  const size_t taken =
-      flights_.size() + kept_->asked + (waiting_ == nullptr ? 0 : waiting_->messages.size());
+  if (kept_->queue != Kept::Queue::open || kept_->asked > 0 || closing_) return;
+  const size_t taken = flights_.size() + (waiting_ == nullptr ? 0 : waiting_->messages.size());
   if (taken >= window_) return;
   const size_t free = window_ - taken;
+  // A long queue of large messages must not make a slow consumer of the client.
+  const Options& options = reactor_.settings().options;
+  const size_t ahead = static_cast<size_t>(options.max_pending) / 8;
+  kept_->is_ahead = pending_bytes() > ahead;
+  if (kept_->is_ahead) return;
   if (kept_->generation == 0) {
     const auto wake = [home = &reactor_, again = on_me([](Device& me) { me.ask_for_more(); })] {
       home->mailbox().post(again);
@@ -175,27 +179,34 @@ void Device::ask_for_more() {
       if (!closing_) take_queued(next.held->message, next.held->slab, next.seq, next.was_taken);
     return;
   }
-  // Seldom, as each request costs as much as a message.
-  if (kept_->asked > 0 && free * 2 < window_) return;
+  constexpr size_t kMostBesidePayload = 256 * 1024;
   // Messages whose ack_wait is over come first, and must not use up the request.
-  const size_t count = std::exchange(kept_->repeats, false) ? window_ - kept_->asked : free;
-  kept_->asked += static_cast<uint32_t>(count);
-  Queues::ask(port(), session().consumer, count, inbox());
+  kept_->asked = std::exchange(kept_->repeats, false) ? window_ : static_cast<uint32_t>(free);
+  kept_->asked_bytes =
+      std::max(ahead, static_cast<size_t>(options.max_payload) + kMostBesidePayload);
+  Queues::ask(port(), session().consumer, kept_->asked, kept_->asked_bytes, inbox());
 }
 
 Delivered Device::deliver_stored(const proto::Message& message, const net::SlabRef& slab) {
   if (closing_) return Delivered::no;
   const StoredPlace place = place_of(message.reply);
   if (place.stream_seq == 0 || !message.subject.starts_with(kQueueSubjects)) {
-    // A status: the consumer was deleted, or JetStream ends.
-    reactor_.mailbox().post(on_me([generation = kept_->generation](Device& device) {
-      if (device.kept_->generation != generation) return;
-      device.close_queue();
-      device.save_later();
-    }));
+    const Queues::Status status = Queues::status_in(message.headers());
+    if (status == Queues::Status::no_bytes_left) {
+      kept_->asked = 0;
+      tend_soon();
+    }
+    // The consumer was deleted, or JetStream ends.
+    if (status == Queues::Status::failed)
+      reactor_.mailbox().post(on_me([generation = kept_->generation](Device& device) {
+        if (device.kept_->generation != generation) return;
+        device.close_queue();
+        device.save_later();
+      }));
     return Delivered::yes;
   }
-  if (kept_->asked > 0) --kept_->asked;
+  kept_->asked_bytes -= std::min(Queues::size_of(message), kept_->asked_bytes);
+  kept_->asked = kept_->asked == 0 || kept_->asked_bytes == 0 ? 0 : kept_->asked - 1;
   proto::Message own = message;
   own.subject.remove_prefix(kQueueSubjects.size());
   own.reply = {};
@@ -206,8 +217,7 @@ Delivered Device::deliver_stored(const proto::Message& message, const net::SlabR
 // Perhaps inside a delivery.
 void Device::take_queued(const proto::Message& message, const net::SlabRef& slab, uint64_t seq,
                          bool duplicate) {
-  kept_->has_work = true;
-  reactor_.mark_dirty(*this);
+  tend_soon();
   proto::Message own = message;
   bool shared = false;
   if (own.subject.starts_with(kOwnSubjects)) {
@@ -299,6 +309,11 @@ bool Device::was_sent_live(const Sending& sending) {
 void Device::settle(uint64_t seq) {
   kept_->settled.push_back(seq);
   kept_->last_seq = std::max(kept_->last_seq, seq);
+  tend_soon();
+}
+
+// Once for all that happens in this turn.
+void Device::tend_soon() {
   kept_->has_work = true;
   reactor_.mark_dirty(*this);
 }

@@ -33,7 +33,7 @@ bool Queues::is_name(std::string_view consumer) {
 }
 
 void Queues::look(StreamPort& port, std::vector<std::string> names,
-                  std::function<void(const QueueLook&)> then) {
+                  const std::function<void(const QueueLook&)>& then) {
   if (!is_kept())
     return port.later([this, names = std::move(names), then] { then(memory_.look(names)); });
   look_at_consumers(port.reactor(), port.account(), std::move(names),
@@ -82,8 +82,22 @@ void Queues::rewind(StreamPort& port, const QueueState& queue) const {
   }
 }
 
-void Queues::ask(StreamPort& port, const std::string& name, size_t count, std::string_view inbox) {
-  port.publish("$JS.API.CONSUMER.MSG.NEXT.$MQTT_msgs." + name, {}, std::to_string(count), inbox);
+void Queues::ask(StreamPort& port, const std::string& name, size_t count, size_t bytes,
+                 std::string_view inbox) {
+  port.publish(
+      "$JS.API.CONSUMER.MSG.NEXT.$MQTT_msgs." + name, {},
+      "{\"batch\":" + std::to_string(count) + ",\"max_bytes\":" + std::to_string(bytes) + "}",
+      inbox);
+}
+
+Queues::Status Queues::status_in(std::string_view headers) {
+  if (headers.starts_with("NATS/1.0 409 Batch Completed")) return Status::all_sent;
+  return headers.starts_with("NATS/1.0 409 Message Size Exceeds") ? Status::no_bytes_left
+                                                                  : Status::failed;
+}
+
+size_t Queues::size_of(const proto::Message& sent) {
+  return sent.subject.size() + sent.reply.size() + sent.headers().size() + sent.body().size();
 }
 
 void Queues::acknowledge(StreamPort& port, const std::string& name, uint64_t seq, Done done) {

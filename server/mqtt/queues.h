@@ -34,7 +34,7 @@ class Queues {
   static std::string_view hash_in(std::string_view name) { return name.substr(0, name.find('_')); }
 
   void look(StreamPort& port, std::vector<std::string> names,
-            std::function<void(const QueueLook&)> then);
+            const std::function<void(const QueueLook&)>& then);
   // The queue takes these patterns from now on, and has the settings of today. Nothing is written if that is so already.
   // `old`: null creates it; then it begins at `start_seq`, or for 0 with the next message.
   void set(StreamPort& port, const std::string& name, const QueueState* old, uint64_t start_seq,
@@ -43,8 +43,13 @@ class Queues {
 
   // Its unacknowledged messages are sent again before all others, the oldest first.
   void rewind(StreamPort& port, const QueueState& queue) const;
-  // JetStream sends up to `count` messages to `inbox`.
-  static void ask(StreamPort& port, const std::string& name, size_t count, std::string_view inbox);
+  // JetStream sends up to `count` messages and `bytes` to `inbox`. A status follows, unless it has sent exactly `bytes`.
+  static void ask(StreamPort& port, const std::string& name, size_t count, size_t bytes,
+                  std::string_view inbox);
+  enum class Status : uint8_t { all_sent, no_bytes_left, failed };
+  static Status status_in(std::string_view headers);
+  // What a message takes of these bytes.
+  static size_t size_of(const proto::Message& sent);
   // `done`: when the acknowledgement is on the disk; it may be null.
   void acknowledge(StreamPort& port, const std::string& name, uint64_t seq, Done done = nullptr);
 

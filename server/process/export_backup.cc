@@ -147,14 +147,13 @@ class SessionExport {
 
 int export_backup(const std::string& program, const std::vector<std::string>& args) {
   constexpr int kFailed = 1, kBadUsage = 2;
-  const bool has_domain = args.size() == 3 && args[1] == "--domain" &&
-                          proto::is_valid_literal(args[2]) &&
-                          args[2].find('.') == std::string::npos;
+  const bool has_domain = args.size() == 2 && proto::is_valid_literal(args[1]) &&
+                          !args[1].starts_with('-') && args[1].find('.') == std::string::npos;
   if ((args.size() != 1 && !has_domain) || args[0].starts_with('-')) {
-    std::fprintf(stderr, "usage: %s export DIR [--domain NAME]\n", program.c_str());
+    std::fprintf(stderr, "usage: %s export DIR [DOMAIN]\n", program.c_str());
     return kBadUsage;
   }
-  SessionExport sessions(args[0], has_domain ? args[2] : std::string());
+  SessionExport sessions(args[0], has_domain ? args[1] : std::string());
   if (!sessions.has_sessions()) {
     std::fprintf(stderr, "%s: %s has no backup of the stream $MQTT_sess\n", program.c_str(),
                  args[0].c_str());

@@ -1,8 +1,8 @@
-// `pipit export DIR [--domain NAME]`: rewrites a backup of an account, so that a nats-server which restores it goes on with
+// `pipit export DIR [DOMAIN]`: rewrites a backup of an account, so that a nats-server which restores it goes on with
 // the sessions of MQTT clients. Pipit can restore the result as well.
 //
 // A session has one consumer in Pipit. nats-server needs one for each subscription with QoS 1 or 2, and their settings in
-// the record of the session.
+// the record of the session. If it has a JetStream domain, that is part of the subjects of the records.
 #pragma once
 #include <string>
 #include <vector>

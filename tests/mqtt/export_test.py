@@ -86,7 +86,7 @@ def move_to(binary, domain=None):
     with tempfile.TemporaryDirectory() as name:
         live_at_pipit(Path(name))
         for consumers in (5, 0):
-            done = export(name, *(["--domain", domain] if domain else []))
+            done = export(name, *([domain] if domain else []))
             told = f'client "other one": nats-server refuses this id\n3 MQTT sessions, {consumers} consumers written for nats-server\n'
             equal((done.returncode, done.stdout), (0, told))
         store = STORE.replace("{", f"{{ domain: {domain},") if domain else STORE
@@ -109,7 +109,7 @@ def case_pipit_goes_on():
 
 
 def case_what_is_no_backup():
-    equal([export(*args).returncode for args in ((), ("a", "b"), ("a", "--domain", "x.y"))], [2, 2, 2])
+    equal([export(*args).returncode for args in ((), ("a", "b", "c"), ("a", "x.y"))], [2, 2, 2])
     with tempfile.TemporaryDirectory() as name:
         done = export(name)
         check(done.returncode == 1 and "has no backup of the stream $MQTT_sess" in done.stderr, done)

@@ -3,8 +3,10 @@
 import json
 import signal
 import sys
+from collections.abc import Iterable
+from typing import Any
 
-from tests.mqtt.device import Device
+from tests.mqtt.device import Device, Message
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import ServerProcess, check, tap
 
@@ -15,22 +17,22 @@ MEMORY = ""
 class Home(ServerProcess):
     """`mqtt`, `top`: more settings for that block and beside it. The program is the first argument of the test."""
 
-    def __init__(self, mqtt: str = "", top: str = "", store: str = STORE, binary: str = "", **popen) -> None:
+    def __init__(self, mqtt: str = "", top: str = "", store: str = STORE, binary: str = "", **popen: Any) -> None:
         config = f"listen: 127.0.0.1:-1\nhttp: 127.0.0.1:-1\n{store}\nmqtt {{ listen: 127.0.0.1:-1\n{mqtt} }}\n{top}\n"
-        super().__init__(binary or sys.argv[1], config=config, **popen)
+        ServerProcess.__init__(self, binary or sys.argv[1], config=config, **popen)
         self._reloads = 0
 
-    def device(self, *args, **more) -> Device:
+    def device(self, *args: Any, **more: Any) -> Device:
         return Device(self.ready().port("MQTT clients"), *args, **more)
 
-    def keeper(self, name: str, version: int = 4, properties=(), clean: bool = False, **more) -> Device:
+    def keeper(self, name: str, version: int = 4, properties: Any = (), clean: bool = False, **more: Any) -> Device:
         """A client whose session stays."""
         return self.device(name, version, clean=clean, properties=[(0x11, 3600), *properties], **more)
 
     def program(self) -> NatsClient:
         return NatsClient(self.ready().port())
 
-    def api(self, what: str, body: object = None) -> dict:
+    def api(self, what: str, body: object = None) -> Any:
         with self.program() as program:
             answer = json.loads(program.request("$JS.API." + what, json.dumps(body) if body else "").data)
         check("error" not in answer, answer)
@@ -40,7 +42,7 @@ class Home(ServerProcess):
         return self.api("CONSUMER.NAMES.$MQTT_msgs")["consumers"] or []
 
     def stored(self, stream: str) -> int:
-        return self.api("STREAM.INFO." + stream)["state"]["messages"]
+        return int(self.api("STREAM.INFO." + stream)["state"]["messages"])
 
     def restart(self, number: int = signal.SIGKILL) -> None:
         self.stop(number)
@@ -54,11 +56,11 @@ class Home(ServerProcess):
         self.wait_log("Reloaded server configuration", self._reloads)
 
 
-def payloads(messages) -> list[bytes]:
+def payloads(messages: Iterable[Message]) -> list[bytes]:
     return [message.payload for message in messages]
 
 
-def run_cases(names: dict, only: list[str], at_once: int = 4) -> None:
+def run_cases(names: dict[str, Any], only: list[str], at_once: int = 4) -> None:
     """Runs the functions case_... of a module whose names contain the texts of `only`."""
     cases = [(name[5:].replace("_", " "), case) for name, case in names.items() if name.startswith("case_")]
     tap([(name, case) for name, case in cases if all(part in name for part in only)], at_once=at_once)

@@ -42,6 +42,33 @@ def case_what_was_not_acknowledged_comes_again_in_order():
             equal([(m.payload, m.duplicate) for m in lamp.take(1)], [(b"new", False)])
 
 
+def case_more_bytes_than_a_client_may_have_pending():
+    with Home(top="max_payload: 200K\nmax_pending: 2M") as home:
+        lamp, hub = home.keeper("lamp"), home.device()
+        lamp.subscribe("x", qos=1)
+        lamp.goodbye()
+        for number in range(100):
+            hub.publish("x", b"%200000d" % number, qos=1)
+        lamp = home.keeper("lamp")
+        wait_until(lambda: home.json("/connz?mqtt_client=lamp")["connections"][0]["pending_bytes"])
+        for _ in range(100):  # turns, in each of which the queue could send more
+            hub.waiting()
+        got = lamp.waiting()
+        equal([int(payload) for payload in payloads(got + lamp.take(100 - len(got)))], list(range(100)))
+
+
+def case_a_request_whose_bytes_are_used_up_exactly():
+    with Home(top="max_payload: 300K\nmax_pending: 8M") as home:
+        lamp, hub = home.keeper("lamp"), home.device()
+        lamp.subscribe("x", qos=1)
+        lamp.goodbye()
+        # A request is for an eighth of max_pending. Subject, headers and the subject of the acknowledgement count, too.
+        beside = len("$MQTT.msgs.x" + "NATS/1.0\r\nNmqtt-Pub: 1\r\n\r\n" + f"$JS.ACK.$MQTT_msgs.{home.queues()[0]}.1.1.1..1") + 19
+        for _ in range(5):
+            hub.publish("x", b"x" * (8_000_000 // 8 // 4 - beside), qos=1)
+        equal(len(home.keeper("lamp").take(5)), 5)
+
+
 def case_a_reload_of_users_leaves_it_open():
     users = 'authorization { users: [{user: l, password: l, permissions {subscribe: "in.>"}}, {user: h, password: h}] }'
     with Home(top=users) as home:

@@ -97,6 +97,7 @@ def case_subscriptions_and_a_clean_start():
         lamp.goodbye()
         with home.shut():
             lamp = home.device("lamp", expect=None)
+            equal(home.device(raw=b"").read(), None)  # so the time for a CONNECT is over
             home.stay_silent(lamp)
         lamp.expect(CONNACK)
 
