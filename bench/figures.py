@@ -260,7 +260,7 @@ Measured in the same way, with clients of MQTT 3.1.1. {versions}
 | `mqtt-pubsub`, `mqtt-fan100` | QoS 0 in bursts, to one subscriber and to 100; CPU time for each delivered message |
 | `mqtt-single` | QoS 0; the next message follows when all subscribers have the one before; CPU time for each published message |
 | `mqtt-qos1` | 200 unacknowledged messages, to a subscriber with a session; Pipit acknowledges what is on the disk, the others what is in memory |
-| `mqtt-idle`, `mqtt-idle-qos1` | connected clients; with a subscription of QoS 1 |
+| `mqtt-idle`, `mqtt-idle-qos1` | connected clients; with a persistent session and a subscription of QoS 1 |
 | `mqtt-return` | a client comes back, for which 3,000 messages wait on each of two subscriptions |
 
 {table}"""

@@ -377,6 +377,8 @@ Other:
     import DIR [-c FILE] [-sd DIR]  copy the streams of a nats-server that has stopped from its store
                                   directory DIR; exit code 0: all are there, 1: some not, 2: none
         --nats_config FILE        its configuration, for the key of an encrypted store
+    export DIR [DOMAIN]           rewrite the MQTT sessions in the backup DIR for a nats-server with that
+                                  JetStream domain; exit code 0: done, 1: failed, 2: bad arguments
 
 Flags of nats-server that are not listed are refused: what they ask for is not built yet.
 )";
