@@ -76,16 +76,16 @@ def wait_until(is_true: Callable[[], bool], seconds: float = 60) -> None:
 
 
 @contextmanager
-def hub_and_spoke(binary: str) -> Iterator[tuple[ServerProcess, ServerProcess, Line]]:
+def hub_and_spoke(binary: str, by_line: bool) -> Iterator[tuple[ServerProcess, ServerProcess, Line]]:
     with (ServerProcess(genuine_server(), config=HUB) as far, Line(leaf_port(far)) as line,
-          ServerProcess(binary, config=SPOKE.replace("PORT", str(line.port))) as near):
+          ServerProcess(binary, config=SPOKE.replace("PORT", str(line.port if by_line else line.target))) as near):
         near.wait_log("Leafnode connection created")
         yield far, near, line
 
 
 def link(binary: str, count: int = 1_000_000) -> float:
     """CPU µs of the leaf node for a message that its client sends over the link."""
-    with hub_and_spoke(binary) as (far, near, _):
+    with hub_and_spoke(binary, by_line=False) as (far, near, _):
         listener, speaker = NatsClient(far.port()), NatsClient(near.port())
         listener.subscribe("x", 2)
         meet(listener, speaker)
@@ -147,7 +147,7 @@ def memory(binary: str, tls: bool) -> float:
 def heal(binary: str, outages: int = 10) -> float:
     """Seconds from the end of an outage of some seconds until a message passes, on average."""
     total = 0.0
-    with hub_and_spoke(binary) as (far, near, line):
+    with hub_and_spoke(binary, by_line=True) as (far, near, line):
         listener, speaker = NatsClient(far.port()), NatsClient(near.port())
         listener.subscribe("x", 2)
         meet(listener, speaker)

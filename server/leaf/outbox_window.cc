@@ -11,6 +11,9 @@ using State = OutboxWindow::Entry::State;
 // ---- Entries.
 
 OutboxWindow::Entry& OutboxWindow::add(OutboxMessage message, bool doubtful, int64_t now_ns) {
+  // The hub may be quicker than the reading of a backlog, which is not over then.
+  if (entries_.empty() && (has_others_ || now_ns - added_ns_ > kWaitNs)) catches_up_ = false;
+  added_ns_ = now_ns;
   const bool is_new = entries_.empty() || entries_.back().message.seq < message.seq;
   const size_t place = is_new ? entries_.size() : place_of(message.seq);
   if (is_new || entries_[place].message.seq != message.seq)
@@ -115,7 +118,6 @@ OutboxWindow::Pace OutboxWindow::wanted_pace(int64_t now_ns) {
 }
 
 OutboxWindow::Entry* OutboxWindow::next(std::string& behind, int64_t now_ns) {
-  if (entries_.empty()) catches_up_ = false;
   while (from_ < entries_.size() && entries_[from_].state != State::waiting) ++from_;
   if (doubtful_ > 0 || from_ == entries_.size()) return nullptr;
   const Pace wanted = wanted_pace(now_ns);

@@ -143,8 +143,8 @@ class OutboxWindow {
   bool asks_always_ = false;
   bool holds_ = false;
   Pace pace_ = Pace::single;
-  bool catches_up_ = false;  // messages have waited for long, and some are still here
-  int64_t resumed_ns_ = 0;
+  bool catches_up_ = false;  // messages have waited for long, and more have followed since
+  int64_t resumed_ns_ = 0, added_ns_ = 0;  // the last calls of resume() and add()
   // Of a chain:
   uint32_t stream_ = 0;
   std::string last_id_;    // of the message that was sent last

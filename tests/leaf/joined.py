@@ -1,6 +1,7 @@
 """A genuine nats-server as hub, a Pipit that has joined it as a leaf node, and the line between them."""
 
 import contextlib
+import itertools
 import sys
 from pathlib import Path
 
@@ -30,6 +31,7 @@ leafnodes { reconnect: "100ms", remotes [ { url: "nats://app:app@127.0.0.1:PORT"
 """
 # Older hubs advertise addresses that lead past the line.
 BY_THE_LINE = ", ignore_discovered_servers: true"
+MEETINGS = itertools.count()
 JOINED = r"Leafnode connection created for account: (\S+) "
 
 
@@ -64,11 +66,11 @@ def spoke_config(port, more="", reactors=2):
 
 
 @contextlib.contextmanager
-def alone(hub=HUB, **slow):
-    """A genuine hub, and a line that leads to it. `slow`: see Line."""
+def alone(hub=HUB, binary=None, **slow):
+    """A genuine hub, and a line that leads to it. `binary`: another hub. `slow`: see Line."""
     if not genuine_server():
         raise Skipped("there is no nats-server")
-    with ServerProcess(genuine_server(), config=hub) as far, Line(leaf_port(far), **slow) as line:
+    with ServerProcess(binary or genuine_server(), config=hub) as far, Line(leaf_port(far), **slow) as line:
         yield far, line
 
 
@@ -82,7 +84,8 @@ def joined(hub=HUB, more="", reactors=2):
 
 def meet(listener, speaker):
     """Returns once what `listener` has subscribed to, or not any more, is known where `speaker` is."""
-    subject = b"meet.%d" % id(listener)
+    # A new one each time: the interest in the last one may still be known there.
+    subject = b"meet.%d" % next(MEETINGS)
     listener.subscribe(subject, 999)
     for _ in attempts():
         speaker.publish(subject)

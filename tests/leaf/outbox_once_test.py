@@ -13,8 +13,8 @@ import shutil
 import signal
 import time
 
-from tests.leaf.external_test import api, numbers
-from tests.leaf.joined import cases
+from tests.leaf.external_test import JETSTREAM_HUB, api, numbers
+from tests.leaf.joined import PIPIT, cases
 from tests.leaf.outbox_test import (
     OUTBOX,
     READY,
@@ -146,6 +146,16 @@ def test_ids_of_the_publisher():
         check_once(near, lose_power(near, far, there), there, 50)
 
 
+def test_pipit_as_the_hub():
+    with forgetful_edge(binary=PIPIT) as (near, far, here, there, line):
+        cut(near, line)
+        done = backlog(here, 0, 1500, SUBJECTS)
+        keep_disk(near)
+        line.heal()
+        wait_at_hub(there, 500)
+        check_once(near, lose_power(near, far, there), there, done)
+
+
 def test_sequences_that_are_given_again():
     """A disk is put back to an earlier state. The hub knows the ids of the messages that had these sequences before."""
     with edge() as (near, far, here, there, line):
@@ -164,9 +174,10 @@ def test_sequences_that_are_given_again():
 
 
 def test_a_hub_that_cannot_tell():
-    """The edge may not read its stream, or another publisher's message is the newest. Nothing is lost."""
-    for rights in ('publish: ["telemetry.>"]', None):
-        with forgetful_edge(rights=rights) as (near, far, here, there, line):
+    """The edge may not read its stream, it has no domain, or another publisher's message is the newest. Nothing is lost."""
+    no_domain = JETSTREAM_HUB.replace("domain: hub, ", "")
+    for odd in ({"rights": 'publish: ["telemetry.>"]'}, {"hub": no_domain}, {"hub": no_domain, "binary": PIPIT}, {}):
+        with forgetful_edge(**odd) as (near, far, here, there, line):
             cut(near, line)
             store(here, 0, 5)
             keep_disk(near)

@@ -25,10 +25,10 @@ def edge_config(line, outbox=OUTBOX):
 
 
 @contextlib.contextmanager
-def edge(outbox=OUTBOX, rights=None, rate=0, **stream):
+def edge(outbox=OUTBOX, rights=None, rate=0, hub=JETSTREAM_HUB, binary=None, **stream):
     """A genuine hub with a stream for telemetry, and a Pipit with an outbox for it. `rights`: of the edge at the hub."""
     user = "{ user: edge, password: edge" + (f", permissions: {{ {rights} }} }}" if rights else " }")
-    with alone(JETSTREAM_HUB.replace("password: app }", "password: app }, " + user), rate=rate) as (far, line):
+    with alone(hub.replace("password: app }", "password: app }, " + user), binary, rate=rate) as (far, line):
         there = NatsClient(far.ready().port())
         add_stream(there, "telemetry", **{"subjects": ["telemetry.>"], **stream})
         with ServerProcess(PIPIT, config=edge_config(line, outbox).replace("app:app", "edge:edge")) as near:

@@ -116,7 +116,7 @@ struct LeafnodeOptions {
   // Leaf nodes receive the subscriptions of this server's clients only, not those of other leaf
   // nodes.
   bool isolate = false;
-  // Time in which the other side has to take what waits for it; 0: Options::write_deadline_ns
+  // Time in which the other side has to take some waiting bytes; 0: Options::write_deadline_ns
   int64_t write_deadline_ns = 0;
   bool operator==(const LeafnodeOptions&) const = default;
 };
