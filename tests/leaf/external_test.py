@@ -55,9 +55,8 @@ def publish(client, subject, first, count=COUNT):
 
 
 def stored(client, stream):
-    """All messages of a stream, as (sequence, subject, payload)."""
+    """Yields all messages of a stream, as the API gives them."""
     state = api(client, f"STREAM.INFO.{stream}")["state"]
-    found = []
     sequences = range(max(state["first_seq"], 1), state["last_seq"] + 1)
     for first in range(0, len(sequences), AT_ONCE):
         asked = {client.new_inbox(): sequence for sequence in sequences[first : first + AT_ONCE]}
@@ -66,10 +65,9 @@ def stored(client, stream):
         for inbox in asked:
             told = json.loads(client.answer(inbox).data)
             if "message" in told:
-                found.append(told["message"])
+                yield told["message"]
             else:
                 equal(told["error"]["err_code"], 10037)  # it was deleted
-    return found
 
 
 def wait_messages(client, stream, count):
