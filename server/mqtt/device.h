@@ -115,6 +115,7 @@ class Device final : public Endpoint, private net::StreamHandler {
     uint64_t stream_seq = 0;
     uint16_t packet_id = 0;
     bool duplicate = false, is_state = false;
+    bool is_imported = false;  // its subject is not in `slab`, and ends with the delivery
   };
   struct Waiting {
     std::deque<DueMessage> messages;
@@ -208,6 +209,7 @@ class Device final : public Endpoint, private net::StreamHandler {
   bool is_reserved(std::string_view topic, bool to_read = false) const;
   void publish_packet(const proto::mqtt::PublishPacket& packet);
   ReceivedPublishes& received();
+  bool has_room_to_receive(const ReceivedPublish& publish);
   void receive(uint16_t packet_id, ReceivedPublish&& publish);
   void save_received(uint16_t packet_id);
   void on_release(uint16_t packet_id);
@@ -219,7 +221,9 @@ class Device final : public Endpoint, private net::StreamHandler {
   // For a message that publish_one() has routed. Null: nothing of it is to be stored.
   std::shared_ptr<StoredPublish> to_store(const proto::Message& message, const net::SlabRef& slab,
                                           uint8_t qos);
-  void count_stored(const std::string& error);
+  // Returns what count_stored() takes back.
+  uint32_t count_unstored(const proto::Message& message);
+  void count_stored(uint32_t units, const std::string& error);
   friend class pipit::Endpoint;
   static constexpr bool kByWire = true;
   void accept_publish() override;
@@ -262,6 +266,7 @@ class Device final : public Endpoint, private net::StreamHandler {
   StreamPort& port();
   std::function<void()> on_me(std::function<void(Device&)> then);
   void resume();
+  bool may_inherit(std::string_view subject) const;
   // Saves the session, opens its queue, and calls `then` unless the device has closed. `then` may be null.
   void save_session(std::function<void(Device&, const std::string& queue_error)> then);
   void save_later();
@@ -274,6 +279,7 @@ class Device final : public Endpoint, private net::StreamHandler {
   Delivered deliver_stored(const proto::Message& message, const net::SlabRef& slab);
   void take_queued(const proto::Message& message, const net::SlabRef& slab, uint64_t seq,
                    bool duplicate);
+  void release_unsent(uint64_t seq);
   bool match_queued(Sending& sending, bool shared, std::vector<uint32_t>& ids);
   bool was_sent_live(const Sending& sending);
   void settle(uint64_t seq);
@@ -294,6 +300,7 @@ class Device final : public Endpoint, private net::StreamHandler {
   MemberTimer<Device> idle_timer_, write_timer_;
   int64_t last_read_ns_;
   int64_t max_payload_;
+  int64_t receive_room_ = 0;  // at least so many bytes may be added to received()
 
   std::vector<Granted> granted_;
   std::unique_ptr<Kept> kept_;        // null: its session began and ends with the connection
@@ -306,7 +313,7 @@ class Device final : public Endpoint, private net::StreamHandler {
   const char* last_body_ = nullptr;
   std::string mapped_;  // the subject of the message under way, if a mapping has changed it
   const Sending* publishing_ = nullptr;  // the message under way
-  uint32_t unstored_ = 0;                // publishes that wait for the disk
+  uint32_t unstored_ = 0;                // what waits for the disk
   uint32_t session_expiry_s_ = 0;
   uint32_t max_packet_ = 0;                // that the client takes; 0: any
   uint16_t receive_maximum_ = UINT16_MAX;  // as the client has said

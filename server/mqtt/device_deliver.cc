@@ -51,6 +51,7 @@ Delivered Device::deliver(const router::SubRef& ref, const proto::Message& messa
   if (granted.shared && is_queued && granted.way == Way::queue) return Delivered::no;
 
   Sending sending{message, slab};
+  sending.is_imported = ref.import != 0;
   bool is_wanted = false, comes_by_queue = false;
   const auto count = [&](const Granted& each) {
     const Way way = is_queued ? each.way : Way::live;
@@ -122,7 +123,9 @@ void Device::send_or_keep(const Sending& sending) {
       (!sending.is_state || outbound_.pending() < kRetainedAhead))
     return transmit(sending);
   if (waiting_ == nullptr) waiting_ = std::make_unique<Waiting>();
-  waiting_->messages.push_back(due_of(sending, {sending.message, sending.slab.share()}));
+  waiting_->messages.push_back(
+      due_of(sending, sending.is_imported ? own_copy(sending.message)
+                                          : HeldMessage{sending.message, sending.slab.share()}));
   waiting_->bytes += weight_of(waiting_->messages.back());
   waiting_->states += sending.is_state;
   reactor_.mark_dirty(*this);

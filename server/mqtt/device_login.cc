@@ -90,7 +90,7 @@ bool Device::take_will(const proto::mqtt::Will& will) {
   will_ = std::make_unique<WillMessage>();
   will_->subject = proto::mqtt::subject_of_topic(will.topic);
   if (const std::string_view response = will.properties.response_topic;
-      proto::mqtt::is_valid_topic(response))
+      proto::mqtt::is_valid_topic(response) && !is_reserved(response))
     will_->reply = proto::mqtt::subject_of_topic(response);
   proto::mqtt::Properties properties = will.properties;
   if (properties.has(Property::message_expiry)) will_->expiry_s = properties.message_expiry;

@@ -26,7 +26,8 @@ namespace {
 constexpr std::string_view kSystemTopics[] = {"$JS", "$MQTT", "$SYS"};
 constexpr uint16_t kMaxAlias = 32;
 constexpr size_t kMaxAliasBytes = 64 * 1024;
-constexpr uint32_t kMaxUnstored = 1024;
+// A message that waits for the disk counts once, and once more for each unit of its bytes.
+constexpr uint32_t kMaxUnstored = 1024, kUnstoredUnit = 16 * 1024;
 
 proto::mqtt::Reason reason_of(const std::string& store_error) {
   using proto::mqtt::Reason;
@@ -87,8 +88,11 @@ bool Device::resolve_topic(PublishPacket& packet) {
 }
 
 void Device::publish_packet(const PublishPacket& packet) {
-  if (is_reserved(packet.topic)) {
-    refuse_publish({packet.topic, {}, {}, {}, {}}, true);
+  // Who answers, a stream for example, would publish there in place of the device.
+  const std::string_view response = packet.properties.response_topic;
+  if (const bool own = is_reserved(packet.topic);
+      own || (!response.empty() && is_reserved(response))) {
+    refuse_publish({own ? packet.topic : response, {}, {}, {}, {}}, true);
     if (packet.qos == 1)
       send(acknowledgement(Packet::puback, version_, packet.packet_id, Reason::not_authorized));
     if (packet.qos == 2)
@@ -97,7 +101,7 @@ void Device::publish_packet(const PublishPacket& packet) {
     return;
   }
   std::string reply;
-  if (const std::string_view response = packet.properties.response_topic; !response.empty()) {
+  if (!response.empty()) {
     if (!proto::mqtt::is_valid_topic(response))
       return fail(Reason::protocol_error, "wildcards in a response topic");
     reply = proto::mqtt::subject_of_topic(response);
@@ -139,14 +143,14 @@ void Device::publish_packet(const PublishPacket& packet) {
   }
   // Only version 5 can refuse a message.
   publish->insists = packet_id != 0 && version_ != Version::v5;
-  publish->done = [home = &reactor_, self = origin(), packet_id](const std::string& error) {
+  publish->done = [home = &reactor_, self = origin(), packet_id,
+                   units = count_unstored(message)](const std::string& error) {
     auto* const device = static_cast<Device*>(home->find(self));
     if (device == nullptr) return;
-    device->count_stored(error);
+    device->count_stored(units, error);
     if (packet_id != 0 && (error.empty() || device->version_ == Version::v5))
       device->send(acknowledgement(Packet::puback, device->version_, packet_id, reason_of(error)));
   };
-  if (++unstored_ >= kMaxUnstored) hold(kHoldStore);
   realm_->records().store(port(), publish);
 }
 
@@ -165,9 +169,19 @@ std::shared_ptr<StoredPublish> Device::to_store(const proto::Message& message,
   return publish;
 }
 
+// The port that writes for all devices is never paused, so each of them pauses itself.
+uint32_t Device::count_unstored(const proto::Message& message) {
+  const auto units = static_cast<uint32_t>(1 + message.payload.size() / kUnstoredUnit);
+  unstored_ += units;
+  if (unstored_ >= kMaxUnstored) hold(kHoldStore);
+  if (reactor_.disk_is_behind()) wait_for_disk();
+  return units;
+}
+
 // Perhaps inside a delivery.
-void Device::count_stored(const std::string& error) {
-  if (--unstored_ == kMaxUnstored / 2)
+void Device::count_stored(uint32_t units, const std::string& error) {
+  unstored_ -= units;
+  if (unstored_ <= kMaxUnstored / 2 && unstored_ + units > kMaxUnstored / 2)
     reactor_.mailbox().post(on_me([](Device& device) { device.release(kHoldStore); }));
   if (!error.empty() && refusals_ < kRefusalsLogged) {
     ++refusals_;
@@ -181,8 +195,26 @@ ReceivedPublishes& Device::received() {
   return *received_;
 }
 
+bool Device::has_room_to_receive(const ReceivedPublish& publish) {
+  const auto size_of = [](const ReceivedPublish& each) {
+    const proto::Message& message = each.held.message;
+    return static_cast<int64_t>(message.subject.size() + message.reply.size() +
+                                message.headers().size() + message.body().size());
+  };
+  if (receive_room_ < size_of(publish)) {
+    receive_room_ = reactor_.settings().options.max_pending;
+    for (const auto& [packet_id, each] : received()) receive_room_ -= size_of(each);
+  }
+  receive_room_ -= size_of(publish);
+  return receive_room_ >= 0 || received().empty();
+}
+
 // A message with QoS 2 is published with its PUBREL, so once, however often the PUBLISH comes.
 void Device::receive(uint16_t packet_id, ReceivedPublish&& publish) {
+  if (!received().contains(packet_id) && !has_room_to_receive(publish))
+    return fail(Reason::quota_exceeded,
+                "messages with QoS 2 that wait for their PUBREL have more bytes than max_pending",
+                CloseReason::kicked);
   const auto [known, is_new] = received().try_emplace(packet_id, std::move(publish));
   if (!is_new && !known->second.is_stored) return;  // its PUBREC follows
   if (!is_new || session_expiry_s_ == 0 || !realm_->queues().is_kept())
@@ -198,13 +230,14 @@ void Device::receive(uint16_t packet_id, ReceivedPublish&& publish) {
 }
 
 void Device::save_received(uint16_t packet_id) {
-  const auto saved = [open = kept_->open, home = &reactor_, self = origin(), packet_id](
+  const uint32_t units = count_unstored(received()[packet_id].held.message);
+  const auto saved = [open = kept_->open, home = &reactor_, self = origin(), packet_id, units](
                          const std::string& error, uint64_t seq) {
     ReceivedPublishes& all = open->session().received;
     all[packet_id].is_stored = error.empty();
     all[packet_id].stored_seq = error.empty() ? seq : 0;
     if (auto* const device = static_cast<Device*>(home->find(self))) {
-      device->count_stored(error);
+      device->count_stored(units, error);
       if (error.empty() || device->version_ == Version::v5)
         device->send(
             acknowledgement(Packet::pubrec, device->version_, packet_id, reason_of(error)));
@@ -216,7 +249,6 @@ void Device::save_received(uint16_t packet_id) {
     }
     open->end_write();
   };
-  if (++unstored_ >= kMaxUnstored) hold(kHoldStore);
   session().has_side_records = true;
   kept_->open->begin_write();
   realm_->records().save_received(port(), details().name, packet_id,
@@ -243,9 +275,11 @@ void Device::on_release(uint16_t packet_id) {
   is_retained_ = known.retain;
   const std::shared_ptr<OpenSession> open = kept_ == nullptr ? nullptr : kept_->open;
   const auto finish = [open, home = &reactor_, self = origin(),
-                       packet_id](const std::string& error) {
-    if (auto* const device = static_cast<Device*>(home->find(self)))
+                       packet_id, units = count_unstored(message)](const std::string& error) {
+    if (auto* const device = static_cast<Device*>(home->find(self))) {
+      device->count_stored(units, error);
       device->finish_release(packet_id, error);
+    }
     if (open == nullptr) return;
     if (error.empty()) open->session().received.erase(packet_id);
     open->end_write();
@@ -256,7 +290,6 @@ void Device::on_release(uint16_t packet_id) {
       Records::drop_received(*to, seq, [finish](const std::string&) { finish({}); });
     });
   };
-  if (++unstored_ >= kMaxUnstored) hold(kHoldStore);
   if (open != nullptr) open->begin_write();
   const std::shared_ptr<StoredPublish> publish = to_store(message, known.held.slab, 2);
   if (publish == nullptr) return stored({});
@@ -268,7 +301,6 @@ void Device::on_release(uint16_t packet_id) {
 }
 
 void Device::finish_release(uint16_t packet_id, const std::string& error) {
-  count_stored(error);
   if (!error.empty())
     return fail(Reason::quota_exceeded, "a message with QoS 2 could not be stored",
                 CloseReason::kicked);

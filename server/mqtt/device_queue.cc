@@ -44,14 +44,15 @@ void Device::resume() {
     flights_.push_back({release.stream_seq, release.packet_id, 2, true});
     send(acknowledgement(Packet::pubrel, version_, release.packet_id, Reason::success));
   }
-  for (const DueMessage& due : std::exchange(own.due, {})) {
-    const std::string_view subject = due.held.message.subject;
-    const PermissionSet* const rights = access_ == nullptr ? nullptr : &access_->rights();
-    if (rights == nullptr ||
-        (rights->may_subscribe(subject, {}) && rights->may_receive(subject, {})))
-      send_or_keep(sending_of(due));
-  }
+  for (const DueMessage& due : std::exchange(own.due, {}))
+    if (may_inherit(due.held.message.subject)) send_or_keep(sending_of(due));
   if (!closing_) save_session(nullptr);
+}
+
+// For a message of an earlier connection, which may have had another user or other rights.
+bool Device::may_inherit(std::string_view subject) const {
+  return access_ == nullptr || (access_->rights().may_subscribe(subject, {}) &&
+                                access_->rights().may_receive(subject, {}));
 }
 
 void Device::save_session(std::function<void(Device&, const std::string& queue_error)> then) {
@@ -249,6 +250,7 @@ void Device::take_queued(const proto::Message& message, const net::SlabRef& slab
   // A message that went with QoS 2 ends with it, whatever has become of the subscription.
   if (std::erase_if(kept.unanswered,
                     [seq](const Flight& each) { return each.stream_seq == seq; })) {
+    if (!is_wanted && !may_inherit(own.subject)) return release_unsent(seq);
     sending.qos = 2;
     is_wanted = true;
   }
@@ -260,6 +262,17 @@ void Device::take_queued(const proto::Message& message, const net::SlabRef& slab
   traffic_.out_bytes += own.body().size();
   account_traffic().out_bytes += own.body().size();
   send_or_keep(sending);
+}
+
+// The client may have this message with QoS 2, and must not get it again: it hears that the id is free.
+void Device::release_unsent(uint64_t seq) {
+  const Flight flight{seq, packet_id_of(seq), 2, true};
+  flights_.push_back(flight);
+  kept_->open->begin_write();
+  reactor_.mailbox().post([open = kept_->open, flight] {  // outside of the delivery
+    open->release(flight);
+    open->end_write();
+  });
 }
 
 // False: no subscription wants it. One may have ended since, or have begun later.

@@ -154,6 +154,7 @@ void Records::write_queued(StreamPort& port, const std::shared_ptr<StoredPublish
   if (queues_.is_kept())
     return port.ask(std::string(kQueueSubjects) + publish->subject, headers, message.body(),
                     port.patience_ns(), [this, &port, publish](const StreamPort::Answer* answer) {
+                      if (!has_queued_.load(std::memory_order_relaxed)) has_queued_ = true;
                       part_done(port, publish, publish->to_queues, error_in(answer));
                     });
   const Options& options = port.reactor().settings().options;

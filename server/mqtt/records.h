@@ -80,6 +80,8 @@ class Records {
   static void save_progress(StreamPort& port, int64_t unix_ns);
   // [any thread] Whether a write has found no room since the last call.
   bool was_full() { return was_full_.exchange(false); }
+  // [any thread] Whether a message was written to the queues since the last call.
+  bool has_queued() { return has_queued_.exchange(false); }
 
  private:
   void note(const std::string& error);
@@ -93,7 +95,7 @@ class Records {
   Queues& queues_;
   const std::function<void(const std::string& queue)> overflows_;
   const std::string origin_;
-  std::atomic<bool> was_full_{false};
+  std::atomic<bool> was_full_{false}, has_queued_{false};
 };
 
 }  // namespace pipit::mqtt

@@ -104,7 +104,10 @@ void Upkeep::note_progress() {
 void Upkeep::look_at_queues([[maybe_unused]] bool full) {
   look_ns_ = reactor_->now_ns() + kQueuesEveryNs;
 #if PIPIT_JETSTREAM
-  if (!realm_.queues().is_kept() || (!full && realm_.sessions().counts().absent == 0)) return;
+  // The client of a long queue may hang later. While all are idle and connected, nothing is done.
+  const bool may_be_long = realm_.records().has_queued() || has_long_queues_ ||
+                           realm_.sessions().counts().absent > 0;
+  if (!realm_.queues().is_kept() || (!full && !may_be_long)) return;
   js::Manager* const manager = broker_.jetstream->find(account_.name);
   if (manager == nullptr) return;
   looks_ = true;
@@ -117,7 +120,9 @@ void Upkeep::look_at_queues([[maybe_unused]] bool full) {
     if (const auto found = survey.find(std::string(kQueueStream)); found != survey.end())
       for (const js::ConsumerState& state : found->second) {
         const js::ConsumerReport& report = state.report;
-        const bool is_stuck = report.ack_pending > 0 && report.acked_ns < stuck_ns &&
+        // When shorten() has dropped all that a hanging client was sent, it shows by asking for nothing.
+        const bool is_stuck = (report.ack_pending > 0 || report.waiting == 0) &&
+                              report.acked_ns < stuck_ns &&
                               (report.delivered_ns < stuck_ns || report.redelivered > 0);
         if (state.pending + report.ack_pending > most)
           queues.push_back({state.consumer->name(), state.pending + report.ack_pending, is_stuck});
@@ -133,6 +138,7 @@ void Upkeep::shorten_all(const std::vector<LongQueue>& queues, bool full, int64_
   if (port_ == nullptr) return;
   // With very many sessions a look takes its time.
   look_ns_ = std::max(look_ns_, reactor_->now_ns() + 20 * (reactor_->now_ns() - began_ns));
+  has_long_queues_ = !queues.empty();
   if (queues.empty()) return;
   const auto most = static_cast<uint64_t>(reactor_->settings().options.mqtt.max_queued_messages);
   const auto clients = realm_.sessions().clients();

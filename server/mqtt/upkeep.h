@@ -72,6 +72,7 @@ class Upkeep {
   std::set<std::string> shortened_;                       // queues that the log has named
   size_t shortening_ = 0;                                 // requests for messages to be dropped
   int progress_writes_ = 0;                               // that are due, one a second
+  bool has_long_queues_ = false;                          // at the latest look
   bool had_surplus_ = false;
   std::atomic<uint64_t> dropped_{0};
 };

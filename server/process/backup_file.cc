@@ -74,7 +74,8 @@ class BackupEntries {
   Result<void> each_message(const std::function<Result<void>(BackedUpMessage&)>& take) {
     for (;;) {
       PIPIT_TRY(next());
-      if (head.seq == 0) return {};
+      if (head.seq == 0 && head.name.empty() && body_.empty()) return {};
+      if (head.seq == 0) return archive_fault("an entry that should be a message has no sequence");
       BackedUpMessage message{head.name, body_.substr(0, head.header_size),
                               body_.substr(head.header_size)};
       PIPIT_TRY(take(message));
@@ -102,9 +103,12 @@ class BackupEntries {
 };
 
 Result<void> write_entries(BackupEntries& from, const std::string& path,
+                           std::filesystem::perms rights,
                            const std::function<void(BackedUpMessage&)>& change) {
   OpenFile file;
   PIPIT_TRY(file.open(path, "wb"));
+  std::error_code ignored;  // some file systems have no permissions
+  std::filesystem::permissions(path, rights, ignored);
   js::archive::S2Writer compressed(file);
   js::archive::EntryWriter to(compressed);
   std::string state;
@@ -137,6 +141,10 @@ Result<void> naming(const std::string& path, Result<void> outcome) {
 BackupFile::BackupFile(const std::string& folder, std::string_view stream)
     : path_(folder + "/" + std::string(stream) + "/stream.arc.s2") {}
 
+BackupFile::~BackupFile() {
+  if (!fresh_.empty()) (void)unlink(fresh_.c_str());
+}
+
 bool BackupFile::exists() const { return access(path_.c_str(), F_OK) == 0; }
 
 Result<void> BackupFile::read(const std::function<void(const BackedUpMessage&)>& take) const {
@@ -150,18 +158,20 @@ Result<void> BackupFile::read(const std::function<void(const BackedUpMessage&)>&
 
 Result<void> BackupFile::rewrite(
     const std::function<void(std::vector<js::ArchivedConsumer>&)>& consumers,
-    const std::function<void(BackedUpMessage&)>& message) const {
+    const std::function<void(BackedUpMessage&)>& message) {
   BackupEntries from;
   PIPIT_TRY(naming(path_, from.open(path_)));
   if (consumers) consumers(from.consumers);
-  const std::string fresh = path_ + ".new";
-  Result<void> outcome = write_entries(from, fresh, message);
+  fresh_ = path_ + ".new";
   std::error_code ignored;
-  std::filesystem::permissions(fresh, std::filesystem::status(path_, ignored).permissions(),
-                               ignored);
-  if (outcome && std::rename(fresh.c_str(), path_.c_str()) != 0) outcome = file_fault();
-  if (!outcome) (void)std::remove(fresh.c_str());
-  return naming(path_, std::move(outcome));
+  const auto rights = std::filesystem::status(path_, ignored).permissions();
+  return naming(path_, write_entries(from, fresh_, rights, message));
+}
+
+Result<void> BackupFile::replace() {
+  if (std::rename(fresh_.c_str(), path_.c_str()) != 0) return naming(path_, file_fault());
+  fresh_.clear();
+  return {};
 }
 
 }  // namespace pipit

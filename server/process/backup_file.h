@@ -18,15 +18,21 @@ struct BackedUpMessage {
 class BackupFile {
  public:
   BackupFile(const std::string& folder, std::string_view stream);
+  // Deletes a new file that has not replaced the old one.
+  ~BackupFile();
+  BackupFile(const BackupFile&) = delete;
 
   bool exists() const;
   Result<void> read(const std::function<void(const BackedUpMessage&)>& take) const;
-  // Each may change what it is given; null: nothing changes. The file is replaced when the new one is on the disk.
+  // Writes a new file beside the old one, and syncs it. Each may change what it is given; null: nothing changes.
   Result<void> rewrite(const std::function<void(std::vector<js::ArchivedConsumer>&)>& consumers,
-                       const std::function<void(BackedUpMessage&)>& message) const;
+                       const std::function<void(BackedUpMessage&)>& message);
+  // After rewrite(): the new file takes the place of the old one.
+  Result<void> replace();
 
  private:
   const std::string path_;
+  std::string fresh_;  // the path of the new file; empty: there is none
 };
 
 }  // namespace pipit

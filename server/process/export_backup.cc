@@ -57,13 +57,18 @@ class SessionExport {
 
   bool has_sessions() const { return sessions_file_.exists(); }
 
-  // The records go last: until then a repeated export finds all that it needs.
+  // No file is replaced before all are written: with old records, new consumers belong to nobody. The records go last, as
+  // until then a repeated export finds all that it needs.
   Result<void> run() {
     PIPIT_TRY(sessions_file_.read([this](const BackedUpMessage& message) { take(message); }));
     PIPIT_TRY(queues_file_.rewrite([this](auto& consumers) { replace(consumers); }, nullptr));
-    if (received_file_.exists())
+    const bool has_received = received_file_.exists();
+    if (has_received)
       PIPIT_TRY(received_file_.rewrite(nullptr, [this](auto& message) { rename(message); }));
-    return sessions_file_.rewrite(nullptr, [this](auto& message) { translate(message); });
+    PIPIT_TRY(sessions_file_.rewrite(nullptr, [this](auto& message) { translate(message); }));
+    PIPIT_TRY(queues_file_.replace());
+    if (has_received) PIPIT_TRY(received_file_.replace());
+    return sessions_file_.replace();
   }
 
   void tell() const {
@@ -137,7 +142,7 @@ class SessionExport {
     message.payload = mqtt::write_session_record(*session, {}, consumers);
   }
 
-  const BackupFile sessions_file_, queues_file_, received_file_;
+  BackupFile sessions_file_, queues_file_, received_file_;
   const std::string domain_;
   std::map<std::string, Session, std::less<>> sessions_;  // by hash
   size_t written_ = 0;

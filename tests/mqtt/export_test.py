@@ -114,12 +114,24 @@ def case_what_is_no_backup():
         done = export(name)
         check(done.returncode == 1 and "has no backup of the stream $MQTT_sess" in done.stderr, done)
         live_at_pipit(Path(name))
-        queues = Path(name, "$MQTT_msgs/stream.arc.s2")
-        queues.write_bytes(queues.read_bytes()[:-5])
-        before = {path: path.read_bytes() for path in Path(name).glob("*/*")}
-        done = export(name)
-        check(done.returncode == 1 and str(queues) in done.stderr, done)
-        equal({path: path.read_bytes() for path in Path(name).glob("*/*")}, before)
+
+        def refused(stream):
+            before = {path: path.is_file() and path.read_bytes() for path in Path(name).glob("*/*")}
+            done = export(name)
+            check(done.returncode == 1 and str(stream) in done.stderr, done)
+            equal({path: path.is_file() and path.read_bytes() for path in Path(name).glob("*/*")}, before)
+
+        for each in ("$MQTT_msgs", "$MQTT_qos2in", "$MQTT_sess"):
+            stream = Path(name, each, "stream.arc.s2")
+            whole = stream.read_bytes()
+            for damaged in (b"", whole[:-5], whole[:-9] + bytes([whole[-9] ^ 1]) + whole[-8:]):
+                stream.write_bytes(damaged)
+                refused(stream)
+            stream.write_bytes(whole)
+            in_the_way = Path(f"{stream}.new")
+            in_the_way.mkdir()
+            refused(stream)
+            in_the_way.rmdir()
 
 
 if __name__ == "__main__":

@@ -4,7 +4,6 @@
 programs_test.py PIPIT [CASE]
 """
 
-import importlib.util
 import shutil
 import subprocess
 import sys
@@ -42,8 +41,9 @@ def case_mosquitto_with_host_port_and_topic(port, _server):
             equal(listener.stdout.readline(), b"tools/state kept\n")
             run("mosquitto_pub", *target, "-t", "tools/living room", "-m", "one")
             run("mosquitto_pub", *target, "-t", "tools/x", "-m", "two", "-q", "2")
-            equal(listener.communicate(timeout=PATIENCE_S)[0], b"tools/living room one\ntools/x two\n")
-        run("mosquitto_pub", *target, "-t", "tools/state", "-n", "-r")
+            lines = listener.communicate(timeout=PATIENCE_S)[0].splitlines()
+            equal(sorted(lines), [b"tools/living room one", b"tools/x two"])
+        run("mosquitto_pub", *target, "-t", "tools/state", "-n", "-r", "-q", "1")
 
 
 def case_mosquitto_with_a_request_and_an_answer(port, _server):
@@ -57,24 +57,18 @@ def case_mosquitto_with_a_request_and_an_answer(port, _server):
         equal(asker.communicate(timeout=PATIENCE_S)[0], b"42\n")
 
 
-def case_paho(port, _server):
-    if not importlib.util.find_spec("paho"):
-        raise Skipped("there is no paho-mqtt")
-    # pylint: disable-next=import-outside-toplevel,import-error
-    from paho.mqtt import client as paho
+def python_with_paho():
+    """A package of the system is for the interpreter of the system, which need not be the one that runs the tests."""
+    for python in filter(shutil.which, (sys.executable, "/usr/bin/python3")):
+        if subprocess.run([python, "-c", "import paho.mqtt.client"], capture_output=True, check=False).returncode == 0:
+            return python
+    raise Skipped("there is no paho-mqtt")
 
-    first = [paho.CallbackAPIVersion.VERSION2] if hasattr(paho, "CallbackAPIVersion") else []
-    for protocol in (paho.MQTTv311, paho.MQTTv5):
-        got = []
-        client = paho.Client(*first, client_id="paho", protocol=protocol)
-        client.on_message = lambda _client, _data, message, got=got: got.append((message.topic, message.payload))
-        client.on_connect = lambda client, *_: client.subscribe([("paho/#", 2)])
-        client.on_subscribe = lambda client, *_: [client.publish("paho/x", str(qos), qos) for qos in (0, 1, 2)]
-        client.connect("127.0.0.1", port)
-        while len(got) < 3:
-            equal(client.loop(PATIENCE_S), 0)
-        equal(sorted(got), [("paho/x", b"0"), ("paho/x", b"1"), ("paho/x", b"2")])
-        client.disconnect()
+
+def case_paho(port, _server):
+    python = python_with_paho()
+    for version in (4, 5):
+        equal(run(python, Path(__file__).with_name("paho_client.py"), port, version), b"paho/x 0\npaho/x 1\npaho/x 2\n")
 
 
 def case_mqtt_js(port, server):

@@ -260,6 +260,18 @@ def case_a_retained_message_comes_before_a_newer_one():
         equal([(m.topic, m.payload) for m in rest[-2:]], [("r/39", b"old"), ("r/39", b"new")])
 
 
+def case_imported_messages_that_wait_keep_their_topics():
+    accounts = """accounts { A: { users: [{user: a, password: a}], exports: [{stream: "t.>"}] }
+                 B: { users: [{user: b, password: b}], imports: [{stream: {account: A, subject: "t.>"}, prefix: far}] } }"""
+    with Home(top=accounts, store=MEMORY) as home:
+        hub, lamp = home.device(user="a", password="a"), home.device("", 5, user="b", password="b", properties=[(0x21, 1)])
+        lamp.subscribe("far/t/#", qos=1)
+        topics = ["t/" + letter * 10 * count for count, letter in enumerate("abcd", 1)]
+        for topic in topics:
+            hub.publish(topic, "x", qos=1)
+        equal([message.topic for message in lamp.take(4)], ["far/" + topic for topic in topics])
+
+
 def case_options_of_a_subscription():
     no_local, retain_as_published = 4, 8
     for store in (STORE, MEMORY):

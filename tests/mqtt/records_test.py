@@ -6,7 +6,7 @@ records_test.py PIPIT [CASE]
 
 import sys
 
-from tests.mqtt.device import CONNACK, SUBACK, packet, text
+from tests.mqtt.device import CONNACK, DISCONNECT, PUBREC, SUBACK, packet, text
 from tests.mqtt.home import MEMORY, STORE, Home, payloads, run_cases
 from tests.support.server_process import check, equal, wait_until
 
@@ -110,6 +110,34 @@ def case_a_hanging_client_cannot_keep_the_store_full():
         fill(hub, "big")
         wait_until(lambda: hub.publish("other", "x", qos=1) == 0)
         home.wait_log('the oldest messages of client "hanging"')
+
+
+def case_the_queue_of_a_hanging_client_has_a_limit():
+    with Home('ack_wait: "100ms", max_queued_messages: 3') as home:
+        hanging, hub = home.keeper("hanging", 5, [(0x21, 1)]), home.device()
+        hanging.subscribe("x", qos=1)
+        for _ in range(2):
+            for _ in range(10):
+                hub.publish("x", "x", qos=1)
+            wait_until(lambda: home.stored("$MQTT_msgs") <= 3)
+
+
+def case_messages_without_pubrel_have_a_limit():
+    with Home(top="max_payload: 100K\nmax_pending: 500K") as home:
+        lamp, hub = home.device(), home.keeper("hub", 5)
+        for _ in range(10):
+            equal(hub.publish("released", b"x" * 90_000, qos=2), 0)
+        for packet_id in range(1, 6):
+            hub.publish("x", b"x" * 90_000, qos=2, packet_id=packet_id, wait=False)
+            hub.expect(PUBREC)
+        for _ in range(2):
+            hub.publish("x", b"x" * 90_000, qos=2, packet_id=6, wait=False)
+            equal(hub.expect(DISCONNECT)[0], 0x97)
+            hub = home.keeper("hub", 5)
+        lamp.subscribe("x")
+        hub.release(1)
+        equal(hub.publish("x", b"y" * 90_000, qos=2, packet_id=6), 0)
+        equal([payload[:1] for payload in payloads(lamp.take(2))], [b"x", b"y"])
 
 
 def case_a_queue_in_memory_has_a_limit():

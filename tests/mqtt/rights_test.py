@@ -14,7 +14,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from tests.mqtt.device import Device
+from tests.mqtt.device import PUBREL, Device
 from tests.support.nats_client import NatsClient
 from tests.support.nkeys import account_jwt, jwt, key, user_jwt
 from tests.support.server_process import PATIENCE_S, ServerProcess, WebSocket, check, equal, tap, wait_until
@@ -89,6 +89,18 @@ def case_permissions():
         home.wait_log(r"more of this client are not logged")
 
 
+def case_a_session_of_another_user():
+    with server(USERS) as home:
+        first, hub = device(home, "same", clean=False, user="hub", password="hub"), device(home, "hub")
+        first.subscribe("secret", "in/x", qos=2)
+        for topic in ("secret", "in/x"):
+            hub.publish(topic, "x", qos=2)
+        secret, _ = first.next(acknowledge=False), first.next(acknowledge=False)
+        lamp = device(home, "same", clean=False, user="lamp", password="lamp")
+        equal(lamp.expect(PUBREL), secret.packet_id.to_bytes(2, "big"))
+        equal([message.topic for message in lamp.take(1)], ["in/x"])
+
+
 def case_a_denied_subject_inside_a_wildcard():
     with server(USERS) as home:
         hub = device(home, "hub", user="hub", password="hub")
@@ -122,6 +134,7 @@ def case_topics_of_the_server():
         hub = device(home, "hub", version=5, user="hub", password="hub")
         equal(hub.publish("$JS/API/STREAM/DELETE/X", "", qos=1), 0x87)
         hub.publish("$MQTT/rmsgs/x", "x")
+        equal(hub.publish("x", "the stream answers", qos=1, properties=[(8, "$MQTT/rmsgs/x")]), 0x87)
         equal(hub.subscribe("$MQTT/#", "$JS/API/#", "$SYS/#"), [0x87] * 3)
         check(b'"error"' not in program.request("$JS.API.STREAM.INFO.X").data)
 

@@ -11,6 +11,7 @@ import os
 import select
 import sys
 import tempfile
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from tests.mqtt.device import CONNACK, PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL, SUBACK, UNSUBACK, packet, text
@@ -118,6 +119,18 @@ def case_a_second_pubrel_on_the_next_connection():
         hub.expect(PUBCOMP)
         hub.publish("x", "next", qos=2)
         equal([message.payload for message in lamp.take(2)], [b"x", b"next"])
+
+
+def case_large_messages_wait_for_a_slow_disk():
+    with Gated(STORE.replace("{", "{ max_buffered_size: 20M,")) as home, ThreadPoolExecutor() as pool:
+        home.keeper("lamp", 5, [(0x21, 1)]).subscribe("x", qos=1)
+        hub = home.device("hub", 5)
+        with home.shut():
+            sent = pool.submit(hub.send, publish(0x32, "x", b"\0" + b"x" * 1_000_000) * 24)
+            wait_until(lambda: home.json("/connz?mqtt_client=hub")["connections"][0]["in_msgs"] >= 16)
+            home.stay_silent(hub)
+        equal([hub.expect(PUBACK).rstrip(b"\0") for _ in range(24)], [b"\0\7"] * 24)
+        sent.result()
 
 
 def case_the_gate_shows_an_early_acknowledgement():
