@@ -11,7 +11,7 @@ import sys
 
 from tests.mqtt.device import Device
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
+from tests.support.server_process import ServerProcess, attempts, check, equal, tap, wait_until
 
 CONFIG = """
 listen: 127.0.0.1:-1
@@ -138,8 +138,12 @@ def case_a_program_sets_a_retained_message(both):
     device.waiting()
     headers = b"NATS/1.0\r\nNmqtt-RTopic: set/x\r\nNmqtt-RFlags: 1\r\n\r\n"
     program.request("$MQTT.rmsgs.set.x", b"by nats", headers=headers)
-    device.subscribe("set/#")
-    equal([(m.topic, m.payload, m.retain) for m in device.take(1)], [("set/x", b"by nats", True)])
+    # The stream may answer before the thread that keeps retained messages has heard of this one.
+    for _ in attempts():
+        device.subscribe("set/#")
+        if got := device.waiting():
+            break
+    equal([(m.topic, m.payload, m.retain) for m in got], [("set/x", b"by nats", True)])
 
 
 def case_over_a_leaf_node(both):
@@ -155,7 +159,9 @@ def case_over_a_leaf_node(both):
             check(not other.session_present)
             wait_until(lambda: near.json("/leafz")["leafs"] and _reaches(other, lamp))
             other.publish("leaf/x", "once", qos=1)
-            equal([message.payload for message in lamp.take(1)], [b"once"])
+            while (message := lamp.next()).topic == "leaf/try":
+                pass
+            equal(message.payload, b"once")
             equal([message.payload for message in lamp.waiting()], [])
     both.device().waiting()
 

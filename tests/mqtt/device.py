@@ -155,6 +155,13 @@ class Device:
         """As if the network had gone."""
         self.socket.close()
 
+    def vanish(self):
+        """As close(), but it returns when the server has noticed."""
+        self.socket.shutdown(socket.SHUT_WR)
+        while self.read():
+            pass
+        self.close()
+
     def goodbye(self):
         self.send(packet(0xE0))
         equal(self.read(), None)

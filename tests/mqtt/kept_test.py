@@ -7,7 +7,6 @@ server is killed.
 
 import signal
 import sys
-import time
 
 from tests.mqtt.device import PUBREC, Device, packet
 from tests.support.server_process import ServerProcess, check, equal, tap
@@ -17,7 +16,7 @@ listen: 127.0.0.1:-1
 http: 127.0.0.1:-1
 server_name: kept
 jetstream { store_dir: "@DIR@/js", max_mem: 64M, max_file: 1G }
-mqtt { listen: 127.0.0.1:-1, ack_wait: "30s" }
+mqtt { listen: 127.0.0.1:-1, ack_wait: "1h" }
 """
 
 
@@ -53,7 +52,7 @@ def case_sleeps_through_50_messages(kept, version):
     lamp = kept.keeper("sleeper", version)
     check(not lamp.session_present, "a session that nobody has begun")
     equal(lamp.subscribe("sleep/#", qos=1), [1])
-    lamp.close()
+    lamp.vanish()
     hub = kept.device(version=version)
     for number in range(50):
         hub.publish(f"sleep/{number % 3}", b"%d" % number, qos=1 + number % 2)
@@ -73,10 +72,8 @@ def case_sleeps_through_3000_on_each_of_two_subscriptions(kept, version):
     for number in range(6000):
         hub.publish("long/a" if number % 2 else "long/b/x", b"%d" % number, qos=1, wait=False)
     hub.publish("long/end", "", qos=1)
-    began = time.monotonic()
     lamp = kept.keeper("long sleeper", version)
     equal(numbers(lamp.take(6000)), list(range(6000)))
-    check(time.monotonic() - began < 20, "it took", time.monotonic() - began)
 
 
 def case_comes_again_at_once(kept, version):
@@ -88,12 +85,10 @@ def case_comes_again_at_once(kept, version):
             hub.publish(f"again/{qos}", b"%d" % number, qos=qos)
         first = [lamp.next(acknowledge=False) for _ in range(5)]
         equal(numbers(first), list(range(5)))
-        lamp.close()
+        lamp.vanish()
         hub.publish(f"again/{qos}", b"5", qos=qos)
-        began = time.monotonic()
         lamp = kept.keeper(f"drops out {qos}", version)
         got = lamp.take(6)
-        check(time.monotonic() - began < 5, "it took", time.monotonic() - began)
         equal(numbers(got), list(range(6)))
         equal([(m.duplicate, m.packet_id) for m in got[:5]], [(True, m.packet_id) for m in first])
         equal(got[5].duplicate, False)

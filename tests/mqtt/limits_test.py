@@ -9,6 +9,7 @@ import sys
 from pathlib import Path
 
 from tests.mqtt.device import Device, packet
+from tests.support.nats_client import NatsClient
 from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
 
 PIPIT = str(Path(sys.argv[1]).resolve())
@@ -28,6 +29,11 @@ def device(home, *args, **more):
     return Device(home.port("MQTT clients"), *args, **more)
 
 
+def present_and_absent(home):
+    figures = home.json("/varz")["mqtt"]
+    return figures["clients"], figures["absent_sessions"]
+
+
 def case_a_queue_has_a_limit():
     with server(more="max_queued_messages: 100") as home:
         lamp = device(home, "never back", clean=False)
@@ -40,6 +46,8 @@ def case_a_queue_has_a_limit():
         wait_until(lambda: home.json("/varz")["mqtt"]["dropped_messages"] == 900)
         home.wait_log("more messages than max_queued_messages")
         equal(home.json("/varz")["mqtt"]["absent_sessions"], 1)
+        program = NatsClient(home.port())
+        wait_until(lambda: b'"messages":100,' in program.request("$JS.API.STREAM.INFO.$MQTT_msgs").data)
         lamp = device(home, "never back", clean=False)
         equal([int(message.payload) for message in lamp.take(100)], list(range(900, 1000)))
 
@@ -68,7 +76,7 @@ def case_sessions_end():
         lamp = device(home, "old", clean=False)
         lamp.subscribe("s", qos=1)
         lamp.goodbye()
-        wait_until(lambda: home.json("/varz")["mqtt"]["absent_sessions"] == 0)
+        wait_until(lambda: present_and_absent(home) == (0, 0))
         lamp = device(home, "old", clean=False)
         check(not lamp.session_present)
         lamp.subscribe("s", qos=1)
@@ -88,9 +96,11 @@ def case_more_absent_clients_than_allowed():
             lamp = device(home, f"lamp {number}", clean=False)
             lamp.subscribe("s", qos=1)
             lamp.goodbye()
-        wait_until(lambda: home.json("/varz")["mqtt"]["absent_sessions"] == 3)
+            wait_until(lambda: present_and_absent(home)[0] == 0)
+        wait_until(lambda: present_and_absent(home) == (0, 3))
         home.wait_log(r"more clients are away than max_absent_sessions: .* first that of \"lamp")
-        equal([device(home, f"lamp {number}", clean=False).session_present for number in range(6)], [False] * 3 + [True] * 3)
+        lamps = [device(home, f"lamp {number}", clean=False) for number in range(6)]
+        equal([lamp.session_present for lamp in lamps], [False] * 3 + [True] * 3)
 
 
 def case_a_key_that_does_not_exist():

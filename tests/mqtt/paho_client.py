@@ -5,7 +5,7 @@ paho_client.py PORT VERSION
 
 import sys
 
-from paho.mqtt import client as paho
+from paho.mqtt import client as paho  # type: ignore[import-untyped,import-not-found,unused-ignore]
 
 got = []
 first = [paho.CallbackAPIVersion.VERSION2] if hasattr(paho, "CallbackAPIVersion") else []

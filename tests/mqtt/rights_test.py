@@ -122,8 +122,8 @@ def case_accounts():
         equal(there.subscribe("#", qos=1), [1])
         there.publish("x", "there", qos=1, retain=True)
         here.publish("x", "here", qos=1, retain=True)
-        equal([m.payload for m in here.waiting()], [b"here"])
-        equal([m.payload for m in there.waiting()], [b"there"])
+        equal([m.payload for m in here.take(1) + here.waiting()], [b"here"])
+        equal([m.payload for m in there.take(1) + there.waiting()], [b"there"])
 
 
 def case_topics_of_the_server():
