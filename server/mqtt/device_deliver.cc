@@ -123,9 +123,12 @@ void Device::send_or_keep(const Sending& sending) {
       (!sending.is_state || outbound_.pending() < kRetainedAhead))
     return transmit(sending);
   if (waiting_ == nullptr) waiting_ = std::make_unique<Waiting>();
-  waiting_->messages.push_back(
-      due_of(sending, sending.is_imported ? own_copy(sending.message)
-                                          : HeldMessage{sending.message, sending.slab.share()}));
+  // A small message shares its slab with many others, which the limit for pending bytes does not count.
+  const bool copies = sending.is_imported ||
+                      (!sending.is_state && sending.message.body().size() <= kInlinePayloadMax);
+  waiting_->messages.push_back(due_of(
+      sending,
+      copies ? own_copy(sending.message) : HeldMessage{sending.message, sending.slab.share()}));
   waiting_->bytes += weight_of(waiting_->messages.back());
   waiting_->states += sending.is_state;
   reactor_.mark_dirty(*this);

@@ -27,6 +27,8 @@ constexpr std::string_view kPub = "Nmqtt-Pub", kContentType = "Content-Type",
                            kRetain = "Nmqtt-Retain", kMissed = "Nmqtt-Missed",
                            kResponse = "Nmqtt-Response", kOwnPrefix = "Nmqtt-",
                            kKeptPrefix = "Nmqtt-Kept-", kSender = "Nmqtt-From";
+// As headers, these would have the server publish to a subject of the device's choice, also to one of its own.
+constexpr std::string_view kTracePrefix = "Nats-Trace-";
 
 bool is_plain(std::string_view headers) {
   return headers.empty() || std::ranges::find(kPlain, headers) != kPlain.end();
@@ -139,7 +141,7 @@ std::string headers_of(uint8_t qos, const proto::mqtt::Properties& properties, i
   if (properties.payload_format == 1) proto::append_header(block, kTextMark, "1");
   for (const auto& [name, value] : properties.user) {
     if (proto::is_header_name(name) && name != kContentType && !name.starts_with(kOwnPrefix) &&
-        is_plain_value(value)) {
+        !name.starts_with(kTracePrefix) && is_plain_value(value)) {
       proto::append_header(block, name, value);
       continue;
     }

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What an idle MQTT client costs in memory. Not for sanitizers, which multiply it.
+"""What an idle or hanging MQTT client costs in memory. Not for sanitizers, which multiply it.
 
 memory_test.py PIPIT
 """
@@ -39,5 +39,24 @@ def case_idle_clients():
         equal(home.json("/varz")["mqtt"]["clients"], len(first + idle))
 
 
+def case_waiting_messages_keep_no_others():
+    with ServerProcess(sys.argv[1], config=CONFIG.replace("jetstream", "# ")) as home:
+        port = home.port("MQTT clients")
+        hanging, hub = Device(port, version=5, properties=[(0x21, 1)]), Device(port)
+        hanging.subscribe("seldom", qos=1)
+
+        def rounds(count):
+            for _ in range(count):
+                for _ in range(40):
+                    hub.publish("often", b"x" * 1600)
+                hub.publish("seldom", "x", qos=1)
+            return memory(home)
+
+        before = rounds(50)
+        each = (rounds(400) - before) / 400
+        check(each < 20, each, "KB for each waiting message")
+        equal(len(hanging.take(450)), 450)
+
+
 if __name__ == "__main__":
-    tap([("idle clients", case_idle_clients)])
+    tap([("idle clients", case_idle_clients), ("waiting messages keep no others", case_waiting_messages_keep_no_others)])

@@ -6,8 +6,6 @@ if get_option('mqtt').allowed()
     test('mqtt, ' + what, python, args: [files(name + '_test.py'), pipit], env: python_env, suite: 'mqtt',
       protocol: 'tap', timeout: 200)
   endforeach
-  test('mqtt, memory of idle clients', python, args: [files('memory_test.py'), pipit], env: python_env, suite: 'torture',
-    protocol: 'tap', timeout: 200)
   test('mqtt, sessions of a nats-server', python, args: [files('inherited_test.py'), pipit], env: python_env,
     suite: 'genuine', protocol: 'tap', timeout: 200)
   foreach name, what : {'export': 'sessions for a nats-server', 'genuine': 'beside a nats-server'}
@@ -18,6 +16,8 @@ if get_option('mqtt').allowed()
     include_directories: build_root, dependencies: [server, test_main, test_support, threads, libuv],
     override_options: light), suite: 'mqtt', timeout: 120)
   if not sanitized
+    test('mqtt, memory of idle clients', python, args: [files('memory_test.py'), pipit], env: python_env, suite: 'torture',
+      protocol: 'tap', timeout: 200)
     add_languages('c', native: false)
     mqtt_sync_gate = shared_module('mqtt_sync_gate', '../torture/sync_gate.c', name_prefix: '',
       dependencies: dependency('dl'), override_options: ['c_std=gnu11'])

@@ -135,6 +135,10 @@ def case_topics_of_the_server():
         equal(hub.publish("$JS/API/STREAM/DELETE/X", "", qos=1), 0x87)
         hub.publish("$MQTT/rmsgs/x", "x")
         equal(hub.publish("x", "the stream answers", qos=1, properties=[(8, "$MQTT/rmsgs/x")]), 0x87)
+        hub.subscribe("traced")
+        traced = ((0x26, ("Nats-Trace-Dest", "$MQTT.rmsgs.x")), (0x26, ("Nats-Trace-Only", "true")))
+        hub.publish("traced", "x", qos=1, properties=traced)
+        equal([message.properties for message in hub.waiting()], [traced])
         equal(hub.subscribe("$MQTT/#", "$JS/API/#", "$SYS/#"), [0x87] * 3)
         check(b'"error"' not in program.request("$JS.API.STREAM.INFO.X").data)
 
