@@ -89,7 +89,8 @@ def frees(make):
         with ServerProcess(str(start), config=CONFIG) as server, NatsClient(server.ready().port()) as client:
             publisher = Publisher(client)
             check(publisher.fill() > MEGABYTES * 150, "the disk is too small")
-            publisher.use_again([1], 0.9)
+            # On ext4, up to 1 MB of the 7 MB of one stream may not come back.
+            publisher.use_again([1], 0.7)
             publisher.use_again(range(STREAMS), 0.9)
 
 

@@ -39,7 +39,7 @@ test('http for clients without nats', find_program('python3'), args: [files('htt
   suite: ['process', 'websocket'], protocol: 'tap', timeout: 120)
 test('streams by http', python, args: [files('http_streams_test.py'), pipit],
   env: {'PYTHONPATH': meson.project_source_root(), 'PYTHONDONTWRITEBYTECODE': '1'},
-  suite: ['process', 'websocket'], protocol: 'tap', timeout: 180)
+  suite: ['process', 'websocket', 'threads'], protocol: 'tap', timeout: 180)
 
 if not only_threads
   test('http as time passes', executable('http_time_tests', 'http_time_test.cc', include_directories: build_root,

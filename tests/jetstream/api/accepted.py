@@ -5,7 +5,6 @@ import re
 from dataclasses import dataclass
 from typing import Callable
 
-from tests.jetstream.api.conversation import NOT_BUILT
 from tests.jetstream.api.normal import expanded
 
 
@@ -53,10 +52,6 @@ def _same_but(pattern, genuine, pipit):
 
 
 ACCEPTED = (
-    Accepted("a request for a function that Pipit does not have",
-             "does it",
-             "answers with an error that contains `not built yet`",
-             lambda operation, genuine, pipit: any(NOT_BUILT in answer for answer in pipit)),
     Accepted("a request that no endpoint of the API handles",
              "does not answer",
              'answers with "no responders"',
