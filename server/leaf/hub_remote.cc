@@ -33,6 +33,13 @@ LeafRemote as_announced(LeafRemote remote, const Outbox* outbox) {
 constexpr int64_t kSlowNs = 300 * kNsPerMs;
 constexpr std::chrono::seconds kLongOutage{60};
 
+// An outbox keeps its reactor when a reload changes the URLs. So the old one has stopped before the new one resets their
+// consumer, and takes no message that the new one would never get.
+Reactor& home_of(Broker& broker, const LeafRemote& remote, const Account& account) {
+  const std::string& name = remote.outbox.subjects.empty() ? remote.urls.front() : remote.outbox.stream;
+  return *broker.reactors[std::hash<std::string>()(name + account.name) % broker.reactors.size()];
+}
+
 bool is_ip_address(const std::string& host) {
   return host.find(':') != host.npos || host.find_first_not_of("0123456789.") == host.npos;
 }
@@ -49,8 +56,7 @@ HubRemote::HubRemote(Broker& broker, LeafRemote remote, MakeStream make_stream)
       remote_(std::move(remote)),
       make_stream_(std::move(make_stream)),
       account_(broker.accounts.get(remote_.account)),
-      home_(*broker.reactors[std::hash<std::string>()(remote_.urls.front() + account_.name) %
-                             broker.reactors.size()]),
+      home_(home_of(broker, remote_, account_)),
       outbox_(remote_.outbox.subjects.empty() ? nullptr
                                               : std::make_shared<Outbox>(broker, home_, remote_)),
       announced_(as_announced(remote_, outbox_.get())),

@@ -283,7 +283,9 @@ void LeafLink::flush_written() {
   if (finished_ || outbound_.empty()) return;
   reactor_.mailbox().publish();
   has_written_ = true;
-  blocked_ = !outbound_.flush(*stream_, reactor_.chunks());
+  const bool was_blocked = std::exchange(blocked_, !outbound_.flush(*stream_, reactor_.chunks()));
+  // Only once: look_at_progress() would else miss what the other side takes between two messages.
+  if (blocked_ && !was_blocked) unsent_ = stream_->unsent_bytes();
   watch_write();
 }
 
@@ -294,7 +296,6 @@ void LeafLink::watch_write() {
     if (write_timer_.armed() && !closing_) reactor_.timers().cancel(write_timer_);
     return;
   }
-  unsent_ = stream_->unsent_bytes();
   if (!closing_ && !write_timer_.armed())
     reactor_.timers().arm(write_timer_, reactor_.after(write_deadline_ns()));
 }

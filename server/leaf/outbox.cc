@@ -266,8 +266,8 @@ void Outbox::on_pulled(const MessageView& message) {
   pump_soon();
   OutboxMessage taken;
   taken.subject = message.subject;
-  if (aside_.contains(taken.subject)) return;
   taken.seq = place.value().stream_seq;
+  if (leave_aside(taken.subject, taken.seq)) return;
   taken.time_ms = static_cast<uint64_t>(
       std::chrono::duration_cast<std::chrono::milliseconds>(place.value().time.time_since_epoch())
           .count());
@@ -331,12 +331,12 @@ void Outbox::look_at_stream() {
         count_deleted(stream.value());
         marks_.forget_before(stream.value().first_seq);
         if (stream.value().first_seq > sent_before_ && !looks_) marks_.forget_answers();
-        if (stream.value().messages == 0 && aside_.empty() && !is_deaf_) set_fault({});
-        // The messages that were set aside are deleted. Others may have come since the stream has answered.
-        if (stream.value().messages == 0 && !aside_.empty()) {
-          aside_.clear();
-          rewinds_ = true;
-        }
+        // Subjects whose messages are deleted. Ever new ones would else fill the memory.
+        const size_t ended = std::erase_if(aside_, [&](const auto& each) {
+          return each.second.last_seq < stream.value().first_seq;
+        });
+        if ((ended > 0 || stream.value().messages == 0) && aside_.empty() && !is_deaf_)
+          set_fault({});
       });
 }
 

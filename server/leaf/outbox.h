@@ -107,7 +107,8 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   enum class Obstacle : uint8_t { none, deny_exports, no_right, nobody, no_answer };
   Obstacle obstacle_of(const std::string& subject);
   bool waits_for(const std::string& subject, Obstacle obstacle);
-  void set_aside(const std::string& subject, Obstacle obstacle);
+  void set_aside(const std::string& subject, Obstacle obstacle, uint64_t seq);
+  bool leave_aside(const std::string& subject, uint64_t seq);
   void drop(Entry& entry);
   bool may_return(const std::string& subject, int64_t not_before_ns);
   void look_at_aside(size_t most);
@@ -168,8 +169,12 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   // Of the messages before `sent_before_`, so many more count as repeated. No more were on their way.
   size_t may_be_repeated_ = kMostMessages;
 
-  // Subjects whose messages stay in the stream, and the time before which each is not tried again.
-  std::map<std::string, int64_t> aside_;
+  // Subjects whose messages stay in the stream.
+  struct Aside {
+    int64_t not_before_ns = 0;  // it is not tried again earlier
+    uint64_t last_seq = 0;      // of its messages that were read
+  };
+  std::map<std::string, Aside> aside_;
   std::string probed_;                // the one of them that was looked at last
   bool rewinds_ = false;              // one of them can pass: reading begins again when nothing is on its way
   int64_t stuck_ns_ = 0;              // since when the next message has no subscriber at the hub; 0: it has

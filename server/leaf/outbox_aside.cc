@@ -43,19 +43,29 @@ bool Outbox::waits_for(const std::string& subject, Obstacle obstacle) {
   return now - stuck_ns_ < (is_listed ? kElectionNs : kNewStreamNs);
 }
 
-void Outbox::set_aside(const std::string& subject, Obstacle obstacle) {
+// `seq`: of one of its messages.
+void Outbox::set_aside(const std::string& subject, Obstacle obstacle, uint64_t seq) {
   int64_t not_before_ns = 0;
   if (obstacle == Obstacle::no_answer) {
     unanswered_pause_ns_ = std::clamp(2 * unanswered_pause_ns_, kFirstSilenceNs, kLongestSilenceNs);
     not_before_ns = home_.now_ns() + unanswered_pause_ns_;
   }
-  aside_[subject] = not_before_ns;
+  aside_[subject].not_before_ns = not_before_ns;
+  leave_aside(subject, seq);
   if (obstacle == Obstacle::deny_exports)
     set_fault("deny_exports of the remote does not allow to send " + subject, "DENIED");
   else if (obstacle == Obstacle::no_right)
     set_fault("the hub does not allow to publish to " + subject, "DENIED");
   else
     set_fault("the hub has no stream for the subject " + subject, "NO_STREAM");
+}
+
+// True: its subject is set aside, so the message `seq` stays in the stream.
+bool Outbox::leave_aside(const std::string& subject, uint64_t seq) {
+  const auto aside = aside_.find(subject);
+  if (aside == aside_.end()) return false;
+  aside->second.last_seq = std::max(aside->second.last_seq, seq);
+  return true;
 }
 
 void Outbox::drop(Entry& entry) {
@@ -76,15 +86,17 @@ void Outbox::look_at_aside(size_t most) {
   auto each = aside_.upper_bound(probed_);
   for (size_t left = std::min(most, aside_.size()); left > 0; --left, ++each) {
     if (each == aside_.end()) each = aside_.begin();
-    if (may_return(each->first, each->second)) rewinds_ = true;
+    const int64_t not_before_ns = each->second.not_before_ns;
+    if (may_return(each->first, not_before_ns)) rewinds_ = true;
     // Only the list shows a new stream for a subject that has a subscriber anyway.
-    if (each->second > now && is_told_ && now - listed_ns_ > kListEveryNs) wants_list_ = true;
+    if (not_before_ns > now && is_told_ && now - listed_ns_ > kListEveryNs) wants_list_ = true;
     if (left == 1) probed_ = each->first;
   }
 }
 
 void Outbox::rewind() {
-  std::erase_if(aside_, [this](const auto& each) { return may_return(each.first, each.second); });
+  std::erase_if(
+      aside_, [this](const auto& each) { return may_return(each.first, each.second.not_before_ns); });
   stuck_ns_ = 0;
   wants_list_ = true;
   stop_reading();

@@ -141,9 +141,9 @@ bool Outbox::send(Entry& entry, const std::string& behind) {
   if (!aside_.contains(message.subject))
     if (const Obstacle obstacle = obstacle_of(message.subject); obstacle != Obstacle::none) {
       if (waits_for(message.subject, obstacle)) return false;
-      set_aside(message.subject, obstacle);
+      set_aside(message.subject, obstacle, message.seq);
     }
-  if (aside_.contains(message.subject)) {
+  if (leave_aside(message.subject, message.seq)) {
     drop(entry);
     return true;
   }

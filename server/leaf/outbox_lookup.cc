@@ -167,7 +167,7 @@ void Outbox::settle(const std::string& subject, std::optional<std::string_view> 
   }
   // Somebody at the hub subscribes to it, and that is no stream. Without a list, a stream may have lost one message.
   if (streams_.listed(subject) == nullptr && unanswered >= (is_told_ ? 1 : 2))
-    set_aside(subject, Obstacle::no_answer);
+    set_aside(subject, Obstacle::no_answer, sought_[subject].back());
 }
 
 }  // namespace pipit

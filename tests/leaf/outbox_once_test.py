@@ -31,7 +31,8 @@ from tests.leaf.outbox_test import (
     wait_empty,
     watch,
 )
-from tests.support.nats_client import header_block
+from tests.support.line import Line
+from tests.support.nats_client import NatsClient, header_block
 from tests.support.server_process import attempts, check, equal, tap, wait_until
 
 FORGETS_S = 0.1
@@ -133,6 +134,27 @@ def test_power_cuts_at_any_moment():
             wait_at_hub(there, second)
             here = lose_power(near, far, there)
         check_once(near, here, there, done)
+
+
+def test_many_publishers_and_subjects_over_reloads():
+    """Each reload gives the remote another URL, while messages come and go."""
+    publishers, each, rounds = 4, 250, 6
+    with edge() as (near, _, here, there, line), Line(line.target) as other:
+        clients = [NatsClient(near.port()) for _ in range(publishers)]
+        for turn in range(rounds):
+            for first, client in enumerate(clients):
+                own = range(turn * each * publishers + first, (turn + 1) * each * publishers, publishers)
+                client.send(b"".join(client.frame(f"telemetry.{n % 997}", b"%d" % n) for n in own))
+            wait_at_hub(there, turn * each * publishers + 1)
+            reload(near, edge_config((other, line)[turn % 2]))
+            near.wait_log(READY, turn + 2)
+        wait_at_hub(there, rounds * each * publishers)
+        wait_empty(here)
+        found = numbers(there, "telemetry")
+        equal(len(found), rounds * each * publishers)
+        for first in range(publishers):
+            check([n for n in found if n % publishers == first] == list(range(first, len(found), publishers)), "no order")
+        equal(near.stop()[0], 0)
 
 
 def test_ids_of_the_publisher():

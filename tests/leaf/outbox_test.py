@@ -14,7 +14,7 @@ from tests.leaf.external_test import JETSTREAM, JETSTREAM_HUB, add_stream, api, 
 from tests.leaf.joined import BY_THE_LINE, JOINED, PIPIT, alone, cases, leaf_port, meet, spoke_config
 from tests.support.nats_client import NatsClient
 from tests.support.nkeys import ACCOUNT_LIMITS, Key, account_jwt, jwt, user_jwt
-from tests.support.server_process import ServerProcess, attempts, check, equal, tap
+from tests.support.server_process import ServerProcess, attempts, check, equal, tap, wait_until
 
 OUTBOX = ', outbox { subjects: ["telemetry.>"], max_bytes: 100M, max_age: "24h" }'
 READY = "Outbox 'OUTBOX': ready"
@@ -196,6 +196,21 @@ def test_a_subject_without_a_stream():
         equal([state(near)["repeated"], state(near)["deleted"]], [0, 0])
 
 
+def test_a_subject_whose_messages_are_deleted():
+    """The outbox forgets it, although its stream is never empty. Ever new subjects would else fill the memory."""
+    with edge(OUTBOX.replace("100M", "20K"), subjects=["telemetry.a"], max_msg_size=1000) as (near, _, here, there, __):
+        store(here, 0, 1, "telemetry.b")
+        near.wait_log("the hub has no stream for the subject telemetry.b")
+        # These stay, and push the first one out.
+        for _ in range(15):
+            here.request("telemetry.a", b"x" * 2000)
+        wait_until(lambda: "error" not in state(near))
+        add_stream(there, "late", subjects=["telemetry.b"])
+        store(here, 1, 1, "telemetry.b")
+        wait_messages(there, "late", 1)
+        equal(numbers(there, "late"), [1])
+
+
 def test_a_subject_with_a_subscriber_and_no_stream():
     with edge(subjects=["telemetry.a"]) as (near, far, here, there, __):
         listener = NatsClient(far.port())
@@ -238,10 +253,11 @@ def test_two_edges_on_one_stream():
         for subject, client in 2 * [*edges.items()]:
             done = store(client, done, 1, subject)
             wait_empty(client)
-        for _ in range(5):
+        # Few at a time: those that have waited for 5 s may come twice.
+        for _ in range(12):
             for subject, client in edges.items():
-                client.send(b"".join(client.frame(subject, b"%1000d" % n) for n in range(done, done + 20)))
-                done += 20
+                client.send(b"".join(client.frame(subject, b"%1000d" % n) for n in range(done, done + 5)))
+                done += 5
             wait_messages(there, "telemetry", done)
         listener.flush()
         equal(sorted(int(message.data) for message in listener.kept), list(range(done)))
