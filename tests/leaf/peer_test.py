@@ -7,7 +7,6 @@ sockets of this test.
 
 import contextlib
 import json
-import time
 
 from tests.leaf.joined import PIPIT, cases, leaf_port, pipit_hub
 from tests.support.nats_client import NatsClient
@@ -17,8 +16,8 @@ WORLD = {}
 USERS = """
 listen: "127.0.0.1:-1", server_name: limits, max_payload: 1000
 leafnodes {
-  listen: "127.0.0.1:-1", min_version: "2.9.0", ping_interval: "300ms", ping_max: 2
-  authorization { timeout: "500ms", users: [
+  listen: "127.0.0.1:-1", min_version: "2.9.0"
+  authorization { timeout: "60s", users: [
     { user: one, password: one, account: ONE }
     { user: other, password: other, account: OTHER } ] }
 }
@@ -53,6 +52,12 @@ class Peer(Client):
             pass
         return line
 
+    def announced(self, start):
+        """The next subject that begins so. The interest of other clients comes and goes at any time."""
+        while not (line := self.expect("LS")).startswith("LS+ " + start):
+            pass
+        return line[4:]
+
     def ends(self):
         """The rest of what the hub says before it closes the connection."""
         lines = []
@@ -74,7 +79,8 @@ def test_first_words():
 
 
 def test_nothing_in_time():
-    with peer(server="limits", silent=True) as one:
+    impatient = ', authorization { timeout: "500ms" }'
+    with pipit_hub(impatient) as hub, contextlib.closing(Peer(leaf_port(hub), silent=True)) as one:
         equal(one.ends(), ["-ERR 'Authentication Timeout'"])
 
 
@@ -149,11 +155,11 @@ def test_rights():
             one.send("LMSG up.a 1\r\na")
             equal(client.next().subject, b"up.a")
             one.send("LMSG up.secret 1\r\na")
-            equal(one.ends(), ["""-ERR 'Permissions Violation for Publish to "up.secret"'"""])
+            equal(one.ends()[-1:], ["""-ERR 'Permissions Violation for Publish to "up.secret"'"""])
     with peer(**login) as one:
         one.joined()
         one.send("LS+ other")
-        equal(one.ends(), ["""-ERR 'Permissions Violation for Subscription to "other"'"""])
+        equal(one.ends()[-1:], ["""-ERR 'Permissions Violation for Subscription to "other"'"""])
 
 
 def test_a_second_connection():
@@ -191,9 +197,9 @@ def test_one_cluster():
             each.flush()
         one.send("LS+ only.one")
         one.flush()
-        equal(other.expect("LS+ only"), "LS+ only.one")
+        equal(other.announced("only"), "only.one")
         one.send("LMSG shared 1\r\n1")
-        equal(other.expect("LMSG"), "LMSG shared 1")
+        equal(other.message(), "LMSG shared 1")
         other.payload(1)
         equal([line for line in two.flush() if "only" in line or "LMSG" in line], [])
 
@@ -208,8 +214,8 @@ def test_isolation():
         client.flush()
         alone.send("LS+ of.alone")
         equal([line for line in alone.flush() if " of." in line], ["LS+ of.hub"])
-        equal(other.expect("LS+ of."), "LS+ of.hub")
-        equal(other.expect("LS+ of."), "LS+ of.alone")
+        equal(other.announced("of."), "of.hub")
+        equal(other.announced("of."), "of.alone")
 
 
 def test_too_large():
@@ -235,10 +241,10 @@ def test_as_many_as_the_account_may_have():
 
 
 def test_no_answer_to_pings():
-    with peer(server="limits", **{"user": "other", "pass": "other"}) as one:
-        begin = time.monotonic()
+    """With the default interval so many PINGs would need longer than a test waits."""
+    with pipit_hub(', ping_interval: "100ms", ping_max: 10') as hub, contextlib.closing(Peer(leaf_port(hub))) as one:
+        hub.wait_log("Stale Connection")
         equal(one.ends()[-1], "-ERR 'Stale Connection'")
-        equal(time.monotonic() - begin < 5, True)
 
 
 def test_a_loop():

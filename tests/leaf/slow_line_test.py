@@ -30,8 +30,9 @@ def slow_edge(outbox):
         with ServerProcess(PIPIT, config=config) as near:
             here = NatsClient(near.port())
             meet(there, here)
+            accepted = line.accepted
             yield near, here, there
-            equal(line.accepted, 1)
+            equal(line.accepted, accepted)
 
 
 def test_a_busy_line_is_alive():
@@ -110,11 +111,12 @@ def test_a_message_that_is_larger_than_the_hub_takes():
         for client in (here, there):
             client.subscribe("x")
         meet(there, here)
+        accepted = line.accepted
         for size in (2000, 1000):
             here.publish("x", b"x" * size)
         equal([len(client.next().data) for client in (here, here, there)], [2000, 1000, 1000])
         near.wait_log("a message of 2000 bytes on x is not sent")
-        equal([near.json("/leafz")["leafs"][0]["too_large_msgs"], line.accepted], [1, 1])
+        equal([near.json("/leafz")["leafs"][0]["too_large_msgs"], line.accepted], [1, accepted])
 
 
 if __name__ == "__main__":

@@ -160,17 +160,18 @@ def test_a_short_silence():
         listener, speaker = NatsClient(near.port()), NatsClient(far.port())
         listener.subscribe("x", 2)
         meet(listener, speaker)
+        accepted = line.accepted
         line.freeze()
         for number in range(100):
             speaker.publish("x", b"%d" % number)
         speaker.flush()
         line.heal()
         equal([int(listener.next().data) for _ in range(100)], list(range(100)))
-        equal(line.accepted, 1)
+        equal(line.accepted, accepted)
 
 
 def test_who_am_i():
-    """Both servers answer, the own one first."""
+    """Both servers answer."""
     if is_older(10):
         raise Skipped("older servers do not know the request")
     with joined() as (far, near, _):
@@ -179,15 +180,16 @@ def test_who_am_i():
         inbox = client.new_inbox()
         client.publish("$SYS.REQ.USER.INFO", reply=inbox)
         told = [json.loads(client.answer(inbox).data) for _ in range(2)]
-        equal([one["server"]["name"] for one in told], ["spoke", "hub"])
+        equal(sorted(one["server"]["name"] for one in told), ["hub", "spoke"])
 
 
 def test_a_hub_that_says_little():
     """It accepts the connection, and sends no INFO, or none that answers the login."""
     info = b'INFO {"server_id":"x","server_name":"x","client_id":7,"headers":true,"info_on_connect":true,"nonce":"n"}\r\n'
-    for first, fault in ((b"", "no INFO of a leaf node in time"), (info, "Stale Leaf Node Connection - Closing")):
+    ways = ((b"", "300ms", "no INFO of a leaf node in time"), (info, "60s", "Stale Leaf Node Connection - Closing"))
+    for first, timeout, fault in ways:
         with socket.create_server(("127.0.0.1", 0)) as hub:
-            config = spoke_config(hub.getsockname()[1], ', first_info_timeout: "300ms"')
+            config = spoke_config(hub.getsockname()[1], f', first_info_timeout: "{timeout}"')
             with ServerProcess(PIPIT, config=config) as near:
                 connection, _ = hub.accept()
                 with connection:

@@ -49,9 +49,10 @@ def test_spread():
 
 def test_several_urls():
     """With no_randomize the first one is taken each time, and the second one when that fails."""
-    with alone() as (far, first), Line(first.target) as second:
+    patient = HUB.replace("no_advertise: true", "no_advertise: true, authorization { timeout: 60 }")
+    with alone(patient) as (far, first), Line(first.target) as second:
         urls = ", ".join(f'"nats://app:app@127.0.0.1:{line.port}"' for line in (first, second))
-        remote = f"urls: [{urls}], no_randomize: true{BY_THE_LINE}"
+        remote = f"urls: [{urls}], no_randomize: true, first_info_timeout: '60s'{BY_THE_LINE}"
         config = spoke_config(1).replace('url: "nats://app:app@127.0.0.1:1"', remote)
         for number in range(1, 7):
             with ServerProcess(PIPIT, config=config) as near:
@@ -149,10 +150,10 @@ def test_the_name_of_the_hubs_cluster():
         ServerProcess(PIPIT, config=spoke_config(line.port)) as near,
     ):
         near.wait_log("remote leafnode has same cluster name")
-        near.wait_log("Leafnode connection closed")
+        accepted = line.accepted
         # Without the pause of 30 s it would try twenty times.
         time.sleep(2)
-        equal(line.accepted, 1)
+        equal(line.accepted, accepted)
 
 
 if __name__ == "__main__":

@@ -19,6 +19,7 @@ class Line:
         self._down = False
         self._moving = threading.Event()
         self._moving.set()
+        self._lock = threading.Lock()  # so that no connection that is being made escapes a cut
         self._open: list[socket.socket] = []
         self._listener = socket.create_server(("127.0.0.1", 0))
         if rate:
@@ -38,13 +39,14 @@ class Line:
 
     def cut(self) -> None:
         """Ends all connections, and ends each new one at once until heal()."""
-        self._down = True
-        for end in self._open:
+        with self._lock:
+            self._down = True
+            ends, self._open = self._open, []
+        for end in ends:
             try:
                 end.shutdown(socket.SHUT_RDWR)
             except OSError:
                 pass  # its other side was quicker
-        self._open.clear()
 
     def freeze(self) -> None:
         """Keeps all connections open, and moves no byte until heal()."""
@@ -70,9 +72,12 @@ class Line:
                 far = socket.create_connection(("127.0.0.1", self.target))
             except OSError:
                 return
-            self.accepted += 1
-            self._open += [near, far]
             with far:
+                with self._lock:
+                    if self._down:
+                        return
+                    self.accepted += 1
+                    self._open += [near, far]
                 for end in (near, far):
                     end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 back = threading.Thread(target=self._move, args=[far, near], daemon=True)
