@@ -23,7 +23,7 @@ from tests.leaf.joined import HUB, JOINED, PIPIT, leaf_port, meet
 from tests.leaf.outbox_test import OUTBOX, edge
 from tests.leaf.remotes_test import make_certificate
 from tests.support.line import Line
-from tests.support.nats_client import NatsClient
+from tests.support.nats_client import NatsClient, header_block
 from tests.support.server_process import ServerProcess, genuine_server
 
 SPOKE = """
@@ -101,7 +101,9 @@ def link(binary: str, count: int = 1_000_000) -> float:
 
 
 def hub(binary: str, edges: int = 100, count: int = 500_000) -> float:
-    """CPU µs of a hub for a message to one of 100 leaf nodes with subjects of their own."""
+    """CPU µs of a hub for a message to one of 100 leaf nodes with subjects of their own. A hub that keeps up writes to
+    each of them once for every 1,000 messages, and these system calls are most of its cost.
+    """
     with ServerProcess(binary, config=HUB) as server:
         received = []
         for number in range(edges):
@@ -165,20 +167,31 @@ def heal(binary: str, outages: int = 10) -> float:
     return total / outages
 
 
-def outbox(count: int = 200_000) -> tuple[float, float]:
-    """Messages a second after an outage, and what the same hub takes from a client of its own."""
+def published(client: NatsClient, count: int, has_ids: bool) -> float:
+    """Messages a second that a stream takes from a client of its own server."""
+
+    def frame(number: int) -> bytes:
+        headers = header_block([(b"Nats-Msg-Id", b"%028d" % number)]) if has_ids else b""
+        return NatsClient.frame("telemetry.local", b"m" * SIZE, headers, b"stored.%d" % has_ids)
+
+    chunks = [b"".join(map(frame, range(first, first + 100))) for first in range(0, count, 100)]
+    client.subscribe(f"stored.{has_ids:d}", 2)
+    client.flush()
+    received = Received(client.socket, b'"seq":')
+    begin = time.monotonic()
+    for number, chunk in enumerate(chunks, 1):
+        wait_until(lambda number=number: 100 * number - received.total <= WINDOW)
+        client.send(chunk)
+    wait_until(lambda: received.total == count)
+    return count / (time.monotonic() - begin)
+
+
+def outbox(count: int = 200_000) -> tuple[float, float, float]:
+    """Messages a second after an outage, and what the same hub takes from a client of its own: without and with ids. An
+    outbox has to give ids, and the hub has to remember each of them.
+    """
     with edge(OUTBOX.replace("100M", "200M")) as (near, far, here, there, line):
-        client = NatsClient(far.port())
-        client.subscribe("stored", 2)
-        client.flush()
-        received = Received(client.socket, b'"seq":')
-        chunk = NatsClient.frame("telemetry.local", b"m" * SIZE, reply=b"stored") * 100
-        begin = time.monotonic()
-        for sent in range(0, count, 100):
-            wait_until(lambda sent=sent: sent + 100 - received.total <= WINDOW)
-            client.send(chunk)
-        wait_until(lambda: received.total == count)
-        local = count / (time.monotonic() - begin)
+        local, with_ids = (published(NatsClient(far.port()), count, has_ids) for has_ids in (False, True))
 
         def messages(server: NatsClient, stream: str) -> int:
             return json.loads(server.request(f"$JS.API.STREAM.INFO.{stream}").data)["state"]["messages"]
@@ -191,8 +204,8 @@ def outbox(count: int = 200_000) -> tuple[float, float]:
         line.heal()
         near.wait_log(JOINED, 2)
         begin, first = time.monotonic(), messages(there, "telemetry")
-        wait_until(lambda: time.sleep(0.02) or messages(there, "telemetry") == 2 * count)
-        return (2 * count - first) / (time.monotonic() - begin), local
+        wait_until(lambda: time.sleep(0.02) or messages(there, "telemetry") == 3 * count)
+        return (3 * count - first) / (time.monotonic() - begin), local, with_ids
 
 
 class Row(NamedTuple):
@@ -234,8 +247,9 @@ def rows(wanted: list[str]) -> Iterator[Row]:
     if "heal" in wanted:
         yield Row("from a healed line to the first message, s", *of_both(heal, 1), 0.5)
     if "outbox" in wanted:
-        own, local = (statistics.median(each) for each in zip(*(outbox() for _ in range(RUNS)), strict=True))
+        own, local, with_ids = (statistics.median(each) for each in zip(*(outbox() for _ in range(RUNS)), strict=True))
         yield Row("outbox after an outage, beside a client of the hub, messages a second", own, local, 0.9, is_least=True)
+        yield Row("the same, beside a client that gives each message an id", own, with_ids, 0.9, is_least=True)
 
 
 def main() -> int:
