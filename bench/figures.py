@@ -273,7 +273,7 @@ What a message, a connection and the server itself cost, side by side on one mac
 {highlights}
 
 For most work Pipit takes between a tenth and a half of the CPU time and memory of nats-server. For messages of 64 KiB it takes
-about half or more, because both servers mostly wait for the kernel to copy them.
+about as much as nats-server, because both servers mostly wait for the kernel to copy them.
 
 ## How it was measured
 
