@@ -41,8 +41,8 @@ struct RateLimits {
 // takes more is told how long to wait, and the debt is shared, too.
 class RateBucket {
  public:
-  // How long to wait after `size` bytes in so many `messages`; 0: not at all. Of one message's debt no more
-  // than kMaxDebtNs counts, or a large one would silence a client past its own pings.
+  // Counts `messages` of `size` bytes together, and returns how long the client has to wait; 0: not at all. One
+  // message adds at most kMaxDebtNs, or a large one would silence a client past its own pings.
   int64_t take(const RateLimits& limits, size_t size, int64_t now_ns, size_t messages = 1);
   // How long a client would have to wait now, before it takes anything. -1 s at least: the bucket is full.
   int64_t debt_ns(int64_t now_ns) const;
@@ -67,10 +67,10 @@ class AbuseGuard {
   bool blocked(const IpAddress& network, int64_t max_per_minute, int64_t now_ns);
   void login_failed(const IpAddress& network, int64_t max_per_minute, int64_t now_ns);
 
-  // The bucket of all who log in as `user`, an account and a name. It outlasts its clients
-  // until it is full again. Of such buckets at most twice kMaxIdle are remembered.
+  // The bucket that all clients of `user` (an account and a name) share. After its last client has left, the guard
+  // keeps it until it is full again, and keeps at most twice kMaxIdle such buckets.
   std::shared_ptr<RateBucket> bucket_of(const std::string& user, int64_t now_ns);
-  // The same for all of a network who have no user of their own.
+  // The bucket that clients from `network` share if they have no user of their own.
   std::shared_ptr<RateBucket> bucket_of(const IpAddress& network, int64_t now_ns);
 
   // A limit was met. Returns what to log: how often since the last line, or 0: nothing, as there was

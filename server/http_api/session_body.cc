@@ -98,7 +98,7 @@ void Session::after_body() {
   if (!later_.empty()) plan_work();
 }
 
-// Of a client that sends a body. It may pause because the Connection takes no more for now.
+// Checks that a client sends its body fast enough. Time in which the Connection accepts no bytes does not count.
 void Session::judge_pace() {
   if (paused_ || !told_.empty()) {
     body_begun_ns_ = reactor_.now_ns();

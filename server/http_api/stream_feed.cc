@@ -156,7 +156,8 @@ std::string StreamFeed::take_status(std::string_view headers, std::string& out) 
   return {};
 }
 
-// A page that connects again by itself needs an id before the first message. Browsers tell it only of events with data.
+// A page that connects again by itself needs an id before the first message. Browsers pass only events
+// with data to the page.
 void StreamFeed::begin_at(Place place, std::string& out) {
   read_ = sent_ = place;
   out.append("event: start\n").append(id_line(place.seq, text_of_time(place.time_ns)));

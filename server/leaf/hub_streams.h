@@ -1,5 +1,5 @@
 // HubStreams: which stream of the hub takes a subject of an outbox, by the hub's list of streams. Where the hub gives no
-// list, its acknowledgements tell.
+// list, the outbox learns the stream from each acknowledgement.
 //
 // No I/O. One thread.
 #pragma once

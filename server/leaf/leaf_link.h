@@ -53,7 +53,7 @@ class LeafLink : public Endpoint, protected net::StreamHandler, private Interest
   void prove_alive();
   // Sends `text` as -ERR, logs it and closes the link.
   void fail(std::string_view text, proto::CloseReason reason);
-  // Who would get a message of forward() with this literal subject.
+  // Whether the other side would receive a message that forward() sends with a literal subject.
   enum class Reach : uint8_t {
     somebody,
     nobody,  // the other side has no subscriber for it

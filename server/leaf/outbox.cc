@@ -173,7 +173,7 @@ void Outbox::make_stream() {
 }
 
 void Outbox::take_stream(const StreamInfo& stream) {
-  // The same after each start. The server's name tells devices apart whose disks are copies of each other.
+  // This name is the same after each start. It includes the server's name, as devices may have copies of one disk.
   std::string name = proto::sha256_hex(broker_.settings()->options.server_name + ' ' + account_ +
                                        ' ' + options_.stream + ' ' +
                                        std::to_string(stream.created.time_since_epoch().count()));
@@ -340,8 +340,8 @@ void Outbox::look_at_stream() {
       });
 }
 
-// A full stream deletes its oldest messages and tells nobody. They are those that have left the stream, without those that
-// the hub has acknowledged, or still gets because they were read before.
+// A full stream deletes its oldest messages without an event. So this counts the messages that have left the stream, and
+// subtracts those that the hub has acknowledged and those that the outbox has read and will still send.
 void Outbox::count_deleted(const StreamInfo& stream) {
   const std::vector<const Entry*> read = window_.all();
   const int64_t held = std::ranges::count_if(

@@ -166,7 +166,7 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   int64_t pinged_ns_ = 0, ponged_ns_ = 0;  // see look_for_late(); 0: that has not happened
   int64_t paused_until_ns_ = 0;
   uint64_t repeated_ = 0;  // not reported yet
-  // Of the messages before `sent_before_`, so many more count as repeated. No more were on their way.
+  // How many more messages before `sent_before_` may count as repeated: at most one window was in flight.
   size_t may_be_repeated_ = kMostMessages;
 
   // Subjects whose messages stay in the stream.

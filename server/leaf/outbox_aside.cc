@@ -31,7 +31,7 @@ Outbox::Obstacle Outbox::obstacle_of(const std::string& subject) {
   return Obstacle::none;
 }
 
-// True: all messages wait for a moment, which keeps the order between subjects if the obstacle goes.
+// Returns true while all messages should wait: that keeps the order between subjects if the hub soon has a stream.
 bool Outbox::waits_for(const std::string& subject, Obstacle obstacle) {
   if (obstacle != Obstacle::nobody || !aside_.empty()) return false;
   const int64_t now = home_.now_ns();
