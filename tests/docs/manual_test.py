@@ -5,6 +5,7 @@ the program.
     manual_test.py PIPIT
 """
 import re
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -114,6 +115,29 @@ def defaults_and_reloads_are_right():
             check(told_default(default, value), key, default, value)
 
 
+def commands_exist():
+    """Those of pipit and ./dev, and those of the nats command line where it is installed."""
+    def help_of(*command):
+        return subprocess.run([*command, "--help"], capture_output=True, text=True, check=False).stdout
+
+    texts = [span.strip("`") for page in PAGES.values() for line in page.prose for span in CODE_SPAN.findall(line)]
+    texts += [line.strip() for page in PAGES.values() for block in page.blocks for line in block.text.splitlines()]
+
+    def named(pattern):
+        found = {match[1] for text in texts if (match := re.match(pattern, text))}
+        check(found, "the manual has no", pattern)
+        return sorted(found)
+
+    usage, script = help_of(sys.argv[1]), (ROOT / "dev").read_text()
+    lost = [name for name in named(r"pipit ([a-z]+)\b") if not re.search(rf"^ +{name} ", usage, re.MULTILINE)]
+    lost += [name for name in named(r"\./dev ([a-z]+)") if f"\n# ./dev {name} " not in script]
+    if shutil.which("nats"):
+        # For a word that it does not know, it prints the usage of the command before that word. "pub" is "publish".
+        lost += [words for words in named(r"nats (?:--server \S+ )?([a-z]+(?: [a-z]+(?![\w.]))*)")
+                 if f"usage: nats {words}" not in help_of("nats", *words.split())]
+    equal(lost, [])
+
+
 def flags_exist():
     usage = subprocess.run([sys.argv[1], "--help"], capture_output=True, text=True, check=True).stdout
     known = set(re.findall(r"(?<![\w-])(--?\w+)", usage))
@@ -163,6 +187,7 @@ if __name__ == "__main__":
         ("every page can be found from README", every_page_can_be_found),
         ("the table of Pipit's own keys has those of the code", documented_keys_are_those_of_the_code),
         ("it tells their defaults, and what a reload does", defaults_and_reloads_are_right),
+        ("commands exist", commands_exist),
         ("flags exist", flags_exist),
         ("names in code font exist", names_exist),
         ("whole programs are those of docs/examples", programs_are_the_examples),
