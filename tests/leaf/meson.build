@@ -21,6 +21,10 @@ if get_option('jetstream')
     suite: 'genuine', protocol: 'tap', timeout: 240)
   test('outbox over kills and power cuts', python, args: [files('outbox_once_test.py'), pipit], env: python_env,
     suite: 'genuine', protocol: 'tap', timeout: 400)
+  if not sanitized
+    test('outbox on a simulated disk', python, args: [files('outbox_power_test.py'), pipit], env: python_env,
+      suite: 'genuine', protocol: 'tap', timeout: 400)
+  endif
   test('leaf node on a slow line', python, args: [files('slow_line_test.py'), pipit], env: python_env,
     suite: 'genuine', protocol: 'tap', timeout: 240)
   test('outbox', python, args: [files('outbox_test.py'), pipit], env: python_env, suite: 'genuine',
