@@ -29,11 +29,7 @@ constexpr std::string_view kAckReply = "$JS.ACK.";
 Delivery::Named Delivery::named(const proto::Message& message, const net::SlabRef& slab,
                                 std::string_view subject, std::string_view reply,
                                 std::string_view headers) {
-  Outgoing out;
-  out.subject = subject;
-  out.reply = reply;
-  out.headers = headers;
-  out.bytes = message.body();
+  Outgoing out{.subject = subject, .reply = reply, .headers = headers, .bytes = message.body()};
   Payload body;
   if (out.bytes.size() > kInlinePayloadMax) {
     const auto release = [](void* held) { net::SlabRef(static_cast<net::Slab*>(held)).reset(); };
@@ -265,9 +261,7 @@ void Delivery::publish_measured() {
 }
 
 void Delivery::publish_in(Account& account, std::string_view subject, std::string_view payload) {
-  Outgoing out;
-  out.subject = subject;
-  out.bytes = payload;
+  const Outgoing out{.subject = subject, .bytes = payload};
   Composed composed = compose(out, area_, true);
   const net::SlabRef slab = composed.own ? std::move(composed.own) : area_.slab().share();
   busy_ = true;

@@ -66,11 +66,8 @@ MessageTrace::MessageTrace(Broker& broker, const Ingress& from)
 }
 
 MessageTrace::Named MessageTrace::hold(const proto::Message& message, std::string_view headers) {
-  Outgoing out;
-  out.subject = message.subject;
-  out.reply = message.reply;
-  out.headers = headers;
-  out.bytes = message.body();
+  const Outgoing out{
+      .subject = message.subject, .reply = message.reply, .headers = headers, .bytes = message.body()};
   const auto release = [](void* trace) { delete static_cast<Ref*>(trace); };
   Named held;
   held.slab =

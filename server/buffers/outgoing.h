@@ -12,12 +12,13 @@
 
 namespace pipit {
 
+// Callers name the fields that they set: {.subject = subject, .bytes = body}.
 struct Outgoing {
-  std::string_view subject, reply;
-  std::string_view headers;  // a block, or empty
-  std::string_view bytes;    // of the payload
-  std::string_view to = {};  // as Message::to
-  Payload* owned = nullptr;  // `bytes` are its, and go with the message; null: they are copied
+  std::string_view subject = {}, reply = {};
+  std::string_view headers = {};  // a block, or empty
+  std::string_view bytes = {};    // of the payload
+  std::string_view to = {};       // as Message::to
+  Payload* owned = nullptr;       // `bytes` are its, and go with the message; null: they are copied
 
   size_t size() const { return headers.size() + bytes.size(); }
   // The most bytes that write() needs. `apart`: the payload stays where it is.

@@ -6,23 +6,6 @@
 namespace pipit {
 namespace {
 
-Outgoing outgoing(std::string_view subject, std::string_view headers, std::string_view payload,
-                  std::string_view reply = {}) {
-  Outgoing out;
-  out.subject = subject;
-  out.reply = reply;
-  out.headers = headers;
-  out.bytes = payload;
-  return out;
-}
-
-Outgoing outgoing(std::string_view subject, std::string_view headers, Payload& payload,
-                  std::string_view reply = {}) {
-  Outgoing out = outgoing(subject, headers, payload.view(), reply);
-  out.owned = &payload;
-  return out;
-}
-
 Error no_subscription() {
   return {Errc::invalid_argument, 0, "Subscription::drain", "it was closed"};
 }
@@ -76,44 +59,60 @@ Result<Subscription> Client::subscribe(std::string_view subject, std::string_vie
 
 Result<void> Client::publish(std::string_view subject, Payload&& payload,
                              std::string_view reply) noexcept {
-  return link_->publish(outgoing(subject, {}, payload, reply), kPublish);
+  const Outgoing out{
+      .subject = subject, .reply = reply, .bytes = payload.view(), .owned = &payload};
+  return link_->publish(out, kPublish);
 }
 Result<void> Client::publish(std::string_view subject, const Headers& headers, Payload&& payload,
                              std::string_view reply) noexcept {
-  return link_->publish(outgoing(subject, headers.block(), payload, reply), kPublish);
+  const Outgoing out{.subject = subject,
+                     .reply = reply,
+                     .headers = headers.block(),
+                     .bytes = payload.view(),
+                     .owned = &payload};
+  return link_->publish(out, kPublish);
 }
 Result<void> Client::publish(std::string_view subject, std::string_view payload,
                              std::string_view reply) noexcept {
-  return link_->publish(outgoing(subject, {}, payload, reply), kPublish);
+  const Outgoing out{.subject = subject, .reply = reply, .bytes = payload};
+  return link_->publish(out, kPublish);
 }
 Result<void> Client::publish(std::string_view subject, const Headers& headers,
                              std::string_view payload, std::string_view reply) noexcept {
-  return link_->publish(outgoing(subject, headers.block(), payload, reply), kPublish);
+  const Outgoing out{
+      .subject = subject, .reply = reply, .headers = headers.block(), .bytes = payload};
+  return link_->publish(out, kPublish);
 }
 
 Result<void> Client::request(std::string_view subject, std::string_view payload,
                              std::chrono::milliseconds timeout, OnReply on_reply) noexcept {
-  return link_->request(outgoing(subject, {}, payload), timeout, std::move(on_reply), kRequest);
+  const Outgoing out{.subject = subject, .bytes = payload};
+  return link_->request(out, timeout, std::move(on_reply), kRequest);
 }
 Result<void> Client::request(std::string_view subject, const Headers& headers, Payload&& payload,
                              std::chrono::milliseconds timeout, OnReply on_reply) noexcept {
-  return link_->request(outgoing(subject, headers.block(), payload), timeout, std::move(on_reply),
-                        kRequest);
+  const Outgoing out{
+      .subject = subject, .headers = headers.block(), .bytes = payload.view(), .owned = &payload};
+  return link_->request(out, timeout, std::move(on_reply), kRequest);
 }
 Result<Message> Client::request(std::string_view subject, std::string_view payload,
                                 std::chrono::milliseconds timeout) noexcept {
-  return link_->request_and_wait(outgoing(subject, {}, payload), timeout, kRequest);
+  const Outgoing out{.subject = subject, .bytes = payload};
+  return link_->request_and_wait(out, timeout, kRequest);
 }
 Result<Message> Client::request(std::string_view subject, const Headers& headers, Payload&& payload,
                                 std::chrono::milliseconds timeout) noexcept {
-  return link_->request_and_wait(outgoing(subject, headers.block(), payload), timeout, kRequest);
+  const Outgoing out{
+      .subject = subject, .headers = headers.block(), .bytes = payload.view(), .owned = &payload};
+  return link_->request_and_wait(out, timeout, kRequest);
 }
 
 Result<void> Client::respond(const MessageView& message, std::string_view payload) noexcept {
   constexpr const char* kWhere = "Client::respond";
   if (message.reply.empty())
     return Error{Errc::invalid_argument, 0, kWhere, "the message asks for no answer"};
-  return link_->publish(outgoing(message.reply, {}, payload), kWhere);
+  const Outgoing out{.subject = message.reply, .bytes = payload};
+  return link_->publish(out, kWhere);
 }
 
 Result<void> Client::flush(std::chrono::milliseconds timeout) noexcept {

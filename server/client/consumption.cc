@@ -196,10 +196,7 @@ void Consumption::look_after() {
 Result<void> Consumption::send(const std::string& api, std::string_view body,
                                const std::string& about) {
   const std::string subject = std::string(kApiPrefix) + api, reply = inbox_ + about;
-  Outgoing out;
-  out.subject = subject;
-  out.reply = reply;
-  out.bytes = body;
+  const Outgoing out{.subject = subject, .reply = reply, .bytes = body};
   return link_.publish(out, kConsume);
 }
 

@@ -85,10 +85,7 @@ Result<void> Fetch::ask(size_t count, bool no_wait) {
   request.expires = left;
   request.no_wait = no_wait || left.count() <= 0;
   const std::string body = write_pull(request);
-  Outgoing out;
-  out.subject = api_;
-  out.reply = inbox_;
-  out.bytes = body;
+  const Outgoing out{.subject = api_, .reply = inbox_, .bytes = body};
   return link_.publish(out, kFetch);
 }
 
@@ -148,9 +145,7 @@ Result<void> answer_delivery(ClientLink& link, const MessageView& message, std::
                              const char* where) {
   if (!message.reply.starts_with(kAckPrefix))
     return Error{Errc::invalid_argument, 0, where, "no consumer has delivered this message"};
-  Outgoing out;
-  out.subject = message.reply;
-  out.bytes = word;
+  const Outgoing out{.subject = message.reply, .bytes = word};
   return link.publish(out, where);
 }
 
@@ -242,9 +237,7 @@ Result<void> JetStream::ack_and_wait(const MessageView& message) noexcept {
   if (!message.reply.starts_with(kAckPrefix))
     return Error{Errc::invalid_argument, 0, kWhere, "no consumer has delivered this message"};
   PIPIT_TRY(link_->may_wait(kWhere));
-  Outgoing out;
-  out.subject = message.reply;
-  out.bytes = "+ACK";
+  const Outgoing out{.subject = message.reply, .bytes = "+ACK"};
   auto done = link_->request_and_wait(out, timeout_, kWhere);
   if (done.ok()) return {};
   if (done.error().code == Errc::no_responders)

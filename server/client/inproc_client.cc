@@ -269,9 +269,7 @@ void InprocClient::give_back(std::string_view reply) {
   if (finished_ || !reply.starts_with(kOfConsumers)) return;
   make_changes();  // as long as the subscription is there the consumer may deliver to it again
   if (!may_publish_to(reply)) return;
-  Outgoing out;
-  out.subject = reply;
-  out.bytes = kUnseen;
+  const Outgoing out{.subject = reply, .bytes = kUnseen};
   ComposeArea& area = reactor_.inproc().area();
   const Composed composed = compose(out, area, false);
   reactor_.delivery().publish(*this, composed.message, composed.own ? composed.own : area.slab());
@@ -288,9 +286,7 @@ bool InprocClient::send_no_responders(const router::SubRef& ref, const proto::Me
   const SubscriptionRecord* sub = subscriptions_.at(ref.sub, ref.generation);
   if (sub == nullptr || closing_) return false;
   const std::string block = proto::no_responders_block(message.subject);
-  Outgoing out;
-  out.subject = message.reply;
-  out.headers = block;
+  const Outgoing out{.subject = message.reply, .headers = block};
   // The request itself may lie in the area.
   ComposeArea& area = reactor_.inproc().area();
   const Composed composed = compose(out, area, true);

@@ -12,14 +12,6 @@
 namespace pipit {
 namespace {
 
-Outgoing outgoing_to(std::string_view subject, std::string_view headers, std::string_view bytes) {
-  Outgoing out;
-  out.subject = subject;
-  out.headers = headers;
-  out.bytes = bytes;
-  return out;
-}
-
 Result<Headers> headers_of(const PublishOptions& options, const char* where) {
   Headers headers = options.headers;
   const auto add = [&](std::string_view name, std::string_view value) -> Result<void> {
@@ -94,7 +86,7 @@ Result<void> ask(ClientLink& link, const std::string& api, std::string_view body
   PIPIT_TRY(check_jetstream(link, where));
   const std::string subject = std::string(kApiPrefix) + api;
   return link.request(
-      outgoing_to(subject, {}, body), timeout,
+      {.subject = subject, .bytes = body}, timeout,
       [then = std::move(then), where](Result<MessageView> reply) {
         if (reply.ok()) return then(std::move(reply));
         Error error = reply.take_error();
@@ -112,8 +104,8 @@ Result<void> publish_to_stream(ClientLink& link, std::string_view subject, std::
   if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
   const auto headers = headers_of(options, where);
   if (!headers.ok()) return headers.error();
-  Outgoing out = outgoing_to(subject, headers.value().block(), payload);
-  out.owned = owned;
+  const Outgoing out{
+      .subject = subject, .headers = headers.value().block(), .bytes = payload, .owned = owned};
   return link.request(
       out, timeout,
       [then = std::move(then), where](Result<MessageView> reply) {

@@ -71,11 +71,8 @@ Delivered JsHost::deliver_traced(const router::SubRef& ref, const proto::Message
 
 void JsHost::publish(const js::HostMessage& message) {
   if (closing_) return;
-  Outgoing out;
-  out.subject = message.subject;
-  out.reply = message.reply;
-  out.headers = message.headers;
-  out.bytes = message.payload;
+  Outgoing out{
+      .subject = message.subject, .reply = message.reply, .headers = message.headers, .bytes = message.payload};
   if (reactor_.interest_news().is_read(account())) [[unlikely]]
     out.to = message.to;
   const bool now = !reactor_.delivery().busy() && waiting_.empty() && !held();

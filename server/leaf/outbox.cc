@@ -25,14 +25,6 @@ constexpr std::chrono::milliseconds kAgain{1000}, kTick{250}, kIdleTick{1000};
 constexpr std::chrono::seconds kPullExpires{30};
 constexpr int64_t kLookEveryNs = 2 * kNsPerSecond;
 
-Outgoing request_of(std::string_view subject, std::string_view reply, std::string_view body) {
-  Outgoing out;
-  out.subject = subject;
-  out.reply = reply;
-  out.bytes = body;
-  return out;
-}
-
 }  // namespace
 
 Outbox::Outbox(Broker& broker, Reactor& home, const LeafRemote& remote)
@@ -88,7 +80,7 @@ void Outbox::tell(std::string_view what, uint64_t count, const std::string& why)
   json.field("reason", why).end_object();
   const std::string subject =
       "$JS.EVENT.ADVISORY.OUTBOX." + std::string(what) + "." + options_.stream;
-  (void)client_->publish(request_of(subject, {}, text), kOutbox);
+  (void)client_->publish({.subject = subject, .bytes = text}, kOutbox);
 }
 
 // ---- The stream and its consumer.
@@ -245,7 +237,8 @@ void Outbox::pull() {
   asked_ns_ = now;
   const std::string subject = std::string(kApiPrefix) + pull_api(options_.stream, kConsumer);
   const std::string reply = pull_inbox_ + std::to_string(++pulls_);
-  (void)client_->publish(request_of(subject, reply, write_pull(request)), kOutbox);
+  (void)client_->publish({.subject = subject, .reply = reply, .bytes = write_pull(request)},
+                         kOutbox);
 }
 
 void Outbox::on_pull_status(const MessageView& message) {

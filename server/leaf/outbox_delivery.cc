@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "protocol/header_edit.h"
+#include "protocol/pub_ack_text.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/client/stream_records.h"
@@ -24,26 +25,9 @@ constexpr uint16_t kWrongLastId = 10070, kIsInProcess = 10158, kTooManyRequests 
 // Errors of a stream that has no room at present, and of one that has no leader.
 constexpr uint16_t kNoRoom[] = {10002, 10023, 10028, 10047, 10077}, kNoLeader[] = {10008, 10118};
 
-struct HubReceipt {
-  std::string_view stream;
-  uint64_t seq = 0;
-  bool is_error = false, is_duplicate = false;
-};
-
-// nullopt: it is not JetStream's, but the reply of some subscriber. Parsing JSON would cost as much as all else.
-std::optional<HubReceipt> read_receipt(std::string_view text) {
-  constexpr std::string_view kStream = R"("stream":")", kSeq = R"("seq":)";
-  const size_t stream = text.find(kStream);
-  if (!text.starts_with('{') || stream == text.npos) return std::nullopt;
-  HubReceipt receipt;
-  receipt.stream = text.substr(stream + kStream.size());
-  receipt.stream = receipt.stream.substr(0, receipt.stream.find('"'));
-  receipt.is_error = text.find(R"("error":{)") != text.npos;
-  receipt.is_duplicate = text.find(R"("duplicate":true)") != text.npos;
-  if (const size_t seq = text.find(kSeq); seq != text.npos)
-    std::from_chars(text.data() + seq + kSeq.size(), text.data() + text.size(), receipt.seq);
-  if (!receipt.is_error && !receipt.is_duplicate && receipt.seq == 0) return std::nullopt;
-  return receipt;
+// False: it is the reply of some subscriber.
+bool is_of_stream(const proto::PubAckText& ack) {
+  return !ack.stream.empty() && (!ack.error.empty() || ack.is_duplicate || ack.seq != 0);
 }
 
 // The publisher's, without those that were about the stream of this outbox or an earlier one.
@@ -53,16 +37,6 @@ std::string own_headers(const OutboxMessage& message) {
   proto::remove_headers_beginning(headers, "Nats-Expected-");
   proto::remove_header(headers, OutboxMarks::kHeader);
   return headers;
-}
-
-Outgoing outgoing_to_hub(std::string_view subject, std::string_view reply, std::string_view headers,
-                         std::string_view payload) {
-  Outgoing out;
-  out.subject = subject;
-  out.reply = reply;
-  out.headers = headers;
-  out.bytes = payload;
-  return out;
 }
 
 }  // namespace
@@ -167,7 +141,8 @@ bool Outbox::send(Entry& entry, const std::string& behind) {
   std::string reply;
   if (!is_silent)
     reply = answer_inbox_ + std::to_string(message.seq) + '-' + std::to_string(entry.attempt + 1);
-  link_->forward(outgoing_to_hub(message.subject, reply, headers, message.payload));
+  link_->forward(
+      {.subject = message.subject, .reply = reply, .headers = headers, .bytes = message.payload});
   if (entry.may_repeat) count_repeated(entry);
   window_.sent(entry, home_.now_ns(), is_silent);
   if (is_alone) window_.hold();
@@ -224,13 +199,13 @@ void Outbox::on_answer(const MessageView& message) {
   const auto first = std::from_chars(about.data(), end, answer.seq);
   if (first.ptr == end || *first.ptr != '-') return;
   std::from_chars(first.ptr + 1, end, answer.attempt);
-  const std::optional<HubReceipt> receipt = read_receipt(message.payload);
-  if (receipt) answer.stream = streams_.number_by_name(receipt->stream);
-  if (!receipt) {
+  const proto::PubAckText receipt = proto::scan_pub_ack(message.payload);
+  if (is_of_stream(receipt)) answer.stream = streams_.number_by_name(receipt.stream);
+  if (!is_of_stream(receipt)) {
     if (message.status() != "503") return;
     on_refusal(answer, Error{Errc::no_responders, 0, kDelivery, "no stream answers"});
-  } else if (!receipt->is_error) {
-    answer.hub_seq = receipt->is_duplicate ? 0 : receipt->seq;
+  } else if (receipt.error.empty()) {
+    answer.hub_seq = receipt.is_duplicate ? 0 : receipt.seq;
     on_stored(answer);
   } else if (const auto ack = read_pub_ack(message.payload, kDelivery); !ack.ok()) {
     if (ack.error().api_code != 0) on_refusal(answer, ack.error());
@@ -267,7 +242,7 @@ void Outbox::on_stored(const OutboxWindow::Answer& answer) {
 
 void Outbox::done(const OutboxMessage& message) {
   marks_.stored(message);
-  (void)client_->publish(outgoing_to_hub(message.taken, {}, {}, "+ACK"), kDelivery);
+  (void)client_->publish({.subject = message.taken, .bytes = "+ACK"}, kDelivery);
   note([](OutboxInfo& status) { ++status.sent; });
 }
 
@@ -300,8 +275,8 @@ void Outbox::give_up(uint64_t seq, const std::string& why) {
   OutboxMessage message;
   if (!window_.take(seq, false, message)) return;
   marks_.refused(message);
-  (void)client_->publish(
-      outgoing_to_hub(message.taken, {}, {}, "-NAK {\"delay\": 600000000000}"), kDelivery);
+  (void)client_->publish({.subject = message.taken, .bytes = "-NAK {\"delay\": 600000000000}"},
+                         kDelivery);
   note([](OutboxInfo& status) { ++status.refused; });
   say(true,
       "the hub refuses message " + std::to_string(seq) + " on " + message.subject +

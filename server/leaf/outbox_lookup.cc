@@ -35,10 +35,7 @@ void Outbox::ask_hub(const std::string& api, const std::string& body, Then then)
   const bool is_mute = home_.now_ns() < mute_until_ns_;
   if (reach == LeafLink::Reach::somebody && !is_mute) {
     const std::string reply = answer_inbox_ + name;
-    Outgoing out;
-    out.subject = subject;
-    out.reply = reply;
-    out.bytes = body;
+    const Outgoing out{.subject = subject, .reply = reply, .bytes = body};
     return link_->forward(out);
   }
   // A hub without a domain keeps its API to itself. That of another one may be about to start.

@@ -115,11 +115,8 @@ void Device::publish_packet(const PublishPacket& packet) {
     headers = made;
   }
 
-  Outgoing out;
-  out.subject = subject;
-  out.reply = reply;
-  out.headers = headers;
-  out.bytes = packet.payload;
+  const Outgoing out{
+      .subject = subject, .reply = reply, .headers = headers, .bytes = packet.payload};
   net::SlabRef own;
   proto::Message message;
   if (packet.payload.size() > kInlinePayloadMax) {

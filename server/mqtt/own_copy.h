@@ -10,11 +10,7 @@ namespace pipit::mqtt {
 
 inline HeldMessage own_copy(std::string_view subject, std::string_view reply,
                             std::string_view headers, std::string_view payload) {
-  Outgoing out;
-  out.subject = subject;
-  out.reply = reply;
-  out.headers = headers;
-  out.bytes = payload;
+  const Outgoing out{.subject = subject, .reply = reply, .headers = headers, .bytes = payload};
   HeldMessage held;
   held.slab = net::make_slab(static_cast<uint32_t>(out.room()));
   TextCursor at{reinterpret_cast<char*>(held.slab.bytes())};

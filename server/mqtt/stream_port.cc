@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "protocol/pub_ack_text.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/crypto/identity.h"
@@ -17,15 +18,6 @@ namespace {
 constexpr int64_t kLookForLateNs = kNsPerSecond;
 constexpr std::string_view kNoAnswer = "JetStream did not answer in time",
                            kNoJetStream = "JetStream is not available";
-
-// Of the acknowledgement of a publish; 0: it has none.
-uint64_t stored_seq(std::string_view body) {
-  constexpr std::string_view kSeq = "\"seq\":";
-  uint64_t seq = 0;
-  if (const size_t at = body.find(kSeq); at != body.npos)
-    std::from_chars(body.data() + at + kSeq.size(), body.data() + body.size(), seq);
-  return seq;
-}
 
 }  // namespace
 
@@ -51,15 +43,8 @@ StoredPlace place_of(std::string_view reply) {
 
 std::string error_in(const StreamPort::Answer* answer) {
   if (answer == nullptr) return std::string(kNoAnswer);
-  constexpr std::string_view kErrorMark = "\"error\":{", kDescriptionMark = "\"description\":\"";
-  const std::string_view body = answer->body;
   if (answer->headers.starts_with("NATS/1.0 503")) return std::string(kNoJetStream);
-  const size_t at = body.substr(0, 512).find(kErrorMark);
-  if (at == body.npos) return {};
-  const size_t text = body.find(kDescriptionMark, at);
-  if (text == body.npos) return "unknown error";
-  const size_t begin = text + kDescriptionMark.size();
-  return std::string(body.substr(begin, body.find('"', begin) - begin));
+  return std::string(proto::scan_api_error(answer->body));
 }
 
 bool is_lack_of_room(std::string_view error) {
@@ -113,11 +98,7 @@ int64_t StreamPort::patience_ns() const {
 void StreamPort::publish(std::string_view subject, std::string_view headers,
                          std::string_view payload, std::string_view reply) {
   if (closing_) return;
-  Outgoing out;
-  out.subject = subject;
-  out.reply = reply;
-  out.headers = headers;
-  out.bytes = payload;
+  const Outgoing out{.subject = subject, .reply = reply, .headers = headers, .bytes = payload};
   const Composed composed = compose(out, area_, false);
   reactor_.delivery().publish(*this, composed.message, composed.own ? composed.own : area_.slab());
 }
@@ -141,9 +122,8 @@ void StreamPort::write(std::string_view subject, std::string_view headers, std::
                        Written done) {
   ask(subject, headers, payload, patience_ns(),
       [this, done = std::move(done)](const Answer* answer) {
-        later([done, error = error_in(answer), seq = answer ? stored_seq(answer->body) : 0] {
-          done(error, seq);
-        });
+        const uint64_t seq = answer != nullptr ? proto::scan_pub_ack(answer->body).seq : 0;
+        later([done, error = error_in(answer), seq] { done(error, seq); });
       });
 }
 

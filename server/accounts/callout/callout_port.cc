@@ -45,11 +45,7 @@ void CalloutPort::ask(std::string_view headers, std::string_view payload, int64_
   waiting_.emplace(number, Question{std::move(answered), reactor_.after(timeout_ns)});
   arm();
   const std::string reply = inbox_ + std::to_string(number);
-  Outgoing out;
-  out.subject = kRequests;
-  out.reply = reply;
-  out.headers = headers;
-  out.bytes = payload;
+  const Outgoing out{.subject = kRequests, .reply = reply, .headers = headers, .bytes = payload};
   const Composed composed = compose(out, area_, false);
   reactor_.delivery().publish(*this, composed.message, composed.own ? composed.own : area_.slab());
 }
