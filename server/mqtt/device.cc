@@ -443,6 +443,7 @@ void Device::on_settings(const Settings& before) {
       &broker_.accounts.get(login.account) != account_)
     return turn_away();
   set_rights(std::move(login.rights));
+  if (kept_ != nullptr && !closing_ && leave_denied_groups()) save_session(nullptr);
 }
 
 }  // namespace pipit::mqtt

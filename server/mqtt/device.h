@@ -236,12 +236,15 @@ class Device final : public Endpoint, private net::StreamHandler {
   void finish_subscribe(const Subscribing& subscribing);
   void on_unsubscribe(std::string_view body);
   void end_moves(Subscribing& subscribing, const std::string& error);
+  void bound_moved();
   Reason add_filter(const proto::mqtt::RequestedFilter& requested, uint32_t id, Way way);
   Way way_of(const proto::mqtt::RequestedFilter& requested);
   void remember_filter(std::string_view filter, Way before);
   bool listen_to(std::string_view pattern, std::string_view queue, const std::string& sid,
                  const Granted& granted);
   bool remove_filter(std::string_view filter);
+  // True: the session has changed.
+  bool leave_denied_groups();
   void send_retained(std::string_view filter, const Granted& granted);
   void look_for_overlaps(std::string_view pattern);
 

@@ -36,6 +36,7 @@ void Device::resume() {
   for (const SessionSubscription& sub : own.subscriptions)
     (void)add_filter({sub.filter, sub.qos, sub.no_local, sub.retain_as_published, 2}, sub.id,
                      sub.by_queue ? Way::queue : Way::live);
+  (void)leave_denied_groups();
   realm_->upkeep().be_present(own.client_id, own.collected, true);
   // The client may remember ids of messages that a restart has lost.
   last_packet_id_ = static_cast<uint16_t>(kLastQueuedId + reactor_.now_ns() % (kLastQueuedId - 1));
@@ -172,6 +173,8 @@ void Device::ask_for_more() {
   kept_->is_ahead = pending_bytes() > ahead;
   if (kept_->is_ahead) return;
   if (kept_->generation == 0) {
+    // A queue in memory can have a message before its live copy arrives here. end_moves() asks again.
+    if (kept_->moved != nullptr && kept_->moved->is_open) return;
     const auto wake = [home = &reactor_, again = on_me([](Device& me) { me.ask_for_more(); })] {
       home->mailbox().post(again);
     };

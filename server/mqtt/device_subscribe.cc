@@ -105,7 +105,13 @@ void Device::end_moves(Subscribing& subscribing, const std::string& error) {
   for (Granted& granted : granted_)
     if (granted.way != Way::live) granted.way = Way::queue;
   if (kept_->moved == nullptr || !std::exchange(kept_->moved->is_open, false)) return;
+  tend_soon();
   if (kept_->moved->keys.empty()) return kept_->moved.reset();
+  // The publisher of a message that was sent live may not have queued it yet.
+  port().after_publishes(on_me([](Device& device) { device.bound_moved(); }));
+}
+
+void Device::bound_moved() {
   realm_->queues().look(port(), {}, [home = &reactor_, self = origin()](const QueueLook& look) {
     const auto* const device = static_cast<Device*>(home->find(self));
     Moved* const moved = device == nullptr ? nullptr : device->kept_->moved.get();
@@ -219,6 +225,14 @@ void Device::on_unsubscribe(std::string_view body) {
     device.send(answer);
     device.release(kHoldSession);
   });
+}
+
+// A member of a group that may not subscribe any more would else take its share of the messages, and drop it.
+bool Device::leave_denied_groups() {
+  return std::erase_if(session().subscriptions, [this](const SessionSubscription& sub) {
+           const std::optional<SharedFilter> split = split_shared(sub.filter);
+           return split && !split->group.empty() && subscriptions_.find(sub.filter) == nullptr;
+         }) > 0;
 }
 
 // The session may have a filter that the user has no right to any more.

@@ -41,6 +41,8 @@ void OpenSession::run_next() {
 void OpenSession::set_queue(const QueueLook& look) {
   Session& session = *session_;
   const QueueState* const old = look.find(session.consumer);
+  const bool begins = std::ranges::count(session.subscriptions, SessionSubscription::kBeginning,
+                                         &SessionSubscription::after_seq) > 0;
   for (SessionSubscription& sub : session.subscriptions)
     // Also for a stream that was made anew, and counts from the start.
     if (sub.after_seq > look.last_seq && sub.after_seq != SessionSubscription::kNotBegun)
@@ -53,7 +55,7 @@ void OpenSession::set_queue(const QueueLook& look) {
   const std::string name = patterns.empty() ? std::string()
                            : was_named      ? session.consumer
                                             : Queues::new_name(session.client_id);
-  const auto then = [self = shared_from_this(), name,
+  const auto then = [self = shared_from_this(), name, begins,
                      wishes = wishes_of(session)](const std::string& error) {
     if (!error.empty() && !name.empty()) {
       self->saved_->queue_error = error;
@@ -61,7 +63,9 @@ void OpenSession::set_queue(const QueueLook& look) {
     }
     self->session_->consumer = name;
     self->collect(wishes);
-    self->write_record();
+    if (!begins) return self->write_record();
+    // A message that just missed the queue has to reach the device live, before the device relies on the queue.
+    self->port().after_publishes([self] { self->write_record(); });
   };
   if (!patterns.empty()) return realm_.queues().set(port(), name, old, start_seq, patterns, then);
   if (old != nullptr) return realm_.queues().drop(port(), old->name, then);

@@ -136,7 +136,10 @@ void Records::store(StreamPort& port, const std::shared_ptr<StoredPublish>& publ
   const bool to_queues = publish->to_queues, to_retained = publish->to_retained;
   publish->left = int{to_queues} + int{to_retained};
   if (publish->left == 0 && publish->done) return publish->done({});
-  if (to_retained) write_retained(port, publish);
+  if (to_retained) {
+    retained_writes_.begin(publish->subject, port.reactor().index());
+    write_retained(port, publish);
+  }
   if (to_queues) write_queued(port, publish);
 }
 
@@ -180,7 +183,7 @@ void Records::write_retained(StreamPort& port, const std::shared_ptr<StoredPubli
     proto::append_header(headers, kRetainedSource, publish->user);
   port.ask(std::string(kRetained) + publish->subject, headers, message.body(), port.patience_ns(),
            [this, &port, publish](const StreamPort::Answer* answer) {
-             part_done(port, publish, publish->to_retained, error_in(answer));
+             retained_done(port, publish, error_in(answer));
            });
 }
 
@@ -195,14 +198,13 @@ void Records::remove_retained(StreamPort& port, const std::shared_ptr<StoredPubl
   port.write(subject, headers, {},
              [this, &port, publish, subject](const std::string& error, uint64_t seq) {
                if (error.empty()) drop_marker(port, seq);
-               if (!is_lack_of_room(error))
-                 return part_done(port, publish, publish->to_retained, error);
+               if (!is_lack_of_room(error)) return retained_done(port, publish, error);
                // A full store takes no marker. What comes during the purge is written again after it.
                port.call_api("STREAM.PURGE.$MQTT_rmsgs", purge_request(subject),
                              [this, &port, publish](const std::string& failed) {
                                if (!retained_.find(publish->subject).empty())
                                  return write_retained(port, publish);
-                               part_done(port, publish, publish->to_retained, failed);
+                               retained_done(port, publish, failed);
                              });
              });
 }
@@ -211,6 +213,18 @@ void Records::drop_marker(StreamPort& port, uint64_t seq) {
   constexpr size_t kMostCalls = 10'000;
   if (port.calls() >= kMostCalls) return;  // the next start finds it
   port.call_api("STREAM.MSG.DELETE.$MQTT_rmsgs", delete_request(seq), nullptr);
+}
+
+// Perhaps inside a delivery.
+void Records::retained_done(StreamPort& port, const std::shared_ptr<StoredPublish>& publish,
+                            const std::string& error) {
+  if (retained_writes_.end(publish->subject)) {
+    const auto again = std::make_shared<StoredPublish>();
+    again->subject = publish->subject;
+    again->to_retained = again->insists = true;
+    port.later([this, &port, again] { store(port, again); });
+  }
+  part_done(port, publish, publish->to_retained, error);
 }
 
 // Perhaps inside a delivery.

@@ -21,6 +21,7 @@
 
 #include "server/mqtt/queues.h"
 #include "server/mqtt/retained.h"
+#include "server/mqtt/retained_writes.h"
 #include "server/mqtt/session.h"
 #include "server/mqtt/stream_port.h"
 
@@ -88,10 +89,13 @@ class Records {
   void write_queued(StreamPort& port, const std::shared_ptr<StoredPublish>& publish);
   void write_retained(StreamPort& port, const std::shared_ptr<StoredPublish>& publish);
   void remove_retained(StreamPort& port, const std::shared_ptr<StoredPublish>& publish);
+  void retained_done(StreamPort& port, const std::shared_ptr<StoredPublish>& publish,
+                     const std::string& error);
   void part_done(StreamPort& port, const std::shared_ptr<StoredPublish>& publish, bool& part,
                  const std::string& error);
 
   Retained& retained_;
+  RetainedWrites retained_writes_;
   Queues& queues_;
   const std::function<void(const std::string& queue)> overflows_;
   const std::string origin_;

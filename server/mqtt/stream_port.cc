@@ -1,6 +1,7 @@
 #include "server/mqtt/stream_port.h"
 
 #include <algorithm>
+#include <atomic>
 #include <charconv>
 #include <cstring>
 #include <memory>
@@ -176,6 +177,26 @@ void StreamPort::later(std::function<void()> task) {
   reactor_.mailbox().post([home = &reactor_, self = origin(), task = std::move(task)] {
     if (home->find(self) != nullptr) task();
   });
+}
+
+void StreamPort::after_publishes(std::function<void()> task) {
+  struct Round {
+    std::atomic<size_t> left;
+    std::function<void()> task;
+  };
+  // A posted task never runs in the middle of a publish, and runs after the mail that was visible before it.
+  const auto round = std::make_shared<Round>();
+  round->left = broker_.reactors.size();
+  round->task = std::move(task);
+  const auto finish = [round, home = &reactor_, self = origin()] {
+    const std::function<void()> then = std::exchange(round->task, {});
+    if (home->find(self) != nullptr) then();
+  };
+  for (Reactor* const each : broker_.reactors)
+    each->mailbox().post([each, round, finish, home = &reactor_] {
+      each->mailbox().publish();
+      if (--round->left == 0) home->mailbox().post(finish);
+    });
 }
 
 Delivered StreamPort::deliver(const router::SubRef& ref, const proto::Message& message,

@@ -64,6 +64,9 @@ class StreamPort final : public Endpoint {
   void in_a_second(std::function<void()> task);
   // Runs `task` later in this turn or in the next one, outside of deliveries.
   void later(std::function<void()> task);
+  // As later(), but only when every reactor has finished the messages that it is publishing now: they are routed, their
+  // copies for the queues are on the way, and this reactor has delivered those for its own clients.
+  void after_publishes(std::function<void()> task);
 
   // Endpoint
   Delivered deliver(const router::SubRef& ref, const proto::Message& message,

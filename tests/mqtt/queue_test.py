@@ -4,10 +4,11 @@
 queue_test.py PIPIT [CASE]
 """
 
+import itertools
 import sys
 import threading
 
-from tests.mqtt.device import PINGRESP, PUBREL, Message, packet
+from tests.mqtt.device import PINGRESP, PUBACK, PUBREL, Message, packet, text
 from tests.mqtt.home import MEMORY, STORE, Home, payloads, run_cases
 from tests.support.server_process import check, equal, wait_until
 
@@ -195,16 +196,19 @@ def case_a_session_that_is_resumed_to_end_with_its_connection():
         wait_until(lambda: not home.queues())
 
 
-def another_qos_under_traffic(home, change):
+def another_qos_under_traffic(home, change, burst=3):
+    """The publisher writes `burst` messages at once, which its reactor handles in one turn."""
     lamp, hub, done, count = home.keeper("lamp"), home.device(), threading.Event(), 0
     lamp.subscribe("t/#", qos=0)
 
     def publish():
         nonlocal count
         while not done.is_set():
-            for last in (False, False, True):
-                hub.publish("t/x", b"%d" % count, qos=1, wait=last)
-                count += 1
+            bodies = [text("t/x") + b"\0\1%d" % (count + number) for number in range(burst)]
+            hub.send(b"".join(packet(0x32, body) for body in bodies))
+            count += burst
+            for _ in bodies:
+                hub.expect(PUBACK)
 
     publisher = threading.Thread(target=publish)
     publisher.start()
@@ -227,9 +231,9 @@ def another_qos_under_traffic(home, change):
 def case_another_qos_under_traffic():
     for store in (STORE, MEMORY):
         with Home(store=store, top="reactors: 2") as home:
-            for _ in range(3):
-                another_qos_under_traffic(home, [("t/#", 1), ("t/#", 0), ("t/#", 1), ("t/#", 0)])
-                another_qos_under_traffic(home, [("t/x", 1)])
+            for burst in (1, 3, 150, 150):
+                another_qos_under_traffic(home, [("t/#", 1), ("t/#", 0), ("t/#", 1), ("t/#", 0)], burst)
+                another_qos_under_traffic(home, [("t/x", 1)], burst)
 
 
 def case_qos_0_collects_nothing_for_an_absent_client():
@@ -316,6 +320,26 @@ def case_a_shared_subscription_loses_nothing():
                 home.restart()
             got = home.keeper("one").take(2)
             equal([(m.topic, m.payload) for m in got], [("jobs/a", b"unacknowledged"), ("jobs", b"nobody is there")])
+
+
+def case_a_member_without_the_right_takes_no_share():
+    users = "authorization { users: [{user: a, password: a}, {user: b, password: b, permissions {subscribe: [jobs]}}] }"
+    for store, is_connected in itertools.product((STORE, MEMORY), (True, False)):
+        with Home(store=store, top=users) as home:
+            one, other = (home.keeper(name, user=name, password=name) for name in "ab")
+            for member in (one, other):
+                member.subscribe("$share/g/jobs", qos=1)
+            if not is_connected:
+                other.goodbye()
+            home.reload("subscribe: [jobs]", "subscribe: [news]")
+            if not is_connected:
+                other = home.keeper("b", user="b", password="b")
+            # This is granted with the new rights, and answered after all earlier changes of the session.
+            wait_until(lambda other=other: other.subscribe("news") == [0])
+            jobs = [b"%02d" % number for number in range(30)]
+            for job in jobs:
+                one.publish("jobs", job, qos=1)
+            equal(sorted(payloads(one.take(30))), jobs)
 
 
 def case_messages_expire():

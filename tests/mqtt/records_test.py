@@ -4,9 +4,11 @@
 records_test.py PIPIT [CASE]
 """
 
+import base64
+import json
 import sys
 
-from tests.mqtt.device import CONNACK, DISCONNECT, PUBREC, SUBACK, packet, text
+from tests.mqtt.device import CONNACK, DISCONNECT, PUBACK, PUBREC, SUBACK, packet, text
 from tests.mqtt.home import MEMORY, STORE, Home, payloads, run_cases
 from tests.support.server_process import check, equal, wait_until
 
@@ -36,6 +38,25 @@ def case_a_retained_message_right_after_its_removal():
         lamp = home.device()
         lamp.subscribe("r/#")
         equal(payloads(lamp.waiting()), [b"new"] * 19)
+
+
+def case_clients_on_two_reactors_set_one_retained_message():
+    def stored(topic):
+        answer = program.request("$JS.API.STREAM.MSG.GET.$MQTT_rmsgs", json.dumps({"last_by_subj": "$MQTT.rmsgs." + topic}))
+        return base64.b64decode(json.loads(answer.data)["message"]["data"])
+
+    with Home(top="reactors: 2") as home, home.program() as program:
+        hubs = [home.device() for _ in range(2)]
+        for turn in range(5):
+            topics = [f"{turn}-{number}" for number in range(100)]
+            # In opposite directions, so that they meet.
+            for hub, order, value in zip(hubs, (topics, topics[::-1]), (b"one", b"other"), strict=True):
+                hub.send(b"".join(packet(0x33, text(topic) + b"\0\1" + value) for topic in order))
+            for hub in hubs * len(topics):
+                hub.expect(PUBACK)
+        hubs[0].subscribe("#")
+        for message in hubs[0].take(500):
+            wait_until(lambda message=message: stored(message.topic) == message.payload)
 
 
 def case_a_session_right_after_a_clean_start():
