@@ -3,7 +3,9 @@
 // Which one: $INTEROP_SERVER (say, the genuine nats-server, to try the tests themselves), else
 // $PIPIT_SERVER (meson sets it to the binary it built), else the release build.
 import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
 import { mkdtempSync, readFileSync, readdirSync, rmSync, watch, writeFileSync } from "node:fs";
+import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -14,6 +16,20 @@ const binary = process.env.INTEROP_SERVER || process.env.PIPIT_SERVER ||
 
 const isGenuine = /^nats-server/.test(String(spawnSync(binary, ["-v"]).stdout));
 
+// Keeps the kernel from giving `ports` to others who ask for any free one, while a broker can still listen on them: each
+// becomes the near end of a connection. Resolves with the function that releases them.
+async function reserve(ports) {
+  const far = createServer((socket) => socket.on("error", () => {}).resume()).listen(0, "127.0.0.2");
+  await once(far, "listening");
+  const sockets = ports.map((localPort) =>
+    connect({ host: "127.0.0.2", port: far.address().port, localAddress: "127.0.0.1", localPort }));
+  await Promise.allSettled(sockets.map((socket) => once(socket, "connect")));
+  return () => {
+    for (const socket of sockets) socket.destroy();
+    far.close();
+  };
+}
+
 export class Broker {
   #directory = mkdtempSync(join(tmpdir(), "pipit-interop-"));
   #options;
@@ -21,6 +37,7 @@ export class Broker {
   #child;
   #exit;
   #log = "";
+  #release;  // of its ports, while it does not run
 
   // reactors: threads of a Pipit; compression: permessage-deflate; authorization: text of that block;
   // more: text beside the blocks; webMore: text in that for WebSockets; cookies: "user" and "pass" of a page log it in; tls, websocketTls:
@@ -49,11 +66,14 @@ export class Broker {
   get monitorUrl() { return `http${this.#options.https ? "s" : ""}://127.0.0.1:${this.#ports.monitor}`; }
 
   // Until restart().
-  stop() { return this.#terminate(); }
+  async stop() {
+    await this.#terminate();
+    this.#release ??= await reserve(Object.values(this.#ports).filter((port) => port > 0));
+  }
 
   // Every connection is cut; clients find the new process where the old one was.
   async restart() {
-    await this.#terminate();
+    await this.stop();
     await this.#launch();
   }
 
@@ -63,13 +83,14 @@ export class Broker {
     this.#child = undefined;
     child.kill("SIGKILL");
     await within(exit, "end of the broker by SIGKILL");
-    await this.#launch();
+    await this.restart();
   }
 
   async close() {
     try {
       await this.#terminate();
     } finally {
+      this.#release?.();
       rmSync(this.#directory, { recursive: true, force: true });
     }
   }
@@ -117,6 +138,8 @@ export class Broker {
       throw new Error(`${binary}: ${error.message}\n${this.#log}`);
     } finally {
       watcher.close();
+      this.#release?.();
+      this.#release = undefined;
     }
   }
 

@@ -16,6 +16,8 @@ export class Chromium {
   #calls = new Map();
   #lastId = 0;
   #session;
+  #loaded = new Set();  // ids of the navigations whose documents are loaded
+  #onLoaded;
 
   // With `more` on its command line.
   static async start(more = []) {
@@ -30,14 +32,21 @@ export class Chromium {
   }
 
   // In a window of its own, which is the one that the other calls are about. Returns what show() takes.
-  async open(url) {
+  // The script `first` runs before those of the page.
+  async open(url, { first } = {}) {
     const { targetId } = await this.#call("Target.createTarget", { url: "about:blank", newWindow: true });
     const { sessionId } = await this.#call("Target.attachToTarget", { targetId, flatten: true });
     this.#session = sessionId;
     await this.#call("Page.enable");
-    const loaded = new Promise((resolve) => { this.onload = resolve; });
-    const { errorText } = await this.#call("Page.navigate", { url });
+    await this.#call("Page.setLifecycleEventsEnabled", { enabled: true });
+    if (first) await this.#call("Page.addScriptToEvaluateOnNewDocument", { source: first });
+    const { errorText, loaderId } = await this.#call("Page.navigate", { url });
     if (errorText) throw new Error(`${url}: ${errorText}`);
+    // The empty page of this window, and other windows, report loads too.
+    const loaded = new Promise((resolve) => {
+      this.#onLoaded = () => { if (this.#loaded.has(loaderId)) resolve(); };
+      this.#onLoaded();
+    });
     await within(loaded, `loading ${url}`);
     return sessionId;
   }
@@ -142,8 +151,11 @@ export class Chromium {
     return within(answer, method, limitMs);
   }
 
-  #receive({ id, result, error, method }) {
-    if (method === "Page.loadEventFired") this.onload?.();
+  #receive({ id, result, error, method, params }) {
+    if (method === "Page.lifecycleEvent" && params.name === "load") {
+      this.#loaded.add(params.loaderId);
+      this.#onLoaded?.();
+    }
     const call = this.#calls.get(id);
     if (!call) return;
     this.#calls.delete(id);

@@ -37,6 +37,11 @@ after(async () => {
 
 let mailbox;  // Ben's page
 
+// The pages give the broker five seconds for an answer, which an overloaded machine may exceed.
+const open = (url) => chromium.open(url, { first: `addEventListener("DOMContentLoaded", () => {
+  if (typeof nats === "object") nats.limitMs = 60_000;
+})` });
+
 function address(page, hash = "", server = broker.websocketUrl) {
   const url = new URL(`../../docs/examples/${page}.html`, import.meta.url);
   url.searchParams.set("server", server);
@@ -73,7 +78,7 @@ const submit = (form, fields) => chromium.evaluate(`(() => {
 })()`);
 
 test("hello.html hears a TCP client and is heard by it", async () => {
-  await chromium.open(address("hello"));
+  await open(address("hello"));
   await chromium.shown("status", "listening to hello.>");
 
   connection.publish("hello.browser", "Grüße über TCP");
@@ -84,6 +89,7 @@ test("hello.html hears a TCP client and is heard by it", async () => {
   await chromium.evaluate(`document.querySelector("#publish button").click()`);
   for await (const message of subscription) equal(message.string(), "Hello from a browser");
   await chromium.shown("messages", "Hello from a browser");
+  await chromium.evaluate("nats.flush()");  // the page writes its status once more
 });
 
 test("hello.html says what was refused, and goes on after a restart of the broker", async () => {
@@ -112,7 +118,7 @@ test("hello.html says what was refused, and goes on after a restart of the broke
 });
 
 test("notifications wait for a page that is away, and what was read stays read", async () => {
-  await chromium.open(address("notifications", "ann"));
+  await open(address("notifications", "ann"));
   await chromium.shown("status", "connected to");
   await submit("send", { to: "ben", text: "The <b>build</b> is green" });
   await chromium.shown("status", "Ben will find it");
@@ -125,7 +131,8 @@ test("notifications wait for a page that is away, and what was read stays read",
   // Ben was away. What he has not read is there again after a reload.
   const unread = ["The kettle boils", "Lunch at noon? 🥕", "The <b>build</b> is green"];
   for (let visit = 1; visit <= 2; ++visit) {
-    await chromium.open(address("notifications", "ben"));
+    await open(address("notifications", "ben"));
+    await chromium.shown("status", "connected to");
     await texts("#list .unread p", unread);
   }
   await chromium.evaluate(`document.getElementById("read").click()`);
@@ -134,7 +141,7 @@ test("notifications wait for a page that is away, and what was read stays read",
   await texts("#list .unread p", ["The tea is ready"]);
   await look("notifications");
 
-  mailbox = await chromium.open(address("notifications", "ben"));
+  mailbox = await open(address("notifications", "ben"));
   await texts("#list .unread p", ["The tea is ready"]);
   await texts("#list .read p", unread);
 });
@@ -160,15 +167,16 @@ const board = (expected, faces) => chromium.evaluate(`new Promise((resolve) => {
 })`);
 
 test("several people write on a board at once", async () => {
-  const add = `document.getElementById("add").click()`;
-  const ann = await chromium.open(address("board"));
+  // Notes are in the order of the milliseconds in which they were made.
+  const add = `for (const now = Date.now(); Date.now() === now;); document.getElementById("add").click()`;
+  const ann = await open(address("board"));
   await chromium.shown("status", "connected to");
   const milk = "Buy <i>milk</i>";
   for (const text of [milk, "Water the plants", "Call Cleo about Saturday"]) {
     await chromium.evaluate(add);
     await type("", text);
   }
-  const ben = await chromium.open(address("board"));
+  const ben = await open(address("board"));
   await board([milk, "Water the plants", "Call Cleo about Saturday"], 2);
   await type("Water the plants", "Water the plants, but not the cactus");
 
@@ -216,16 +224,19 @@ const comesTrue = (condition) => chromium.evaluate(`new Promise((resolve) => {
 })`);
 
 test("several people draw on one sheet, and see each other's lines while they grow", async () => {
-  const ann = await chromium.open(address("draw"));
+  const ann = await open(address("draw"));
   await chromium.shown("status", "connected to");
   await drawLine([[100, 100], [300, 200], [500, 100]], true);
-  const ben = await chromium.open(address("draw"));
+  const ben = await open(address("draw"));
   await comesTrue("lines.length === 1");
   await chromium.evaluate(`element("name").value = "Ben"`);
-  await drawLine([[100, 500], [300, 600], [500, 500], [700, 700]], false);
   chromium.show(ann);
-  await comesTrue(`[...people.values()].some(({ name, x, y, points }) =>
+  // Ann looks first, as her page forgets a pointer that stands still.
+  const seen = comesTrue(`[...people.values()].some(({ name, x, y, points }) =>
     name === "Ben" && x === 700 && y === 700 && points.length >= 8)`);
+  chromium.show(ben);
+  await Promise.all([seen, drawLine([[100, 500], [300, 600], [500, 500], [700, 700]], false)]);
+  chromium.show(ann);
   await look("draw");
   chromium.show(ben);
   await chromium.evaluate("finish()");
@@ -239,9 +250,10 @@ test("several people draw on one sheet, and see each other's lines while they gr
 // What the stream has for `filter`, in the order of its sequences.
 async function stored(stream, filter) {
   const found = [];
+  await within(isBack(connection), "connection to the broker");
   for (let seq = 1; ;) {
     const { data } = await connection.request(`$JS.API.STREAM.MSG.GET.${stream}`,
-                                              JSON.stringify({ seq, next_by_subj: filter }));
+                                              JSON.stringify({ seq, next_by_subj: filter }), { timeout: 60_000 });
     const { message, error } = JSON.parse(new TextDecoder().decode(data));
     if (error) return found;
     found.push(Buffer.from(message.data ?? "", "base64").toString());
@@ -252,7 +264,7 @@ async function stored(stream, filter) {
 test("a line that freezes neither loses nor doubles what is written on the pages", async () => {
   const line = await Line.to(broker.websocketUrl);
   try {
-    await chromium.open(address("notifications", "cleo", line.url));
+    await open(address("notifications", "cleo", line.url));
     await chromium.shown("status", "connected to");
     await chromium.evaluate("nats.limitMs = 100");
     line.freeze();
@@ -261,14 +273,16 @@ test("a line that freezes neither loses nor doubles what is written on the pages
     await chromium.shown("status", "not sent yet");
     await submit("send", { to: "ann", text });  // as impatient people do
     equal(await chromium.evaluate(`element("send").elements.text.value`), text);
+    // The page may say that it is connected right after that.
+    const confirmed = chromium.shown("status", "sent; Ann will find it");
     await chromium.evaluate("nats.limitMs = 60_000");
     line.thaw();
-    await chromium.shown("status", "sent; Ann will find it");
+    await confirmed;
     equal(await chromium.evaluate(`element("send").elements.text.value`), "");
     const sent = await stored("notifications", "notify.ann");
     deepEqual(sent.filter((one) => one.includes(text)), [JSON.stringify({ from: "cleo", text })]);
 
-    await chromium.open(address("board", "", line.url));
+    await open(address("board", "", line.url));
     await chromium.shown("status", "connected to");
     await chromium.evaluate("nats.limitMs = 100");
     await chromium.evaluate(`element("add").click()`);
@@ -336,7 +350,7 @@ test("prices.py: every tab and reader ends with the newest prices, also those th
     const [line] = await within(once(createInterface({ input: program.stdout }), "line"), "start of prices.py");
     const page = line.split(" ")[0];
     while (tabs.length < tabCount) {
-      tabs.push(await chromium.open(page));
+      tabs.push(await open(page));
       await comesTrue("[...shares.values()].every(({ price }) => price > 0)");
       if (tabs.length === 1) await look("prices");
     }
@@ -393,7 +407,7 @@ test("fleet.py: what a van measures without a line arrives later, once and in or
   const press = () => chromium.evaluate(`document.querySelector("#vans button").click()`);
   try {
     const [line] = await within(once(createInterface({ input: program.stdout }), "line"), "start of fleet.py");
-    await chromium.open(line.split(" ")[0]);
+    await open(line.split(" ")[0]);
     await card(/[1-9]\d* measurements arrived/);
     await press();
     await card(/No line/);
@@ -414,7 +428,7 @@ test("services.py: a page logs in, orders for itself, and may do nothing else", 
   const exit = once(program, "close");
   try {
     const [line] = await within(once(createInterface({ input: program.stdout }), "line"), "start of services.py");
-    await chromium.open(line.split(" ")[0]);
+    await open(line.split(" ")[0]);
     await chromium.evaluate(`document.querySelector("[name=password]").value = "tea"; 0`);
     const submitLogin = `document.getElementById("login").requestSubmit()`;
     await chromium.evaluate(submitLogin);

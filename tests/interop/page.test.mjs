@@ -48,7 +48,19 @@ const shows = (selector, pattern) => chromium.evaluate(`new Promise((resolve) =>
   new MutationObserver(look).observe(document, { childList: true, subtree: true, characterData: true });
   look();
 })`);
-const go = (hash) => chromium.evaluate(`void (location.hash = ${JSON.stringify(hash)})`);
+// Resolves once the page has left the view that it showed.
+const go = (hash) => chromium.evaluate(`new Promise((resolve) => {
+  if (location.hash === ${JSON.stringify(hash)}) return resolve();
+  addEventListener("hashchange", () => resolve(), { once: true });
+  location.hash = ${JSON.stringify(hash)};
+})`);
+// The page gives up on an answer after a few seconds, which an overloaded machine may need.
+const bePatient = () => chromium.evaluate(`{
+  const ask = Nats.prototype.ask;
+  Nats.prototype.ask = function(subject, data, headers, options) {
+    return ask.call(this, subject, data, headers, { ...options, ms: 60_000 });
+  };
+  0 }`);
 // Nothing is cut off at either width.
 async function look(name) {
   for (const width of [390, 1360]) {
@@ -64,16 +76,17 @@ test("an empty broker says how to connect", async () => {
   await chromium.open(url);
   match(await shows("#state", /Healthy/), /Ready\. No client is connected/);
   match(await shows("main", /Connect a first client/), new RegExp(broker.url));
-  equal(await chromium.evaluate("document.title.slice(0, 9)"), "✓ Healthy");
+  await shows("title", /^✓ Healthy/);
   await look("empty");
 });
 
 test("names are text, whatever they look like", async () => {
   client = await connect({ servers: broker.url, name: kEvil });
-  const manager = await jetstreamManager(client);
+  const manager = await jetstreamManager(client, { timeout: 60_000 });
   await manager.streams.add({ name: "ORDERS", subjects: ["orders.>"] });
   await manager.consumers.add("ORDERS", { durable_name: "billing", ack_policy: "explicit" });
-  for (let i = 0; i < 20; ++i) await jetstream(client).publish("orders.5.created", JSON.stringify({ id: i, note: kEvil }));
+  for (let i = 0; i < 20; ++i)
+    await jetstream(client).publish("orders.5.created", JSON.stringify({ id: i, note: kEvil }), { timeout: 60_000 });
   const long = "L".repeat(120);
   await manager.streams.add({ name: long, subjects: [long], max_msgs: 1, discard: "new" });
   await manager.consumers.add(long, { durable_name: long, ack_policy: "explicit" });
@@ -120,7 +133,7 @@ test("the page names subjects that reach nobody, and a name cannot turn the text
 
 test("rates stay what they are while the broker repeats its last look at the streams", async () => {
   deepEqual(await chromium.evaluate(`[[0, 0, 0], [4000, 4000, 400], [6000, 4000, 400], [8000, 8000, 800]].map(([at, looked, count]) => {
-    const now = Date.now() - Date.now() % 1e7 + 2e7, consumer = { name: "steady", delivered: count };
+    const now = 4e12, consumer = { name: "steady", delivered: count };
     take({ ...data, at: now + at, store_at: now + looked, consumers: [consumer], history: { step: 10000 } });
     return reading(consumer) ?? null;
   })`), [null, 100, 100, 100]);
@@ -129,9 +142,10 @@ test("rates stay what they are while the broker repeats its last look at the str
 
 test("messages are watched, published and read again", async () => {
   await go("#/live/orders.%3E");
-  await shows("main", /Connect/);
+  await shows("#enter", /Connect/);
+  await bePatient();
   await chromium.evaluate("document.getElementById('enter').click()");
-  await shows("main", /Watch a subject/);
+  await shows("header", /Sign out/);
   await chromium.evaluate(`void (() => {
     document.getElementById("to").value = "orders.7.paid";
     document.getElementById("payload").value = '{"id":88415}';
@@ -209,16 +223,17 @@ const healthz = async (own) => (await fetch(`${own.monitorUrl}/healthz`)).status
 test("a consumer that has stopped is told of until it reads again", accelerated, () =>
   withBroker({ program: shortMinutes }, async (own, connection, manager) => {
     await manager.streams.add({ name: "ORDERS", subjects: ["orders"] });
-    await manager.consumers.add("ORDERS", { durable_name: "billing", ack_policy: "explicit", max_ack_pending: 2 });
+    await manager.consumers.add("ORDERS", { durable_name: "billing", ack_policy: "explicit", max_ack_pending: 2,
+                                            ack_wait: 3600e9 });
     for (let i = 0; i < 5; ++i) await jetstream(connection).publish("orders", "", { timeout: 60_000 });
     const held = [];
     let onMessage = (message) => held.push(message);
     connection.subscribe("worker", { callback: (_, message) => onMessage(message) });
     connection.publish("$JS.API.CONSUMER.MSG.NEXT.ORDERS.billing", "10", { reply: "worker" });
     await chromium.open(own.monitorUrl);
-    match(await shows("#reasons", /billing has stopped reading ORDERS/), /Look into the logs of .*billing <img/);
+    await shows("#reasons", /billing has stopped reading ORDERS[^]*Look into the logs of .*billing <img/);
     await shows("#behind", /2 of 2 unac/);
-    equal(await chromium.evaluate("document.title.slice(0, 12)"), "✕ In trouble");
+    await shows("title", /^✕ In trouble/);
     equal(await healthz(own), 200);
     await look("stopped");
     onMessage = (message) => message.respond("+ACK");
@@ -237,14 +252,12 @@ test("a disk that fills up is told of until there is room again",
       await manager.streams.add({ name: "SENSORS", subjects: ["sensors"] });
       const store = (bytes) => jetstream(connection).publish("sensors", new Uint8Array(bytes), { timeout: 60_000 });
       await chromium.open(own.monitorUrl);
-      // Each step takes a share of the room, so the disk is always about to be full, but not full.
-      const told = await until(shows("#reasons", /The disk is full in about/), async () => {
-        const { server } = await (await fetch(`${own.monitorUrl}/overviewz`)).json();
-        if (server.disk_free < 8e6) await manager.streams.purge("SENSORS");
-        else await store(Math.min(Math.ceil(server.disk_free / 100), 1e6));
+      // The disk is always about to be full, but never full.
+      let steps = 0;
+      await until(shows("#reasons", /The disk is full in about[^]*Give SENSORS a limit/), async () => {
+        await (++steps % 120 === 0 ? manager.streams.purge("SENSORS") : store(300_000));
         await sleep(50);
       });
-      match(told, /Give SENSORS a limit/);
       match(await shows("#hour", /Disk used/), /Disk used\s+MB of 64/);
       equal(await healthz(own), 200);
       await look("disk");
@@ -306,7 +319,7 @@ test("the page works below a base path, directly and behind nginx that ends TLS"
       await chromium.evaluate(`document.getElementById("user").value = "ann";
         document.getElementById("password").value = "secret";
         document.getElementById("login").requestSubmit()`);
-      await shows("main", /Watch a subject/);
+      await shows("header", /Sign out/);
       await chromium.evaluate(`document.getElementById("to").value = "news";
         document.getElementById("payload").value = "it arrives";
         document.getElementById("publish").requestSubmit()`);
@@ -342,9 +355,34 @@ test("a page that is open for a week, while clients and streams come and go, kee
         await ask();
       } while (data.reasons.some(({ kind }) => kind === "no_connections") !== ${isFull});
     })()`);
+    // How many nodes are right depends on the figures: each gap in the history, which comes when the broker's timer is
+    // late, adds two to each plot. So the page stops asking, and draws the same figures for both counts.
+    async function kept(isEnough) {
+      const figures = await chromium.evaluate(`(async () => {
+        while (asking) await new Promise((resolve) => setTimeout(resolve, 1));
+        asking = true;
+        const figures = { counters: counters.size, events: data.events.length,
+                          points: Math.max(...Object.values(hour.rows).map((row) => row.length)) };
+        const own = [data, hour.rows];
+        [data, hour.rows] = globalThis.firstFigures ??= structuredClone(own);
+        // Chromium holds what the latest drawing parsed and did not need. Of a second one that is all.
+        draw();
+        draw();
+        [data, hour.rows] = own;
+        return figures;
+      })()`);
+      // The browser itself holds some garbage for a while. What the page leaks is in every count.
+      const least = { nodes: Infinity, bytes: Infinity };
+      for (let counts = 0; counts < 3 || (counts < 50 && !isEnough(least)); ++counts) {
+        await chromium.evaluate("new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve, 50)))");
+        for (const [name, count] of Object.entries(await chromium.memory())) least[name] = Math.min(least[name], count);
+      }
+      await chromium.evaluate("asking = false");
+      return { ...figures, ...least };
+    }
     let round = 0;
     // At least so many rounds, so that a slow machine sees as much come and go.
-    async function live(rounds, ms) {
+    async function live(rounds, ms, isEnough) {
       for (const end = performance.now() + ms; rounds-- > 0 || performance.now() < end;) {
         const name = `S${++round}`, visitor = await connect({ servers: own.url, name: `visitor ${round}` });
         await manager.streams.add({ name, subjects: [name], storage: "memory" });
@@ -356,16 +394,16 @@ test("a page that is open for a week, while clients and streams come and go, kee
         await manager.streams.delete(name);
       }
       const { mem } = await (await fetch(`${own.monitorUrl}/varz`)).json();
-      return { ...await chromium.memory(), mem, ...await chromium.evaluate(`({ counters: counters.size,
-        points: Math.max(...Object.values(hour.rows).map((row) => row.length)), events: data.events.length })`) };
+      return { ...await kept(isEnough), mem };
     }
-    const first = await live(25, weekMs / 7), last = await live(35, weekMs * 6 / 7);
+    const first = await live(25, weekMs / 7, () => true);
+    const keepsNoMore = ({ nodes, bytes }) => nodes < first.nodes + 25 && bytes < first.bytes + 1e6;  // not a node a round
+    const last = await live(35, weekMs * 6 / 7, keepsNoMore);
     const told = JSON.stringify({ round, first, last });
     equal(last.points, 360, told);
     equal(last.events, 50, told);
     ok(last.counters <= 30, told);
-    ok(last.nodes < first.nodes + 500, told);  // reasons and marks in the plots come and go
-    ok(last.bytes < first.bytes + 1e6, told);
+    ok(keepsNoMore(last), told);
     ok(last.mem < first.mem + 4e6, told);
   });
 });
