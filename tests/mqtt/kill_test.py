@@ -6,9 +6,10 @@ with what a subscriber gets:
   - the subscriber's session is there after each start, also if the subscriber was away;
   - what a NATS client has published to a stream reaches the subscriber too, even if it was away.
 
-    kill_test.py PIPIT [--kills N] [--seed N]
+    kill_test.py PIPIT [--kills N] [--seed N] [--power]
 
-The seed decides what is published and when the kill comes.
+The seed decides what is published and when the kill comes. With --power each kill is a power cut of the simulated disk, in
+front of a random write or sync.
 """
 
 import argparse
@@ -21,11 +22,12 @@ import time
 
 from tests.mqtt.device import PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL, Device, packet, text
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import ServerProcess, check, equal, tap
+from tests.support.power_cut import PowerCutServer
+from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
 
 CONFIG = """
 listen: 127.0.0.1:-1
-jetstream { store_dir: "@DIR@/js", max_mem: 64M, max_file: 1G }
+jetstream { store_dir: "@DIR@/js", max_mem: 64M, max_file: 32M }
 mqtt { listen: 127.0.0.1:-1 }
 """
 WINDOW = 20  # publishes that are not acknowledged
@@ -126,11 +128,23 @@ def run_until_gone(step, errors):
         errors.append(error)
 
 
-def kills(pipit, seed, count):
+def kill(server, chance):
+    time.sleep(chance.random() * 0.15)
+    server.send(signal.SIGKILL)
+    server.process.wait()
+
+
+def cut_the_power(server, chance):
+    server.fail_at(chance.randint(1, 120))
+    wait_until(server.is_off)
+    server.cut()
+
+
+def kills(pipit, seed, count, by_power):
     chance, errors = random.Random(seed), []
     hubs = [Hub(f"hub{number}", random.Random(f"{seed} {number}")) for number in range(2)]
     reader, stored = Reader(), []
-    with ServerProcess(pipit, config=CONFIG) as server:
+    with PowerCutServer(pipit, CONFIG, seed, 64 << 20) if by_power else ServerProcess(pipit, config=CONFIG) as server:
         reader.connect(server.port("MQTT clients"), is_new=True)
         program = NatsClient(server.port())
         program.request("$JS.API.STREAM.CREATE.KILL", b'{"name":"KILL","subjects":["kill.nats"]}')
@@ -158,9 +172,7 @@ def kills(pipit, seed, count):
             threads = [threading.Thread(target=run_until_gone, args=(step, errors)) for step in steps]
             for thread in threads:
                 thread.start()
-            time.sleep(chance.random() * 0.15)
-            server.send(signal.SIGKILL)
-            server.process.wait()
+            (cut_the_power if by_power else kill)(server, chance)
             for thread in threads:
                 thread.join()
             check(not errors, errors)
@@ -192,8 +204,10 @@ def main():
     parser.add_argument("pipit")
     parser.add_argument("--kills", type=int, default=15)
     parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--power", action="store_true")
     given = parser.parse_args()
-    tap([(f"{given.kills} kills, seed {given.seed}", lambda: kills(given.pipit, given.seed, given.kills))])
+    name = f"{given.kills} {'power cuts' if given.power else 'kills'}, seed {given.seed}"
+    tap([(name, lambda: kills(given.pipit, given.seed, given.kills, given.power))])
 
 
 if __name__ == "__main__":
