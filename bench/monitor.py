@@ -119,9 +119,10 @@ def held(server: ServerProcess) -> Iterator[Row]:
 
 
 def memory(server: ServerProcess) -> Iterator[Row]:
-    """The history has a fixed size, and the events are bounded in number and length. The server adds that up."""
+    """The history has a fixed size, and events, cut clients and failed logins are bounded in number and length. The server
+    adds that up; tests/monitor/figures_test.cc fills all of them and measures the heap."""
     if most := server.json(OVERVIEW)["history"].get("most_bytes"):
-        yield "memory of history and events, at most", most / 1024, 64, "KB"
+        yield "memory of history, events, cut clients and failed logins, at most", most / 1024, 64, "KB"
 
 
 FIGURES: dict[str, Callable[[ServerProcess], Iterator[Row]]] = {

@@ -96,16 +96,18 @@ void Endpoint::wait_for_disk() {
   // What streams publish by themselves is little, and acknowledgements are among it.
   if (closing_ || wire_ == Wire::internal || (holds_ & kHoldDisk) != 0) return;
   ++reactor_.counters().stalled_clients;
-  ++reactor_.counters().disk_waits;
+  reactor_.counters().disk_waits.begin(cid_, reactor_.now_ns());
   hold(kHoldDisk);
   if (!stall_timer_.armed()) reactor_.timers().arm(stall_timer_, reactor_.after(kStallNs));
 }
 
 void Endpoint::on_stall_timer() {
-  if ((holds_ & kHoldDisk) != 0 && reactor_.disk_is_behind())
-    reactor_.timers().arm(stall_timer_, reactor_.after(kStallNs));
-  else
-    release(kHoldStall | kHoldDisk);
+  if ((holds_ & kHoldDisk) != 0) {
+    if (reactor_.disk_is_behind())
+      return reactor_.timers().arm(stall_timer_, reactor_.after(kStallNs));
+    reactor_.counters().disk_waits.end(cid_, reactor_.now_ns());
+  }
+  release(kHoldStall | kHoldDisk);
 }
 
 std::string Endpoint::refusal(std::string_view subject, std::string_view reply) {
@@ -347,6 +349,7 @@ void Endpoint::close(proto::CloseReason reason) {
   reason_ = reason;
   stop_ns_ = reactor_.now_ns();
   reactor_.timers().cancel(stall_timer_);
+  if ((holds_ & kHoldDisk) != 0) reactor_.counters().disk_waits.end(cid_, stop_ns_);
   if (opened_) {
     reactor_.remember_closed(*this);
     if (reason == proto::CloseReason::auth_violation || reason == proto::CloseReason::auth_timeout)

@@ -7,7 +7,7 @@
 
 namespace pipit {
 
-uint64_t Incidents::Guesser::recent(int64_t now_ns) const {
+uint64_t Incidents::Failures::recent(int64_t now_ns) const {
   const int64_t now = now_ns / health_minute_ns(), span = static_cast<int64_t>(by_minute.size());
   uint64_t sum = 0;
   for (int64_t each = std::max(minute - span + 1, now - span + 1); each <= minute; ++each)
@@ -16,32 +16,32 @@ uint64_t Incidents::Guesser::recent(int64_t now_ns) const {
 }
 
 void Incidents::cut_off(const ConnectionSnapshot& client) {
-  CutOff one;
-  one.at_ns = client.stop_ns;
-  one.name = shortened(client.name, kNameBytes);
-  one.user = shortened(client.user, kNameBytes);
-  one.account = shortened(client.account, kNameBytes);
-  one.ip = client.ip;
-  one.reason = client.reason;
-  one.unsent = client.pending_bytes;
+  using Name = Text<kNameBytes>;
+  const KeptCutOff one{client.stop_ns,    client.reason,     client.pending_bytes,
+                       Name(client.name), Name(client.user), Name(client.account),
+                       Text<kAddressBytes>(client.ip)};
   const std::lock_guard lock(mutex_);
-  one.number = ++cut_off_count_;
-  cut_off_.push_back(std::move(one));
-  if (cut_off_.size() > kCutOff) cut_off_.pop_front();
+  ++cut_off_count_;
+  cut_off_.reserve(kCutOff);
+  if (cut_off_.size() == kCutOff) cut_off_.erase(cut_off_.begin());
+  cut_off_.push_back(one);
 }
 
 void Incidents::login_failed(std::string_view ip, std::string_view user, int64_t now_ns) {
   const int64_t minute = now_ns / health_minute_ns();
+  const Text<kAddressBytes> address(ip);
+  const Text<kTriedNameBytes> name(user);
   const std::lock_guard lock(mutex_);
-  auto found = std::ranges::find(guessers_, ip, &Guesser::ip);
+  guessers_.reserve(kAddresses);
+  auto found = std::ranges::find(guessers_, address, &KeptGuesser::ip);
   if (found == guessers_.end()) {
     // Whoever guesses from very many addresses must not hide who guesses very often from one.
     if (guessers_.size() == kAddresses)
-      guessers_.erase(std::ranges::min_element(guessers_, {}, [&](const Guesser& each) {
+      guessers_.erase(std::ranges::min_element(guessers_, {}, [&](const KeptGuesser& each) {
         return std::pair(each.recent(now_ns), each.last_ns);
       }));
     found = guessers_.emplace(guessers_.end());
-    found->ip = ip;
+    found->ip = address;
     found->first_ns = now_ns;
     found->minute = minute;
   }
@@ -52,10 +52,10 @@ void Incidents::login_failed(std::string_view ip, std::string_view user, int64_t
   ++found->by_minute[static_cast<size_t>(found->minute % span)];
   ++found->total;
   found->last_ns = now_ns;
-  std::string name = shortened(user, kNameBytes);
-  if (!name.empty() && found->users.size() < kUsers &&
-      std::ranges::find(found->users, name) == found->users.end())
-    found->users.push_back(std::move(name));
+  for (Text<kTriedNameBytes>& each : found->users) {
+    if (each.view().empty()) each = name;
+    if (each == name) break;
+  }
 }
 
 void Incidents::accept_failed(int sys_errno, int64_t now_ns) {
@@ -71,14 +71,25 @@ void Incidents::reloaded(std::string error) {
 std::vector<Incidents::CutOff> Incidents::cut_off_since(uint64_t number) const {
   const std::lock_guard lock(mutex_);
   std::vector<CutOff> some;
-  for (const CutOff& each : cut_off_)
-    if (each.number > number) some.push_back(each);
+  uint64_t its_number = cut_off_count_ - cut_off_.size();
+  for (const KeptCutOff& each : cut_off_)
+    if (++its_number > number)
+      some.push_back({its_number, each.at_ns, std::string(each.name.view()),
+                      std::string(each.user.view()), std::string(each.account.view()),
+                      std::string(each.ip.view()), each.reason, each.unsent});
   return some;
 }
 
 std::vector<Incidents::Guesser> Incidents::guessers() const {
   const std::lock_guard lock(mutex_);
-  return guessers_;
+  std::vector<Guesser> all;
+  all.reserve(guessers_.size());
+  for (const KeptGuesser& each : guessers_) {
+    all.push_back({static_cast<const Failures&>(each), std::string(each.ip.view()), {}});
+    for (const Text<kTriedNameBytes>& user : each.users)
+      if (!user.view().empty()) all.back().users.emplace_back(user.view());
+  }
+  return all;
 }
 
 Incidents::Refusal Incidents::last_refusal() const {

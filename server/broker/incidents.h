@@ -1,12 +1,11 @@
 // Incidents: what went wrong lately and no counter tells: which clients were cut off, from which addresses logins
 // failed, whether connections were refused, and why a new configuration was not taken. Monitoring shows it.
 //
-// Any thread. Its lock is taken only when something goes wrong or monitoring looks. It holds at most about 24 KB.
+// Any thread. Its lock is taken only when something goes wrong or monitoring looks.
 #pragma once
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <mutex>
 #include <string>
 #include <string_view>
@@ -18,7 +17,8 @@ namespace pipit {
 
 class Incidents {
  public:
-  static constexpr size_t kCutOff = 50, kAddresses = 50, kUsers = 3, kNameBytes = 64;
+  static constexpr size_t kCutOff = 50, kAddresses = 50, kUsers = 3;
+  static constexpr size_t kNameBytes = 64, kTriedNameBytes = 48, kAddressBytes = 45;  // longer ones are shortened
 
   // A client that was disconnected because it did not read fast enough.
   struct CutOff {
@@ -28,17 +28,24 @@ class Incidents {
     std::string_view reason;  // static text
     uint64_t unsent = 0;      // bytes
   };
-  // An address whose logins failed.
-  struct Guesser {
-    std::string ip;
+  struct Failures {
     uint64_t total = 0;  // since the address is remembered
     int64_t first_ns = 0, last_ns = 0;
-    std::vector<std::string> users;  // the first names that were tried
     std::array<uint32_t, 10> by_minute{};
     int64_t minute = 0;  // of the newest entry in by_minute
     // In the last ten minutes.
     uint64_t recent(int64_t now_ns) const;
   };
+  // An address whose logins failed.
+  struct Guesser : Failures {
+    std::string ip;
+    std::vector<std::string> users;  // the first names that were tried
+  };
+
+  // The most memory that the two lists take.
+  static constexpr size_t kept_bytes() {
+    return kCutOff * sizeof(KeptCutOff) + kAddresses * sizeof(KeptGuesser);
+  }
 
   void cut_off(const ConnectionSnapshot& client);
   void login_failed(std::string_view ip, std::string_view user, int64_t now_ns);
@@ -58,10 +65,36 @@ class Incidents {
   std::string reload_error() const;
 
  private:
+  // A shortened() text without an allocation of its own.
+  template <size_t kMost>
+  class Text {
+   public:
+    Text() = default;
+    explicit Text(std::string_view text)
+        : size_(static_cast<uint8_t>(shortened(text, kMost).copy(bytes_.data(), bytes_.size()))) {}
+    std::string_view view() const { return {bytes_.data(), size_}; }
+    bool operator==(const Text&) const = default;
+
+   private:
+    std::array<char, kMost + 3> bytes_{};  // with the mark that it was shortened
+    uint8_t size_ = 0;
+  };
+  struct KeptCutOff {
+    int64_t at_ns;
+    std::string_view reason;
+    uint64_t unsent;
+    Text<kNameBytes> name, user, account;
+    Text<kAddressBytes> ip;
+  };
+  struct KeptGuesser : Failures {
+    Text<kAddressBytes> ip;
+    std::array<Text<kTriedNameBytes>, kUsers> users;  // empty ones last
+  };
+
   mutable std::mutex mutex_;  // of what follows
-  std::deque<CutOff> cut_off_;
+  std::vector<KeptCutOff> cut_off_;  // oldest first
   uint64_t cut_off_count_ = 0;
-  std::vector<Guesser> guessers_;
+  std::vector<KeptGuesser> guessers_;
   Refusal refusal_;
   std::string reload_error_;
 };

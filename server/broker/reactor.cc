@@ -256,13 +256,19 @@ Endpoint* Reactor::find_link(uint64_t number) {
 }
 
 ReactorSnapshot Reactor::snapshot(const SnapshotRequest& request) const {
+  ReactorSnapshot s = snapshot_of_counters(request);
+  add_connections(s, request, 0, slots_.size());
+  return s;
+}
+
+ReactorSnapshot Reactor::snapshot_of_counters(const SnapshotRequest& request) const {
   ReactorSnapshot s;
   for (const Traffic& each : counters_.traffic) s.traffic += each;
   s.traffic_of_accounts.assign(counters_.traffic.begin(), counters_.traffic.end());
   s.slow_consumers = counters_.slow_consumers;
   s.stale_connections = counters_.stale_connections;
   s.stalled_clients = counters_.stalled_clients;
-  s.disk_waits = counters_.disk_waits;
+  s.disk_waits = counters_.disk_waits.figures();
   s.dropped_msgs = counters_.dropped_msgs;
   s.unheard_msgs = counters_.unheard.count;
   s.permission_violations = counters_.forbidden.count;
@@ -273,7 +279,15 @@ ReactorSnapshot Reactor::snapshot(const SnapshotRequest& request) const {
   s.cache_lookups = cache.lookups;
   s.cache_hits = cache.hits;
   s.cache_entries = cache.entries;
-  for (const auto& connection : slots_) {
+  if (request.closed) s.closed.assign(closed_.begin(), closed_.end());
+  return s;
+}
+
+size_t Reactor::add_connections(ReactorSnapshot& s, const SnapshotRequest& request, size_t from,
+                                size_t count) const {
+  const size_t end = std::min(from + count, slots_.size());
+  for (; from < end; ++from) {
+    const Endpoint* const connection = slots_[from].get();
     if (connection == nullptr || connection->closing()) continue;
     if (connection->is_link()) {
       ++s.leaf_links;
@@ -284,8 +298,7 @@ ReactorSnapshot Reactor::snapshot(const SnapshotRequest& request) const {
     if (request.open) s.open.push_back(connection->snapshot(request.subscriptions));
     if (request.sums) connection->add_to_sums(s);
   }
-  if (request.closed) s.closed.assign(closed_.begin(), closed_.end());
-  return s;
+  return end == slots_.size() ? 0 : end;
 }
 
 }  // namespace pipit

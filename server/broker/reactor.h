@@ -17,6 +17,7 @@
 
 #include "protocol/connect_info.h"
 #include "server/broker/delivery.h"
+#include "server/broker/disk_waits.h"
 #include "server/broker/endpoint.h"
 #include "server/broker/event_queue.h"
 #include "server/broker/gatherer.h"
@@ -38,7 +39,7 @@ struct Broker;
 struct ReactorCounters {
   std::deque<Traffic> traffic;  // by Account::index; each stays where it is
   uint64_t slow_consumers = 0, stale_connections = 0, stalled_clients = 0;
-  uint64_t disk_waits = 0;  // times that a client paused, because the disk had not taken what was published
+  DiskWaits disk_waits;
   uint64_t dropped_msgs = 0;  // for clients that read too slowly
   uint64_t matches = 0, fanout_sum = 0, fanout_max = 0;
   SubjectTally unheard;    // messages of clients that no subscription, stream or import matched
@@ -104,6 +105,11 @@ class Reactor {
   // Lame duck: INFO to all now, after `grace` close them one by one over `duration`.
   void lame_duck(int64_t grace_ns, int64_t duration_ns);
   ReactorSnapshot snapshot(const SnapshotRequest& request) const;
+  // The same in steps. add_connections() takes `count` slots from `from` on, and returns the slot to go on with; 0: these
+  // were the last.
+  ReactorSnapshot snapshot_of_counters(const SnapshotRequest& request) const;
+  size_t add_connections(ReactorSnapshot& s, const SnapshotRequest& request, size_t from,
+                         size_t count) const;
 
   // For Endpoint and Delivery.
   size_t slot_count() const { return slots_.size(); }

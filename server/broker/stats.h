@@ -6,6 +6,8 @@
 #include <string_view>
 #include <vector>
 
+#include "server/broker/disk_waits.h"
+
 namespace pipit {
 
 // `tcp` and `websocket` are for clients that speak NATS, `mqtt` (TCP) and `mqtt_websocket` for those that speak MQTT.
@@ -135,7 +137,8 @@ struct ReactorSnapshot {
   std::vector<Traffic> traffic_of_accounts;  // by Account::index
   uint64_t connections = 0;
   uint64_t leaf_links = 0;
-  uint64_t slow_consumers = 0, stale_connections = 0, stalled_clients = 0, disk_waits = 0;
+  uint64_t slow_consumers = 0, stale_connections = 0, stalled_clients = 0;
+  DiskWaitFigures disk_waits;
   uint64_t dropped_msgs = 0;  // for clients that read too slowly
   uint64_t unheard_msgs = 0, permission_violations = 0;
   uint64_t cache_lookups = 0, cache_hits = 0, cache_entries = 0;

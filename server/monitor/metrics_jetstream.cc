@@ -240,7 +240,8 @@ void write_store(MetricWriter& out, const MonitorInput& in, const std::string& l
   write("sync_seconds", "Seconds that all syncs took",
         static_cast<double>(counts.sync_ns.load()) / 1e9);
   uint64_t waits = 0;
-  for (const ReactorSnapshot& reactor : in.reactors) waits += reactor.disk_waits;
+  for (const ReactorSnapshot& reactor : in.reactors)
+    waits += reactor.disk_waits.ended + reactor.disk_waits.waiting;
   write("paused_publishers", "Times that a client was read no further until the disk had caught up",
         waits);
   if (in.broker.overview == nullptr) return;

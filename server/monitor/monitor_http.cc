@@ -10,6 +10,7 @@
 
 #include <algorithm>
 #include <array>
+#include <iterator>
 #include <map>
 #include <memory>
 #include <string>
@@ -39,6 +40,7 @@ constexpr int64_t kRequestDeadlineNs = 10 * kNsPerSecond;  // for the whole head
 constexpr int64_t kUnreadDeadlineNs = 60 * kNsPerSecond;
 // When there is no room for further peers, these shorter deadlines apply.
 constexpr int64_t kCrowdedRequestNs = kNsPerSecond, kCrowdedUnreadNs = 3 * kNsPerSecond;
+constexpr int64_t kCrowdedAnswerNs = 10 * kNsPerSecond;  // for the server's own answer
 constexpr int64_t kCrowdedLookNs = 100 * kNsPerMs;
 constexpr int64_t kLostLookNs = kNsPerSecond;
 constexpr size_t kFirstBuffer = 4096;  // of a request's head; it grows to net::kMaxHttpHead
@@ -161,6 +163,11 @@ struct MonitorHttp::Impl {
       body_ = std::move(body);
       send();
     }
+    void turn_away() {
+      answer(response("503 Service Unavailable", kText, "too many requests wait for an answer\n",
+                      "", head_only_));
+      end();
+    }
     bool ended() const { return ended_; }
     // True if the server has waited too long for this peer to send its request, or to read its answer. A peer that
     // waits for the server is idle only if it has given up, as scrapers do while a disk hangs.
@@ -174,6 +181,8 @@ struct MonitorHttp::Impl {
       waited_since_ns_ = now_ns;
       return false;
     }
+    bool waits_for_answer() const { return asked_ && !ended_ && out_.empty(); }
+    int64_t waited_since_ns() const { return waited_since_ns_; }
     const net::PeerAddress& address() const { return stream_->peer(); }
     // The stream with all that was read from it, for the next handler. Not inside a callback.
     std::unique_ptr<net::ByteStream> give_up() {
@@ -212,6 +221,7 @@ struct MonitorHttp::Impl {
       }
       stream_->pause_reading();
       asked_ = true;
+      head_only_ = head.method == "HEAD";
       owner_.home().timers().cancel(timer_);  // gathering a large answer may take long
       owner_.serve(id_, head);
     }
@@ -246,7 +256,7 @@ struct MonitorHttp::Impl {
     Body body_;
     size_t filled_ = 0, sent_ = 0;
     size_t unsent_ = 0;  // bytes in the kernel at waited_since_ns_
-    bool asked_ = false, ended_ = false;
+    bool asked_ = false, head_only_ = false, ended_ = false;
   };
 
   // A request for a page that has to be gathered from the reactors.
@@ -296,13 +306,24 @@ struct MonitorHttp::Impl {
     if (full) {
       const auto idle = std::ranges::find_if(
           peers, [now = now_ns()](const auto& each) { return each.second->is_idle(now); });
-      full = idle == peers.end();
-      if (full)
-        home().timers().arm(room_timer, home().after(kCrowdedLookNs));
-      else
-        idle->second->end();
+      if (idle != peers.end()) idle->second->end();
+      full = idle == peers.end() && !turn_one_away();
+      if (full) home().timers().arm(room_timer, home().after(kCrowdedLookNs));
     }
     listener.hold(full);
+  }
+
+  // If a request has waited very long, as while a disk hangs, the next oldest one gives up its place. The oldest stays, so
+  // that the server also makes room at once for all that wait in the kernel. False if no place became free.
+  bool turn_one_away() {
+    const auto waits = [](const auto& each) { return each.second->waits_for_answer(); };
+    const auto oldest = std::ranges::find_if(peers, waits);
+    if (oldest == peers.end() || now_ns() - oldest->second->waited_since_ns() < kCrowdedAnswerNs)
+      return false;
+    const auto next = std::find_if(std::next(oldest), peers.end(), waits);
+    if (next == peers.end()) return false;
+    next->second->turn_away();
+    return true;
   }
 
   // Not destroyed inside its own callback: at the end of the turn.

@@ -26,6 +26,7 @@ struct Totals {
   Traffic traffic;
   uint64_t connections = 0, slow = 0, stale = 0, stalled = 0;
   uint64_t lookups = 0, hits = 0, entries = 0, matches = 0, fanout_sum = 0, fanout_max = 0;
+  DiskWaitFigures disk_waits;
 };
 
 Totals sum(const std::vector<ReactorSnapshot>& reactors) {
@@ -36,6 +37,7 @@ Totals sum(const std::vector<ReactorSnapshot>& reactors) {
     t.slow += r.slow_consumers;
     t.stale += r.stale_connections;
     t.stalled += r.stalled_clients;
+    t.disk_waits += r.disk_waits;
     t.lookups += r.cache_lookups;
     t.hits += r.cache_hits;
     t.entries += r.cache_entries;
@@ -352,6 +354,9 @@ std::string varz_json(const MonitorInput& in) {
     w.key(name).begin_object().field("clients", clients);
     w.field("routes", 0).field("gateways", 0).field("leafs", 0).end_object();
   }
+  w.key("disk_io_wait_stats").begin_object().field("waiters", t.disk_waits.waiting);
+  w.field("waits", t.disk_waits.ended).field("wait_time", t.disk_waits.total_ns);
+  w.field("max_wait_time", t.disk_waits.longest_ns).end_object();
   write_certificate_end(w, broker, TlsPort::client);
   write_abuse(w, broker, *settings);
   w.end_object();

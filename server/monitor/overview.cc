@@ -235,25 +235,20 @@ void Overview::judge_growth(HealthFigures& figures) const {
   figures.disk_full_in_ns = static_cast<int64_t>(std::min(left, 1e9) * 1e9);
 }
 
-void Overview::add_event(int64_t at_ns, Event::Level level, std::string_view text) {
-  events_.push_front({at_ns, level, shortened(text, kEventBytes)});
-  events_.front().text.shrink_to_fit();
-  if (events_.size() > kEvents) events_.pop_back();
-}
-
 void Overview::note_events(const HealthFigures& figures) {
+  using Level = RecentEvents::Level;
   const int64_t now = figures.now_ns;
   for (const Incidents::CutOff& each : figures.cut_off) {
     if (each.number <= cut_off_told_) continue;
     cut_off_told_ = each.number;
     const std::string name = name_text(each.name.empty() ? each.user : each.name);
-    add_event(each.at_ns, Event::Level::attention,
-              "Cut off: " + (name.empty() ? each.ip : name + " (" + each.ip + ")") + ", " +
-                  size_text(each.unsent) + " unsent");
+    events_.add(each.at_ns, Level::attention,
+                "Cut off: " + (name.empty() ? each.ip : name + " (" + each.ip + ")") + ", " +
+                    size_text(each.unsent) + " unsent");
   }
   if (const int64_t since = broker_.settings()->since_wall_ns; since != settings_since_ns_) {
     settings_since_ns_ = since;
-    add_event(since, Event::Level::good, "The configuration was read again");
+    events_.add(since, Level::good, "The configuration was read again");
   }
 
   std::vector<HealthReason> before =
@@ -272,7 +267,7 @@ void Overview::note_events(const HealthFigures& figures) {
       continue;
     }
     const bool bad = reason.is_trouble();
-    add_event(now, bad ? Event::Level::trouble : Event::Level::attention, reason.what);
+    events_.add(now, bad ? Level::trouble : Level::attention, reason.what);
     broker_.log.line(
         bad ? LogLevel::error : LogLevel::warning,
         (bad ? "Health: in trouble: " : "Health: needs attention: ") + proto::quoted(reason.text));
@@ -282,7 +277,7 @@ void Overview::note_events(const HealthFigures& figures) {
       reasons.push_back(std::move(reason));
       continue;
     }
-    add_event(now, Event::Level::good, "Over: " + reason.text);
+    events_.add(now, Level::good, "Over: " + reason.text);
     broker_.log.line(LogLevel::info, "Health: over: " + proto::quoted(reason.text));
   }
   std::ranges::stable_sort(reasons, {}, &HealthReason::kind);

@@ -7,7 +7,6 @@
 #pragma once
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -17,10 +16,12 @@
 
 #include "server/broker/cpu_meter.h"
 #include "server/broker/endpoint.h"
+#include "server/broker/incidents.h"
 #include "server/monitor/client_scan.h"
 #include "server/monitor/health_reasons.h"
 #include "server/monitor/history.h"
 #include "server/monitor/process_usage.h"
+#include "server/monitor/recent_events.h"
 #include "server/monitor/stream_figures.h"
 
 namespace pipit {
@@ -42,16 +43,9 @@ std::optional<OverviewQuery> parse_overview_query(std::string_view query, std::s
 
 class Overview {
  public:
-  struct Event {
-    enum class Level : uint8_t { good, attention, trouble };
-    int64_t at_ns = 0;  // Unix time
-    Level level = Level::good;
-    std::string text;
-  };
-  static constexpr size_t kEvents = 50, kEventBytes = 400;  // longer texts are shortened
-  // The most memory that the history and the events take. An allocation has up to 32 bytes besides its text.
+  // The most memory that the history, the events, and the lists of cut clients and failed logins take.
   static constexpr size_t kKeptBytes =
-      sizeof(History) + kEvents * (sizeof(Event) + kEventBytes + 32);
+      sizeof(History) + RecentEvents::kKeptBytes + Incidents::kept_bytes();
   static_assert(kKeptBytes <= size_t{64} * 1024);
 
   // What was found last.
@@ -76,7 +70,7 @@ class Overview {
   void ask(const OverviewQuery& query, std::function<void(std::string json)> then);
   const Picture& latest() const { return picture_; }
   const History& history() const { return history_; }
-  const std::deque<Event>& events() const { return events_; }
+  const RecentEvents& events() const { return events_; }
 
  private:
   void on_timer();
@@ -87,7 +81,6 @@ class Overview {
   void take(ClientsSeen clients, StoreFigures store);
   void note_point(const ClientsSeen& clients);
   void note_events(const HealthFigures& figures);
-  void add_event(int64_t at_ns, Event::Level level, std::string_view text);
   void judge_growth(HealthFigures& figures) const;
   void answer(const OverviewQuery& query, const std::function<void(std::string json)>& then);
   int64_t now_ns() const;  // Unix time
@@ -104,7 +97,7 @@ class Overview {
   int64_t before_ns_ = 0, previous_ns_ = 0;
   Picture picture_;
   History history_;
-  std::deque<Event> events_;
+  RecentEvents events_;
   uint64_t cut_off_told_ = 0;
   int64_t settings_since_ns_ = 0;
   std::vector<std::function<void()>> waiting_;  // for the look at hand

@@ -291,8 +291,8 @@ std::string overview_json(const Broker& broker, const Overview& overview,
     write_streams(w, now.store.largest);
     write_clients(w, "slow", now.seen.top, now.at_ns);
     w.key("events").begin_array();
-    for (const Overview::Event& each : overview.events()) {
-      using Level = Overview::Event::Level;
+    for (const RecentEvents::Event& each : overview.events().newest_first()) {
+      using Level = RecentEvents::Level;
       w.begin_object().field("at", ms(each.at_ns));
       w.field("level", each.level == Level::good        ? "good"
                        : each.level == Level::attention ? "attention"

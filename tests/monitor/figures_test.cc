@@ -1,8 +1,10 @@
 // What monitoring keeps of the past, and how it words figures.
 #include <doctest/doctest.h>
 #include <fcntl.h>
+#include <malloc.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cmath>
 #include <filesystem>
 #include <string>
@@ -15,6 +17,7 @@
 #include "server/monitor/figure_text.h"
 #include "server/monitor/history.h"
 #include "server/monitor/process_usage.h"
+#include "server/monitor/recent_events.h"
 #include "tests/support/temp_dir.h"
 
 namespace pipit {
@@ -129,6 +132,45 @@ TEST_CASE("failed logins count for ten minutes, and the busiest addresses are re
   CHECK(worst.recent(start + 9 * minute) == 40);
   CHECK(worst.recent(start + 10 * minute) == 0);
   CHECK(worst.total == 40);
+}
+
+TEST_CASE("history, events, cut clients and failed logins take 64 KB at most, with the longest names") {
+  struct Kept {
+    History history;
+    RecentEvents events;
+    Incidents incidents;
+  };
+  const std::string longest(5000, 'n');
+  const auto fill = [&longest](Kept& kept) {
+    ConnectionSnapshot client;
+    client.name = client.user = client.account = client.ip = longest;
+    for (uint64_t i = 0; i < 400; ++i) {
+      kept.history.add(i + 1, point(1));
+      kept.events.add(1, RecentEvents::Level::trouble, longest);
+      kept.incidents.cut_off(client);
+      kept.incidents.login_failed(std::to_string(i / 4) + longest, std::to_string(i) + longest, 1);
+    }
+  };
+  // Of many, so that what the C library keeps for later does not count. With a sanitizer it reports nothing.
+  constexpr size_t kCopies = 16;
+  const auto used = [] { return mallinfo2().uordblks + mallinfo2().hblkhd; };
+  const size_t before = used();
+  std::vector<Kept> all(kCopies);
+  for (Kept& each : all) fill(each);
+  const size_t taken = (std::max(used(), before) - before) / kCopies;
+  CAPTURE(taken);
+  CHECK(taken <= 64 * 1024);
+
+  const Kept& kept = all.front();
+  CHECK(kept.events.newest_first().size() == RecentEvents::kEvents);
+  const auto cut_off = kept.incidents.cut_off_since(0);
+  REQUIRE(cut_off.size() == Incidents::kCutOff);
+  CHECK(cut_off.back().number == 400);
+  CHECK(cut_off.back().name == std::string(64, 'n') + "\u2026");
+  CHECK(kept.incidents.cut_off_since(398).size() == 2);
+  const auto guessers = kept.incidents.guessers();
+  REQUIRE(guessers.size() == Incidents::kAddresses);
+  CHECK(guessers.back().users.size() == Incidents::kUsers);
 }
 
 }  // namespace

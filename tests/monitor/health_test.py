@@ -3,7 +3,10 @@
 away when its cause does. Of these only a store that cannot write, and a stream that could not be opened, make /healthz
 fail.
 
-    health_test.py PIPIT    (a build whose minutes of health are short: tests/monitor/short_minute.cc)
+    health_test.py PIPIT [--page]
+
+PIPIT is a build whose minutes of health are short: tests/monitor/short_minute.cc. With --page, each reason also has to
+come and go on the page in Chromium.
 """
 import contextlib
 import json
@@ -27,6 +30,14 @@ CONFIG = """listen: "127.0.0.1:-1"
 http: "127.0.0.1:-1"
 jetstream { store_dir: "@DIR@/js" }
 """
+BROWSER = subprocess.Popen(["node", Path(__file__).parents[1] / "interop/page_reasons.mjs"], stdin=subprocess.PIPE,
+                           stdout=subprocess.PIPE, text=True) if "--page" in sys.argv[2:] else None
+
+
+def on_the_page(server):
+    """The kinds of the reasons that it shows."""
+    print(f"http://127.0.0.1:{server.monitor_port()}/", file=BROWSER.stdin, flush=True)
+    return json.loads(BROWSER.stdout.readline())
 
 
 def reasons(server):
@@ -43,7 +54,8 @@ def await_reason(server, kind, state, healthz=200, cause=lambda: None):
         told = server.json("/overviewz")
         found.update({reason["kind"]: reason for reason in told["reasons"]})
         return (kind in found and told["state"] == state and server.get("/healthz")[0] == healthz and
-                re.search(rf'pipit_health_reason\{{[^}}]*kind="{kind}"[^}}]*\}} 1\n', metrics))
+                re.search(rf'pipit_health_reason\{{[^}}]*kind="{kind}"[^}}]*\}} 1\n', metrics) and
+                (not BROWSER or kind in on_the_page(server)))
     wait_until(look)
     reason = found[kind]
     check(reason["what"] and reason["todo"], reason)
@@ -55,10 +67,15 @@ def await_end(server, kind):
     wait_until(lambda: kind not in reasons(server))
     server.wait_log(r"\[INF\] Health: over: ")
     check(f'kind="{kind}"' not in server.get("/metrics")[2])
+    if BROWSER:
+        wait_until(lambda: kind not in on_the_page(server))
 
 
 def start(more="", **popen):
-    return ServerProcess(PIPIT, CONFIG + more, **popen).ready()
+    server = ServerProcess(PIPIT, CONFIG + more, **popen).ready()
+    if BROWSER:
+        on_the_page(server)  # it is open before a reason comes
+    return server
 
 
 def add_stream(client, name="S", **config):
@@ -310,4 +327,5 @@ def a_full_disk():
 tap([(case.__name__.replace("_", " "), case) for case in (
     consumers_that_do_not_read, consumers_that_are_too_slow, messages_that_are_given_up, full_streams,
     clients_that_are_cut_off, failed_logins, no_room_for_clients, no_open_files_left, damaged_messages,
-    configurations_that_are_not_taken, certificates_that_end, a_stream_that_cannot_be_opened, a_full_disk)], at_once=4)
+    configurations_that_are_not_taken, certificates_that_end, a_stream_that_cannot_be_opened, a_full_disk)],
+    at_once=1 if BROWSER else 4)

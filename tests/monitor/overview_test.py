@@ -85,7 +85,7 @@ def requests_from_other_sites():
         foreign = [{"Origin": "http://other.example"}, {"Origin": "null"}, {"Origin": "http://127.0.0.1:1"},
                    {"Sec_Fetch_Site": "cross-site", "Sec_Fetch_Dest": "script"},
                    {"Sec_Fetch_Site": "same-site", "Sec_Fetch_Dest": "iframe"}]
-        welcome = [{}, {"Origin": own}, {"Sec_Fetch_Site": "none"},
+        welcome = [{}, {"Origin": own}, {"Sec_Fetch_Site": "none"}, {"Host": "pipit.default.svc:8222"},
                    {"Sec_Fetch_Site": "same-origin", "Origin": "https://proxy.example"},
                    {"Sec_Fetch_Site": "cross-site", "Sec_Fetch_Dest": "document"}]  # a link
         for path in ("/", "/overviewz", "/metrics"):

@@ -9,6 +9,7 @@ import re
 import sys
 import urllib.error
 import urllib.request
+from contextlib import ExitStack
 from pathlib import Path
 
 from tests.support.nats_client import NatsClient
@@ -107,6 +108,20 @@ def connections_on_request(server):
         check(name in names, names)
 
 
+def sums_of_many_connections(_):
+    """More than a reactor adds up in one turn."""
+    with ServerProcess(PIPIT, config=CONFIG + "reactors: 1\n") as own, ExitStack() as stack:
+        own.ready()
+        for _ in range(600):
+            client = stack.enter_context(NatsClient(own.port()))
+            client.subscribe("news")
+            client.flush()
+        found = metrics(own)
+        equal(found["gnatsd_connz_num_connections"], [({}, 600)])
+        equal(found["gnatsd_connz_subscriptions"],
+              [({}, sum(each["subscriptions"] for each in own.json("/connz")["connections"]))])
+
+
 def another_prefix(server):
     found = metrics(server, "?prefix=nats")
     for name in ("nats_varz_connections", "nats_server_total_streams", "nats_consumer_num_pending"):
@@ -139,8 +154,8 @@ def main():
             # The copy is complete when its last message can be had.
             wait_until(lambda: b'"seq":3' in client.request("$JS.API.STREAM.MSG.GET.COPY", b'{"seq":3}').data)
             tap([(case.__name__, lambda case=case: case(server))
-                 for case in (pages_become_metrics, streams_become_metrics, connections_on_request, another_prefix,
-                              the_type_that_was_asked_for)])
+                 for case in (pages_become_metrics, streams_become_metrics, connections_on_request,
+                              sums_of_many_connections, another_prefix, the_type_that_was_asked_for)])
         server.stop()
 
 

@@ -23,14 +23,14 @@ max_payload: 1000, ping_interval: "1m", server_tags: [ a, b ]
 
 # Fields that only nats-server has, or that only pipit has.
 FIELDS = {
-    "there is no JetStream": {"/varz.feature_flags", "/varz.disk_io_wait_stats"},
+    "there is no JetStream": {"/varz.feature_flags"},
     "of closed connections nats-server forgets it": {
         "/connz.connections[].subscriptions_list_detail[].max"},
 }
 # Of nats-server 2.9 the fields that came later are not asked for.
 NEWER = {"config_digest", "in_client_bytes", "in_client_msgs", "out_client_bytes", "out_client_msgs",
          "slow_consumer_stats", "stale_connection_stats", "stale_connections", "stalled_clients",
-         "name_tag", "account_tag"}
+         "name_tag", "account_tag", "disk_io_wait_stats"}
 NEWER_SUBSZ = {"server_id", "now", "total", "offset", "limit"}
 
 SORTS = ("cid", "start", "subs", "pending", "msgs_to", "msgs_from", "bytes_to", "bytes_from", "last",

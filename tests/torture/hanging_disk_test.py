@@ -1,12 +1,18 @@
 #!/usr/bin/env python3
-"""The monitoring port goes on while scrapes wait for a disk that hangs.
+"""The monitoring port goes on while scrapes wait for a disk that hangs, and tells who else waits for it.
 
     hanging_disk_test.py PIPIT SYNC_GATE
 """
+import re
 import signal
 import socket
+import threading
+import time
+from contextlib import ExitStack
+from pathlib import Path
 
-from tests.support.server_process import PATIENCE_S, check, equal, tap
+from tests.support.nats_client import NatsClient
+from tests.support.server_process import PATIENCE_S, Skipped, check, equal, tap, wait_until
 from tests.torture.gated import Gated
 
 
@@ -34,6 +40,50 @@ def scrapers_that_gave_up_make_room():
             check(patient.makefile("rb").read().endswith(b"# EOF\n"))
 
 
+def scrapers_that_never_give_up_make_room():
+    if int(Path("/proc/sys/net/core/somaxconn").read_text()) < 1024:
+        raise Skipped("the system allows too few connections")
+    with Gated() as it, ExitStack() as stack:
+        hang(it)
+        it.server.send(signal.SIGSTOP)  # a crowded server closes a connection whose request is late
+        scrapers = [stack.enter_context(scraper(it)) for _ in range(600)]
+        it.server.send(signal.SIGCONT)
+        equal(it.server.get("/healthz")[0], 200)
+        it.open()
+        answers = [each.makefile("rb").read() for each in scrapers]
+        equal({each.split(b" ")[1] for each in answers}, {b"200", b"503"})
+        check(answers[0].endswith(b"# EOF\n") and answers[-1].endswith(b"# EOF\n"))
+
+
+def publishers_that_wait_for_the_disk_are_counted():
+    with Gated(", sync_interval: always") as it, NatsClient(it.server.port()) as publisher:
+        def waits():
+            return it.server.json("/varz")["disk_io_wait_stats"]
+
+        def flood():
+            while not enough.is_set():
+                publisher.publish("S", b"x" * 500_000)
+        it.api("STREAM.CREATE.S", '{"name":"S"}')
+        equal(waits(), {"waiters": 0, "waits": 0, "wait_time": 0, "max_wait_time": 0})
+        it.shut()
+        enough, began_ns = threading.Event(), time.monotonic_ns()
+        thread = threading.Thread(target=flood)
+        thread.start()
+        try:
+            wait_until(lambda: waits()["waiters"] == 1)
+        finally:
+            enough.set()
+            it.open()
+            thread.join()
+        publisher.flush()
+        wait_until(lambda: waits()["waiters"] == 0)
+        told = waits()
+        check(told["waits"] >= 1 and 0 < told["max_wait_time"] <= told["wait_time"] < time.monotonic_ns() - began_ns, told)
+        metrics = it.server.get("/metrics")[2]
+        for name, value in told.items():
+            check(re.search(rf"^gnatsd_varz_disk_io_wait_stats_{name}\S+ {value}$", metrics, re.MULTILINE), name)
+
+
 def a_stop_while_scrapes_wait():
     with Gated() as it:
         hang(it)
@@ -44,4 +94,6 @@ def a_stop_while_scrapes_wait():
             equal(it.server.end()[0], 0)
 
 
-tap([(case.__name__.replace("_", " "), case) for case in (scrapers_that_gave_up_make_room, a_stop_while_scrapes_wait)])
+tap([(case.__name__.replace("_", " "), case) for case in (
+    scrapers_that_gave_up_make_room, scrapers_that_never_give_up_make_room, publishers_that_wait_for_the_disk_are_counted,
+    a_stop_while_scrapes_wait)])

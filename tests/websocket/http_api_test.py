@@ -402,7 +402,7 @@ def bad_requests():
 
 
 def tokens():
-    with started(USERS) as server:
+    with started(USERS + '\nhttp: "127.0.0.1:-1", debug: true, trace: true\n') as server:
         web = Web(server)
         status, _, text = web.ask("POST", "/token", "", basic("ann", "secret"))
         equal(status, 200)
@@ -413,6 +413,9 @@ def tokens():
         equal(Events(server, path + "x").answer.status, 401)
         equal(Events(server, path.replace("a.1", "b.1")).answer.status, 403)
         equal(web.status("POST", "/token", "", basic("ann", "wrong")), 401)
+        for page in ("/connz?auth=1&subs=detail&state=any", "/overviewz", "/overviewz?view=clients", "/metrics?connections=1"):
+            status, _, text = server.get(page)
+            check(status == 200 and path.rpartition("=")[2] not in text, "the token is in", page)
         server.stop()
         check(path.rpartition("=")[2] not in server.end()[1], "the token is in the log")
 

@@ -1,0 +1,45 @@
+// DiskWaits: how often and how long the publishers of one reactor were read no further, because the disk had not taken
+// what they had published. One thread.
+#pragma once
+#include <algorithm>
+#include <cstdint>
+#include <unordered_map>
+
+namespace pipit {
+
+struct DiskWaitFigures {
+  uint64_t waiting = 0;                  // now
+  uint64_t ended = 0;                    // waits since the start
+  int64_t total_ns = 0, longest_ns = 0;  // of those that have ended
+
+  DiskWaitFigures& operator+=(const DiskWaitFigures& other) {
+    waiting += other.waiting;
+    ended += other.ended;
+    total_ns += other.total_ns;
+    longest_ns = std::max(longest_ns, other.longest_ns);
+    return *this;
+  }
+};
+
+class DiskWaits {
+ public:
+  void begin(uint64_t cid, int64_t now_ns) {
+    if (since_ns_.emplace(cid, now_ns).second) ++figures_.waiting;
+  }
+  // Does nothing if that client does not wait.
+  void end(uint64_t cid, int64_t now_ns) {
+    const auto found = since_ns_.find(cid);
+    if (found == since_ns_.end()) return;
+    const int64_t waited_ns = now_ns - found->second;
+    since_ns_.erase(found);
+    --figures_.waiting;
+    figures_ += {0, 1, waited_ns, waited_ns};
+  }
+  const DiskWaitFigures& figures() const { return figures_; }
+
+ private:
+  std::unordered_map<uint64_t, int64_t> since_ns_;  // by cid; few clients ever wait
+  DiskWaitFigures figures_;
+};
+
+}  // namespace pipit

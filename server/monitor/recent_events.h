@@ -1,0 +1,37 @@
+// RecentEvents: the latest things that happened, as the page words them. One thread.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/broker/stats.h"
+
+namespace pipit {
+
+class RecentEvents {
+ public:
+  enum class Level : uint8_t { good, attention, trouble };
+  struct Event {
+    int64_t at_ns = 0;  // Unix time
+    Level level = Level::good;
+    std::string text;
+  };
+  static constexpr size_t kEvents = 50, kTextBytes = 400;  // longer texts are shortened
+  // The most memory that they take. An allocation has up to 32 bytes besides its text.
+  static constexpr size_t kKeptBytes = kEvents * (sizeof(Event) + kTextBytes + 32);
+
+  void add(int64_t at_ns, Level level, std::string_view text) {
+    events_.reserve(kEvents);
+    if (events_.size() == kEvents) events_.pop_back();
+    events_.insert(events_.begin(), {at_ns, level, shortened(text, kTextBytes)});
+    events_.front().text.shrink_to_fit();
+  }
+  const std::vector<Event>& newest_first() const { return events_; }
+
+ private:
+  std::vector<Event> events_;
+};
+
+}  // namespace pipit
