@@ -111,6 +111,7 @@ FIGURES += [
     Figure("mqtt-single-128", "server_cpu_per_million", 0.80, rival="mosquitto"),
     Figure("mqtt-single-fan100-128", "server_cpu_per_million", 0.80, rival="mosquitto"),
     Figure("mqtt-qos1-128", "server_cpu_per_million", 0.50, rival="best"),
+    *cpu(0.50, "mqtt-fleet-128"),
     Figure("mqtt-idle", "resident_bytes_each", 2.0, ABSOLUTE, "RSS KB per client", 1 / 1024),
     Figure("mqtt-idle-qos1", "resident_bytes_each", 4.0, ABSOLUTE, "RSS KB per client", 1 / 1024),
     Figure("mqtt-return", "return_ms", 500, ABSOLUTE, "ms"),
@@ -260,6 +261,7 @@ Measured in the same way, with clients of MQTT 3.1.1. {versions}
 | `mqtt-pubsub`, `mqtt-fan100` | QoS 0 in bursts, to one subscriber and to 100; CPU time for each delivered message |
 | `mqtt-single` | QoS 0; the next message follows when all subscribers have the one before; CPU time for each published message |
 | `mqtt-qos1` | 200 unacknowledged messages, to a subscriber with a session; Pipit acknowledges what is on the disk, the others what is in memory |
+| `mqtt-fleet` | QoS 1 to 1,000 clients with a session and a topic of their own, to 20 of them at a time |
 | `mqtt-idle`, `mqtt-idle-qos1` | connected clients; with a persistent session and a subscription of QoS 1 |
 | `mqtt-return` | a client comes back, for which 3,000 messages wait on each of two subscriptions |
 

@@ -87,6 +87,8 @@ bool run(const Arguments& arguments, Report& report) {
       return run_idle(*plan, target, report);
     case Kind::kMqttFlow:
       return run_mqtt_flow(*plan, target, arguments.seconds, report);
+    case Kind::kMqttFleet:
+      return run_mqtt_fleet(*plan, target, arguments.seconds, report);
     case Kind::kMqttIdle:
       return run_mqtt_idle(*plan, target, report);
     case Kind::kMqttReturn:

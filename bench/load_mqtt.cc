@@ -123,6 +123,37 @@ bool run_mqtt_idle(const Plan& plan, const Target& target, Report& report) {
   return true;
 }
 
+bool run_mqtt_fleet(const Plan& plan, const Target& target, double seconds, Report& report) {
+  constexpr size_t kAtOnce = 20;
+  const auto topic_of = [](size_t device) { return "load/" + std::to_string(device) + "/0"; };
+  std::vector<std::unique_ptr<Device>> fleet;
+  for (size_t i = 0; i < plan.count; ++i) {
+    fleet.push_back(std::make_unique<Device>(target.port, "fleet-" + std::to_string(i), false));
+    fleet.back()->subscribe(topic_of(i), 1);
+  }
+  Device publisher(target.port, "load-publisher", true);
+  const Sample from = take_sample(target.pid);
+  while (now_ns() < from.wall_ns + static_cast<uint64_t>(seconds * 1e9)) {
+    std::vector<Device*> busy{&publisher};
+    uint64_t due = 0;  // of these devices, since their start
+    while (busy.size() <= kAtOnce) {
+      const size_t device = publisher.sent() % fleet.size();
+      publisher.publish(topic_of(device), plan.payload_bytes, 1, 1);
+      busy.push_back(fleet[device].get());
+      due += busy.back()->received() + 1;
+    }
+    const uint64_t began_ns = now_ns();
+    for (uint64_t received = 0; received < due || publisher.acknowledged() < publisher.sent();) {
+      if (now_ns() - began_ns > kStallNs) return false;
+      turn(busy, 10);
+      received = 0;
+      for (const Device* const device : busy) received += device->received();
+    }
+  }
+  report_rate(report, from, take_sample(target.pid), publisher.sent());
+  return true;
+}
+
 bool run_mqtt_return(const Plan& plan, const Target& target, Report& report) {
   constexpr std::string_view kTopics[] = {"load/away/0", "load/away/1"};
   {

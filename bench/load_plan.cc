@@ -129,6 +129,7 @@ std::vector<Plan> all_plans() {
       mqtt("mqtt-single-128", Kind::kMqttFlow, 0, 1),
       mqtt("mqtt-single-fan100-128", Kind::kMqttFlow, 0, 100),
       mqtt("mqtt-qos1-128", Kind::kMqttFlow, 1, 1),
+      mqtt("mqtt-fleet-128", Kind::kMqttFleet, 1, 0, 1'000),
       mqtt("mqtt-idle", Kind::kMqttIdle, 0, 0, 1'000),
       mqtt("mqtt-idle-qos1", Kind::kMqttIdle, 1, 0, 1'000),
       mqtt("mqtt-return", Kind::kMqttReturn, 1, 1, 3'000),

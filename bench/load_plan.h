@@ -17,6 +17,7 @@ enum class Kind : uint8_t {
   kConsume,     // consumers of a stream that has very many messages
   kIdle,        // many connections with one subscription each that do nothing
   kMqttFlow,    // an MQTT client publishes to others
+  kMqttFleet,   // an MQTT client sends commands to many others, each of which has a topic of its own
   kMqttIdle,    // many MQTT clients that do nothing
   kMqttReturn,  // an MQTT client comes back to messages that have waited for it
 };

@@ -16,6 +16,7 @@ bool run_stream(const Plan& plan, const Target& target, double seconds, Report& 
 bool run_consumers(const Plan& plan, const Target& target, Report& report);
 bool run_idle(const Plan& plan, const Target& target, Report& report);
 bool run_mqtt_flow(const Plan& plan, const Target& target, double seconds, Report& report);
+bool run_mqtt_fleet(const Plan& plan, const Target& target, double seconds, Report& report);
 bool run_mqtt_idle(const Plan& plan, const Target& target, Report& report);
 bool run_mqtt_return(const Plan& plan, const Target& target, Report& report);
 
