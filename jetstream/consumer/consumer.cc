@@ -204,8 +204,16 @@ Consumer::Then Consumer::run() {
   if (!events_.empty()) tell();
   if (is_unused()) return Then::expire;
   if (stop == Stop::budget) return Then::go_on;
+  // A request with no_wait ends when the messages before it are committed, whatever their subjects are.
+  if (stop == Stop::at_end && !filter_->takes_all() && arrived_.empty() && !waiting_.has_no_wait())
+    return Then::match;
   // A request in arrived_ waits for a search, or until more messages are committed.
   return at_end || (!arrived_.empty() && !searching_) ? Then::new_one : Then::wait;
+}
+
+void Consumer::skip(uint64_t through) {
+  feed_.skip(through);
+  looked_through_ = std::max(looked_through_, through);
 }
 
 uint64_t Consumer::stream_end() const {

@@ -83,11 +83,17 @@ class Consumer final : private PullQueue::Wire {
     wait,     // for something new, or next_ns()
     go_on,    // there is more to deliver
     new_one,  // everything was delivered: a new message in the stream is wanted
+    match,    // the same, but only one that its filters take
     expire,   // nobody has used it for long enough
   };
   // Delivers what it may. Late in a turn.
   Then run();
   int64_t next_ns() const { return next_ns_; }
+  bool takes(std::string_view subject) const { return filter_->takes(subject); }
+  // After run() has said Then::match: there is no message for it up to this sequence.
+  uint64_t looked_through() const { return looked_through_; }
+  // Requires: run() has said Then::match, and it takes none of the messages that have come since, up to `through`.
+  void skip(uint64_t through);
 
   // Writes down what has changed, and has those answered who wait for that. The store's ticket.
   enum class Save : uint8_t {

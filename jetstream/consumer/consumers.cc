@@ -24,6 +24,12 @@ std::string_view token_before_end(std::string_view subject, int behind) {
   return subject.substr(subject.rfind('.') + 1);
 }
 
+std::vector<std::string> filters_of(const Consumer& consumer) {
+  std::vector<std::string> filters = consumer.setup().config.filters();
+  if (filters.empty()) filters.emplace_back(">");
+  return filters;
+}
+
 }  // namespace
 
 Consumers::Consumers(Shard& shard, Stream& stream)
@@ -86,45 +92,43 @@ void Consumers::open(const RestoredConsumers& restored) {
   for (const auto& [setup, state] : restored) {
     const uint64_t delivered = state.delivered().stream;
     auto consumer = std::make_shared<Consumer>(*this, setup, state, MessageFeed(delivered + 1));
-    stream().consumers->put(setup);
     wake(*consumer);
-    all_.insert_or_assign(setup->name(), std::move(consumer));
+    insert(std::move(consumer));
     farthest = std::max(farthest, delivered);
   }
   if (restored.empty()) return;
   want_gaps();
-  listen();
-  filters_changed();
   done({1, farthest});
 }
 
 void Consumers::stream_changed() {
-  filters_changed();
   // What nobody had yet stays in a work queue.
   if (stream().config.retention == Retention::interest) interest_.look_at_all();
   shard_.deliver_soon(stream_);
 }
 
-// Only where it decides what is kept: there may be very many consumers.
-void Consumers::filters_changed() {
-  if (keeps_all()) return;
-  PatternSet filters;
-  bool all = false;
-  for (const auto& [name, consumer] : all_) {
-    const std::vector<std::string> wanted = consumer->setup().config.filters();
-    all = all || wanted.empty();
-    for (const std::string& filter : wanted) filters.add(filter);
-  }
-  interest_.set_filters(std::move(filters), all, all_.size());
+void Consumers::add_filters(Consumer& consumer) {
+  for (const std::string& filter : filters_of(consumer)) filters_.add(filter, &consumer);
+  interest_.set_consumers(all_.size());
+}
+
+void Consumers::remove_filters(Consumer& consumer) {
+  for (const std::string& filter : filters_of(consumer)) filters_.remove(filter, &consumer);
+  interest_.set_consumers(all_.size());
+}
+
+bool Consumers::wants(std::string_view subject) const {
+  return filters_.find(subject, [subject](const Consumer& each) { return each.takes(subject); }) ||
+         shard_.is_wanted(stream().name(), subject);
 }
 
 Interest::Need Consumers::need(uint64_t seq, std::string_view subject) const {
   Interest::Need need = Interest::Need::none;
-  for (const auto& [name, consumer] : all_) {
-    const Interest::Need one = consumer->need(seq, subject);
-    if (one == Interest::Need::waiting) return one;
-    if (one == Interest::Need::done) need = one;
-  }
+  filters_.find(subject, [&](const Consumer& each) {
+    const Interest::Need one = each.need(seq, subject);
+    if (one != Interest::Need::none) need = one;
+    return one == Interest::Need::waiting;
+  });
   return need;
 }
 
@@ -199,6 +203,8 @@ void Consumers::close() {
   }
   awake_.clear();
   hungry_.clear();
+  selective_.clear();
+  filters_ = {};
   remembering_.clear();
   agenda_.clear();
   all_.clear();
@@ -213,9 +219,10 @@ Consumer* Consumers::find(std::string_view name) const {
 void Consumers::insert(Shared consumer) {
   Consumer& one = *consumer;
   stream().consumers->put(one.setup_ref());
+  if (Consumer* const former = find(one.name())) remove_filters(*former);
   all_.insert_or_assign(one.name(), std::move(consumer));
   listen();
-  filters_changed();
+  add_filters(one);
 }
 
 Result<store::Ticket> Consumers::save(Consumer& consumer, Consumer::Save what) {
@@ -252,6 +259,7 @@ Result<store::Ticket> Consumers::reset(std::string_view name, uint64_t seq,
                                        const ConsumerStart& start) {
   Consumer* const one = find(name);
   if (one == nullptr) return Error{Errc::invalid_argument, 0, "consumer", "it has gone"};
+  rouse(*one);
   one->reset(seq, start);
   stream_changed();
   return save(*one, Consumer::Save::awaited);
@@ -264,7 +272,10 @@ Result<store::Ticket> Consumers::update(ConsumerRef consumer) {
   if (until != one->setup().config.pause_until)
     advise(pause_advisory({settings(), stream().name(), one->name()}, now_ns(), until));
   stream().consumers->put(consumer);
+  rouse(*one);
+  remove_filters(*one);
   one->update(std::move(consumer));
+  add_filters(*one);
   stream_changed();
   return save(*one, Consumer::Save::awaited);
 }
@@ -278,9 +289,11 @@ std::optional<Result<store::Ticket>> Consumers::remove(std::string_view name) {
   stream().consumers->remove(name);
   std::erase(awake_, gone.get());
   hungry_.erase(gone.get());
+  selective_.erase(gone.get());
   remembering_.erase(gone.get());
   plan(*gone, 0);
   all_.erase(found);
+  remove_filters(*gone);
   listen();
   stream_changed();
   if (gone->setup().notes == 0) return Result<store::Ticket>(0);
@@ -378,7 +391,10 @@ void Consumers::found_gaps(uint64_t from, uint64_t through, const std::vector<ui
 
 void Consumers::purged(uint64_t below) {
   recent_.forget();
-  for (const auto& [name, consumer] : all_) consumer->purged(below);
+  for (const auto& [name, consumer] : all_) {
+    rouse(*consumer);
+    consumer->purged(below);
+  }
 }
 
 std::optional<std::string> Consumers::state_of(std::string_view name) {
@@ -390,15 +406,17 @@ std::optional<std::string> Consumers::state_of(std::string_view name) {
 std::optional<ConsumerReport> Consumers::report(std::string_view name) {
   if (look_ns_ != 0) look_for_gone();
   // Who has asked for a message, and then for this, finds it delivered.
-  if (!awake_.empty() && run()) shard_.deliver_soon(stream_);
+  if ((!awake_.empty() || has_arrived_) && run()) shard_.deliver_soon(stream_);
   Consumer* const one = find(name);
   if (one == nullptr) return {};
+  if (selective_.contains(one)) one->skip(examined_);
   return one->report();
 }
 
 std::optional<ConsumerGlance> Consumers::glance(std::string_view name) const {
-  const Consumer* const one = find(name);
+  Consumer* const one = find(name);
   if (one == nullptr) return {};
+  if (selective_.contains(one)) one->skip(examined_);
   return one->glance();
 }
 
@@ -420,13 +438,47 @@ bool Consumers::receive(const HostMessage& message) {
   return true;
 }
 
+// Before anything changes the place or the filters of a consumer. It has to be woken afterwards.
+void Consumers::rouse(Consumer& consumer) {
+  if (selective_.erase(&consumer) > 0) consumer.skip(examined_);
+}
+
 void Consumers::wake(Consumer& consumer) {
+  rouse(consumer);
   if (!std::exchange(consumer.is_awake(), true)) awake_.push_back(&consumer);
   shard_.deliver_soon(stream_);
 }
 
 void Consumers::arrived() {
   for (Consumer* const each : hungry_) wake(*each);
+  if (selective_.empty()) return;
+  has_arrived_ = true;
+  shard_.deliver_soon(stream_);
+}
+
+// Reads the subjects of new messages, and wakes only the consumers that take one. It wakes all if that is cheaper, or if a
+// read would wait for the disk.
+void Consumers::wake_matching() {
+  // Costs, in looks at a consumer: of reading a message, and of running a consumer.
+  constexpr uint64_t kReadCost = 4, kRunCost = 64;
+  const auto state = stream().store->state(stream().id);
+  if (!state) return;
+  const uint64_t committed = state.value().committed_seq;
+  if (committed <= examined_) return;
+  const uint64_t cost_of_all = kRunCost * selective_.size();
+  uint64_t cost = kReadCost * (committed - examined_);
+  for (; examined_ < committed && cost <= cost_of_all && !selective_.empty(); ++examined_) {
+    const auto message = recent_.read(stream(), examined_ + 1, committed - examined_);
+    if (!message && message.error().code != Errc::invalid_argument) break;
+    if (!message) continue;
+    const std::string_view subject = message.value()->subject;
+    filters_.find(subject, [&](Consumer& each) {
+      ++cost;
+      if (!each.is_awake() && selective_.contains(&each) && each.takes(subject)) wake(each);
+      return selective_.empty();
+    });
+  }
+  while (examined_ < committed && !selective_.empty()) wake(**selective_.begin());
 }
 
 void Consumers::answer(store::Ticket ticket, std::string_view reply) {
@@ -458,10 +510,12 @@ bool Consumers::run() {
   if (look_ns_ != 0 && look_ns_ <= now) look_for_gone();
   for (const auto& [at_ns, consumer] : agenda_) {
     if (at_ns > now) break;
+    rouse(*consumer);
     if (!std::exchange(consumer->is_awake(), true)) awake_.push_back(consumer);
   }
   const bool lost = std::exchange(lost_, false);
   const store::Ticket readable = stream_.readable();
+  if (std::exchange(has_arrived_, false)) wake_matching();
   std::vector<Consumer*> more;
   std::vector<std::string> unused;
   for (Consumer* const each : std::exchange(awake_, {})) {
@@ -471,6 +525,11 @@ bool Consumers::run() {
       hungry_.insert(each);
     else
       hungry_.erase(each);
+    if (then == Consumer::Then::match && !each->is_awake()) {
+      examined_ =
+          selective_.empty() ? each->looked_through() : std::min(examined_, each->looked_through());
+      selective_.insert(each);
+    }
     if (each->remembers_messages())
       remembering_.insert(each);
     else
@@ -487,12 +546,12 @@ bool Consumers::run() {
   if (gaps_.next_ns != 0 && gaps_.next_ns <= now) look_for_gaps();
   const bool cleans = clean_up();
   recent_.forget();
-  if (!hungry_.empty()) {
+  if (want_new()) {
     stream_.expect_messages();
     // Committed meanwhile, by another thread: there is no ticket left to wait for.
     if (stream_.readable() != readable) arrived();
   }
-  return cleans || !awake_.empty();
+  return cleans || !awake_.empty() || has_arrived_;
 }
 
 }  // namespace pipit::js

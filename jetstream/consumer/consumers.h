@@ -1,6 +1,6 @@
 // Consumers: those of one stream, on its reactor. Listens for all of them, so that an idle one costs
 // no subscription, and gives a turn to those that have something to do: who was asked or answered,
-// who waits for new messages when there are some, whose time has come. Nobody else is looked at.
+// who waits for new messages when there are some for it, whose time has come. Nobody else is looked at.
 //
 // Owned by the Stream, which tells when messages were committed.
 #pragma once
@@ -18,6 +18,7 @@
 #include "jetstream/api_errors.h"
 #include "jetstream/config/stream_setup.h"
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/consumer/filter_index.h"
 #include "jetstream/consumer/message_search.h"
 #include "jetstream/consumer/restored_consumer.h"
 #include "jetstream/host.h"
@@ -72,11 +73,11 @@ class Consumers final : public Receiver, public Consumer::World {
   bool receive(const HostMessage& message) override;
 
   // Somebody wants the next message.
-  bool want_new() const { return !hungry_.empty(); }
+  bool want_new() const { return !hungry_.empty() || !selective_.empty(); }
   // There are new ones, which can be read.
   void arrived();
   // Is a message of this subject for anybody, here or in another stream?
-  bool wants(std::string_view subject) const { return interest_.wants(subject); }
+  bool wants(std::string_view subject) const;
   // It need not be kept for them, as far as who says so knows.
   void done(store::SequenceRange range) override;
   void consumed(uint64_t seq) override;
@@ -114,7 +115,10 @@ class Consumers final : public Receiver, public Consumer::World {
 
   void listen();
   bool keeps_all() const { return stream().config.retention == Retention::limits; }
-  void filters_changed();
+  void add_filters(Consumer& consumer);
+  void remove_filters(Consumer& consumer);
+  void wake_matching();
+  void rouse(Consumer& consumer);
   void advise(const Advisory& advisory);
   Interest::Need need(uint64_t seq, std::string_view subject) const;
   bool clean_up();
@@ -134,6 +138,10 @@ class Consumers final : public Receiver, public Consumer::World {
   std::map<std::string, Shared, std::less<>> all_;
   std::vector<Consumer*> awake_;
   std::set<Consumer*> hungry_;       // they wait for new messages
+  std::set<Consumer*> selective_;    // they wait for new messages that their filters take
+  uint64_t examined_ = 0;            // up to this sequence there is none for any of these
+  bool has_arrived_ = false;         // messages have come that were not examined
+  FilterIndex<Consumer> filters_;
   std::set<Consumer*> remembering_;  // they remember single messages
   std::set<std::pair<int64_t, Consumer*>> agenda_;
   int64_t look_ns_ = 0;    // when to look which of their messages have gone; 0: none has

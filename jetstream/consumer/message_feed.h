@@ -4,6 +4,7 @@
 //
 // One search at a time. One thread.
 #pragma once
+#include <algorithm>
 #include <cstdint>
 #include <vector>
 
@@ -57,6 +58,12 @@ class MessageFeed {
   // True if a counted message was deleted from the stream. The message that replaced it may not be counted yet, so
   // pending() may be 0 too early.
   bool has_missed() const { return missed_; }
+
+  // Requires: step() has said `at_end`, and no message from there up to the sequence `through` matches the filter.
+  void skip(uint64_t through) {
+    next_ = std::max(next_, through + 1);
+    counted_ = std::max(counted_, through);
+  }
 
   // Nobody wants them now: what is ahead is read again when somebody does, if it is there then.
   void rest();

@@ -3,6 +3,7 @@
 //
 // No I/O: statuses and the question who listens go through the Wire that is handed in. One thread.
 #pragma once
+#include <algorithm>
 #include <cstdint>
 #include <list>
 #include <optional>
@@ -50,6 +51,7 @@ class PullQueue {
   size_t size() const { return waiting_.size(); }
   // Messages that are asked for, at most `most`.
   uint64_t wanted(uint64_t most) const;
+  bool has_no_wait() const { return std::ranges::any_of(waiting_, &Waiting::no_wait); }
   // True if the next sweep() ends an expired request or sends a heartbeat.
   bool is_due(int64_t now_ns) const;
   // Where the latest requests want their messages: those that wait, and the one that was answered last. At most

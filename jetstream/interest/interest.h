@@ -1,6 +1,6 @@
 // Interest: which messages of a stream somebody still needs: its consumers, and the mirrors and
 // sources of other streams. A stream that keeps messages only until they are consumed asks here
-// whether to store one, and what may go.
+// which of them to delete.
 //
 // What was done with is looked at again late in the turn, a bounded amount; so is the whole stream
 // after a consumer has gone or changed, and after a start. Owned by the stream's Consumers, on its
@@ -17,7 +17,6 @@
 
 #include "jetstream/config/stream_setup.h"
 #include "jetstream/consumer/recent_messages.h"
-#include "jetstream/read/pattern_set.h"
 
 namespace pipit::js {
 
@@ -29,24 +28,15 @@ class Interest {
     done,     // they have had it
     waiting,  // they still need it
   };
-  // Asks all consumers. A message that is waiting for one is waiting.
+  // Asks the consumers. A message that is waiting for one is waiting.
   using Ask = std::function<Need(uint64_t seq, std::string_view subject)>;
   // Does another stream copy messages of this subject?
   using Copied = std::function<bool(std::string_view subject)>;
 
   Interest(Ask ask, Copied copied) : ask_(std::move(ask)), copied_(std::move(copied)) {}
 
-  // The filters of the consumers that there are, as far as the next call. Others must not be asked
-  // for each publish. `consumers`: how many Ask asks.
-  void set_filters(PatternSet filters, bool all, size_t consumers = 1) {
-    filters_ = std::move(filters);
-    all_ = all;
-    asked_ = consumers;
-  }
-  // Is a message of this subject for anybody?
-  bool wants(std::string_view subject) const {
-    return all_ || filters_.takes(subject) || copied_(subject);
-  }
+  // How many consumers Ask may have to ask about one message. With many, fewer messages are looked at in a turn.
+  void set_consumers(size_t count) { asked_ = count; }
 
   // A consumer has done with these messages.
   void done(store::SequenceRange range);
@@ -76,8 +66,6 @@ class Interest {
 
   const Ask ask_;
   const Copied copied_;
-  PatternSet filters_;
-  bool all_ = false;
   size_t asked_ = 1;
   std::vector<store::SequenceRange> done_;
   std::set<uint64_t> consumed_;       // until they were looked at

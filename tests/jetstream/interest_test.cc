@@ -110,17 +110,6 @@ TEST_CASE("a job that nobody has had stays in a work queue") {
   CHECK(queue.left() == std::vector<uint64_t>{2, 3, 4});
 }
 
-TEST_CASE_FIXTURE(Fixture, "whom a publish is for") {
-  CHECK_FALSE(interest.wants("a"));
-  PatternSet filters;
-  filters.add("a.*");
-  interest.set_filters(filters, false);
-  CHECK(interest.wants("a.x"));
-  CHECK_FALSE(interest.wants("a"));
-  interest.set_filters({}, true);
-  CHECK(interest.wants("a"));
-}
-
 }  // namespace
 
 }  // namespace interest_test

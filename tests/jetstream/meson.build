@@ -49,6 +49,7 @@ if not only_threads
     'js_clock_test.cc',
     'message_ttl_test.cc',
     'pace_test.cc',
+    'filter_index_test.cc',
     'pattern_set_test.cc',
     'progress_test.cc',
     'pub_ack_test.cc',

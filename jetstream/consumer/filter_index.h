@@ -1,0 +1,83 @@
+// FilterIndex: finds the consumers whose filters may match a subject, without asking all of them. A stream can have one
+// consumer for each of many thousand devices.
+//
+// A filter is found by the hash of its literal tokens. A search costs one lookup for each arrangement of wildcards that is in
+// use, and those are few.
+//
+// No I/O. One thread.
+#pragma once
+#include <algorithm>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string_view>
+#include <unordered_map>
+
+#include "protocol/subject.h"
+
+namespace pipit::js {
+
+template <class Owner>
+class FilterIndex {
+ public:
+  // `filter` is a valid subject, with or without wildcards.
+  void add(std::string_view filter, Owner* owner) {
+    const Key key = key_of(filter);
+    ++shapes_[key.shape];
+    owners_.emplace(key.hash, owner);
+  }
+  // Requires: add() was called with the same arguments.
+  void remove(std::string_view filter, Owner* owner) {
+    const Key key = key_of(filter);
+    if (--shapes_[key.shape] == 0) shapes_.erase(key.shape);
+    const auto [first, last] = owners_.equal_range(key.hash);
+    owners_.erase(
+        std::find_if(first, last, [owner](const auto& each) { return each.second == owner; }));
+  }
+
+  // Calls `visit(Owner&)` until it returns true, and returns whether it did. Every owner of a filter that matches is visited.
+  // Others may be, too, and an owner may be visited twice. `visit` must not change the index.
+  template <class Visit>
+  bool find(std::string_view subject, const Visit& visit) const {
+    proto::Tokens tokens;
+    if (shapes_.empty() || !tokens.split(subject)) return false;
+    for (const auto& [shape, filters] : shapes_) {
+      // equal_range() would walk through all owners of a filter before the first one is visited.
+      const uint64_t hash = hash_of(tokens, shape);
+      const size_t bucket = owners_.bucket(hash);
+      for (auto at = owners_.begin(bucket); at != owners_.end(bucket); ++at)
+        if (at->first == hash && visit(*at->second)) return true;
+    }
+    return false;
+  }
+
+ private:
+  using Shape = uint64_t;  // a bit for each of the first 64 tokens that is no wildcard
+  static constexpr size_t kShapeTokens = 64;
+  struct Key {
+    Shape shape = 0;
+    uint64_t hash = 0;
+  };
+
+  static uint64_t hash_of(const proto::Tokens& tokens, Shape shape) {
+    constexpr uint64_t kOddFactor = 0x9e3779b97f4a7c15;
+    uint64_t hash = shape;
+    for (size_t i = 0; i < std::min(tokens.size(), kShapeTokens); ++i)
+      if ((shape >> i & 1) != 0)
+        hash = hash * kOddFactor + std::hash<std::string_view>()(tokens[i]);
+    return hash;
+  }
+  static Key key_of(std::string_view filter) {
+    proto::Tokens tokens;
+    (void)tokens.split(filter);
+    Shape shape = 0;
+    for (size_t i = 0; i < std::min(tokens.size(), kShapeTokens); ++i)
+      if (tokens[i] != "*" && tokens[i] != ">") shape |= Shape{1} << i;
+    return {shape, hash_of(tokens, shape)};
+  }
+
+  std::map<Shape, size_t> shapes_;  // and how many filters have each
+  std::unordered_multimap<uint64_t, Owner*> owners_;
+};
+
+}  // namespace pipit::js
