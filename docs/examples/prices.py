@@ -3,8 +3,8 @@
 
     python3 docs/examples/prices.py [--port 8000] [--broker build/release/pipit]
 
-Open as many tabs as you like. One that is slow, or on a slow line, shows the newest prices: the broker drops older
-ones (`slow_consumer` in prices.conf).
+Open as many tabs as you like: only those in view read and draw. One that is slow, or on a slow line, shows the newest
+prices: the broker drops older ones (`slow_consumer` in prices.conf).
 """
 import argparse
 import contextlib

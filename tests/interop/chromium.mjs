@@ -32,9 +32,10 @@ export class Chromium {
   }
 
   // In a window of its own, which is the one that the other calls are about. Returns what show() takes.
-  // The script `first` runs before those of the page.
-  async open(url, { first } = {}) {
-    const { targetId } = await this.#call("Target.createTarget", { url: "about:blank", newWindow: true });
+  // The script `first` runs before those of the page. `behind`: in a hidden tab of the latest window instead.
+  async open(url, { first, behind = false } = {}) {
+    const { targetId } = await this.#call("Target.createTarget",
+                                          { url: "about:blank", newWindow: !behind, background: behind });
     const { sessionId } = await this.#call("Target.attachToTarget", { targetId, flatten: true });
     this.#session = sessionId;
     await this.#call("Page.enable");
@@ -54,6 +55,20 @@ export class Chromium {
   // Goes back to the window of an earlier page.
   show(page) {
     this.#session = page;
+  }
+
+  // As a person who clicks on the tab.
+  async bringToFront() {
+    await this.#call("Page.bringToFront");
+  }
+
+  // CPU time so far: of all processes of the browser, and of the tasks of the page.
+  async seconds() {
+    await this.#call("Performance.enable", { timeDomain: "threadTicks" });
+    const { metrics } = await this.#call("Performance.getMetrics");
+    const { processInfo } = await this.#call("SystemInfo.getProcessInfo", {}, undefined, null);
+    return { browser: processInfo.reduce((sum, { cpuTime }) => sum + cpuTime, 0),
+             page: metrics.find(({ name }) => name === "TaskDuration").value };
   }
 
   // The value of a JavaScript expression in the page; what it promises is waited for.
@@ -144,10 +159,10 @@ export class Chromium {
     return new Promise(() => {});  // its end is told by #exit
   }
 
-  #call(method, params = {}, limitMs) {
+  #call(method, params = {}, limitMs, session = this.#session) {
     const id = ++this.#lastId;
     const answer = new Promise((resolve, reject) => this.#calls.set(id, { resolve, reject }));
-    this.#socket.send(JSON.stringify({ id, method, params, sessionId: this.#session }));
+    this.#socket.send(JSON.stringify({ id, method, params, sessionId: session ?? undefined }));
     return within(answer, method, limitMs);
   }
 

@@ -3,6 +3,7 @@
 //
 //   node --test-reporter=tap examples.test.mjs [reactors [tabs of the dashboard [further readers of it]]]
 //
+// With a number of tabs it also prints what they cost, and how old their prices are.
 // With PICTURES=folder it leaves there what the pages look like.
 import * as transport from "@nats-io/transport-node";
 import { deepEqual, equal, match, ok } from "node:assert/strict";
@@ -28,7 +29,9 @@ const broker = await Broker.start({ reactors: Number(process.argv[2] ?? 1), jets
 const connection = await transport.connect({
   servers: broker.url, maxReconnectAttempts: -1, reconnectTimeWait: 20,
 });
-const chromium = await Chromium.start();
+const [tabCount, readerCount] = [Number(process.argv[3] ?? 3), Number(process.argv[4] ?? 4)];
+// Many tabs share processes, as in a browser that is short of memory.
+const chromium = await Chromium.start(tabCount > 10 ? ["--renderer-process-limit=8"] : []);
 after(async () => {
   await chromium.close();
   await connection.close();
@@ -38,7 +41,7 @@ after(async () => {
 let mailbox;  // Ben's page
 
 // The pages give the broker five seconds for an answer, which an overloaded machine may exceed.
-const open = (url) => chromium.open(url, { first: `addEventListener("DOMContentLoaded", () => {
+const open = (url, options) => chromium.open(url, { ...options, first: `addEventListener("DOMContentLoaded", () => {
   if (typeof nats === "object") nats.limitMs = 60_000;
 })` });
 
@@ -338,23 +341,40 @@ class PriceReader {
   }
 }
 
-test("prices.py: every tab and reader ends with the newest prices, also those that stood still", async () => {
-  const [tabCount, readerCount] = [Number(process.argv[3] ?? 2), Number(process.argv[4] ?? 4)];
+// Runs `work` with prices.py, its page, and lists for the tabs and readers that have to be closed.
+async function withPrices(work) {
   const script = fileURLToPath(new URL("../../docs/examples/prices.py", import.meta.url));
   const program = spawn("python3", [script, "--port", "0", "--broker", process.env.PIPIT_SERVER],
                         { stdio: ["ignore", "pipe", "inherit"] });
   const exit = once(program, "close");
   const tabs = [], readers = [];
   let waits = true;
+  const comesAbout = (what, probe) => within((async () => { while (waits && !await probe()) await sleep(50); })(), what);
   try {
     const [line] = await within(once(createInterface({ input: program.stdout }), "line"), "start of prices.py");
-    const page = line.split(" ")[0];
-    while (tabs.length < tabCount) {
+    await work({ program, page: line.split(" ")[0], tabs, readers, comesAbout });
+  } finally {
+    waits = false;
+    for (const { socket } of readers) socket.terminate();
+    program.kill("SIGTERM");
+    program.kill("SIGCONT");
+    equal((await within(exit, "end of prices.py"))[0], 0);
+    for (const tab of tabs) {
+      chromium.show(tab);
+      await chromium.evaluate(`setTimeout(() => { location.href = "about:blank"; }), 0`);
+    }
+  }
+}
+const kAllDrawn = "[...shares.values()].every(({ price, drawn }) => price > 0 && drawn > 0)";
+
+test("prices.py: every window and reader ends with the newest prices, also those that stood still", () =>
+  withPrices(async ({ program, page, tabs, readers, comesAbout }) => {
+    while (tabs.length < 2) {
       tabs.push(await open(page));
-      await comesTrue("[...shares.values()].every(({ price }) => price > 0)");
+      await comesTrue(kAllDrawn);
       if (tabs.length === 1) await look("prices");
     }
-    // This tab is too slow, until the broker has dropped prices for it.
+    // This window is too slow, until the broker has dropped prices for it.
     await chromium.evaluate(`(async () => {
       while (dropped() < 2000) {
         for (const end = performance.now() + 700; performance.now() < end;);
@@ -362,9 +382,8 @@ test("prices.py: every tab and reader ends with the newest prices, also those th
       }
     })()`);
     while (readers.length < readerCount) readers.push(await PriceReader.open(page));
-    const comesAbout = (what, probe) => within((async () => { while (waits && !await probe()) await sleep(50); })(), what);
     await comesAbout("a price of each share", () => readers.every((one) => Object.keys(one.prices()).length === 500));
-    // The market closes while a tab and a reader stand still.
+    // The market closes while a window and a reader stand still.
     readers.at(-1).socket.pause();
     await chromium.evaluate(`void setTimeout(() => { for (const end = performance.now() + 1000; performance.now() < end;); })`);
     await sleep(700);
@@ -379,18 +398,60 @@ test("prices.py: every tab and reader ends with the newest prices, also those th
       }
       return readers.every((one) => isDeepStrictEqual(one.prices(), newest));
     });
-  } finally {
-    waits = false;
-    for (const { socket } of readers) socket.terminate();
-    program.kill("SIGTERM");
-    program.kill("SIGCONT");
-    equal((await within(exit, "end of prices.py"))[0], 0);
-    for (const tab of tabs) {
-      chromium.show(tab);
-      await chromium.evaluate(`setTimeout(() => { location.href = "about:blank"; }), 0`);
+  }));
+
+// What the tab in view and its browser do in ten seconds.
+async function figuresOfPrices() {
+  await comesTrue("age() < 100");  // to open many tabs at once has kept the browser busy
+  const before = await chromium.seconds();
+  const { seconds, ages, updates } = await chromium.evaluate(`(async () => {
+    const ages = [], start = performance.now(), had = received;
+    while (performance.now() - start < 10_000) {
+      await new Promise(requestAnimationFrame);
+      ages.push(age());
     }
-  }
-});
+    return { seconds: (performance.now() - start) / 1000, ages: ages.sort((a, b) => a - b), updates: received - had };
+  })()`);
+  const now = await chromium.seconds(), percent = (name) => (100 * (now[name] - before[name]) / seconds).toFixed();
+  return `${(ages.length / seconds).toFixed()} frames and ${(updates / seconds).toFixed()} updates a second; the newest ` +
+         `price is ${ages[ages.length >> 1].toFixed()} ms old (median), ${ages.at(-1).toFixed()} ms at most; ` +
+         `the tab takes ${percent("page")} % of a core, the whole browser ${percent("browser")} %`;
+}
+
+test("prices.py: of many tabs only the one in view reads, and each shows new prices when its turn comes", (t) =>
+  withPrices(async ({ page, tabs, comesAbout }) => {
+    const measure = async (what) => { if (process.argv[3]) t.diagnostic(`${what}: ${await figuresOfPrices()}`); };
+    tabs.push(await open(page));
+    await comesTrue(kAllDrawn);
+    await measure("1 tab");
+    while (tabs.length < tabCount) tabs.push(await open(page, { behind: true }));
+    for (const tab of tabs.slice(1)) {
+      chromium.show(tab);
+      await comesAbout("a hidden tab with a connection", () => chromium.evaluate("document.hidden && nats.connected"));
+    }
+    chromium.show(tabs[0]);
+    await measure(`${tabCount} tabs`);
+    const delays = [];
+    let left = tabs[0];
+    for (const tab of tabs.slice(1).slice(-5).concat(tabs[0])) {
+      if (tab === left) break;
+      const start = performance.now();
+      chromium.show(tab);
+      await chromium.bringToFront();
+      await comesAbout("new prices in the tab in view", () => chromium.evaluate(kAllDrawn));
+      delays.push(performance.now() - start);
+      chromium.show(left);
+      await comesAbout("a hidden tab without a picture", () => chromium.evaluate(`element("shares").width === 0`));
+      left = tab;
+    }
+    delays.sort((a, b) => a - b);
+    if (process.argv[3] > 1) t.diagnostic(`a click on a tab shows 500 new prices after ${delays[delays.length >> 1].toFixed()} ms (median)`);
+    for (const tab of tabs.slice(1)) {
+      chromium.show(tab);
+      await chromium.evaluate("nats.flush()");
+      ok(await chromium.evaluate("[...shares.values()].every(({ price }) => price === undefined)"), "a hidden tab reads");
+    }
+  }));
 
 test("fleet.py: what a van measures without a line arrives later, once and in order", async () => {
   const script = fileURLToPath(new URL("../../docs/examples/fleet/fleet.py", import.meta.url));

@@ -47,7 +47,7 @@ if node.found()
   test('interop command_line', node, args: ['--test-reporter=tap', files('command_line.test.mjs'), '4'],
     env: interop_env, depends: pipit, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 200)
   test('interop examples', node, args: ['--test-reporter=tap', files('examples.test.mjs'), '4'],
-    env: interop_env, depends: pipit, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 200)
+    env: interop_env, depends: pipit, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 400)
   test('interop events', node, args: ['--test-reporter=tap', files('events.test.mjs')], env: interop_env, depends: pipit,
     suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 200)
   test('interop page', node, args: ['--test-reporter=tap', files('page.test.mjs')],
