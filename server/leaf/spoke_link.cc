@@ -266,25 +266,21 @@ void SpokeLink::welcome(const LoginGrant& grant) {
        options.leafnodes.isolate || connect_.isolate);
 }
 
-// The connection before may still stand when a leaf node comes back. Another server of the same name may not.
+// The connection before may still stand when a leaf node comes back, also as a new process with another id. So the newer
+// one wins.
 void SpokeLink::settle_twin(const LeafDirectory::Leaf& joining) {
   const std::optional<LeafDirectory::Leaf> twin = broker_.leaves.twin_of(joining);
   if (!twin) return;
-  const bool same = twin->server_id == joining.server_id;
-  if (!same)
+  if (twin->server_id != joining.server_id)
     say(LogLevel::warning,
-        "two leaf nodes are called " + proto::quoted(joining.server_name) + " (" + twin->server_id +
-            " and " + joining.server_id +
-            "): they do not hear of each other until one has another server_name");
+        "two leaf nodes are called " + proto::quoted(joining.server_name) + ": " +
+            joining.server_id + " replaces " + twin->server_id +
+            ". If both run, they replace each other until one has another server_name");
+  broker_.leaves.leave(twin->link);
   Reactor& home = *broker_.reactors[twin->link.reactor];
-  if (same) broker_.leaves.leave(twin->link);
-  home.mailbox().post([&home, link = twin->link, same] {
-    auto* const old = static_cast<LeafLink*>(home.find(link));
-    if (old == nullptr) return;
-    if (same)
+  home.mailbox().post([&home, link = twin->link] {
+    if (auto* const old = static_cast<LeafLink*>(home.find(link)))
       old->fail(kDuplicateLeaf, CloseReason::client_closed);
-    else
-      old->prove_alive();
   });
 }
 

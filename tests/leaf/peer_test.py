@@ -176,16 +176,16 @@ def test_a_second_connection():
 
 
 def test_two_servers_of_one_name():
-    """Both serve, as long as both are alive."""
-    with (
-        peer("same", remote_account="A", server_id="N1") as one,
-        peer("same", remote_account="A", server_id="N2") as two,
-    ):
+    """Each replaces the other, and the log names both."""
+    with peer("same", remote_account="A", server_id="N1") as one:
         one.joined()
-        two.joined()
-        WORLD["hub"].wait_log('two leaf nodes are called "same"')
-        for each in (one, two):
-            each.flush()
+        with peer("same", remote_account="A", server_id="N2") as two:
+            two.joined()
+            equal(one.ends()[-1], "-ERR 'Duplicate Remote LeafNode Connection'")
+            WORLD["hub"].wait_log('two leaf nodes are called "same": N2 replaces N1')
+            with peer("same", remote_account="A", server_id="N1") as again:
+                again.joined()
+                equal(two.ends()[-1], "-ERR 'Duplicate Remote LeafNode Connection'")
 
 
 def test_one_cluster():
@@ -261,6 +261,26 @@ def test_half_a_message():
         other.joined()
         one.send("LMSG a 100\r\nabc")
         other.flush()
+
+
+def test_many_busy_links():
+    """Their messages wait for more, and still come whole and in order, before a request that follows them."""
+    count, rounds = 30, 40
+    with contextlib.ExitStack() as stack:
+        hub = stack.enter_context(pipit_hub(', ping_interval: "10m"'))
+        peers = [stack.enter_context(contextlib.closing(Peer(leaf_port(hub), f"busy{n}"))) for n in range(count)]
+        for number, each in enumerate(peers):
+            each.joined().send(f"LS+ busy.{number}")
+            each.flush()
+        client = stack.enter_context(NatsClient(hub.port()))
+        for last_reply in ("", "answer"):
+            replies = [""] * (rounds - 1) + [last_reply]
+            for turn, reply in enumerate(replies):
+                client.send(b"".join(client.frame(f"busy.{n}", b"%03d" % turn, reply=reply) for n in range(count)))
+                client.flush()
+            for number, each in enumerate(peers):
+                for turn, reply in enumerate(replies):
+                    equal([each.message().split(), each.payload(3)], [f"LMSG busy.{number} {reply} 3".split(), b"%03d" % turn])
 
 
 def main():
