@@ -21,6 +21,10 @@ const HubStreams::Stream* HubStreams::listed(std::string_view subject) const {
   return nullptr;
 }
 
+bool HubStreams::lists_other_than(std::string_view name) const {
+  return std::ranges::any_of(list_, [name](const auto& each) { return each.first.name != name; });
+}
+
 uint32_t HubStreams::number_of(const std::string& subject) const {
   if (names_.size() <= 1) return 0;
   if (const Stream* const stream = listed(subject))

@@ -25,6 +25,8 @@ class HubStreams {
   void set(std::vector<Stream> list);
   // Null: the list has none for it. Valid until set().
   const Stream* listed(std::string_view subject) const;
+  // Whether the list has a stream of another name.
+  bool lists_other_than(std::string_view name) const;
   // A small number for each stream, which stays. Subjects that are not known count for the first one.
   uint32_t number_of(const std::string& subject) const;
   uint32_t number_by_name(std::string_view name);

@@ -211,7 +211,7 @@ void Outbox::begin_reading() {
     pulled_ = listen(pull_inbox_, &Outbox::on_pulled);
     if (!pulled_) return open_later("cannot subscribe");
     asked_ = 0;
-    if (aside_.empty() && !is_deaf_) set_fault({});
+    if (holds_nothing_back() && !is_deaf_) set_fault({});
     if (!std::exchange(rewinds_, false)) say(false, "ready");
     pump();
   });
@@ -328,7 +328,7 @@ void Outbox::look_at_stream() {
         const size_t ended = std::erase_if(aside_, [&](const auto& each) {
           return each.second.last_seq < stream.value().first_seq;
         });
-        if ((ended > 0 || stream.value().messages == 0) && aside_.empty() && !is_deaf_)
+        if ((ended > 0 || stream.value().messages == 0) && holds_nothing_back() && !is_deaf_)
           set_fault({});
       });
 }

@@ -104,15 +104,17 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   void pause(int64_t span_ns);
 
   // outbox_aside.cc
-  enum class Obstacle : uint8_t { none, deny_exports, no_right, nobody, no_answer };
+  enum class Obstacle : uint8_t { none, deny_exports, no_right, nobody, no_answer, full };
   Obstacle obstacle_of(const std::string& subject);
   bool waits_for(const std::string& subject, Obstacle obstacle);
   void set_aside(const std::string& subject, Obstacle obstacle, uint64_t seq);
+  bool pass_full_stream(const std::string& subject);
   bool leave_aside(const std::string& subject, uint64_t seq);
   void drop(Entry& entry);
   bool may_return(const std::string& subject, int64_t not_before_ns);
   void look_at_aside(size_t most);
   void rewind();
+  bool holds_nothing_back() const { return aside_.empty() && full_.empty(); }
 
   // outbox_lookup.cc
   void look_up();
@@ -179,6 +181,9 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   bool rewinds_ = false;              // one of them can pass: reading begins again when nothing is on its way
   int64_t stuck_ns_ = 0;              // since when the next message has no subscriber at the hub; 0: it has
   int64_t unanswered_pause_ns_ = 0;   // the last one of a subject without answers
+  // Streams of the hub that have no room, and when each is tried again. Their subjects are set aside until rewind().
+  std::map<std::string, int64_t> full_;
+  int64_t full_ns_ = 0, full_pause_ns_ = 0;  // when the last one was found, and its pause
 
   // A lookup:
   bool looks_ = false;

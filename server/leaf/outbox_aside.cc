@@ -2,6 +2,7 @@
 // the window, so any number of them holds up no other subject. When one can pass again, the stream is read from its start.
 #include <algorithm>
 #include <string>
+#include <utility>
 
 #include "server/broker/reactor.h"
 #include "server/leaf/hub_link.h"
@@ -14,12 +15,17 @@ namespace {
 constexpr int64_t kElectionNs = 15 * kNsPerSecond, kNewStreamNs = 2 * kNsPerSecond;
 // Each attempt with a subject that no stream answers holds up the others, and reaches the hub's subscribers again.
 constexpr int64_t kFirstSilenceNs = 5 * kNsPerSecond, kLongestSilenceNs = 600 * kNsPerSecond;
+// Each attempt with a full stream reads all its waiting messages again, while those of the other streams wait.
+constexpr int64_t kFirstFullNs = 2 * kNsPerSecond, kLongestFullNs = 60 * kNsPerSecond;
 constexpr int64_t kListEveryNs = 5 * kNsPerSecond;
 
 }  // namespace
 
 Outbox::Obstacle Outbox::obstacle_of(const std::string& subject) {
   if (!deny_exports_.empty() && deny_exports_.find(subject, false)) return Obstacle::deny_exports;
+  if (const auto* const stream = full_.empty() ? nullptr : streams_.listed(subject);
+      stream != nullptr && full_.contains(stream->name))
+    return Obstacle::full;
   switch (link_->reach(subject)) {
     case LeafLink::Reach::denied:
       return Obstacle::no_right;
@@ -56,8 +62,21 @@ void Outbox::set_aside(const std::string& subject, Obstacle obstacle, uint64_t s
     set_fault("deny_exports of the remote does not allow to send " + subject, "DENIED");
   else if (obstacle == Obstacle::no_right)
     set_fault("the hub does not allow to publish to " + subject, "DENIED");
-  else
+  else if (obstacle != Obstacle::full)
     set_fault("the hub has no stream for the subject " + subject, "NO_STREAM");
+}
+
+// The stream for `subject` has no room. True: its subjects are set aside as their messages come up, so that other streams get
+// theirs. False: no other stream is known, so all messages may as well wait.
+bool Outbox::pass_full_stream(const std::string& subject) {
+  const HubStreams::Stream* const stream = streams_.listed(subject);
+  if (stream == nullptr || !streams_.lists_other_than(stream->name)) return false;
+  if (full_.contains(stream->name)) return true;
+  const int64_t now = home_.now_ns();
+  if (now - std::exchange(full_ns_, now) > 2 * kLongestFullNs) full_pause_ns_ = 0;
+  full_pause_ns_ = std::clamp(2 * full_pause_ns_, kFirstFullNs, kLongestFullNs);
+  full_[stream->name] = now + full_pause_ns_;
+  return true;
 }
 
 // True: its subject is set aside, so the message `seq` stays in the stream.
@@ -81,8 +100,10 @@ bool Outbox::may_return(const std::string& subject, int64_t not_before_ns) {
 
 // Looks at up to `most` subjects, and goes on behind them the next time.
 void Outbox::look_at_aside(size_t most) {
-  if (aside_.empty() || rewinds_) return;
   const int64_t now = home_.now_ns();
+  if (std::ranges::any_of(full_, [now](const auto& each) { return each.second <= now; }))
+    rewinds_ = true;
+  if (aside_.empty() || rewinds_) return;
   auto each = aside_.upper_bound(probed_);
   for (size_t left = std::min(most, aside_.size()); left > 0; --left, ++each) {
     if (each == aside_.end()) each = aside_.begin();
@@ -95,6 +116,7 @@ void Outbox::look_at_aside(size_t most) {
 }
 
 void Outbox::rewind() {
+  std::erase_if(full_, [this](const auto& each) { return each.second <= home_.now_ns(); });
   std::erase_if(
       aside_, [this](const auto& each) { return may_return(each.first, each.second.not_before_ns); });
   stuck_ns_ = 0;

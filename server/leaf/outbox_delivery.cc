@@ -224,7 +224,7 @@ void Outbox::on_stored(const OutboxWindow::Answer& answer) {
     size += taken.size();
     done(taken);
   }
-  if (!status_.fault.empty() && aside_.empty()) {
+  if (!status_.fault.empty() && holds_nothing_back()) {
     set_fault({});
     say(false, "the hub stores messages again");
   }
@@ -264,8 +264,10 @@ void Outbox::on_refusal(const OutboxWindow::Answer& answer, const Error& error) 
   if (error.code != Errc::no_responders && error.api_code < 500 && !is_one_of(kNoRoom) &&
       !is_one_of(kNoLeader))
     return give_up(answer.seq, error.text);
+  const Entry* const entry = window_.find(answer.seq);
+  if (!is_one_of(kNoRoom) || entry == nullptr || !pass_full_stream(entry->message.subject))
+    pause(kPauseNs);
   window_.refused_now(answer);
-  pause(kPauseNs);
   set_fault("the hub cannot store messages now: " + error.text,
             is_one_of(kNoRoom) ? "HUB_FULL" : "");
 }

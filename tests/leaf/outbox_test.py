@@ -9,6 +9,7 @@ import base64
 import contextlib
 import json
 import signal
+import socket
 
 from tests.leaf.external_test import JETSTREAM, JETSTREAM_HUB, add_stream, api, numbers, stored, wait_messages
 from tests.leaf.joined import BY_THE_LINE, JOINED, PIPIT, alone, cases, leaf_port, meet, spoke_config
@@ -180,6 +181,21 @@ def test_operator_mode():
             wait_messages(there, "telemetry", 3)
 
 
+def test_a_resolver_that_is_away():
+    """The start waits for the accounts of all outboxes at once. With 2 s for each it would outlast the test."""
+    operator, system = Key("O", 1), Key("A", 2)
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        port = silent.getsockname()[1]
+        remotes = [f'{{ url: "nats://127.0.0.1:{port}", account: {Key("A", 3 + n).public}{OUTBOX} }}' for n in range(35)]
+        config = f"""
+        listen: "127.0.0.1:-1", leafnodes {{ remotes [ {", ".join(remotes)} ] }}
+        operator: {jwt("operator", operator, operator.public, {"system_account": system.public})}
+        resolver: URL(http://127.0.0.1:{port}/)
+        """
+        with ServerProcess(PIPIT, config=config + JETSTREAM.replace("DOMAIN", "edge")) as near:
+            near.ready()
+
+
 def test_a_subject_without_a_stream():
     """More of its messages wait than the outbox reads ahead. Others pass, and it keeps its order."""
     with edge(subjects=["telemetry.a"]) as (near, _, here, there, __):
@@ -330,6 +346,25 @@ def test_a_full_stream_at_the_hub():
         api(there, "STREAM.UPDATE.telemetry", {"name": "telemetry", "subjects": ["telemetry.>"]})
         wait_empty(here)
         equal(numbers(there, "telemetry"), list(range(100)))
+
+
+def test_a_full_stream_beside_another_one():
+    """More of its messages wait than the outbox reads ahead. The other stream gets its own, and both keep their order."""
+    subjects = ["telemetry.a", "telemetry.c"]
+    with edge(subjects=subjects, max_msgs=10, discard="new") as (near, _, here, there, line):
+        add_stream(there, "b", subjects=["telemetry.b"])
+        cut(near, line)
+        events = watch(near)
+        done = backlog(here, 0, 9000, subjects)
+        store(here, 0, 5, "telemetry.b")
+        line.heal()
+        wait_messages(there, "b", 5)
+        equal([event(events), numbers(there, "telemetry")], ["HUB_FULL", list(range(10))])
+        api(there, "STREAM.UPDATE.telemetry", {"name": "telemetry", "subjects": subjects})
+        done = backlog(here, done, 10, subjects)
+        wait_empty(here)
+        equal([numbers(there, "telemetry"), numbers(there, "b")], [list(range(done)), list(range(5))])
+        equal([state(near)["repeated"], state(near)["deleted"]], [0, 0])
 
 
 def test_two_hubs():

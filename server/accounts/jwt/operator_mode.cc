@@ -5,6 +5,7 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "server/accounts/import_rules.h"
 #include "server/accounts/jwt/claim_accounts.h"
@@ -36,14 +37,16 @@ Result<void> begin_operator_mode(Broker& broker) {
                            !a.service)
         .empty();
   });
-  // An outbox has its stream before the first client comes. A resolver that is away does not hold up the start for long.
+  // An outbox has its stream before the first client comes. A resolver that is away holds up the start once, and not for long.
+  std::vector<std::future<void>> answers;
   for (const LeafRemote& remote : broker.options.leafnodes.remotes) {
     if (remote.outbox.subjects.empty()) continue;
     const auto found = std::make_shared<std::promise<void>>();
-    const std::future<void> is_found = found->get_future();
+    answers.push_back(found->get_future());
     broker.claims->find(remote.account, [found](const auto&) { found->set_value(); });
-    is_found.wait_for(std::chrono::seconds(5));
   }
+  const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(5);
+  for (const std::future<void>& answer : answers) answer.wait_until(end);
   return {};
 }
 
