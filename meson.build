@@ -40,8 +40,8 @@ if get_option('unity') != 'off' and cxx.get_id() == 'gcc'
   add_project_arguments('-Wno-subobject-linkage', language: 'cpp')
 endif
 
-if get_option('optimization') == 's'
-  # Who builds for size does not want what nobody calls.
+if get_option('optimization') in ['s', '2', '3']
+  # What nobody calls is left out. It would take memory, too, because the kernel maps the pages around code that runs.
   add_project_arguments('-ffunction-sections', '-fdata-sections', language: 'cpp')
   add_project_link_arguments('-Wl,--gc-sections', language: 'cpp')
 endif
@@ -146,7 +146,12 @@ subdir('server/include')
 
 # Declared here so that it lands at <build folder>/pipit. One file: it has the library inside.
 if not meson.is_subproject()
+  # Packed relocations take 130 KB less of the file and of the memory. The loader knows them from glibc 2.36 on.
+  # Older versions of lld pass the check of the argument, and then warn.
+  packs = cxx.get_linker_id() == 'ld.bfd' and cxx.compiles('''#include <features.h>
+    static_assert(__GLIBC_PREREQ(2, 36));''', name: 'glibc is 2.36 or newer')
   pipit = executable('pipit', 'server/process/main.cc', dependencies: [server_without_tls, tls_of_broker],
+    link_args: packs ? cxx.get_supported_link_arguments('-Wl,-z,pack-relative-relocs') : [],
     override_options: seldom, install: true)
   man_page = files('docs/pipit.1')
   install_man(man_page)
