@@ -132,6 +132,7 @@ server_sources = typed_files + mqtt_files + files(
   'leaf/leaf_forward.cc',
   'leaf/leaf_link.cc',
   'leaf/leaf_rules.cc',
+  'leaf/leaf_send.cc',
   'leaf/request_info.cc',
   'threads/doorbell.cc',
   'threads/mailbox.cc',

@@ -29,6 +29,7 @@
 #include "server/client/inproc_clients.h"
 #include "server/crypto/identity.h"
 #include "server/leaf/interest_news.h"
+#include "server/leaf/link_pacer.h"
 #include "server/threads/mailbox.h"
 #include "transport/timer_heap.h"
 
@@ -188,6 +189,7 @@ class Reactor {
   ReadArea& read_area() { return read_area_; }
   Random& random() { return random_; }
   Gatherer& gatherer() { return gatherer_; }
+  LinkPacer& link_pacer() { return link_pacer_; }
   PublishVerdicts& verdicts() { return verdicts_; }
   ReactorCounters& counters() { return counters_; }
   proto::ConnectParser& connect_parser();
@@ -236,6 +238,7 @@ class Reactor {
   int64_t lame_duck_step_ns_ = 0;
   size_t lame_duck_batch_ = 1;
   Gatherer gatherer_;
+  LinkPacer link_pacer_;
 };
 
 }  // namespace pipit

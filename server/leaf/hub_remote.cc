@@ -33,11 +33,18 @@ LeafRemote as_announced(LeafRemote remote, const Outbox* outbox) {
 constexpr int64_t kSlowNs = 300 * kNsPerMs;
 constexpr std::chrono::seconds kLongOutage{60};
 
-// An outbox keeps its reactor when a reload changes the URLs. So the old one has stopped before the new one resets their
+// Remotes take the reactors in their order, as clients do. An edge often has one remote and one busy client, whose messages
+// then need no second thread.
+//
+// An outbox keeps its reactor when a reload changes the remotes. So the old one has stopped before the new one resets their
 // consumer, and takes no message that the new one would never get.
 Reactor& home_of(Broker& broker, const LeafRemote& remote, const Account& account) {
-  const std::string& name = remote.outbox.subjects.empty() ? remote.urls.front() : remote.outbox.stream;
-  return *broker.reactors[std::hash<std::string>()(name + account.name) % broker.reactors.size()];
+  const std::shared_ptr<const Settings> settings = broker.settings();
+  const std::vector<LeafRemote>& all = settings->options.leafnodes.remotes;
+  const size_t number = remote.outbox.subjects.empty()
+                            ? static_cast<size_t>(std::ranges::find(all, remote) - all.begin())
+                            : std::hash<std::string>()(remote.outbox.stream + account.name);
+  return *broker.reactors[number % broker.reactors.size()];
 }
 
 bool is_ip_address(const std::string& host) {

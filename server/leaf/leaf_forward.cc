@@ -64,7 +64,7 @@ void LeafLink::forward(const Outgoing& message) {
     ++traffic->out_msgs;
     traffic->out_bytes += headers.size() + message.bytes.size();
   }
-  reactor_.mark_dirty(*this);
+  flush_urgently();
 }
 
 }  // namespace pipit

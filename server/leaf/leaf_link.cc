@@ -21,14 +21,12 @@ namespace {
 constexpr size_t kMaxLeafLine = 64 * 1024;
 constexpr int64_t kFirstPingNs = kNsPerSecond;
 constexpr int64_t kLeafLingerNs = 100 * kNsPerMs;
-// Bytes pending after which a link is flushed within a turn.
-constexpr size_t kLeafEarlyFlush = 64 * 1024;
 // Bytes that the kernel may hold unsent. On a slow line a PONG would else wait behind megabytes there.
 constexpr size_t kLeafUnsent = 64 * 1024;
 constexpr std::string_view kAckReplies = "$JS.ACK.";
 constexpr size_t kAnnouncedPerTurn = 4096;
-// Within this time the other side has to answer a PING if another server has its name.
-constexpr int64_t kProofNs = 3 * kNsPerSecond;
+// For so long after a request of the other side, and after any other message of it, what is sent may be the answer.
+constexpr int64_t kLeafAnswerNs = kNsPerSecond, kLeafEchoNs = 10 * kNsPerMs;
 
 // Messages of a consumer travel under the subject to which it delivers. Their own one follows an '@' in the reply.
 // Gives `message` its own subject and reply back.
@@ -53,6 +51,7 @@ LeafLink::LeafLink(Reactor& reactor, uint32_t slot, uint64_t cid)
       ping_timer_(*this, &LeafLink::on_ping_timer),
       write_timer_(*this, &LeafLink::on_write_timer),
       announce_timer_(*this, &LeafLink::announce_more),
+      pace_timer_(*this, &LeafLink::on_pace_timer),
       last_read_ns_(reactor.now_ns()) {
   wants_.echo = false;
 }
@@ -62,6 +61,7 @@ LeafLink::~LeafLink() {
   reactor_.timers().cancel(ping_timer_);
   reactor_.timers().cancel(write_timer_);
   reactor_.timers().cancel(announce_timer_);
+  reactor_.timers().cancel(pace_timer_);
   outbound_.clear(reactor_.chunks());
   broker_.leaves.leave_cluster(cluster_of(cid_));
 }
@@ -154,184 +154,7 @@ void LeafLink::announce(std::string_view subject, std::string_view queue, uint64
   char* const begin = out.room(proto::interest_size(subject, queue), reactor_.chunks());
   const char* const end = proto::write_interest(begin, subject, queue, count);
   out.commit(static_cast<size_t>(end - begin));
-  reactor_.mark_dirty(*this);
-}
-
-// ---- What is sent.
-
-Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& message,
-                            const net::SlabRef& slab, uint64_t origin_cid) {
-  if (!passes_on(origin_cid, cid_)) return Delivered::no;
-  const SubscriptionRecord* const sub = wanted(ref, message.subject, origin_cid);
-  const std::string_view to = message.to.empty() ? message.subject : message.to;
-  if (sub == nullptr || !joined_ || !rules_->sends(to, reactor_.verdicts())) return Delivered::no;
-  const size_t size = message.header_size + message.body().size();
-  if (peer_.max_payload > 0 && size > static_cast<size_t>(peer_.max_payload)) [[unlikely]] {
-    say_too_large(message.subject, size);
-    return Delivered::no;
-  }
-  const auto max_pending = static_cast<size_t>(reactor_.settings().options.max_pending);
-  Delivered result = Delivered::yes;
-  if (outbound_.pending() + size > max_pending / 4 * 3) [[unlikely]] {
-    // What is gathered stays: it may be this very message, for another subscription.
-    if (!blocked_) flush_written();
-    result = judge(pending_bytes() + size);
-    if (result == Delivered::no) return result;
-  }
-  gather(message, slab);
-  if (const std::string_view queue = sub->queue(); !queue.empty()) {
-    if (!gathered_.groups.empty()) gathered_.groups += ' ';
-    gathered_.groups += queue;
-  }
-  return result;
-}
-
-void LeafLink::say_too_large(std::string_view subject, size_t size) {
-  if (dropped_++ < kRefusalsSaid)
-    say(LogLevel::warning, "a message of " + std::to_string(size) + " bytes on " +
-                               std::string(subject) + " is not sent: \"" + peer_.server_name +
-                               "\" takes up to " + std::to_string(peer_.max_payload));
-}
-
-void LeafLink::gather(const proto::Message& message, const net::SlabRef& slab) {
-  const bool same = gathered_.slab && gathered_.slab.get() == slab.get() &&
-                    gathered_.message.payload.data() == message.payload.data() &&
-                    gathered_.message.payload.size() == message.payload.size() &&
-                    gathered_.subject == message.subject;
-  if (same) return;
-  write_gathered();
-  if (message.reply.starts_with(ExpectedAnswers::kPrefix)) [[unlikely]]
-    announce_answers(message.reply);
-  gathered_.message = message;
-  gathered_.subject.assign(message.subject);
-  gathered_.to.assign(message.to.empty() ? message.subject : message.to);
-  gathered_.reply.assign(message.reply);
-  if (gathered_.to != gathered_.subject) gathered_.reply.append("@").append(message.subject);
-  gathered_.groups.clear();
-  gathered_.slab = slab.share();
-  reactor_.mark_dirty(*this);
-}
-
-void LeafLink::write_gathered() {
-  if (!gathered_.slab) return;
-  const net::SlabRef slab = std::move(gathered_.slab);
-  const proto::Message& m = gathered_.message;
-  const bool with_headers = m.header_size > 0 && peer_.headers;
-  const bool apart = with_headers && m.block_apart != nullptr;
-  const std::string_view payload = with_headers && !apart ? m.payload : m.body();
-  const size_t size = payload.size() + (apart ? m.header_size : 0);
-  char digits[20];
-  std::string_view size_text = m.size_text;
-  if (m.header_size > 0 && !with_headers)
-    size_text = {digits, static_cast<size_t>(proto::write_uint(digits, size) - digits)};
-  const std::string_view header_size_text = with_headers ? m.header_size_text : std::string_view();
-  const std::string& groups = gathered_.groups;
-  const size_t line =
-      proto::leaf_message_size(gathered_.to, gathered_.reply, groups, header_size_text, size_text);
-  ChunkPool& chunks = reactor_.chunks();
-  Outbound& out_to = outbound_.next();
-  const bool copy = out_to.better_copied(slab, size);
-  char* const begin = out_to.room(line + (copy ? size + 2 : 0), chunks);
-  char* out = proto::write_leaf_message(begin, gathered_.to, gathered_.reply, groups,
-                                        header_size_text, size_text);
-  if (copy) {
-    const auto put = [&out](std::string_view text) {
-      if (!text.empty()) std::memcpy(out, text.data(), text.size());
-      out += text.size();
-    };
-    if (apart) put(m.headers());
-    put(payload);
-    put(proto::kCrlf);
-    out_to.commit(static_cast<size_t>(out - begin));
-  } else {
-    out_to.commit(static_cast<size_t>(out - begin));
-    if (apart) out_to.slice(slab, m.headers(), chunks);
-    out_to.slice(slab, payload, chunks);
-    out_to.append(proto::kCrlf, chunks);
-  }
-  for (Traffic* const traffic : {&traffic_, &account_traffic()}) {
-    ++traffic->out_msgs;
-    traffic->out_bytes += size;
-  }
-  if (outbound_.pending() >= kLeafEarlyFlush && !blocked_) flush_written();
-}
-
-void LeafLink::send(std::string_view text) {
-  if (closing_) return;
-  write_gathered();
-  outbound_.next().append(text, reactor_.chunks());
-  reactor_.mark_dirty(*this);
-}
-
-void LeafLink::fail(std::string_view text, proto::CloseReason reason) {
-  if (closing_) return;
-  std::string line(proto::err_size(text), '\0');
-  line.resize(static_cast<size_t>(proto::write_err(line.data(), text) - line.data()));
-  send(line);
-  say(LogLevel::error, text);
-  why_ = text;
-  close(reason);
-}
-
-void LeafLink::flush() {
-  if (finished_) return;
-  write_gathered();
-  flush_written();
-}
-
-void LeafLink::flush_written() {
-  if (finished_ || outbound_.empty()) return;
-  reactor_.mailbox().publish();
-  has_written_ = true;
-  const bool was_blocked = std::exchange(blocked_, !outbound_.flush(*stream_, reactor_.chunks()));
-  // Only once: look_at_progress() would else miss what the other side takes between two messages.
-  if (blocked_ && !was_blocked) unsent_ = stream_->unsent_bytes();
-  watch_write();
-}
-
-// The other side has to take some bytes in time, not a whole message: that may need minutes on a slow line. max_pending
-// limits what waits.
-void LeafLink::watch_write() {
-  if (!blocked_) {
-    if (write_timer_.armed() && !closing_) reactor_.timers().cancel(write_timer_);
-    return;
-  }
-  if (!closing_ && !write_timer_.armed())
-    reactor_.timers().arm(write_timer_, reactor_.after(write_deadline_ns()));
-}
-
-int64_t LeafLink::write_deadline_ns() const {
-  const Options& options = reactor_.settings().options;
-  const int64_t own = options.leafnodes.write_deadline_ns;
-  return own > 0 ? own : options.write_deadline_ns;
-}
-
-// The kernel reports room only after some ten kilobytes.
-void LeafLink::look_at_progress() {
-  if (!blocked_) return;
-  const size_t unsent = stream_->unsent_bytes();
-  if (unsent < std::exchange(unsent_, unsent)) progress_ns_ = reactor_.now_ns();
-}
-
-void LeafLink::on_writable() {
-  reactor_.awake();
-  progress_ns_ = reactor_.now_ns();
-  blocked_ = false;
-  flush();
-  if (closing_ && outbound_.empty()) hang_up();
-}
-
-void LeafLink::on_write_timer() {
-  if (closing_) return hang_up();
-  look_at_progress();
-  if (const int64_t left = progress_ns_ + write_deadline_ns() - reactor_.now_ns(); left > 0)
-    return reactor_.timers().arm(write_timer_, reactor_.after(left));
-  why_ = proto::reason_text(proto::CloseReason::slow_consumer_deadline);
-  slow_consumer(proto::CloseReason::slow_consumer_deadline);
-}
-
-size_t LeafLink::pending_bytes() const {
-  return outbound_.pending() + (finished_ ? 0 : stream_->held_bytes());
+  flush_urgently();
 }
 
 // ---- What comes.
@@ -348,7 +171,6 @@ void LeafLink::on_read(size_t n) {
   if (n > 0) {
     last_read_ns_ = reactor_.now_ns();
     silent_pings_ = 0;
-    proving_ = false;
   }
   allow_stalls();
   process(bytes);
@@ -398,7 +220,7 @@ void LeafLink::handle(proto::LeafEvent event) {
       return on_interest(false);
     case LeafEvent::ping:
       outbound_.append_early(proto::kPong, reactor_.chunks());
-      return reactor_.mark_dirty(*this);
+      return flush_urgently();
     case LeafEvent::pong:
       return on_pong();
     case LeafEvent::info: {
@@ -438,6 +260,8 @@ void LeafLink::on_message() {
   proto::Message message = args.message;
   std::string_view to = message.subject;
   if (!joined_) return;
+  answers_until_ns_ = std::max(
+      answers_until_ns_, last_read_ns_ + (message.reply.empty() ? kLeafEchoNs : kLeafAnswerNs));
   if (!rules_->takes(to)) {
     if (rules_->enforced())
       fail(proto::err::publish_violation(to), proto::CloseReason::protocol_violation);
@@ -508,16 +332,8 @@ void LeafLink::on_pong() {
   then();
 }
 
-void LeafLink::prove_alive() {
-  if (closing_ || !joined_) return;
-  proving_ = true;
-  ping();
-  reactor_.timers().arm(ping_timer_, reactor_.after(kProofNs));
-}
-
 void LeafLink::on_ping_timer() {
   if (!joined_) return on_late();
-  if (proving_) return fail(kDuplicateLeaf, proto::CloseReason::stale_connection);
   const LeafnodeOptions& options = reactor_.settings().options.leafnodes;
   const int64_t now = reactor_.now_ns();
   // A PING waits behind what else is sent, so it is a sign of life that the other side takes that.
@@ -549,12 +365,13 @@ void LeafLink::on_close() {
   }
   joined_ = false;
   reactor_.timers().cancel(announce_timer_);
+  reactor_.timers().cancel(pace_timer_);
   reactor_.timers().cancel(ping_timer_);
   reactor_.timers().cancel(write_timer_);
   stream_->pause_reading();
   if (why_.empty()) why_ = proto::reason_text(reason_);
   if (!proto::flush_before_close(reason_)) {
-    gathered_.slab.reset();
+    gathered_ = {};
     outbound_.clear(reactor_.chunks());
   } else if (!blocked_) {
     flush();
@@ -569,7 +386,7 @@ void LeafLink::hang_up() {
   if (finished_) return;
   reactor_.timers().cancel(write_timer_);
   stream_->close(proto::websocket_close_code(reason_), proto::reason_text(reason_));
-  gathered_.slab.reset();
+  gathered_ = {};
   outbound_.clear(reactor_.chunks());
   finish();
   on_gone(why_);

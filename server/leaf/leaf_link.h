@@ -8,6 +8,9 @@
 // A message may match several subscriptions of a link. It is sent once, with the names of all queue groups that were
 // chosen for it: deliver() gathers them, and the line is written when the next message comes, or at flush().
 //
+// While many links of the reactor are busy, messages may wait for more (link_pacer.h). Requests, what may be an answer, and
+// lines of the protocol never do, and take along what has waited.
+//
 // HubLink adds the tasks of the side that has opened the connection, SpokeLink those of the side that has accepted it.
 #pragma once
 #include <deque>
@@ -49,8 +52,6 @@ class LeafLink : public Endpoint, protected net::StreamHandler, private Interest
   bool send_lame_duck() override { return false; }
   void on_settings(const Settings& before) override;
 
-  // Another server says that it is the one at the other end: closes the link, unless the other side answers a PING soon.
-  void prove_alive();
   // Sends `text` as -ERR, logs it and closes the link.
   void fail(std::string_view text, proto::CloseReason reason);
   // Whether the other side would receive a message that forward() sends with a literal subject.
@@ -107,10 +108,13 @@ class LeafLink : public Endpoint, protected net::StreamHandler, private Interest
   void on_end(int sys_errno, uint16_t code, std::string_view why) override;
 
  private:
-  // A message that is being delivered. Its bytes lie in `slab`.
+  // A message that is being delivered.
   struct Gathered {
-    proto::Message message;                  // without its names
-    std::string subject, to, reply, groups;  // `to`: under which it is sent
+    bool is_waiting = false;  // to be written
+    proto::Message message;   // as it is sent: `to` is set, and `reply` may end with the subject
+    std::string groups;
+    std::string subject, to, reply;  // of `message`, unless those lie in `slab`
+    // Has the bytes of `message`. It is kept until flush(), since the next message mostly lies in the same one.
     net::SlabRef slab;
   };
 
@@ -140,7 +144,10 @@ class LeafLink : public Endpoint, protected net::StreamHandler, private Interest
   void announce(std::string_view subject, std::string_view queue, uint64_t count);
   void say_too_large(std::string_view subject, size_t size);
   void gather(const proto::Message& message, const net::SlabRef& slab);
+  void copy_names();
   void write_gathered();
+  void flush_urgently();
+  bool waits_for_more();
   void flush_written();
   bool is_heard(std::string_view subject, std::string& groups);
   void watch_write();
@@ -152,6 +159,7 @@ class LeafLink : public Endpoint, protected net::StreamHandler, private Interest
   void announce_more();
   void on_ping_timer();
   void on_write_timer();
+  void on_pace_timer();
 
   static constexpr uint32_t kRefusalsSaid = 16;
 
@@ -169,17 +177,19 @@ class LeafLink : public Endpoint, protected net::StreamHandler, private Interest
   std::unique_ptr<router::MatchCache> forwarded_;  // of the same
   std::unique_ptr<const LeafRules> rules_;         // null: join() was not called
   std::string why_;                                // the reason for closing
-  MemberTimer<LeafLink> ping_timer_, write_timer_, announce_timer_;
+  MemberTimer<LeafLink> ping_timer_, write_timer_, announce_timer_, pace_timer_;
   int64_t last_read_ns_, last_ping_ns_ = 0;
   int64_t progress_ns_ = 0;    // when the other side last took bytes that had to wait
   size_t unsent_ = 0;          // ByteStream::unsent_bytes(), while the stream is blocked
   uint32_t silent_pings_ = 0;  // PINGs since the last sign of life
   uint64_t pings_ = 0, pongs_ = 0;
   std::deque<std::pair<uint64_t, std::function<void()>>> round_trips_;  // by the number of their PING
+  uint64_t paced_round_ = 0;       // see LinkPacer
+  int64_t answers_until_ns_ = 0;   // the other side may be waiting for an answer
+  bool is_urgent_ = false;         // something was added since the last write that must not wait
   bool has_written_ = false;  // since the last turn of `ping_timer_`
   bool admitted_ = true;
   bool joined_ = false;
-  bool proving_ = false;  // see prove_alive()
   bool blocked_ = false;  // the stream took less than all
 };
 

@@ -13,7 +13,11 @@ void keep_apis_apart(SubjectPermissions& rules) {
 
 LeafRules::LeafRules(SubjectPermissions sent, SubjectPermissions taken, bool enforced,
                      std::string inbox)
-    : allowed_(taken.allow), enforced_(enforced), inbox_(std::move(inbox)) {
+    : allowed_(taken.allow),
+      sends_ordinary_(allows_ordinary(sent)),
+      takes_ordinary_(allows_ordinary(taken)),
+      enforced_(enforced),
+      inbox_(std::move(inbox)) {
   // Each server keeps the sessions of its own MQTT clients.
   for (SubjectPermissions* const rules : {&sent, &taken}) rules->deny.emplace_back("$MQTT.>");
   Permissions rights;
@@ -22,6 +26,10 @@ LeafRules::LeafRules(SubjectPermissions sent, SubjectPermissions taken, bool enf
   rights.publish = taken;
   rights.subscribe.deny = std::move(taken.deny);
   taken_ = std::make_unique<const PermissionSet>(rights);
+}
+
+bool LeafRules::allows_ordinary(const SubjectPermissions& rules) {
+  return rules.allow.empty() && std::ranges::none_of(rules.deny, is_ordinary);
 }
 
 bool LeafRules::may_want(std::string_view pattern) const {

@@ -25,18 +25,23 @@ class LeafRules {
   bool enforced() const { return enforced_; }
   // Whether a message with this literal subject may pass to the other side. Asked for each message.
   bool sends(std::string_view subject, PublishVerdicts& verdicts) const {
-    return verdicts.allowed(*sent_, subject) || is_answer(subject);
+    return (sends_ordinary_ && is_ordinary(subject)) || verdicts.allowed(*sent_, subject) ||
+           is_answer(subject);
   }
   // Whether the other side may announce interest in `pattern`. Of wildcards only the messages are checked.
   bool may_want(std::string_view pattern) const;
   // Whether a message with this literal subject is accepted from the other side.
   bool takes(std::string_view subject) const {
-    return taken_->may_publish(subject) || is_answer(subject) || is_for_inbox(subject);
+    return (takes_ordinary_ && is_ordinary(subject)) || taken_->may_publish(subject) ||
+           is_answer(subject) || is_for_inbox(subject);
   }
   // Whether interest in `pattern` is announced. False if all subjects that it matches are denied.
   bool announces(std::string_view pattern) const;
 
  private:
+  // Most links only deny subjects that begin with '$', so other subjects need no search.
+  static bool is_ordinary(std::string_view subject) { return !subject.starts_with('$'); }
+  static bool allows_ordinary(const SubjectPermissions& rules);
   // Answers to requests that have crossed the border of an account.
   static bool is_answer(std::string_view subject) { return subject.starts_with("_R_."); }
   bool is_for_inbox(std::string_view subject) const {
@@ -45,6 +50,7 @@ class LeafRules {
 
   std::unique_ptr<const PermissionSet> sent_, taken_;
   std::vector<std::string> allowed_;  // `allow` of `taken`; empty: all subjects
+  bool sends_ordinary_, takes_ordinary_;  // all subjects of that kind
   bool enforced_;
   std::string inbox_;
 };

@@ -1,0 +1,237 @@
+// This part of LeafLink writes messages and lines, and sends them to the other side.
+#include <cstdint>
+#include <cstring>
+#include <string>
+#include <utility>
+
+#include "protocol/errors.h"
+#include "protocol/leaf/leaf_writer.h"
+#include "protocol/writer.h"
+#include "server/broker/broker.h"
+#include "server/broker/reactor.h"
+#include "server/leaf/leaf_link.h"
+#include "server/leaf/link_id.h"
+
+namespace pipit {
+namespace {
+
+// Bytes pending after which a link is flushed within a turn.
+constexpr size_t kLeafEarlyFlush = 64 * 1024;
+
+bool lies_in(const net::SlabRef& slab, std::string_view text) {
+  return reinterpret_cast<uintptr_t>(text.data()) - reinterpret_cast<uintptr_t>(slab.bytes()) <
+         slab.capacity();
+}
+
+}  // namespace
+
+Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& message,
+                            const net::SlabRef& slab, uint64_t origin_cid) {
+  if (!passes_on(origin_cid, cid_)) return Delivered::no;
+  const SubscriptionRecord* const sub = wanted(ref, message.subject, origin_cid);
+  const std::string_view to = message.to.empty() ? message.subject : message.to;
+  if (sub == nullptr || !joined_ || !rules_->sends(to, reactor_.verdicts())) return Delivered::no;
+  const size_t size = message.header_size + message.body().size();
+  if (peer_.max_payload > 0 && size > static_cast<size_t>(peer_.max_payload)) [[unlikely]] {
+    say_too_large(message.subject, size);
+    return Delivered::no;
+  }
+  const auto max_pending = static_cast<size_t>(reactor_.settings().options.max_pending);
+  Delivered result = Delivered::yes;
+  if (outbound_.pending() + size > max_pending / 4 * 3) [[unlikely]] {
+    // What is gathered stays: it may be this very message, for another subscription.
+    if (!blocked_) flush_written();
+    result = judge(pending_bytes() + size);
+    if (result == Delivered::no) return result;
+  }
+  gather(message, slab);
+  if (const std::string_view queue = sub->queue(); !queue.empty()) {
+    if (!gathered_.groups.empty()) gathered_.groups += ' ';
+    gathered_.groups += queue;
+  }
+  return result;
+}
+
+void LeafLink::say_too_large(std::string_view subject, size_t size) {
+  if (dropped_++ < kRefusalsSaid)
+    say(LogLevel::warning, "a message of " + std::to_string(size) + " bytes on " +
+                               std::string(subject) + " is not sent: \"" + peer_.server_name +
+                               "\" takes up to " + std::to_string(peer_.max_payload));
+}
+
+void LeafLink::gather(const proto::Message& message, const net::SlabRef& slab) {
+  proto::Message& kept = gathered_.message;
+  if (gathered_.is_waiting) {
+    if (kept.payload.data() == message.payload.data() && gathered_.slab.get() == slab.get() &&
+        kept.payload.size() == message.payload.size() && kept.subject == message.subject)
+      return;
+    write_gathered();
+  }
+  if (gathered_.slab.get() != slab.get()) gathered_.slab = slab.share();
+  gathered_.is_waiting = true;
+  kept = message;
+  if (message.to.empty()) kept.to = message.subject;
+  if (!message.to.empty() || !lies_in(slab, message.subject) ||
+      (!message.reply.empty() && !lies_in(slab, message.reply)))
+    copy_names();
+  // Inboxes begin with '_', unless a client has chosen another prefix.
+  is_urgent_ |= !message.reply.empty() || kept.to.starts_with('_');
+  if (message.reply.starts_with(ExpectedAnswers::kPrefix)) [[unlikely]]
+    announce_answers(message.reply);
+  reactor_.mark_dirty(*this);
+}
+
+void LeafLink::copy_names() {
+  proto::Message& kept = gathered_.message;
+  gathered_.reply.assign(kept.reply);
+  if (kept.to != kept.subject) gathered_.reply.append("@").append(kept.subject);
+  kept.reply = gathered_.reply;
+  kept.subject = gathered_.subject.assign(kept.subject);
+  kept.to = gathered_.to.assign(kept.to);
+}
+
+void LeafLink::write_gathered() {
+  if (!std::exchange(gathered_.is_waiting, false)) return;
+  const net::SlabRef& slab = gathered_.slab;
+  const proto::Message& m = gathered_.message;
+  const bool with_headers = m.header_size > 0 && peer_.headers;
+  const bool apart = with_headers && m.block_apart != nullptr;
+  const std::string_view payload = with_headers && !apart ? m.payload : m.body();
+  const size_t size = payload.size() + (apart ? m.header_size : 0);
+  char digits[20];
+  std::string_view size_text = m.size_text;
+  if (m.header_size > 0 && !with_headers)
+    size_text = {digits, static_cast<size_t>(proto::write_uint(digits, size) - digits)};
+  const std::string_view header_size_text = with_headers ? m.header_size_text : std::string_view();
+  const std::string& groups = gathered_.groups;
+  const size_t line = proto::leaf_message_size(m.to, m.reply, groups, header_size_text, size_text);
+  ChunkPool& chunks = reactor_.chunks();
+  Outbound& out_to = outbound_.next();
+  const bool copy = out_to.better_copied(slab, size);
+  char* const begin = out_to.room(line + (copy ? size + 2 : 0), chunks);
+  char* out = proto::write_leaf_message(begin, m.to, m.reply, groups, header_size_text, size_text);
+  if (copy) {
+    const auto put = [&out](std::string_view text) {
+      if (!text.empty()) std::memcpy(out, text.data(), text.size());
+      out += text.size();
+    };
+    if (apart) put(m.headers());
+    put(payload);
+    put(proto::kCrlf);
+    out_to.commit(static_cast<size_t>(out - begin));
+  } else {
+    out_to.commit(static_cast<size_t>(out - begin));
+    if (apart) out_to.slice(slab, m.headers(), chunks);
+    out_to.slice(slab, payload, chunks);
+    out_to.append(proto::kCrlf, chunks);
+  }
+  gathered_.groups.clear();
+  Traffic& total = account_traffic();
+  ++traffic_.out_msgs;
+  traffic_.out_bytes += size;
+  ++total.out_msgs;
+  total.out_bytes += size;
+  if (outbound_.pending() >= kLeafEarlyFlush && !blocked_) flush_written();
+}
+
+void LeafLink::send(std::string_view text) {
+  if (closing_) return;
+  write_gathered();
+  outbound_.next().append(text, reactor_.chunks());
+  flush_urgently();
+}
+
+void LeafLink::fail(std::string_view text, proto::CloseReason reason) {
+  if (closing_) return;
+  std::string line(proto::err_size(text), '\0');
+  line.resize(static_cast<size_t>(proto::write_err(line.data(), text) - line.data()));
+  send(line);
+  say(LogLevel::error, text);
+  why_ = text;
+  close(reason);
+}
+
+// At the end of this turn.
+void LeafLink::flush_urgently() {
+  is_urgent_ = true;
+  reactor_.mark_dirty(*this);
+}
+
+void LeafLink::flush() {
+  if (finished_) return;
+  write_gathered();
+  gathered_.slab.reset();
+  if (waits_for_more()) return;
+  is_urgent_ = false;
+  flush_written();
+}
+
+bool LeafLink::waits_for_more() {
+  const int64_t now = reactor_.now_ns();
+  if (is_urgent_ || closing_ || blocked_ || outbound_.empty() || now < answers_until_ns_)
+    return false;
+  const int64_t until_ns = reactor_.link_pacer().wait_until_ns(paced_round_, now);
+  if (until_ns != 0 && !pace_timer_.armed()) reactor_.timers().arm(pace_timer_, until_ns);
+  return until_ns != 0;
+}
+
+// After the messages of this turn, which then leave with the same write.
+void LeafLink::on_pace_timer() { reactor_.mark_dirty(*this); }
+
+void LeafLink::flush_written() {
+  if (finished_ || outbound_.empty()) return;
+  reactor_.mailbox().publish();
+  has_written_ = true;
+  const bool was_blocked = std::exchange(blocked_, !outbound_.flush(*stream_, reactor_.chunks()));
+  // Only once: look_at_progress() would else miss what the other side takes between two messages.
+  if (blocked_ && !was_blocked) unsent_ = stream_->unsent_bytes();
+  watch_write();
+}
+
+// The other side has to take some bytes in time, not a whole message: that may need minutes on a slow line. max_pending
+// limits what waits.
+void LeafLink::watch_write() {
+  if (!blocked_) {
+    if (write_timer_.armed() && !closing_) reactor_.timers().cancel(write_timer_);
+    return;
+  }
+  if (!closing_ && !write_timer_.armed())
+    reactor_.timers().arm(write_timer_, reactor_.after(write_deadline_ns()));
+}
+
+int64_t LeafLink::write_deadline_ns() const {
+  const Options& options = reactor_.settings().options;
+  const int64_t own = options.leafnodes.write_deadline_ns;
+  return own > 0 ? own : options.write_deadline_ns;
+}
+
+// The kernel reports room only after some ten kilobytes.
+void LeafLink::look_at_progress() {
+  if (!blocked_) return;
+  const size_t unsent = stream_->unsent_bytes();
+  if (unsent < std::exchange(unsent_, unsent)) progress_ns_ = reactor_.now_ns();
+}
+
+void LeafLink::on_writable() {
+  reactor_.awake();
+  progress_ns_ = reactor_.now_ns();
+  blocked_ = false;
+  is_urgent_ = true;
+  flush();
+  if (closing_ && outbound_.empty()) hang_up();
+}
+
+void LeafLink::on_write_timer() {
+  if (closing_) return hang_up();
+  look_at_progress();
+  if (const int64_t left = progress_ns_ + write_deadline_ns() - reactor_.now_ns(); left > 0)
+    return reactor_.timers().arm(write_timer_, reactor_.after(left));
+  why_ = proto::reason_text(proto::CloseReason::slow_consumer_deadline);
+  slow_consumer(proto::CloseReason::slow_consumer_deadline);
+}
+
+size_t LeafLink::pending_bytes() const {
+  return outbound_.pending() + (finished_ ? 0 : stream_->held_bytes());
+}
+
+}  // namespace pipit
