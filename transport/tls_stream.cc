@@ -5,6 +5,8 @@
 #include <cstring>
 #include <utility>
 
+#include "transport/free_text.h"
+
 namespace pipit::net {
 namespace {
 
@@ -347,7 +349,7 @@ bool TlsStream::Impl::flush_held() {
     if (sent == 0) return false;
     held_sent_ += sent;
   }
-  held_ = std::string();
+  free_text(held_);
   held_sent_ = 0;
   return true;
 }
@@ -440,13 +442,13 @@ void TlsStream::Impl::close(uint16_t code, std::string_view why) {
     send_below(goodbye);
   }
   flush_held();
-  held_ = std::string();
+  free_text(held_);
   held_sent_ = 0;
-  rest_ = std::string();
+  free_text(rest_);
   if (handshake_ != nullptr) {
     handshake_->stream = nullptr;
     // Who waits in line is not remembered there with all that it sent.
-    if (!working_ || !handshake_->place) handshake_->in = std::string();
+    if (!working_ || !handshake_->place) free_text(handshake_->in);
     handshake_.reset();
   }
   below_->close(code, why);

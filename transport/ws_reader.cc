@@ -4,6 +4,8 @@
 #include <cstring>
 #include <utility>
 
+#include "transport/free_text.h"
+
 namespace pipit::net {
 namespace {
 
@@ -99,7 +101,7 @@ void WsReader::detach() {
 void WsReader::fail(uint16_t code, std::string why) {
   if (end_) return;
   std::string goodbye = ws_close_payload(code, why);
-  end_ = End{code, std::move(why), std::move(goodbye), true};
+  end_ = std::make_unique<End>(End{code, std::move(why), std::move(goodbye), true});
 }
 
 void WsReader::read_head() {
@@ -211,7 +213,7 @@ void WsReader::control() {
   if (left_ > 0) return;
   lane_ = Lane::head;
   feed(bytes_of(control_));
-  control_ = std::string();
+  free_text(control_);
 }
 
 // Of any frame but control ones.
@@ -267,7 +269,7 @@ void WsReader::judge() {
     case WsSlowLane::Verdict::closed:
       // wslay takes half a code for none.
       if (head_.length == 1) return fail(1002, "close frame payload cannot be 1 byte");
-      end_ = End{slow_->code(), {}, answers.substr(2), false};
+      end_ = std::make_unique<End>(End{slow_->code(), {}, answers.substr(2), false});
       if (end_->goodbye.size() > 2) end_->why = end_->goodbye.substr(2);
       return;
     case WsSlowLane::Verdict::wrong: {

@@ -14,7 +14,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -59,7 +58,8 @@ class WsReader final : private WsSlowLane::Target {
   bool running() const { return running_; }
   // There is something to resume with.
   bool unfinished() const { return !backlog_.empty() || lane_ == Lane::unpack; }
-  const std::optional<End>& end() const { return end_; }
+  // Null: it has not ended.
+  const End* end() const { return end_.get(); }
 
  private:
   enum class Lane : uint8_t { head, plain, packed, slow, control, unpack };
@@ -123,7 +123,7 @@ class WsReader final : private WsSlowLane::Target {
   std::unique_ptr<WsInflater> inflater_;
   std::unique_ptr<WsSlowLane> slow_;
   std::string control_;  // the control frame being gathered
-  std::optional<End> end_;
+  std::unique_ptr<End> end_;
 };
 
 }  // namespace pipit::net

@@ -4,6 +4,7 @@
 #include <cstring>
 #include <utility>
 
+#include "transport/free_text.h"
 #include "transport/http_head.h"
 #include "transport/ws_frame.h"
 #include "transport/ws_reader.h"
@@ -36,8 +37,7 @@ class WsStream::Impl final : public StreamHandler {
  public:
   Impl(std::unique_ptr<ByteStream> below, Settings settings, OnOpen on_open)
       : below_(std::move(below)),
-        settings_(settings),
-        on_open_(std::move(on_open)),
+        handshake_(std::make_unique<Handshake>(Handshake{settings, std::move(on_open), {}})),
         writer_(*below_, settings.scratch->impl()),
         reader_(writer_, settings.scratch->impl()) {}
   ~Impl() override { drop_head(); }
@@ -68,6 +68,12 @@ class WsStream::Impl final : public StreamHandler {
  private:
   // plain: it is no WebSocket, and bytes pass as they are.
   enum class State : uint8_t { handshake, open, plain, ended, closed };
+  // What an open stream does not need.
+  struct Handshake {
+    Settings settings;
+    OnOpen on_open;
+    std::string head;  // of the request, what earlier reads brought of it
+  };
 
   void read_head(size_t n);
   void hold_head(std::string_view bytes);
@@ -76,16 +82,15 @@ class WsStream::Impl final : public StreamHandler {
   void open(const WsUpgrade& upgrade);
   void pass_on(const WsUpgrade& upgrade);
   void refuse(WsUpgrade upgrade);
+  void end_handshake(const WsUpgrade& upgrade);
   void after_reading();
   void read_below(bool on);
 
   std::unique_ptr<ByteStream> below_;
-  Settings settings_;
-  OnOpen on_open_;
+  std::unique_ptr<Handshake> handshake_;  // null once on_open was called
   StreamHandler* handler_ = nullptr;
   WsWriter writer_;
   WsReader reader_;
-  std::string head_;  // of the request, what earlier reads brought of it
   State state_ = State::handshake;
   bool paused_ = false;        // by the handler
   bool below_paused_ = false;  // by us
@@ -97,10 +102,11 @@ std::span<std::byte> WsStream::Impl::on_alloc() {
   if (state_ != State::handshake) return reader_.alloc();
   // Heads arrive whole as a rule: what is read lands in the loop's one buffer, behind what an
   // earlier read left, and costs this stream nothing.
-  std::string& request = settings_.scratch->impl().request;
+  std::string& request = handshake_->settings.scratch->impl().request;
   request.resize(kMaxHttpHead);
-  std::memcpy(request.data(), head_.data(), head_.size());
-  return {reinterpret_cast<std::byte*>(request.data()) + head_.size(), kMaxHttpHead - head_.size()};
+  std::memcpy(request.data(), handshake_->head.data(), handshake_->head.size());
+  return {reinterpret_cast<std::byte*>(request.data()) + handshake_->head.size(),
+          kMaxHttpHead - handshake_->head.size()};
 }
 
 void WsStream::Impl::on_read(size_t n) {
@@ -112,14 +118,15 @@ void WsStream::Impl::on_read(size_t n) {
 
 void WsStream::Impl::read_head(size_t n) {
   if (n == 0) return;
-  const std::string_view bytes(settings_.scratch->impl().request.data(), head_.size() + n);
+  const std::string_view bytes(handshake_->settings.scratch->impl().request.data(),
+                               handshake_->head.size() + n);
   if (bytes.size() > kEagerHead && bytes.size() < kMaxHttpHead &&
-      bytes.find('\n', head_.size()) == std::string_view::npos)
+      bytes.find('\n', handshake_->head.size()) == std::string_view::npos)
     return hold_head(bytes);
   HttpHead head;
   size_t size = 0;
   WsUpgrade upgrade;
-  const bool http_api = settings_.rules->http_api;
+  const bool http_api = handshake_->settings.rules->http_api;
   HttpParse parsed =
       parse_http_head(bytes, head, size, http_api ? HttpBody::allowed : HttpBody::none);
   const bool http =
@@ -129,8 +136,8 @@ void WsStream::Impl::read_head(size_t n) {
     case HttpParse::need_more:
       return hold_head(bytes);
     case HttpParse::done:
-      upgrade = http ? http_request(head, *settings_.rules)
-                     : ws_handshake(head, bytes.substr(size), *settings_.rules);
+      upgrade = http ? http_request(head, *handshake_->settings.rules)
+                     : ws_handshake(head, bytes.substr(size), *handshake_->settings.rules);
       if (http) upgrade.request = bytes;
       if (upgrade.accepted && !handler_->admits(upgrade))
         upgrade = ws_refusal("429 Too Many Requests", "");
@@ -151,23 +158,24 @@ void WsStream::Impl::read_head(size_t n) {
 
 // Until the next read brings more of it.
 void WsStream::Impl::hold_head(std::string_view bytes) {
-  WsScratch::Impl& scratch = settings_.scratch->impl();
-  const size_t more = bytes.size() - head_.size();
+  WsScratch::Impl& scratch = handshake_->settings.scratch->impl();
+  const size_t more = bytes.size() - handshake_->head.size();
   if (bytes.size() <= WsScratch::Impl::kShortHead) {
-    head_ = std::string(bytes);  // and no byte more
+    handshake_->head = std::string(bytes);  // and no byte more
     return;
   }
-  const size_t held = head_.size() > WsScratch::Impl::kShortHead ? more : bytes.size();
+  const size_t held = handshake_->head.size() > WsScratch::Impl::kShortHead ? more : bytes.size();
   if (scratch.long_heads + held > WsScratch::Impl::kLongHeads)
     return refuse("503 Service Unavailable", "too many large HTTP request heads at a time");
   scratch.long_heads += held;
-  head_.append(bytes.substr(head_.size()));
+  handshake_->head.append(bytes.substr(handshake_->head.size()));
 }
 
 void WsStream::Impl::drop_head() {
-  if (head_.size() > WsScratch::Impl::kShortHead)
-    settings_.scratch->impl().long_heads -= head_.size();
-  head_ = std::string();
+  if (!handshake_) return;
+  if (handshake_->head.size() > WsScratch::Impl::kShortHead)
+    handshake_->settings.scratch->impl().long_heads -= handshake_->head.size();
+  free_text(handshake_->head);
 }
 
 void WsStream::Impl::refuse(std::string_view status, const char* reason) {
@@ -182,10 +190,11 @@ void WsStream::Impl::open(const WsUpgrade& upgrade) {
   state_ = State::open;
   writer_.set_rules(
       {upgrade.compression, upgrade.server_max_window_bits, upgrade.browser, upgrade.safari});
-  reader_.open(handler_, {settings_.fast_lane, upgrade.compression, upgrade.no_masking,
-                          settings_.max_message, settings_.untrusted_max});
+  const Settings& settings = handshake_->settings;
+  reader_.open(handler_, {settings.fast_lane, upgrade.compression, upgrade.no_masking,
+                          settings.max_message, settings.untrusted_max});
   writer_.write_raw(upgrade.response);
-  std::exchange(on_open_, nullptr)(upgrade);
+  end_handshake(upgrade);
   if (state_ != State::open) return;
   if (paused_) read_below(false);
   if (writer_.held_bytes() == 0 && std::exchange(starved_, false)) handler_->on_writable();
@@ -193,7 +202,7 @@ void WsStream::Impl::open(const WsUpgrade& upgrade) {
 
 void WsStream::Impl::pass_on(const WsUpgrade& upgrade) {
   state_ = State::plain;
-  std::exchange(on_open_, nullptr)(upgrade);
+  end_handshake(upgrade);
   if (state_ == State::plain && paused_) read_below(false);
 }
 
@@ -201,8 +210,13 @@ void WsStream::Impl::refuse(WsUpgrade upgrade) {
   state_ = State::ended;
   read_below(false);
   if (!upgrade.response.empty()) writer_.write_raw(upgrade.response);
-  std::exchange(on_open_, nullptr)(upgrade);
+  end_handshake(upgrade);
   if (state_ == State::ended) handler_->on_end(0, 0, upgrade.reason);
+}
+
+void WsStream::Impl::end_handshake(const WsUpgrade& upgrade) {
+  const std::unique_ptr<Handshake> over = std::move(handshake_);
+  over->on_open(upgrade);
 }
 
 // Pongs go out, and the handler learns of an end once it has the bytes before it.

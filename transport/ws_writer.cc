@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "transport/free_text.h"
 #include "transport/ws_frame.h"
 
 namespace pipit::net {
@@ -24,7 +25,7 @@ void drop_front(std::string& bytes, size_t count) {
   if (count < bytes.size())
     bytes.erase(0, count);
   else
-    bytes = std::string();  // an idle stream holds no buffer
+    free_text(bytes);  // an idle stream holds no buffer
 }
 
 }  // namespace
@@ -115,7 +116,7 @@ size_t WsWriter::account(size_t taken) {
         break;
       case WsPart::Whose::control:
         owed_ = std::string(bytes.substr(count));
-        control_ = std::string();
+        free_text(control_);
         break;
       case WsPart::Whose::head:
         owed_ = std::string(bytes.substr(count));
@@ -163,12 +164,12 @@ size_t WsWriter::write_compressed(Cursor& cursor, size_t total) {
     if (taken < whole) {
       owed_ = std::move(control_);
       owed_ += frames;
-      control_ = std::string();
+      free_text(control_);
       drop_front(owed_, taken);
       tail_ = true;
       return done + size - 1;
     }
-    control_ = std::string();
+    free_text(control_);
     done += size;
   }
   return done;
@@ -220,7 +221,7 @@ void WsWriter::write_raw(std::string_view bytes) {
 void WsWriter::control(std::string_view frame) {
   if (control_.size() + frame.size() > kControlMax) {
     flush();
-    if (control_.size() + frame.size() > kControlMax) control_ = std::string();
+    if (control_.size() + frame.size() > kControlMax) free_text(control_);
   }
   control_.append(frame);
 }
@@ -237,7 +238,7 @@ bool WsWriter::flush() {
   if (!between || control_.empty()) return true;
   if (taken == 0) return false;
   if (taken < control_.size()) owed_ = control_.substr(taken);
-  control_ = std::string();
+  free_text(control_);
   return owed_.empty();
 }
 
@@ -248,7 +249,8 @@ void WsWriter::close(std::string_view payload) {
   frame.append(payload);
   iovec parts[] = {part_of(owed_), part_of(control_), part_of(frame)};
   below_.write(parts);
-  owed_ = control_ = std::string();
+  free_text(owed_);
+  free_text(control_);
 }
 
 }  // namespace pipit::net
