@@ -10,7 +10,7 @@
 namespace pipit::net {
 namespace {
 
-constexpr int kHashBits = 14;
+constexpr int kHashBits = 13;  // the table fits into the first cache of a core
 // Deflate allows matches of 3 bytes. Those below 7 make texts hardly smaller, and both ends slower.
 constexpr size_t kMinMatch = 7, kMaxMatch = 258;
 constexpr size_t kBlock =
@@ -283,15 +283,11 @@ class FastDeflate::Bits {
     size_ += size;
   }
   void put(Code code) { put(code.bits, code.size); }
-  void put_if(Code code, bool wanted) {
-    const int mask = -static_cast<int>(wanted);
-    put(code.bits & static_cast<uint64_t>(mask), code.size & mask);
-  }
   void flush() {
     uint64_t bytes = pending_;
     if constexpr (std::endian::native == std::endian::big) bytes = __builtin_bswap64(bytes);
     std::memcpy(at_, &bytes, sizeof bytes);
-    at_ += size_ / 8;
+    at_ += size_ >> 3;
     pending_ >>= size_ & ~7;
     size_ &= 7;
   }
@@ -447,7 +443,7 @@ void FastDeflate::find_sequences(const uint8_t* text, const uint8_t* begin, cons
       length -= part;
     } while (length >= kMinMatch);
     at = literals = match_end - length;
-    if (at < last) latest[hash_of(load64(at - 2))] = place(at - 2);
+    if (step == 1 && at < last) latest[hash_of(load64(at - 2))] = place(at - 2);
   }
   std::memcpy(said, literals, static_cast<size_t>(end - literals));
   said += end - literals;
@@ -512,8 +508,9 @@ void FastDeflate::write_block(const uint8_t* begin, size_t size, Bits& bits) {
   bits.copy(begin, size);
 }
 
-void FastDeflate::write_sequences(Bits& bits) {
-  Tables& tables = *tables_;
+void FastDeflate::write_sequences(Bits& out) {
+  Bits bits = out;  // a copy stays in registers; what is written as bytes could change `out`
+  const Tables& tables = *tables_;
   const bool own = tables.form == Tables::Form::own_codes;
   const Code* const lengths = own ? tables.length_codes.data() : kFixedCodes.lengths.data();
   const Code* const distances = own ? tables.distance_codes.data() : kFixedCodes.distances.data();
@@ -537,12 +534,17 @@ void FastDeflate::write_sequences(Bits& bits) {
   bits.flush();
   const uint8_t* byte = tables.literals.data();
   const uint8_t* const literals_end = byte + tables.literals_count;
+  // Codes four literals and keeps the first `count`. No branch depends on that number, which cannot be foreseen.
   const auto put_four = [&](size_t count) {
-    // No branch depends on how many there are, which cannot be foreseen.
-    bits.put_if(lengths[byte[0]], count > 0);
-    bits.put_if(lengths[byte[1]], count > 1);
-    bits.put_if(lengths[byte[2]], count > 2);
-    bits.put_if(lengths[byte[3]], count > 3);
+    std::array<uint8_t, 5> ends{};
+    uint64_t value = 0;
+    for (size_t i = 0, end = 0; i < 4; ++i) {
+      const Code code = lengths[byte[i]];
+      value |= uint64_t{code.bits} << end;
+      end += code.size;
+      ends[i + 1] = static_cast<uint8_t>(end);
+    }
+    bits.put(value & ((uint64_t{1} << ends[count]) - 1), ends[count]);
     bits.flush();
   };
   for (const Sequence *one = tables.sequences.data(), *last = one + tables.sequences_count;
@@ -561,6 +563,7 @@ void FastDeflate::write_sequences(Bits& bits) {
   put_four(static_cast<size_t>(literals_end - byte));
   bits.put(lengths[kEndOfBlock]);
   bits.flush();
+  out = bits;
 }
 
 }  // namespace pipit::net

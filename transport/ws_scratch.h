@@ -46,12 +46,10 @@ class WsCompressed {
   // Adds an entry for this text, in place of the oldest one. The caller has to make its frames.
   Entry& add(std::span<const iovec> parts, size_t size, int window_bits, bool in_pieces) {
     Entry& entry = entries_[next_++ % entries_.size()];
-    entry.text.resize(size);
-    char* at = entry.text.data();
-    for (const iovec& part : parts) {
-      std::memcpy(at, part.iov_base, part.iov_len);
-      at += part.iov_len;
-    }
+    entry.text.clear();
+    entry.text.reserve(size);
+    for (const iovec& part : parts)
+      entry.text.append(static_cast<const char*>(part.iov_base), part.iov_len);
     entry.window_bits = window_bits;
     entry.in_pieces = in_pieces;
     return entry;
