@@ -149,6 +149,7 @@ bool FileStore::take_turn() {
   batch.in_flight = true;
   lock.unlock();
   std::optional<Failure> failure = write_batch(batch);
+  const bool tight = !failure && batch.begins && is_tight();
   lock.lock();
   if (failure) {
     const Ticket from = (failure->poisons ? durable_ : written_) + 1, through = next_ticket_ - 1;
@@ -161,8 +162,10 @@ bool FileStore::take_turn() {
   Batch done = std::move(batch);
   pending_.pop_front();
   is_written(done.bytes.size() - kBatchHeader);
+  // Where space is short, segments are small, and what each has kept for deletions adds up to an eighth of them.
   const std::shared_ptr<Segment> roomy =
-      done.begins && is_roomy(*written_to_) ? written_to_ : nullptr;
+      done.begins && (tight ? may_shrink(*written_to_) : is_roomy(*written_to_)) ? written_to_
+                                                                                 : nullptr;
   commit(done);
   keep_bytes(done);
   const bool index_now = done.begins && unindexed_.size() > kUnindexedMost;
@@ -430,8 +433,10 @@ void FileStore::fail_all(const Failure& failure) {
 }
 
 // With the lock. What is damaged stays as it was found.
+bool FileStore::may_shrink(const Segment& segment) { return !segment.damaged && !segment.poisoned; }
+
 bool FileStore::is_roomy(const Segment& segment) {
-  return !segment.damaged && !segment.poisoned && segment.end <= segment.capacity / 2;
+  return may_shrink(segment) && segment.end <= segment.capacity / 2;
 }
 
 // Gives back what a sealed segment was allocated and has not used: each start leaves one behind.

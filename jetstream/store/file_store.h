@@ -298,6 +298,7 @@ class FileStore final : public Store {
   void forget(const std::vector<std::shared_ptr<Segment>>& segments);
   void keep_bytes(Batch& batch);
   void fail_all(const Failure& failure);
+  static bool may_shrink(const Segment& segment);
   static bool is_roomy(const Segment& segment);
   void shrink(const Segment& segment);
   void give_up(const std::vector<std::shared_ptr<Segment>>& segments);

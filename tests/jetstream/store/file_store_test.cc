@@ -605,12 +605,12 @@ TEST_CASE("what one of several streams held can be used again on a full disk") {
     return stored;
   };
   const uint64_t all = fill(streams);
-  CHECK(all > 4000);
+  CHECK(all > 5000);  // 4,843 if small segments kept their unused ends
   for (int round = 0; round < 3; ++round) {
     const uint64_t held = f.store->state(streams[0]).value().messages;
     REQUIRE(f.store->purge(streams[0], {}, 0, 0).ok());
     f.settle();
-    CHECK(fill({streams[0]}) > held * 3 / 4);
+    CHECK(fill({streams[0]}) >= held * 98 / 100);
   }
   CHECK(f.store->read(streams[1], 1).ok());
 }
