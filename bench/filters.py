@@ -20,6 +20,7 @@ FILTERS = (10, 100, 1_000)
 ROUNDS = 30
 WRITES_A_ROUND = 100
 LIMIT = 0.5
+PING = "a PING, for comparison: ms"
 
 
 class Bucket:
@@ -54,6 +55,18 @@ class Bucket:
             taken.append(time.perf_counter() - begin)
         return 1e3 * statistics.median(taken)
 
+    def exchange(self, request: bytes, end: bytes) -> bytes:
+        """Sends bytes, and returns those of the answer. They are not parsed, which would take longer than the server does."""
+        self.client.send(request)
+        answer = b""
+        while not answer.removesuffix(b"PING\r\n").endswith(end):
+            answer += self.client.socket.recv(1 << 16)
+        return answer
+
+    def ping(self) -> float:
+        """What the way to the server and back takes, which is part of every other figure."""
+        return self.median_ms(lambda _: self.exchange(b"PING\r\n", b"PONG\r\n"))
+
     def watch(self, filters: int) -> float:
         """From the request for a watch to its last value."""
         def work(number: int) -> None:
@@ -66,14 +79,18 @@ class Bucket:
 
     def info(self, filters: int) -> float:
         self.create(filters, name=f"c{filters}", inactive_threshold=600 * 10**9)
-        return self.median_ms(lambda _: self.api(f"CONSUMER.INFO.KV_b.c{filters}"))
+        request = NatsClient.frame(f"$JS.API.CONSUMER.INFO.KV_b.c{filters}", reply=self.client.new_inbox())
+        answers: list[bytes] = []
+        taken = self.median_ms(lambda _: answers.append(self.exchange(request, b"}\r\n")))
+        check(all(b'"num_pending":%d,' % filters in answer for answer in answers), answers[-1][-300:])
+        return taken
 
 
 def measure(binary: str) -> dict[str, float]:
     with ServerProcess(binary, config=CONFIG) as server, NatsClient(server.ready().port()) as client:
         bucket = Bucket(client)
-        return {f"{work.__name__}, {filters:,} filters: ms": work(filters)
-                for work in (bucket.info, bucket.watch) for filters in FILTERS}
+        return {PING: bucket.ping()} | {f"{work.__name__}, {filters:,} filters: ms": work(filters)
+                                        for work in (bucket.info, bucket.watch) for filters in FILTERS}
 
 
 def main() -> None:
@@ -81,8 +98,8 @@ def main() -> None:
     print("| scenario | Pipit | nats-server | Pipit : nats-server | limit | |\n|---|---:|---:|---:|---:|---|")
     for name, value in ours.items():
         ratio = value / theirs[name]
-        print(f"| {name} | {value:.3g} | {theirs[name]:.3g} | {ratio:.2f} | at most {LIMIT:.2f} | "
-              f"{'reached' if ratio <= LIMIT else '**missed**'} |")
+        verdict = "|" if name == PING else f"at most {LIMIT:.2f} | {'reached' if ratio <= LIMIT else '**missed**'}"
+        print(f"| {name} | {value:.3g} | {theirs[name]:.3g} | {ratio:.2f} | {verdict} |")
 
 
 if __name__ == "__main__":

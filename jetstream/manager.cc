@@ -27,6 +27,7 @@ class Manager::Inlet final : public Receiver {
             host != nullptr && host->has_interest(kApiAuditSubject))
           who->look_up(*host);
       });
+    if (manager_.quick_info_->take(request)) return true;
     const size_t dropped = manager_.worker_->push(std::move(request));
     if (dropped > 0) {
       const Settings& settings = manager_.settings_;
@@ -113,6 +114,10 @@ void Manager::assemble() {
   api_->set_pause([this] { worker_->let_others(); });
   worker_ = std::make_unique<Worker>(static_cast<size_t>(settings_.request_queue_limit),
                                      [this](const ApiRequest& request) { execute(request); });
+  quick_info_ = std::make_unique<QuickInfo>(
+      *api_, *catalogue_, *worker_, [this](const ApiRequest& request, std::string response) {
+        answer(request, std::move(response), {});
+      });
 }
 
 void Manager::take_limits() {
@@ -176,6 +181,12 @@ void Manager::execute(const ApiRequest& request) {
   std::string headers = api_->take_headers();
   // Told first, but behind what the response says of a stream: it may be the one that takes them.
   tell_changes();
+  answer(request, std::move(response), std::move(headers));
+  if (const auto then = api_->take_follow_up()) then();
+}
+
+// [any thread]
+void Manager::answer(const ApiRequest& request, std::string response, std::string headers) {
   Shard& first = homes_.shard(0);
   homes_.post(
       0, [this, &first, request, response = std::move(response), headers = std::move(headers)] {
@@ -193,7 +204,6 @@ void Manager::execute(const ApiRequest& request) {
               first.host()->publish({kApiAuditSubject, {}, {}, audit});
             });
       });
-  if (const auto then = api_->take_follow_up()) then();
 }
 
 // [worker]

@@ -17,6 +17,7 @@
 #include "jetstream/api/catalogue.h"
 #include "jetstream/api/commit_wait.h"
 #include "jetstream/api/consumer_desk.h"
+#include "jetstream/api/quick_info.h"
 #include "jetstream/api/worker.h"
 #include "jetstream/consumer/consumer_glance.h"
 #include "jetstream/follow/followers.h"
@@ -94,6 +95,7 @@ class Manager final : public StorageUser {
   void assemble();
   void expect_commit();
   void execute(const ApiRequest& request);
+  void answer(const ApiRequest& request, std::string response, std::string headers);
   void advise(Advisory advisory);
   void tell_changes();
   void wake(size_t home);
@@ -115,6 +117,7 @@ class Manager final : public StorageUser {
   std::unique_ptr<BackupDesk> backups_;
   std::unique_ptr<Api> api_;
   std::unique_ptr<Worker> worker_;
+  std::unique_ptr<QuickInfo> quick_info_;
   std::unique_ptr<Inlet> inlet_;
   Host::Subscription inlet_subscription_ = 0;  // the first reactor's
   std::vector<Advisory> changes_;              // the worker's: of streams, by what it executes

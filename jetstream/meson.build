@@ -85,6 +85,7 @@ jetstream_seldom_sources = files(
   'api/consumer_survey.cc',
   'api/stream_report.cc',
   'api/subject_page.cc',
+  'api/quick_info.cc',
   'api/requester.cc',
   'api/worker.cc',
   'config/internal_streams.cc',

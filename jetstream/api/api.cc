@@ -4,6 +4,7 @@
 #include <map>
 #include <string>
 
+#include "jetstream/api/consumer_report.h"
 #include "jetstream/api/stream_report.h"
 #include "jetstream/formats/api_types.h"
 #include "jetstream/formats/required_level.h"
@@ -23,6 +24,7 @@ struct Endpoint {
 };
 
 constexpr std::string_view kTypePrefix = "io.nats.jetstream.api.v1.";
+constexpr std::string_view kConsumerInfoType = "consumer_info_response";
 
 }  // namespace
 
@@ -57,7 +59,7 @@ struct ApiEndpoints {
        R"(,"total":0,"offset":0,"limit":0,"consumers":[])"},
       {"CONSUMER.LIST.*", "consumer_list_response", &Api::consumer_list,
        R"(,"total":0,"offset":0,"limit":0,"consumers":[])"},
-      {"CONSUMER.INFO.*.*", "consumer_info_response", &Api::consumer_info, "", true},
+      {"CONSUMER.INFO.*.*", kConsumerInfoType, &Api::consumer_info, "", true},
       {"CONSUMER.DELETE.*.*", "consumer_delete_response", &Api::consumer_delete},
       {"CONSUMER.CREATE.>", "consumer_create_response", &Api::consumer_create, "", true},
       {"CONSUMER.DURABLE.CREATE.*.*", "consumer_create_response", &Api::consumer_create, "", true},
@@ -124,6 +126,19 @@ std::string Api::execute(const ApiRequest& request) {
   }
   errors_.fetch_add(1, std::memory_order_relaxed);
   return ApiEndpoints::refuse(*found, *outcome);
+}
+
+std::string Api::consumer_info_now(Stream& there, const StreamSetup& stream,
+                                   const ConsumerRef& consumer) {
+  ConsumerState state;
+  if (!consumers_.look_now(there, stream, consumer, state)) return {};
+  total_.fetch_add(1, std::memory_order_relaxed);
+  std::string text;
+  proto::JsonWriter json(text);
+  json.begin_object().field("type", std::string(kTypePrefix) + std::string(kConsumerInfoType));
+  write_consumer(json, settings_, stream, state, clock_.wall_ns());
+  json.end_object();
+  return text;
 }
 
 ApiOutcome Api::find(const ApiCall& call, SetupRef& out) const {

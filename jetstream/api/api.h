@@ -60,6 +60,9 @@ class Api {
 
   // [worker] The response; empty: none is due.
   std::string execute(const ApiRequest& request);
+  // [the reactor of `there`] The response to CONSUMER.INFO; empty: only execute() can give it.
+  std::string consumer_info_now(Stream& there, const StreamSetup& stream,
+                                const ConsumerRef& consumer);
   // [worker] The headers that go with it; mostly none.
   std::string take_headers() { return std::exchange(headers_, {}); }
   // [worker] What follows when that has been sent; may be nothing.

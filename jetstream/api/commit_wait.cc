@@ -35,11 +35,10 @@ Result<void> CommitWait::wait(store::Ticket ticket, AckWhen when, store::Ticket 
     });
   };
   const auto has_ended = [&](store::Ticket one) {
-    return (when == AckWhen::durable ? commits_->durable : commits_->written) >= one ||
-           failure(one) != failed_.end();
+    return is_over(one, when) || failure(one) != failed_.end();
   };
   changed_.wait(lock, [&] {
-    return stopped_ || when == AckWhen::at_once || failure(ticket) != failed_.end() ||
+    return stopped_ || failure(ticket) != failed_.end() ||
            (has_ended(ticket) && has_ended(through));
   });
   active_ = false;

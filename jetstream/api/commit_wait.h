@@ -36,6 +36,11 @@ class CommitWait {
   // The error of the store if the ticket failed; Errc::closed after stop(). Waits for `through` as
   // well, which may fail: what the store deletes because of `ticket`, and deletes later then.
   Result<void> wait(store::Ticket ticket, AckWhen when, store::Ticket through = 0);
+  // [any thread] True if wait() for this ticket would return at once.
+  bool is_over(store::Ticket ticket, AckWhen when) const {
+    return when == AckWhen::at_once ||
+           (when == AckWhen::durable ? commits_->durable : commits_->written) >= ticket;
+  }
   // [any thread] Nobody waits any more.
   void stop();
 

@@ -271,4 +271,20 @@ bool ConsumerDesk::look(const SetupRef& stream, const ConsumerRef& consumer, Con
   return true;
 }
 
+bool ConsumerDesk::look_now(Stream& there, const StreamSetup& stream, const ConsumerRef& consumer,
+                            ConsumerState& out) const {
+  const auto state = stream.store->state(stream.id);
+  if (there.defers() || !state || !commits_.is_over(state.value().ticket, stream.ack_when))
+    return false;
+  auto report = there.consumers().report(consumer->name());
+  if (!report) return false;
+  const auto counted =
+      report->filter->count(*stream.store, stream.id, report->next_seq, store::Patience::now);
+  if (!counted) return false;
+  out.consumer = consumer;
+  out.pending = report->lasts + counted.value().messages;
+  out.report = std::move(*report);
+  return true;
+}
+
 }  // namespace pipit::js

@@ -1,7 +1,7 @@
 // ConsumerDesk: makes, changes, deletes and looks at the consumers of one account, on their streams'
 // reactors, and waits until that is on the disk.
 //
-// One thread: the worker of the API.
+// One thread, the worker of the API, except for look_now().
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -49,6 +49,9 @@ class ConsumerDesk {
                                 const std::string& group);
   // False: it has gone.
   bool look(const SetupRef& stream, const ConsumerRef& consumer, ConsumerState& out);
+  // [the reactor of `there`] The same without a wait. False also if look() would have to wait for anything.
+  bool look_now(Stream& there, const StreamSetup& stream, const ConsumerRef& consumer,
+                ConsumerState& out) const;
   // All of these streams, by the name of the stream, then by their own.
   using Survey = std::map<std::string, std::vector<ConsumerState>, std::less<>>;
   Survey look_at_all(const std::vector<SetupRef>& streams);

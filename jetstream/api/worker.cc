@@ -43,10 +43,28 @@ void Worker::push(std::function<void()> task) {
   job_.wake();
 }
 
+bool Worker::claim() {
+  const std::lock_guard lock(mutex_);
+  if (!started_ || stop_ || !is_idle()) return false;
+  claimed_ = true;
+  return true;
+}
+
+void Worker::release(std::optional<ApiRequest> undone) {
+  {
+    const std::lock_guard lock(mutex_);
+    PIPIT_ASSERT(claimed_);
+    claimed_ = false;
+    if (undone && !stop_) queue_.push_front(std::move(*undone));
+    if (!is_due()) return idle_.notify_all();
+  }
+  job_.wake();
+}
+
 Crew::Next Worker::step() {
   std::unique_lock lock(mutex_);
-  if (!stop_ && !(queue_.empty() && tasks_.empty())) run_one(lock);
-  return stop_ || (queue_.empty() && tasks_.empty()) ? Crew::Next::when_woken : Crew::Next::at_once;
+  if (is_due()) run_one(lock);
+  return is_due() ? Crew::Next::at_once : Crew::Next::when_woken;
 }
 
 void Worker::run_one(std::unique_lock<std::mutex>& lock) {
@@ -69,9 +87,7 @@ void Worker::run_one(std::unique_lock<std::mutex>& lock) {
 
 void Worker::finish() {
   std::unique_lock lock(mutex_);
-  idle_.wait(lock, [this] {
-    return stop_ || !started_ || (executing_ == 0 && queue_.empty() && tasks_.empty());
-  });
+  idle_.wait(lock, [this] { return stop_ || !started_ || is_idle(); });
 }
 
 void Worker::let_others() {
@@ -80,7 +96,7 @@ void Worker::let_others() {
   ++level_;
   {
     std::unique_lock lock(mutex_);
-    while (!stop_ && (!queue_.empty() || !tasks_.empty())) run_one(lock);
+    while (is_due()) run_one(lock);
   }
   --level_;
 }

@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 
 #include "jetstream/crew.h"
@@ -30,6 +31,11 @@ class Worker {
   // [any thread] Something else to do, before the next request. Never dropped, but by
   // stop(): whoever asks limits how much that is.
   void push(std::function<void()> task);
+  // [any thread] For whoever answers a request in place of the worker. False: it has something to do, or does not run.
+  // True: it executes nothing until release().
+  bool claim();
+  // [any thread] After claim(). `undone`: the request was not answered, and is executed before all others.
+  void release(std::optional<ApiRequest> undone);
   // [in a request or task] For a request that takes long, between two of its steps: executes the requests that have
   // come meanwhile. Does nothing if such requests are nested some levels deep already.
   void let_others();
@@ -45,6 +51,9 @@ class Worker {
 
  private:
   Crew::Next step();
+  // With the lock.
+  bool is_due() const { return !stop_ && !claimed_ && !(queue_.empty() && tasks_.empty()); }
+  bool is_idle() const { return !claimed_ && executing_ == 0 && queue_.empty() && tasks_.empty(); }
   // With the lock, which it gives back meanwhile. Requires: there is something to do.
   void run_one(std::unique_lock<std::mutex>& lock);
 
@@ -54,7 +63,7 @@ class Worker {
   std::condition_variable idle_;
   std::deque<ApiRequest> queue_;
   std::deque<std::function<void()>> tasks_;
-  bool stop_ = false, started_ = false;
+  bool stop_ = false, started_ = false, claimed_ = false;
   int executing_ = 0;  // more than one by let_others()
   int level_ = 0;      // of let_others(); of the step at hand
   Crew::Job job_{[this] { return step(); }};

@@ -61,13 +61,13 @@ store::SubjectFilter ConsumerFilter::for_store() const {
 }
 
 Result<store::Counted> ConsumerFilter::count(store::Store& store, store::StreamId stream,
-                                             uint64_t from) const {
+                                             uint64_t from, store::Patience patience) const {
   store::Counted before;
   {
     const std::lock_guard lock(mutex_);
     before = latest_;
   }
-  auto counted = store.count_again(stream, for_store(), from, before);
+  auto counted = store.count_again(stream, for_store(), from, before, patience);
   if (!counted) return counted;
   const std::lock_guard lock(mutex_);
   latest_ = counted.value();

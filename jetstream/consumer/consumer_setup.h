@@ -41,7 +41,9 @@ class ConsumerFilter {
 
   // [any thread] The number of messages from `from` on that match. The filter remembers its latest count, so that the next
   // one only looks at what has changed. Use it for one stream, and for what a consumer has still to deliver.
-  Result<store::Counted> count(store::Store& store, store::StreamId stream, uint64_t from) const;
+  // `patience`: as in Store::count_again().
+  Result<store::Counted> count(store::Store& store, store::StreamId stream, uint64_t from,
+                               store::Patience patience = store::Patience::wait) const;
 
  private:
   bool all_ = false;

@@ -8,11 +8,13 @@
 
 #include "jetstream/store/file_snapshot.h"
 #include "jetstream/store/file_store.h"
+#include "jetstream/store/refusals.h"
 
 namespace pipit::js::store {
 namespace {
 
 constexpr uint64_t kFewMessages = 4096;
+constexpr uint64_t kAtOnceMessages = 1024;  // for Patience::now
 constexpr uint64_t kStepsUnderLock = 1024;
 
 bool is_taken(const SubjectFilter& filter, std::string_view subject) {
@@ -70,12 +72,17 @@ Result<std::optional<int64_t>> FileSnapshot::count_change(
   return std::optional(change);
 }
 
+bool FileSnapshot::is_live() const {
+  return std::ranges::all_of(parts_,
+                             [](const Held& held) { return held.part.live_index != nullptr; });
+}
+
 Result<Counted> FileStore::count(StreamId id, const SubjectFilter& filter, uint64_t from) {
-  return count_again(id, filter, from, {});
+  return count_again(id, filter, from, {}, Patience::wait);
 }
 
 Result<Counted> FileStore::count_again(StreamId id, const SubjectFilter& filter, uint64_t from,
-                                       const Counted& before) {
+                                       const Counted& before, Patience patience) {
   std::optional<FileSnapshot> snapshot;
   std::optional<std::vector<Replacements::One>> replaced;
   Counted now;
@@ -90,14 +97,20 @@ Result<Counted> FileStore::count_again(StreamId id, const SubjectFilter& filter,
     now.through = std::min(stream.committed_seq, stream.last_seq);
     const bool goes_on = before.through > 0 && before.from <= from && from <= before.through + 1 &&
                          before.through <= now.through && before.removals == now.removals;
-    few = is_short(filter, {from, now.through});
-    if (!few && goes_on && now.through - before.through <= kFewMessages &&
-        from - before.from <= kFewMessages)
+    const uint64_t most = patience == Patience::now ? kAtOnceMessages : kFewMessages;
+    const bool is_near = now.through < from || now.through - from < most;
+    few = is_near && is_short(filter, {from, now.through});
+    if (!few && goes_on && now.through - before.through <= most && from - before.from <= most)
       replaced = stream.replacements.find(before.from, before.through, now.through);
     if (filter.matches) stream.replacements.begin(stream.last_seq);
+    if (patience == Patience::now && !replaced) {
+      if (!is_near) return too_slow();
+      few = true;
+    }
     const uint64_t moved = from > before.from ? before.from : before.through + 1;
     snapshot.emplace(*this, stream, replaced ? moved : from);
   }
+  if (patience == Patience::now && !snapshot->is_live()) return too_slow();
   if (few) {
     auto taken = snapshot->count_change(filter, {from, now.through}, {});
     if (!taken) return taken.take_error();
@@ -115,7 +128,7 @@ Result<Counted> FileStore::count_again(StreamId id, const SubjectFilter& filter,
       now.messages = before.messages + static_cast<uint64_t>(*since.value() - *passed.value());
       return now;
     }
-    return count_again(id, filter, from, {});
+    return count_again(id, filter, from, {}, patience);
   }
   auto messages = snapshot->count(filter, from);
   if (!messages) return messages.take_error();

@@ -32,6 +32,8 @@ class FileSnapshot final : public Snapshot {
   // the range changes. Nothing: a message that `replaced` names is in no part any more.
   Result<std::optional<int64_t>> count_change(const SubjectFilter& filter, SequenceRange range,
                                               std::span<const Replacements::One> replaced) const;
+  // True if the indexes of all its parts are in memory.
+  bool is_live() const;
   Result<std::vector<uint64_t>> last_each(const SubjectFilter& filter, uint64_t through,
                                           size_t limit) override;
   Result<StoredMessage> last_match(const SubjectFilter& filter);

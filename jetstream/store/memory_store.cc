@@ -285,7 +285,7 @@ Result<Counted> MemoryStore::count(StreamId id, const SubjectFilter& filter, uin
 }
 
 Result<Counted> MemoryStore::count_again(StreamId id, const SubjectFilter& filter, uint64_t from,
-                                         const Counted& before) {
+                                         const Counted& before, Patience patience) {
   std::optional<CountChanges> changes;
   Counted now;
   {
@@ -303,6 +303,7 @@ Result<Counted> MemoryStore::count_again(StreamId id, const SubjectFilter& filte
     }));
     return now;
   }
+  if (patience == Patience::now) return too_slow();
   return count(id, filter, from);
 }
 

@@ -59,7 +59,7 @@ class MemoryStore final : public Store {
   Result<StoredMessage> last_match(StreamId id, const SubjectFilter& filter) override;
   Result<Counted> count(StreamId id, const SubjectFilter& filter, uint64_t from) override;
   Result<Counted> count_again(StreamId id, const SubjectFilter& filter, uint64_t from,
-                              const Counted& before) override;
+                              const Counted& before, Patience patience) override;
   Result<std::vector<uint64_t>> last_each(StreamId id, const SubjectFilter& filter,
                                           uint64_t through, size_t limit) override;
   Result<uint64_t> find_first(StreamId id, std::string_view subject) override;

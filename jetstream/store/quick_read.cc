@@ -12,8 +12,6 @@ namespace {
 
 constexpr uint32_t kReadAtOnceBytes = 64 * 1024;
 
-Error too_slow() { return {Errc::timeout, 0, "store", "it would have to wait for the disk"}; }
-
 }  // namespace
 
 Result<StoredMessage> FileStore::quick_read(StreamId id, const FindPlace& find) {

@@ -8,6 +8,9 @@ inline Error refused(const char* why) { return {Errc::exhausted, 0, "store", why
 inline Error refused_for_subject() { return refused("maximum messages per subject exceeded"); }
 inline Error no_such_stream() { return {Errc::invalid_argument, 0, "store", "stream not found"}; }
 inline Error no_such_message() { return {Errc::invalid_argument, 0, "store", "no message found"}; }
+inline Error too_slow() {
+  return {Errc::timeout, 0, "store", "it would have to wait for the disk"};
+}
 
 inline Error not_the_last() {
   return {Errc::invalid_argument, 0, "store", "the last sequence is another one"};

@@ -32,6 +32,7 @@
 #include <vector>
 
 #include "jetstream/store/message_block.h"
+#include "jetstream/store/vfs.h"
 
 namespace pipit::js::store {
 
@@ -256,9 +257,10 @@ class Store {
   // How many messages the filter takes from `from` on.
   virtual Result<Counted> count(StreamId id, const SubjectFilter& filter, uint64_t from) = 0;
   // The same answer, for callers that have counted before with the same filter: `before` is what this or count() returned
-  // then. Looks only at what has changed since, if that is little.
+  // then. Looks only at what has changed since, if that is little. With Patience::now it returns Errc::timeout where it
+  // would have to read the disk, or to look at more than some thousand messages.
   virtual Result<Counted> count_again(StreamId id, const SubjectFilter& filter, uint64_t from,
-                                      const Counted& before) = 0;
+                                      const Counted& before, Patience patience) = 0;
   // Of each subject that the filter takes, its newest message at or before `through`: their
   // sequences as they rise. Errc::exhausted: more than `limit`.
   virtual Result<std::vector<uint64_t>> last_each(StreamId id, const SubjectFilter& filter,

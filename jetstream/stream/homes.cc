@@ -13,12 +13,25 @@ size_t Homes::of(std::string_view name) const {
   return hash % homes_.size();
 }
 
+// The first reactor shows its messages to the others at the end of a turn. A task that is posted to it may still run in that
+// turn; one that this task posts runs in the next.
+void Homes::post_behind(size_t home, std::function<void()> fn,
+                        std::function<void()> otherwise) const {
+  const auto posting = [this, &otherwise](size_t to, std::function<void()> task) {
+    return [this, to, task = std::move(task), otherwise]() mutable {
+      if (!post(to, std::move(task))) otherwise();
+    };
+  };
+  if (home != 0) fn = posting(0, posting(home, std::move(fn)));
+  posting(0, std::move(fn))();
+}
+
 bool Homes::run(size_t home, std::function<void(Shard&)> fn) {
   if (!running_) {
     fn(*homes_[home].shard);
     return true;
   }
-  return wait(home, [fn = std::move(fn)](Shard& shard, const Done& done) {
+  return wait(home, Behind::no, [fn = std::move(fn)](Shard& shard, const Done& done) {
     fn(shard);
     done();
   });
@@ -27,7 +40,7 @@ bool Homes::run(size_t home, std::function<void(Shard&)> fn) {
 void Homes::catch_up(std::string_view name) {
   const size_t home = of(name);
   if (!running_ || (home == 0 && !shard(home).defers())) return;
-  wait(home, [name = std::string(name)](Shard& shard, const Done& done) {
+  wait(home, Behind::yes, [name = std::string(name)](Shard& shard, const Done& done) {
     if (Stream* const stream = shard.find(name))
       stream->do_behind(done);
     else
@@ -35,7 +48,13 @@ void Homes::catch_up(std::string_view name) {
   });
 }
 
-bool Homes::wait(size_t home, std::function<void(Shard&, Done)> fn) {
+void Homes::catch_up() {
+  // What the first reactor has shown to one, it has shown to all.
+  for (size_t home = 1; running_ && home < count(); ++home)
+    wait(home, home == 1 ? Behind::yes : Behind::no, [](Shard&, const Done& done) { done(); });
+}
+
+bool Homes::wait(size_t home, Behind behind, std::function<void(Shard&, Done)> fn) {
   Shard* const shard = homes_[home].shard;
   const auto done = std::make_shared<bool>(false);
   const Done tell = [gate = gate_, done] {
@@ -43,7 +62,11 @@ bool Homes::wait(size_t home, std::function<void(Shard&, Done)> fn) {
     *done = true;
     gate->changed.notify_all();
   };
-  if (!post(home, [shard, fn = std::move(fn), tell] { fn(*shard, tell); })) return false;
+  auto task = [shard, fn = std::move(fn), tell] { fn(*shard, tell); };
+  if (behind == Behind::yes)
+    post_behind(home, std::move(task), tell);
+  else if (!post(home, std::move(task)))
+    return false;
   std::unique_lock lock(gate_->mutex);
   gate_->changed.wait(lock, [&] { return *done || gate_->stopped; });
   return *done;

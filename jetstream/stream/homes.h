@@ -28,6 +28,9 @@ class Homes {
   bool post(size_t home, std::function<void()> fn) const {
     return homes_[home].post(std::move(fn));
   }
+  // The same, but that reactor has handled all messages that the first one has sent to it so far. If a reactor has closed,
+  // `otherwise` runs in place of `fn`, on any thread.
+  void post_behind(size_t home, std::function<void()> fn, std::function<void()> otherwise) const;
   // Runs `fn` there and waits for it. False: it did not run, or the server stops and nobody knows.
   // What it refers to must live on if this returns early. [not a reactor's thread, once those run]
   bool run(size_t home, std::function<void(Shard&)> fn);
@@ -35,9 +38,7 @@ class Homes {
   // the first reactor, which has taken that before the request.
   void catch_up(std::string_view name);
   // By all streams.
-  void catch_up() {
-    for (size_t home = 1; home < count(); ++home) run(home, [](Shard&) {});
-  }
+  void catch_up();
   // From now on run() waits for its reactor; before, it calls at once.
   void running() { running_ = true; }
   // Nobody waits any more.
@@ -45,8 +46,9 @@ class Homes {
 
  private:
   using Done = std::function<void()>;
+  enum class Behind : bool { no, yes };  // as post(), or as post_behind()
   // Like run(), but returns once `fn`, or a task that it has posted, calls the `Done` that it gets.
-  bool wait(size_t home, std::function<void(Shard&, Done)> fn);
+  bool wait(size_t home, Behind behind, std::function<void(Shard&, Done)> fn);
 
   struct Each {
     Shard* shard;

@@ -25,7 +25,8 @@ class StreamCounters {
     broken,   // what is stored there is no counter
     not_yet,  // the last value is still being written, and is no longer in memory
   };
-  // `failures` of Progress: what is under way holds until there is one more.
+  // `failures`: Progress::failures(). What is remembered of uncommitted messages is valid as long as this
+  // number does not change.
   Found find(const StreamSetup& stream, std::string_view subject, uint64_t failures,
              CounterState& out);
   // The message was appended as `seq`. It counts as long as it is its subject's last one.

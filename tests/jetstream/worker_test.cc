@@ -56,6 +56,28 @@ TEST_CASE("all requests that wait are executed before a worker has finished") {
   worker.finish();
 }
 
+TEST_CASE("a request that is answered in place of the worker keeps its place in the order") {
+  std::string told;
+  Crew crew(1, [](const std::string&) {});
+  Worker worker(10, [&](const ApiRequest& request) { told += request.subject; });
+  CHECK(!worker.claim());  // no thread runs yet
+  worker.start(crew);
+  REQUIRE(worker.claim());
+  CHECK(!worker.claim());
+  worker.push({"b", {}, {}, {}});
+  worker.release(ApiRequest{"a", {}, {}, {}});
+  worker.finish();
+  CHECK(told == "ab");
+  REQUIRE(worker.claim());
+  auto finished = std::async(std::launch::async, [&] { worker.finish(); });
+  told += "c";
+  worker.release(std::nullopt);
+  finished.get();
+  CHECK(told == "abc");
+  worker.stop();
+  CHECK(!worker.claim());
+}
+
 TEST_CASE("a page of many subjects is in order, and gathered in pieces") {
   int pauses = 0;
   SubjectPage all([&] { ++pauses; });

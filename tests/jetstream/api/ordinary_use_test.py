@@ -130,7 +130,46 @@ PUB $JS.API.CONSUMER.CREATE.orders.c{number} answer {len(request)}\r\n{request}\
                 check(heard.index(b"MSG answer") < heard.index(b"MSG order."), heard)
 
 
+def requests_see_what_was_published_before():
+    """In one write with them, to streams on each reactor. What follows the request keeps the first reactor in its turn."""
+    rest = NatsClient.frame("nobody") * 2000
+    with ServerProcess(PIPIT, config=CONFIG.format(file=64 * MB, memory=64 * MB), args=["--reactors", "2"]) as server:
+        port = server.ready().port()
+        with NatsClient(port) as first, NatsClient(port) as second:
+            for name, storage in ("a", "memory"), ("b", "memory"), ("c", "file"), ("d", "file"):
+                make(first, name, subjects=[name], storage=storage)
+                ask(first, f"CONSUMER.CREATE.{name}.all", stream_name=name, config={"durable_name": "all"})
+
+                def after_a_publish(client, call, name=name):
+                    inbox = client.new_inbox()
+                    client.send(client.frame(name, "x") + client.frame(f"$JS.API.{call}", reply=inbox) + rest)
+                    return json.loads(client.answer(inbox).data)
+                for client in [first, second] * 2:
+                    equal(after_a_publish(client, f"STREAM.INFO.{name}")["state"]["messages"], 1)
+                    equal(after_a_publish(client, f"CONSUMER.INFO.{name}.all")["num_pending"], 2)
+                    equal(after_a_publish(client, f"CONSUMER.INFO.{name}.all")["num_pending"], 3)
+                    equal(after_a_publish(client, f"STREAM.PURGE.{name}")["purged"], 4)
+
+
+def answers_about_a_consumer_keep_their_order():
+    with broker() as server, NatsClient(server.ready().port()) as client:
+        for name in "ab":
+            make(client, name, subjects=[name])
+            for number in range(10):
+                ask(client, f"CONSUMER.CREATE.{name}.c", stream_name=name, config={"durable_name": "c"})
+                client.request(name, "x")
+                calls = [(f"$JS.API.CONSUMER.{call}.{name}.c", client.new_inbox()) for call in ("INFO", "INFO", "DELETE", "INFO")]
+                client.send(b"".join(client.frame(call, reply=inbox) for call, inbox in calls))
+                answers = [client.next() for _ in calls]
+                equal([answer.subject for answer in answers], [inbox for _, inbox in calls])
+                first, second, _, last = (json.loads(answer.data) | {"ts": ""} for answer in answers)
+                equal(first, second)
+                equal((first["num_pending"], last["error"]["err_code"]), (number + 1, 10014))
+
+
 tap([
+    ("requests see what their client has published before", requests_see_what_was_published_before),
+    ("answers about a consumer keep the order of the requests", answers_about_a_consumer_keep_their_order),
     ("streams whose limits add up to all there is make room", limits_that_add_up),
     ("a subject longer than a record keeps no stream from starting", a_very_long_subject),
     ("deleted messages of a source are not copied again", newest_messages_of_a_source_were_deleted),

@@ -35,12 +35,32 @@ TEST_CASE_TEMPLATE("a count that goes on from an earlier one is right", Kind, KI
       }
       if (random() % 3 > 0) f.settle();
       if (random() % 4 == 0) from = std::min(from + random() % 30, last + 1);
-      const auto now = f.store->count_again(f.id, some, from, before);
+      const auto now = f.store->count_again(f.id, some, from, before, Patience::wait);
       REQUIRE(now.ok());
+      const auto at_once = f.store->count_again(f.id, some, from, before, Patience::now);
+      CHECK((at_once ? at_once.value().messages == now.value().messages
+                     : at_once.error().code == Errc::timeout));
       CHECK(now.value().messages == f.store->list(f.id, some, from, 1'000'000).value().size());
       before = now.value();
     }
   }
+}
+
+TEST_CASE_TEMPLATE("who must not wait gets a count only if little has changed", Kind, KINDS) {
+  Fixture<Kind> f;
+  f.make({.max_msgs_per_subject = 1});
+  SubjectFilter some;
+  some.matches = [](std::string_view subject) { return subject == "1"; };
+  for (int i = 0; i < 1100; ++i) f.add(std::to_string(i));
+  f.settle();
+  const auto refused = f.store->count_again(f.id, some, 1, {}, Patience::now);
+  REQUIRE(!refused.ok());
+  CHECK(refused.error().code == Errc::timeout);
+  const auto first = f.store->count_again(f.id, some, 1, {}, Patience::wait);
+  REQUIRE(first.ok());
+  const auto again = f.store->count_again(f.id, some, 1, first.value(), Patience::now);
+  REQUIRE(again.ok());
+  CHECK(again.value().messages == 1);
 }
 
 TEST_CASE_FIXTURE(Fixture<InMemory>,
@@ -57,7 +77,7 @@ TEST_CASE_FIXTURE(Fixture<InMemory>,
   for (int round = 0; round < 5; ++round) {
     for (int i = 0; i < 20; ++i) add(std::to_string(100 * round + i));
     asked = 0;
-    const auto now = store->count_again(id, even, 1, before);
+    const auto now = store->count_again(id, even, 1, before, Patience::wait);
     REQUIRE(now.ok());
     CHECK(now.value().messages == kSubjects / 2);
     CHECK(asked < (round == 0 ? 2 * kSubjects : 100));
