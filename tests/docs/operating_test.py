@@ -337,16 +337,13 @@ def certificates_are_renewed():
 
 
 def no_command_is_forgotten():
-    """A new one is run by a case above, or is named here."""
+    """A test runs the command lines of each section that has some. A new section needs a test, and its name here."""
     run_here = {"All streams", "One stream, while both servers run", "Backups", "Full disks"}
-    others = [line.split("#")[0].strip() for block in OPERATING.blocks if block.language == ""
-              for line in block.text.splitlines() if block.heading not in run_here]
-    equal(others, [
-        "./dev package", "apt install ./build/package/pipit_*.deb",  # builds for minutes; see tests/install
-        "docker build -t pipit .",                                   # needs Docker
-        ("docker run -d --name pipit -p 4222:4222 -p 8080:8080 -v pipit:/var/lib/pipit -e BACKEND_PASSWORD "
-         "--stop-timeout 30 pipit"),
-        "apt install ./build/package/pipit_*.deb"])
+    by_debian_test = {"Pipit", "In a program", "Install", "Containers", "Upgrades and the way back", "The client in your page"}
+    by_browser_test = {"The client in your page", "Without a client", "Miss nothing"}
+    with_commands = {block.heading for name in ("README.md", "docs/OPERATING.md", "docs/BROWSERS.md")
+                     for block in PAGES[name].blocks if block.language in ("", "sh") and not block.path}
+    equal(sorted(with_commands), sorted(run_here | by_debian_test | by_browser_test))
 
 
 # For the sections that do not show a configuration of their own.

@@ -3,66 +3,46 @@
 machine's files that is gone at the end.
 
     service_test.py PIPIT PACKAGE_FOLDER
+    service_test.py inside                  the cases alone, where debian_test.py has installed the package itself
 """
 import json
 import os
-import signal
+import re
 import subprocess
 import sys
 from pathlib import Path
 
+from tests.docs.markdown import Page
+from tests.install.booted import ROOT, booted
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import PATIENCE_S, check, equal, tap, wait_until
+from tests.support.server_process import (
+    PATIENCE_S,
+    ServerProcess,
+    Skipped,
+    check,
+    equal,
+    genuine_server,
+    tap,
+    wait_until,
+)
 
 SYSTEMD = "/lib/systemd/systemd"
 CONFIG = Path("/etc/pipit/pipit.conf")
+OPERATING = Page(ROOT, "docs/OPERATING.md")
 
-# Folders and files that systemd needs as the first process. What it would set for the whole machine is
-# not to be written.
-BOOT = r"""
-set -e
-pipit=$1 package=$2 source=$3
-mount --make-rprivate /
-mount -t cgroup2 cgroup /mnt
-mkdir -p "/mnt/$4" && echo 0 > "/mnt/$4/cgroup.procs"
-umount /mnt
+# What the package would install, in a copy of this machine's files.
+PREPARE = r"""
+pipit=$1 package=$2
 mount -t tmpfs tmpfs /mnt
 mkdir /mnt/upper /mnt/work /mnt/root
 mount -t overlay overlay -o lowerdir=/,upperdir=/mnt/upper,workdir=/mnt/work /mnt/root
 install -D "$pipit" /mnt/root/usr/bin/pipit
 cd /mnt/root
-mkdir -p "./$source"
-mount --bind "$source" "./$source" && mount -o remount,bind,ro "./$source"
 mount -t tmpfs tmpfs etc/systemd/system
 install -m 644 "$package/pipit.service" etc/systemd/system
 install -D -m 644 "$package/pipit.conf" etc/pipit/pipit.conf
 rm -rf var/lib/pipit
-mount -t tmpfs tmpfs run
-mount -t tmpfs tmpfs dev
-for node in null:1:3 zero:1:5 full:1:7 random:1:8 urandom:1:9 tty:5:0; do
-  IFS=: read -r name major minor <<< "$node"
-  mknod -m 666 "dev/$name" c "$major" "$minor"
-done
-mkdir dev/shm dev/pts
-mount -t devpts -o newinstance,ptmxmode=0666 devpts dev/pts
-ln -s pts/ptmx dev/ptmx
-ln -s /proc/self/fd dev/fd
-exec unshare --cgroup --pid --fork --kill-child sh -ec '
-  mount -t proc proc proc
-  mount --bind proc/sys proc/sys && mount -o remount,bind,ro proc/sys
-  mount -t sysfs -o ro sysfs sys
-  mount -t cgroup2 cgroup sys/fs/cgroup
-  ip link set lo up
-  pivot_root . mnt && umount -l mnt
-  sh "$1/pipit.postinst" configure
-  exec env -i container=test PATH=/usr/sbin:/usr/bin:/sbin:/bin \
-    /lib/systemd/systemd --unit=basic.target --log-target=journal --show-status=0' boot "$package"
-"""
-
-# Works when the last process has gone.
-CLEAN_UP = """
-mount --make-rprivate / && mount -t cgroup2 cgroup /mnt || exit 0
-[ ! -d "/mnt/$1" ] || find "/mnt/$1" -depth -type d -exec rmdir {} +
+first="sh '$package/pipit.postinst' configure"
 """
 
 
@@ -113,6 +93,36 @@ def takes_a_new_configuration():
     systemctl("reload", "pipit")
 
 
+def shell(line):
+    done = subprocess.run(["bash", "-ec", line], capture_output=True, text=True, timeout=PATIENCE_S * 3, check=False,
+                          stdin=subprocess.DEVNULL)
+    check(done.returncode == 0, f"{line}\n{done.stdout}{done.stderr}")
+    return done.stdout
+
+
+def logs_to_the_journal():
+    """By the commands in the table of OPERATING. The case before has left an error there."""
+    everything, errors = re.findall(r"`(journalctl [^`]+)`", "\n".join(OPERATING.prose))
+    wait_until(lambda: "Server is ready" in shell(everything))
+    wait_until(lambda: "Failed to reload" in shell(errors))
+    check("Server is ready" not in shell(errors))
+
+
+def imports_as_the_manual_shows():
+    if not genuine_server():
+        raise Skipped("nats-server is not installed")
+    shell("rm -rf /var/lib/nats")
+    with ServerProcess(genuine_server(), args=["-js", "-sd", "/var/lib/nats", "-a", "127.0.0.1", "-p", "-1"]) as old, \
+            NatsClient(old.ready().port()) as client:
+        client.request("$JS.API.STREAM.CREATE.OLD", json.dumps({"name": "OLD", "subjects": ["old"]}))
+        equal(json.loads(client.request("old", "moved").data)["seq"], 1)
+        old.stop()
+    [lines] = [block.text for block in OPERATING.blocks if block.heading == "All streams"]
+    shell(lines)
+    with NatsClient(4222) as client:
+        equal(json.loads(client.request("old", "and a new one").data)["seq"], 2)
+
+
 def listens_below_1024():
     CONFIG.write_text(CONFIG.read_text().replace("4222", "443"))
     systemctl("restart", "pipit")
@@ -131,6 +141,8 @@ INSIDE = [
     ("the service is started when it serves", serves_when_started),
     ("it runs as a user who may do no more than listen", runs_as_a_user_without_rights),
     ("it takes a new configuration, and a reload fails if it refuses one", takes_a_new_configuration),
+    ("its log is in the journal, where errors can be selected", logs_to_the_journal),
+    ("the streams of a nats-server are imported as the manual shows", imports_as_the_manual_shows),
     ("it listens below port 1024, and a restart keeps streams", listens_below_1024),
     ("it stops without a fault", stops_without_a_fault),
 ]
@@ -138,43 +150,17 @@ INSIDE = [
 
 # --- outside
 
-def first_process(unshare):
-    """Of the inner system, once that takes commands; None: not yet."""
-    try:
-        [pid] = Path(f"/proc/{unshare}/task/{unshare}/children").read_text().split()
-        if Path(f"/proc/{pid}/comm").read_text() == "systemd\n" and \
-                Path(f"/proc/{pid}/root/run/systemd/private").exists():
-            return pid
-    except (OSError, ValueError):
-        pass
-    return None
-
-
 def main():
     pipit, package = (str(Path(word).resolve()) for word in sys.argv[1:3])
     if os.geteuid() != 0 or not Path(SYSTEMD).exists():
         print("1..0 # SKIP needs root, and Debian's package systemd")
         return
-    source = str(Path(__file__).resolve().parents[2])
-    group = f"pipit-service-test-{os.getpid()}"
-    # pylint: disable-next=consider-using-with
-    system = subprocess.Popen(["unshare", "--mount", "--uts", "--ipc", "--net", "bash", "-c", BOOT, "boot",
-                               pipit, package, source, group], stdin=subprocess.DEVNULL)
     try:
-        try:
-            wait_until(lambda: system.poll() is not None or first_process(system.pid))
-        except AssertionError:
-            system.kill()
-        if system.poll() is not None or not first_process(system.pid):
-            print("1..0 # SKIP this machine starts no systemd in namespaces")
-            return
-        subprocess.run(["nsenter", f"--target={first_process(system.pid)}", "--all", "--root", "--wd", "env",
-                        f"PYTHONPATH={source}", sys.executable, __file__, "inside"], check=False)
-    finally:
-        system.send_signal(signal.SIGKILL)
-        system.wait()
-        wait_until(lambda: subprocess.run(["unshare", "--mount", "sh", "-c", CLEAN_UP, "clean_up", group],
-                                          check=False, stderr=subprocess.DEVNULL).returncode == 0)
+        with booted(PREPARE, pipit, package) as systemd:
+            subprocess.run(["nsenter", f"--target={systemd}", "--all", "--root", "--wd", "env", f"PYTHONPATH={ROOT}",
+                            sys.executable, __file__, "inside"], check=False)
+    except Skipped as reason:
+        print("1..0 # SKIP", reason)
 
 
 if __name__ == "__main__":
