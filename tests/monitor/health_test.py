@@ -168,6 +168,7 @@ def full_streams():
         equal(reason["what"], "S is full and refuses messages")
         told = server.json("/overviewz?view=stream&account=$G&stream=S")["list"]["streams"][0]
         equal(list(told["refused"]), ["stream_limit"])
+        check(re.search(r'pipit_jetstream_refused_publishes\S*"stream_limit"} [1-9]', server.get("/metrics")[2]))
         await_end(server, "stream_full")
     with ServerProcess(PIPIT, CONFIG.replace('js"', 'js", max_file_store: 10000')) as server, \
          NatsClient(server.ready().port()) as client:
@@ -252,6 +253,7 @@ def damaged_messages():
         reason = await_reason(server, "damaged", "trouble",
                               cause=lambda: client.request("$JS.API.DIRECT.GET.S", b'{"seq":2}'))
         equal(reason["what"], "1 message of S is damaged")
+        check(re.search(r"pipit_jetstream_lost_messages\S* [1-9]", server.get("/metrics")[2]))
         api(client, "STREAM.DELETE.S")
         await_end(server, "damaged")
 

@@ -76,12 +76,17 @@ def publishers_that_wait_for_the_disk_are_counted():
             it.open()
             thread.join()
         publisher.flush()
+        it.client.request("S", b"x")  # its answer follows a sync
         wait_until(lambda: waits()["waiters"] == 0)
         told = waits()
         check(told["waits"] >= 1 and 0 < told["max_wait_time"] <= told["wait_time"] < time.monotonic_ns() - began_ns, told)
         metrics = it.server.get("/metrics")[2]
         for name, value in told.items():
             check(re.search(rf"^gnatsd_varz_disk_io_wait_stats_{name}\S+ {value}$", metrics, re.MULTILINE), name)
+        of_pipit = {name: float(value) for name, value in re.findall(r"^pipit_jetstream_(\w+)\S+ (\S+)$", metrics, re.MULTILINE)}
+        equal(of_pipit["paused_publishers"], told["waits"])
+        check(of_pipit["commit_bytes"] >= 500_000 and all(of_pipit[name] > 0 for name in ("commits", "syncs", "sync_seconds")),
+              of_pipit)
 
 
 def a_stop_while_scrapes_wait():
