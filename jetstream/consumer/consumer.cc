@@ -212,6 +212,7 @@ Consumer::Then Consumer::run() {
 }
 
 void Consumer::skip(uint64_t through) {
+  PIPIT_ASSERT(!searching_);
   feed_.skip(through);
   looked_through_ = std::max(looked_through_, through);
 }

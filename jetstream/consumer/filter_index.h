@@ -13,6 +13,7 @@
 #include <string_view>
 #include <unordered_map>
 
+#include "pipit/result.h"
 #include "protocol/subject.h"
 
 namespace pipit::js {
@@ -31,8 +32,10 @@ class FilterIndex {
     const Key key = key_of(filter);
     if (--shapes_[key.shape] == 0) shapes_.erase(key.shape);
     const auto [first, last] = owners_.equal_range(key.hash);
-    owners_.erase(
-        std::find_if(first, last, [owner](const auto& each) { return each.second == owner; }));
+    const auto found =
+        std::find_if(first, last, [owner](const auto& each) { return each.second == owner; });
+    PIPIT_ASSERT(found != last);
+    owners_.erase(found);
   }
 
   // Calls `visit(Owner&)` until it returns true, and returns whether it did. Every owner of a filter that matches is visited.
