@@ -65,6 +65,7 @@ class Bucket:
 
     def ping(self) -> float:
         """What the way to the server and back takes, which is part of every other figure."""
+        self.client.flush()  # an INFO follows the first PONG
         return self.median_ms(lambda _: self.exchange(b"PING\r\n", b"PONG\r\n"))
 
     def watch(self, filters: int) -> float:
