@@ -246,6 +246,7 @@ void Outbox::on_pull_status(const MessageView& message) {
   if (message.subject != pull_inbox_ + std::to_string(pulls_)) return;
   const std::string_view status = message.status(), text = status_text(message);
   asked_ = 0;
+  if (status == "408") to_read_ = 0;  // there are no more
   large_ = status == "409" && text.find("MaxBytes") != text.npos;
   if (status == "503" || (status == "409" && !large_ && text.find("Completed") == text.npos))
     return open_later("its consumer is gone");
@@ -256,6 +257,8 @@ void Outbox::on_pulled(const MessageView& message) {
   const auto place = JetStream::delivery(message);
   if (!place.ok()) return on_pull_status(message);
   --asked_;
+  unread_ = place.value().pending;
+  if (to_read_ > 0) to_read_ = std::min(to_read_ - 1, unread_);
   pump_soon();
   OutboxMessage taken;
   taken.subject = message.subject;

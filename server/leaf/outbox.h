@@ -109,6 +109,7 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   bool waits_for(const std::string& subject, Obstacle obstacle);
   void set_aside(const std::string& subject, Obstacle obstacle, uint64_t seq);
   bool pass_full_stream(const std::string& subject);
+  void stream_has_room(const std::string& subject);
   bool leave_aside(const std::string& subject, uint64_t seq);
   void drop(Entry& entry);
   bool may_return(const std::string& subject, int64_t not_before_ns);
@@ -183,7 +184,10 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   int64_t unanswered_pause_ns_ = 0;   // the last one of a subject without answers
   // Streams of the hub that have no room, and when each is tried again. Their subjects are set aside until rewind().
   std::map<std::string, int64_t> full_;
-  int64_t full_ns_ = 0, full_pause_ns_ = 0;  // when the last one was found, and its pause
+  std::map<std::string, int64_t> refusing_;  // since when each full stream has stored nothing
+  uint64_t unread_ = 0;                      // messages behind the one that was read last
+  // So many are read before a full stream is tried again. Else those behind a long backlog would never be reached.
+  uint64_t to_read_ = 0;
 
   // A lookup:
   bool looks_ = false;

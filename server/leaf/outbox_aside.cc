@@ -16,7 +16,9 @@ constexpr int64_t kElectionNs = 15 * kNsPerSecond, kNewStreamNs = 2 * kNsPerSeco
 // Each attempt with a subject that no stream answers holds up the others, and reaches the hub's subscribers again.
 constexpr int64_t kFirstSilenceNs = 5 * kNsPerSecond, kLongestSilenceNs = 600 * kNsPerSecond;
 // Each attempt with a full stream reads all its waiting messages again, while those of the other streams wait.
-constexpr int64_t kFirstFullNs = 2 * kNsPerSecond, kLongestFullNs = 60 * kNsPerSecond;
+constexpr int64_t kLongestFullNs = 60 * kNsPerSecond;
+// A stream whose readers make room again and again only slows the outbox down. It is set aside when it takes nothing for so long.
+constexpr int64_t kStaysFullNs = 2 * kNsPerSecond;
 constexpr int64_t kListEveryNs = 5 * kNsPerSecond;
 
 }  // namespace
@@ -67,16 +69,22 @@ void Outbox::set_aside(const std::string& subject, Obstacle obstacle, uint64_t s
 }
 
 // The stream for `subject` has no room. True: its subjects are set aside as their messages come up, so that other streams get
-// theirs. False: no other stream is known, so all messages may as well wait.
+// theirs. False: all messages wait, because no other stream is known, or this one may soon have room.
 bool Outbox::pass_full_stream(const std::string& subject) {
   const HubStreams::Stream* const stream = streams_.listed(subject);
   if (stream == nullptr || !streams_.lists_other_than(stream->name)) return false;
   if (full_.contains(stream->name)) return true;
   const int64_t now = home_.now_ns();
-  if (now - std::exchange(full_ns_, now) > 2 * kLongestFullNs) full_pause_ns_ = 0;
-  full_pause_ns_ = std::clamp(2 * full_pause_ns_, kFirstFullNs, kLongestFullNs);
-  full_[stream->name] = now + full_pause_ns_;
+  const int64_t full_for_ns = now - refusing_.try_emplace(stream->name, now).first->second;
+  if (full_for_ns < kStaysFullNs) return false;
+  full_[stream->name] = now + std::min(full_for_ns, kLongestFullNs);
+  to_read_ = unread_;
   return true;
+}
+
+void Outbox::stream_has_room(const std::string& subject) {
+  if (const auto* const stream = refusing_.empty() ? nullptr : streams_.listed(subject))
+    refusing_.erase(stream->name);
 }
 
 // True: its subject is set aside, so the message `seq` stays in the stream.
@@ -101,7 +109,8 @@ bool Outbox::may_return(const std::string& subject, int64_t not_before_ns) {
 // Looks at up to `most` subjects, and goes on behind them the next time.
 void Outbox::look_at_aside(size_t most) {
   const int64_t now = home_.now_ns();
-  if (std::ranges::any_of(full_, [now](const auto& each) { return each.second <= now; }))
+  if (to_read_ == 0 &&
+      std::ranges::any_of(full_, [now](const auto& each) { return each.second <= now; }))
     rewinds_ = true;
   if (aside_.empty() || rewinds_) return;
   auto each = aside_.upper_bound(probed_);

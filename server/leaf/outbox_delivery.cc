@@ -222,6 +222,7 @@ void Outbox::on_stored(const OutboxWindow::Answer& answer) {
   size_t size = 0;
   for (const OutboxMessage& taken : stored_) {
     size += taken.size();
+    stream_has_room(taken.subject);
     done(taken);
   }
   if (!status_.fault.empty() && holds_nothing_back()) {

@@ -367,6 +367,20 @@ def test_a_full_stream_beside_another_one():
         equal([state(near)["repeated"], state(near)["deleted"]], [0, 0])
 
 
+def test_a_stream_that_makes_room_again_and_again():
+    """Its readers are slower than the outbox. It gets each message once and in order."""
+    with edge(subjects=["telemetry.a"], max_msgs=10, discard="new") as (near, _, here, there, line):
+        add_stream(there, "b", subjects=["telemetry.b"])
+        cut(near, line)
+        backlog(here, 0, 60)
+        line.heal()
+        for first in range(0, 60, 10):
+            wait_messages(there, "telemetry", 10)
+            equal(numbers(there, "telemetry"), list(range(first, first + 10)))
+            api(there, "STREAM.PURGE.telemetry")
+        wait_empty(here)
+
+
 def test_two_hubs():
     """What clients of the second hub publish does not go to the first one."""
     with edge() as (near, _, here, there, _line), alone() as (second, other_line):
