@@ -53,6 +53,7 @@ struct RecoveryReport {
   uint64_t records = 0;         // behind the checkpoint
   uint64_t damaged_places = 0;  // not a whole record, with records behind it
   uint64_t damaged_bodies = 0;
+  uint64_t erased_bodies = 0;  // not readable either, because a deletion has overwritten them
   uint64_t missing_segments = 0;
   uint32_t damaged_checkpoints = 0;
   bool damaged_tail = false;  // sequences jump: some may have been given out already

@@ -114,7 +114,7 @@ Result<void> FileStore::recover() {
   // A record that went may have been the one that made room for what came after it, or for lower
   // limits.
   const bool damage = report_.damaged_tail || report_.cut_batch ||
-                      report_.damaged_places + report_.damaged_bodies > 0;
+                      report_.damaged_places + report_.damaged_bodies + report_.erased_bodies > 0;
   for (const auto& [id, stream] : state_.streams) {
     stream->committed_seq = stream->last_seq;
     stream->untrimmed = damage || changed.contains(id);
@@ -203,6 +203,7 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
   for (const auto& [id, stream] : state_.streams) known_lost[id] = stream->lost;
   const SegmentSurvey seen = survey(view, segment.key, mark ? mark->number : 0, options_.verify);
   std::vector<Erase> erases;
+  std::set<std::pair<StreamId, uint64_t>> unreadable;  // messages, until a record says that they were erased
   uint64_t damage_begin = ~uint64_t{0};
   const bool shortened = bytes.size() < segment.capacity;
   const bool intact = !shortened && verdict == SegmentVerdict::good && header.key == segment.key;
@@ -232,14 +233,21 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
     if (scan.has_bad_header()) segment.damaged = true;
     ++report_.records;
     report_.damaged_bodies += !good;
+    if (!good && record.kind == RecordKind::message) unreadable.emplace(record.stream, record.seq);
     if (record.kind == RecordKind::stream_put) changed.insert(record.stream);
     if (good && record.kind == RecordKind::remove && (record.flags & kEraseFlag) != 0) {
       // The power may have gone between the deletion and the overwriting.
       Stream* const stream = state_.find(record.stream);
       for (size_t at = 0; stream && at + 16 <= record.payload.size(); at += 16) {
         const uint64_t last = get<uint64_t>(record.payload.data() + at + 8);
-        auto place =
-            state_.next_match(*stream, {}, get<uint64_t>(record.payload.data() + at), last);
+        const uint64_t first = get<uint64_t>(record.payload.data() + at);
+        for (auto erased = unreadable.lower_bound({record.stream, first});
+             erased != unreadable.end() && erased->first == record.stream && erased->second <= last;
+             erased = unreadable.erase(erased)) {
+          --report_.damaged_bodies;
+          ++report_.erased_bodies;
+        }
+        auto place = state_.next_match(*stream, {}, first, last);
         while (place && place.value()) {
           erases.push_back({place.value()->part->segment, place.value()->index});
           place = state_.next_match(*stream, {}, place.value()->index.seq + 1, last);

@@ -62,10 +62,27 @@ def points(server):
     client.close()
 
 
+def starts(server):
+    """What the start after a kill says of a message that was erased, and of one that is damaged."""
+    with NatsClient(server.ready().port()) as client:
+        client.request(b"$JS.API.STREAM.CREATE.S", b'{"name":"S","subjects":["s"]}')
+        for text in (b"the message to erase", b"the message to damage", b"the last message"):
+            client.request(b"s", text)
+        client.request(b"$JS.API.STREAM.MSG.DELETE.S", b'{"seq":1}')
+    server.process.kill()
+    server.end()
+    flip(server.folder, b"the message to damage")
+    server.launch()
+    count = server.wait_log(r"damage was found: 0 places, (\d+) messages")[1]
+    yield "a start counts the damaged message, and not the erased one", count == "1"
+
+
 def main():
     failed = 0
     with ServerProcess(str(Path(sys.argv[1]).resolve()), config=CONFIG) as server:
         results = list(points(server))
+    with ServerProcess(str(Path(sys.argv[1]).resolve()), config=CONFIG) as server:
+        results += starts(server)
     print(f"1..{len(results)}")
     for number, (what, held) in enumerate(results, 1):
         failed += not held
