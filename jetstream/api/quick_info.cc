@@ -27,13 +27,18 @@ bool QuickInfo::take(ApiRequest& request) {
   const auto taken = std::make_shared<ApiRequest>(std::move(request));
   homes.post_behind(
       home,
-      [this, taken, stream, consumer, &shard = homes.shard(home)] {
+      [this, taken, stream, consumer, &homes, home] {
+        Shard& shard = homes.shard(home);
         Stream* const there = shard.host() != nullptr ? shard.find(stream->name()) : nullptr;
         std::string response;
         if (there != nullptr) response = api_.consumer_info_now(*there, *stream, consumer);
         if (response.empty()) return worker_.release(std::move(*taken));
-        answer_(*taken, std::move(response));
-        worker_.release(std::nullopt);
+        const auto finish = [this, taken, response = std::move(response)] {
+          answer_(*taken, response);
+          worker_.release(std::nullopt);
+        };
+        // The messages that the response calls delivered leave this reactor at the end of its turn, and have to arrive first.
+        if (home == 0 || !homes.post(home, finish)) finish();
       },
       [this, taken] { worker_.release(std::move(*taken)); });
   return true;

@@ -31,8 +31,8 @@ class Worker {
   // [any thread] Something else to do, before the next request. Never dropped, but by
   // stop(): whoever asks limits how much that is.
   void push(std::function<void()> task);
-  // [any thread] For whoever answers a request in place of the worker. False: it has something to do, or does not run.
-  // True: it executes nothing until release().
+  // [any thread] Lets the caller answer a request in place of the worker. False: the worker is busy, or does not run.
+  // True: the worker executes nothing until release().
   bool claim();
   // [any thread] After claim(). `undone`: the request was not answered, and is executed before all others.
   void release(std::optional<ApiRequest> undone);

@@ -167,7 +167,21 @@ def answers_about_a_consumer_keep_their_order():
                 equal((first["num_pending"], last["error"]["err_code"]), (number + 1, 10014))
 
 
+def a_message_arrives_before_the_answer_that_counts_it():
+    with broker() as server, NatsClient(server.ready().port()) as client:
+        for name in "abcd":
+            make(client, name, subjects=[name], storage="memory")
+            ask(client, f"CONSUMER.CREATE.{name}.c", stream_name=name, config={"durable_name": "c", "ack_policy": "explicit"})
+            for number in range(1, 100):
+                client.request(name, "x")
+                pull = client.frame(f"$JS.API.CONSUMER.MSG.NEXT.{name}.c", reply=client.new_inbox())
+                client.send(pull + client.frame(f"$JS.API.CONSUMER.INFO.{name}.c", reply=client.new_inbox()))
+                first, _ = client.next(), client.next()
+                check(first.data == b"x" or json.loads(first.data)["delivered"]["consumer_seq"] < number, first)
+
+
 tap([
+    ("a message arrives before the answer that counts it", a_message_arrives_before_the_answer_that_counts_it),
     ("requests see what their client has published before", requests_see_what_was_published_before),
     ("answers about a consumer keep the order of the requests", answers_about_a_consumer_keep_their_order),
     ("streams whose limits add up to all there is make room", limits_that_add_up),
