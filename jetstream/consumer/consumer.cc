@@ -205,7 +205,8 @@ Consumer::Then Consumer::run() {
   if (is_unused()) return Then::expire;
   if (stop == Stop::budget) return Then::go_on;
   // A request with no_wait ends when the messages before it are committed, whatever their subjects are.
-  if (stop == Stop::at_end && !filter_->takes_all() && arrived_.empty() && !waiting_.has_no_wait())
+  if (stop == Stop::at_end && !filter_->takes_all() && arrived_.empty() &&
+      !waiting_.has_no_wait() && feed_.lasts_left() == 0)
     return Then::match;
   // A request in arrived_ waits for a search, or until more messages are committed.
   return at_end || (!arrived_.empty() && !searching_) ? Then::new_one : Then::wait;

@@ -438,7 +438,8 @@ bool Consumers::receive(const HostMessage& message) {
   return true;
 }
 
-// Before anything changes the place or the filters of a consumer. It has to be woken afterwards.
+// Takes a consumer out of `selective_`, and moves it past the examined messages. Call it before its place or its filters change,
+// and wake it afterwards.
 void Consumers::rouse(Consumer& consumer) {
   if (selective_.erase(&consumer) > 0) consumer.skip(examined_);
 }

@@ -61,7 +61,7 @@ class MessageFeed {
 
   // Requires: step() has said `at_end`, and no message from there up to the sequence `through` matches the filter.
   void skip(uint64_t through) {
-    PIPIT_ASSERT(is_empty() && lasts_at_ == lasts_.size());
+    PIPIT_ASSERT(is_empty() && lasts_left() == 0);
     next_ = std::max(next_, through + 1);
     counted_ = std::max(counted_, through);
   }
