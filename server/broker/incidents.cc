@@ -10,7 +10,7 @@ namespace pipit {
 uint64_t Incidents::Failures::recent(int64_t now_ns) const {
   const int64_t now = now_ns / health_minute_ns(), span = static_cast<int64_t>(by_minute.size());
   uint64_t sum = 0;
-  for (int64_t each = std::max(minute - span + 1, now - span + 1); each <= minute; ++each)
+  for (int64_t each = std::max({minute - span + 1, now - span + 1, int64_t{0}}); each <= minute; ++each)
     sum += by_minute[static_cast<size_t>(each % span)];
   return sum;
 }
