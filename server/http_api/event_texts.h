@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "protocol/server_text.h"
+#include "transport/free_text.h"
 
 namespace pipit::http_api {
 
@@ -31,7 +32,7 @@ class EventTexts {
   void lend(std::string& out) { out.swap(buffer_); }
   void take_back(std::string& out) {
     if (out.capacity() > buffer_.capacity() && out.capacity() <= kMaxBuffer) out.swap(buffer_);
-    out = std::string();
+    net::free_text(out);
     buffer_.clear();
   }
 

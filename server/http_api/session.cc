@@ -13,6 +13,7 @@
 #include "server/http_api/answer.h"
 #include "server/http_api/event_texts.h"
 #include "server/http_api/late_senders.h"
+#include "transport/free_text.h"
 #include "transport/handover_stream.h"
 
 namespace pipit::http_api {
@@ -194,11 +195,11 @@ void Session::on_read(size_t n) {
   if (step_ == Step::events || step_ == Step::over) {
     std::string_view rest = in_;
     body_.take(rest, nullptr);
-    in_ = std::string();
+    net::free_text(in_);
   }
   take_body();
   if (step_ == Step::head) read_head();
-  if (in_.empty()) in_ = std::string();
+  if (in_.empty()) net::free_text(in_);
   watch_input();
 }
 
@@ -382,7 +383,7 @@ void Session::tell_rest() {
     up_->on_read(size);
   }
   told_.erase(0, done);
-  if (told_.empty()) told_ = std::string();
+  if (told_.empty()) net::free_text(told_);
   tells_ = false;
 }
 

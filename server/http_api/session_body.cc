@@ -9,6 +9,7 @@
 #include "server/connection/connection.h"
 #include "server/crypto/identity.h"
 #include "server/http_api/session.h"
+#include "transport/free_text.h"
 
 namespace pipit::http_api {
 namespace {
@@ -77,7 +78,7 @@ void Session::pass_body() {
 
 void Session::judge_collected() {
   if (!body_.fault().empty() || is_too_large(collected_.size())) {
-    collected_ = std::string();
+    net::free_text(collected_);
     keeps_alive_ = false;
     return body_.fault().empty() ? refuse(413, size_fault()) : refuse(400, body_.fault());
   }
