@@ -60,7 +60,9 @@ class Bucket:
         self.client.send(request)
         answer = b""
         while not answer.removesuffix(b"PING\r\n").endswith(end):
-            answer += self.client.socket.recv(1 << 16)
+            piece = self.client.socket.recv(1 << 16)
+            check(piece, "the server has closed the connection")
+            answer += piece
         return answer
 
     def ping(self) -> float:

@@ -344,6 +344,15 @@ def no_command_is_forgotten():
     with_commands = {block.heading for name in ("README.md", "docs/OPERATING.md", "docs/BROWSERS.md")
                      for block in PAGES[name].blocks if block.language in ("", "sh") and not block.path}
     equal(sorted(with_commands), sorted(run_here | by_debian_test | by_browser_test))
+    # Only `./dev manual` runs these. Run it when one of them changes.
+    others = [line.split("#")[0].strip() for block in OPERATING.blocks if block.language == ""
+              for line in block.text.splitlines() if block.heading not in run_here]
+    equal(others, [
+        "./dev package", "apt install ./build/package/pipit_*.deb",
+        "docker build -t pipit .",
+        ("docker run -d --name pipit -p 4222:4222 -p 8080:8080 -v pipit:/var/lib/pipit -e BACKEND_PASSWORD "
+         "--stop-timeout 30 pipit"),
+        "apt install ./build/package/pipit_*.deb"])
 
 
 # For the sections that do not show a configuration of their own.

@@ -38,7 +38,6 @@ mkdir root/ccache
 [ ! -d "$2" ] || mount --bind "$2" root/ccache
 """
 LOGIN = "--user backend --password secret"
-NO_REGISTRY = '[[registry]]\nlocation = "docker.io"\nblocked = true\n'
 
 
 def run(*command, **more):
@@ -162,7 +161,8 @@ def the_image_is_built(debian, fresh):
     (debian.clone / "Dockerfile").write_text(dockerfile)
     (debian.clone / "container.conf").write_text(shown(OPERATING, "Containers", "conf"))
     debian.run("apt-get install -qy --no-install-recommends podman-docker buildah crun netavark iptables", online=True)
-    (debian.root / "etc/containers/registries.conf").write_text(NO_REGISTRY)
+    # Without these files Podman knows no registry for the name of the base image, so it uses the one that is made here.
+    debian.run("rm -rf /etc/containers/registries.conf /etc/containers/registries.conf.d")
     (debian.root / "etc/containers/nodocker").touch()  # or each command says that it is Podman
     run("tar", "-C", fresh, "-cf", debian.root / "root/base.tar", ".")
     try:

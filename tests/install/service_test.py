@@ -165,6 +165,8 @@ def main():
 
 if __name__ == "__main__":
     if sys.argv[1:] == ["inside"]:
+        # The cases delete stores and rewrite the configuration of the system.
+        check(b"container=test" in Path("/proc/1/environ").read_bytes(), "this is not the system that the test has booted")
         tap(INSIDE)
     else:
         main()

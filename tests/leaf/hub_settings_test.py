@@ -17,6 +17,7 @@ from tests.leaf.joined import (
     GENUINE_SPOKE,
     JOINED,
     PIPIT,
+    await_spokes,
     cases,
     genuine_spoke,
     is_older,
@@ -65,7 +66,7 @@ def test_tls():
             if "handshake_first: true" in there and is_older(10):
                 continue
             with pipit_hub(", " + here) as hub, genuine_spoke(leaf_port(hub), "spoke", there) as spoke:
-                hub.wait_log(JOINED)
+                await_spokes(hub)
                 work_together(hub, spoke)
 
 
@@ -80,7 +81,7 @@ def test_websockets():
                 port = int(hub.wait_log(r"Listening for websocket clients on \S*:(\d+)")[1])
                 config = GENUINE_SPOKE.replace("nats://", f"{scheme}://")
                 with genuine_spoke(port, "spoke", more, config=config) as spoke:
-                    hub.wait_log(JOINED)
+                    await_spokes(hub)
                     work_together(hub, spoke)
 
 
@@ -137,7 +138,7 @@ def test_services_of_other_accounts():
     }
     """
     with pipit_hub(accounts=accounts) as hub, genuine_spoke(leaf_port(hub), "spoke") as spoke:
-        hub.wait_log(JOINED)
+        await_spokes(hub)
         other = NatsClient(hub.port(), user="other", **{"pass": "other"})
         here, there = NatsClient(hub.port()), NatsClient(spoke.port())
         meet(here, there)
@@ -172,7 +173,7 @@ def test_jetstream():
     with pipit_hub(config=JETSTREAM.replace("DOMAIN", "hub"), accounts=accounts) as hub:
         config = GENUINE_SPOKE + JETSTREAM.replace("DOMAIN", "edge")
         with genuine_spoke(leaf_port(hub), "spoke", config=config) as spoke:
-            hub.wait_log(JOINED)
+            await_spokes(hub)
             here, there = NatsClient(hub.port()), NatsClient(spoke.port())
             meet(here, there)
             meet(there, here)
@@ -188,7 +189,7 @@ def test_jetstream():
 def test_exchanged_roles():
     """The server that connects is the hub."""
     with pipit_hub() as near, genuine_spoke(leaf_port(near), "boss", ", hub: true") as far:
-        near.wait_log(JOINED)
+        await_spokes(near)
         work_together(near, far)
         equal(near.json("/leafz")["leafs"][0]["is_spoke"], True)
         equal(far.json("/leafz")["leafs"][0].get("is_spoke", False), False)  # older servers do not say
@@ -254,8 +255,8 @@ def test_a_restart():
     with pipit_hub() as hub:
         port = leaf_port(hub)
         with genuine_spoke(port, "spoke") as spoke, NatsClient(spoke.port()) as there:
+            await_spokes(hub)
             there.subscribe("to.spoke")
-            hub.wait_log(JOINED)
             hub.config.write_text(
                 hub.config.read_text().replace("no_advertise: true", f"port: {port}, no_advertise: true")
             )

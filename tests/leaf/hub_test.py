@@ -11,8 +11,8 @@ import shutil
 from collections import Counter
 
 from tests.leaf.joined import (
-    JOINED,
     PIPIT,
+    await_spokes,
     cases,
     genuine_spoke,
     leaf_port,
@@ -41,8 +41,8 @@ def world():
         WORLD["old"] = stack.enter_context(genuine_spoke(port, "old", binary=binary))
         middle = WORLD["middle"] = stack.enter_context(ServerProcess(PIPIT, config=MIDDLE.replace("PORT", str(port))))
         WORLD["end"] = stack.enter_context(genuine_spoke(leaf_port(middle), "end"))
-        hub.wait_log(JOINED, 3)
-        middle.wait_log(JOINED, 2)
+        await_spokes(hub, 3)
+        await_spokes(middle, 2)
         yield
 
 

@@ -13,6 +13,7 @@ from tests.support.server_process import (
     attempts,
     genuine_server,
     genuine_version,
+    wait_until,
 )
 
 PIPIT = str(Path(sys.argv[1]).resolve())
@@ -96,6 +97,14 @@ def meet(listener, speaker):
     listener.send(b"UNSUB 999\r\n")
     listener.flush()
     listener.kept = type(listener.kept)(m for m in listener.kept if m.subject != subject)
+
+
+def await_spokes(hub, count=1):
+    """Returns once so many have joined a Pipit, and have announced their subscriptions. nats-server 2.9 never announces one
+    that a client makes at the same moment.
+    """
+    hub.wait_log(JOINED, count)
+    wait_until(lambda: sum(leaf["subscriptions"] > 0 for leaf in hub.json("/leafz")["leafs"]) >= count)
 
 
 def pipit_hub(more="", users="", config="", accounts=ACCOUNTS):

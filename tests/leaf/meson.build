@@ -22,8 +22,8 @@ if get_option('jetstream')
   test('outbox over kills and power cuts', python, args: [files('outbox_once_test.py'), pipit], env: python_env,
     suite: 'genuine', protocol: 'tap', timeout: 400)
   if not sanitized
-    test('outbox on a simulated disk', python, args: [files('outbox_power_test.py'), pipit], env: python_env,
-      suite: 'genuine', protocol: 'tap', timeout: 400)
+    test('outbox on a simulated disk', python, args: [files('outbox_power_test.py'), pipit],
+      env: python_env + {'SEED': '1'}, depends: [disk_journal, power_cut], suite: 'genuine', protocol: 'tap', timeout: 400)
   endif
   test('leaf node on a slow line', python, args: [files('slow_line_test.py'), pipit], env: python_env,
     suite: 'genuine', protocol: 'tap', timeout: 240)

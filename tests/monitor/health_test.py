@@ -308,16 +308,17 @@ def a_full_disk():
         wrapper = Path(folder) / "small_disk"
         wrapper.write_text(SMALL_DISK)
         wrapper.chmod(0o755)
-        with ServerProcess(wrapper, CONFIG.replace("@DIR@/js", "@DIR@/disk") + "max_payload: 2M\n") as server, \
+        # With the default limit, three quarters of the disk, the disk itself would not fill up.
+        config = CONFIG.replace('"@DIR@/js"', '"@DIR@/disk", max_file_store: 8MB') + "max_payload: 2M\n"
+        with ServerProcess(wrapper, config) as server, \
              NatsClient(server.ready().port()) as client:
             add_stream(client)
             # It fills up slowly at first.
             await_reason(server, "disk_full_later", "attention", cause=lambda: publish(client, data=b"x" * 1_000))
             await_reason(server, "disk_full_soon", "trouble", cause=lambda: publish(client, data=b"x" * 20_000))
             check("pipit_jetstream_disk_full_seconds{" in server.get("/metrics")[2])
-            while "error" not in publish(client, data=b"x" * 200_000)[0]:
-                pass
-            reason = await_reason(server, "store", "trouble", healthz=503)
+            # After a first refusal the store may find room again, which it had kept at the end of a segment.
+            reason = await_reason(server, "store", "trouble", healthz=503, cause=lambda: publish(client, data=b"x" * 200_000))
             equal(reason["what"], "The disk is full")
             check("S is the largest" in reason["todo"], reason)
             api(client, "STREAM.PURGE.S")

@@ -19,7 +19,7 @@ if get_option('mqtt').allowed()
     test('mqtt, memory of idle clients', python, args: [files('memory_test.py'), pipit], env: python_env, suite: 'torture',
       protocol: 'tap', timeout: 200)
     test('mqtt, sessions over power cuts', python, args: [files('kill_test.py'), pipit, '--power'], env: python_env,
-      suite: 'torture', protocol: 'tap', timeout: 200)
+      depends: [disk_journal, power_cut], suite: 'torture', protocol: 'tap', timeout: 200)
     add_languages('c', native: false)
     mqtt_sync_gate = shared_module('mqtt_sync_gate', '../torture/sync_gate.c', name_prefix: '',
       dependencies: dependency('dl'), override_options: ['c_std=gnu11'])

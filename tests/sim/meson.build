@@ -4,8 +4,8 @@ test('broker_sim', broker_sim, args: ['1', sanitized ? '25' : '150'], suite: ['f
 # The simulated disk under a whole server (tests/support/power_cut.py).
 if not sanitized
   add_languages('c', native: false)
-  shared_module('disk_journal', 'disk_journal.c', name_prefix: '', include_directories: build_root,
+  disk_journal = shared_module('disk_journal', 'disk_journal.c', name_prefix: '', include_directories: build_root,
     dependencies: dependency('dl'), override_options: ['c_std=gnu11'])
-  executable('power_cut', 'power_cut.cc', include_directories: build_root, dependencies: [sim_disk],
+  power_cut = executable('power_cut', 'power_cut.cc', include_directories: build_root, dependencies: [sim_disk],
     override_options: brisk)
 endif

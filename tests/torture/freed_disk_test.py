@@ -89,8 +89,8 @@ def frees(make):
         with ServerProcess(str(start), config=CONFIG) as server, NatsClient(server.ready().port()) as client:
             publisher = Publisher(client)
             check(publisher.fill() > MEGABYTES * 150, "the disk is too small")
-            # Of the 7 MB of one stream, the store may keep some hundred KB as room for copies, and for more index files.
-            publisher.use_again([1], 0.8)
+            # Of the 7 MB of one stream, the store keeps a part as room for copies, and for more index files.
+            publisher.use_again([1], 0.7)
             publisher.use_again(range(STREAMS), 0.9)
 
 

@@ -169,8 +169,8 @@ def no_more_threads(folder):
             wait_until(lambda: client.request(b"$JS.API.INFO").data)
             equal(ask(client, "STREAM.CREATE.S", name="S", subjects=["s"]).get("error"), None)
             equal(publish(client, b"stored")["seq"], 1)
-        # How many of the shared threads have started depends on the load: up to 15 for JetStream, and one a core for logins.
-        check(len(list(tasks.iterdir())) <= before + 15 + os.cpu_count(), "accounts share their threads")
+        # How many of the shared threads have started depends on the load: up to 15 for JetStream, and a few for logins.
+        check(len(list(tasks.iterdir())) <= before + 15 + 4, "accounts share their threads")
         server.change(no_threads=1)
         server.stop()
         server.launch()

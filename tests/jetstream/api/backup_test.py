@@ -210,6 +210,9 @@ def killed(pipit):
             config = {**backup.config, "name": "HALF", "subjects": ["half"]}
             answer = client.request("$JS.API.STREAM.RESTORE.HALF", json.dumps({"config": config}))
             client.request(json.loads(answer.data)["deliver_subject"], backup.data[:-10])
+            # A restore waits for the disk only at its end. These requests do, so its beginning is there, too.
+            api(client, "STREAM.CREATE.LATER", {"name": "LATER"})
+            api(client, "STREAM.DELETE.LATER")
         server.process.kill()
         server.end()
         server.launch()
