@@ -41,7 +41,7 @@ if get_option('unity') != 'off' and cxx.get_id() == 'gcc'
 endif
 
 if get_option('optimization') in ['s', '2', '3']
-  # What nobody calls is left out. It would take memory, too, because the kernel maps the pages around code that runs.
+  # The linker drops unused code. It would take memory, too, because the kernel maps the pages around code that runs.
   add_project_arguments('-ffunction-sections', '-fdata-sections', language: 'cpp')
   add_project_link_arguments('-Wl,--gc-sections', language: 'cpp')
 endif

@@ -1,5 +1,5 @@
-// Reads JetStream's answer to a publish by searching its text. Whoever gets one for each message uses this, because parsing
-// JSON would cost as much as all else. Pure functions; the results point into the text, and escapes stay as they are.
+// Reads JetStream's answer to a publish by searching its text. The outbox and MQTT get one for each message, and parsing
+// JSON would cost them as much as all else. Pure functions; the results point into the text, and escapes stay as they are.
 #pragma once
 #include <cstdint>
 #include <string_view>

@@ -25,7 +25,8 @@ constexpr int64_t kLeafLingerNs = 100 * kNsPerMs;
 constexpr size_t kLeafUnsent = 64 * 1024;
 constexpr std::string_view kAckReplies = "$JS.ACK.";
 constexpr size_t kAnnouncedPerTurn = 4096;
-// For so long after a request of the other side, and after any other message of it, what is sent may be the answer.
+// A message may be an answer if it is sent within kLeafAnswerNs after a request of the other side, or within kLeafEchoNs after
+// any other message of it.
 constexpr int64_t kLeafAnswerNs = kNsPerSecond, kLeafEchoNs = 10 * kNsPerMs;
 
 // Messages of a consumer travel under the subject to which it delivers. Their own one follows an '@' in the reply.
