@@ -287,12 +287,15 @@ test("a line that freezes neither loses nor doubles what is written on the pages
 
     await open(address("board", "", line.url));
     await chromium.shown("status", "connected to");
-    await chromium.evaluate("nats.limitMs = 100");
     await chromium.evaluate(`element("add").click()`);
+    await comesTrue("[...notes.values()].every((note) => !note.changed)");
+    // The rest is typed, and is due to be saved, while the first word still waits for its answer.
+    await chromium.evaluate("nats.limitMs = 4 * kSaveAfterMs");
     line.freeze();
     await type("", "Bring");
-    await chromium.shown("status", "not saved yet");
+    await chromium.evaluate("notes.forEach((note) => note.save())");
     await type("Bring", "Bring the cake");
+    await chromium.shown("status", "not saved yet");
     await chromium.evaluate("nats.limitMs = 60_000");
     line.thaw();
     await chromium.shown("status", "connected to");
