@@ -1,5 +1,6 @@
 // What monitoring keeps of the past, and how it words figures.
 #include <doctest/doctest.h>
+#include <dlfcn.h>
 #include <fcntl.h>
 #include <malloc.h>
 #include <unistd.h>
@@ -151,14 +152,20 @@ TEST_CASE("history, events, cut clients and failed logins take 64 KB at most, wi
       kept.incidents.login_failed(std::to_string(i / 4) + longest, std::to_string(i) + longest, 1);
     }
   };
-  // Of many, so that what the C library keeps for later does not count. With a sanitizer it reports nothing.
+  // Of many, so that what the C library keeps for later does not count.
   constexpr size_t kCopies = 16;
-  const auto used = [] { return mallinfo2().uordblks + mallinfo2().hblkhd; };
+  const auto used = []() -> size_t {
+    // A sanitizer replaces the heap of the C library, which then reports nothing.
+    if (void* const of_sanitizer = dlsym(RTLD_DEFAULT, "__sanitizer_get_current_allocated_bytes"))
+      return reinterpret_cast<size_t (*)()>(of_sanitizer)();
+    return mallinfo2().uordblks + mallinfo2().hblkhd;
+  };
   const size_t before = used();
   std::vector<Kept> all(kCopies);
   for (Kept& each : all) fill(each);
   const size_t taken = (std::max(used(), before) - before) / kCopies;
   CAPTURE(taken);
+  CHECK(taken >= sizeof(Kept) + Incidents::kept_bytes());  // the heap was really measured
   CHECK(taken <= 64 * 1024);
 
   const Kept& kept = all.front();
