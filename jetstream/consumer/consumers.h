@@ -1,6 +1,6 @@
 // Consumers: those of one stream, on its reactor. Listens for all of them, so that an idle one costs
-// no subscription, and gives a turn to those that have something to do: who was asked or answered,
-// who waits for new messages when there are some for it, whose time has come. Nobody else is looked at.
+// no subscription, and runs a consumer only if it has received a request or an acknowledgement, if a
+// message has arrived that it waits for, or if its timer has expired.
 //
 // Owned by the Stream, which tells when messages were committed.
 #pragma once

@@ -1,7 +1,7 @@
 // Incidents: what went wrong lately and no counter tells: which clients were cut off, from which addresses logins
 // failed, whether connections were refused, and why a new configuration was not taken. Monitoring shows it.
 //
-// Any thread. Its lock is taken only when something goes wrong or monitoring looks.
+// Any thread. Its lock is taken only to record an incident, and when monitoring reads them.
 #pragma once
 #include <array>
 #include <cstddef>

@@ -186,7 +186,7 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   std::map<std::string, int64_t> full_;
   std::map<std::string, int64_t> refusing_;  // since when each full stream has stored nothing
   uint64_t unread_ = 0;                      // messages behind the one that was read last
-  // So many are read before a full stream is tried again. Else those behind a long backlog would never be reached.
+  // Messages that the outbox reads before it tries a full stream again, so that it reaches those after a long backlog.
   uint64_t to_read_ = 0;
 
   // A lookup:

@@ -17,7 +17,7 @@ constexpr int64_t kElectionNs = 15 * kNsPerSecond, kNewStreamNs = 2 * kNsPerSeco
 constexpr int64_t kFirstSilenceNs = 5 * kNsPerSecond, kLongestSilenceNs = 600 * kNsPerSecond;
 // Each attempt with a full stream reads all its waiting messages again, while those of the other streams wait.
 constexpr int64_t kLongestFullNs = 60 * kNsPerSecond;
-// A stream whose readers make room again and again only slows the outbox down. It is set aside when it takes nothing for so long.
+// A stream whose readers make room again and again only slows the outbox down. One that stores nothing for this time is set aside.
 constexpr int64_t kStaysFullNs = 2 * kNsPerSecond;
 constexpr int64_t kListEveryNs = 5 * kNsPerSecond;
 

@@ -47,7 +47,7 @@ exec unshare --cgroup --pid --fork --kill-child sh -ec '
     /lib/systemd/systemd --unit=basic.target --log-target=journal --show-status=0' boot "$first"
 """
 
-# Works when the last process has gone.
+# Removes the control groups of the system. That succeeds only after all its processes have ended.
 CLEAN_UP = """
 mount --make-rprivate / && mount -t cgroup2 cgroup /mnt || exit 0
 [ ! -d "/mnt/$1" ] || find "/mnt/$1" -depth -type d -exec rmdir {} +

@@ -16,8 +16,8 @@ const binary = process.env.INTEROP_SERVER || process.env.PIPIT_SERVER ||
 
 const isGenuine = /^nats-server/.test(String(spawnSync(binary, ["-v"]).stdout));
 
-// Keeps the kernel from giving `ports` to others who ask for any free one, while a broker can still listen on them: each
-// becomes the near end of a connection. Resolves with the function that releases them.
+// Reserves `ports` as the local ports of connections. The kernel then gives them to no process that asks for any free port,
+// but a broker can still listen on them. Resolves with the function that releases them.
 async function reserve(ports) {
   const far = createServer((socket) => socket.on("error", () => {}).resume()).listen(0, "127.0.0.2");
   await once(far, "listening");

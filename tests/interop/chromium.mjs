@@ -57,7 +57,7 @@ export class Chromium {
     this.#session = page;
   }
 
-  // As a person who clicks on the tab.
+  // Makes the current tab the visible one of its window.
   async bringToFront() {
     await this.#call("Page.bringToFront");
   }
