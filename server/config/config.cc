@@ -236,6 +236,7 @@ void OptionsReader::top(ConfigValue& root) {
       {"https_port", integer(o_.https_port, -1, 65535)},
       {"http_base_path", text(o_.http_base_path)},
       {"monitor_page", boolean(o_.monitor_page)},
+      {"monitor_hosts", [this](const ConfigValue& v) { strings(v, o_.monitor_hosts); }},
       {"max_control_line", integer(o_.max_control_line, 0, kMaxInt)},
       {"max_payload", integer(o_.max_payload, -1, 999'999'999)},
       {"max_connections", integer(o_.max_connections, -kMaxInt, kMaxInt)},

@@ -363,7 +363,8 @@ inline constexpr auto kTableFor<Options> = all<Options>(
     own("on_login", &Options::on_login), own("login_headers", &Options::login_headers),
     refused("leafnodes", &Options::leafnodes), refused("mqtt", &Options::mqtt),
     taken("cluster_name", &Options::cluster_name), taken("monitor_page", &Options::monitor_page),
-    taken("slow_consumer", &Options::slow_consumer));
+    taken("slow_consumer", &Options::slow_consumer),
+    taken("monitor_hosts", &Options::monitor_hosts));
 
 template <>
 inline constexpr auto kTableFor<ProcessOptions> = all<ProcessOptions>(

@@ -348,7 +348,7 @@ struct MonitorHttp::Impl {
   void gather(Gatherings::iterator entry);
   void on_gathered(const std::string& target, std::string text);
   void gather_lost();
-  void serve_overview(uint64_t id, std::string_view query, bool head_only);
+  void serve_overview(uint64_t id, const net::HttpHead& head);
   void serve_socket(uint64_t id, const net::HttpHead& head);
 
   Broker& broker;
@@ -424,7 +424,7 @@ void MonitorHttp::Impl::serve(uint64_t id, const net::HttpHead& head) {
     return reply(id, response("403 Forbidden", kText, "requests from other sites are refused\n", "",
                               head_only));
   if (has_page) {
-    if (path == "/overviewz") return serve_overview(id, query_text, head_only);
+    if (path == "/overviewz") return serve_overview(id, head);
     if (path == "/nats") return serve_socket(id, head);
   }
   if (path != "/" && found == kPages.end()) return not_found();
@@ -494,10 +494,14 @@ void MonitorHttp::Impl::gather_lost() {
   if (!gatherings.empty()) home().timers().arm(lost_timer, home().after(kLostLookNs));
 }
 
-void MonitorHttp::Impl::serve_overview(uint64_t id, std::string_view text, bool head_only) {
+void MonitorHttp::Impl::serve_overview(uint64_t id, const net::HttpHead& head) {
+  const bool head_only = head.method == "HEAD";
+  if (const std::string fault = fault_of_host_name(broker.settings()->options, head); !fault.empty())
+    return reply(id, response("403 Forbidden", kText, fault + '\n',
+                              "X-Content-Type-Options: nosniff\r\n", head_only));
   ++broker.monitor_requests["/overviewz"];
   std::string error;
-  const std::optional<OverviewQuery> query = parse_overview_query(text, error);
+  const std::optional<OverviewQuery> query = parse_overview_query(head.query(), error);
   if (!query) return reply(id, response("400 Bad Request", kText, error, "", head_only));
   broker.overview->ask(*query, [this, id, head_only](const std::string& json) {
     reply(id,

@@ -21,6 +21,20 @@ bool is_loopback(std::string_view host) {
   return host.starts_with("127.") || host == "::1" || host.starts_with("::ffff:127.");
 }
 
+// `name` is in lower case. "*.example.com" covers the names below example.com, and "*" all.
+bool is_covered(std::string_view name, std::string_view pattern) {
+  return pattern.starts_with('*') ? name.ends_with(pattern.substr(1)) : name == pattern;
+}
+
+// Nobody can register it in the public DNS. `name` is in lower case.
+bool is_private_name(std::string_view name) {
+  constexpr std::array<std::string_view, 11> kPrivate = {
+      "*.localhost", "*.local", "*.localdomain", "*.internal", "*.intranet", "*.private",
+      "*.home.arpa", "*.home",  "*.lan",         "*.corp",     "*.svc"};
+  return name.find('.') == name.npos || IpAddress::parse(name).has_value() ||
+         std::ranges::any_of(kPrivate, [name](auto each) { return is_covered(name, each); });
+}
+
 // A program on this machine passes on the request of somebody else.
 bool is_forwarded(const net::HttpHead& head) {
   constexpr std::array<std::string_view, 5> kFields = {"Forwarded", "X-Forwarded-For",
@@ -46,6 +60,22 @@ bool is_from_other_site(const Options& options, const net::HttpHead& head) {
     return *site != "same-origin" && *site != "none" && head.field("Sec-Fetch-Dest") != "document";
   if (!head.field("Host")) return head.field("Origin").has_value();
   return net::origin_fault(head, page_handshake_rules(options)).has_value();
+}
+
+std::string fault_of_host_name(const Options& options, const net::HttpHead& head) {
+  // Scripts can neither set the first header nor remove the second. A browser sends the first only to its own machine,
+  // and by https, where the certificate has proved the name.
+  if (head.field("Sec-Fetch-Site") || !head.field("Accept-Encoding")) return {};
+  std::string name = net::lowered(host_of(head.field("Host").value_or("")));
+  if (name.ends_with('.')) name.pop_back();
+  const auto covers = [&name](std::string_view pattern) {
+    return is_covered(name, net::lowered(host_of(pattern)));
+  };
+  if (options.http_port == 0 || is_private_name(name) || covers(options.http_host) ||
+      std::ranges::any_of(options.monitor_hosts, covers))
+    return {};
+  return "Any site could point the name " + name + " at this server. If the name is yours, add " +
+         "monitor_hosts: [\"" + name + "\"] to the configuration, and reload it.";
 }
 
 std::string fault_of_page_client(const Broker& broker, const net::HttpHead& head,

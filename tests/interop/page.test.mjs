@@ -28,7 +28,8 @@ const kEvil = `<img src=x onerror="document.title='taken'"> &"'\u202etxt.exe`;
 const broker = await Broker.start({ jetstream: true, http: true });
 const url = broker.monitorUrl;
 const certificates = new Certificates();
-const chromium = await Chromium.start([`--ignore-certificate-errors-spki-list=${certificates.serverSpki}`]);
+const chromium = await Chromium.start([`--ignore-certificate-errors-spki-list=${certificates.serverSpki}`,
+                                       "--host-resolver-rules=MAP other.example 127.0.0.1", "--no-proxy-server"]);
 const shortMinutes = process.env.PIPIT_SHORT_MINUTES;
 const accelerated = { skip: !shortMinutes && "PIPIT_SHORT_MINUTES is not set" };
 let client;
@@ -71,6 +72,13 @@ async function look(name) {
       .filter((one) => one.scrollWidth > one.clientWidth).map((one) => one.id)`), [], `tables of ${name} that scroll`);
   }
 }
+
+test("a site that points its name at the broker gets no figures, and the page says why", async () => {
+  await chromium.open(url.replace("127.0.0.1", "other.example"));
+  await shows("main", /add monitor_hosts: \["other\.example"\] to the configuration/);
+  const disguised = { "Sec-Fetch-Site": "same-origin", "Accept-Encoding": "", "X-Forwarded-Proto": "https", Range: "bytes=0-" };
+  equal(await chromium.evaluate(`fetch("/overviewz", { headers: ${JSON.stringify(disguised)} }).then((answer) => answer.status)`), 403);
+});
 
 test("an empty broker says how to connect", async () => {
   await chromium.open(url);

@@ -8,6 +8,7 @@ import gzip
 import http.client
 import os
 import resource
+import signal
 import socket
 import sys
 from pathlib import Path
@@ -99,6 +100,32 @@ def requests_from_other_sites():
         with socket.create_connection(("127.0.0.1", server.monitor_port()), timeout=PATIENCE_S) as without_host:
             without_host.sendall(b"GET /overviewz HTTP/1.0\r\nOrigin: http://other.example\r\n\r\n")
             check(b" 403 " in without_host.recv(100))
+
+
+def names_that_other_sites_can_point_here():
+    def status(server, host, path="/overviewz", **headers):
+        return ask(server, path, Host=host, **headers)[0]
+
+    listed = ["nats.example.com", "NATS.example.com.:8222", "a.b.example.org:8222"]
+    private = ["192.0.2.1:8222", "[2001:db8::1]:8222", "[::ffff:192.0.2.1]", "localhost", "pipit:8222", "Pi.Local.", "pipit.home.arpa",
+               "pipit.default.svc.cluster.local:8222", "ip-10-0-0-1.ec2.internal"]
+    public = ["other.example:8222", "example.org", "badexample.org", "nats.example.com.other.example", "local.example",
+              "127.0.0.1.other.example"]
+    with start('monitor_hosts: ["Nats.example.com:8222", "*.example.org"]\n') as server:
+        for host in listed + private + public:
+            equal((host, status(server, host, Accept_Encoding="gzip")), (host, 403 if host in public else 200))
+        # Scripts may set these headers, so they prove no proxy.
+        equal(status(server, public[0], X_Forwarded_Proto="https", X_Forwarded_For="192.0.2.1"), 403)
+        equal(status(server, public[0], Sec_Fetch_Site="same-origin"), 200)  # by https, through a proxy
+        for path in ("/", "/metrics", "/varz", "/healthz"):
+            equal((path, status(server, public[0], path, Accept_Encoding="gzip")), (path, 200))
+        with socket.create_connection(("127.0.0.1", server.monitor_port()), timeout=PATIENCE_S) as curl:
+            curl.sendall(b"GET /overviewz HTTP/1.1\r\nHost: other.example\r\n\r\n")
+            check(b" 200 " in curl.recv(100))
+        server.config.write_text(CONFIG + 'monitor_hosts: "*"\n')
+        server.send(signal.SIGHUP)
+        server.wait_log("Reloaded server configuration")
+        equal(status(server, public[0]), 200)
 
 
 def metric(server, name):
@@ -198,6 +225,6 @@ def messages_without_users():
 
 
 tap([(case.__name__.replace("_", " "), case) for case in (
-    the_page, figures, the_page_below_a_base_path, requests_from_other_sites, messages_that_do_not_arrive,
-    a_client_that_was_slow, the_limits_of_the_process, questions_that_make_no_sense, messages_for_those_who_log_in,
-    messages_without_users)])
+    the_page, figures, the_page_below_a_base_path, requests_from_other_sites, names_that_other_sites_can_point_here,
+    messages_that_do_not_arrive, a_client_that_was_slow, the_limits_of_the_process, questions_that_make_no_sense,
+    messages_for_those_who_log_in, messages_without_users)])

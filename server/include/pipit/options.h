@@ -222,6 +222,9 @@ struct Options {
   // For clients that speak NATS over TCP or WebSocket and are too slow. The rules of User and AccountOptions replace
   // these.
   std::vector<SlowConsumerRule> slow_consumer = {};
+  // Public DNS names by which browsers may see the monitoring page without https, such as
+  // "nats.example.com", "*.example.com" or "*". Addresses and private names need no entry.
+  std::vector<std::string> monitor_hosts = {};
 };
 
 // Reads the text of a nats-server configuration. Errc::invalid_config: the text of the error has

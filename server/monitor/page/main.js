@@ -64,14 +64,16 @@ async function ask() {
     else if (filter) query.set("text", filter);
     if (view === "clients") query.set("sort", ["", "", "", "", "in", "out", "unsent", "rtt", "age"][(sorts.clients ?? { column: 6 }).column] || "unsent");
   }
+  let trouble = "The broker does not answer. Trying again every 2 s.";
   try {
     const answer = await fetch(`${base()}overviewz?${query}`, { cache: "no-store", signal: AbortSignal.timeout(8000) });
-    if (!answer.ok) throw new Error(await answer.text());
+    if (answer.status === 403) trouble = await answer.text();
+    if (!answer.ok) throw new Error(answer.statusText);
     take(await answer.json(), wanted && view === at.view && args === at.args.join("/"));
     silentSince = 0;
   } catch {
     silentSince ||= data?.at ?? Date.now();
-    if (!data) put("main", "<p>The broker does not answer. Trying again every 2 s.</p>");
+    if (!data) put("main", `<p>${esc(trouble)}</p>`);
   }
   asking = false;
   draw();
