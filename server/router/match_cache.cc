@@ -21,6 +21,9 @@ constexpr uint64_t kBytesPerEntry = 1024;
 // Up to this part of the capacity a subject is kept when it is first found, beyond it when it is
 // found again: most replies go to an inbox once, and remembering them costs more than walking.
 constexpr uint32_t kFreePart = 64;
+// An inbox that is looked up so often in a row gets an entry, although it shares its result with
+// other inboxes: a pull request's gets hundreds of messages, and an entry is found without hashing.
+constexpr uint32_t kBusyRepeats = 16;
 // A result larger than this is not worth holding on to only to use its memory again.
 constexpr size_t kSpareMembers = 4096;
 // A set has a protected and a probation half. New entries come into the second and get into the
@@ -171,6 +174,8 @@ struct MatchCache::Impl {
   Walked passing;                 // the last one for a single subject
   std::array<Walked, 4> of_many;  // the latest others
   uint32_t of_many_turn = 0;
+  uint32_t repeats = 0;      // how often in a row the same subject had no entry
+  uint64_t missed_hash = 0;  // of that subject
 };
 
 MatchCache::MatchCache(const SubjectTrie& trie, uint32_t capacity, MatchMemory* memory)
@@ -233,13 +238,15 @@ const MatchResult* MatchCache::Impl::found(Set& set, uint32_t way, uint64_t vers
 
 const MatchResult* MatchCache::Impl::missed(std::string_view subject, uint64_t hash,
                                             uint64_t version) {
+  repeats = std::exchange(missed_hash, hash) == hash ? repeats + 1 : 0;
+  const bool is_busy = repeats >= kBusyRepeats && subject.size() <= kLongestSubject;
   for (const Walked& walked : of_many) {
-    if (!walked.holds_for(subject, version)) continue;
+    if (is_busy || !walked.holds_for(subject, version)) continue;
     ++stats.hits;
     return walked.result;
   }
   const bool is_free = stats.entries < std::max(ways * max_sets / kFreePart, ways);
-  if (subject.size() > kLongestSubject || (!is_free && !passers.came_by(hash)))
+  if (subject.size() > kLongestSubject || (!is_free && !is_busy && !passers.came_by(hash)))
     return walk_only(subject, version);
   void* block = ::operator new(sizeof(Entry) + subject.size());
   auto* entry = new (block) Entry{};

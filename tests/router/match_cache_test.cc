@@ -219,6 +219,20 @@ TEST_CASE_FIXTURE(Fixture, "a cache with some entries keeps a subject from the s
   CHECK(cache.stats().entries <= entries + 1);
 }
 
+TEST_CASE_FIXTURE(Fixture, "of many inboxes only one that is used again and again gets an entry") {
+  for (uint32_t i = 0; i < 20'000; ++i) cache.find("once." + std::to_string(i));
+  REQUIRE(trie.insert("_INBOX.mine.*", "", ref(1)));
+  cache.find("_INBOX.mine.first");
+  cache.find("_INBOX.mine.second");
+  const uint64_t entries = cache.stats().entries;
+  for (uint32_t i = 0; i < 400; ++i) cache.find("_INBOX.mine." + std::to_string(i / 4));
+  CHECK(cache.stats().entries == entries);
+  for (uint32_t i = 0; i < 100; ++i) CHECK(cache.find("_INBOX.mine.pull")->plain.size() == 1);
+  CHECK(cache.stats().entries == entries + 1);
+  REQUIRE(trie.remove("_INBOX.mine.*", "", ref(1)));
+  CHECK(cache.find("_INBOX.mine.pull")->empty());
+}
+
 TEST_CASE_FIXTURE(Fixture, "a result that was not kept stays with whoever shared it") {
   for (uint32_t i = 0; i < 5'000; ++i) cache.find("once." + std::to_string(i));
   REQUIRE(trie.insert("in.*", "", ref(1)));
