@@ -1,5 +1,7 @@
+#include <algorithm>
 #include <cstddef>
 #include <functional>
+#include <map>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -50,21 +52,25 @@ struct AllOfJetStream {
   std::vector<FollowerMetrics> sources, mirrors;
 };
 
+// Sources that differ only in their filters have the same labels, and a series may occur only once: it has the worst
+// of their figures.
 void collect_followers(AllOfJetStream& all, const js::Manager& account,
                        const StreamMetrics& stream) {
   const bool mirror = stream.setup->config.mirror.has_value();
+  std::map<std::string, js::FollowReport> series;
   for (const auto& [source, progress] : account.followers().reports(*stream.setup)) {
-    if (mirror)
-      all.mirrors.push_back({metric_labels(stream.labels, {{"mirror_name", source.name},
-                                                           {"mirror_api", ""},
-                                                           {"mirror_deliver", ""}}),
-                             progress});
-    else
-      all.sources.push_back({metric_labels(stream.labels, {{"source_name", source.name},
-                                                           {"source_api", ""},
-                                                           {"source_deliver", ""}}),
-                             progress});
+    const js::ExternalStream external = source.external.value_or(js::ExternalStream{});
+    const std::string labels = metric_labels(
+        stream.labels, {{mirror ? "mirror_name" : "source_name", source.name},
+                        {mirror ? "mirror_api" : "source_api", external.api_prefix},
+                        {mirror ? "mirror_deliver" : "source_deliver", external.deliver_prefix}});
+    js::FollowReport& worst = series.try_emplace(labels, progress).first->second;
+    worst.lag = std::max(worst.lag, progress.lag);
+    const bool never = worst.active_ns < 0 || progress.active_ns < 0;
+    worst.active_ns = never ? -1 : std::max(worst.active_ns, progress.active_ns);
   }
+  for (const auto& [labels, progress] : series)
+    (mirror ? all.mirrors : all.sources).push_back({labels, progress});
 }
 
 void collect_consumers(AllOfJetStream& all, const js::Manager::ConsumerSurvey& survey,

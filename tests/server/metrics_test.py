@@ -55,6 +55,7 @@ def metrics(server, query=""):
             check(sample and sample[1] == name, "no sample of", name, line)
             labels = dict(LABEL.findall(sample[2]))
             equal(labels.pop("server_id"), identity)
+            check(all(labels != known for known, _ in found[name]), "a series occurs twice:", line)
             found[name].append((labels, float(sample[3])))
     return found
 
@@ -96,6 +97,22 @@ def streams_become_metrics(server):
     [(labels, lag)] = found["jetstream_stream_mirror_lag"]
     equal((labels["stream_name"], labels["mirror_name"], lag), ("COPY", "ORDERS", 0))
     check("jetstream_consumer_last_ack_seconds" not in found, "nothing was acknowledged")
+
+
+def origins_with_one_name(_):
+    """As a hub that collects the same stream from several leaf nodes."""
+    far = [{"name": "LOG", "external": {"api": f"$JS.{van}.API", "deliver": van}} for van in ("van1", "van2")]
+    near = [{"name": "LOG", "filter_subject": subject} for subject in ("log.a", "log.b")]
+    with ServerProcess(PIPIT, config=CONFIG) as own, NatsClient(own.ready().port()) as client:
+        for config in ({"name": "LOG", "subjects": ["log.*"]}, {"name": "ALL", "sources": far + near},
+                       {"name": "COPY", "mirror": far[0]}):
+            answer = json.loads(client.request("$JS.API.STREAM.CREATE." + config["name"], json.dumps(config)).data)
+            check("error" not in answer, answer)
+        found = metrics(own)
+        for kind, expected in (("source", [("", ""), ("$JS.van1.API", "van1"), ("$JS.van2.API", "van2")]),
+                               ("mirror", [("$JS.van1.API", "van1")])):
+            equal(sorted((labels[f"{kind}_api"], labels[f"{kind}_deliver"])
+                         for labels, _ in found[f"jetstream_stream_{kind}_lag"]), expected)
 
 
 def connections_on_request(server):
@@ -154,7 +171,7 @@ def main():
             # The copy is complete when its last message can be had.
             wait_until(lambda: b'"seq":3' in client.request("$JS.API.STREAM.MSG.GET.COPY", b'{"seq":3}').data)
             tap([(case.__name__, lambda case=case: case(server))
-                 for case in (pages_become_metrics, streams_become_metrics, connections_on_request,
+                 for case in (pages_become_metrics, streams_become_metrics, origins_with_one_name, connections_on_request,
                               sums_of_many_connections, another_prefix, the_type_that_was_asked_for)])
         server.stop()
 
