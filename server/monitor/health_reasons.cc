@@ -65,29 +65,47 @@ void judge_disk(const HealthFigures& now, std::vector<HealthReason>& reasons) {
   reasons.push_back(std::move(reason));
 }
 
-void judge_storage(const HealthFigures& now, std::vector<HealthReason>& reasons) {
+void judge_storage_limit(const HealthFigures& now, std::vector<HealthReason>& reasons) {
   const StoreFigures& store = now.store;
-  const bool refused = now.now_ns - store.refused_for_storage_ns < health_minute_ns();
-  const bool full =
-      store.max_storage > 0 && store.storage >= static_cast<uint64_t>(store.max_storage);
-  if (refused || full) {
-    HealthReason reason{HealthKind::storage_limit, "Streams hold all they may", {}, {}};
-    reason.what = "Streams hold all they may";
-    reason.more = size_text(store.storage) + " are stored";
-    if (store.max_storage > 0)
-      reason.more +=
-          ", and max_file_store is " + size_text(static_cast<uint64_t>(store.max_storage));
-    reason.more += full ? "." : ". An account has reached its own limit.";
-    reason.todo = full ? "Raise max_file_store, or purge a stream."
-                       : "Raise the limit of the account, or purge a stream.";
-    reason.todo += " Until then new messages are refused.";
-    if (const StreamFigures* const stream = largest(now)) {
-      reason.account = stream->account;
-      reason.stream = stream->name;
-      reason.show = Show::stream;
-    }
-    reasons.push_back(std::move(reason));
+  const auto reaches = [](uint64_t bytes, int64_t limit) {
+    return limit > 0 && bytes >= static_cast<uint64_t>(limit);
+  };
+  const bool files_full = reaches(store.storage, store.max_storage);
+  const bool full = files_full || reaches(store.memory, store.max_memory);
+  const StorageRefusal& refusal = store.storage_refusal;
+  const bool refused = now.now_ns - refusal.at_ns < health_minute_ns();
+  if (!full && !refused) return;
+  HealthReason reason{HealthKind::storage_limit, "Streams hold all they may", {}, {}};
+  reason.what = reason.text;
+  const bool memory = full ? !files_full : refusal.memory;
+  if (!full && refusal.account_limits) {
+    reason.more = "The account " + name_text(refusal.account) + " has reached its own limit.";
+    reason.todo = "Raise the limit of the account";
+  } else {
+    const std::string key = memory ? "max_memory_store" : "max_file_store";
+    const int64_t limit = std::max<int64_t>(memory ? store.max_memory : store.max_storage, 0);
+    reason.more = size_text(memory ? store.memory : store.storage) + " are stored, and " + key +
+                  " is " + size_text(static_cast<uint64_t>(limit)) + ".";
+    if (!full) reason.more += " Messages were refused in the last minute.";
+    reason.todo = "Raise " + key;
   }
+  reason.todo += ", or purge a stream. Until then new messages are refused.";
+  // The largest stream may be in another account, or may not count for this limit.
+  const auto most = std::ranges::find_if(store.largest, [&](const StreamFigures& stream) {
+    return stream.memory == memory &&
+           (full || !refusal.account_limits || stream.account == refusal.account);
+  });
+  const bool found = most != store.largest.end();
+  if (found || refused) {
+    reason.account = found ? most->account : refusal.account;
+    reason.stream = found ? most->name : refusal.stream;
+    reason.show = Show::stream;
+  }
+  reasons.push_back(std::move(reason));
+}
+
+void judge_streams(const HealthFigures& now, std::vector<HealthReason>& reasons) {
+  const StoreFigures& store = now.store;
   for (const StreamFigures& stream : store.troubled) {
     const auto say = [&](HealthKind kind, std::string what, std::string more, std::string todo) {
       HealthReason reason{kind, "", stream.account, stream.name};
@@ -298,7 +316,8 @@ std::vector<HealthReason> judge_health(const Broker& broker, const HealthFigures
       each.show = Show::stream;
     }
   judge_disk(figures, reasons);
-  judge_storage(figures, reasons);
+  judge_storage_limit(figures, reasons);
+  judge_streams(figures, reasons);
   for (const ConsumerFigures& each : figures.store.behind) judge_consumer(each, figures, reasons);
   judge_clients(broker, figures, reasons);
   judge_configuration(broker, figures, reasons);

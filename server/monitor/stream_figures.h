@@ -58,6 +58,14 @@ struct StreamFigures {
   int64_t refused_full_ns = 0;        // the latest one, because the stream was full
 };
 
+// A publish that was refused because the server or the account stores as much as it may.
+struct StorageRefusal {
+  int64_t at_ns = 0;
+  std::string account, stream;
+  bool memory = false;          // the stream is in memory
+  bool account_limits = false;  // the account has a limit of its own for such streams
+};
+
 struct StoreFigures;
 
 // What a look at the streams is to return.
@@ -77,10 +85,11 @@ struct StoreFigures {
   uint64_t disk_size = 0, disk_free = 0;
   uint64_t storage = 0, memory = 0;  // bytes of all streams
   int64_t max_storage = 0;           // most that `storage` may become; 0 or less: no limit
+  int64_t max_memory = 0;            // the same for `memory`
   uint64_t streams = 0, consumers = 0, messages = 0;
   uint64_t waiting = 0;                   // messages, over all consumers
   std::array<uint64_t, 5> refused{};      // as StreamFigures::refused
-  int64_t refused_for_storage_ns = 0;     // the latest one, because `max_storage` is reached
+  StorageRefusal storage_refusal{};       // the latest one
   std::vector<ConsumerFigures> behind{};  // the furthest first; those in trouble are among them
   std::vector<StreamFigures> largest{};   // the largest first
   std::vector<StreamFigures> troubled{};  // full ones that refuse messages, and damaged ones

@@ -22,6 +22,7 @@ using Why = js::RefusedPublishes::Why;
 
 // The consumers of which the first waiting message is read, and that are judged: those furthest behind.
 constexpr size_t kJudged = 64;
+constexpr size_t kSuspects = 16;  // of each kind, that are judged in addition
 // With more consumers that nobody reads, a stream keeps messages for people who are away.
 constexpr uint64_t kUnreadMost = 20;
 constexpr size_t kSubjectsShown = 4;
@@ -85,6 +86,11 @@ int64_t lasts_ns(double left, double change, int64_t span_ns) {
   return ns > 1e18 ? -1 : static_cast<int64_t>(std::max(ns, 0.0));
 }
 
+bool holds_all_it_may(const ConsumerFigures& consumer) {
+  return consumer.max_ack_pending > 0 &&
+         consumer.ack_pending >= static_cast<uint64_t>(consumer.max_ack_pending);
+}
+
 bool by_size(const StreamFigures& a, const StreamFigures& b) {
   return std::pair(b.bytes, std::string_view(a.name)) <
          std::pair(a.bytes, std::string_view(b.name));
@@ -117,6 +123,35 @@ bool StreamWatch::furthest_first(const Candidate& a, const Candidate& b) {
   return key(a.figures) < key(b.figures);
 }
 
+// Keeps the `most` that are furthest behind. A consumer that has given up messages, or may have stopped, need not be far
+// behind, so some of these stay, too.
+void StreamWatch::keep_for_judging(std::vector<Candidate>& all, size_t most) {
+  auto kept = all.begin();
+  const auto keep = [&](size_t count, auto is_wanted, auto order) {
+    const auto wanted_end = std::partition(kept, all.end(), is_wanted);
+    const auto end = kept + std::min(static_cast<ptrdiff_t>(count), wanted_end - kept);
+    std::partial_sort(kept, end, wanted_end, order);
+    kept = end;
+  };
+  keep(
+      most, [](const Candidate&) { return true; }, furthest_first);
+  keep(
+      kSuspects,
+      [](const Candidate& each) { return each.figures.trouble == ConsumerTrouble::gave_up; },
+      [](const Candidate& a, const Candidate& b) {
+        return a.glance.given_up.last_ns > b.glance.given_up.last_ns;
+      });
+  keep(
+      kSuspects,
+      [](const Candidate& each) {
+        return each.figures.waiting > 0 && !each.figures.paused && holds_all_it_may(each.figures);
+      },
+      [](const Candidate& a, const Candidate& b) {
+        return a.figures.acked_ns < b.figures.acked_ns;
+      });
+  all.erase(kept, all.end());
+}
+
 // The message may lie far behind next_seq where others are filtered out, so it is read only once.
 int64_t StreamWatch::oldest_of(const Candidate& candidate, Note& note) const {
   const uint64_t from = std::max(candidate.glance.next_seq, candidate.of->first_seq);
@@ -134,8 +169,7 @@ void StreamWatch::judge(Candidate& candidate, Note& note, int64_t now_ns) const 
   const int64_t minute = health_minute_ns();
   const int64_t lag = consumer.oldest_ns == 0 ? 0 : now_ns - consumer.oldest_ns;
 
-  const bool full = consumer.max_ack_pending > 0 &&
-                    consumer.ack_pending >= static_cast<uint64_t>(consumer.max_ack_pending);
+  const bool full = holds_all_it_may(consumer);
   if (!full)
     note.full_since_ns = 0;
   else if (note.full_since_ns == 0 || note.full_acked_ns != consumer.acked_ns)
@@ -233,9 +267,8 @@ void StreamWatch::look_at(js::Manager::StreamGlance& seen, StreamFigures& stream
                           now.ns - candidate.active_ns >= 5 * minute;
     if (candidate.is_unread) ++stream.unread_consumers;
     candidates.push_back(std::move(candidate));
-    if (candidates.size() - first > kCandidatesMost) {
-      keep_first(candidates, first + kCandidatesMost / 2, furthest_first);
-    }
+    if (candidates.size() - first > kCandidatesMost)
+      keep_for_judging(candidates, first + kCandidatesMost / 2);
   }
   // They belong to people who are away, and must not hide the others.
   if (stream.unread_consumers > kUnreadMost && !now.one_stream)
@@ -254,6 +287,7 @@ StoreFigures StreamWatch::look(const js::JetStream& jetstream, const StreamsWant
   all.at_ns = now_ns;
   all.folder = jetstream.settings().folder;
   all.max_storage = jetstream.settings().max->file.load();
+  all.max_memory = jetstream.settings().max->memory.load();
   struct statvfs disk;
   if (statvfs(all.folder.c_str(), &disk) == 0) {
     all.disk_size = uint64_t{disk.f_blocks} * disk.f_frsize;
@@ -272,14 +306,17 @@ StoreFigures StreamWatch::look(const js::JetStream& jetstream, const StreamsWant
       StreamFigures& stream = *streams.back();
       stream.account = account;
       look_at(seen, stream, candidates, now);
-      all.refused_for_storage_ns =
-          std::max(all.refused_for_storage_ns, seen.stream->refused->last_ns(Why::storage_limit));
-      if (candidates.size() > kCandidatesMost)
-        keep_first(candidates, kCandidatesMost / 2, furthest_first);
+      if (const int64_t at_ns = seen.stream->refused->last_ns(Why::storage_limit);
+          at_ns > all.storage_refusal.at_ns) {
+        const js::AccountLimits limits = manager->settings().account_limits();
+        all.storage_refusal = {at_ns, account, stream.name, stream.memory,
+                               (stream.memory ? limits.max_memory : limits.max_storage) >= 0};
+      }
+      if (candidates.size() > kCandidatesMost) keep_for_judging(candidates, kCandidatesMost / 2);
     }
   }
 
-  keep_first(candidates, std::max(kJudged, wanted.consumers), furthest_first);
+  keep_for_judging(candidates, std::max(kJudged, wanted.consumers));
   for (Candidate& each : candidates) {
     ConsumerFigures& f = each.figures;
     if (f.waiting == 0) continue;

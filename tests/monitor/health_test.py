@@ -17,6 +17,7 @@ import socket
 import subprocess
 import sys
 import tempfile
+from functools import partial
 from pathlib import Path
 
 from tests.jetstream.api.backup_test import api
@@ -159,6 +160,23 @@ def messages_that_are_given_up():
         await_end(server, "gave_up")
 
 
+def consumers_among_many_that_are_further_behind():
+    with start() as server, NatsClient(server.port()) as client, NatsClient(server.port()) as reader:
+        for stream in "ABCD":
+            add_stream(client, stream, storage="memory")
+            for number in range(18):
+                add_consumer(client, stream, f"c{number}")
+            publish(client, stream)
+        add_stream(client)
+        add_consumer(client, name="lazy", max_ack_pending=1)
+        publish(client, count=2)
+        pull(reader, name="lazy")
+        equal(await_reason(server, "stopped", "trouble")["consumer"], "lazy")
+        add_consumer(client, name="failing", max_deliver=1, ack_wait=50_000_000)
+        pull(reader, name="failing", count=2)
+        wait_until(lambda: "gave_up" in reasons(server))
+
+
 def full_streams():
     with start() as server, NatsClient(server.port()) as client:
         add_stream(client, max_msgs=1, discard="new")
@@ -170,12 +188,28 @@ def full_streams():
         equal(list(told["refused"]), ["stream_limit"])
         check(re.search(r'pipit_jetstream_refused_publishes\S*"stream_limit"} [1-9]', server.get("/metrics")[2]))
         await_end(server, "stream_full")
-    with ServerProcess(PIPIT, CONFIG.replace('js"', 'js", max_file_store: 10000')) as server, \
-         NatsClient(server.ready().port()) as client:
-        add_stream(client)
-        await_reason(server, "storage_limit", "trouble", cause=lambda: publish(client, count=6, data=b"x" * 1000))
-        api(client, "STREAM.PURGE.S")
-        await_end(server, "storage_limit")
+
+
+def storage_limits():
+    """The advice names the limit that is reached."""
+    limits = CONFIG.replace('js"', 'js", max_file_store: 10000, max_memory_store: 10000')
+    of_account = "accounts { A { jetstream { max_file: 3000 }, users: [{ user: a }] } }\nno_auth_user: a\n"
+    for storage, more, advice in (("file", "", "Raise max_file_store"), ("memory", "", "Raise max_memory_store"),
+                                  ("file", of_account, "Raise the limit of the account")):
+        with ServerProcess(PIPIT, limits + more) as server, NatsClient(server.ready().port()) as client:
+            add_stream(client, storage=storage)
+            reason = await_reason(server, "storage_limit", "trouble", cause=partial(publish, client, count=6, data=b"x" * 1000))
+            check(reason["todo"].startswith(advice), reason)
+            api(client, "STREAM.PURGE.S")
+            wait_until(lambda own=server, advice=advice: advises_no_more(own, advice))
+            await_end(server, "storage_limit")
+
+
+def advises_no_more(server, advice):
+    """The reason stays for a minute after the last refusal, with the same advice."""
+    reason = reasons(server).get("storage_limit")
+    check(not reason or reason["todo"].startswith(advice), reason)
+    return not reason
 
 
 def clients_that_are_cut_off():
@@ -328,7 +362,8 @@ def a_full_disk():
 
 
 tap([(case.__name__.replace("_", " "), case) for case in (
-    consumers_that_do_not_read, consumers_that_are_too_slow, messages_that_are_given_up, full_streams,
+    consumers_that_do_not_read, consumers_that_are_too_slow, messages_that_are_given_up, full_streams, storage_limits,
+    consumers_among_many_that_are_further_behind,
     clients_that_are_cut_off, failed_logins, no_room_for_clients, no_open_files_left, damaged_messages,
     configurations_that_are_not_taken, certificates_that_end, a_stream_that_cannot_be_opened, a_full_disk)],
     at_once=1 if BROWSER else 4)

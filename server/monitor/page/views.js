@@ -48,7 +48,7 @@ const trip = column("Round trip", c => c.rtt, c => c.rtt.toFixed(1) + " ms", "n 
 const streamLink = s => `<a href="${href("stream", s.account, s.name)}">${own(s.name)}</a>`;
 const newRate = s => pace(`stream ${s.account} ${s.name}`, s.last_seq, s.seen);
 const subjects = s => s.subjects.map(own).join(", ") + (s.more_subjects ? ` and ${num(s.more_subjects)} more` : "");
-const kRefused = { disk: "disk full", storage_limit: "max_file_store", stream_limit: "stream full", too_large: "too large", other: "not as expected" };
+const kRefused = { disk: "disk full", storage_limit: "limit of server or account", stream_limit: "stream full", too_large: "too large", other: "not as expected" };
 
 const fact = (title, value, unit = "") => `<div><dt>${title}</dt><dd>${value} <small>${unit}</small></dd></div>`;
 // The two usual reasons why nothing arrives: a subject that is misspelt, or forbidden.
