@@ -62,7 +62,16 @@ bool is_journal(int fd) {
          std::to_string(info.st_dev) + ":" + std::to_string(info.st_ino) == journal;
 }
 
+std::string journal_prefix(LogLevel level) {
+  return "<" + std::to_string(syslog_severity(level)) + ">";
+}
+
 }  // namespace
+
+void print_before_log(LogLevel level, const std::string& program, const std::string& text) {
+  const std::string prefix = is_journal(2) ? journal_prefix(level) : "";
+  std::fprintf(stderr, "%s%s: %s\n", prefix.c_str(), program.c_str(), text.c_str());
+}
 
 LogOutput::LogOutput(Settings settings, int fd) : settings_(std::move(settings)), fd_(fd) {
   struct stat info;
@@ -93,7 +102,7 @@ std::string LogOutput::format(const timespec& when, LogLevel level, std::string_
   if (settings_.to_syslog())
     return syslog_line(when, level, text, !settings_.remote_syslog.empty());
   std::string line(torn_ ? "\n" : "");
-  if (to_journal_) line.append("<").append(std::to_string(syslog_severity(level))).append(">");
+  if (to_journal_) line += journal_prefix(level);
   line += settings_.json ? json_line(when, level, text) : format_text(when, level, text);
   line += '\n';
   return line;

@@ -19,6 +19,9 @@
 
 namespace pipit {
 
+// Writes "program: text" to stderr, with its severity where that is the journal: for what happens before there is a log.
+void print_before_log(LogLevel level, const std::string& program, const std::string& text);
+
 class LogOutput {
  public:
   struct Settings {

@@ -34,6 +34,7 @@
 #include "server/process/flags.h"
 #include "server/process/import_store.h"
 #include "server/process/log_file.h"
+#include "server/process/log_output.h"
 #include "server/process/ports_file.h"
 #include "server/process/reload.h"
 #include "server/process/reload_answer.h"
@@ -304,7 +305,7 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
   if (const auto opened = log.open(); !opened.ok()) {
     const std::string place =
         place_of(process, process.log_file.empty() ? process.remote_syslog : process.log_file);
-    std::fprintf(stderr, "%s: %s%s\n", program.c_str(), place.c_str(), opened.error().text.c_str());
+    print_before_log(LogLevel::error, program, place + opened.error().text);
     return kExitFailed;
   }
   options.log = [&log](LogLevel level, std::string_view line) { log.write(level, line); };
@@ -464,7 +465,7 @@ int run(int argc, char** argv) {
       std::fprintf(stderr, "%s\n%s", flags.error.c_str(), usage_text(program).c_str());
       return imports ? refused : 0;  // nats-server ends with 0 here
     case Flags::Action::fail:
-      std::fprintf(stderr, "%s: %s\n", program.c_str(), flags.error.c_str());
+      print_before_log(LogLevel::error, program, flags.error);
       return refused;
     case Flags::Action::run:
       break;
@@ -489,15 +490,14 @@ int run(int argc, char** argv) {
   // A start tells them in its log.
   if (flags.test_config || !faults.errors.empty())
     for (const std::string& text : faults.notices)
-      std::fprintf(stderr, "%s: %s\n", program.c_str(), text.c_str());
+      print_before_log(LogLevel::warning, program, text);
   for (const std::string& text : faults.warnings)
-    std::fprintf(stderr, "%s: %s\n", program.c_str(), text.c_str());
-  for (const std::string& text : faults.errors)
-    std::fprintf(stderr, "%s: %s\n", program.c_str(), text.c_str());
+    print_before_log(LogLevel::warning, program, text);
+  for (const std::string& text : faults.errors) print_before_log(LogLevel::error, program, text);
   if (!faults.errors.empty() || (flags.test_config && !faults.warnings.empty())) return refused;
   if (flags.test_config) {
     if (const auto loaded = TlsListeners().load(options); !loaded.ok()) {
-      std::fprintf(stderr, "%s: %s\n", program.c_str(), loaded.error().text.c_str());
+      print_before_log(LogLevel::error, program, loaded.error().text);
       return kExitFailed;
     }
     std::fprintf(stderr, "%s: configuration file %s is valid (%s)\n", program.c_str(),

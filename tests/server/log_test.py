@@ -74,10 +74,12 @@ def log_in_utc():
         check((hour[1] - hour[0]) % 24 in (9, 10), hour)  # 10: an hour passed in between
 
 
+# systemd starts services in this way.
+AS_SERVICE = 'JOURNAL_STREAM=$(stat -Lc %d:%i /proc/self/fd/2) exec "$0" "$@"'
+
+
 def log_for_machines():
-    # systemd starts services in this way.
-    as_service = 'JOURNAL_STREAM=$(stat -Lc %d:%i /proc/self/fd/2) exec "$0" "$@"'
-    with ServerProcess("/bin/sh", args=["-c", as_service, PIPIT, *LOCAL, "-m", "-1", "--log_json", "-D"]) as server:
+    with ServerProcess("/bin/sh", args=["-c", AS_SERVICE, PIPIT, *LOCAL, "-m", "-1", "--log_json", "-D"]) as server:
         port = int(server.wait_log(r"Listening for client connections on \S*:(\d+)")[1])
         server.wait_log(r"Server is ready")
         Client(port).send("NONSENSE")
@@ -93,6 +95,14 @@ def log_for_machines():
         equal(entry["pid"], server.pid)
         levels.add((entry["level"], severity))
     equal(levels, {("error", "3"), ("warning", "4"), ("info", "5"), ("debug", "7")})
+
+
+def a_start_that_fails_is_an_error_in_the_journal():
+    for config in ("no_such_key: 1\n", 'log_file: "@DIR@/no/such/folder"\n'):
+        with ServerProcess("/bin/sh", config, args=["-c", AS_SERVICE, PIPIT, *LOCAL]) as server:
+            code, log = server.end()
+        equal(code, 1)
+        check(re.fullmatch(r"<3>pipit: .*\n", log), log)
 
 
 def debug_and_trace():
@@ -331,6 +341,7 @@ CASES = [
     ("the time can be left out of the log", log_without_time),
     ("the time can be in UTC", log_in_utc),
     ("a log for machines is JSON, and the journal gets severities", log_for_machines),
+    ("a start that fails is an error in the journal", a_start_that_fails_is_an_error_in_the_journal),
     ("debug and trace say what clients do", debug_and_trace),
     ("trace shows payloads, cut where max_traced_msg_len says", trace_shows_payloads),
     ("passwords stay out of the log", secrets_stay_out_of_the_log),
