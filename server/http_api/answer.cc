@@ -84,8 +84,9 @@ bool fits_http(std::string_view name, std::string_view value) {
                                return (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') ||
                                       (c >= 'a' && c <= 'z') || kSpecial.find(c) != kSpecial.npos;
                              }) &&
-         std::ranges::all_of(
-             value, [](char c) { return static_cast<unsigned char>(c) >= 0x20 && c != 0x7f; });
+         std::ranges::all_of(value, [](char c) {
+           return c == '\t' || (static_cast<unsigned char>(c) >= 0x20 && c != 0x7f);
+         });
 }
 
 // The headers and payload of an event, and its end.

@@ -56,11 +56,11 @@ def ask_a_service():
         for number in range(200):
             web.connection.request("POST", "/req/double?timeout=30s", str(number))
             message = service.next()
-            block = b"NATS/1.0\r\nKind: even\r\nNats-Service: double\r\n\r\n"
+            block = b"NATS/1.0\r\nKind: an\teven one\r\nNats-Service: double\r\n\r\n"
             service.publish(message.reply, str(2 * int(message.data)).encode(), headers=block)
             answer = web.connection.getresponse()
             equal((answer.status, int(answer.read())), (200, 2 * number))
-            equal((answer.headers["Header-Kind"], answer.headers["Nats-Service"]), ("even", "double"))
+            equal((answer.headers["Header-Kind"], answer.headers["Nats-Service"]), ("an\teven one", "double"))
         equal(web.status("POST", "/req/nobody", ""), 503)
         equal(web.status("POST", "/req/double?timeout=20ms", "1"), 504)
         service.publish(service.next().reply, b"late")
