@@ -61,7 +61,10 @@ const server = createServer(async (request, response) => {
       response.writeHead(answer.statusCode, answer.headers).flushHeaders();
       answer.on("error", () => response.destroy()).pipe(response);
     });
-    request.pipe(passed).on("error", () => response.destroy());
+    request.pipe(passed).on("error", () => {
+      if (response.headersSent) return response.destroy();
+      response.writeHead(502).end();  // as nginx does
+    });
     response.on("close", () => passed.destroy());
   } else if (name === "jwt") {
     await tokensWaitFor;
@@ -77,7 +80,10 @@ const server = createServer(async (request, response) => {
       globalThis.WebSocket = class extends WebSocket { constructor(...given) { super(...given); ++opened; } };
       globalThis.listens = new Promise((resolve) => {
         globalThis.EventSource = class extends EventSource {
-          constructor(url) { super(url); this.addEventListener(/stream=/.test(url) ? "start" : "open", () => resolve()); }
+          constructor(url) {
+            globalThis.latest = super(url);
+            this.addEventListener(/stream=/.test(url) ? "start" : "open", () => resolve());
+          }
         };
       });
       console.log = (...words) => { logged.push(words.join(" ")); globalThis.onlog?.(); };
@@ -271,3 +277,17 @@ test("pages read events, and those of a stream", async () => {
     });
   }
 });
+
+test("a page that reads a stream goes on after the proxy has answered with 502", () => inPage("streamPage", async () => {
+  await chromium.evaluate("listens");
+  await publish("chat.ben", "before");
+  await logged(1);
+  await chromium.evaluate(`void (globalThis.refused = new Promise((resolve) => {
+    latest.addEventListener("error", ({ target }) => { if (target.readyState === EventSource.CLOSED) resolve(); });
+  }))`);
+  await stopBroker();
+  await chromium.evaluate("refused");
+  broker = await startBroker("http.conf");
+  await publish("chat.ben", "after");
+  deepEqual(await logged(2), ["before", "after"]);
+}));
