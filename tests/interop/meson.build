@@ -54,6 +54,8 @@ if node.found()
     env: interop_env + (sanitized ? {} : {'PIPIT_SHORT_MINUTES': short_minutes.full_path()}),
     depends: [pipit] + (sanitized ? [] : [short_minutes]),
     suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 200)
+  test('interop page_live', node, args: ['--test-reporter=tap', files('page_live.test.mjs')], env: interop_env,
+    depends: pipit, suite: 'interop', protocol: 'tap', timeout: 200)
   if get_option('mqtt').allowed()
     test('interop mqtt_browser', node, args: ['--test-reporter=tap', files('mqtt_browser.test.mjs')], env: interop_env,
       depends: pipit, suite: 'interop', protocol: 'tap', timeout: 200)

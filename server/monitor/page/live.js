@@ -1,7 +1,8 @@
 "use strict";
 // Live messages, publishing, and the messages of a stream. They need a login, which this page keeps in memory only.
 let nats = null, who = null, loginError = "", signing = false;
-const live = { subject: "", sid: 0, taken: 0, messages: [], more: false, paused: false, error: "" };
+// `taken`: messages in this second; `count` and `most`: those that the subscription has had, and may have.
+const live = { subject: "", sid: 0, taken: 0, count: 0, most: 0, messages: [], more: false, paused: false, error: "" };
 let result = null;                                       // of a publish, a request or a trace
 const stored = { of: "", messages: [], error: "", from: 0 };
 const kKept = 500, kASecond = 100, kShown = 100;
@@ -19,7 +20,7 @@ async function signIn(credentials) {
     url.protocol = url.protocol.replace("http", "ws");
     nats = await Nats.open(url, credentials);
     nats.onend = () => { nats = who = null; live.sid = 0; draw(); };
-    nats.onerror = text => { live.error = text; draw(); };
+    nats.onerror = tellError;
     const [answer] = await nats.ask("$SYS.REQ.USER.INFO");
     who = answer && !status(answer) ? JSON.parse(decode(answer.data)).data : {};
     who.user ??= credentials.user;
@@ -28,7 +29,13 @@ async function signIn(credentials) {
   follow();
   draw();
 }
-function signOut() { nats?.close(); nats = who = null; Object.assign(live, { sid: 0, messages: [] }); result = null; draw(); }
+function signOut() {
+  nats?.close();
+  nats = who = result = null;
+  Object.assign(live, { sid: 0, messages: [], error: "" });
+  stored.of = "";
+  draw();
+}
 const status = message => /^NATS\/1\.0 (\d+)/.exec(message.headers)?.[1];
 
 const login = () => !safe()
@@ -41,12 +48,22 @@ const login = () => !safe()
 function decode(payload) {
   try { return new TextDecoder("utf-8", { fatal: true }).decode(payload); } catch { return null; }
 }
+// By its text: JSON.parse() rounds large numbers, and changes the order of keys.
+function indented(json) {
+  let depth = 0;
+  const line = () => "\n" + "  ".repeat(Math.min(depth, 40));
+  return json.replace(/"(?:[^"\\]|\\.)*"|[[{]\s*[\]}]|[[\]{},:]|\s+/g, part => {
+    if (part === "{" || part === "[") { ++depth; return part + line(); }
+    if (part === "}" || part === "]") { --depth; return line() + part; }
+    return part === "," ? part + line() : part === ":" ? ": " : part.trim();
+  });
+}
 function readable(payload) {
   const text = decode(payload.subarray(0, 65536));
   if (text === null || /[\0-\x08\x0e-\x1f]/.test(text))
     return { line: `${num(payload.length)} bytes`, all: [...payload.subarray(0, 1024)].map(b => b.toString(16).padStart(2, "0")).join(" ") };
   let all = text;
-  if (/^\s*[[{]/.test(text)) try { all = JSON.stringify(JSON.parse(text), null, 2); } catch { /* it is no JSON */ }
+  if (/^\s*[[{]/.test(text)) try { JSON.parse(text); all = indented(text); } catch { /* it is no JSON */ }
   return { line: text.slice(0, 400), all: all + (payload.length > 65536 ? `\n… ${num(payload.length)} bytes in all` : "") };
 }
 function messageTable(messages, numbered) {
@@ -64,18 +81,29 @@ function watch(subject) {
   Object.assign(live, { subject, sid: 0, taken: 0, messages: [], more: false, error: "" });
   follow();
 }
-function follow() {
-  if (!nats || live.paused || !live.subject || at.view !== "live") return;
-  const old = live.sid;
-  live.more = live.taken >= kASecond;
-  live.taken = 0;
+function subscribe() {
+  if (live.sid) nats.unsubscribe(live.sid);
+  Object.assign(live, { count: 0, most: kASecond });
   live.sid = nats.subscribe(live.subject, message => {
     ++live.taken;
+    ++live.count;
     live.messages.unshift({ ...message, at: Date.now() });
     live.messages.length = Math.min(live.messages.length, kKept);
     drawSoon();
   }, kASecond);
-  if (old) nats.unsubscribe(old);
+  nats.flush().then(tellError);
+}
+function tellError(text) { if (text) { live.error = text; draw(); } }
+// It raises the limit of the subscription: a new subscription would lose the messages that are on their way.
+async function follow() {
+  if (!nats || live.paused || !live.subject || at.view !== "live") return;
+  const { sid, most } = live;
+  live.more = live.taken >= kASecond;
+  live.taken = 0;
+  if (!sid || live.count >= most) return subscribe();
+  nats.limit(sid, live.most = live.count + kASecond);
+  tellError(await nats.flush());
+  if (live.sid === sid && live.count === most) subscribe();  // it has ended before the broker had the new limit
 }
 setInterval(() => {
   if (nats && live.sid && (at.view !== "live" || live.paused || document.hidden)) { nats.unsubscribe(live.sid); live.sid = 0; }
@@ -94,9 +122,9 @@ async function send(how) {
   if (!valid(subject)) return tellResult("No such subject", "A subject has no blanks and no wildcards.");
   const wrong = headers.find(line => !/^[^\s:]+:/.test(line));
   if (wrong) return tellResult("No such header", `“${wrong}” has no name and colon.`);
-  live.error = "";
   if (how === "request") {
-    const began = performance.now(), [answer] = await nats.ask(subject, payload, headers, { ms: 5000 });
+    const began = performance.now(), { 0: answer, refused } = await nats.ask(subject, payload, headers, { ms: 5000 });
+    if (refused) return tellResult("Refused", refused);
     if (!answer) return tellResult("No answer within 5 s", live.subject ? "While you watch a subject, you count as its subscriber. So a request that no service answers waits, instead of failing at once." : "");
     if (status(answer) === "503") return tellResult("No service", "Nobody subscribes to this subject.");
     result = { title: `Answered after ${(performance.now() - began).toFixed(1)} ms`, message: { ...answer, answers: true, at: Date.now() } };
@@ -106,15 +134,16 @@ async function send(how) {
   if (how === "who") { result = { title: "Who would get it", events }; return draw(); }
   let number;
   if (stores) {
-    const [answer] = await nats.ask(subject, payload, headers);
+    const { 0: answer, refused } = await nats.ask(subject, payload, headers);
+    if (refused) return tellResult("Refused", refused);
     const told = answer && decode(answer.data);
     try { number = JSON.parse(told); } catch { /* a service was quicker than the stream */ }
     if (number?.error) return tellResult("Refused", number.error.description);
   } else {
     nats.publish(subject, payload, headers);
-    await nats.flush();
+    const refused = await nats.flush();
+    if (refused) return tellResult("Refused", refused);
   }
-  if (live.error) return tellResult("Refused", live.error);
   result = { title: `Published at ${time(Date.now())}`, events, seq: number?.seq };
   draw();
 }
@@ -124,13 +153,14 @@ function showResult() {
   const { title, text, events, seq, message } = result;
   const line = e => {
     if (e.type === "js") return `<tr><td>${who.account ? `<a href="${href("stream", who.account, e.stream)}">${own(e.stream)}</a>` : own(e.stream)}</td><td>${e.error ? `refuses it: ${esc(e.error)}` : `stores it${seq ? " as number " + num(seq) : ""}`}</td></tr>`;
+    if (e.type !== "eg") return `<tr><td>account ${own(e.acc)}</td><td>gets it as <code>${own(e.to)}</code></td></tr>`;
     const by = e.sub ? ` <code>${own(e.sub)}</code>` : "";
     return `<tr><td>${own(e.name || `client ${e.cid}`)}</td><td>${e.queue ? `one of the queue group <code>${own(e.queue)}</code>, by${by}` : `subscribes to${by}`}${e.error ? `; does not get it: ${esc(e.error)}` : ""}</td></tr>`;
   };
-  const shown = events?.filter(e => (e.type === "eg" && e.name !== "monitoring page") || e.type === "js");
+  const shown = events?.filter(e => (e.type === "eg" && e.name !== "monitoring page") || ["js", "si", "se"].includes(e.type));
   const body = message ? messageTable([message]) : text !== undefined ? `<p>${esc(text)}</p>`
     : !events ? "<p>The broker does not say who gets it: this user may not ask for that.</p>"
-    : shown.length ? `<table><tbody>${shown.map(line).join("")}</tbody></table>` : "<p>Nobody: no client subscribes to this subject, and no stream stores it.</p>";
+    : shown.length ? `<table><tbody>${shown.map(line).join("")}</tbody></table>` : "<p>Nobody in this account: no client subscribes to this subject, and no stream stores it. Accounts that import the subject are shown only if their import has <code>allow_trace</code>.</p>";
   return `<section id="result" role="status"><div class="head"><h2>${esc(title)}</h2></div>${body}</section>`;
 }
 
@@ -150,8 +180,8 @@ views.live = () => {
 // ---- messages of a stream, by number: that takes them from nobody
 async function getMessages(stream, from, subject) {
   const get = async ask => {
-    const [answer] = await nats.ask(`$JS.API.STREAM.MSG.GET.${stream}`, JSON.stringify(ask));
-    const told = answer && decode(answer.data) ? JSON.parse(decode(answer.data)) : { error: { description: "no answer" } };
+    const { 0: answer, refused } = await nats.ask(`$JS.API.STREAM.MSG.GET.${stream}`, JSON.stringify(ask));
+    const told = answer && decode(answer.data) ? JSON.parse(decode(answer.data)) : { error: { description: refused ?? "no answer" } };
     if (told.error) return { error: told.error };
     const m = told.message, raw = text => Uint8Array.from(atob(text ?? ""), c => c.charCodeAt(0));
     return { seq: m.seq, subject: m.subject, at: Date.parse(m.time), data: raw(m.data), headers: new TextDecoder().decode(raw(m.hdrs)) };

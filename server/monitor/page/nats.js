@@ -4,6 +4,9 @@ class Nats {
   #socket; #rest = new Uint8Array(0); #lastSid = 0; #subscriptions = new Map(); #pongs = [];
   #inbox = "_INBOX." + crypto.getRandomValues(new Uint32Array(4)).join("");
   #requests = new Map(); #lastRequest = 0; #encoder = new TextEncoder(); #decoder = new TextDecoder();
+  #error = "";                              // the broker's first since the last PONG
+  #inboxError = "";                         // why this user gets no answers
+  // `onerror` gets the errors that no flush() waits for.
   info = {}; onend = () => {}; onerror = () => {};
 
   // Resolves once the broker has let the user in.
@@ -20,18 +23,19 @@ class Nats {
       this.#socket.binaryType = "arraybuffer";
       this.#socket.onmessage = event => this.#take(new Uint8Array(event.data));
       this.onerror = text => { last = text; };
-      this.#socket.onclose = () => { reject(new Error(last)); this.onend(last); };
+      this.#socket.onclose = () => { reject(new Error(this.#error || last)); this.onend(); };
       this.onopen = () => {
         this.#send(`CONNECT ${JSON.stringify({ verbose: false, pedantic: false, lang: "page", version: "1", protocol: 1,
           name: "monitoring page", headers: true, no_responders: true, ...credentials })}\r\n`);
         this.#lastSid = 1;
         this.#send(`SUB ${this.#inbox}.* 1\r\n`);
-        this.flush().then(() => { this.onerror = () => {}; resolve(); });
+        this.flush().then(error => { this.#inboxError = error; this.onerror = () => {}; resolve(); });
       };
     });
   }
 
   close() { this.onend = () => {}; this.#socket.close(); }
+  // Resolves with the broker's error to what was sent since the flush before; "": it has taken everything.
   flush() { return new Promise(resolve => { this.#pongs.push(resolve); this.#send("PING\r\n"); }); }
 
   // `take` gets {subject, reply, headers, data}. `most`: no more than so many; 0: all.
@@ -41,6 +45,8 @@ class Nats {
     this.#send(`SUB ${subject} ${sid}\r\n${most ? `UNSUB ${sid} ${most}\r\n` : ""}`);
     return sid;
   }
+  // `most` counts from the beginning of the subscription, which must not have reached its earlier limit.
+  limit(sid, most) { this.#send(`UNSUB ${sid} ${most}\r\n`); }
   unsubscribe(sid) { if (this.#subscriptions.delete(sid)) this.#send(`UNSUB ${sid}\r\n`); }
 
   // `headers`: lines with a name, a colon and a value.
@@ -51,15 +57,17 @@ class Nats {
     this.#send(`HPUB ${to} ${head.length} ${head.length + body.length}\r\n`, head, body, "\r\n");
   }
 
-  // All answers that come within the time, but no more than `most`.
+  // All answers that come within the time, but no more than `most`. If the user may not ask, `refused` of the list says why.
   ask(subject, data = "", headers = [], { most = 1, ms = 2000, header } = {}) {
     return new Promise(resolve => {
       const id = String(++this.#lastRequest), reply = `${this.#inbox}.${id}`, answers = [];
-      const end = () => { clearTimeout(timer); this.#requests.delete(id); resolve(answers); };
+      const end = refused => { clearTimeout(timer); this.#requests.delete(id); resolve(Object.assign(answers, { refused })); };
       const timer = setTimeout(end, ms);
+      if (this.#inboxError) return end(this.#inboxError);
       this.#requests.set(id, message => { answers.push(message); if (answers.length >= most) end(); });
       if (header) this.publish(subject, data, [...headers, `${header}: ${reply}`]);
       else this.publish(subject, data, headers, reply);
+      this.flush().then(error => { if (error) end(error); });
     });
   }
 
@@ -91,8 +99,11 @@ class Nats {
   #hear(verb, line) {
     if (verb === "INFO") { this.info = JSON.parse(line.slice(5)); this.onopen?.(); this.onopen = null; }
     else if (verb === "PING") this.#send("PONG\r\n");
-    else if (verb === "PONG") this.#pongs.shift()?.();
-    else if (verb === "-ERR") this.onerror(line.slice(5).replace(/^'|'$/g, ""));
+    else if (verb === "PONG") { this.#pongs.shift()?.(this.#error); this.#error = ""; }
+    else if (verb === "-ERR") {
+      const text = line.slice(5).replace(/^'|'$/g, "");
+      if (this.#pongs.length) this.#error ||= text; else this.onerror(text);
+    }
   }
 
   #deliver(sid, message) {
