@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "server/broker/broker.h"
-#include "server/broker/delivery_groups.h"
 #include "server/broker/endpoint.h"
+#include "server/broker/message_trace.h"
 #include "server/broker/reactor.h"
 
 namespace pipit {
@@ -12,6 +12,16 @@ namespace {
 
 std::string_view domain_of(const JetStreamOptions& options) {
   return options.enabled ? std::string_view(options.domain) : std::string_view();
+}
+
+// Whether `name` is one of `names`, which are separated by blanks.
+bool names_group(std::string_view names, std::string_view name) {
+  for (size_t at = names.find(name); at != names.npos; at = names.find(name, at + 1)) {
+    const size_t end = at + name.size();
+    if ((at == 0 || names[at - 1] == ' ') && (end == names.size() || names[end] == ' '))
+      return true;
+  }
+  return false;
 }
 
 }  // namespace
@@ -31,6 +41,9 @@ MailItem Delivery::mail(MailItem::Kind kind, const router::MatchResult& match,
   item.match = router::MatchRef::share(&match);
   item.origin = parcel.origin;
   item.by_import = parcel.by_import;
+  item.traced = parcel.traced;
+  if (parcel.traced) [[unlikely]]
+    MessageTrace::of(item.slab).expect();
   item.request = parcel.several ? parcel.request.split() : std::move(parcel.request);
   return item;
 }
@@ -158,6 +171,22 @@ void Delivery::publish_run(std::string_view to, Endpoint& publisher,
   busy_ = false;
 }
 
+[[gnu::always_inline]] inline void Delivery::pick_members(const router::MatchResult& match,
+                                                          const Parcel& parcel,
+                                                          std::vector<Picked>& picked) {
+  for (uint32_t g = 0; g < match.groups.size(); ++g) {
+    const router::QueueGroup& group = match.groups[g];
+    if (parcel.groups != nullptr && !names_group(*parcel.groups, group.name)) continue;
+    const uint32_t member = group.weight == 0
+                                ? static_cast<uint32_t>(reactor_.random().below(group.choice))
+                                : group.link_of(reactor_.random().below(group.weight));
+    if (group.members[member].reactor == reactor_.index())
+      picked.push_back({g, member});
+    else
+      to_group(match, g, member, 0, parcel);
+  }
+}
+
 // Other reactors come first: a subscriber here may be flushed at once, and what its client
 // does then must not arrive there earlier.
 [[gnu::always_inline]] inline const router::ReactorSlice* Delivery::send_to_others(
@@ -177,8 +206,7 @@ void Delivery::publish_run(std::string_view to, Endpoint& publisher,
     reactor_.mailbox().send(slice.reactor, std::move(item));
   }
   picked.clear();
-  pick_members(match, parcel, picked,
-               [&](uint32_t group, uint32_t member) { to_group(match, group, member, 0, parcel); });
+  pick_members(match, parcel, picked);
   reactor_.counters().count_fanout(fanout);
   return here;
 }
@@ -215,7 +243,7 @@ void Delivery::route(const router::MatchResult* match, std::string_view to, Acco
     // The cached result lives until the next find(), and delivering publishes nothing.
     const Origin origin = origin_of(publisher);
     const bool several = match->slices.size() + match->groups.size() > 1;
-    const Parcel parcel{message, slab, origin, request, several, false, groups};
+    const Parcel parcel{message, slab, origin, request, several, false, false, groups};
     const router::ReactorSlice* const here = send_to_others(*match, parcel, picked_here_);
     taken = deliver_here(*match, here, picked_here_, parcel);
     reactor_.mailbox().end_message();
@@ -235,12 +263,15 @@ Origin Delivery::origin_of(const Endpoint* publisher) const {
 void Delivery::handle(MailItem& item) {
   busy_ = true;
   dispatch(item);
+  if (item.traced) [[unlikely]]
+    MessageTrace::of(item.slab).done();
   reactor_.mailbox().end_message();
   busy_ = false;
 }
 
 void Delivery::dispatch(MailItem& item) {
-  const Parcel parcel{item.message, item.slab, item.origin, item.request, false, item.by_import};
+  const Parcel parcel{item.message, item.slab,      item.origin, item.request,
+                      false,        item.by_import, item.traced};
   bool taken = false;
   switch (item.kind) {
     case MailItem::Kind::plain:
@@ -262,9 +293,6 @@ void Delivery::dispatch(MailItem& item) {
       // holding back who sends.
       if (reactor_.mailbox().congested()) hold_back(item.origin, Delivered::behind);
       return;
-    case MailItem::Kind::traced:
-    case MailItem::Kind::traced_queue:
-      return handle_traced(item, parcel);
     case MailItem::Kind::stall:
       return hold_back(item.origin, static_cast<Delivered>(item.tries));
     case MailItem::Kind::nobody:
@@ -278,7 +306,8 @@ void Delivery::dispatch(MailItem& item) {
 
 bool Delivery::to_plain(const router::MatchResult& match, const router::ReactorSlice& slice,
                         const Parcel& parcel) {
-  if (slice.end - slice.begin >= SharedText::kMany && reactor_.shared_text().begin(parcel.message))
+  if (slice.end - slice.begin >= SharedText::kMany && !parcel.traced &&
+      reactor_.shared_text().begin(parcel.message))
     return to_many(match.plain_on(slice), parcel);
   bool delivered = false;
   for (const router::SubRef& ref : match.plain_on(slice)) delivered |= to_one(ref, parcel);
@@ -327,9 +356,15 @@ bool Delivery::to_group(const router::MatchResult& match, uint32_t group, uint32
 bool Delivery::to_one(const router::SubRef& ref, const Parcel& parcel) {
   Endpoint* target = reactor_.at(ref.connection);
   if (target == nullptr) return false;
+  if (parcel.traced) [[unlikely]]
+    return traced_to_one(*target, ref, parcel);
+  return hand_over(*target, ref, parcel);
+}
+
+bool Delivery::hand_over(Endpoint& target, const router::SubRef& ref, const Parcel& parcel) {
   if (ref.import != 0) [[unlikely]]
-    return to_importer(*target, ref, parcel);
-  const Delivered result = target->deliver(ref, parcel.message, parcel.slab, parcel.origin.cid);
+    return to_importer(target, ref, parcel);
+  const Delivered result = target.deliver(ref, parcel.message, parcel.slab, parcel.origin.cid);
   return result == Delivered::yes || taken_with(result, parcel.origin);
 }
 

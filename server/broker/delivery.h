@@ -49,6 +49,7 @@ class Delivery {
     RequestPiece& request;
     bool several = false;    // there is more than one destination: each gets a part of `request`
     bool by_import = false;  // a service import brought it here: it is in no stream for others
+    bool traced = false;     // `slab` names a MessageTrace, which notes each subscriber
     // Names of the queue groups that get it, with blanks between them; null: all do.
     const std::string_view* groups = nullptr;
   };
@@ -144,11 +145,10 @@ class Delivery {
                                         std::vector<Picked>& picked);
   bool to_here(const router::MatchResult& match, const router::ReactorSlice* here,
                const std::vector<Picked>& picked, const Parcel& parcel);
-  // delivery_groups.h. Chooses a member of each queue group that gets the message. Appends members on this reactor to
-  // `picked`, and calls `to_group` with group and member for the others.
-  template <class ToGroup>
+  // Chooses a member of each queue group that gets the message. Appends members on this reactor to `picked`, and sends
+  // the message to the reactors of the others.
   void pick_members(const router::MatchResult& match, const Parcel& parcel,
-                    std::vector<Picked>& picked, ToGroup&& to_group);
+                    std::vector<Picked>& picked);
   const router::ReactorSlice* send_to_others(const router::MatchResult& match, const Parcel& parcel,
                                              std::vector<Picked>& picked);
   bool deliver_here(const router::MatchResult& match, const router::ReactorSlice* here,
@@ -158,11 +158,8 @@ class Delivery {
   void route_across(std::string_view to, Account& account, Endpoint* publisher,
                     const proto::Message& message, const net::SlabRef& slab,
                     const std::string_view* groups);
-  // route_across() has the body of the second inside it.
-  void settle_legs(std::deque<Leg>& legs, Endpoint* publisher, const proto::Message& message,
-                   RequestPiece& request, bool taken);
-  void end_legs(std::deque<Leg>& legs, Endpoint* publisher, const proto::Message& message,
-                RequestPiece& request, bool taken);
+  // Delivers the message in all accounts that it reaches, clears `legs`, and ends busy().
+  void deliver_legs(std::deque<Leg>& legs, Endpoint* publisher, const std::string_view* groups);
   void expand(std::deque<Leg>& legs, size_t at, Endpoint* publisher);
   void add_request(std::deque<Leg>& legs, size_t at, std::shared_ptr<const ServiceRoute> route,
                    Endpoint* publisher);
@@ -178,18 +175,9 @@ class Delivery {
   Named named(const proto::Message& message, const net::SlabRef& slab, std::string_view subject,
               std::string_view reply, std::string_view headers);
 
-  // delivery_trace.cc: the same as the functions without "traced" in their names.
+  // delivery_trace.cc
   void trace_leg(std::deque<Leg>& legs, size_t at, MessageTrace& trace);
-  void deliver_traced(std::deque<Leg>& legs, Endpoint& publisher, MessageTrace& trace);
-  const router::ReactorSlice* traced_to_others(const router::MatchResult& match,
-                                               const Parcel& parcel, std::vector<Picked>& picked);
-  bool traced_to_here(const Leg& leg, const Parcel& parcel);
-  void handle_traced(MailItem& item, const Parcel& parcel);
-  bool traced_to_plain(const router::MatchResult& match, const router::ReactorSlice& slice,
-                       const Parcel& parcel);
-  bool traced_to_group(const router::MatchResult& match, uint32_t group, uint32_t member,
-                       uint32_t tries, const Parcel& parcel);
-  bool traced_to_one(const router::SubRef& ref, const Parcel& parcel);
+  bool traced_to_one(Endpoint& target, const router::SubRef& ref, const Parcel& parcel);
   bool traced_to_server(Endpoint& target, const router::SubRef& ref, const Parcel& parcel);
 
   static MailItem mail(MailItem::Kind kind, const router::MatchResult& match, const Parcel& parcel);
@@ -201,6 +189,7 @@ class Delivery {
   bool to_group(const router::MatchResult& match, uint32_t group, uint32_t member, uint32_t tries,
                 const Parcel& parcel);
   bool to_one(const router::SubRef& ref, const Parcel& parcel);
+  bool hand_over(Endpoint& target, const router::SubRef& ref, const Parcel& parcel);
   bool to_importer_here(Endpoint& target, const router::SubRef& ref, const Endpoint& publisher,
                         const proto::Message& message, const net::SlabRef& slab);
   // Holds the publisher back if the subscriber is behind. True: the subscriber has the

@@ -49,25 +49,6 @@ const Delivery::Named* Delivery::map(const Mappings& mappings, const proto::Mess
   return &mapped_;
 }
 
-// After they were delivered.
-[[gnu::always_inline]] inline void Delivery::end_legs(std::deque<Leg>& legs, Endpoint* publisher,
-                                                      const proto::Message& message,
-                                                      RequestPiece& request, bool taken) {
-  reactor_.mailbox().end_message();
-  if (publisher != nullptr && reactor_.mailbox().congested()) reactor_.hold_congested(*publisher);
-  // From the last on: who is behind several borders counts for each before it.
-  for (size_t i = legs.size(); i-- > 1;) {
-    if (legs[i].taken)
-      legs[legs[i].parent].taken = true;
-    else if (!legs[i].reply.empty())
-      forget(legs[i].reply);
-  }
-  if (request.end(taken)) answer_no_responders(*publisher, message);
-  legs.clear();
-  busy_ = false;
-  if (!measured_.empty()) publish_measured();
-}
-
 void Delivery::route_across(std::string_view to, Account& account, Endpoint* publisher,
                             const proto::Message& message, const net::SlabRef& slab,
                             const std::string_view* groups) {
@@ -78,22 +59,28 @@ void Delivery::route_across(std::string_view to, Account& account, Endpoint* pub
   first.named = {message, slab.share()};
   add_leg(legs, std::move(first));
   for (size_t i = 0; i < legs.size(); ++i) expand(legs, i, publisher);
+  deliver_legs(legs, publisher, groups);
+}
 
+void Delivery::deliver_legs(std::deque<Leg>& legs, Endpoint* publisher,
+                            const std::string_view* groups) {
+  const proto::Message& message = legs.front().named.message;
   RequestPiece request;
   if (publisher != nullptr && publisher->no_responders() && !message.reply.empty())
     request = RequestPiece::whole();
   const Origin origin = origin_of(publisher);
   const auto parcel = [&](const Leg& leg) {
-    return Parcel{leg.named.message,
-                  leg.named.slab,
-                  origin,
-                  request,
-                  true,
-                  leg.route != nullptr,
-                  leg.route == nullptr ? groups : nullptr};
+    return Parcel{.message = leg.named.message,
+                  .slab = leg.named.slab,
+                  .origin = origin,
+                  .request = request,
+                  .several = true,
+                  .by_import = leg.route != nullptr,
+                  .traced = leg.traced,
+                  .groups = leg.route == nullptr ? groups : nullptr};
   };
   for (Leg& leg : legs) {
-    if (leg.match->empty()) continue;
+    if (leg.ends || leg.match->empty()) continue;
     leg.here = to_others(*leg.match, parcel(leg), leg.picked);
     leg.taken = leg.goes_elsewhere();
   }
@@ -103,12 +90,19 @@ void Delivery::route_across(std::string_view to, Account& account, Endpoint* pub
     leg.taken |= here;
     taken |= here;
   }
-  end_legs(legs, publisher, message, request, taken);
-}
-
-void Delivery::settle_legs(std::deque<Leg>& legs, Endpoint* publisher,
-                           const proto::Message& message, RequestPiece& request, bool taken) {
-  end_legs(legs, publisher, message, request, taken);
+  reactor_.mailbox().end_message();
+  if (publisher != nullptr && reactor_.mailbox().congested()) reactor_.hold_congested(*publisher);
+  // Backwards, so that a subscriber beyond several borders counts for each account on the way.
+  for (size_t i = legs.size(); i-- > 1;) {
+    if (legs[i].taken)
+      legs[legs[i].parent].taken = true;
+    else if (!legs[i].reply.empty())
+      forget(legs[i].reply);
+  }
+  if (request.end(taken)) answer_no_responders(*publisher, message);
+  legs.clear();
+  busy_ = false;
+  if (!measured_.empty()) publish_measured();
 }
 
 void Delivery::add_leg(std::deque<Leg>& legs, Leg&& leg) {

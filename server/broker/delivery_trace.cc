@@ -1,12 +1,11 @@
-// Delivery of messages that are traced. They take a way of their own, so that others pay nothing for it: each is
-// copied to a slab that names its trace, and whoever delivers it notes there what he does.
+// What Delivery adds for a message that is traced. The message is copied to a slab that names its trace, and is routed
+// like any other. Each reactor notes in the trace which subscribers get it, and why others do not.
 #include <deque>
 #include <utility>
 
 #include "protocol/header_edit.h"
 #include "server/broker/broker.h"
 #include "server/broker/delivery.h"
-#include "server/broker/delivery_groups.h"
 #include "server/broker/delivery_leg.h"
 #include "server/broker/message_trace.h"
 #include "server/broker/reactor.h"
@@ -44,9 +43,12 @@ size_t Delivery::publish_traced(Endpoint& publisher, const proto::Message& messa
     for (size_t next = known; next < legs.size(); ++next) trace_leg(legs, next, trace);
   }
   size_t subscribers = 0;
-  for (const Leg& leg : legs)
+  for (Leg& leg : legs) {
     if (leg.traced) subscribers += leg.match->plain.size() + leg.match->groups.size();
-  deliver_traced(legs, publisher, trace);
+    // Nobody gets the request, so no answer will come.
+    if (trace.only() && !leg.reply.empty()) answers_.forget(std::exchange(leg.reply, {}));
+  }
+  deliver_legs(legs, &publisher, nullptr);
   return subscribers;
 }
 
@@ -70,130 +72,32 @@ void Delivery::trace_leg(std::deque<Leg>& legs, size_t at, MessageTrace& trace) 
   leg.named = {held.message, std::move(held.slab)};
 }
 
-void Delivery::deliver_traced(std::deque<Leg>& legs, Endpoint& publisher, MessageTrace& trace) {
-  RequestPiece request;
-  if (publisher.no_responders() && !legs.front().named.message.reply.empty())
-    request = RequestPiece::whole();
-  const Origin origin = origin_of(&publisher);
-  const auto parcel = [&](const Leg& leg) {
-    return Parcel{leg.named.message, leg.named.slab, origin, request, true, leg.route != nullptr};
-  };
-  const auto is_sent = [](const Leg& leg) { return !leg.ends && !leg.match->empty(); };
-  for (Leg& leg : legs) {
-    if (!is_sent(leg)) continue;
-    leg.here = leg.traced ? traced_to_others(*leg.match, parcel(leg), leg.picked)
-                          : to_others(*leg.match, parcel(leg), leg.picked);
-    leg.taken = leg.goes_elsewhere();
-  }
-  bool taken = false;
-  for (Leg& leg : legs) {
-    if (!is_sent(leg)) continue;
-    const bool here = leg.traced ? traced_to_here(leg, parcel(leg))
-                                 : to_here(*leg.match, leg.here, leg.picked, parcel(leg));
-    leg.taken |= here;
-    taken |= here;
-  }
-  // Nobody got the request, so no answer will come.
-  if (trace.only())
-    for (Leg& leg : legs)
-      if (!leg.reply.empty()) answers_.forget(std::exchange(leg.reply, {}));
-  settle_legs(legs, &publisher, legs.front().named.message, request, taken);
-}
-
-const router::ReactorSlice* Delivery::traced_to_others(const router::MatchResult& match,
-                                                       const Parcel& parcel,
-                                                       std::vector<Picked>& picked) {
-  const router::ReactorSlice* here = nullptr;
-  for (const router::ReactorSlice& slice : match.slices) {
-    if (slice.reactor == router::kBorder) break;
-    if (slice.reactor == reactor_.index()) {
-      here = &slice;
-      continue;
-    }
-    MailItem item = mail(MailItem::Kind::traced, match, parcel);
-    item.slice = static_cast<uint32_t>(&slice - match.slices.data());
-    MessageTrace::of(item.slab).expect();
-    reactor_.mailbox().send(slice.reactor, std::move(item));
-  }
-  pick_members(match, parcel, picked, [&](uint32_t group, uint32_t member) {
-    traced_to_group(match, group, member, 0, parcel);
-  });
-  return here;
-}
-
-bool Delivery::traced_to_here(const Leg& leg, const Parcel& parcel) {
-  bool taken = leg.here != nullptr && traced_to_plain(*leg.match, *leg.here, parcel);
-  for (const Picked& one : leg.picked)
-    taken |= traced_to_group(*leg.match, one.group, one.member, 0, parcel);
-  return taken;
-}
-
-void Delivery::handle_traced(MailItem& item, const Parcel& parcel) {
-  const bool taken =
-      item.kind == MailItem::Kind::traced
-          ? traced_to_plain(*item.match, item.match->slices[item.slice], parcel)
-          : traced_to_group(*item.match, item.group, item.member, item.tries, parcel);
-  if (item.request.end(taken)) found_nobody(parcel);
-  MessageTrace::of(item.slab).done();
-}
-
-bool Delivery::traced_to_plain(const router::MatchResult& match, const router::ReactorSlice& slice,
-                               const Parcel& parcel) {
-  bool taken = false;
-  for (const router::SubRef& ref : match.plain_on(slice)) taken |= traced_to_one(ref, parcel);
-  return taken;
-}
-
-// As to_group().
-bool Delivery::traced_to_group(const router::MatchResult& match, uint32_t group, uint32_t member,
-                               uint32_t tries, const Parcel& parcel) {
-  const auto& members = match.groups[group].members;
-  const auto count = static_cast<uint32_t>(members.size());
-  for (; tries < count; ++tries, member = member + 1 == count ? 0 : member + 1) {
-    const router::SubRef& ref = members[member];
-    if (ref.reactor == reactor_.index()) {
-      if (traced_to_one(ref, parcel)) return true;
-      continue;
-    }
-    MailItem item = mail(MailItem::Kind::traced_queue, match, parcel);
-    item.group = group;
-    item.member = member;
-    item.tries = tries;
-    MessageTrace::of(item.slab).expect();
-    reactor_.mailbox().send(ref.reactor, std::move(item));
-    return false;
-  }
-  return false;
-}
-
-bool Delivery::traced_to_one(const router::SubRef& ref, const Parcel& parcel) {
-  Endpoint* const target = reactor_.at(ref.connection);
-  if (target == nullptr) return false;
+bool Delivery::traced_to_one(Endpoint& target, const router::SubRef& ref, const Parcel& parcel) {
   MessageTrace& trace = MessageTrace::of(parcel.slab);
   std::string subject(parcel.message.subject);
   const StreamRoute* route = nullptr;
   if (ref.import != 0 && ref.import < router::kByLink) {
-    const StreamImports* const all = imports(target->account());
+    const StreamImports* const all = imports(target.account());
     route = all == nullptr ? nullptr : all->find(ref.import);
     if (route == nullptr || parcel.by_import) return false;
     if (std::string here = route->name_here(subject); !here.empty()) subject = std::move(here);
-    trace.exported(target->account(), subject);
-    if (!route->allow_trace) return trace.only() || to_one(ref, parcel);
+    trace.exported(target.account(), subject);
+    if (!route->allow_trace) return trace.only() || hand_over(target, ref, parcel);
   }
-  if (!target->is_client()) {
+  if (!target.is_client()) {
     proto::Message named = parcel.message;
     named.subject = subject;
-    return traced_to_server(*target, ref, {named, parcel.slab, parcel.origin, parcel.request});
+    return traced_to_server(target, ref, {named, parcel.slab, parcel.origin, parcel.request});
   }
-  MessageTrace::Egress egress = target->judge_traced(ref, subject, parcel.origin.cid);
+  MessageTrace::Egress egress = target.judge_traced(ref, subject, parcel.origin.cid);
   if (route != nullptr) egress.subscription = route->to_listen_to(egress.subscription);
   const bool wanted = egress.error.empty();
-  const bool taken = wanted && (trace.only() || to_one(ref, parcel));
+  const bool taken = wanted && (trace.only() || hand_over(target, ref, parcel));
   if (wanted && !taken)
-    egress.error = target->closing()
+    egress.error = target.closing()
                        ? "Not delivered because client is closed"
                        : "Not delivered because fast producer not stalled and consumer is slow";
-  trace.delivered(target->account(), egress);
+  trace.delivered(target.account(), egress);
   return taken;
 }
 

@@ -57,16 +57,14 @@ struct MailItem {
     plain,
     queue,
     run,  // several for the same: `message.payload` is a list of proto::Message, the oldest last
-    traced,
-    traced_queue,  // as plain and queue; `slab` names the trace
-    stall,         // to the publisher: pause; `tries` contains the reason, a Delivered
-    nobody,        // to the publisher: its request, which found nobody anywhere
-    interest,      // to leaf links: see InterestNews
+    stall,     // to the publisher: pause; `tries` contains the reason, a Delivered
+    nobody,    // to the publisher: its request, which found nobody anywhere
+    interest,  // to leaf links: see InterestNews
   };
 
   proto::Message message;  // views into `slab`
   net::SlabRef slab;       // of the message
-  router::MatchRef match;  // plain, run, queue, traced
+  router::MatchRef match;  // plain, run, queue
   Origin origin;
   uint64_t stamp = 0;   // the mailbox's, I1; 0: of the same batch as the item before
   uint32_t slice = 0;   // plain, run: index into match->slices
@@ -75,6 +73,7 @@ struct MailItem {
   uint32_t tries = 0;   // queue: members that were tried before
   Kind kind = Kind::none;
   bool by_import = false;  // a service import brought it to the account that it is for
+  bool traced = false;     // plain, queue: `slab` names a MessageTrace, which waits for this item
   RequestPiece
       request;  // plain, queue: comes back as `nobody` if it is the last and nobody took any
 };
