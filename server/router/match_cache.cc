@@ -20,7 +20,8 @@ constexpr size_t kLongestSubject = 1024;
 constexpr uint64_t kBytesPerEntry = 1024;
 // Up to this part of the capacity a subject is kept when it is first found, beyond it when it is
 // found again: most replies go to an inbox once, and remembering them costs more than walking.
-constexpr uint32_t kFreePart = 64;
+// The entries of this part take about as much memory as Passers.
+constexpr uint32_t kFreePart = 256;
 // An inbox that is looked up so often in a row gets an entry, although it shares its result with
 // other inboxes: a pull request's gets hundreds of messages, and an entry is found without hashing.
 constexpr uint32_t kBusyRepeats = 16;
@@ -171,8 +172,9 @@ struct MatchCache::Impl {
   Passers passers;
   Entry* last = nullptr;  // the entry found last, if it is still kept
   MatchRef nobody{new MatchResult};
-  Walked passing;                 // the last one for a single subject
-  std::array<Walked, 4> of_many;  // the latest others
+  std::array<MatchRef, 8> singles;  // recent results that have one subscriber
+  Walked passing;                   // the last one for a single subject
+  std::array<Walked, 4> of_many;    // the latest others
   uint32_t of_many_turn = 0;
   uint32_t repeats = 0;      // how often in a row the same subject had no entry
   uint64_t missed_hash = 0;  // of that subject
@@ -265,7 +267,13 @@ const MatchResult* MatchCache::Impl::missed(std::string_view subject, uint64_t h
 
 MatchRef MatchCache::Impl::walk(std::string_view subject) {
   MatchRef result = trie.match(subject);
-  return result ? std::move(result) : MatchRef::share(&*nobody);
+  if (!result) return MatchRef::share(&*nobody);
+  if (result->plain.size() != 1 || !result->groups.empty()) return result;
+  // One subscription with a wildcard may get very many subjects. Their entries share its result.
+  const SubRef& ref = result->plain.front();
+  MatchRef& single = singles[(ref.connection + ref.sub) % singles.size()];
+  if (!single || single->plain.front() != ref) single = std::move(result);
+  return MatchRef::share(&*single);
 }
 
 const MatchResult* MatchCache::Impl::walk_only(std::string_view subject, uint64_t version) {

@@ -94,6 +94,23 @@ TEST_CASE_FIXTURE(Fixture, "a result that is shared survives the change of its s
   CHECK(kept->plain.front() == ref(1));
 }
 
+TEST_CASE_FIXTURE(Fixture,
+                  "subjects of one subscription share a result, until one of them changes") {
+  REQUIRE(trie.insert("a.*", "", ref(1)));
+  const MatchRef first = MatchRef::share(cache.find("a.1"));
+  CHECK(cache.find("a.2") == &*first);
+  REQUIRE(trie.insert("a.2", "q", ref(2)));
+  CHECK(cache.find("a.2")->groups.size() == 1);
+  CHECK(cache.find("a.1")->groups.empty());
+  // The same slots, but another subscription.
+  SubRef later = ref(1);
+  ++later.generation;
+  REQUIRE(trie.remove("a.*", "", ref(1)));
+  REQUIRE(trie.insert("a.*", "", later));
+  CHECK(cache.find("a.1")->plain == std::vector{later});
+  CHECK(first->plain == std::vector{ref(1)});
+}
+
 TEST_CASE("a cache has no more entries than its capacity and still answers right") {
   Epoch epoch;
   SubjectTrie trie(epoch);
