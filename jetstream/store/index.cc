@@ -3,6 +3,7 @@
 #include <xxhash.h>
 
 #include <algorithm>
+#include <bit>
 #include <cstring>
 
 #include "jetstream/store/store.h"
@@ -67,12 +68,24 @@ Result<uint32_t> Index::lower_bound_of_time(int64_t ts_ns) {
   return low;
 }
 
+size_t LiveIndex::slot_of(std::string_view subject, uint64_t hash) const {
+  PIPIT_ASSERT(!by_hash_.empty());
+  const size_t mask = by_hash_.size() - 1;
+  for (size_t slot = hash & mask;; slot = (slot + 1) & mask) {
+    const uint32_t row = by_hash_[slot];
+    if (row == kNone || (rows_[row].hash == hash && view(rows_[row]) == subject)) return slot;
+  }
+}
+
 uint32_t LiveIndex::row_of(std::string_view subject) const {
-  const auto found = by_hash_.find(hash_subject(subject));
-  if (found == by_hash_.end()) return kNone;
-  uint32_t row = found->second;
-  while (row != kNone && view(rows_[row]) != subject) row = next_[row];
-  return row;
+  return by_hash_.empty() ? kNone : by_hash_[slot_of(subject, hash_subject(subject))];
+}
+
+// The rows go in by age, so no search passes the slot of the newest one, and pop() can simply free that slot.
+void LiveIndex::add_slots() {
+  by_hash_.assign(std::bit_ceil(2 * (rows_.size() + 1)), kNone);
+  for (uint32_t row = 0; row < rows_.size(); ++row)
+    by_hash_[slot_of(view(rows_[row]), rows_[row].hash)] = row;
 }
 
 Result<std::vector<uint32_t>> LiveIndex::find_all(std::string_view prefix, size_t most) {
@@ -166,16 +179,14 @@ void LiveIndex::add(const Record& record, uint64_t offset, uint64_t counted_byte
     expiries_added_.push_back({record.expires_ns, number});
     expiries_.insert(expiries_added_.back());
   }
-  uint32_t row = row_of(subject);
+  if (by_hash_.size() < 2 * (rows_.size() + 1)) add_slots();
+  const uint64_t hash = hash_subject(subject);
+  uint32_t& row = by_hash_[slot_of(subject, hash)];
   if (row == kNone) {
     row = static_cast<uint32_t>(rows_.size());
-    const uint64_t hash = hash_subject(subject);
     rows_.push_back({hash, kNone, 0, static_cast<uint32_t>(texts_.size()),
                      static_cast<uint32_t>(subject.size())});
     texts_.append(subject);
-    const auto [slot, is_new] = by_hash_.try_emplace(hash, row);
-    next_.push_back(is_new ? kNone : slot->second);
-    slot->second = row;
   }
   entry.subject = row;
   entry.prev = rows_[row].last;
@@ -205,13 +216,9 @@ void LiveIndex::pop() {
   row.last = entry.prev;
   if (--row.count > 0) return;
   // It came with this entry, so it is the newest row of all.
-  if (next_.back() == kNone)
-    by_hash_.erase(row.hash);
-  else
-    by_hash_[row.hash] = next_.back();
+  by_hash_[slot_of(view(row), row.hash)] = kNone;
   texts_.resize(row.text_at);
   rows_.pop_back();
-  next_.pop_back();
 }
 
 }  // namespace pipit::js::store

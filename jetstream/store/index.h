@@ -144,12 +144,15 @@ class LiveIndex final : public Index {
     return std::string_view(texts_).substr(row.text_at, row.text_size);
   }
   uint32_t row_of(std::string_view subject) const;
+  // The slot of `by_hash_` that has the row of this subject, or else the free slot for it. Requires: there are slots.
+  size_t slot_of(std::string_view subject, uint64_t hash) const;
+  void add_slots();
 
   std::vector<IndexEntry> entries_;
   std::vector<SubjectRow> rows_;
-  std::vector<uint32_t> next_;  // by row: the row before it with the same hash
   std::string texts_;
-  std::unordered_map<uint64_t, uint32_t> by_hash_;
+  // A hash table of rows with linear probing; kNone: a free slot. Its size is a power of two, and half of it is free.
+  std::vector<uint32_t> by_hash_;
   std::vector<IdRow> ids_;
   std::vector<uint32_t> id_before_;  // by id row: the row before it with the same low half
   std::unordered_map<uint64_t, uint32_t> by_id_;  // the low half: the newest row
