@@ -25,10 +25,9 @@ Consumer::Consumer(World& world, ConsumerRef setup, DeliveryState state, Message
       setup_(std::move(setup)),
       filter_(ConsumerFilter::make(setup_)),
       state_(std::move(state)),
-      feed_(std::move(feed)),
-      active_ns_(world.now_ns()) {
-  waiting_.is_active(active_ns_);
-  if (config().flow_control) window_ = std::make_unique<PushWindow>();
+      feed_(std::move(feed)) {
+  waiting_.is_active(world.now_ns());
+  if (config().flow_control) special_.make().window.emplace();
   set_pace();
   refiltered_ = !state_.pending().empty();
   if (refiltered_) expire_ns_ = 1;
@@ -47,7 +46,7 @@ void Consumer::update(ConsumerRef setup) {
   }
   if (target) state_.expire_all();
   state_.look_anew();
-  if (config().priority_policy != PriorityPolicy::pinned_client) pin_.reset();
+  if (special_ && config().priority_policy != PriorityPolicy::pinned_client) special_->pin.reset();
   set_pace();
   was_paused_ = false;
   expire_ns_ = 1;
@@ -71,7 +70,7 @@ void Consumer::advise(const Advisory& advisory) {
 void Consumer::unpin(std::string_view group, std::string_view reason) {
   const ConsumerPlace place{world_.settings(), world_.stream().name(), name()};
   advise(pin_advisory(place, world_.now_ns(), group, {}, reason));
-  pin_.reset();
+  if (special_) special_->pin.reset();
   world_.wake(*this);
 }
 
@@ -103,8 +102,8 @@ size_t Consumer::messages_went() {
   for (const uint64_t seq : gone) {
     // As nats-server counts here: those before the latest one, and at least 1.
     const uint64_t deliveries = std::max<uint64_t>(state_.deliveries(seq), 2) - 1;
-    events_.push_back({ConsumerEvent::Kind::terminated, seq, state_.pending().at(seq).consumer_seq,
-                       deliveries, "Unacknowledged message was deleted", 0});
+    note({ConsumerEvent::Kind::terminated, seq, state_.pending().at(seq).consumer_seq, deliveries,
+          "Unacknowledged message was deleted", 0});
     state_.removed(seq);
   }
   if (gone.empty()) return looked;
@@ -125,10 +124,11 @@ void Consumer::purged(uint64_t below) {
   world_.wake(*this);
 }
 
-// Whoever listens to advisories.
+// Whoever listens to advisories. Requires: `passing_` exists.
 void Consumer::tell() {
+  if (passing_->events.empty()) return;
   const ConsumerPlace place{world_.settings(), world_.stream().name(), name()};
-  for (const ConsumerEvent& event : std::exchange(events_, {})) {
+  for (const ConsumerEvent& event : std::exchange(passing_->events, {})) {
     const std::string subject = subject_of(place, event.kind);
     if (!world_.is_heard(subject)) continue;
     world_.publish({subject, {}, {}, event_json(place, world_.now_ns(), event)});
@@ -136,20 +136,20 @@ void Consumer::tell() {
 }
 
 void Consumer::set_pace() {
-  pace_.reset();
+  if (special_) special_->pace.reset();
   if (!Pace::is_wanted(config())) return;
   constexpr uint64_t kBurst = 1u << 20;  // as large as a message may be, if nobody says otherwise
   const StreamSetup& stream = world_.stream();
   const auto state = stream.store->state(stream.id);
   const int32_t largest = stream.config.max_msg_size;
-  pace_ = std::make_unique<Pace>(state ? state.value().last_seq : 0,
-                                 largest > 0 ? static_cast<uint64_t>(largest) : kBurst);
+  special_.make().pace.emplace(state ? state.value().last_seq : 0,
+                               largest > 0 ? static_cast<uint64_t>(largest) : kBurst);
 }
 
 void Consumer::reset(uint64_t seq, const ConsumerStart& start) {
   state_.reset(seq);
   feed_ = MessageFeed(start);
-  again_.clear();
+  if (passing_) passing_->again.clear();
   forget_search();
   looked_through_ = 0;
   delivered_ns_ = acked_ns_ = 0;
@@ -162,10 +162,8 @@ Interest::Need Consumer::need(uint64_t seq, std::string_view subject) const {
 }
 
 void Consumer::note_exceeded(const DeliveryState::Exceeded& exceeded) {
-  events_.push_back(
-      {ConsumerEvent::Kind::exceeded, exceeded.stream_seq, 0, exceeded.deliveries, {}, 0});
-  if (given_up_ == nullptr) given_up_ = std::make_unique<GivenUp>();
-  given_up_->add(exceeded.stream_seq, world_.now_ns());
+  note({ConsumerEvent::Kind::exceeded, exceeded.stream_seq, 0, exceeded.deliveries, {}, 0});
+  special_.make().given_up.add(exceeded.stream_seq, world_.now_ns());
 }
 
 void Consumer::plan(int64_t at_ns) {
@@ -181,19 +179,20 @@ Consumer::Then Consumer::run() {
     expire_ns_ = state_.expire(config(), now, exceeded);
     for (const DeliveryState::Exceeded& each : exceeded) note_exceeded(each);
   }
-  if (pin_ && pin_->until_ns <= now) unpin(pin_->group, "timeout");
+  if (pin() && pin()->until_ns <= now) unpin(pin()->group, "timeout");
   if (config().is_push()) {
     heard_ = world_.is_bound(config());
-    if (heard_) active_ns_ = now;
-    if (!heard_) plan(now + std::clamp((now - active_ns_) / 8, kFirstLookNs, kLastLookNs));
+    if (heard_) waiting_.is_active(now);
+    if (!heard_)
+      plan(now + std::clamp((now - waiting_.active_ns()) / 8, kFirstLookNs, kLastLookNs));
   }
-  if (!events_.empty()) tell();
+  if (passing_) tell();
   const Stop stop = deliver();
   // For those who wait and take none of what there is, or may not, it is as if there were none.
   const bool at_end =
       stop == Stop::at_end || was_paused_ || (stop == Stop::nobody && !waiting_.empty());
   if (stop == Stop::nobody && !searching_) feed_.rest();
-  if (pin_) plan(pin_->until_ns);
+  if (pin()) plan(pin()->until_ns);
   if (!config().is_push()) {
     const auto none = at_end && stop != Stop::at_end ? UINT64_MAX : looked_through(stop, now);
     plan(waiting_.sweep(none.has_value(), now, place(), *this, none.value_or(0)).next_ns);
@@ -201,7 +200,7 @@ Consumer::Then Consumer::run() {
     beat();
   }
   plan(expire_ns_);
-  if (!events_.empty()) tell();
+  if (passing_) tell();
   if (is_unused()) return Then::expire;
   if (stop == Stop::budget) return Then::go_on;
   // A request with no_wait ends when the messages before it are committed, whatever their subjects are.
@@ -243,7 +242,7 @@ bool Consumer::is_unused() {
   const int64_t threshold = config().inactive_threshold_ns;
   if (threshold <= 0) return false;
   const int64_t now = world_.now_ns();
-  int64_t last_ns = config().is_push() ? active_ns_ : waiting_.active_ns();
+  int64_t last_ns = waiting_.active_ns();
   if (config().is_push() ? heard_ : !waiting_.empty()) last_ns = now;
   // A little more, as who uses it may wait as long.
   constexpr int64_t kMoreNs = 100'000'000;
@@ -257,8 +256,17 @@ bool Consumer::is_unused() {
   return false;
 }
 
+void Consumer::free_passing() {
+  if (searching_ || !passing_->events.empty() || !passing_->again.empty()) return;
+  if (passing_->retry_ns == 0 || passing_->retry_ns <= world_.now_ns()) passing_.reset();
+}
+
 Result<store::Ticket> Consumer::save(Save what) {
-  const auto answers = std::exchange(answers_, {});
+  std::vector<std::string> answers;
+  if (passing_) {
+    answers.swap(passing_->answers);
+    free_passing();
+  }
   store::Ticket ticket = 0;
   if (setup_->notes == 0) {
     (void)state_.take_changes();
@@ -307,9 +315,9 @@ ConsumerReport Consumer::report() {
   waiting_.sweep(false, world_.now_ns(), place(), *this);
   report.waiting = waiting_.size();
   report.push_bound = config().is_push() && world_.is_bound(config());
-  if (pin_) {
-    report.pinned = pin_->id;
-    report.pinned_ns = pin_->since_ns;
+  if (pin()) {
+    report.pinned = pin()->id;
+    report.pinned_ns = pin()->since_ns;
   }
   report.next_seq = feed_.next_seq();
   report.lasts = feed_.lasts_left();
@@ -330,7 +338,7 @@ ConsumerGlance Consumer::glance() const {
   glance.delivered_ns = delivered_ns_;
   glance.acked_ns = acked_ns_;
   glance.paused = was_paused_;
-  if (given_up_ != nullptr) glance.given_up = *given_up_;
+  if (special_) glance.given_up = special_->given_up;
   if (!config().is_push())
     glance.readers = waiting_.readers(ConsumerGlance::kReaders);
   else if (heard_)

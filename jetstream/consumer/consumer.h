@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "jetstream/config/stream_setup.h"
@@ -17,6 +18,7 @@
 #include "jetstream/consumer/consumer_notes.h"
 #include "jetstream/consumer/consumer_setup.h"
 #include "jetstream/consumer/delivery_state.h"
+#include "jetstream/consumer/lazy.h"
 #include "jetstream/consumer/message_feed.h"
 #include "jetstream/consumer/pace.h"
 #include "jetstream/consumer/pull_queue.h"
@@ -65,6 +67,10 @@ class Consumer final : private PullQueue::Wire {
     virtual void consumed(uint64_t seq) { done({seq, seq}); }
     // `reply` is answered when `ticket` is safe.
     virtual void answer(store::Ticket ticket, std::string_view reply) = 0;
+
+   private:
+    friend class Consumer;
+    std::string ack_subject_;  // of the message that one of its consumers is sending
   };
 
   Consumer(World& world, ConsumerRef setup, DeliveryState state, MessageFeed feed);
@@ -112,7 +118,7 @@ class Consumer final : private PullQueue::Wire {
   // remembered about them.
   bool forget(const std::vector<store::SequenceRange>& gone);
   // The first message from `seq` on that was delivered more than once, or has reached max_deliver; 0: none.
-  uint64_t next_counted(uint64_t seq) const { return state_.counts().next(seq); }
+  uint64_t next_counted(uint64_t seq) const { return state_.next_counted(seq); }
   // A purge took messages, and all before `below`.
   void purged(uint64_t below);
   // Whoever is pinned is not any more. `group` is told, also if nobody was.
@@ -138,6 +144,8 @@ class Consumer final : private PullQueue::Wire {
   bool remembers_messages() const { return !state_.pending().empty() || state_.redelivered() > 0; }
   // [Consumers] When it has planned to run; 0: not.
   int64_t& planned_ns() { return planned_ns_; }
+  // [Consumers] Its place in the list of those that wait for a match, counted from 1; 0: it is not in the list.
+  uint32_t& selective_at() { return selective_at_; }
 
  private:
   struct Arrived {
@@ -145,12 +153,39 @@ class Consumer final : private PullQueue::Wire {
     uint64_t stream_end = UINT64_MAX;  // the stream's last sequence when accept_all() first saw it
   };
   enum class Stop : uint8_t { nobody, at_end, stalled, searching, budget };
+  struct Pin {
+    std::string id, group;
+    int64_t since_ns = 0, until_ns = 0;
+  };
+  // What a consumer needs only with certain settings, or after it has given up a message. It stays once it is made.
+  struct Special {
+    std::optional<PushWindow> window;  // of push consumers with flow control
+    std::optional<Pace> pace;
+    std::optional<Pin> pin;
+    GivenUp given_up;
+    int64_t beats_ns = 0;  // the next heartbeat of a push consumer
+  };
+  // What a consumer needs for a short time. save() frees it when nothing of it is in use.
+  struct Passing {
+    std::vector<ConsumerEvent> events;  // to be told
+    std::vector<std::string> answers;   // to acknowledgements that want one
+    std::vector<MessageRef> again;      // read for redelivery
+    uint64_t sought_again = 0;          // as search() was told
+    int64_t searched_ns = 0;            // when the search began
+    int64_t retry_ns = 0;               // no search before that: the last one failed
+  };
 
   // PullQueue::Wire
   void send_status(std::string_view subject, std::string_view headers) override;
   bool is_heard(std::string_view subject) override;
 
   const ConsumerConfig& config() const { return setup_->config; }
+  // Null: it has none.
+  PushWindow* window() { return special_ && special_->window ? &*special_->window : nullptr; }
+  Pace* pace() { return special_ && special_->pace ? &*special_->pace : nullptr; }
+  Pin* pin() { return special_ && special_->pin ? &*special_->pin : nullptr; }
+  void note(ConsumerEvent event) { passing_.make().events.push_back(std::move(event)); }
+  void free_passing();
   void acknowledge(const AckPlace& place, bool sampled, int64_t now);
   std::string_view check_group(PullRequest& request);
   std::optional<PullQueue::Taker> next_taker(size_t size, uint64_t pending);
@@ -187,36 +222,24 @@ class Consumer final : private PullQueue::Wire {
   DeliveryState state_;
   MessageFeed feed_;
   PullQueue waiting_;
-  std::unique_ptr<PushWindow> window_;  // of push consumers with flow control
-  std::unique_ptr<Pace> pace_;
-  struct Pin {
-    std::string id, group;
-    int64_t since_ns = 0, until_ns = 0;
-  };
-  std::unique_ptr<Pin> pin_;
-  std::unique_ptr<GivenUp> given_up_;  // null: none
   std::vector<Arrived> arrived_;
-  std::vector<ConsumerEvent> events_;  // to be told
-  std::vector<std::string> answers_;   // to acknowledgements that want one
-  std::vector<MessageRef> again_;      // read for redelivery
-  std::string ack_subject_;
+  Lazy<Special> special_;
+  Lazy<Passing> passing_;
 
-  bool awake_ = false, searching_ = false;
-  uint64_t sought_again_ = 0;  // as search() was told
-  int64_t retry_ns_ = 0;       // no search before that: the last one failed
-  bool heard_ = false;         // of push consumers
+  uint32_t selective_at_ = 0;
+  uint8_t counted_again_ = 0;  // recounts since the last message was sent
+  bool awake_ = false;
+  bool searching_ = false;  // `passing_` exists meanwhile
+  bool heard_ = false;      // of push consumers
   bool was_paused_ = false;
   bool refiltered_ = false;  // it may have messages that its filters do not take any more
   int64_t next_ns_ = 0, planned_ns_ = 0;
-  int64_t turn_ns_ = 0;  // the time of what is delivered together, which was read at once
-  int64_t searched_ns_ = 0, recount_ns_ = 0;  // since when, and when it may count again
-  int64_t expire_ns_ = 0;                     // when state_ has something to do
-  int64_t beats_ns_ = 0;                      // the next heartbeat of a push consumer
-  int64_t active_ns_ = 0;                     // when it was last used
+  int64_t turn_ns_ = 0;     // the time of what is delivered together, which was read at once
+  int64_t recount_ns_ = 0;  // when it may count again
+  int64_t expire_ns_ = 0;   // when state_ has something to do
   int64_t delivered_ns_ = 0, acked_ns_ = 0;
   uint64_t looked_through_ = 0;  // there was nothing more for it up to there
   uint64_t searches_ = 0;        // rises when what is searched for is wanted no more
-  int counted_again_ = 0;        // recounts since the last message was sent
   // Changes since all of it was written, which is the first thing that is.
   size_t noted_bytes_ = SIZE_MAX / 2;
   ConsumerNotes::Chain notes_;

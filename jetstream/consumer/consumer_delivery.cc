@@ -19,7 +19,7 @@ bool is_read(const MessageRef& message, uint64_t seq) { return message->seq == s
 // How many messages may be sent now, as far as it matters.
 size_t Consumer::wanted() {
   if (!config().is_push()) return waiting_.wanted(kTurnMessages);
-  if (window_ && !window_->is_open()) return 0;
+  if (window() && !window()->is_open()) return 0;
   return heard_ ? kTurnMessages : 0;
 }
 
@@ -80,8 +80,8 @@ Consumer::Stop Consumer::deliver() {
       search(feed_.search(most));
       return Stop::searching;
     }
-    if (pace_ && !again) {
-      const int64_t at_ns = pace_->may_go_ns(config(), message->seq, message->ts_ns);
+    if (pace() && !again) {
+      const int64_t at_ns = pace()->may_go_ns(config(), message->seq, message->ts_ns);
       if (at_ns > world_.now_ns()) {
         plan(at_ns);
         return Stop::stalled;
@@ -101,12 +101,15 @@ Consumer::Stop Consumer::next_again(uint64_t seq, MessageRef& message) {
     search(feed_.search(1));
     return Stop::searching;
   }
-  const auto read = std::find_if(again_.begin(), again_.end(),
-                                 [&](const MessageRef& each) { return is_read(each, seq); });
-  if (read != again_.end()) {
-    message = *read;
-    again_.erase(read);
-    return Stop::budget;
+  if (passing_) {
+    std::vector<MessageRef>& again = passing_->again;
+    const auto read = std::find_if(again.begin(), again.end(),
+                                   [&](const MessageRef& each) { return is_read(each, seq); });
+    if (read != again.end()) {
+      message = *read;
+      again.erase(read);
+      return Stop::budget;
+    }
   }
   auto found = world_.recent().read(world_.stream(), seq);
   if (found) {
@@ -155,10 +158,11 @@ Consumer::Stop Consumer::next_new(size_t wanted) {
 
 void Consumer::search(MessageSearch search, uint64_t again) {
   const int64_t now = world_.now_ns();
-  if (now < retry_ns_) return plan(retry_ns_);
+  Passing& passing = passing_.make();
+  if (now < passing.retry_ns) return plan(passing.retry_ns);
   searching_ = true;
-  sought_again_ = again;
-  searched_ns_ = now;
+  passing.sought_again = again;
+  passing.searched_ns = now;
   search.filter = filter_;
   world_.search(*this, std::move(search));
 }
@@ -172,15 +176,16 @@ void Consumer::found(FoundMessages found, uint64_t search) {
   if (search != searches_) return;  // it is wanted no more
   constexpr int64_t kRetryNs = 250'000'000;
   searching_ = false;
-  if (found.failed) retry_ns_ = world_.now_ns() + kRetryNs;
-  if (sought_again_ != 0) {
-    if (found.messages.empty() && !found.failed) state_.removed(sought_again_);
-    again_ = std::move(found.messages);
+  Passing& passing = passing_.make();
+  if (found.failed) passing.retry_ns = world_.now_ns() + kRetryNs;
+  if (passing.sought_again != 0) {
+    if (found.messages.empty() && !found.failed) state_.removed(passing.sought_again);
+    passing.again = std::move(found.messages);
   } else {
     // To count may mean to look at very many subjects.
     constexpr int64_t kRestTimes = 20;
     const int64_t now = world_.now_ns();
-    if (found.counted) recount_ns_ = now + kRestTimes * (now - searched_ns_);
+    if (found.counted) recount_ns_ = now + kRestTimes * (now - passing.searched_ns);
     feed_.found(std::move(found));
   }
   world_.wake(*this);
@@ -202,15 +207,15 @@ std::optional<PullQueue::Taker> Consumer::next_taker(size_t size, uint64_t pendi
   turn.pending = pending;
   turn.ack_pending = state_.pending().size();
   std::string new_pin;
-  if (pin_) turn.pinned = pin_->id;
-  if (!pin_ && turn.policy == PriorityPolicy::pinned_client) new_pin = world_.settings().new_id();
+  if (pin()) turn.pinned = pin()->id;
+  if (!pin() && turn.policy == PriorityPolicy::pinned_client) new_pin = world_.settings().new_id();
   turn.new_pin = new_pin;
   auto taker = waiting_.take(size, now, *this, turn);
   if (!taker || !taker->is_pinned_now) return taker;
-  pin_ = std::make_unique<Pin>(Pin{std::move(new_pin), std::string(taker->group), now,
-                                   later(now, config().priority_timeout_ns)});
+  special_.make().pin = Pin{std::move(new_pin), std::string(taker->group), now,
+                            later(now, config().priority_timeout_ns)};
   const ConsumerPlace place{world_.settings(), world_.stream().name(), name()};
-  advise(pin_advisory(place, now, pin_->group, pin_->id, {}));
+  advise(pin_advisory(place, now, pin()->group, pin()->id, {}));
   return taker;
 }
 
@@ -222,8 +227,8 @@ bool Consumer::send(const store::MessageView& message, bool again) {
   place.consumer_seq = state_.delivered().consumer + 1;
   place.ts_ns = message.ts_ns;
   place.pending = again ? feed_.waiting() : feed_.pending();
-  write_ack_subject(ack_subject_, world_.stream().name(), name(), place);
-  HostMessage out{message.subject, ack_subject_, message.headers, message.payload};
+  write_ack_subject(world_.ack_subject_, world_.stream().name(), name(), place);
+  HostMessage out{message.subject, world_.ack_subject_, message.headers, message.payload};
   std::string headers;
   if (config().headers_only) {
     headers = message.headers;
@@ -243,7 +248,7 @@ bool Consumer::send(const store::MessageView& message, bool again) {
     out.to = taker->reply;
     if (config().priority_policy == PriorityPolicy::pinned_client) {
       if (headers.empty()) headers = out.headers;
-      proto::append_header(headers, "Nats-Pin-Id", pin_ ? pin_->id : std::string());
+      proto::append_header(headers, "Nats-Pin-Id", pin() ? pin()->id : std::string());
       out.headers = headers;
     }
   }
@@ -264,15 +269,16 @@ bool Consumer::send(const store::MessageView& message, bool again) {
       expire_ns_ = later(now, wait_ns);
   }
   world_.publish(out);
-  if (pace_) pace_->sent(config(), size, message.ts_ns, now);
+  if (pace()) pace()->sent(config(), size, message.ts_ns, now);
   if (taker && taker->ends_early())
     send_status(taker->reply,
                 status_headers("409 Batch Completed", taker->messages_left, taker->bytes_left));
-  if (config().idle_heartbeat_ns > 0) beats_ns_ = later(now, config().idle_heartbeat_ns);
-  if (window_) {
-    window_->sent(size);
+  if (config().idle_heartbeat_ns > 0)
+    special_.make().beats_ns = later(now, config().idle_heartbeat_ns);
+  if (PushWindow* const flow = window()) {
+    flow->sent(size);
     const bool stalls = config().ack_policy == AckPolicy::flow_control && is_full();
-    if (window_->wants_answer() || (stalls && window_->open_question().empty())) ask_for_flow();
+    if (flow->wants_answer() || (stalls && flow->open_question().empty())) ask_for_flow();
   }
   if (!again) feed_.pop();
   counted_again_ = 0;
@@ -286,7 +292,7 @@ void Consumer::ask_for_flow() {
   auto number = static_cast<uint64_t>(world_.now_ns()) + state_.delivered().consumer;
   for (int i = 0; i < 4; ++i, number /= kDigits.size()) reply += kDigits[number % kDigits.size()];
   world_.publish({config().deliver_subject, reply, "NATS/1.0 100 FlowControl Request\r\n\r\n", {}});
-  window_->asked(std::move(reply));
+  window()->asked(std::move(reply));
 }
 
 // Sends the idle heartbeat of a push consumer.
@@ -294,17 +300,18 @@ void Consumer::beat() {
   const int64_t span = config().idle_heartbeat_ns;
   if (span == 0 || !heard_) return;
   const int64_t now = world_.now_ns();
-  if (beats_ns_ == 0) beats_ns_ = later(now, span);
-  if (beats_ns_ <= now) {
-    const std::string_view stalled = window_ ? window_->open_question() : std::string_view();
+  int64_t& beats_ns = special_.make().beats_ns;
+  if (beats_ns == 0) beats_ns = later(now, span);
+  if (beats_ns <= now) {
+    const std::string_view stalled = window() ? window()->open_question() : std::string_view();
     send_status(config().deliver_subject, heartbeat_headers(place(), stalled));
     // The end of what there is has to be acknowledged, too.
     if (config().ack_policy == AckPolicy::flow_control && stalled.empty() &&
         !state_.pending().empty())
       ask_for_flow();
-    beats_ns_ = later(now, span);
+    beats_ns = later(now, span);
   }
-  plan(beats_ns_);
+  plan(beats_ns);
 }
 
 }  // namespace pipit::js

@@ -40,9 +40,9 @@ std::string_view Consumer::check_group(PullRequest& request) {
   const auto& groups = config().priority_groups;
   if (std::find(groups.begin(), groups.end(), request.group) == groups.end())
     return "400 Bad Request - Invalid Priority Group";
-  if (!pin_ || request.pin_id.empty()) return {};
-  if (request.pin_id != pin_->id) return "423 Nats-Pin-Id mismatch";
-  pin_->until_ns = later(world_.now_ns(), config().priority_timeout_ns);
+  if (!pin() || request.pin_id.empty()) return {};
+  if (request.pin_id != pin()->id) return "423 Nats-Pin-Id mismatch";
+  pin()->until_ns = later(world_.now_ns(), config().priority_timeout_ns);
   return {};
 }
 
@@ -127,8 +127,8 @@ void Consumer::ack(const HostMessage& message) {
       word.kind == AckKind::ack || word.kind == AckKind::next || word.kind == AckKind::term;
   // An acknowledgement of a message that is still to be delivered is not confirmed.
   const bool ahead = settles && seq > this->place().stream;
-  const auto note = [&](ConsumerEvent::Kind kind, std::string_view reason) {
-    events_.push_back({kind, seq, place->consumer_seq, place->deliveries, std::string(reason), 0});
+  const auto note_event = [&](ConsumerEvent::Kind kind, std::string_view reason) {
+    note({kind, seq, place->consumer_seq, place->deliveries, std::string(reason), 0});
   };
   switch (word.kind) {
     case AckKind::ack:
@@ -137,7 +137,7 @@ void Consumer::ack(const HostMessage& message) {
       break;
     case AckKind::term:
       acknowledge(*place, false, now);
-      note(ConsumerEvent::Kind::terminated, word.rest);
+      note_event(ConsumerEvent::Kind::terminated, word.rest);
       break;
     case AckKind::nak: {
       if (place->consumer_seq <= state_.ack_floor().consumer ||
@@ -151,7 +151,7 @@ void Consumer::ack(const HostMessage& message) {
           noted_bytes_ = SIZE_MAX / 2;  // save() writes the whole state
       } else if (nak.delay_ns ? state_.nak(seq, *nak.delay_ns, config().ack_wait_ns, now)
                               : state_.nak(seq)) {
-        note(ConsumerEvent::Kind::naked, {});
+        note_event(ConsumerEvent::Kind::naked, {});
       }
       expire_ns_ = 1;
       break;
@@ -165,7 +165,7 @@ void Consumer::ack(const HostMessage& message) {
   if (word.kind == AckKind::next)
     pull(message.reply, word.rest);
   else if (!message.reply.empty() && !ahead)
-    answers_.emplace_back(message.reply);
+    passing_.make().answers.emplace_back(message.reply);
   world_.wake(*this);
 }
 
@@ -190,12 +190,12 @@ void Consumer::acknowledge(const AckPlace& place, bool sampled, int64_t now) {
     return;
   }
   if (is_sample)
-    events_.push_back({ConsumerEvent::Kind::acknowledged,
-                       seq,
-                       place.consumer_seq,
-                       place.deliveries,
-                       {},
-                       took_ns});
+    note({ConsumerEvent::Kind::acknowledged,
+          seq,
+          place.consumer_seq,
+          place.deliveries,
+          {},
+          took_ns});
   if (config().ack_policy == AckPolicy::explicitly && refiltered_)
     world_.consumed(seq);
   else if (config().ack_policy == AckPolicy::explicitly)
@@ -205,7 +205,7 @@ void Consumer::acknowledge(const AckPlace& place, bool sampled, int64_t now) {
 }
 
 void Consumer::flow(const HostMessage& message) {
-  if (!window_ || !window_->answered(message.subject)) return;
+  if (!window() || !window()->answered(message.subject)) return;
   world_.wake(*this);
   if (config().ack_policy != AckPolicy::flow_control) return;
   // The answer says how far the client is, and nothing else does.

@@ -12,26 +12,28 @@ ConsumerFilter::ConsumerFilter(const ConsumerConfig& config) {
   std::vector<std::string_view> patterns(config.filter_subjects.begin(),
                                          config.filter_subjects.end());
   if (!config.filter_subject.empty()) patterns.push_back(config.filter_subject);
-  all_ = patterns.empty() || std::find(patterns.begin(), patterns.end(), ">") != patterns.end();
-  if (all_) return;
+  if (patterns.empty() || std::find(patterns.begin(), patterns.end(), ">") != patterns.end())
+    return;
   if (patterns.size() == 1) {
     only_ = patterns.front();
     return;
   }
-  prefix_ = proto::literal_prefix(patterns.front());
+  several_ = std::make_unique<Several>();
+  several_->prefix = proto::literal_prefix(patterns.front());
   for (const std::string_view pattern : patterns) {
     const std::string_view prefix = proto::literal_prefix(pattern);
-    const auto [end, other] =
-        std::mismatch(prefix_.begin(), prefix_.end(), prefix.begin(), prefix.end());
-    prefix_ = prefix_.substr(0, static_cast<size_t>(end - prefix_.begin()));
+    const auto [end, other] = std::mismatch(several_->prefix.begin(), several_->prefix.end(),
+                                            prefix.begin(), prefix.end());
+    several_->prefix =
+        several_->prefix.substr(0, static_cast<size_t>(end - several_->prefix.begin()));
     if (!proto::has_wildcard(pattern)) {
-      if (literals_.insert(pattern).second) subjects_.push_back(pattern);
+      if (several_->literals.insert(pattern).second) several_->subjects.push_back(pattern);
       continue;
     }
-    if (!wildcards_) wildcards_ = std::make_unique<PatternSet>();
-    wildcards_->add(pattern);
+    if (!several_->wildcards) several_->wildcards = std::make_unique<PatternSet>();
+    several_->wildcards->add(pattern);
   }
-  std::sort(subjects_.begin(), subjects_.end());
+  std::sort(several_->subjects.begin(), several_->subjects.end());
 }
 
 std::shared_ptr<const ConsumerFilter> ConsumerFilter::make(ConsumerRef consumer) {
@@ -45,18 +47,18 @@ std::shared_ptr<const ConsumerFilter> ConsumerFilter::make(ConsumerRef consumer)
 }
 
 bool ConsumerFilter::takes(std::string_view subject) const {
-  if (all_) return true;
-  if (!only_.empty()) return proto::matches(only_, subject);
-  return literals_.contains(subject) || (wildcards_ && wildcards_->takes(subject));
+  if (several_ == nullptr) return only_.empty() || proto::matches(only_, subject);
+  return several_->literals.contains(subject) ||
+         (several_->wildcards && several_->wildcards->takes(subject));
 }
 
 store::SubjectFilter ConsumerFilter::for_store() const {
-  if (all_) return {};
+  if (takes_all()) return {};
   if (!only_.empty()) return filter_of(only_);
   store::SubjectFilter filter;
   filter.matches = [this](std::string_view subject) { return takes(subject); };
-  filter.prefix = prefix_;
-  if (!wildcards_) filter.subjects = subjects_;
+  filter.prefix = several_->prefix;
+  if (!several_->wildcards) filter.subjects = several_->subjects;
   return filter;
 }
 

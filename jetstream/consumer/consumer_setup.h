@@ -36,7 +36,7 @@ class ConsumerFilter {
   static std::shared_ptr<const ConsumerFilter> make(ConsumerRef consumer);
 
   bool takes(std::string_view subject) const;
-  bool takes_all() const { return all_; }
+  bool takes_all() const { return only_.empty() && several_ == nullptr; }
   store::SubjectFilter for_store() const;
 
   // [any thread] The number of messages from `from` on that match. The filter remembers its latest count, so that the next
@@ -46,14 +46,17 @@ class ConsumerFilter {
                                store::Patience patience = store::Patience::wait) const;
 
  private:
-  bool all_ = false;
-  std::string_view only_;  // the pattern, if there is a single one
-  // If there are several: the patterns without wildcards, sorted, and the same ones as a set.
-  std::vector<std::string_view> subjects_;
-  std::unordered_set<std::string_view> literals_;
-  std::unique_ptr<PatternSet> wildcards_;  // the patterns with wildcards; null: there are none
-  std::string_view prefix_;                // the common beginning of all patterns
-  mutable std::mutex mutex_;               // of `latest_`
+  struct Several {
+    // The patterns without wildcards, sorted, and the same ones as a set.
+    std::vector<std::string_view> subjects;
+    std::unordered_set<std::string_view> literals;
+    std::unique_ptr<PatternSet> wildcards;  // the patterns with wildcards; null: there are none
+    std::string_view prefix;                // the common beginning of all patterns
+  };
+
+  std::string_view only_;             // the pattern, if there is a single one
+  std::unique_ptr<Several> several_;  // the patterns, if there are more
+  mutable std::mutex mutex_;          // of `latest_`
   mutable store::Counted latest_;
 };
 

@@ -220,7 +220,8 @@ void Consumers::insert(Shared consumer) {
   Consumer& one = *consumer;
   stream().consumers->put(one.setup_ref());
   if (Consumer* const former = find(one.name())) remove_filters(*former);
-  all_.insert_or_assign(one.name(), std::move(consumer));
+  all_.erase(one.name());
+  all_.emplace(one.name(), std::move(consumer));
   listen();
   add_filters(one);
 }
@@ -274,7 +275,10 @@ Result<store::Ticket> Consumers::update(ConsumerRef consumer) {
   stream().consumers->put(consumer);
   rouse(*one);
   remove_filters(*one);
+  auto entry = all_.extract(one->name());
   one->update(std::move(consumer));
+  entry.key() = one->name();
+  all_.insert(std::move(entry));
   add_filters(*one);
   stream_changed();
   return save(*one, Consumer::Save::awaited);
@@ -289,7 +293,7 @@ std::optional<Result<store::Ticket>> Consumers::remove(std::string_view name) {
   stream().consumers->remove(name);
   std::erase(awake_, gone.get());
   hungry_.erase(gone.get());
-  selective_.erase(gone.get());
+  (void)remove_selective(*gone);
   remembering_.erase(gone.get());
   plan(*gone, 0);
   all_.erase(found);
@@ -409,14 +413,14 @@ std::optional<ConsumerReport> Consumers::report(std::string_view name) {
   if ((!awake_.empty() || has_arrived_) && run()) shard_.deliver_soon(stream_);
   Consumer* const one = find(name);
   if (one == nullptr) return {};
-  if (selective_.contains(one)) one->skip(examined_);
+  if (one->selective_at() != 0) one->skip(examined_);
   return one->report();
 }
 
 std::optional<ConsumerGlance> Consumers::glance(std::string_view name) const {
   Consumer* const one = find(name);
   if (one == nullptr) return {};
-  if (selective_.contains(one)) one->skip(examined_);
+  if (one->selective_at() != 0) one->skip(examined_);
   return one->glance();
 }
 
@@ -438,10 +442,21 @@ bool Consumers::receive(const HostMessage& message) {
   return true;
 }
 
+// False: the consumer was not in `selective_`.
+bool Consumers::remove_selective(Consumer& consumer) {
+  const uint32_t at = consumer.selective_at();
+  if (at == 0) return false;
+  selective_[at - 1] = selective_.back();
+  selective_.back()->selective_at() = at;
+  selective_.pop_back();
+  consumer.selective_at() = 0;
+  return true;
+}
+
 // Takes a consumer out of `selective_`, and moves it past the examined messages. Call it before its place or its filters change,
 // and wake it afterwards.
 void Consumers::rouse(Consumer& consumer) {
-  if (selective_.erase(&consumer) > 0) consumer.skip(examined_);
+  if (remove_selective(consumer)) consumer.skip(examined_);
 }
 
 void Consumers::wake(Consumer& consumer) {
@@ -475,11 +490,11 @@ void Consumers::wake_matching() {
     const std::string_view subject = message.value()->subject;
     filters_.find(subject, [&](Consumer& each) {
       ++cost;
-      if (!each.is_awake() && selective_.contains(&each) && each.takes(subject)) wake(each);
+      if (!each.is_awake() && each.selective_at() != 0 && each.takes(subject)) wake(each);
       return selective_.empty();
     });
   }
-  while (examined_ < committed && !selective_.empty()) wake(**selective_.begin());
+  while (examined_ < committed && !selective_.empty()) wake(*selective_.front());
 }
 
 void Consumers::answer(store::Ticket ticket, std::string_view reply) {
@@ -529,7 +544,10 @@ bool Consumers::run() {
     if (then == Consumer::Then::match && !each->is_awake()) {
       examined_ =
           selective_.empty() ? each->looked_through() : std::min(examined_, each->looked_through());
-      selective_.insert(each);
+      if (each->selective_at() == 0) {
+        selective_.push_back(each);
+        each->selective_at() = static_cast<uint32_t>(selective_.size());
+      }
     }
     if (each->remembers_messages())
       remembering_.insert(each);

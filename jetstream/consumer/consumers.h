@@ -118,6 +118,7 @@ class Consumers final : public Receiver, public Consumer::World {
   void add_filters(Consumer& consumer);
   void remove_filters(Consumer& consumer);
   void wake_matching();
+  bool remove_selective(Consumer& consumer);
   void rouse(Consumer& consumer);
   void advise(const Advisory& advisory);
   Interest::Need need(uint64_t seq, std::string_view subject) const;
@@ -135,12 +136,13 @@ class Consumers final : public Receiver, public Consumer::World {
 
   Shard& shard_;
   Stream& stream_;
-  std::map<std::string, Shared, std::less<>> all_;
+  std::map<std::string_view, Shared>
+      all_;  // each key is a view of the name in the consumer's setup
   std::vector<Consumer*> awake_;
-  std::set<Consumer*> hungry_;       // they wait for new messages
-  std::set<Consumer*> selective_;    // they wait for new messages that their filters take
-  uint64_t examined_ = 0;            // up to this sequence there is none for any of these
-  bool has_arrived_ = false;         // messages have come that were not examined
+  std::set<Consumer*> hungry_;        // they wait for new messages
+  std::vector<Consumer*> selective_;  // they wait for new messages that their filters take
+  uint64_t examined_ = 0;             // up to this sequence there is none for any of these
+  bool has_arrived_ = false;          // messages have come that were not examined
   FilterIndex<Consumer> filters_;
   std::set<Consumer*> remembering_;  // they remember single messages
   std::set<std::pair<int64_t, Consumer*>> agenda_;

@@ -14,7 +14,7 @@ constexpr int64_t kMillisNs = 1'000'000;
 constexpr int64_t kRestForEachNs = 2'000;
 constexpr size_t kLookedAtOnce = 8'192;
 // The second one has begins_at() at its end, the third one also counts neighbours together, and the fourth one also
-// has the messages of `unseen_`. Earlier releases know fewer of them, so a later one is written only where it is needed.
+// has the messages of Repeats::unseen. Earlier releases know fewer of them, so a later one is written only where it is needed.
 constexpr uint64_t kStateVersion = 1, kResetVersion = 2, kRunsVersion = 3, kUnseenVersion = 4;
 constexpr uint64_t kCountedSingly =
     1'000'000;  // deliveries beyond the first, in states of versions 1 and 2
@@ -38,20 +38,26 @@ void DeliveryState::reset(uint64_t seq) {
   begins_at_ = std::max<uint64_t>(seq, 1);
   delivered_ = floor_ = {0, begins_at_ - 1};
   pending_.clear();
-  again_.clear();
-  unseen_.clear();
-  queue_.clear();
+  repeats_.reset();
   changes_.clear();
   has_told_ = false;
-  look_anew();
+}
+
+void DeliveryState::look_anew() {
+  if (repeats_) repeats_->looked_to = 0, repeats_->due_ns = 0, repeats_->look_again = false;
+}
+
+void DeliveryState::has_new_time(uint64_t seq) {
+  if (repeats_ && seq < repeats_->looked_to) repeats_->look_again = true;
 }
 
 uint64_t DeliveryState::deliveries(uint64_t seq) const {
-  return unseen_.contains(seq) ? 0 : again_.times(seq) + 1;
+  if (!repeats_) return 1;
+  return repeats_->unseen.contains(seq) ? 0 : repeats_->counts.times(seq) + 1;
 }
 
 bool DeliveryState::needs(uint64_t seq) const {
-  if (again_.contains(seq)) return true;
+  if (repeats_ && repeats_->counts.contains(seq)) return true;
   if (seq <= floor_.stream) return false;
   return policy_ != AckPolicy::explicitly || seq > delivered_.stream || pending_.contains(seq);
 }
@@ -74,13 +80,13 @@ uint64_t DeliveryState::deliver(uint64_t seq, int64_t now_ns) {
   note(kDelivered, seq, now_ns);
   delivered_.stream = std::max(delivered_.stream, seq);
   pending_.emplace_hint(pending_.end(), seq, Pending{++delivered_.consumer, now_ns, 0});
-  look_again_ = look_again_ || seq < looked_to_;
+  has_new_time(seq);
   return delivered_.consumer;
 }
 
 std::optional<uint64_t> DeliveryState::next_again() const {
-  if (queue_.empty()) return {};
-  return queue_.begin()->second;
+  if (!repeats_ || repeats_->queue.empty()) return {};
+  return repeats_->queue.begin()->second;
 }
 
 uint64_t DeliveryState::deliver_again(uint64_t seq, int64_t now_ns) {
@@ -90,28 +96,29 @@ uint64_t DeliveryState::deliver_again(uint64_t seq, int64_t now_ns) {
     dequeue(found->second);
     set_time(seq, found->second, now_ns);
   }
-  if (unseen_.erase(seq) == 0) again_.set(seq, again_.times(seq) + 1);
+  Repeats& repeats = repeats_.make();
+  if (repeats.unseen.erase(seq) == 0) repeats.counts.set(seq, repeats.counts.times(seq) + 1);
   return ++delivered_.consumer;
 }
 
 void DeliveryState::set_time(uint64_t seq, Pending& pending, int64_t at_ns) {
   pending.at_ns = at_ns;
-  look_again_ = look_again_ || seq < looked_to_;
+  has_new_time(seq);
 }
 
 void DeliveryState::enqueue(uint64_t seq, Pending& pending) {
   if (pending.queued != 0) return;
-  pending.queued = ++last_place_;
-  queue_.emplace(pending.queued, seq);
+  pending.queued = ++repeats_.make().last_place;
+  repeats_->queue.emplace(pending.queued, seq);
 }
 
 void DeliveryState::dequeue(Pending& pending) {
-  if (pending.queued != 0) queue_.erase(std::exchange(pending.queued, 0));
+  if (pending.queued != 0) repeats_->queue.erase(std::exchange(pending.queued, 0));
 }
 
 void DeliveryState::erase(std::map<uint64_t, Pending>::iterator found) {
   dequeue(found->second);
-  unseen_.erase(found->first);
+  if (repeats_) repeats_->unseen.erase(found->first);
   pending_.erase(found);
 }
 
@@ -134,7 +141,7 @@ bool DeliveryState::ack(uint64_t seq, uint64_t consumer_seq) {
       return false;
     // The delivery was before a reset or a purge: nothing waits up to there.
     const bool waits = !pending_.empty() && pending_.begin()->first <= seq;
-    if (!waits && (again_.empty() || again_.next(0) > seq)) return false;
+    if (!waits && (redelivered() == 0 || next_counted(0) > seq)) return false;
     changes_.push_back(kAckedAll);
     put_signed(changes_, static_cast<int64_t>(delivered_.stream - seq));
     put_varint(changes_, consumer_seq);
@@ -147,7 +154,8 @@ bool DeliveryState::ack(uint64_t seq, uint64_t consumer_seq) {
 bool DeliveryState::removed(uint64_t seq) {
   const auto found = pending_.find(seq);
   const bool waited = found != pending_.end();
-  if (!again_.erase(seq) && !waited) return false;
+  const bool was_counted = repeats_ && repeats_->counts.erase(seq);
+  if (!was_counted && !waited) return false;
   note(kAcked, seq);
   if (!waited) return false;
   const uint64_t first = found->second.consumer_seq;
@@ -160,7 +168,7 @@ void DeliveryState::ack_through(uint64_t seq, uint64_t consumer_seq) {
   if (const auto found = pending_.find(seq); found != pending_.end())
     consumer_seq = found->second.consumer_seq;
   while (!pending_.empty() && pending_.begin()->first <= seq) erase(pending_.begin());
-  again_.erase({0, seq});
+  if (repeats_) repeats_->counts.erase({0, seq});
   floor_ = {std::min(consumer_seq, delivered_.consumer), seq};
   if (pending_.empty()) floor_ = delivered_;
 }
@@ -176,13 +184,14 @@ bool DeliveryState::nak(uint64_t seq) {
 
 bool DeliveryState::give_back(uint64_t seq) {
   if (!nak(seq)) return false;
-  const uint64_t times = again_.times(seq);
+  Repeats& repeats = repeats_.make();
+  const uint64_t times = repeats.counts.times(seq);
   if (times > 1)
-    again_.set(seq, times - 1);
+    repeats.counts.set(seq, times - 1);
   else if (times == 1)
-    again_.erase(seq);
+    repeats.counts.erase(seq);
   else
-    unseen_.insert(seq);
+    repeats.unseen.insert(seq);
   return true;
 }
 
@@ -209,12 +218,18 @@ void DeliveryState::removed_below(uint64_t seq) {
 }
 
 void DeliveryState::forget(store::SequenceRange gone) {
+  if (!repeats_) return;
   auto waits = pending_.lower_bound(gone.first);
   for (; waits != pending_.end() && waits->first <= gone.last; ++waits) {
-    if (waits->first > gone.first) forgotten_ += again_.erase({gone.first, waits->first - 1});
+    if (waits->first > gone.first)
+      repeats_->forgotten += repeats_->counts.erase({gone.first, waits->first - 1});
     gone.first = waits->first + 1;
   }
-  if (gone.first <= gone.last) forgotten_ += again_.erase(gone);
+  if (gone.first <= gone.last) repeats_->forgotten += repeats_->counts.erase(gone);
+}
+
+void DeliveryState::is_written() {
+  if (repeats_) repeats_->forgotten = 0;
 }
 
 void DeliveryState::purged_below(uint64_t seq) {
@@ -236,7 +251,7 @@ void DeliveryState::exceed(uint64_t seq) {
   if (found == pending_.end()) return;
   note(kExceeded, seq);
   const uint64_t first = found->second.consumer_seq;
-  again_.set(seq, deliveries(seq));
+  repeats_.make().counts.set(seq, deliveries(seq));
   erase(found);
   move_floor(first, seq);
 }
@@ -250,10 +265,10 @@ int64_t DeliveryState::wait_of(const ConsumerConfig& config, uint64_t seq) const
 int64_t DeliveryState::expire(const ConsumerConfig& config, int64_t now_ns,
                               std::vector<Exceeded>& exceeded) {
   if (config.ack_wait_ns == 0) return 0;
-  int64_t next_ns = std::exchange(due_ns_, 0);
+  int64_t next_ns = repeats_ ? std::exchange(repeats_->due_ns, 0) : 0;
   std::vector<uint64_t> over;
   size_t looked = 0;
-  auto at = pending_.lower_bound(std::exchange(looked_to_, 0));
+  auto at = pending_.lower_bound(repeats_ ? std::exchange(repeats_->looked_to, 0) : 0);
   for (; at != pending_.end() && looked < kLookedAtOnce; ++at, ++looked) {
     auto& [seq, pending] = *at;
     if (pending.queued != 0) continue;
@@ -267,16 +282,16 @@ int64_t DeliveryState::expire(const ConsumerConfig& config, int64_t now_ns,
       enqueue(seq, pending);
     }
   }
-  if (at != pending_.end()) looked_to_ = at->first;
+  if (at != pending_.end()) repeats_.make().looked_to = at->first;
   for (const uint64_t seq : over) {
     exceeded.push_back({seq, deliveries(seq)});
     exceed(seq);
   }
-  if (looked_to_ != 0) {
-    due_ns_ = next_ns;
+  if (repeats_ && repeats_->looked_to != 0) {
+    repeats_->due_ns = next_ns;
     return now_ns + kMillisNs;
   }
-  if (std::exchange(look_again_, false)) next_ns = now_ns + kMillisNs;
+  if (repeats_ && std::exchange(repeats_->look_again, false)) next_ns = now_ns + kMillisNs;
   const auto rest_ns = static_cast<int64_t>(pending_.size()) * kRestForEachNs;
   return next_ns == 0 ? 0 : std::max(next_ns, now_ns + std::max(rest_ns, kMillisNs));
 }
@@ -296,9 +311,11 @@ void DeliveryState::expire_all() {
 void DeliveryState::roll_back(uint64_t last_seq) {
   if (delivered_.stream <= last_seq) return;
   pending_.erase(pending_.upper_bound(last_seq), pending_.end());
-  again_.erase({last_seq + 1, ~uint64_t{0}});
-  unseen_.erase(unseen_.upper_bound(last_seq), unseen_.end());
-  queue_.clear();
+  if (repeats_) {
+    repeats_->counts.erase({last_seq + 1, ~uint64_t{0}});
+    repeats_->unseen.erase(repeats_->unseen.upper_bound(last_seq), repeats_->unseen.end());
+    repeats_->queue.clear();
+  }
   for (auto& [seq, pending] : pending_) pending.queued = 0;
   delivered_.stream = last_seq;
   begins_at_ = std::min(begins_at_, last_seq + 1);
@@ -312,20 +329,24 @@ std::string DeliveryState::take_changes() {
     put_varint(changes_, delivered_.consumer);
     put_varint(changes_, delivered_.stream);
   }
+  if (repeats_ && repeats_->is_unused()) repeats_.reset();
   return std::exchange(changes_, {});
 }
 
 size_t DeliveryState::encoded_bytes() const {
   constexpr size_t kPendingBytes = 12, kCountBytes = 2, kRunBytes = 12;
-  const size_t counts = again_.size() > kCountedSingly ? kRunBytes * again_.runs().size()
-                                                       : kCountBytes * again_.size();
+  const size_t counts = redelivered() > kCountedSingly ? kRunBytes * repeats_->counts.runs().size()
+                                                       : kCountBytes * redelivered();
   return kPendingBytes * pending_.size() + counts;
 }
 
 std::string DeliveryState::encode() const {
+  const Repeats none;
+  const DeliveryCounts& counts = repeats_ ? repeats_->counts : none.counts;
+  const std::set<uint64_t>& unseen = repeats_ ? repeats_->unseen : none.unseen;
   std::string out;
-  const bool runs = again_.size() > kCountedSingly || !unseen_.empty();
-  put_varint(out, !unseen_.empty()  ? kUnseenVersion
+  const bool runs = counts.size() > kCountedSingly || !unseen.empty();
+  put_varint(out, !unseen.empty()   ? kUnseenVersion
                   : runs            ? kRunsVersion
                   : begins_at_ == 0 ? kStateVersion
                                     : kResetVersion);
@@ -339,9 +360,9 @@ std::string DeliveryState::encode() const {
     put_varint(out, pending.consumer_seq);
     put_signed(out, pending.at_ns / kMillisNs);
   }
-  put_varint(out, runs ? again_.runs().size() : again_.size());
+  put_varint(out, runs ? counts.runs().size() : counts.size());
   before = 0;
-  for (const auto& [first, run] : again_.runs()) {
+  for (const auto& [first, run] : counts.runs()) {
     if (runs) {
       put_varint(out, first - std::exchange(before, run.last));
       put_varint(out, run.last - first);
@@ -355,7 +376,7 @@ std::string DeliveryState::encode() const {
   }
   if (runs || begins_at_ != 0) put_varint(out, begins_at_);
   before = 0;
-  for (const uint64_t each : unseen_) put_varint(out, each - std::exchange(before, each));
+  for (const uint64_t each : unseen) put_varint(out, each - std::exchange(before, each));
   return out;
 }
 
@@ -380,12 +401,12 @@ bool DeliveryState::decode(std::string_view text) {
     const uint64_t times = reader.number();
     if (first < seq || last < first) return false;  // larger than a sequence can be
     if (version >= kRunsVersion && last > read.delivered_.stream) return false;
-    if (reader.ok()) read.again_.set({first, last}, times);
+    if (reader.ok()) read.repeats_.make().counts.set({first, last}, times);
     seq = last;
   }
   if (version != kStateVersion) read.begins_at_ = reader.number();
   for (seq = 0; version == kUnseenVersion && reader.ok() && !reader.at_end();)
-    read.unseen_.insert(seq += reader.number());
+    read.repeats_.make().unseen.insert(seq += reader.number());
   if (!reader.ok() || !reader.at_end()) return false;
   *this = std::move(read);
   return true;
@@ -393,7 +414,8 @@ bool DeliveryState::decode(std::string_view text) {
 
 DeliveryState::Values DeliveryState::values() const {
   Values values{delivered_, floor_, pending_, {}};
-  for (const auto& [first, run] : again_.runs())
+  if (!repeats_) return values;
+  for (const auto& [first, run] : repeats_->counts.runs())
     for (uint64_t seq = first; seq <= run.last; ++seq)
       values.redelivered.emplace_hint(values.redelivered.end(), seq, run.times);
   return values;
@@ -413,7 +435,7 @@ void DeliveryState::set_values(const Values& values) {
     if (seq > floor_.stream && seq <= delivered_.stream)
       pending_[seq] = {std::min(pending.consumer_seq, delivered_.consumer), pending.at_ns, 0};
   for (const auto& [seq, times] : values.redelivered)
-    if (seq <= delivered_.stream && times > 0) again_.set(seq, times);
+    if (seq <= delivered_.stream && times > 0) repeats_.make().counts.set(seq, times);
   if (pending_.empty()) floor_ = delivered_;
 }
 

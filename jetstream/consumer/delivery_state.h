@@ -15,6 +15,7 @@
 
 #include "jetstream/config/consumer_config.h"
 #include "jetstream/consumer/delivery_counts.h"
+#include "jetstream/consumer/lazy.h"
 
 namespace pipit::js {
 
@@ -45,9 +46,9 @@ class DeliveryState {
   // Those that wait for an acknowledgement, by their stream sequence.
   const std::map<uint64_t, Pending>& pending() const { return pending_; }
   // Those that were delivered more than once, or as often as they may be.
-  size_t redelivered() const { return again_.size(); }
-  // The number of redeliveries of each of these messages.
-  const DeliveryCounts& counts() const { return again_; }
+  size_t redelivered() const { return repeats_ ? repeats_->counts.size() : 0; }
+  // The first of these messages from `seq` on; 0: there is none.
+  uint64_t next_counted(uint64_t seq) const { return repeats_ ? repeats_->counts.next(seq) : 0; }
   // How often a message was delivered; 0: its only delivery was returned by give_back().
   uint64_t deliveries(uint64_t seq) const;
 
@@ -64,7 +65,7 @@ class DeliveryState {
 
   // The next message to be delivered again; nothing: none is due.
   std::optional<uint64_t> next_again() const;
-  size_t to_deliver_again() const { return queue_.size(); }
+  size_t to_deliver_again() const { return repeats_ ? repeats_->queue.size() : 0; }
   // It was; its new consumer sequence. `seq` is what next_again() named.
   uint64_t deliver_again(uint64_t seq, int64_t now_ns);
 
@@ -87,8 +88,8 @@ class DeliveryState {
   // with the stream again.
   void forget(store::SequenceRange gone);
   // How many messages were forgotten since encode() was written last, as reported by is_written().
-  uint64_t forgotten() const { return forgotten_; }
-  void is_written() { forgotten_ = 0; }
+  uint64_t forgotten() const { return repeats_ ? repeats_->forgotten : 0; }
+  void is_written();
   // A purge has taken all before this message: it counts as the next one.
   void purged_below(uint64_t seq);
 
@@ -97,7 +98,7 @@ class DeliveryState {
   // thousand of them at a time.
   int64_t expire(const ConsumerConfig& config, int64_t now_ns, std::vector<Exceeded>& exceeded);
   // With another configuration all have to be looked at again.
-  void look_anew() { looked_to_ = 0, due_ns_ = 0, look_again_ = false; }
+  void look_anew();
   // A message that is due again was delivered as often as it may be: it is dropped.
   std::optional<Exceeded> give_up(const ConsumerConfig& config, uint64_t seq);
   // All that wait are due now: they go to somebody else.
@@ -129,7 +130,26 @@ class DeliveryState {
   void set_values(const Values& values);
 
  private:
+  // What a consumer needs only while it delivers messages again, remembers that it has, or looks for those that are due.
+  struct Repeats {
+    DeliveryCounts counts;      // redeliveries
+    std::set<uint64_t> unseen;  // messages of pending_ whose first delivery was returned unseen
+    std::map<uint64_t, uint64_t> queue;  // to deliver again: the message of each place
+    uint64_t last_place = 0;
+    uint64_t forgotten = 0;
+    // expire() goes on at `looked_to`, and has found `due_ns` so far; 0: it begins anew, nothing was found. One in
+    // front of that has another time since: all are looked at again.
+    uint64_t looked_to = 0;
+    int64_t due_ns = 0;
+    bool look_again = false;
+
+    bool is_unused() const {
+      return counts.empty() && unseen.empty() && queue.empty() && forgotten == 0 && looked_to == 0;
+    }
+  };
+
   void note(char what, uint64_t seq, int64_t at_ns = 0);
+  void has_new_time(uint64_t seq);
   void set_time(uint64_t seq, Pending& pending, int64_t at_ns);
   void enqueue(uint64_t seq, Pending& pending);
   void dequeue(Pending& pending);
@@ -139,21 +159,12 @@ class DeliveryState {
   void exceed(uint64_t seq);
   int64_t wait_of(const ConsumerConfig& config, uint64_t seq) const;
 
-  AckPolicy policy_;
   SequencePair delivered_, floor_;
   uint64_t begins_at_ = 0;
   std::map<uint64_t, Pending> pending_;
-  DeliveryCounts again_;       // redeliveries
-  std::set<uint64_t> unseen_;  // messages of pending_ whose first delivery was returned unseen
-  uint64_t forgotten_ = 0;
-  std::map<uint64_t, uint64_t> queue_;  // to deliver again: the message of each place
-  uint64_t last_place_ = 0;
-  // expire() goes on at `looked_to_`, and has found `due_ns_` so far; 0: it begins anew, nothing was found. One in
-  // front of that has another time since: all are looked at again.
-  uint64_t looked_to_ = 0;
-  int64_t due_ns_ = 0;
-  bool look_again_ = false;
+  Lazy<Repeats> repeats_;
   std::string changes_;
+  AckPolicy policy_;
   bool has_told_ = false;  // without acknowledgements: how far it is now is all that changed
 };
 

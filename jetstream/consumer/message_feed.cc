@@ -26,7 +26,7 @@ MessageFeed::Step MessageFeed::step(const StreamSetup& stream, const ConsumerFil
   // What has gone from the front need not be looked for.
   next_ = std::max(next_, std::min(state.value().first_seq, committed + 1));
   if (!count_near(stream, filter, recent, committed)) return Step::search;
-  if (lasts_at_ < lasts_.size()) {
+  if (has_unread_lasts()) {
     const Step step = read_lasts(stream, most, recent);
     if (step != Step::at_end) return step;
   }
@@ -42,7 +42,7 @@ void MessageFeed::recount(const StreamSetup& stream, const ConsumerFilter& filte
                           RecentMessages& recent) {
   const auto state = stream.store->state(stream.id);
   if (!state || gone_from(state.value()) == gone_ || next_ > counted_) return;
-  if (pending_ == 0 || lasts_at_ < lasts_.size()) return;
+  if (pending_ == 0 || has_unread_lasts()) return;
   const uint64_t committed = state.value().committed_seq;
   if (committed >= next_ + kNearSequences) {
     is_counted_ = false;
@@ -57,11 +57,12 @@ void MessageFeed::recount(const StreamSetup& stream, const ConsumerFilter& filte
 
 void MessageFeed::drop_lasts(const StreamSetup& stream, RecentMessages& recent) {
   constexpr size_t kLookedFor = 256;
-  const size_t end = std::min(lasts_.size(), lasts_at_ + kLookedFor);
-  for (size_t at = lasts_at_; at < end; ++at) {
-    if (lasts_[at] == kNoMore) continue;
-    const auto message = recent.read(stream, lasts_[at]);
-    if (!message && is_gone(message.error())) last_is_gone(lasts_[at]);
+  if (!lasts_) return;
+  const size_t end = std::min(lasts_->seqs.size(), lasts_->at + kLookedFor);
+  for (size_t at = lasts_->at; at < end; ++at) {
+    if (lasts_->seqs[at] == kNoMore) continue;
+    const auto message = recent.read(stream, lasts_->seqs[at]);
+    if (!message && is_gone(message.error())) last_is_gone(lasts_->seqs[at]);
   }
 }
 
@@ -86,7 +87,7 @@ bool MessageFeed::count_new(const StreamSetup& stream, const ConsumerFilter& fil
   if (!state) return true;
   const uint64_t committed = state.value().committed_seq;
   // After a start, near the end: so few need no search.
-  if (!is_counted_ && is_empty() && lasts_.empty() && committed < next_ + kNearSequences) {
+  if (!is_counted_ && is_empty() && !lasts_ && committed < next_ + kNearSequences) {
     next_ = std::max(next_, std::min(state.value().first_seq, committed + 1));
     counted_ = next_ - 1;
     pending_ = 0;
@@ -102,30 +103,29 @@ bool MessageFeed::count_new(const StreamSetup& stream, const ConsumerFilter& fil
 size_t MessageFeed::close_by(size_t at) const {
   constexpr size_t kLooked = 8, kApart = 4;
   const size_t end = at + kLooked;
-  if (end >= lasts_.size() || lasts_[end] < lasts_[at]) return 1;
-  return lasts_[end] - lasts_[at] <= kLooked * kApart ? RecentMessages::kAheadMost : 1;
+  if (end >= lasts_->seqs.size() || lasts_->seqs[end] < lasts_->seqs[at]) return 1;
+  return lasts_->seqs[end] - lasts_->seqs[at] <= kLooked * kApart ? RecentMessages::kAheadMost : 1;
 }
 
 MessageFeed::Step MessageFeed::read_lasts(const StreamSetup& stream, size_t most,
                                           RecentMessages& recent) {
   ahead_lasts_ = true;
   size_t bytes = 0;
-  for (uint64_t looked = 0; lasts_at_ < lasts_.size(); ++looked, ++lasts_at_) {
+  for (uint64_t looked = 0; has_unread_lasts(); ++looked, ++lasts_->at) {
     if (ahead_.size() >= most || looked == kNearSequences || bytes >= kNearBytes) break;
-    if (lasts_[lasts_at_] == kNoMore) continue;
-    const auto message = recent.read(stream, lasts_[lasts_at_], close_by(lasts_at_));
+    if (lasts_->seqs[lasts_->at] == kNoMore) continue;
+    const auto message = recent.read(stream, lasts_->seqs[lasts_->at], close_by(lasts_->at));
     if (!message && !is_gone(message.error())) break;
     if (message) {
       bytes += message.value()->payload.size();
       ahead_.push_back(message.value());
     } else {
-      last_is_gone(lasts_[lasts_at_]);
+      last_is_gone(lasts_->seqs[lasts_->at]);
     }
   }
   if (!ahead_.empty()) return Step::ready;
-  if (lasts_at_ < lasts_.size()) return Step::search;
-  lasts_ = {};
-  lasts_at_ = 0;
+  if (has_unread_lasts()) return Step::search;
+  lasts_.reset();
   return Step::at_end;
 }
 
@@ -162,8 +162,9 @@ MessageSearch MessageFeed::search(size_t most) const {
   search.from = next_;
   search.most = std::min(most, kLookedUpAtOnce) + 1;
   search.count = is_counted_ ? std::max(counted_ + 1, next_) : next_;
-  const auto from = lasts_.begin() + static_cast<ptrdiff_t>(lasts_at_);
-  const auto left = std::min<size_t>(lasts_.size() - lasts_at_, search.most);
+  if (!lasts_) return search;
+  const auto from = lasts_->seqs.begin() + static_cast<ptrdiff_t>(lasts_->at);
+  const auto left = std::min<size_t>(lasts_->seqs.size() - lasts_->at, search.most);
   search.listed.assign(from, from + static_cast<ptrdiff_t>(left));
   return search;
 }
@@ -179,14 +180,14 @@ void MessageFeed::found(FoundMessages found) {
   missed_ = found.missed;
   ahead_ = std::move(found.messages);
   ahead_at_ = 0;
-  ahead_lasts_ = lasts_at_ < lasts_.size();
+  ahead_lasts_ = has_unread_lasts();
   if (ahead_lasts_) {
     size_t at = 0;
-    for (uint64_t looked = 0; looked < found.next; ++looked, ++lasts_at_) {
-      if (at < ahead_.size() && ahead_[at]->seq == lasts_[lasts_at_])
+    for (uint64_t looked = 0; looked < found.next; ++looked, ++lasts_->at) {
+      if (at < ahead_.size() && ahead_[at]->seq == lasts_->seqs[lasts_->at])
         ++at;
-      else if (lasts_[lasts_at_] != kNoMore)
-        last_is_gone(lasts_[lasts_at_]);
+      else if (lasts_->seqs[lasts_->at] != kNoMore)
+        last_is_gone(lasts_->seqs[lasts_->at]);
     }
     return;
   }
@@ -205,9 +206,10 @@ uint64_t MessageFeed::next_seq() const {
 }
 
 size_t MessageFeed::lasts_left() const {
-  const auto from = lasts_.begin() + static_cast<ptrdiff_t>(lasts_at_);
-  const auto gone = std::count(from, lasts_.end(), kNoMore);
-  return lasts_.size() - lasts_at_ - static_cast<size_t>(gone) +
+  if (!lasts_) return 0;
+  const auto from = lasts_->seqs.begin() + static_cast<ptrdiff_t>(lasts_->at);
+  const auto gone = std::count(from, lasts_->seqs.end(), kNoMore);
+  return lasts_->seqs.size() - lasts_->at - static_cast<size_t>(gone) +
          (ahead_lasts_ ? ahead_.size() - ahead_at_ : 0);
 }
 
@@ -215,7 +217,7 @@ void MessageFeed::rest() {
   if (ahead_at_ < ahead_.size()) {
     const uint64_t seq = ahead_[ahead_at_]->seq;
     if (ahead_lasts_)
-      while (lasts_[--lasts_at_] != seq) {
+      while (lasts_->seqs[--lasts_->at] != seq) {
       }
     else
       next_ = seq;

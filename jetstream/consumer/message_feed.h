@@ -10,6 +10,7 @@
 
 #include "jetstream/config/stream_setup.h"
 #include "jetstream/consumer/consumer_setup.h"
+#include "jetstream/consumer/lazy.h"
 #include "jetstream/consumer/message_search.h"
 #include "jetstream/consumer/recent_messages.h"
 #include "pipit/result.h"
@@ -28,11 +29,12 @@ class MessageFeed {
   explicit MessageFeed(uint64_t first_seq) : next_(first_seq) {}
   explicit MessageFeed(const ConsumerStart& start)
       : next_(start.first_seq),
-        lasts_(start.lasts),
         pending_(start.pending.messages),
         counted_(start.pending.through),
         gone_(start.gone),
-        is_counted_(true) {}
+        is_counted_(true) {
+    if (!start.lasts.empty()) lasts_.make().seqs = start.lasts;
+  }
 
   // `most`: so many will be taken at once, if they are there.
   Step step(const StreamSetup& stream, const ConsumerFilter& filter, size_t most,
@@ -83,11 +85,17 @@ class MessageFeed {
   size_t lasts_left() const;
   // There is no message to deliver up to this sequence. 0: that is not known yet.
   uint64_t looked_through() const {
-    const bool has_lasts = lasts_at_ < lasts_.size() || (ahead_lasts_ && !is_empty());
-    return has_lasts ? 0 : next_seq() - 1;
+    return has_unread_lasts() || (ahead_lasts_ && !is_empty()) ? 0 : next_seq() - 1;
   }
 
  private:
+  // The messages of last_per_subject, which come first.
+  struct Lasts {
+    std::vector<uint64_t> seqs;
+    size_t at = 0;  // those before it were read
+  };
+
+  bool has_unread_lasts() const { return lasts_ && lasts_->at < lasts_->seqs.size(); }
   Step read_near(const StreamSetup& stream, const ConsumerFilter& filter, size_t most,
                  RecentMessages& recent, uint64_t committed);
   Step read_lasts(const StreamSetup& stream, size_t most, RecentMessages& recent);
@@ -96,14 +104,13 @@ class MessageFeed {
   bool count_near(const StreamSetup& stream, const ConsumerFilter& filter, RecentMessages& recent,
                   uint64_t committed);
 
-  uint64_t next_;                // all before it were looked at
-  std::vector<uint64_t> lasts_;  // come first
-  size_t lasts_at_ = 0;
+  uint64_t next_;  // all before it were looked at
+  Lazy<Lasts> lasts_;
   std::vector<MessageRef> ahead_;
   size_t ahead_at_ = 0;
-  bool ahead_lasts_ = false;  // they are of lasts_
   uint64_t pending_ = 0, counted_ = 0;
-  uint64_t gone_ = 0;  // when it was counted
+  uint64_t gone_ = 0;         // when it was counted
+  bool ahead_lasts_ = false;  // the messages in ahead_ are of lasts_
   bool is_counted_ = false;
   bool missed_ = false;
 };

@@ -32,7 +32,7 @@ bool PullQueue::is_due(int64_t now_ns) const {
 void PullQueue::add(std::string_view reply, const PullRequest& request, int64_t now_ns,
                     uint64_t stream_end) {
   Waiting& waiting = waiting_.emplace_back();
-  waiting.reply = reply;
+  waiting.reply = std::string(reply);  // assigning the view would reserve more
   waiting.messages_left = request.batch;
   waiting.bytes_left = request.max_bytes;
   // A client may ask to wait for ever by the longest time there is.
@@ -42,11 +42,11 @@ void PullQueue::add(std::string_view reply, const PullRequest& request, int64_t 
   if (request.heartbeat_ns > 0) waiting.beats_at_ns = now_ns + request.heartbeat_ns;
   waiting.no_wait = request.no_wait;
   waiting.stream_end = stream_end;
-  waiting.group = request.group;
-  waiting.pin_id = request.pin_id;
-  waiting.min_pending = request.min_pending;
-  waiting.min_ack_pending = request.min_ack_pending;
-  waiting.priority = request.priority;
+  if (!request.group.empty() || !request.pin_id.empty() || request.min_pending != 0 ||
+      request.min_ack_pending != 0)
+    waiting.member.make() = {request.group, request.pin_id, request.min_pending,
+                             request.min_ack_pending};
+  waiting.priority = static_cast<int32_t>(request.priority);
   Waits added;
   added.splice(added.begin(), waiting_, std::prev(waiting_.end()));
   line_up(added, added.begin());
@@ -61,15 +61,18 @@ void PullQueue::line_up(Waits& from, Waits::iterator waiting) {
 }
 
 PullQueue::Claim PullQueue::claim(const Waiting& waiting, const Turn& turn) {
-  if (turn.policy == PriorityPolicy::pinned_client && waiting.pin_id != turn.pinned)
-    return waiting.pin_id.empty() ? Claim::waits : Claim::mistaken;
+  const Lazy<Member>& member = waiting.member;
+  if (turn.policy == PriorityPolicy::pinned_client) {
+    const std::string_view pin_id = member ? member->pin_id : std::string_view();
+    if (pin_id != turn.pinned) return pin_id.empty() ? Claim::waits : Claim::mistaken;
+  }
   const auto reached = [](int64_t least, uint64_t there) {
     return least > 0 && static_cast<uint64_t>(least) <= there;
   };
-  const bool conditional = waiting.min_pending > 0 || waiting.min_ack_pending > 0;
+  const bool conditional = member && (member->min_pending > 0 || member->min_ack_pending > 0);
   if (turn.policy == PriorityPolicy::overflow && conditional &&
-      !reached(waiting.min_pending, turn.pending) &&
-      !reached(waiting.min_ack_pending, turn.ack_pending))
+      !reached(member->min_pending, turn.pending) &&
+      !reached(member->min_ack_pending, turn.ack_pending))
     return Claim::waits;
   return Claim::takes;
 }
@@ -107,10 +110,11 @@ std::optional<PullQueue::Taker> PullQueue::take(uint64_t bytes, int64_t now_ns, 
       first->got_some = true;
       if (first->heartbeat_ns > 0) first->beats_at_ns = now_ns + first->heartbeat_ns;
       active_ns_ = now_ns;
-      Taker taker{first->reply, first->messages_left, first->bytes_left, first->group, false};
+      Taker taker{first->reply, first->messages_left, first->bytes_left, {}, false};
+      if (first->member) taker.group = first->member->group;
       if (turn.policy == PriorityPolicy::pinned_client && turn.pinned.empty() &&
-          !first->group.empty()) {
-        first->pin_id = turn.new_pin;
+          !taker.group.empty()) {
+        first->member->pin_id = turn.new_pin;
         taker.is_pinned_now = true;
       }
       if (first->messages_left <= 0) {

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "jetstream/consumer/delivery_state.h"
+#include "jetstream/consumer/lazy.h"
 #include "jetstream/formats/pull_request.h"
 #include "jetstream/store/store.h"
 
@@ -79,17 +80,20 @@ class PullQueue {
   void server_stops(Wire& wire);
 
  private:
+  // What a request says about priority groups, as in PullRequest.
+  struct Member {
+    std::string group, pin_id;
+    int64_t min_pending = 0, min_ack_pending = 0;
+  };
   struct Waiting {
     std::string reply;
     int64_t messages_left = 0, bytes_left = 0;  // bytes_left 0: any
     int64_t expires_ns = 0;                     // 0: never
     int64_t heartbeat_ns = 0, beats_at_ns = 0;
-    bool no_wait = false, got_some = false;
     uint64_t stream_end = 0;  // as in add()
-    // As in PullRequest.
-    std::string group, pin_id;
-    int64_t min_pending = 0, min_ack_pending = 0;
-    int64_t priority = 0;
+    Lazy<Member> member;
+    int32_t priority = 0;  // as in PullRequest
+    bool no_wait = false, got_some = false;
   };
   using Waits = std::list<Waiting>;
 

@@ -115,7 +115,10 @@ void OpenSession::finish_step() {
   const std::unique_ptr<Saved> saved = std::move(saved_);
   const auto done = std::move(steps_.front().done);
   steps_.erase(steps_.begin());
-  if (!steps_.empty()) run_next();
+  if (steps_.empty())
+    steps_ = std::vector<Step>();  // frees its memory
+  else
+    run_next();
   if (done) done(*saved);
   give_back();
 }

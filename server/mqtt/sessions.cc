@@ -34,7 +34,7 @@ Sessions::Claimed Sessions::claim(const std::string& client_id, const Origin& de
     return {std::move(entry.parked), false, over};
   }
   if (entry.waiting) notify_.turn_away(*entry.waiting);
-  entry.waiting = device;
+  entry.waiting = std::make_unique<Origin>(device);
   if (!is_same(entry.holder, kServer)) notify_.yield(*entry.holder);
   return {nullptr, true};
 }
@@ -52,15 +52,16 @@ void Sessions::release(const std::string& client_id, const Origin& device,
   const auto found = entries_.find(client_id);
   if (found == entries_.end()) return;
   Entry& entry = found->second;
-  if (is_same(entry.waiting, device)) {
+  if (entry.waiting && is_same(*entry.waiting, device)) {
     entry.waiting.reset();
     return;
   }
   if (!is_same(entry.holder, device)) return;
   if (is_same(entry.holder, kServer)) --dropping_;
   if (entry.parked != nullptr) session = std::move(entry.parked);
-  entry.holder = std::exchange(entry.waiting, std::nullopt);
-  if (entry.holder) {
+  entry.holder.reset();
+  if (const std::unique_ptr<Origin> next = std::move(entry.waiting)) {
+    entry.holder = *next;
     entry.parked = std::move(session);
     return notify_.hand_over(*entry.holder);
   }

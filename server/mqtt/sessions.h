@@ -70,7 +70,8 @@ class Sessions {
 
  private:
   struct Entry {
-    std::optional<Origin> holder, waiting;
+    std::optional<Origin> holder;
+    std::unique_ptr<Origin> waiting;  // null: nobody waits, as is usual
     std::shared_ptr<Session> parked;  // null: the holder has it; with a holder: not collected yet
     int64_t parked_ns = 0;
   };

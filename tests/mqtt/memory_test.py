@@ -19,8 +19,8 @@ mqtt { listen: 127.0.0.1:-1 }
 """
 
 
-def memory(home):
-    return int(re.search(r"VmRSS:\s+(\d+)", Path(f"/proc/{home.pid}/status").read_text())[1])
+def memory(home, kind="VmRSS"):
+    return int(re.search(kind + r":\s+(\d+)", Path(f"/proc/{home.pid}/status").read_text())[1])
 
 
 def case_idle_clients():
@@ -37,6 +37,24 @@ def case_idle_clients():
         print(f"# {each:.1f} KB for an idle client, {more:.1f} KB more with a subscription", flush=True)
         check(each < 5 and each + more < 7, each, more)
         equal(home.json("/varz")["mqtt"]["clients"], len(first + idle))
+
+
+def case_idle_sessions():
+    with ServerProcess(sys.argv[1], config=CONFIG + "reactors: 1\n") as home:
+        port = home.port("MQTT clients")
+
+        def subscriber(number):
+            client = Device(port, f"idle-{number}", clean=False)
+            client.subscribe(f"idle/{number}", qos=1)
+            return client
+
+        clients = [subscriber(number) for number in range(100)]
+        before = memory(home, "RssAnon")
+        clients += [subscriber(number) for number in range(100, 1000)]
+        each = (memory(home, "RssAnon") - before) / 900
+        print(f"# {each:.1f} KB for an idle client with a session and a subscription", flush=True)
+        check(each < 5.6, each)
+        equal(home.json("/varz")["mqtt"]["clients"], len(clients))
 
 
 def case_waiting_messages_keep_no_others():
@@ -59,4 +77,5 @@ def case_waiting_messages_keep_no_others():
 
 
 if __name__ == "__main__":
-    tap([("idle clients", case_idle_clients), ("waiting messages keep no others", case_waiting_messages_keep_no_others)])
+    tap([("idle clients", case_idle_clients), ("idle sessions", case_idle_sessions),
+         ("waiting messages keep no others", case_waiting_messages_keep_no_others)])
