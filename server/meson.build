@@ -50,7 +50,7 @@ if get_option('mqtt').allowed()
                      'mqtt/device_login.cc', 'mqtt/device_publish.cc', 'mqtt/device_queue.cc', 'mqtt/device_subscribe.cc',
                      'mqtt/filters.cc', 'mqtt/front.cc', 'mqtt/load.cc', 'mqtt/memory_queues.cc', 'mqtt/message_headers.cc',
                      'mqtt/open_session.cc', 'mqtt/open_session_releases.cc', 'mqtt/queues.cc', 'mqtt/records.cc',
-                     'mqtt/retained.cc', 'mqtt/service.cc', 'mqtt/session_record.cc', 'mqtt/sessions.cc',
+                     'mqtt/retained.cc', 'mqtt/seats.cc', 'mqtt/service.cc', 'mqtt/session_record.cc', 'mqtt/sessions.cc',
                      'mqtt/stream_look.cc', 'mqtt/stream_port.cc', 'mqtt/stream_reader.cc', 'mqtt/upkeep.cc', 'mqtt/wills.cc')
 endif
 if get_option('mqtt').allowed() and get_option('jetstream')

@@ -177,9 +177,14 @@ void Delivery::publish_run(std::string_view to, Endpoint& publisher,
   for (uint32_t g = 0; g < match.groups.size(); ++g) {
     const router::QueueGroup& group = match.groups[g];
     if (parcel.groups != nullptr && !names_group(*parcel.groups, group.name)) continue;
-    const uint32_t member = group.weight == 0
-                                ? static_cast<uint32_t>(reactor_.random().below(group.choice))
-                                : group.link_of(reactor_.random().below(group.weight));
+    uint32_t member = group.weight == 0
+                          ? static_cast<uint32_t>(reactor_.random().below(group.choice))
+                          : group.link_of(reactor_.random().below(group.weight));
+    if (chooser_ != nullptr) [[unlikely]] {
+      const std::optional<uint32_t> chosen = chooser_->choose(group, member, parcel);
+      if (!chosen) continue;
+      member = *chosen;
+    }
     if (group.members[member].reactor == reactor_.index())
       picked.push_back({g, member});
     else

@@ -54,6 +54,16 @@ class Delivery {
     const std::string_view* groups = nullptr;
   };
   using Named = HeldMessage;
+  // Has the last word on which member of a queue group gets a message. It is called inside publish().
+  class MemberChooser {
+   public:
+    // `drawn`: the member that would get it. Nothing: the group is not served.
+    virtual std::optional<uint32_t> choose(const router::QueueGroup& group, uint32_t drawn,
+                                           const Parcel& parcel) = 0;
+
+   protected:
+    ~MemberChooser() = default;
+  };
 
   explicit Delivery(Reactor& reactor);
   ~Delivery();
@@ -101,6 +111,8 @@ class Delivery {
   const DomainPrefix& domain() const { return domain_; }
   // See ExpectedAnswers::root(). [any thread]
   const std::string& answers_root() const { return answers_.root(); }
+  // For all that is published here from now on; null: members are drawn at random.
+  void choose_by(MemberChooser* chooser) { chooser_ = chooser; }
   // Handles mail from another reactor.
   void handle(MailItem& item);
   // Frees the match caches of accounts without clients. Do not call it inside publish() or handle().
@@ -215,6 +227,7 @@ class Delivery {
       caches_;  // by Account::index; null: not needed yet
   const DomainPrefix domain_;
   std::vector<Picked> picked_here_;  // members on this reactor for the message under way
+  MemberChooser* chooser_ = nullptr;
   bool busy_ = false;
 
   struct Imports {

@@ -2,8 +2,8 @@
 //
 // - What a NATS client publishes to a stream. It is as safe as an MQTT message with QoS 1, so it takes the same way to each
 //   session with such a subscription, whether its client is connected or not.
-// - Messages with QoS 1 and 2 for shared subscriptions. The collector is the member of the queue group for each such
-//   session, and prefers those whose client is connected.
+// - Messages with QoS 1 and 2 that Delivery brings to a seat (seats.h): delayed wills, messages of other accounts, and those
+//   that the chosen member of a queue group could not take.
 //
 // It also hears of retained messages that NATS clients set by publishing to $MQTT.rmsgs.
 //
@@ -13,14 +13,13 @@
 #include <functional>
 #include <map>
 #include <mutex>
-#include <set>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <utility>
 #include <vector>
 
 #include "server/broker/endpoint.h"
+#include "server/mqtt/seats.h"
 #include "server/mqtt/session.h"
 
 namespace pipit::mqtt {
@@ -30,15 +29,15 @@ class Realm;
 class Collector final : public Endpoint {
  public:
   // `closed` is called when the reactor closes it.
-  static Collector& open(Reactor& reactor, Realm& realm, std::function<void()> closed);
-  Collector(Reactor& reactor, uint32_t slot, uint64_t cid, Realm& realm,
+  static Collector& open(Reactor& reactor, Realm& realm, Seats& seats,
+                         std::function<void()> closed);
+  Collector(Reactor& reactor, uint32_t slot, uint64_t cid, Realm& realm, Seats& seats,
             std::function<void()> closed);
 
   // [any thread] A session wants other things than before. In effect when this returns.
+  // `device`: null if its client is away.
   void change(std::string_view client_id, const std::vector<Wish>& before,
-              const std::vector<Wish>& now, bool is_present);
-  // [any thread] The client that has these wishes has come or gone.
-  void be_present(std::string_view client_id, const std::vector<Wish>& wishes, bool is_present);
+              const std::vector<Wish>& now, const Origin* device);
 
   // [the reactor] Whether there are copies that are not on the disk.
   bool is_copying() const { return !collected_.empty() || copying_ > 0; }
@@ -53,8 +52,6 @@ class Collector final : public Endpoint {
   bool send_lame_duck() override { return false; }
 
  private:
-  // A session as a member of a queue group: the group, its pattern, and the hash of the client id.
-  using Seat = std::tuple<std::string, std::string, std::string>;
   struct Collected {
     HeldMessage held;
     std::string hash;  // of the one client that gets it; empty: all do that want it
@@ -65,24 +62,20 @@ class Collector final : public Endpoint {
   void on_close() override;
   size_t pending_bytes() const override { return 0; }
   const net::PeerAddress& peer() const override;
-  void add(const Wish& wish, const std::string& hash, bool is_present);
+  void add(const Wish& wish, const std::string& hash, const Origin* device);
   void remove(const Wish& wish, const std::string& hash);
   Delivered deliver_shared(uint32_t number, const proto::Message& message,
                            const net::SlabRef& slab);
 
   Realm& realm_;
+  Seats& seats_;
   const std::function<void()> closed_;
   // The generation of its SubRefs, which have no subscriptions here. SubRef::sub is the number of a seat, or 0.
   const uint32_t heard_since_;
   std::mutex mutex_;                                        // of what follows
   std::map<std::string, uint32_t, std::less<>> wanted_by_;  // patterns, and how many have them
-  std::map<Seat, uint32_t> numbers_;
-  std::map<uint32_t, Seat> seats_;
-  std::set<Seat> present_;
-  uint32_t last_number_ = 0;
   // Of the reactor:
   std::vector<Collected> collected_;
-  std::string last_taker_;  // the hash of who has got the message of an absent member last
   size_t copying_ = 0;
   bool has_copied_ = false;
 };

@@ -214,13 +214,14 @@ class Device final : public Endpoint, private net::StreamHandler {
   void save_received(uint16_t packet_id);
   void on_release(uint16_t packet_id);
   void finish_release(uint16_t packet_id, const std::string& error);
+  // `shares`: as for Seats::Choosing.
   void publish_one(const proto::Message& message, const net::SlabRef& slab, uint8_t qos,
-                   bool retain);
+                   bool retain, std::vector<Share>& shares);
   void keep_retained(std::string_view subject);
   void publish_will();
   // For a message that publish_one() has routed. Null: nothing of it is to be stored.
   std::shared_ptr<StoredPublish> to_store(const proto::Message& message, const net::SlabRef& slab,
-                                          uint8_t qos);
+                                          uint8_t qos, std::vector<Share> shares);
   // Returns what count_stored() takes back.
   uint32_t count_unstored(const proto::Message& message);
   void count_stored(uint32_t units, const std::string& error);

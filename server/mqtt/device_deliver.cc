@@ -47,7 +47,7 @@ Delivered Device::deliver(const router::SubRef& ref, const proto::Message& messa
     published = 1;
   // The queues of an account have only what is published in it.
   const bool is_queued = published > 0 && ref.import == 0;
-  // The Collector is the member of the group for this one.
+  // The seat of the session is the member of the group for this one.
   if (granted.shared && is_queued && granted.way == Way::queue) return Delivered::no;
 
   Sending sending{message, slab};
@@ -126,9 +126,9 @@ void Device::send_or_keep(const Sending& sending) {
   // A small message shares its slab with many others, which the limit for pending bytes does not count.
   const bool copies = sending.is_imported ||
                       (!sending.is_state && sending.message.body().size() <= kInlinePayloadMax);
-  waiting_->messages.push_back(due_of(
-      sending,
-      copies ? own_copy(sending.message) : HeldMessage{sending.message, sending.slab.share()}));
+  waiting_->messages.push_back(
+      due_of(sending, copies ? own_copy(sending.message)
+                             : HeldMessage{sending.message, sending.slab.share()}));
   waiting_->bytes += weight_of(waiting_->messages.back());
   waiting_->states += sending.is_state;
   reactor_.mark_dirty(*this);

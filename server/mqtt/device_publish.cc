@@ -2,7 +2,9 @@
 // remembered before subscribers get it, so that a new subscriber finds it in one place or the other.
 #include <algorithm>
 #include <cstring>
+#include <optional>
 #include <utility>
+#include <vector>
 
 #include "protocol/mqtt/topics.h"
 #include "protocol/quote.h"
@@ -130,9 +132,11 @@ void Device::publish_packet(const PublishPacket& packet) {
     own = composed.own ? composed.own.share() : reactor_.inproc().area().slab().share();
   }
   if (packet.qos == 2) return receive(packet.packet_id, {{message, std::move(own)}, packet.retain});
-  publish_one(message, own, packet.qos, packet.retain);
+  std::vector<Share> shares;
+  publish_one(message, own, packet.qos, packet.retain, shares);
   const uint16_t packet_id = packet.qos == 1 ? packet.packet_id : uint16_t{0};
-  const std::shared_ptr<StoredPublish> publish = to_store(message, own, packet.qos);
+  const std::shared_ptr<StoredPublish> publish =
+      to_store(message, own, packet.qos, std::move(shares));
   if (publish == nullptr) {
     if (packet_id != 0)
       send(acknowledgement(Packet::puback, version_, packet_id, Reason::not_authorized));
@@ -152,7 +156,8 @@ void Device::publish_packet(const PublishPacket& packet) {
 }
 
 std::shared_ptr<StoredPublish> Device::to_store(const proto::Message& message,
-                                                const net::SlabRef& slab, uint8_t qos) {
+                                                const net::SlabRef& slab, uint8_t qos,
+                                                std::vector<Share> shares) {
   if (refused_ || (qos == 0 && !is_retained_)) return nullptr;
   auto publish = std::make_shared<StoredPublish>();
   publish->held = {message, slab.share()};
@@ -161,6 +166,7 @@ std::shared_ptr<StoredPublish> Device::to_store(const proto::Message& message,
   if (has_no_local_ && qos > 0) publish->from = proto::short_hash(details().name);
   publish->qos = qos;
   publish->to_queues = qos > 0;
+  publish->shares = std::move(shares);
   publish->to_retained = is_retained_;
   publish->insists = true;
   return publish;
@@ -252,8 +258,8 @@ void Device::save_received(uint16_t packet_id) {
                                   received()[packet_id].held.message, saved);
 }
 
-// The message stays among the received ones until the queues have it and its copy on the disk is deleted. A server that is
-// killed in between stores it again, under the same id.
+// The message stays among the received ones until the queues have it and its copy on the disk is deleted. If the server is
+// killed in between, the next start notes which copies the queues have got (load.cc), and only the others are written.
 void Device::on_release(uint16_t packet_id) {
   const auto found = received().find(packet_id);
   if (found == received().end())
@@ -263,7 +269,7 @@ void Device::on_release(uint16_t packet_id) {
   if (++known.answers_due > 1) return;
   const proto::Message& message = known.held.message;
   if (!std::exchange(known.is_published, true)) {
-    publish_one(message, known.held.slab, 2, known.retain);
+    publish_one(message, known.held.slab, 2, known.retain, known.shares);
     known.mapped = mapped_;
     known.is_refused = refused_;
   }
@@ -271,8 +277,8 @@ void Device::on_release(uint16_t packet_id) {
   refused_ = known.is_refused;
   is_retained_ = known.retain;
   const std::shared_ptr<OpenSession> open = kept_ == nullptr ? nullptr : kept_->open;
-  const auto finish = [open, home = &reactor_, self = origin(),
-                       packet_id, units = count_unstored(message)](const std::string& error) {
+  const auto finish = [open, home = &reactor_, self = origin(), packet_id,
+                       units = count_unstored(message)](const std::string& error) {
     if (auto* const device = static_cast<Device*>(home->find(self))) {
       device->count_stored(units, error);
       device->finish_release(packet_id, error);
@@ -281,19 +287,22 @@ void Device::on_release(uint16_t packet_id) {
     if (error.empty()) open->session().received.erase(packet_id);
     open->end_write();
   };
-  const auto stored = [finish, to = &port(), seq = known.stored_seq](const std::string& error) {
-    to->later([finish, to, seq, error] {
-      if (!error.empty() || seq == 0) return finish(error);
-      Records::drop_received(*to, seq, [finish](const std::string&) { finish({}); });
-    });
-  };
   if (open != nullptr) open->begin_write();
-  const std::shared_ptr<StoredPublish> publish = to_store(message, known.held.slab, 2);
-  if (publish == nullptr) return stored({});
-  if (known.stored_seq != 0) publish->id = "q2-" + std::to_string(known.stored_seq);
+  std::shared_ptr<StoredPublish> publish = to_store(message, known.held.slab, 2, known.shares);
+  if (publish == nullptr) publish = std::make_shared<StoredPublish>();
+  if (known.is_queued) publish->to_queues = false;
+  publish->received_seq = known.stored_seq;
   // The client sends PUBREL again when it is back.
   if (open != nullptr) publish->gives_up = [open] { return open->has_ended(); };
-  publish->done = stored;
+  publish->done = [finish, open, packet_id, to = &port(),
+                   stored = publish.get()](const std::string& error) {
+    if (open != nullptr && !error.empty()) {
+      ReceivedPublish& left = open->session().received[packet_id];
+      left.is_queued = !stored->to_queues;
+      left.shares = stored->shares;
+    }
+    to->later([finish, error] { finish(error); });
+  };
   realm_->records().store(port(), publish);
 }
 
@@ -308,11 +317,14 @@ void Device::finish_release(uint16_t packet_id, const std::string& error) {
 }
 
 void Device::publish_one(const proto::Message& message, const net::SlabRef& slab, uint8_t qos,
-                         bool retain) {
+                         bool retain, std::vector<Share>& shares) {
   const Sending sending{message, slab, qos, retain};
   publishing_ = &sending;
   refused_ = is_retained_ = false;
   mapped_.clear();
+  std::optional<Seats::Choosing> choosing;
+  if (Seats& seats = realm_->upkeep().seats(); qos > 0 && (!seats.empty() || !shares.empty()))
+    choosing.emplace(seats, reactor_, cid_, shares);
   publish(*this, message, slab);
   publishing_ = nullptr;
 }
@@ -360,8 +372,9 @@ void Device::publish_will() {
     return realm_->wills().delay(details().name, std::move(*will), reactor_.now_ns() + delay_ns);
   }
   const HeldMessage held = will->message(unix_time_s());
-  publish_one(held.message, held.slab, will->qos, will->retain);
-  if (const auto publish = to_store(held.message, held.slab, will->qos))
+  std::vector<Share> shares;
+  publish_one(held.message, held.slab, will->qos, will->retain, shares);
+  if (const auto publish = to_store(held.message, held.slab, will->qos, std::move(shares)))
     realm_->records().store(port(), publish);
   reactor_.mailbox().publish();
 }

@@ -33,11 +33,12 @@ std::function<void()> Device::on_me(std::function<void(Device&)> then) {
 void Device::resume() {
   Session& own = session();
   own.expiry_s = session_expiry_s_;
+  const Origin self = origin();
+  realm_->upkeep().seats().be_present(own.client_id, own.collected, &self);
   for (const SessionSubscription& sub : own.subscriptions)
     (void)add_filter({sub.filter, sub.qos, sub.no_local, sub.retain_as_published, 2}, sub.id,
                      sub.by_queue ? Way::queue : Way::live);
   (void)leave_denied_groups();
-  realm_->upkeep().be_present(own.client_id, own.collected, true);
   // The client may remember ids of messages that a restart has lost.
   last_packet_id_ = static_cast<uint16_t>(kLastQueuedId + reactor_.now_ns() % (kLastQueuedId - 1));
   for (const Release& release : own.releases) {

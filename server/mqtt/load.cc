@@ -38,6 +38,9 @@ constexpr StreamSettings kStreams[] = {{"$MQTT_sess", "$MQTT.sess.>", false, tru
                                        {"$MQTT_rmsgs", "$MQTT.rmsgs.>", false, true},
                                        {"$MQTT_qos2in", "$MQTT.qos2.in.>", false, true},
                                        {"$MQTT_msgs", "$MQTT.msgs.>", true, false}};
+// A header of a message in $MQTT_qos2in: which of its copies the queues have got. The value has the names of queue groups,
+// and kCommonCopy for the copy of all other subscriptions, with blanks between them.
+constexpr std::string_view kQueuedCopies = "Nmqtt-Queued", kCommonCopy = "+";
 constexpr size_t kSessions = 0, kReceivedMessages = 2, kReadAtStart = 3;
 
 std::string stream_json(const StreamSettings& stream) {
@@ -78,6 +81,12 @@ class Loader : public std::enable_shared_from_this<Loader> {
   }
 
  private:
+  // Of a message in $MQTT_qos2in.
+  struct ReceivedRecord {
+    std::string subject;
+    int64_t stored_ns = 0;
+  };
+
   void not_created(std::string_view stream, const std::string& error) {
     const bool has_queues = has_stream(broker_, port_.account(), kQueueStream);
     if (has_queues || (may_pass(error) && !is_lack_of_room(error)))
@@ -151,13 +160,68 @@ class Loader : public std::enable_shared_from_this<Loader> {
     if (session == sessions_.end() || packet_id == 0 || !subject) return unowned_.push_back(seq);
     std::string headers(message.headers);
     proto::remove_header(headers, "Nmqtt-Subject");
-    const std::string reply = restore_headers(headers);
     ReceivedPublish received;
+    take_copies(proto::header_value(headers, kQueuedCopies).value_or(""), received);
+    proto::remove_header(headers, kQueuedCopies);
+    const std::string reply = restore_headers(headers);
     received.held = own_copy(*subject, reply, headers, message.body);
     received.retain = is_marked_retained(headers);
     received.stored_seq = seq;
     session->second->received.insert_or_assign(packet_id, std::move(received));
     session->second->has_side_records = true;
+    unreleased_[&session->second->received[packet_id]] = {std::string(message.subject),
+                                                          place_of(message.reply).ts_ns};
+  }
+
+  static void take_copies(std::string_view names, ReceivedPublish& received) {
+    while (!names.empty()) {
+      const std::string_view name = names.substr(0, names.find(' '));
+      names.remove_prefix(std::min(names.size(), name.size() + 1));
+      if (name == kCommonCopy)
+        received.is_queued = true;
+      else
+        received.shares.push_back({std::string(name), {}, false});
+    }
+  }
+
+  // The server may have ended between the copies of a message and its deletion. The queues still have such copies
+  // (handovers.h), but its publisher may come back long after they have forgotten them. So its record has to name them.
+  void note_copies() {
+    std::set<std::string_view> groups;
+    for (const auto& [hash, session] : sessions_)
+      for (const Wish& wish : session->collected)
+        if (!wish.group.empty()) groups.insert(wish.group);
+    for (const auto& [received, record] : std::exchange(unreleased_, {})) {
+      const size_t known = received->shares.size() + size_t{received->is_queued};
+      received->is_queued = received->is_queued || has_copy(*received, record, {});
+      for (const std::string_view group : groups)
+        if (has_copy(*received, record, group))
+          received->shares.push_back({std::string(group), {}, false});
+      if (received->shares.size() + size_t{received->is_queued} > known)
+        save_copies(*received, record.subject);
+    }
+  }
+
+  bool has_copy(const ReceivedPublish& received, const ReceivedRecord& record,
+                std::string_view group) const {
+    return has_queued_id(broker_, port_.account(), Records::id_of_copy(received.stored_seq, group),
+                         record.stored_ns);
+  }
+
+  // The new record replaces the old one. If there is no room for it, the session knows the copies until the server ends.
+  void save_copies(ReceivedPublish& received, const std::string& subject) {
+    std::string names(received.is_queued ? kCommonCopy : std::string_view());
+    for (const Share& share : received.shares)
+      names.append(names.empty() ? "" : " ").append(share.group);
+    const proto::Message& message = received.held.message;
+    std::string headers = Records::received_headers(message);
+    proto::append_header(headers, kQueuedCopies, names);
+    ++saving_;
+    port_.write(subject, headers, message.body(),
+                [self = shared_from_this(), &received](const std::string& error, uint64_t seq) {
+                  if (error.empty()) received.stored_seq = seq;
+                  if (--self->saving_ == 0) self->copy_missed();
+                });
   }
 
   // Each session gets its queue back before a message can be published.
@@ -174,7 +238,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
       const bool is_whole =
           session->record_hash != 0 && session->inherited.empty() &&
           (wishes.empty() || std::ranges::binary_search(queues, session->consumer));
-      realm_.upkeep().collect(session->client_id, {}, wishes, false);
+      realm_.upkeep().collect(session->client_id, {}, wishes, nullptr);
       session->collected = std::move(wishes);
       if (is_whole) continue;
       ++saving_;
@@ -184,6 +248,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
             if (--self->saving_ == 0) self->copy_missed();
           });
     }
+    note_copies();
     if (saving_ == 0) copy_missed();
   }
 
@@ -232,7 +297,8 @@ class Loader : public std::enable_shared_from_this<Loader> {
   const std::function<void(Loaded)> done_;
   const bool had_streams_;
   std::map<std::string, std::shared_ptr<Session>, std::less<>> sessions_;  // by hash
-  std::map<std::string, std::string> releases_;  // by hash, as Records writes them
+  std::map<std::string, std::string> releases_;            // by hash, as Records writes them
+  std::map<ReceivedPublish*, ReceivedRecord> unreleased_;  // of `sessions_`
   // Sequences of what is to be deleted: in $MQTT_rmsgs, $MQTT_qos2in and $MQTT_sess.
   std::vector<uint64_t> markers_, unowned_, aliens_;
   int64_t copied_until_ns_ = 0;  // see Records::save_progress()

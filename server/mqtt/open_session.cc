@@ -92,7 +92,8 @@ void OpenSession::collect(std::vector<Wish> wishes) {
   if (!realm_.queues().is_kept())
     std::erase_if(wishes, [](const Wish& wish) { return wish.group.empty(); });
   if (wishes == session_->collected) return;
-  realm_.upkeep().collect(session_->client_id, session_->collected, wishes, !has_ended_);
+  realm_.upkeep().collect(session_->client_id, session_->collected, wishes,
+                          has_ended_ || holder_.cid == 0 ? nullptr : &holder_);
   session_->collected = std::move(wishes);
 }
 
@@ -149,7 +150,7 @@ void OpenSession::end_write() {
 void OpenSession::end() {
   has_ended_ = true;
   Session& session = *session_;
-  realm_.upkeep().be_present(session.client_id, session.collected, false);
+  realm_.upkeep().seats().be_present(session.client_id, session.collected, nullptr);
   if (session.expiry_s == 0) return drop(nullptr);
   bool is_lowered = false;
   for (SessionSubscription& sub : session.subscriptions)

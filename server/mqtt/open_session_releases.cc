@@ -79,14 +79,17 @@ void OpenSession::settle_releases(uint64_t seq) {
 // The next holder does not wait for the answer: it asks again.
 void OpenSession::settle(Release& release) {
   release.is_settling = true;
-  const std::string none;
-  realm_.queues().acknowledge(
-      port(), release.stream_seq == 0 ? none : session_->consumer, release.stream_seq,
-      [self = shared_from_this(), packet_id = release.packet_id](const std::string&) {
-        if (self->has_ended_) return;
-        for (Release& each : self->session_->releases)
-          if (each.packet_id == packet_id) each.is_settled = true;
-        self->save_releases();
+  const Queues::Done settled = [self = shared_from_this(),
+                                packet_id = release.packet_id](const std::string&) {
+    if (self->has_ended_) return;
+    for (Release& each : self->session_->releases)
+      if (each.packet_id == packet_id) each.is_settled = true;
+    self->save_releases();
+  };
+  realm_.records().after_handovers(
+      port(), [queues = &realm_.queues(), to = &port(), seq = release.stream_seq, settled,
+               queue = release.stream_seq == 0 ? std::string() : session_->consumer] {
+        queues->acknowledge(*to, queue, seq, settled);
       });
 }
 

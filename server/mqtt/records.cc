@@ -11,6 +11,7 @@
 #include "protocol/short_hash.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/mqtt/filters.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/session_record.h"
 
@@ -32,6 +33,12 @@ std::string purge_request(const std::string& filter) {
 
 std::string delete_request(uint64_t seq) {
   return "{\"seq\":" + std::to_string(seq) + ",\"no_erase\":true}";
+}
+
+// Whether the error of a deletion says that another attempt cannot change anything.
+bool is_final_for_deletion(std::string_view error) {
+  return error.ends_with(" found") || error == "stream store EOF" ||
+         error == "message delete not permitted";
 }
 
 }  // namespace
@@ -112,12 +119,16 @@ void Records::save_progress(StreamPort& port, int64_t unix_ns) {
 
 // ---- Messages that wait for their PUBREL.
 
-void Records::save_received(StreamPort& port, std::string_view client_id, uint16_t packet_id,
-                            const proto::Message& message, StreamPort::Written done) {
+std::string Records::received_headers(const proto::Message& message) {
   std::string headers = stored_headers(message.headers(), message.reply);
   proto::append_header(headers, "Nmqtt-Subject", message.subject);
-  port.write(received_subject(proto::short_hash(client_id)) + std::to_string(packet_id), headers,
-             message.body(),
+  return headers;
+}
+
+void Records::save_received(StreamPort& port, std::string_view client_id, uint16_t packet_id,
+                            const proto::Message& message, StreamPort::Written done) {
+  port.write(received_subject(proto::short_hash(client_id)) + std::to_string(packet_id),
+             received_headers(message), message.body(),
              [this, done = std::move(done)](const std::string& error, uint64_t seq) {
                note(error);
                done(error, seq);
@@ -128,6 +139,21 @@ void Records::drop_received(StreamPort& port, uint64_t seq, Done done) {
   port.call_api("STREAM.MSG.DELETE.$MQTT_qos2in", delete_request(seq), std::move(done));
 }
 
+// No blank is in it, as in the ids of copy_of_missed().
+std::string Records::id_of_copy(uint64_t received_seq, std::string_view group) {
+  return ("q2-" + std::to_string(received_seq)).append(group.empty() ? "" : "-").append(group);
+}
+
+void Records::after_handovers(StreamPort& port, const std::function<void()>& task) {
+  const bool waits =
+      handovers_.wait([home = &port.reactor(), self = port.origin(), later = task]() mutable {
+        home->mailbox().post([home, self, due = std::exchange(later, {})] {
+          if (home->find(self) != nullptr) due();
+        });
+      });
+  if (!waits) task();
+}
+
 // ---- Published messages.
 
 void Records::store(StreamPort& port, const std::shared_ptr<StoredPublish>& publish) {
@@ -135,38 +161,50 @@ void Records::store(StreamPort& port, const std::shared_ptr<StoredPublish>& publ
   if (!queues_.is_kept()) publish->to_retained = false;
   const bool to_queues = publish->to_queues, to_retained = publish->to_retained;
   publish->left = int{to_queues} + int{to_retained};
-  if (publish->left == 0 && publish->done) return publish->done({});
+  for (const Share& share : publish->shares) publish->left += int{share.is_due};
+  if (publish->received_seq != 0) publish->handover = handovers_.begin();
+  if (publish->left == 0) return parts_done(port, publish);
   if (to_retained) {
     retained_writes_.begin(publish->subject, port.reactor().index());
     write_retained(port, publish);
   }
-  if (to_queues) write_queued(port, publish);
+  if (to_queues) write_queued(port, publish, nullptr);
+  for (Share& share : publish->shares)
+    if (share.is_due) write_queued(port, publish, &share);
 }
 
-void Records::write_queued(StreamPort& port, const std::shared_ptr<StoredPublish>& publish) {
+void Records::write_queued(StreamPort& port, const std::shared_ptr<StoredPublish>& publish,
+                           Share* share) {
   const proto::Message& message = publish->held.message;
   std::string made;
   std::string_view headers = message.headers();
   if (headers != plain_headers(publish->qos) || !message.reply.empty() || !publish->id.empty() ||
-      !publish->from.empty()) {
+      publish->received_seq != 0 || !publish->from.empty()) {
     made = stored_headers(headers, message.reply);
     if (!publish->from.empty()) mark_sender(made, publish->from);
-    if (!publish->id.empty()) proto::append_header(made, "Nats-Msg-Id", publish->id);
+    const std::string_view group = share == nullptr ? std::string_view() : share->group;
+    const std::string id =
+        publish->received_seq == 0 ? publish->id : id_of_copy(publish->received_seq, group);
+    if (!id.empty()) proto::append_header(made, "Nats-Msg-Id", id);
     headers = made;
   }
+  std::string subject(kQueueSubjects);
+  if (share != nullptr) subject += own_prefix(share->hash);
+  subject += publish->subject;
+  bool& part = share == nullptr ? publish->to_queues : share->is_due;
   if (queues_.is_kept())
-    return port.ask(std::string(kQueueSubjects) + publish->subject, headers, message.body(),
-                    port.patience_ns(), [this, &port, publish](const StreamPort::Answer* answer) {
+    return port.ask(subject, headers, message.body(), port.patience_ns(),
+                    [this, &port, publish, &part](const StreamPort::Answer* answer) {
                       if (!has_queued_.load(std::memory_order_relaxed)) has_queued_ = true;
-                      part_done(port, publish, publish->to_queues, error_in(answer));
+                      part_done(port, publish, part, error_in(answer));
                     });
   const Options& options = port.reactor().settings().options;
-  for (const std::string& queue :
-       queues_.memory().add(publish->subject, headers, message.body(),
-                            {static_cast<size_t>(options.mqtt.max_queued_messages),
-                             static_cast<size_t>(options.max_pending)}))
+  for (const std::string& queue : queues_.memory().add(
+           std::string_view(subject).substr(kQueueSubjects.size()), headers, message.body(),
+           {static_cast<size_t>(options.mqtt.max_queued_messages),
+            static_cast<size_t>(options.max_pending)}))
     overflows_(queue);
-  part_done(port, publish, publish->to_queues, {});
+  part_done(port, publish, part, {});
 }
 
 // It writes what the topic has now: a newer message may have come since an attempt before.
@@ -230,14 +268,32 @@ void Records::retained_done(StreamPort& port, const std::shared_ptr<StoredPublis
 // Perhaps inside a delivery.
 void Records::part_done(StreamPort& port, const std::shared_ptr<StoredPublish>& publish, bool& part,
                         const std::string& error) {
-  constexpr int kMostAttempts = 60;  // one a second
   part = !error.empty();
   if (part) {
     note(error);
     publish->error = error;
   }
-  if (--publish->left > 0) return;
-  if (publish->insists && may_pass(publish->error) && ++publish->attempts < kMostAttempts)
+  if (--publish->left == 0) parts_done(port, publish);
+}
+
+// Perhaps inside a delivery.
+void Records::parts_done(StreamPort& port, const std::shared_ptr<StoredPublish>& publish) {
+  if (publish->received_seq == 0 || !publish->error.empty()) return end_attempt(port, publish);
+  port.later([this, &port, publish] {
+    drop_received(port, publish->received_seq, [this, &port, publish](const std::string& error) {
+      if (!is_final_for_deletion(error)) publish->error = error;
+      end_attempt(port, publish);
+    });
+  });
+}
+
+// Perhaps inside a delivery.
+void Records::end_attempt(StreamPort& port, const std::shared_ptr<StoredPublish>& publish) {
+  constexpr int kMostAttempts = 60;  // one a second
+  // Also after an error: a full store gets room only if queues may forget messages.
+  if (publish->received_seq != 0) handovers_.end(publish->handover);
+  if (publish->insists && !publish->error.empty() && may_pass(publish->error) &&
+      ++publish->attempts < kMostAttempts)
     return port.in_a_second([this, &port, publish] {
       if (!publish->gives_up || !publish->gives_up()) return store(port, publish);
       if (publish->done) publish->done(publish->error);

@@ -19,6 +19,7 @@
 #include <string_view>
 #include <vector>
 
+#include "server/mqtt/handovers.h"
 #include "server/mqtt/queues.h"
 #include "server/mqtt/retained.h"
 #include "server/mqtt/retained_writes.h"
@@ -37,6 +38,9 @@ struct StoredPublish {
   uint8_t qos = 0;
   // What is still to be written.
   bool to_queues = false, to_retained = false;
+  std::vector<Share> shares;
+  // Its sequence in $MQTT_qos2in, where it is deleted when all else is written; 0: it is not there. It replaces `id`.
+  uint64_t received_seq = 0;
   // Where there is no room, it is tried again: the publisher cannot be told.
   bool insists = false;
   std::function<bool()> gives_up;  // asked before each new attempt; null: never
@@ -45,6 +49,7 @@ struct StoredPublish {
 
   // While it is under way:
   int left = 0, attempts = 0;
+  uint64_t handover = 0;
   std::string error;
 };
 
@@ -75,7 +80,12 @@ class Records {
 
   void save_received(StreamPort& port, std::string_view client_id, uint16_t packet_id,
                      const proto::Message& message, StreamPort::Written done);
+  static std::string received_headers(const proto::Message& message);  // of its record
   static void drop_received(StreamPort& port, uint64_t seq, Done done);
+  // The message id of a copy of such a message. `group`: of a share; else empty.
+  static std::string id_of_copy(uint64_t received_seq, std::string_view group);
+  // Runs `task`, now or later, when a queue may forget the messages with QoS 2 that it has sent by now: see Handovers.
+  void after_handovers(StreamPort& port, const std::function<void()>& task);
 
   // Everything that streams had by then was copied for the sessions that want it. After a start, catch_up() begins there.
   static void save_progress(StreamPort& port, int64_t unix_ns);
@@ -86,16 +96,20 @@ class Records {
 
  private:
   void note(const std::string& error);
-  void write_queued(StreamPort& port, const std::shared_ptr<StoredPublish>& publish);
+  // `share`: null for the copy that all other subscriptions have in common.
+  void write_queued(StreamPort& port, const std::shared_ptr<StoredPublish>& publish, Share* share);
   void write_retained(StreamPort& port, const std::shared_ptr<StoredPublish>& publish);
   void remove_retained(StreamPort& port, const std::shared_ptr<StoredPublish>& publish);
   void retained_done(StreamPort& port, const std::shared_ptr<StoredPublish>& publish,
                      const std::string& error);
   void part_done(StreamPort& port, const std::shared_ptr<StoredPublish>& publish, bool& part,
                  const std::string& error);
+  void parts_done(StreamPort& port, const std::shared_ptr<StoredPublish>& publish);
+  void end_attempt(StreamPort& port, const std::shared_ptr<StoredPublish>& publish);
 
   Retained& retained_;
   RetainedWrites retained_writes_;
+  Handovers handovers_;
   Queues& queues_;
   const std::function<void(const std::string& queue)> overflows_;
   const std::string origin_;

@@ -62,6 +62,13 @@ struct DueMessage {
   bool is_state = false;  // from Retained, which shares its bytes among all who wait for it
 };
 
+// The copy of a message for the session that was chosen in a queue group.
+struct Share {
+  std::string group;
+  std::string hash;    // of the client id; empty: it is not known any more
+  bool is_due = true;  // false: the queue has got it
+};
+
 // A message that was received with QoS 2. It is published when the client has sent PUBREL for it.
 struct ReceivedPublish {
   HeldMessage held;
@@ -69,9 +76,11 @@ struct ReceivedPublish {
   bool is_stored = true;      // false: PUBREC waits until it is
   bool is_published = false;  // PUBREL has come, but the message is not in the queues yet
   bool is_refused = false;    // then, for lack of the right
-  std::string mapped = {};    // its subject then, if a mapping has changed it
-  uint32_t answers_due = 0;   // PUBCOMP packets that wait for the disk
-  uint64_t stored_seq = 0;    // in $MQTT_qos2in; 0: it is in memory only
+  bool is_queued = false;     // the queues have got its copy for subscriptions that are not shared
+  std::vector<Share> shares = {};
+  std::string mapped = {};   // its subject then, if a mapping has changed it
+  uint32_t answers_due = 0;  // PUBCOMP packets that wait for the disk
+  uint64_t stored_seq = 0;   // in $MQTT_qos2in; 0: it is in memory only
 };
 using ReceivedPublishes = std::map<uint16_t, ReceivedPublish>;  // by packet id
 

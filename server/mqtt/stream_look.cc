@@ -81,6 +81,15 @@ std::vector<std::string> queue_names(const Broker& broker, const Account& accoun
   return names;
 }
 
+bool has_queued_id(const Broker& broker, const Account& account, std::string_view id,
+                   int64_t since_unix_ns) {
+  const js::Manager* const manager = manager_of(broker, account);
+  const js::SetupRef stream = manager ? manager->catalogue().find(kQueueStream) : nullptr;
+  if (stream == nullptr) return false;
+  const auto seq = stream->store->find_id(stream->id, id, since_unix_ns);
+  return seq && seq.value() != 0;
+}
+
 std::vector<UserStream> user_streams(const Broker& broker, const Account& account) {
   std::vector<UserStream> found;
   const js::Manager* const manager = manager_of(broker, account);
@@ -125,6 +134,7 @@ bool look_here(Reactor&, const Account&, const std::vector<std::string>&, QueueL
 bool has_jetstream(const Broker&, const Account&) { return false; }
 bool has_stream(const Broker&, const Account&, std::string_view) { return false; }
 std::vector<std::string> queue_names(const Broker&, const Account&) { return {}; }
+bool has_queued_id(const Broker&, const Account&, std::string_view, int64_t) { return false; }
 std::vector<UserStream> user_streams(const Broker&, const Account&) { return {}; }
 bool StreamSubjects::take(const Broker&, const Account&, const proto::Message&, int64_t) {
   return false;

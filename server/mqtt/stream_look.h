@@ -26,6 +26,10 @@ bool has_jetstream(const Broker& broker, const Account& account);
 bool has_stream(const Broker& broker, const Account& account, std::string_view name);
 // The names of the consumers of $MQTT_msgs, sorted.
 std::vector<std::string> queue_names(const Broker& broker, const Account& account);
+// Whether $MQTT_msgs has a message with this id that it has got at `since_unix_ns` or later. Of messages that it has deleted
+// it knows only the latest. This may read the disk.
+bool has_queued_id(const Broker& broker, const Account& account, std::string_view id,
+                   int64_t since_unix_ns);
 
 struct UserStream {
   std::string name;

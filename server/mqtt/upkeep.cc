@@ -33,22 +33,16 @@ void Upkeep::begin(Reactor& reactor) {
   port_ = &StreamPort::open(reactor, account_, [this] { port_ = nullptr; });
   port_->each_second([this] { tend(); });
   const std::lock_guard lock(mutex_);
-  collector_ = &Collector::open(reactor, realm_, [this] {
+  collector_ = &Collector::open(reactor, realm_, seats_, [this] {
     const std::lock_guard closing(mutex_);
     collector_ = nullptr;
   });
 }
 
 void Upkeep::collect(std::string_view client_id, const std::vector<Wish>& before,
-                     const std::vector<Wish>& now, bool is_present) {
+                     const std::vector<Wish>& now, const Origin* device) {
   const std::lock_guard lock(mutex_);
-  if (collector_ != nullptr) collector_->change(client_id, before, now, is_present);
-}
-
-void Upkeep::be_present(std::string_view client_id, const std::vector<Wish>& wishes,
-                        bool is_present) {
-  const std::lock_guard lock(mutex_);
-  if (collector_ != nullptr) collector_->be_present(client_id, wishes, is_present);
+  if (collector_ != nullptr) collector_->change(client_id, before, now, device);
 }
 
 uint64_t Upkeep::dropped() const {
@@ -105,8 +99,8 @@ void Upkeep::look_at_queues([[maybe_unused]] bool full) {
   look_ns_ = reactor_->now_ns() + kQueuesEveryNs;
 #if PIPIT_JETSTREAM
   // The client of a long queue may hang later. While all are idle and connected, nothing is done.
-  const bool may_be_long = realm_.records().has_queued() || has_long_queues_ ||
-                           realm_.sessions().counts().absent > 0;
+  const bool may_be_long =
+      realm_.records().has_queued() || has_long_queues_ || realm_.sessions().counts().absent > 0;
   if (!realm_.queues().is_kept() || (!full && !may_be_long)) return;
   js::Manager* const manager = broker_.jetstream->find(account_.name);
   if (manager == nullptr) return;

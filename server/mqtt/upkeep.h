@@ -14,6 +14,7 @@
 
 #include "server/broker/stats.h"
 #include "server/mqtt/collector.h"
+#include "server/mqtt/seats.h"
 #include "server/mqtt/stream_port.h"
 
 namespace pipit::mqtt {
@@ -27,10 +28,10 @@ class Upkeep {
 
   // [the first reactor] Once.
   void begin(Reactor& reactor);
-  // [any thread, after begin()] As Collector::change() and Collector::be_present().
+  // [any thread, after begin()] As Collector::change().
   void collect(std::string_view client_id, const std::vector<Wish>& before,
-               const std::vector<Wish>& now, bool is_present);
-  void be_present(std::string_view client_id, const std::vector<Wish>& wishes, bool is_present);
+               const std::vector<Wish>& now, const Origin* device);
+  Seats& seats() { return seats_; }
   // [any thread] A queue in memory has begun to drop messages.
   void overflows(const std::string& queue);
   // [any thread] Messages that were dropped, because a client had too many.
@@ -60,6 +61,7 @@ class Upkeep {
   Broker& broker_;
   const Account& account_;
   Realm& realm_;
+  Seats seats_;
   Reactor* reactor_ = nullptr;
   StreamPort* port_ = nullptr;      // null: the reactor closes
   std::mutex mutex_;                // of what follows

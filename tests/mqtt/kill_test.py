@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Kills a server with SIGKILL again and again while MQTT clients publish with QoS 1 and 2, and compares what it acknowledged
-with what a subscriber gets:
+with what a subscriber gets, and what the two members of a shared subscription get together:
 
   - of what was acknowledged nothing is lost, and nothing with QoS 2 comes twice;
   - the subscriber's session is there after each start, also if the subscriber was away;
@@ -14,13 +14,14 @@ front of a random write or sync.
 
 import argparse
 import contextlib
+import json
 import random
 import signal
 import struct
 import threading
 import time
 
-from tests.mqtt.device import PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL, Device, packet, text
+from tests.mqtt.device import PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL, SUBACK, Device, packet, text
 from tests.support.nats_client import NatsClient
 from tests.support.power_cut import PowerCutServer
 from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
@@ -31,6 +32,7 @@ jetstream { store_dir: "@DIR@/js", max_mem: 64M, max_file: 32M }
 mqtt { listen: 127.0.0.1:-1 }
 """
 WINDOW = 20  # publishes that are not acknowledged
+ID_WINDOW_NS = 100_000_000
 GONE = (OSError, AssertionError)  # what a client sees of a kill
 
 
@@ -84,14 +86,15 @@ class Hub:
 class Reader:
     """Subscribes with QoS 2, and keeps the rules of a receiver: a packet id is one message until its PUBREL."""
 
-    def __init__(self):
+    def __init__(self, name, wanted):
+        self.name, self.wanted = name, wanted
         self.device, self.unreleased, self.got = None, set(), {1: [], 2: []}
 
     def connect(self, port, is_new=False):
-        self.device = Device(port, "reader", clean=False)
+        self.device = Device(port, self.name, clean=False)
         equal(self.device.session_present, not is_new)
         if is_new:
-            equal(self.device.subscribe("kill/#", qos=2), [2])
+            equal(self.device.subscribe(self.wanted, qos=2), [2])
 
     def step(self):
         got = self.device.read()
@@ -102,6 +105,8 @@ class Reader:
             number = int.from_bytes(got[1][:2], "big")
             self.unreleased.discard(number)
             self.device.send(numbered(0x70, number))
+            return True
+        if kind in (SUBACK, PUBACK):
             return True
         equal(kind, PUBLISH)
         message = self.device.message(*got)
@@ -128,6 +133,27 @@ def run_until_gone(step, errors):
         errors.append(error)
 
 
+def compare(readers, wanted):
+    """They take what waits for them, and have to have each message between them."""
+
+    def got(qos):
+        return [payload for reader in readers for payload in reader.got[qos]]
+
+    for reader in readers:
+        # The queue is in order, so this message comes last.
+        topic = "end/" + reader.name
+        end = text(topic) + b"\0\1" + topic.encode()
+        reader.device.send(packet(0x82, b"\0\1" + text(topic) + b"\1"))
+        reader.device.send(packet(0x32, end))
+        while topic.encode() not in reader.got[1]:
+            check(reader.step(), "the server has closed a reader")
+    for qos in (1, 2):
+        lost = wanted[qos] - set(got(qos))
+        check(not lost, f"{len(lost)} of {len(wanted[qos])} lost with QoS {qos} for {readers[0].wanted}:", sorted(lost)[:5])
+    twice = len(got(2)) - len(set(got(2)))
+    check(not twice, f"{twice} came twice with QoS 2 for {readers[0].wanted}")
+
+
 def kill(server, chance):
     time.sleep(chance.random() * 0.15)
     server.send(signal.SIGKILL)
@@ -143,16 +169,22 @@ def cut_the_power(server, chance):
 def kills(pipit, seed, count, by_power):
     chance, errors = random.Random(seed), []
     hubs = [Hub(f"hub{number}", random.Random(f"{seed} {number}")) for number in range(2)]
-    reader, stored = Reader(), []
+    reader, stored = Reader("reader", "kill/#"), []
+    members = [Reader(f"member{number}", "$share/g/kill/#") for number in range(2)]
     with PowerCutServer(pipit, CONFIG, seed, 64 << 20) if by_power else ServerProcess(pipit, config=CONFIG) as server:
-        reader.connect(server.port("MQTT clients"), is_new=True)
+        for client in [reader, *members]:
+            client.connect(server.port("MQTT clients"), is_new=True)
+            client.device.close()
         program = NatsClient(server.port())
         program.request("$JS.API.STREAM.CREATE.KILL", b'{"name":"KILL","subjects":["kill.nats"]}')
-        reader.device.close()
+        # Each start comes later than the queues remember a message id, as if the power had been off for an hour.
+        queues = json.loads(program.request("$JS.API.STREAM.INFO.$MQTT_msgs").data)["config"]
+        answer = program.request("$JS.API.STREAM.UPDATE.$MQTT_msgs", json.dumps({**queues, "duplicate_window": ID_WINDOW_NS}))
+        check(b'"error"' not in answer.data, answer)
         for cycle in range(count + 1):
             port, last = server.port("MQTT clients"), cycle == count
-            is_away = not last and chance.random() < 0.4
-            for client in hubs + [reader] * (not is_away):
+            readers = [client for client in [reader, *members] if last or chance.random() > 0.4]
+            for client in hubs + readers:
                 client.connect(port)
             if last:
                 break
@@ -168,7 +200,7 @@ def kills(pipit, seed, count, by_power):
                     stored.append(payload)
                 return True
 
-            steps = [lambda hub=hub: publish(hub) for hub in hubs] + [store] + [reader.step] * (not is_away)
+            steps = [lambda hub=hub: publish(hub) for hub in hubs] + [store] + [client.step for client in readers]
             threads = [threading.Thread(target=run_until_gone, args=(step, errors)) for step in steps]
             for thread in threads:
                 thread.start()
@@ -178,23 +210,18 @@ def kills(pipit, seed, count, by_power):
             check(not errors, errors)
             with contextlib.suppress(OSError):
                 program.close()
+            time.sleep(ID_WINDOW_NS / 1e9)
             server.launch()
         for hub in hubs:
             while hub.open:
                 check(hub.step(), "the server has closed a connection")
-        wanted = {1: set(stored), 2: set()}
+        wanted = {1: set(), 2: set()}
         for hub in hubs:
             for qos in (1, 2):
                 wanted[qos].update(hub.acknowledged[qos])
-        reader.device.socket.settimeout(20)
-        with contextlib.suppress(TimeoutError):
-            while not (wanted[1] <= set(reader.got[1]) and wanted[2] <= set(reader.got[2])):
-                check(reader.step(), "the server has closed the reader")
-    for qos in (1, 2):
-        lost = wanted[qos] - set(reader.got[qos])
-        check(not lost, f"{len(lost)} of {len(wanted[qos])} lost with QoS {qos}:", sorted(lost)[:5])
-    twice = len(reader.got[2]) - len(set(reader.got[2]))
-    equal(twice, 0)
+        compare(members, wanted)
+        wanted[1].update(stored)
+        compare([reader], wanted)
     print(f"# {count} kills, {len(wanted[1])} messages with QoS 1 ({len(stored)} of a stream), {len(wanted[2])} with QoS 2;"
           f" {len(reader.got[1]) - len(set(reader.got[1]))} with QoS 1 came again", flush=True)  # fmt: skip
 
