@@ -24,6 +24,10 @@ constexpr std::string_view kJetStream = "$JS.";
 // Whoever acknowledges does so by an import of its own.
 constexpr std::string_view kAckReply = "$JS.ACK.";
 
+bool is_of_device(const Endpoint* publisher, const proto::Message& message) {
+  return publisher != nullptr && (publisher->cid() & kDeviceBit) != 0 && message.header_size > 0;
+}
+
 }  // namespace
 
 Delivery::Named Delivery::named(const proto::Message& message, const net::SlabRef& slab,
@@ -156,6 +160,7 @@ void Delivery::add_request(std::deque<Leg>& legs, size_t at,
     next.asker.server = reactor_.settings().tcp_info.server_name;
   std::string headers(message.headers());
   proto::replace_headers(headers, kRequestInfo, next.asker.json());
+  if (is_of_device(publisher, message)) proto::set_header(headers, kImportedHeader, "1");
   std::unique_ptr<LatencySample> sample;
   if (!route->service.latency.subject.empty())
     sample = sample_request(route->service.latency, message.headers(),
@@ -205,9 +210,13 @@ void Delivery::add_answer(std::deque<Leg>& legs, size_t at, Endpoint* publisher)
   next.route = std::move(expected->route);
   // A message that a stream delivers keeps the subject under which it was stored.
   const bool renamed = message.subject == from.to;
+  std::string marked;
+  if (is_of_device(publisher, message))
+    proto::set_header(marked.assign(message.headers()), kImportedHeader, "1");
   next.named =
       named(message, from.named.slab, renamed ? std::string_view(next.to) : message.subject,
-            next.reply.empty() ? message.reply : std::string_view(next.reply), message.headers());
+            next.reply.empty() ? message.reply : std::string_view(next.reply),
+            marked.empty() ? message.headers() : std::string_view(marked));
   add_leg(legs, std::move(next));
 }
 

@@ -54,6 +54,9 @@ constexpr const char* transport_name(Wire wire) {
 // This bit is set in Endpoint::cid() of MQTT clients, so that their messages can be told from those of others.
 // Endpoint::number() is without it.
 inline constexpr uint64_t kDeviceBit = uint64_t{1} << 63;
+// A message of such a client has this header after a service import, or the answer to one, has brought it to another
+// account. Its publisher has stored it for no session there.
+inline constexpr std::string_view kImportedHeader = "Nmqtt-Imported";
 
 struct Traffic {
   uint64_t in_msgs = 0, in_bytes = 0, out_msgs = 0, out_bytes = 0;

@@ -253,6 +253,14 @@ class Device final : public Endpoint, private net::StreamHandler {
   bool is_for(const Granted& granted, std::string_view subject, bool is_own) const {
     return !(granted.no_local && is_own) && !(granted.leading_wildcard && subject.front() == '$');
   }
+  // Calls `visit` for its subscriptions that match `subject`, and perhaps for others.
+  template <class Visit>
+  void for_candidates(std::string_view subject, const Visit& visit) {
+    constexpr size_t kScanned = 256;  // the trie also finds the subscriptions of all other clients
+    if (subscriptions_.size() <= kScanned) return subscriptions_.for_each(visit);
+    for (SubscriptionRecord* const sub : look_up(subject)) visit(*sub);
+  }
+  std::vector<SubscriptionRecord*> look_up(std::string_view subject);
   // Sends it now, or keeps it until the client has acknowledged enough others.
   void send_or_keep(const Sending& sending);
   bool may_send(uint8_t qos, uint64_t stream_seq) const;

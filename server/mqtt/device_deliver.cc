@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "protocol/headers.h"
 #include "protocol/mqtt/topics.h"
 #include "protocol/subject.h"
 #include "server/broker/broker.h"
@@ -23,6 +24,11 @@ namespace {
 
 // Bytes pending after which a device is flushed within a turn, and after which retained messages wait for the next one.
 constexpr size_t kFlushedEarly = 64 * 1024, kRetainedAhead = 1024 * 1024;
+
+bool is_imported(std::string_view headers, uint8_t qos) {
+  return headers.size() > plain_headers(qos).size() &&
+         proto::header_value(headers, kImportedHeader);
+}
 
 size_t weight_of(const DueMessage& due) {
   return sizeof(DueMessage) + (due.is_state ? 0 : due.held.message.payload.size());
@@ -46,7 +52,8 @@ Delivered Device::deliver(const router::SubRef& ref, const proto::Message& messa
            ref.import == 0 && realm_->is_in_stream(reactor_, message))
     published = 1;
   // The queues of an account have only what is published in it.
-  const bool is_queued = published > 0 && ref.import == 0;
+  const bool is_queued =
+      published > 0 && ref.import == 0 && !(by_device && is_imported(message.headers(), published));
   // The seat of the session is the member of the group for this one.
   if (granted.shared && is_queued && granted.way == Way::queue) return Delivered::no;
 
@@ -73,12 +80,12 @@ Delivered Device::deliver(const router::SubRef& ref, const proto::Message& messa
     last_slab_ = slab.share();
     last_body_ = message.body().data();
     reactor_.mark_dirty(*this);
-    subscriptions_.for_each([&](const SubscriptionRecord& other) {
+    if (count(granted)) ids.push_back(granted.id);
+    for_candidates(message.subject, [&](const SubscriptionRecord& other) {
       const Granted& each = granted_[other.slot];
-      const bool matches =
-          &other == sub || (!each.shared && is_for(each, message.subject, origin_cid == cid_) &&
-                            proto::matches(other.subject(), message.subject));
-      if (matches && count(each)) ids.push_back(each.id);
+      if (&other != sub && !each.shared && is_for(each, message.subject, origin_cid == cid_) &&
+          proto::matches(other.subject(), message.subject) && count(each))
+        ids.push_back(each.id);
     });
     sending.subscription_ids = ids;
   }
@@ -101,6 +108,21 @@ Delivered Device::deliver(const router::SubRef& ref, const proto::Message& messa
   send_or_keep(sending);
   count_out(*sub, message.reply, message.body().size(), account_traffic());
   return result;
+}
+
+// A subscription that imports a stream is in the trie of its own account, too.
+std::vector<SubscriptionRecord*> Device::look_up(std::string_view subject) {
+  std::vector<SubscriptionRecord*> found;
+  const router::MatchRef match = account().interest.match(subject);
+  if (!match) return found;
+  const auto take = [&](const router::SubRef& ref) {
+    if (ref.connection != slot_ || ref.reactor != reactor_.index() || ref.import != 0) return;
+    if (SubscriptionRecord* const sub = subscriptions_.at(ref.sub, ref.generation))
+      found.push_back(sub);
+  };
+  std::ranges::for_each(match->plain, take);
+  for (const router::QueueGroup& group : match->groups) std::ranges::for_each(group.members, take);
+  return found;
 }
 
 DueMessage Device::due_of(const Sending& sending, HeldMessage held) {

@@ -286,7 +286,7 @@ bool Device::match_queued(Sending& sending, bool shared, std::vector<uint32_t>& 
   const bool is_own = sender_in(headers) == Queues::hash_in(session().consumer);
   const int64_t missed_ns = missed_at(headers).value_or(0);
   bool is_wanted = false;
-  subscriptions_.for_each([&](SubscriptionRecord& record) {
+  for_candidates(subject, [&](SubscriptionRecord& record) {
     const Granted& granted = granted_[record.slot];
     if (granted.shared != shared || (shared && is_wanted) || !is_for(granted, subject, is_own) ||
         !proto::matches(record.subject(), subject))
