@@ -10,6 +10,7 @@ import sys
 from pathlib import Path
 
 from tests.mqtt.device import Device
+from tests.mqtt.library import node_with_mqtt_js, python_with_paho
 from tests.support.server_process import PATIENCE_S, ServerProcess, Skipped, check, equal, tap
 
 CONFIG = """
@@ -19,7 +20,6 @@ jetstream { store_dir: "@DIR@/js", max_mem: 64M, max_file: 1G }
 websocket { listen: 127.0.0.1:-1, no_tls: true }
 mqtt { listen: 127.0.0.1:-1 }
 """
-INTEROP = Path(__file__).parents[1] / "interop"
 
 
 def need(program):
@@ -57,14 +57,6 @@ def case_mosquitto_with_a_request_and_an_answer(port, _server):
         equal(asker.communicate(timeout=PATIENCE_S)[0], b"42\n")
 
 
-def python_with_paho():
-    """A package of the system is for the interpreter of the system, which need not be the one that runs the tests."""
-    for python in filter(shutil.which, (sys.executable, "/usr/bin/python3")):
-        if subprocess.run([python, "-c", "import paho.mqtt.client"], capture_output=True, check=False).returncode == 0:
-            return python
-    raise Skipped("there is no paho-mqtt")
-
-
 def case_paho(port, _server):
     python = python_with_paho()
     for version in (4, 5):
@@ -72,12 +64,11 @@ def case_paho(port, _server):
 
 
 def case_mqtt_js(port, server):
-    if not (INTEROP / "node_modules/mqtt").exists():
-        raise Skipped("there is no mqtt.js")
+    node = node_with_mqtt_js()
     pages = f"ws://127.0.0.1:{server.port('websocket clients')}"
     for url in (f"mqtt://127.0.0.1:{port}", pages, pages + "/mqtt"):
         for version in (4, 5):
-            told = run(need("node"), Path(__file__).with_name("client.mjs"), url, version)
+            told = run(node, Path(__file__).with_name("client.mjs"), url, version)
             equal(told, b"0 hello\n1 hello\n2 hello\n")
 
 
