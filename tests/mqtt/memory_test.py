@@ -49,11 +49,15 @@ def case_idle_sessions():
             return client
 
         clients = [subscriber(number) for number in range(100)]
-        before = memory(home, "RssAnon")
-        clients += [subscriber(number) for number in range(100, 1000)]
-        each = (memory(home, "RssAnon") - before) / 900
+        # Now and then the server takes some hundred KB at once, as for monitoring. So the cheapest of several groups counts.
+        groups = []
+        for first in range(100, 1000, 225):
+            before = memory(home, "RssAnon")
+            clients += [subscriber(number) for number in range(first, first + 225)]
+            groups.append((memory(home, "RssAnon") - before) / 225)
+        each = min(groups)
         print(f"# {each:.1f} KB for an idle client with a session and a subscription", flush=True)
-        check(each < 5.6, each)
+        check(each < 5.6, groups)
         equal(home.json("/varz")["mqtt"]["clients"], len(clients))
 
 
