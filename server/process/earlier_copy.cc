@@ -5,8 +5,13 @@
 #include <algorithm>
 #include <chrono>
 #include <string_view>
+#include <utility>
 
+#include "jetstream/config/consumer_config_check.h"
+#include "jetstream/config/consumer_config_json.h"
+#include "jetstream/config/stream_config_json.h"
 #include "pipit/jetstream.h"
+#include "server/client/stream_records.h"
 
 namespace pipit {
 namespace {
@@ -24,15 +29,6 @@ bool is_lasting(const js::ConsumerConfig& consumer) {
   return consumer.is_durable() && consumer.inactive_threshold_ns == 0;
 }
 
-bool is_lasting(simdjson::dom::object info) {
-  std::string_view durable_name;
-  int64_t inactive_threshold_ns = 0;
-  if (info["config"]["inactive_threshold"].get(inactive_threshold_ns) != simdjson::SUCCESS)
-    inactive_threshold_ns = 0;  // consumers without one are not deleted
-  return info["config"]["durable_name"].get(durable_name) == simdjson::SUCCESS &&
-         !durable_name.empty() && inactive_threshold_ns == 0;
-}
-
 }  // namespace
 
 Result<std::optional<EarlierCopy>> EarlierCopy::find(Client& client, const std::string& stream,
@@ -43,7 +39,10 @@ Result<std::optional<EarlierCopy>> EarlierCopy::find(Client& client, const std::
   if (!info && info.error().code == Errc::not_found) return Found();
   if (!info) return info.error();
   if (info.value().created.time_since_epoch().count() != created_ns) return Found();
+  auto definition = js::read_stored_stream(write_stream_config(info.value().config));
+  if (!definition) return Error{Errc::io, 0, "import", "its earlier import cannot be read"};
   EarlierCopy copy;
+  copy.config_ = std::move(definition->config);
   copy.messages_ = info.value().messages;
   copy.last_seq_ = info.value().last_seq;
   if (copy.messages_ > 0) {
@@ -61,44 +60,80 @@ Result<std::optional<EarlierCopy>> EarlierCopy::find(Client& client, const std::
     simdjson::dom::parser parser;
     simdjson::dom::object object;
     const std::string_view text = answer.value()->payload;
-    if (parser.parse(text.data(), text.size()).get(object) != simdjson::SUCCESS) continue;
-    copy.consumers_[consumer.name] = {consumer_seq_in(object, "delivered"),
-                                      consumer_seq_in(object, "ack_floor"), is_lasting(object)};
+    auto stored = js::read_stored_consumer(text);
+    if (!stored || parser.parse(text.data(), text.size()).get(object) != simdjson::SUCCESS)
+      continue;
+    js::set_static_metadata(stored->config);
+    copy.consumers_[consumer.name] = {std::move(stored->config), stored->created.unix_ns(),
+                                      consumer_seq_in(object, "delivered"),
+                                      consumer_seq_in(object, "ack_floor"), consumer.ack_pending};
   }
   return Found(std::move(copy));
 }
 
-EarlierCopy::Verdict EarlierCopy::compare(Client& client, const std::string& stream,
-                                          const js::FilesSurvey& files) const {
-  // A message that both have, or none that the files do not know.
-  bool used = last_seq_ > files.last_seq || (newest_seq_ > 0 && files.asked_ns != newest_ns_);
-  // Limits on age remove messages of the copy that the files still have. The other way round they were deleted, or jobs
-  // were done, since the copy was made.
-  bool outdated = last_seq_ < files.last_seq || messages_ > files.messages;
-  // A consumer that the files do not have was created since, or nats-server has deleted it since, which looks the same.
-  for (const auto& known : consumers_) {
-    const auto has_name = [&known](const auto& each) { return each.config.name == known.first; };
-    used = used || (known.second.is_lasting &&
-                    std::none_of(files.consumers.begin(), files.consumers.end(), has_name));
-  }
+std::string EarlierCopy::lack(Client& client, const js::FilesSurvey& files) const {
+  const auto has_newest = [&] {
+    const auto newest =
+        JetStream(client, kCopyAnswersWithin).message(config_.name, files.newest_seq);
+    return newest && newest.value().time.time_since_epoch().count() == files.newest_ns;
+  };
+  // Limits on age remove messages of the copy that the files still have.
+  const bool all_expired = messages_ == 0 && last_seq_ == files.last_seq;
+  if (files.messages > 0 && !all_expired && !has_newest())
+    return "messages up to " + std::to_string(files.newest_seq) + " may be missing";
+  if (last_seq_ < files.last_seq)
+    return "nats-server has counted its messages up to " + std::to_string(files.last_seq);
+  if (last_seq_ == files.last_seq && messages_ > files.messages)
+    return "it has messages that nats-server has deleted";
   for (const js::ArchivedConsumer& consumer : files.consumers) {
     if (!is_lasting(consumer.config)) continue;
-    const auto known = consumers_.find(consumer.config.name);
-    const js::DeliveryState::Values& state = consumer.state;
-    if (known == consumers_.end()) {
-      outdated = true;
-      continue;
-    }
-    used = used || known->second.delivered > state.delivered.consumer;
-    outdated = outdated || known->second.delivered < state.delivered.consumer ||
-               known->second.acked < state.ack_floor.consumer;
+    const std::string& name = consumer.config.name;
+    const auto known = consumers_.find(name);
+    if (known == consumers_.end()) return "consumer " + name + " is missing";
+    if (known->second.delivered < consumer.state.delivered.consumer ||
+        known->second.acked < consumer.state.ack_floor.consumer)
+      return "consumer " + name + " is further in nats-server";
   }
-  if (!used) return outdated ? Verdict::outdated : Verdict::complete;
-  if (files.messages == 0) return Verdict::complete;
-  const auto newest = JetStream(client, kCopyAnswersWithin).message(stream, files.newest_seq);
-  const bool has_newest =
-      newest && newest.value().time.time_since_epoch().count() == files.newest_ns;
-  return has_newest ? Verdict::complete : Verdict::used;
+  return {};
+}
+
+bool EarlierCopy::differs(const js::StreamConfig& config, const js::FilesSurvey& files) const {
+  if (!js::same_stream(config_, config)) return true;
+  return std::ranges::any_of(files.consumers, [this](const js::ArchivedConsumer& consumer) {
+    const auto known = consumers_.find(consumer.config.name);
+    if (!is_lasting(consumer.config) || known == consumers_.end()) return false;
+    const Consumer& here = known->second;
+    return !js::same_consumer(here.config, consumer.config) ||
+           (consumer.created_ns != 0 && consumer.created_ns != here.created_ns) ||
+           here.ack_pending > consumer.state.pending.size();
+  });
+}
+
+// A consumer that the files do not have was created since, or nats-server has deleted it since, which looks the same.
+bool EarlierCopy::has_used_consumers(const js::FilesSurvey& files) const {
+  return std::ranges::any_of(consumers_, [&files](const auto& known) {
+    if (!is_lasting(known.second.config)) return false;
+    const auto there = std::ranges::find_if(
+        files.consumers, [&known](const auto& each) { return each.config.name == known.first; });
+    return there == files.consumers.end() ||
+           known.second.delivered > there->state.delivered.consumer;
+  });
+}
+
+Result<EarlierCopy::Verdict> EarlierCopy::compare(Client& client, const js::StreamConfig& config,
+                                                  const js::FilesSurvey& files) const {
+  // The newest message of the copy came from the files only if they have it, too.
+  const bool unproven = newest_seq_ > 0 && files.asked_ns != newest_ns_;
+  const bool used =
+      last_seq_ > files.last_seq || (unproven && files.asked_ns != 0) || has_used_consumers(files);
+  const std::string lacks = lack(client, files);
+  if (!used && !unproven)
+    return lacks.empty() && !differs(config, files) ? Verdict::complete : Verdict::outdated;
+  if (lacks.empty()) return Verdict::complete;
+  return Error{Errc::conflict, 0, "import",
+               std::string(used ? "it was" : "it may have been") +
+                   " used here since it was imported, and " + lacks +
+                   "; delete it to import all of it again"};
 }
 
 }  // namespace pipit

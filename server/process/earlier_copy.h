@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 
+#include "jetstream/config/stream_config.h"
 #include "jetstream/transfer/files_to_backup.h"
 #include "pipit/client.h"
 
@@ -25,20 +26,31 @@ class EarlierCopy {
 
   enum class Verdict : uint8_t {
     complete,  // the copy has everything that the files have
-    outdated,  // the copy lacks something, and everything in it is from the files
-    used,      // the copy lacks something, and clients have used it, or this cannot be ruled out
+    outdated,  // the copy differs from the files, and everything in it came from them
   };
-  Verdict compare(Client& client, const std::string& stream, const js::FilesSurvey& files) const;
+  // `config`: of the stream in the files. Errc::conflict, with a text for the operator: the copy lacks something, and
+  // clients have used it, or this cannot be ruled out.
+  Result<Verdict> compare(Client& client, const js::StreamConfig& config,
+                          const js::FilesSurvey& files) const;
 
  private:
-  struct Progress {
+  struct Consumer {
+    js::ConsumerConfig config;
+    int64_t created_ns = 0;
     uint64_t delivered = 0, acked = 0;  // sequences of the consumer
-    bool is_lasting = false;            // it is not deleted when nobody uses it
+    uint64_t ack_pending = 0;
   };
 
+  // What the files have and the copy lacks, whatever clients have done with the copy; empty: nothing.
+  std::string lack(Client& client, const js::FilesSurvey& files) const;
+  // Whether the files have other settings, or acknowledgements that sequences do not show.
+  bool differs(const js::StreamConfig& config, const js::FilesSurvey& files) const;
+  bool has_used_consumers(const js::FilesSurvey& files) const;
+
+  js::StreamConfig config_;
   uint64_t messages_ = 0, last_seq_ = 0, newest_seq_ = 0;
   int64_t newest_ns_ = 0;
-  std::map<std::string, Progress> consumers_;
+  std::map<std::string, Consumer> consumers_;
 };
 
 }  // namespace pipit

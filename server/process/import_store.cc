@@ -202,13 +202,11 @@ class Import {
     const auto survey =
         js::survey_files(folder, stream.name, earlier.value() ? earlier.value()->newest_seq() : 0);
     if (!survey) return survey.error();
+    const int64_t replicas = std::exchange(stored->config.num_replicas, 1);
     if (earlier.value()) {
-      const auto verdict = earlier.value()->compare(client, stream.name, survey.value());
-      if (verdict == EarlierCopy::Verdict::used)
-        return refusal("it was used here since it was imported, and messages up to " +
-                       std::to_string(survey.value().newest_seq) +
-                       " may be missing; delete it to import all of it again");
-      if (verdict == EarlierCopy::Verdict::complete) {
+      const auto verdict = earlier.value()->compare(client, stored->config, survey.value());
+      if (!verdict) return verdict.error();
+      if (verdict.value() == EarlierCopy::Verdict::complete) {
         told_ = "is there already";
         progress_.add(stream.bytes);
         tell_damage(survey.value());
@@ -216,7 +214,6 @@ class Import {
       }
       PIPIT_TRY(JetStream(client, kAnswerWithin).delete_stream(stream.name));
     }
-    const int64_t replicas = std::exchange(stored->config.num_replicas, 1);
     Upload upload(client, stored->config, piece_);
     PIPIT_TRY(js::write_files_as_backup(folder, stream.name, created_ns, survey.value(), upload));
     PIPIT_TRY(upload.end());

@@ -205,6 +205,58 @@ def rehearsed(genuine, pipit):
             equal(api(client, "CONSUMER.INFO.BLOCKS.mine")["name"], "mine")
 
 
+def changed_without_messages(genuine, pipit):
+    """No message comes after the rehearsal, and still the files are newer than the copy."""
+    def consumer(client, stream, name="w", **config):
+        api(client, f"CONSUMER.DURABLE.CREATE.{stream}.{name}", {
+            "stream_name": stream, "config": {"durable_name": name, "ack_policy": "explicit", **config}})
+
+    def open_jobs():
+        """In the files: nats-server 2.9 may forget a little of its consumers when it stops."""
+        old.stop()
+        old.launch()
+        with NatsClient(old.ready().port()) as client:
+            count = api(client, "CONSUMER.INFO.ACKED.w")["num_ack_pending"]
+        old.stop()
+        return count
+
+    with ServerProcess(genuine, CONFIG) as old, ServerProcess(pipit, CONFIG) as new:
+        new.ready()
+        new.stop()
+        with NatsClient(old.ready().port()) as client:
+            for name in ("ACKED", "ANEW", "PURGED", "SAME", "SETTING", "SUBJECTS", "USED"):
+                api(client, f"STREAM.CREATE.{name}", {"name": name, "subjects": [name], "storage": "file"})
+                for _ in range(3):
+                    client.request(name, b"x")
+                consumer(client, name, ack_wait=3600 * 10**9)
+            last_job = fetch(client, "ACKED", "w", 3)[-1]
+        open_before = open_jobs()
+        equal(run_import(pipit, old.folder / "js", new.folder / "js")[0], 0)
+        old.launch()
+        new.launch()
+        with NatsClient(old.ready().port()) as client, NatsClient(new.ready().port()) as here:
+            client.request(last_job.reply, b"+ACK")
+            api(client, "CONSUMER.DELETE.ANEW.w")
+            consumer(client, "ANEW", deliver_policy="new")
+            api(client, "STREAM.PURGE.PURGED")
+            consumer(client, "SETTING", ack_wait=7200 * 10**9)
+            api(client, "STREAM.UPDATE.SUBJECTS", {"name": "SUBJECTS", "subjects": ["more"], "storage": "file"})
+            consumer(client, "USED", "second")
+            here.request("USED", b"to Pipit")
+        acked = open_jobs() < open_before
+        new.stop()
+        status, said = run_import(pipit, old.folder / "js", new.folder / "js")
+        lines = dict(line.split(": ", 1) for line in said.splitlines() if ": " in line)
+        check(all("in place of" in lines[name] for name in ("ANEW", "SETTING")), said)
+        check("in place of" in lines["ACKED"] or not acked, said)
+        # An update gives a stream of nats-server 2.9 a new time of creation, so it counts as another one.
+        check("in place of" in lines["SUBJECTS"] or "name already in use" in lines["SUBJECTS"], said)
+        equal(lines["SAME"], "is there already")
+        check(lines["PURGED"].startswith("not taken") and "nats-server has deleted" in lines["PURGED"], said)
+        check(lines["USED"].startswith("not taken") and "consumer second is missing" in lines["USED"], said)
+        equal(status, 1)
+
+
 def damaged(genuine, pipit):
     """What is damaged costs itself, and is named."""
     with ServerProcess(genuine, CONFIG) as old, ServerProcess(pipit, CONFIG) as new:
@@ -277,6 +329,7 @@ def main():
               for each, cipher in zip(SERVERS * 2, ("chacha", "aes", "aes", "chacha"))]
     tap(cases + [("accounts of an operator", partial(by_operator, SERVERS[0], pipit)),
                  ("a second import brings what is new", partial(rehearsed, SERVERS[0], pipit)),
+                 ("a second import notices other changes", partial(changed_without_messages, SERVERS[0], pipit)),
                  ("damage costs what is damaged", partial(damaged, SERVERS[0], pipit)),
                  ("what cannot be taken", partial(refused, SERVERS[0], pipit))])
 
