@@ -97,6 +97,7 @@ server_sources = typed_files + mqtt_files + files(
   'client/inproc_clients.cc',
   'client/inproc_slow.cc',
   'client/unseen_messages.cc',
+  'client/api_window.cc',
   'client/message.cc',
   'config/config_authorization.cc',
   'config/config_digest.cc',

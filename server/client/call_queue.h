@@ -68,6 +68,7 @@ struct RequestOrder {
   Client::OnReply on_reply;
   // Set: nothing is sent, this is a timer of that subscription, whose callbacks it counts as.
   std::optional<std::weak_ptr<SubscriptionState>> timer_of;
+  bool to_api = false;  // it passes the ApiWindow
 };
 
 struct Command {

@@ -10,6 +10,12 @@ Error no_subscription() {
   return {Errc::invalid_argument, 0, "Subscription::drain", "it was closed"};
 }
 
+// Null: the Subscription is empty or closed.
+std::shared_ptr<SubscriptionState> state_of(const std::shared_ptr<ClientLink>& link,
+                                            const std::shared_ptr<SubscriptionState>& handle) {
+  return link == nullptr ? nullptr : link->read_handle(handle);
+}
+
 constexpr const char* kPublish = "Client::publish";
 constexpr const char* kRequest = "Client::request";
 
@@ -27,24 +33,23 @@ Subscription& Subscription::operator=(Subscription&& other) noexcept {
 Subscription::~Subscription() { close(); }
 
 void Subscription::close() noexcept {
-  if (state_ == nullptr) return;
-  link_->close_subscription(state_);
-  // The callback may own what this lies in, so nothing of this is touched once it goes.
-  const auto link = std::move(link_);
-  const auto state = std::move(state_);
+  // A copy: the callback may own what this lies in, and goes during the call.
+  if (const auto link = link_) link->close_handle(state_);
 }
 
 void Subscription::close_after(uint64_t count) noexcept {
-  if (state_ != nullptr) link_->close_after(state_, count);
+  if (const auto state = state_of(link_, state_)) link_->close_after(state, count);
 }
 
 Result<void> Subscription::drain(std::chrono::milliseconds timeout) noexcept {
-  if (state_ == nullptr) return no_subscription();
-  return link_->drain_and_wait(state_, timeout);
+  const auto state = state_of(link_, state_);
+  if (state == nullptr) return no_subscription();
+  return link_->drain_and_wait(state, timeout);
 }
 Result<void> Subscription::drain(std::function<void()> on_done) noexcept {
-  if (state_ == nullptr) return no_subscription();
-  return link_->drain(state_, std::move(on_done));
+  const auto state = state_of(link_, state_);
+  if (state == nullptr) return no_subscription();
+  return link_->drain(state, std::move(on_done));
 }
 
 Client::Client(std::shared_ptr<ClientLink> link) : link_(std::move(link)) {}

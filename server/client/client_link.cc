@@ -13,9 +13,6 @@
 namespace pipit {
 namespace {
 
-// How long a call waits for room. A reactor that takes nothing for so long waits for this very thread,
-// or hangs.
-constexpr std::chrono::milliseconds kRoomPatience{5000};
 // Of a control line besides subject, reply and their sizes.
 constexpr size_t kLineRest = 32;
 
@@ -30,6 +27,11 @@ Error busy_error(const char* where) {
 std::chrono::milliseconds bounded(std::chrono::milliseconds timeout) {
   const std::chrono::milliseconds least{0}, most = std::chrono::hours(24 * 365);
   return std::clamp(timeout, least, most);
+}
+
+std::chrono::milliseconds time_until(std::chrono::steady_clock::time_point deadline) {
+  return bounded(
+      std::chrono::ceil<std::chrono::milliseconds>(deadline - std::chrono::steady_clock::now()));
 }
 
 ClientLink::ClientLink(std::shared_ptr<Doorbell> doorbell,
@@ -93,11 +95,11 @@ void ClientLink::count_answer(std::string_view subject) {
     answerable_.take(subject, answers_now_ns());
 }
 
-Result<void> ClientLink::publish(const Outgoing& out, const char* where) {
+Result<void> ClientLink::publish(const Outgoing& out, const char* where,
+                                 std::chrono::milliseconds patience) {
   if (auto checked = check_publish(out, where); !checked.ok()) return checked;
   if (here() && client == nullptr) return closed_error(where);
-  auto sent =
-      here() ? client->publish(out, where) : send_message(out, nullptr, kRoomPatience, where);
+  auto sent = here() ? client->publish(out, where) : send_message(out, nullptr, patience, where);
   if (sent.ok()) count_answer(out.subject);
   return sent;
 }
@@ -110,10 +112,9 @@ Result<void> ClientLink::publish_later(const Outgoing& out, const char* where) {
   return {};
 }
 
-Result<std::shared_ptr<SubscriptionState>> ClientLink::subscribe(std::string_view subject,
-                                                                 std::string_view queue,
-                                                                 Client::OnMessage on_message,
-                                                                 SubscriptionState::Own own) {
+Result<std::shared_ptr<SubscriptionState>> ClientLink::subscribe(
+    std::string_view subject, std::string_view queue, Client::OnMessage on_message,
+    SubscriptionState::Own own, std::chrono::milliseconds patience) {
   constexpr const char* kWhere = "Client::subscribe";
   const auto invalid = [](const char* text) {
     return Error{Errc::invalid_argument, 0, kWhere, text};
@@ -149,19 +150,20 @@ Result<std::shared_ptr<SubscriptionState>> ClientLink::subscribe(std::string_vie
   other->subscribe = state;
   auto sent =
       send_other(std::move(other), subject.size() + queue.size() + sizeof(SubscriptionState),
-                 kRoomPatience, kWhere);
+                 patience, kWhere);
   if (sent.ok()) return state;
   uncount(*state);
   return sent.take_error();
 }
 
 Result<void> ClientLink::request(Outgoing out, std::chrono::milliseconds timeout,
-                                 Client::OnReply on_reply, const char* where) {
+                                 Client::OnReply on_reply, const char* where, bool to_api) {
   if (!on_reply) return Error{Errc::invalid_argument, 0, where, "no callback"};
   RequestOrder order;
   order.number = next_number();
   order.timeout = bounded(timeout);
   order.on_reply = std::move(on_reply);
+  order.to_api = to_api;
   const std::string reply = identity_.inbox + std::to_string(order.number);
   out.reply = reply;
   if (auto checked = check_publish(out, where); !checked.ok()) return checked;
@@ -174,7 +176,7 @@ Result<void> ClientLink::request(Outgoing out, std::chrono::milliseconds timeout
   }
   auto other = std::make_unique<Command::Other>();
   other->request = std::move(order);
-  return send_message(out, std::move(other), std::min(bounded(timeout), kRoomPatience), where);
+  return send_message(out, std::move(other), timeout, where);
 }
 
 Result<Message> ClientLink::request_and_wait(const Outgoing& out, std::chrono::milliseconds timeout,
@@ -203,7 +205,7 @@ Result<Message> ClientLink::request_and_wait(const Outgoing& out, std::chrono::m
 
 Result<void> ClientLink::call_later(const std::shared_ptr<SubscriptionState>& of,
                                     std::chrono::milliseconds delay, Client::OnReply call,
-                                    const char* where) {
+                                    const char* where, std::chrono::milliseconds patience) {
   if (closed()) return closed_error(where);
   RequestOrder order;
   order.number = next_number();
@@ -217,7 +219,7 @@ Result<void> ClientLink::call_later(const std::shared_ptr<SubscriptionState>& of
   }
   auto other = std::make_unique<Command::Other>();
   other->request = std::move(order);
-  return send_other(std::move(other), 0, kRoomPatience, where);
+  return send_other(std::move(other), 0, patience, where);
 }
 
 Result<void> ClientLink::may_wait(const char* where) const {
@@ -290,21 +292,36 @@ Result<void> ClientLink::flush(std::chrono::milliseconds timeout) {
 }
 
 void ClientLink::close() {
-  if (close_asked_.exchange(true, std::memory_order_seq_cst)) return;  // I2
-  closed_.store(true, std::memory_order_seq_cst);                      // I2
+  const bool first = !close_asked_.exchange(true, std::memory_order_seq_cst);  // I2
+  closed_.store(true, std::memory_order_seq_cst);                              // I2
   if (here()) {
-    if (client != nullptr) client->close_at_home();
+    if (first && client != nullptr) client->close_at_home();
     return;
   }
-  call_home();
+  if (first) call_home();
   wait_for_callback(nullptr);
 }
 
 void ClientLink::close_subscription(const std::shared_ptr<SubscriptionState>& state) {
-  if (state->closed.exchange(true, std::memory_order_seq_cst)) return;  // I2
-  uncount(*state);
-  change(state);
+  if (!state->closed.exchange(true, std::memory_order_seq_cst)) {  // I2
+    uncount(*state);
+    change(state);
+  }
   if (!here()) wait_for_callback(state.get());
+}
+
+std::shared_ptr<SubscriptionState> ClientLink::read_handle(
+    const std::shared_ptr<SubscriptionState>& handle) const {
+  const std::lock_guard lock(mutex_);
+  return handle;
+}
+
+void ClientLink::close_handle(std::shared_ptr<SubscriptionState>& handle) {
+  const std::shared_ptr<SubscriptionState> state = read_handle(handle);
+  if (state == nullptr) return;
+  close_subscription(state);
+  const std::lock_guard lock(mutex_);
+  handle = nullptr;  // `state` goes after the lock, as its callback may own anything
 }
 
 void ClientLink::close_after(const std::shared_ptr<SubscriptionState>& state, uint64_t max) {
@@ -333,7 +350,7 @@ Result<void> ClientLink::drain(const std::shared_ptr<SubscriptionState>& state,
   // In the order of the calls: what this client published before still reaches the callback.
   auto other = std::make_unique<Command::Other>();
   other->drain = state;
-  auto sent = send_other(std::move(other), 0, std::min(bounded(timeout), kRoomPatience), kWhere);
+  auto sent = send_other(std::move(other), 0, timeout, kWhere);
   if (sent.ok()) return sent;
   std::function<void()> dropped;  // destroyed without the lock
   const std::lock_guard lock(mutex_);
@@ -402,7 +419,7 @@ Result<void> ClientLink::wait_for_room(CallQueue::Put refused, size_t size,
   if (refused == CallQueue::Put::over || closed()) return closed_error(where);
   if (!may_wait_for_room() || calls_.taken_bytes() == stuck_at_.load(std::memory_order_relaxed))
     return busy_error(where);
-  if (!deadline) deadline = Clock::now() + timeout;
+  if (!deadline) deadline = Clock::now() + std::min(bounded(timeout), kRoomPatience);
   if (room_by(*deadline, size)) return {};
   if (closed()) return closed_error(where);
   if (timeout >= kRoomPatience) stuck_at_.store(calls_.taken_bytes(), std::memory_order_relaxed);

@@ -42,6 +42,8 @@ struct LoginGrant;
 
 // A year is for ever, and nothing that is added to it overflows.
 std::chrono::milliseconds bounded(std::chrono::milliseconds timeout);
+// Rounded up; 0 if it has passed.
+std::chrono::milliseconds time_until(std::chrono::steady_clock::time_point deadline);
 
 class ClientLink : public std::enable_shared_from_this<ClientLink> {
  public:
@@ -55,23 +57,29 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   ClientLink(std::shared_ptr<Doorbell> doorbell, std::shared_ptr<const ClientLimits> limits,
              Identity identity);
 
+  // How long a call waits for room at most. A reactor that takes nothing for so long waits for this very thread,
+  // or hangs.
+  static constexpr std::chrono::milliseconds kRoomPatience{5000};
+
   // [any thread] The calls of Client; `where` is the name of the call for errors. If the queue is full, a
   // call waits for room, for at most kRoomPatience and its own timeout, unless this thread must not wait.
-  Result<void> publish(const Outgoing& out, const char* where);
-  Result<std::shared_ptr<SubscriptionState>> subscribe(std::string_view subject,
-                                                       std::string_view queue,
-                                                       Client::OnMessage on_message,
-                                                       SubscriptionState::Own own = {});
-  // `out.reply` is the link's to choose.
+  // `patience`: the timeout of the typed call to which this one belongs.
+  Result<void> publish(const Outgoing& out, const char* where,
+                       std::chrono::milliseconds patience = kRoomPatience);
+  Result<std::shared_ptr<SubscriptionState>> subscribe(
+      std::string_view subject, std::string_view queue, Client::OnMessage on_message,
+      SubscriptionState::Own own = {}, std::chrono::milliseconds patience = kRoomPatience);
+  // `out.reply` is the link's to choose. `to_api`: see RequestOrder.
   Result<void> request(Outgoing out, std::chrono::milliseconds timeout, Client::OnReply on_reply,
-                       const char* where);
+                       const char* where, bool to_api = false);
   Result<Message> request_and_wait(const Outgoing& out, std::chrono::milliseconds timeout,
                                    const char* where);
   Result<void> flush(std::chrono::milliseconds timeout);
   // Calls back at home, once: after `delay` with Errc::timeout, with Errc::closed if the server stops
   // before. Not after the subscription is closed; closing it waits for this as for its callback.
   Result<void> call_later(const std::shared_ptr<SubscriptionState>& of,
-                          std::chrono::milliseconds delay, Client::OnReply call, const char* where);
+                          std::chrono::milliseconds delay, Client::OnReply call, const char* where,
+                          std::chrono::milliseconds patience = kRoomPatience);
   void close();
 
   // For calls that wait for what callbacks bring. May this thread? Not at home, and in no callback.
@@ -90,6 +98,10 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   uint64_t next_number() { return next_request_.fetch_add(1, std::memory_order_relaxed); }
   // [any thread] The calls of Subscription.
   void close_subscription(const std::shared_ptr<SubscriptionState>& state);
+  // Several threads may use one Subscription, so its member `handle` is read and cleared under mutex_.
+  std::shared_ptr<SubscriptionState> read_handle(
+      const std::shared_ptr<SubscriptionState>& handle) const;
+  void close_handle(std::shared_ptr<SubscriptionState>& handle);
   void close_after(const std::shared_ptr<SubscriptionState>& state, uint64_t max);
   // `timeout`: how long the call may wait for room in the queue.
   Result<void> drain(const std::shared_ptr<SubscriptionState>& state, std::function<void()> on_done,

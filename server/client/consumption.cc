@@ -18,8 +18,8 @@ constexpr std::chrono::seconds kExpires{30};
 // An answer that has not come by then does not come.
 constexpr std::chrono::milliseconds kGrace{2000}, kRetry{100};
 constexpr size_t kWindow = 256, kWindowMost = 100'000;
-// Ends the token of an answer that is about the stream.
-constexpr std::string_view kAboutStream = "s";
+// End the token of an answer that describes the stream, or the consumer.
+constexpr std::string_view kAboutStream = "s", kAboutConsumer = "c";
 // Nobody delivers again what an ordered consumer has lost. A heartbeat tells of a loss that no later
 // message shows.
 constexpr std::chrono::seconds kHeartbeat{5};
@@ -78,6 +78,15 @@ std::string pull_api(std::string_view stream, std::string_view consumer) {
   return std::string("CONSUMER.MSG.NEXT.").append(stream).append(".").append(consumer);
 }
 
+std::string consumer_info_api(std::string_view stream, std::string_view consumer) {
+  return std::string("CONSUMER.INFO.").append(stream).append(".").append(consumer);
+}
+
+bool says_missing(const MessageView& answer) {
+  const auto read = read_success(answer.payload, kConsume);
+  return !read.ok() && read.error().code == Errc::not_found;
+}
+
 Consumption::Consumption(ClientLink& link, Order order)
     : link_(link),
       order_(std::move(order)),
@@ -89,7 +98,8 @@ Consumption::Consumption(ClientLink& link, Order order)
       reading_(order_.ordered.has_value()) {}
 
 Result<Subscription> Consumption::begin(const std::shared_ptr<ClientLink>& link, Order order,
-                                        const char* where) {
+                                        std::chrono::milliseconds timeout, const char* where) {
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
   if (!order.on_message) return Error{Errc::invalid_argument, 0, where, "no callback"};
   PIPIT_TRY(check_jetstream(*link, where));
   // Later requests are made at home, where no call could return that they are denied.
@@ -97,9 +107,9 @@ Result<Subscription> Consumption::begin(const std::shared_ptr<ClientLink>& link,
   const std::string_view consumer = order.ordered ? std::string_view("any") : order.consumer;
   PIPIT_TRY(check_right(*link, pull_api(order.stream, consumer), where));
   const std::shared_ptr<Consumption> made(new Consumption(*link, std::move(order)));
-  auto subscribed = link->subscribe(made->inbox_ + '*', "",
-                                    [made](const MessageView& message) { made->receive(message); },
-                                    {[made] { made->delete_consumer(); }, !made->order_.ordered});
+  auto subscribed = link->subscribe(
+      made->inbox_ + '*', "", [made](const MessageView& message) { made->receive(message); },
+      {[made] { made->removed(); }, !made->order_.ordered}, timeout);
   if (!subscribed.ok()) {
     Error error = subscribed.take_error();
     error.where = where;
@@ -114,14 +124,15 @@ Result<Subscription> Consumption::begin(const std::shared_ptr<ClientLink>& link,
         if (over.error().code != Errc::timeout) return of->end(over.error());
         of->look_after();
       },
-      where));
+      where, time_until(deadline)));
   return subscription;
 }
 
 Result<Subscription> Consumption::begin_and_wait(const std::shared_ptr<ClientLink>& link,
                                                  Order order, std::chrono::milliseconds timeout,
                                                  const char* where) {
-  if (!link->may_wait_for_room()) return begin(link, std::move(order), where);
+  if (!link->may_wait_for_room()) return begin(link, std::move(order), timeout, where);
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
   struct Start {
     bool begun = false, awaited = true;
     std::optional<Error> error;
@@ -141,10 +152,10 @@ Result<Subscription> Consumption::begin_and_wait(const std::shared_ptr<ClientLin
     });
     if (!returned && then) then(error);
   };
-  auto subscription = begin(link, std::move(order), where);
+  auto subscription = begin(link, std::move(order), timeout, where);
   if (!subscription.ok()) return subscription;
   const auto waited = link->wait(
-      timeout, [&] { return start->begun || start->error.has_value(); }, where);
+      time_until(deadline), [&] { return start->begun || start->error.has_value(); }, where);
   std::optional<Error> error;
   link->tell([&] {
     start->awaited = false;
@@ -170,7 +181,21 @@ void Consumption::call_later(std::chrono::milliseconds delay, bool again) {
       kConsume);
 }
 
+void Consumption::removed() {
+  delete_consumer();
+  // on_end may only be called by a timer of the subscription, for which Subscription::close() waits.
+  if (looked_) call_later(std::chrono::milliseconds(0), false);
+}
+
+void Consumption::check_subscription() {
+  const auto subscription = subscription_.lock();
+  if (is_closed() || subscription->live || subscription->drains.load(std::memory_order_acquire))
+    return;
+  end({Errc::denied, 0, kConsume, proto::err::subscribe_violation(subscription->subject)});
+}
+
 void Consumption::go_on() {
+  check_subscription();
   if (ended_) return;
   if (consumer_.empty()) return begin_anew();
   ask_for_more();
@@ -179,13 +204,19 @@ void Consumption::go_on() {
 // Answers get lost: the last of a request that ran out exactly with a message has no status, and
 // while a reactor is congested a request may not get out.
 void Consumption::look_after() {
+  const bool first = !std::exchange(looked_, true);
+  check_subscription();
   if (ended_) return;
   const auto now = std::chrono::steady_clock::now();
   if (consumer_.empty()) {
     begin_anew();
   } else {
-    if (open_ > 0 && now - asked_at_ > expires_ + kGrace / 2) open_ = 0;
+    const bool unanswered = open_ > 0 && now - asked_at_ > expires_ + kGrace / 2;
+    if (unanswered) open_ = 0;
     ask_for_more();
+    if (first || unanswered)
+      (void)send(consumer_info_api(order_.stream, consumer_), {},
+                 std::to_string(round_) + std::string(kAboutConsumer));
   }
   call_later(consumer_.empty()
                  ? kGrace
@@ -263,6 +294,10 @@ void Consumption::receive_answer(std::string_view about, const MessageView& mess
   const size_t dash = about.find('-');
   if (number_in(about.substr(0, dash)) != static_cast<int64_t>(round_)) return;
   if (about.ends_with(kAboutStream)) return stream_found(message);
+  if (about.ends_with(kAboutConsumer)) {
+    if (says_missing(message)) lost({Errc::not_found, 0, kConsume, "there is no such consumer"});
+    return;
+  }
   if (dash == std::string_view::npos) return consumer_created(message);
   receive_status(number_in(about.substr(dash + 1)), message);
 }

@@ -44,8 +44,9 @@ class Consumption {
     std::function<void()> on_read = nullptr;
   };
 
+  // `timeout`: how long it may wait for room in the client's queue.
   static Result<Subscription> begin(const std::shared_ptr<ClientLink>& link, Order order,
-                                    const char* where);
+                                    std::chrono::milliseconds timeout, const char* where);
   // For an ordered consumption on a thread that may wait: returns when it has begun, or the error. If that takes
   // longer than `timeout`, it begins after the return, and errors are passed to on_end. In callbacks it does the same
   // as begin().
@@ -59,6 +60,9 @@ class Consumption {
   void receive(const MessageView& message);
   bool is_closed() const;
   bool is_live() const;
+  void removed();
+  // Ends the consumption if the server has removed its subscription.
+  void check_subscription();
   void receive_answer(std::string_view about, const MessageView& message);
   void receive_status(int64_t asked, const MessageView& message);
   void ask_for_more();
@@ -96,6 +100,7 @@ class Consumption {
   uint64_t stream_seq_ = 0;
   StoredTime stream_created_;  // distinguishes streams of the same name
   uint64_t last_seq_ = 0;      // Beginning::last_seq
+  bool looked_ = false;        // look_after() was called
   bool began_ = false, ended_ = false;
   bool reading_;  // until on_read
 };
@@ -113,5 +118,10 @@ std::string write_pull(const PullRequest& request);
 // As many messages as a client has room for, however large each is.
 int64_t pull_window(const ClientLimits& limits);
 std::string pull_api(std::string_view stream, std::string_view consumer);
+// Nobody answers a pull request to a missing consumer, and if any client subscribes to ">", the server does not say
+// that either. This request of the API is always answered.
+std::string consumer_info_api(std::string_view stream, std::string_view consumer);
+// Whether `answer`, to that request, says that the consumer or its stream does not exist.
+bool says_missing(const MessageView& answer);
 
 }  // namespace pipit

@@ -20,13 +20,20 @@ namespace {
 
 constexpr const char* kFetch = "JetStream::fetch";
 
+// How long a fetch waits beyond its timeout before it asks whether the consumer exists. `patience`: how long it waits
+// beyond its timeout altogether.
+std::chrono::milliseconds fetch_grace(std::chrono::milliseconds patience) {
+  return std::min(std::chrono::milliseconds(200), patience / 2);
+}
+
 // One fetch(): asks in portions that the client surely has room for. Its callbacks run at home.
-class Fetch {
+class Fetch : public std::enable_shared_from_this<Fetch> {
  public:
   Fetch(ClientLink& link, std::string_view stream, std::string_view consumer, size_t most,
         std::chrono::milliseconds timeout)
       : link_(link),
         api_(std::string(kApiPrefix) + pull_api(stream, consumer)),
+        info_api_(std::string(kApiPrefix) + consumer_info_api(stream, consumer)),
         inbox_(link.make_inbox()),
         most_(most),
         window_(static_cast<size_t>(pull_window(link.limits()))),
@@ -35,6 +42,11 @@ class Fetch {
   const std::string& inbox() const { return inbox_; }
   // Those that are there, or the first that comes in time.
   Result<void> ask() { return ask(std::min(most_, window_), true); }
+  // [any thread] For a server that is silent: ends the fetch if the consumer does not exist.
+  void check_consumer() {
+    (void)link_.publish({.subject = info_api_, .reply = inbox_}, kFetch, time_left());
+  }
+  std::chrono::milliseconds time_left() const { return time_until(deadline_); }
   bool is_over() const { return over_; }  // as ClientLink::wait() asks
   void receive(const MessageView& message);
   // After the subscription was closed: the messages, or why there are none.
@@ -52,6 +64,12 @@ class Fetch {
     link_.close_subscription(own);
     on_messages(result());
   }
+  // At once if the client is closed.
+  void finish_after(std::chrono::milliseconds delay) {
+    const auto later = [self = shared_from_this()](const Result<MessageView>&) { self->finish(); };
+    const auto own = subscription.lock();
+    if (own != nullptr && !link_.call_later(own, delay, later, kFetch).ok()) finish();
+  }
 
  private:
   Result<void> ask(size_t count, bool no_wait);
@@ -64,7 +82,7 @@ class Fetch {
   }
 
   ClientLink& link_;
-  const std::string api_, inbox_;
+  const std::string api_, info_api_, inbox_;
   const size_t most_;
   size_t window_;
   const std::chrono::steady_clock::time_point deadline_;
@@ -86,7 +104,7 @@ Result<void> Fetch::ask(size_t count, bool no_wait) {
   request.no_wait = no_wait || left.count() <= 0;
   const std::string body = write_pull(request);
   const Outgoing out{.subject = api_, .reply = inbox_, .bytes = body};
-  return link_.publish(out, kFetch);
+  return link_.publish(out, kFetch, time_left());
 }
 
 void Fetch::receive(const MessageView& message) {
@@ -99,9 +117,10 @@ void Fetch::receive(const MessageView& message) {
 
 void Fetch::receive_status(const MessageView& message) {
   const std::string_view status = message.status(), text = status_text(message);
-  if (status == "100") return;
+  if (status == "100" || (status.empty() && !says_missing(message))) return;
   if (!messages_.empty() || status == "404") return end();
-  if (status == "503") return end(Error{Errc::not_found, 0, kFetch, "there is no such consumer"});
+  if (status == "503" || status.empty())
+    return end(Error{Errc::not_found, 0, kFetch, "there is no such consumer"});
   if (text == "Consumer Deleted")
     return end(Error{Errc::not_found, 0, kFetch, "the consumer was deleted"});
   if (text == "Server Shutdown") return end(Error{Errc::closed, 0, kFetch, "the server stops"});
@@ -162,12 +181,16 @@ Result<std::vector<Message>> JetStream::fetch(std::string_view stream, std::stri
   {
     auto subscribed = link_->subscribe(
         fetch->inbox(), "", [fetch](const MessageView& message) { fetch->receive(message); },
-        {nullptr, true});
+        {nullptr, true}, timeout);
     if (!subscribed.ok()) return subscribed.take_error();
+    const auto is_over = [&] { return fetch->is_over(); };
     waited = fetch->ask();
     if (waited.ok())
-      waited = link_->wait(
-          timeout + timeout_, [&] { return fetch->is_over(); }, kFetch);
+      waited = link_->wait(fetch->time_left() + fetch_grace(timeout_), is_over, kFetch);
+    if (!waited.ok() && waited.error().code == Errc::timeout) {
+      fetch->check_consumer();
+      waited = link_->wait(timeout_ - fetch_grace(timeout_), is_over, kFetch);
+    }
     link_->close_subscription(subscribed.value());
   }
   auto fetched = fetch->result();
@@ -182,20 +205,25 @@ Result<void> JetStream::fetch(std::string_view stream, std::string_view consumer
   timeout = bounded(timeout);
   const auto fetch = std::make_shared<Fetch>(*link_, stream, consumer, most, timeout);
   fetch->on_messages = std::move(on_messages);
-  auto subscribed = link_->subscribe(fetch->inbox(), "",
-                                     [fetch](const MessageView& message) {
-                                       fetch->receive(message);
-                                       if (fetch->is_over()) fetch->finish();
-                                     },
-                                     {nullptr, true});
+  auto subscribed = link_->subscribe(
+      fetch->inbox(), "",
+      [fetch](const MessageView& message) {
+        fetch->receive(message);
+        if (fetch->is_over()) fetch->finish();
+      },
+      {nullptr, true}, timeout);
   if (!subscribed.ok()) return subscribed.take_error();
   fetch->subscription = subscribed.value();
   auto asked = fetch->ask();
   // The server says when the time is over. If it cannot, this does.
   if (asked.ok())
     asked = link_->call_later(
-        subscribed.value(), timeout + timeout_,
-        [fetch](const Result<MessageView>&) { fetch->finish(); }, kFetch);
+        subscribed.value(), timeout + fetch_grace(timeout_),
+        [fetch, rest = timeout_ - fetch_grace(timeout_)](const Result<MessageView>&) {
+          fetch->check_consumer();
+          fetch->finish_after(rest);
+        },
+        kFetch, fetch->time_left());
   if (!asked.ok()) link_->close_subscription(subscribed.value());
   return asked;
 }
@@ -225,7 +253,7 @@ Result<Subscription> JetStream::consume(std::string_view stream, std::string_vie
   order.on_message = std::move(on_message);
   order.on_end = std::move(options.on_end);
   order.most = options.max_messages;
-  return Consumption::begin(link_, std::move(order), kWhere);
+  return Consumption::begin(link_, std::move(order), timeout_, kWhere);
 }
 
 Result<void> JetStream::ack(const MessageView& message) noexcept {

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <utility>
 
+#include "pipit_config.h"
 #include "protocol/headers.h"
 #include "protocol/writer.h"
 #include "server/accounts/login.h"
@@ -20,6 +21,8 @@ namespace {
 // Pauses in a row for connections that take nothing: a second of them.
 constexpr uint8_t kVainPauses = 200;
 
+constexpr const char* kTooManyRequests = "too many requests wait for JetStream: try again later";
+
 // Do more commands wait than a program brings that publishes at a steady rate?
 bool has_burst(ClientLink& link) { return link.calls().bytes() > link.limits().max_pending / 16; }
 
@@ -32,8 +35,7 @@ struct InprocClient::Request final : net::Timer {
   // A reply that came in time may still wait for its callback, and who answers on this reactor for
   // its own: they have another turn.
   void on_timer(int64_t now_ns) override {
-    if (refused)
-      return owner.give_up(order.number, Errc::exhausted, proto::err::kMaxSubscriptions.data());
+    if (refusal != Errc::ok) return owner.give_up(order.number, refusal, why);
     const bool first = !std::exchange(late, true);
     if (!first && last == 0) last = owner.inbox_.pushed();
     if (first || owner.inbox_.popped() < last)
@@ -43,14 +45,17 @@ struct InprocClient::Request final : net::Timer {
   }
 
   // There can be no reply. Its callback is told between messages, as any is.
-  void refuse() {
-    refused = true;
+  void refuse(Errc code, const char* text) {
+    refusal = code;
+    why = text;
     owner.reactor_.timers().arm(*this, owner.reactor_.now_ns());
   }
 
   InprocClient& owner;
   RequestOrder order;
-  bool late = false, refused = false;
+  Errc refusal = Errc::ok;
+  const char* why = nullptr;  // of the refusal
+  bool late = false;
   uint64_t last = 0;  // of the inbox that may be its reply
 };
 
@@ -121,8 +126,13 @@ void InprocClient::take_rights() {
 void InprocClient::on_settings(const Settings& before) {
   const Credentials given = credentials();
   if (nobody(given) || reactor_.settings().login_version == before.login_version) return;
-  // The program connects again, and the token is judged by the new settings.
-  if (link_->identity().grant != nullptr) return close(proto::CloseReason::client_closed);
+  if (const auto& grant = link_->identity().grant; grant != nullptr) {
+    const bool holds = broker_.has_account(account().name) &&
+                       (grant->proof == nullptr || grant->proof->holds_with(reactor_.settings()));
+    // The program connects again, and the token is judged by the new settings.
+    if (!holds) close(proto::CloseReason::client_closed);
+    return;
+  }
   const Login now = reactor_.settings().login(Wire::inproc, given);
   if (!now.known) return turn_away();
   if (&broker_.accounts.get(now.account) != account_)
@@ -215,6 +225,7 @@ void InprocClient::change(SubscriptionState& state) {
 void InprocClient::on_removed(const SubscriptionRecord& sub) {
   SubscriptionState& state = *std::exchange(states_[sub.slot], nullptr);
   state.live = false;
+  if (&state == replies_) replies_ = nullptr;  // a reload has taken the right to it
   link_->uncount(state);
   // Perhaps inside a delivery, where nothing can be published.
   if (state.own.gives_back) unseen_.has_ended({slot(), sub.slot, sub.generation, reactor_.index()});
@@ -301,7 +312,9 @@ bool InprocClient::run_commands() {
   make_changes();
   if (closing_ || held()) return false;
   if (link_->calls().front() != nullptr) return true;
-  if (close_asked) close(proto::CloseReason::client_closed);
+  if (!close_asked) return false;
+  send_waiting_requests(true);
+  close(proto::CloseReason::client_closed);
   return false;
 }
 
@@ -336,7 +349,7 @@ void InprocClient::run_command(Command& command) {
   if (command.other != nullptr) {
     if (command.other->subscribe != nullptr) return subscribe(command.other->subscribe);
     if (command.other->fence != nullptr) {
-      fences_.emplace_back(inbox_.pushed(), std::move(command.other->fence));
+      fences_.push_back({inbox_.pushed(), api_window_.pushed(), std::move(command.other->fence)});
       reactor_.mark_dirty(*this);
       return;
     }
@@ -346,7 +359,18 @@ void InprocClient::run_command(Command& command) {
     }
     if (command.other->request->timer_of) return call_later(std::move(*command.other->request));
     const uint64_t number = command.other->request->number;
-    if (!expect_reply(std::move(*command.other->request))) return requests_.at(number)->refuse();
+    const bool to_api = PIPIT_JETSTREAM && command.other->request->to_api;
+    if (!expect_reply(std::move(*command.other->request)))
+      return requests_.at(number)->refuse(Errc::exhausted, proto::err::kMaxSubscriptions.data());
+    if (to_api) {
+      const proto::Message& message = command.message;
+      const ApiWindow::Turn turn = api_window_.enter(
+          number, {.subject = message.subject, .reply = message.reply, .bytes = message.body()},
+          link_->limits().max_pending);
+      if (turn == ApiWindow::Turn::never)
+        requests_.at(number)->refuse(Errc::slow_consumer, kTooManyRequests);
+      if (turn != ApiWindow::Turn::now) return;
+    }
   }
   send(command.message, link_->calls().slab_of(command));
 }
@@ -394,6 +418,7 @@ size_t InprocClient::run_callbacks(size_t budget) {
     link_->set_running(nullptr);
   }
   if (link_->close_asked()) drop_inbox();
+  if (api_window_.has_next()) send_waiting_requests(false);
   if (closing_) {
     if (!due) end();  // else when it is due again
   } else if (link_->calls().front() != nullptr || link_->close_asked()) {
@@ -434,8 +459,9 @@ void InprocClient::flush() {
   // What came before a fence and goes to others must be on its way by then.
   reactor_.mailbox().publish();
   if (late_ != nullptr && !late_->empty()) return;
-  while (!fences_.empty() && fences_.front().first <= inbox_.popped()) {
-    link_->finish_fence(*fences_.front().second);
+  while (!fences_.empty() && fences_.front().messages <= inbox_.popped() &&
+         fences_.front().requests <= api_window_.popped()) {
+    link_->finish_fence(*fences_.front().done);
     fences_.pop_front();
   }
 }
@@ -454,11 +480,35 @@ Result<void> InprocClient::request(const Outgoing& out, RequestOrder order, cons
   if (auto may = check_call(where); !may.ok()) return may;
   // Before the publish: a callback may be due before this returns, but none runs.
   const uint64_t number = order.number;
-  auto result = expect_reply(std::move(order))
-                    ? publish(out, where)
-                    : Error{Errc::exhausted, 0, where, std::string(proto::err::kMaxSubscriptions)};
-  if (!result.ok()) requests_.erase(number);
+  const auto start = [&]() -> Result<void> {
+    const bool to_api = PIPIT_JETSTREAM && order.to_api;
+    if (!expect_reply(std::move(order)))
+      return Error{Errc::exhausted, 0, where, std::string(proto::err::kMaxSubscriptions)};
+    const ApiWindow::Turn turn =
+        to_api ? api_window_.enter(number, out, link_->limits().max_pending) : ApiWindow::Turn::now;
+    if (turn == ApiWindow::Turn::never)
+      return Error{Errc::slow_consumer, 0, where, kTooManyRequests};
+    return turn == ApiWindow::Turn::now ? publish(out, where) : Result<void>();
+  };
+  auto result = start();
+  if (result.ok()) return result;
+  requests_.erase(number);
+  api_window_.leave(number);
   return result;
+}
+
+void InprocClient::send_waiting_requests(bool all) {
+  while (!closing_ && (all ? api_window_.has_waiting() : api_window_.has_next())) {
+    const ApiWindow::Call call = api_window_.next();
+    if (!requests_.contains(call.number)) {  // its time is over
+      api_window_.leave(call.number);
+      continue;
+    }
+    const Outgoing out{.subject = call.subject, .reply = call.reply, .bytes = call.body};
+    ComposeArea& area = reactor_.inproc().area();
+    const Composed composed = compose(out, area, false);
+    send(composed.message, composed.own ? composed.own : area.slab());
+  }
 }
 
 void InprocClient::call_later(RequestOrder order) {
@@ -471,14 +521,14 @@ void InprocClient::call_later(RequestOrder order) {
 
 bool InprocClient::expect_reply(RequestOrder order) {
   call_later(std::move(order));
-  if (replies_wanted_) return true;
+  if (replies_ != nullptr) return true;
   auto replies = std::make_shared<SubscriptionState>(
       link_->identity().inbox + "*", "", [this](const MessageView& message) { on_reply(message); },
       SubscriptionState::Own());
   if (!link_->count(*replies)) return false;
   subscribe(replies);
-  replies_wanted_ = replies->live;
-  return replies_wanted_;
+  if (replies->live) replies_ = replies.get();
+  return replies->live;
 }
 
 void InprocClient::on_reply(const MessageView& message) {
@@ -488,11 +538,14 @@ void InprocClient::on_reply(const MessageView& message) {
   if (message.payload.empty() && proto::header_status(message.headers) == "503")
     return give_up(number, Errc::no_responders, "nobody listens to what was requested");
   auto node = requests_.extract(number);
+  api_window_.leave(number);
   if (!node.empty()) node.mapped()->order.on_reply(message);
 }
 
 void InprocClient::give_up(uint64_t number, Errc code, const char* text) {
   auto node = requests_.extract(number);
+  api_window_.leave(number);
+  if (api_window_.has_next() && !closing_) reactor_.inproc().make_due(*this);
   if (node.empty() || link_->close_asked()) return;
   const CallbackScope scope;
   reactor_.mailbox().publish();  // as before any callback

@@ -12,6 +12,7 @@
 #include "server/broker/endpoint.h"
 #include "server/buffers/inbox.h"
 #include "server/buffers/late_messages.h"
+#include "server/client/api_window.h"
 #include "server/client/client_link.h"
 #include "server/client/unseen_messages.h"
 
@@ -54,6 +55,11 @@ class InprocClient final : public Endpoint {
 
  private:
   struct Request;
+  // A flush() of another thread. It is done when that many entries have left inbox_ and api_window_.
+  struct Fence {
+    uint64_t messages, requests;
+    std::shared_ptr<bool> done;
+  };
 
   // Endpoint
   void on_held() override {}
@@ -101,6 +107,8 @@ class InprocClient final : public Endpoint {
   void give_back(std::string_view reply);
   // False: too many subscriptions for one more, on the replies.
   bool expect_reply(RequestOrder order);
+  // Sends the requests whose turn has come in api_window_, or `all` that wait there.
+  void send_waiting_requests(bool all);
   void on_reply(const MessageView& message);
   void give_up(uint64_t number, Errc code, const char* text);
   void end();
@@ -109,17 +117,18 @@ class InprocClient final : public Endpoint {
   Inbox inbox_;
   std::unique_ptr<LateMessages> late_;      // null: no message may be dropped
   std::vector<SubscriptionState*> states_;  // by slot of their records
-  std::deque<std::pair<uint64_t, std::shared_ptr<bool>>> fences_;  // done at that many popped
+  std::deque<Fence> fences_;
   MemberTimer<InprocClient> expiry_timer_{*this, &InprocClient::on_expiry};
   UnseenMessages unseen_;
   bool lingers_ = false;  // closed, and waits for messages that it has to return to consumers
   std::unordered_map<uint64_t, std::unique_ptr<Request>> requests_;
-  const void* running_ = nullptr;  // whose callback; as the link knows it
-  size_t ahead_ = 0;               // bytes published while a mailbox was full
-  uint64_t pass_ = 0;              // bytes of commands that have shared a pause
+  ApiWindow api_window_;
+  const SubscriptionState* replies_ = nullptr;  // to the inbox of requests; null: there is none
+  const void* running_ = nullptr;               // whose callback; as the link knows it
+  size_t ahead_ = 0;                            // bytes published while a mailbox was full
+  uint64_t pass_ = 0;                           // bytes of commands that have shared a pause
   uint64_t commands_run_ = 0;
   bool catching_up_ = false;
-  bool replies_wanted_ = false;  // the inbox of requests is subscribed to
   uint64_t next_sid_ = 1;
 };
 

@@ -8,6 +8,7 @@
 #include "protocol/json_writer.h"
 #include "protocol/subject.h"
 #include "server/client/client_link.h"
+#include "server/client/consumption.h"
 #include "server/client/jetstream_calls.h"
 #include "server/client/stream_records.h"
 
@@ -100,7 +101,8 @@ Result<StoredMessage> JetStream::message(std::string_view stream, uint64_t seq) 
   PIPIT_TRY(check_name("stream", stream, kWhere));
   if (seq == 0) return Error{Errc::invalid_argument, 0, kWhere, "sequences begin with 1"};
   return wait_for<StoredMessage>(*link_, timeout_, kWhere, [&](auto then) {
-    return read_from_stream(*link_, stream, seq, {}, timeout_, std::move(then), kWhere);
+    return read_from_stream(*link_, stream, seq, {}, FirstGet::api, timeout_, std::move(then),
+                            kWhere);
   });
 }
 
@@ -111,7 +113,8 @@ Result<StoredMessage> JetStream::last_message(std::string_view stream,
   if (!proto::is_valid_subject(subject))
     return Error{Errc::invalid_argument, 0, kWhere, "not a subject"};
   return wait_for<StoredMessage>(*link_, timeout_, kWhere, [&](auto then) {
-    return read_from_stream(*link_, stream, 0, subject, timeout_, std::move(then), kWhere);
+    return read_from_stream(*link_, stream, 0, subject, FirstGet::api, timeout_, std::move(then),
+                            kWhere);
   });
 }
 
@@ -234,8 +237,8 @@ Result<ConsumerInfo> JetStream::consumer(std::string_view stream, std::string_vi
   constexpr const char* kWhere = "JetStream::consumer";
   PIPIT_TRY(check_name("stream", stream, kWhere));
   PIPIT_TRY(check_name("consumer", name, kWhere));
-  return ask_and_wait<ConsumerInfo>(*link_, with_names("CONSUMER.INFO.", stream, name), {},
-                                    timeout_, read_consumer_info, kWhere);
+  return ask_and_wait<ConsumerInfo>(*link_, consumer_info_api(stream, name), {}, timeout_,
+                                    read_consumer_info, kWhere);
 }
 Result<std::vector<ConsumerInfo>> JetStream::consumers(std::string_view stream) noexcept {
   constexpr const char* kWhere = "JetStream::consumers";

@@ -12,6 +12,9 @@
 namespace pipit {
 namespace {
 
+// The stream itself answers these, in the order of its publishes.
+constexpr std::string_view kDirectGet = "DIRECT.GET.";
+
 Result<Headers> headers_of(const PublishOptions& options, const char* where) {
   Headers headers = options.headers;
   const auto add = [&](std::string_view name, std::string_view value) -> Result<void> {
@@ -93,7 +96,7 @@ Result<void> ask(ClientLink& link, const std::string& api, std::string_view body
         error.where = where;
         then(std::move(error));
       },
-      where);
+      where, !api.starts_with(kDirectGet));
 }
 
 Result<void> publish_to_stream(ClientLink& link, std::string_view subject, std::string_view payload,
@@ -123,23 +126,29 @@ Result<void> update_or_create(ClientLink& link, const StreamConfig& config,
                               const char* where) {
   if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
   ClientLink* const asks = &link;  // runs the callback, so it is there
-  return ask<StreamInfo>(
-      link, "STREAM.UPDATE." + config.name, write_stream_config(config), timeout, read_stream_info,
-      [asks, config, timeout, then = std::move(then), where](Result<StreamInfo> updated) {
-        if (updated.ok() || updated.error().code != Errc::not_found)
-          return then(std::move(updated));
-        auto asked =
-            ask<StreamInfo>(*asks, "STREAM.CREATE." + config.name, write_stream_config(config),
-                            timeout, read_stream_info, then, where);
-        if (!asked.ok()) then(asked.take_error());
-      },
-      where);
+  const auto send = [asks, name = config.name, body = write_stream_config(config), timeout, where](
+                        const char* api, JetStream::OnStream next) {
+    return ask<StreamInfo>(*asks, api + name, body, timeout, read_stream_info, std::move(next),
+                           where);
+  };
+  // A callback that passes on its result, or after the error `code` sends `api` and calls `next`.
+  const auto unless = [&](Errc code, const char* api, const JetStream::OnStream& next) {
+    return JetStream::OnStream([send, then, code, api, next](Result<StreamInfo> answer) {
+      if (answer.ok() || answer.error().code != code) return then(std::move(answer));
+      if (auto asked = send(api, next); !asked.ok()) then(asked.take_error());
+    });
+  };
+  // Another client may create the stream between the first two requests.
+  constexpr const char* kUpdate = "STREAM.UPDATE.";
+  return send(kUpdate,
+              unless(Errc::not_found, "STREAM.CREATE.", unless(Errc::conflict, kUpdate, then)));
 }
 
-// A stream that does not allow direct gets does not listen to them; its messages come as JSON. Where it does,
-// its mirrors may answer as well. They can lack a message, so only the stream's own answer says that there is none.
+// Mirrors may answer direct gets as well. They can lack a message, so only the stream's own answer says that there is
+// none. The same request follows a direct get that was refused because too many wait for the disk.
 Result<void> read_from_stream(ClientLink& link, std::string_view stream, uint64_t seq,
-                              std::string_view subject, std::chrono::milliseconds timeout,
+                              std::string_view subject, FirstGet first,
+                              std::chrono::milliseconds timeout,
                               std::function<void(Result<StoredMessage>)> then, const char* where) {
   if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
   std::string body;
@@ -157,14 +166,18 @@ Result<void> read_from_stream(ClientLink& link, std::string_view stream, uint64_
                               then, where);
   };
   if (seq == 0 && !proto::is_valid_literal(subject)) return ask_itself();
+  if (first == FirstGet::api && check_right(link, "STREAM.MSG.GET." + name, where).ok())
+    return ask_itself();
   auto asked = ask(
-      link, "DIRECT.GET." + name, body, timeout,
+      link, std::string(kDirectGet) + name, body, timeout,
       [ask_itself, then = std::move(then), where](Result<MessageView> reply) {
+        const bool busy = reply.ok() && reply.value().status() == "429";
         auto read = reply.ok() ? read_direct(reply.value(), where)
                                : Result<StoredMessage>(reply.take_error());
         if (read.ok()) return then(std::move(read));
         const Error error = read.take_error();
-        if (error.code != Errc::no_responders && error.code != Errc::not_found) return then(error);
+        if (!busy && error.code != Errc::no_responders && error.code != Errc::not_found)
+          return then(error);
         auto again = ask_itself();
         if (!again.ok()) then(error.code == Errc::not_found ? error : again.take_error());
       },

@@ -84,9 +84,17 @@ Result<void> update_or_create(ClientLink& link, const StreamConfig& config,
                               std::chrono::milliseconds timeout, JetStream::OnStream then,
                               const char* where);
 
+// Which request is tried first for a stored message.
+enum class FirstGet : uint8_t {
+  // Faster, for streams that are known to allow it. Others do not answer, and if any client subscribes to ">", the
+  // server does not say that either.
+  direct,
+  api,
+};
 // The message with that sequence; 0: the last of `subject`.
 Result<void> read_from_stream(ClientLink& link, std::string_view stream, uint64_t seq,
-                              std::string_view subject, std::chrono::milliseconds timeout,
+                              std::string_view subject, FirstGet first,
+                              std::chrono::milliseconds timeout,
                               std::function<void(Result<StoredMessage>)> then, const char* where);
 
 }  // namespace pipit

@@ -237,7 +237,7 @@ Result<void> KeyValue::read(std::string_view key, uint64_t revision, bool delete
   if (!on_value) return Error{Errc::invalid_argument, 0, where, "no callback"};
   const std::string subject = names_->prefix + std::string(key);
   return read_from_stream(
-      *js_.link_, names_->stream, revision, subject, js_.timeout_,
+      *js_.link_, names_->stream, revision, subject, FirstGet::direct, js_.timeout_,
       [names = names_, subject, deleted_too, then = std::move(on_value),
        where](Result<StoredMessage> read) {
         if (!read.ok()) {

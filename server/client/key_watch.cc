@@ -183,6 +183,7 @@ Result<std::vector<KeyValueEntry>> read_entries_and_wait(KeyValue& bucket, Clien
   };
   const auto waiting = std::make_shared<Waiting>();
   ClientLink* const waits = &link;  // runs the callbacks, so it is there
+  const auto deadline = std::chrono::steady_clock::now() + timeout;  // the watch may wait, too
   const auto watch = read_entries(
       bucket, std::move(options),
       [waiting] { waiting->count.fetch_add(1, std::memory_order_relaxed); },
@@ -195,7 +196,8 @@ Result<std::vector<KeyValueEntry>> read_entries_and_wait(KeyValue& bucket, Clien
   } else {
     for (size_t before = 0;;) {
       auto waited = link.wait(
-          timeout, [&] { return waiting->got.has_value(); }, where);
+          before == 0 ? time_until(deadline) : timeout, [&] { return waiting->got.has_value(); },
+          where);
       const size_t count = waiting->count.load(std::memory_order_relaxed);
       if (waited.ok()) break;
       if (waited.error().code != Errc::timeout || count == before) return waited.take_error();

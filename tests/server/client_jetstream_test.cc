@@ -195,8 +195,13 @@ TEST_CASE("a message is found, though a mirror without it answers direct gets") 
 }
 
 TEST_CASE("a republished message is read with its place in the stream that was asked") {
-  StreamsWorld world;
-  const auto client = world.client();
+  User joe{"joe", "secret", {}, {}};
+  SUBCASE("by the API") {}
+  SUBCASE("by direct get") { joe.permissions.publish.deny = {"$JS.API.STREAM.MSG.GET.>"}; }
+  Options options = local_options();
+  options.authorization.users = {joe};
+  StreamsWorld world(2, options);
+  const auto client = good(world.world.server->connect({.user = "joe", .password = "secret"}));
   JetStream js(*client, kLong);
   StreamConfig origin = stream_of("ORIGIN", {"o"}), copy = stream_of("COPY", {"c.*"});
   origin.more = R"("republish":{"src":"o","dest":"c.o"})";
@@ -213,6 +218,96 @@ TEST_CASE("a republished message is read with its place in the stream that was a
   CHECK(message.headers.find("Nats-Stream: ORIGIN\r\n") != std::string::npos);
   CHECK(message.headers.find("COPY") == std::string::npos);
   CHECK(good(js.message("COPY", 1)).headers.empty());
+}
+
+TEST_CASE("a loop of typed calls does not overrun the server's queue of requests") {
+  constexpr size_t kCalls = 2000;
+  const TempDir folder;
+  Options options = local_options();
+  options.jetstream.enabled = true;
+  options.jetstream.sync_always = false;
+  options.jetstream.store_dir = folder.path();
+  options.jetstream.request_queue_limit = 300;
+  const ThreadsWorld world(1, options);
+  Tally missing;
+  const auto client = good(world.server->connect());
+  JetStream js(*client, kLong);
+  const auto loop = [&] {
+    for (size_t n = 0; n < kCalls; ++n)
+      (void)js.delete_stream("NONE", [&](const Result<void>& deleted) {
+        if (!deleted.ok() && deleted.error().code == Errc::not_found) missing.add();
+      });
+  };
+  SUBCASE("on a thread of the program") {
+    loop();
+    good(client->flush(kLong));
+  }
+  SUBCASE("in a callback") {
+    good(js.stream("NONE", [&](const Result<StreamInfo>&) { loop(); }));
+  }
+  CHECK(missing.reaches(kCalls));
+  client->close();
+}
+
+TEST_CASE("typed calls that wait for their turn are sent by flush() and by close()") {
+  constexpr size_t kCalls = 600;
+  StreamsWorld world(1);
+  const auto client = world.client(), spy = world.client();
+  Tally sent;
+  const Subscription requests =
+      subscribed(*spy, "$JS.API.STREAM.DELETE.*", [&](const MessageView&) { sent.add(); });
+  good(spy->flush(kLong));
+  JetStream js(*client, kLong);
+  for (size_t n = 0; n < kCalls; ++n) good(js.delete_stream("NONE", [](const Result<void>&) {}));
+  SUBCASE("flush") {
+    good(client->flush(kLong));
+    good(spy->flush(kLong));
+    CHECK(sent.count() == kCalls);
+  }
+  SUBCASE("close") {
+    client->close();
+    CHECK(sent.reaches(kCalls));
+  }
+}
+
+TEST_CASE("a stream that another call creates meanwhile is updated") {
+  constexpr int kCalls = 8;
+  StreamsWorld world;
+  Tally done;
+  const auto client = world.client();
+  JetStream js(*client, kLong);
+  // In a callback all requests to update are sent before the first answer comes.
+  good(js.stream("S", [&](const Result<StreamInfo>&) {
+    for (int n = 1; n <= kCalls; ++n)
+      (void)js.create_or_update_stream({.name = "S", .max_msgs = n},
+                                       [&](const Result<StreamInfo>& info) {
+                                         if (info.ok()) done.add();
+                                       });
+  }));
+  CHECK(done.reaches(kCalls));
+  client->close();
+}
+
+TEST_CASE("typed calls wait for room no longer than their timeout") {
+  Options options = local_options();
+  options.max_pending = options.max_payload = 1 << 16;
+  Tally entered, released;
+  StreamsWorld world(1, options);
+  const auto client = world.client();
+  JetStream js(*client, kLong), hasty(*client, 1ms);
+  good(js.stream("S", [&](const Result<StreamInfo>&) {
+    entered.add();
+    (void)released.reaches(1);
+  }));
+  REQUIRE(entered.reaches(1));
+  while (client->request("a", "", 1ms, [](const Result<MessageView>&) {}).ok()) continue;
+  CHECK(js.fetch("S", "c", 1, 1ms).error().code == Errc::slow_consumer);
+  CHECK(hasty.consume("S", "c", [](const MessageView&) {}).error().code == Errc::slow_consumer);
+  // After a call has waited for 5 s in vain, others are refused at once. This one still waits.
+  std::thread other([&] { CHECK(client->publish("a", std::string(1000, 'x')).ok()); });
+  CHECK(client->flush(20ms).error().code == Errc::timeout);
+  released.add();
+  other.join();
 }
 
 TEST_CASE("messages come again after a nak, and not after term") {

@@ -41,6 +41,12 @@ std::unique_ptr<Client> login(StreamsWorld& world, const char* name) {
   return good(world.world.server->connect(options));
 }
 
+void reload(Server& server, const Options& options) {
+  const auto done = std::make_shared<Tally>();
+  good(server.reload(options, [done] { done->add(); }));
+  REQUIRE(done->reaches(1));
+}
+
 const auto ignore = [](const MessageView&) {};
 
 TEST_CASE("without a right to JetStream's API each call is denied at once") {
@@ -105,6 +111,32 @@ TEST_CASE("a user who may open a bucket and not watch it is denied the watch") {
   CHECK(good(bucket.get("a")).value == "1");
 }
 
+TEST_CASE("a reload that takes the right to inboxes ends consuming, and another gives it back") {
+  StreamsWorld world(2, with_user("joe", {}));
+  const auto reload_with = [&](const Permissions& permissions) {
+    Options options = world.with_streams(with_user("joe", permissions));
+    options.reactors = 2;
+    reload(*world.world.server, options);
+  };
+  const auto joe = login(world, "joe");
+  JetStream js(*joe, kLong);
+  KeyValue bucket = good(KeyValue::create_bucket(js, {.bucket = "B"}));
+  good(js.create_consumer("KV_B", consumer_of("c")));
+  Tally denied;
+  const auto on_end = [&](const Error& error) {
+    if (error.code == Errc::denied) denied.add();
+  };
+  const Subscription jobs = good(js.consume("KV_B", "c", ignore, on_end));
+  const Subscription watch = good(bucket.watch({.on_end = on_end}, [](const KeyValueEntry&) {}));
+  Permissions no_inboxes;
+  no_inboxes.subscribe.deny = {"_INBOX.>"};
+  reload_with(no_inboxes);
+  CHECK(denied.reaches(2));
+  CHECK(code_of(js.stream("KV_B")) == Errc::denied);
+  reload_with({});
+  good(js.stream("KV_B"));
+}
+
 // Signed by a key of this test, and valid until the year 2100.
 const std::string kKeys =
     R"({"keys":[{"kty":"OKP","crv":"Ed25519","x":"Mjb0hhPhCk6-WnbEFg7vEj94VnkFJdUGgRqGfdOVpl0"}]})";
@@ -162,6 +194,14 @@ TEST_CASE("a program connects with the token of an OpenID provider") {
   good(second->publish("chat.ann", "x"));
   CHECK(second->publish("chat.bob", "x").error().code == Errc::denied);
   CHECK(wrong.get_future().get() == Errc::denied);
+
+  // A reload ends the client only if it changes something for it.
+  options.authorization.users.push_back({"new", "secret", {}, {}});
+  reload(*server, options);
+  good(ann->flush(kLong));
+  options.authorization.openid.front().permissions.publish.allow = {"other"};
+  reload(*server, options);
+  CHECK(ann->closed());
 }
 
 TEST_CASE("a user gets an answer to each request as often as he may give one") {
@@ -241,6 +281,30 @@ TEST_CASE("what is not there is not_found in each call") {
       {"watch", [&] { return code_of(gone.watch({}, [](const KeyValueEntry&) {})); }},
   };
   for (const Call& call : calls) CHECK_MESSAGE(call.second() == Errc::not_found, call.first);
+}
+
+// Then the server never answers "no responders".
+TEST_CASE("a subscriber to all subjects hides neither a message nor a missing consumer") {
+  StreamsWorld world(2);
+  const auto client = world.client();
+  JetStream js(*client, kLong);
+  good(js.create_stream(stream_of("S", {"s"})));
+  good(js.publish("s", "x"));
+  const Subscription all = subscribed(*client, ">", ignore);
+  CHECK(good(js.message("S", 1)).payload == "x");
+  CHECK(good(js.last_message("S", "s")).payload == "x");
+  CHECK(code_of(js.message("S", 2)) == Errc::not_found);
+  Tally missing;
+  const auto count = [&](Errc code) {
+    if (code == Errc::not_found) missing.add();
+  };
+  const Subscription none =
+      good(js.consume("S", "c", ignore, [&](const Error& error) { count(error.code); }));
+  good(js.fetch("S", "c", 1, 1ms,
+                [&](const Result<std::vector<Message>>& got) { count(code_of(got)); }));
+  CHECK(code_of(js.next("S", "c", 1ms)) == Errc::not_found);
+  CHECK(missing.reaches(2));
+  client->close();
 }
 
 }  // namespace client_rights_test

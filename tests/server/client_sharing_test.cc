@@ -156,4 +156,33 @@ TEST_CASE("threads that subscribe at once stay within the limit together") {
   CHECK(taken == 100);
 }
 
+TEST_CASE("each of the threads that close at once waits for the callback that runs") {
+  Tally entered, closing;
+  std::atomic<bool> runs{false};
+  ThreadsWorld world(1);
+  const auto client = world.client();
+  Subscription subscription = subscribed(*client, "a", [&](const MessageView&) {
+    runs = true;
+    entered.add();
+    (void)closing.reaches(kThreads);
+    runs = false;
+  });
+  std::function<void()> close;
+  SUBCASE("the client") {
+    close = [&] { client->close(); };
+  }
+  SUBCASE("one subscription") {
+    close = [&] { subscription.close(); };
+  }
+  publish(*client, "a", "x");
+  REQUIRE(entered.reaches(1));
+  std::atomic<int> early{0};
+  on_threads([&](int) {
+    closing.add();
+    close();
+    if (runs) ++early;
+  });
+  CHECK(early == 0);
+}
+
 }  // namespace client_sharing_test

@@ -1,0 +1,51 @@
+// ApiWindow: limits how many requests of the JetStream API one client in the process has at the server.
+//
+// The server drops all waiting requests of an account when there are too many. A program that makes typed calls in
+// a loop would lose them, so further requests wait here, in their order. Owned by an InprocClient, on its reactor.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <list>
+#include <string>
+#include <vector>
+
+#include "pipit_config.h"
+#include "server/buffers/outgoing.h"
+
+namespace pipit {
+
+class ApiWindow {
+ public:
+  struct Call {
+    uint64_t number = 0;
+    std::string subject, reply, body;
+  };
+  enum class Turn : uint8_t {
+    now,    // the caller sends the request
+    later,  // next() will return a copy of it
+    never,  // the waiting requests would take more than `max_bytes`
+  };
+
+  Turn enter(uint64_t number, const Outgoing& request, size_t max_bytes);
+  // Call this when any request of the client has got its answer, or was given up.
+  void leave(uint64_t number) {
+    if (PIPIT_JETSTREAM) std::erase(open_, number);
+  }
+  bool has_waiting() const { return PIPIT_JETSTREAM && !waiting_.empty(); }
+  bool has_next() const { return has_waiting() && open_.size() < kOpen; }
+  // The oldest waiting request, which counts as sent from now on. Requires: has_waiting().
+  Call next();
+  // How many requests have had to wait so far, and how many of them next() has returned.
+  uint64_t pushed() const { return popped_ + waiting_.size(); }
+  uint64_t popped() const { return popped_; }
+
+ private:
+  static constexpr size_t kOpen = 256;
+
+  std::vector<uint64_t> open_;  // numbers of requests that were sent
+  std::list<Call> waiting_;
+  size_t bytes_ = 0;  // of waiting_
+  uint64_t popped_ = 0;
+};
+
+}  // namespace pipit
