@@ -205,6 +205,7 @@ server_seldom_sources = jetstream_files + key_login_files + openid_files + certi
   'leaf/hub_remote.cc',
   'leaf/hub_remotes.cc',
   'leaf/leaf_address.cc',
+  'leaf/leaf_certificate.cc',
   'leaf/leaf_directory.cc',
   'leaf/leaf_url.cc',
   'leaf/spoke_link.cc',

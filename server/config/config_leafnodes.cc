@@ -1,8 +1,11 @@
 #include "server/config/config_leafnodes.h"
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <string>
+#include <string_view>
+#include <vector>
 
 #include "protocol/quote.h"
 #include "protocol/subject.h"
@@ -233,11 +236,28 @@ void validate_hub(const Options& options, ConfigFaults& faults) {
   }
 }
 
+// The stream of an outbox could not be made with such a subject, and its messages would not pass the link in another way.
+// `taken`: the subjects of the account's outboxes so far.
+std::string fault_of_outbox_subject(const std::string& subject,
+                                    const std::vector<std::string>& taken) {
+  const auto covers = [&](std::string_view api, std::string_view but_not) {
+    return proto::collide(subject, api) && !proto::is_subset(subject, but_not);
+  };
+  const std::string named = "subject " + proto::quoted(subject) + " of an outbox overlaps with ";
+  if (covers("$JS.>", "$JS.EVENT.>") || covers("$SYS.>", "$SYS.ACCOUNT.>") ||
+      proto::collide(subject, "$JSC.>") || proto::collide(subject, "$NRG.>"))
+    return named + "the server's own subjects";
+  for (const std::string& other : taken)
+    if (proto::collide(subject, other)) return named + proto::quoted(other);
+  return {};
+}
+
 }  // namespace
 
 void validate_leafnodes(const Options& options, ConfigFaults& faults) {
   validate_hub(options, faults);
   std::set<std::string> seen, outboxes;
+  std::map<std::string, std::vector<std::string>> outbox_subjects;  // by account
   for (const LeafRemote& remote : options.leafnodes.remotes) {
     const auto fault = [&](std::string_view text) {
       faults.errors.push_back(error_at(
@@ -277,8 +297,15 @@ void validate_leafnodes(const Options& options, ConfigFaults& faults) {
       if (!options.jetstream.enabled) fault("the outbox of a remote of leafnodes needs jetstream");
       if (outbox.stream.empty() || outbox.stream.find_first_of(" .*>/\\\t") != std::string::npos)
         fault("the stream of an outbox needs a name without blanks, '.', '*', '>' and '/'");
-      if (!outboxes.insert(remote.account + ' ' + outbox.stream).second)
+      const std::string account(remote.account.empty() ? Accounts::kGlobal : remote.account);
+      if (!outboxes.insert(account + ' ' + outbox.stream).second)
         fault("two outboxes of an account need different streams: set `stream`");
+      std::vector<std::string>& taken = outbox_subjects[account];
+      for (const std::string& subject : outbox.subjects) {
+        if (const std::string text = fault_of_outbox_subject(subject, taken); !text.empty())
+          fault(text);
+        taken.push_back(subject);
+      }
     }
     if (options.operators.enabled()) {
       if (!nkey::is_public(remote.account, nkey::Kind::account))

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "protocol/errors.h"
 #include "protocol/quote.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
@@ -34,7 +35,7 @@ HubLink& HubLink::open(Reactor& reactor, Account& account, const LeafRemote& rem
   reactor.awake();
   const uint32_t slot = reactor.take_slot();
   const uint64_t number = reactor.broker().next_cid.fetch_add(1, std::memory_order_relaxed);
-  const uint32_t cluster = reactor.broker().leaves.enter_cluster(dialed.info.cluster);
+  const uint32_t cluster = reactor.broker().leaves.enter_cluster(dialed.info.cluster, account);
   auto link = std::make_unique<HubLink>(reactor, slot, link_id(number, cluster, !remote.hub),
                                         account, remote, dialed.info, std::move(events));
   HubLink& opened = *link;
@@ -72,7 +73,10 @@ void HubLink::join_hub(const proto::LeafInfo& info) {
       first_info_.server_name.empty() ? first_info_.server_id : first_info_.server_name;
   events_.on_joined(hub);
   imports_ = info.import_rules;
-  join({hub, first_info_.headers, first_info_.max_payload},
+  int64_t max_payload = 0;
+  for (const int64_t max : {first_info_.max_payload, info.max_payload, events_.max_payload})
+    if (max > 0 && (max_payload == 0 || max < max_payload)) max_payload = max;
+  join({hub, first_info_.headers, max_payload},
        LeafRules(rules_of_hub(info.export_rules, remote_.deny_exports, remote_),
                  rules_of_hub(info.import_rules, remote_.deny_imports, remote_), false,
                  hears(events_.inbox + "1") ? events_.inbox : ""),
@@ -99,6 +103,8 @@ void HubLink::on_error(std::string_view text) {
     pause_ns_ = kLoopPauseNs;
   else if (text.starts_with("connection rejected since minimum version"))
     pause_ns_ = kVersionPauseNs;
+  else if (text.starts_with(proto::err::kMaxPayload) && largest_sent() > 1)
+    events_.on_too_large(largest_sent());
 }
 
 void HubLink::on_loop() {

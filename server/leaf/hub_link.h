@@ -25,6 +25,10 @@ class HubLink final : public LeafLink {
     std::function<void(HubLink& link)> on_open = {};
     // Of the same: messages whose subjects begin so are taken despite `deny_imports`.
     std::string inbox = {};
+    // The hub has refused a message, and closes the link. It takes fewer bytes than `size`.
+    std::function<void(size_t size)> on_too_large;
+    // What earlier links have found out that way: the hub takes no more bytes than these. 0: nothing.
+    int64_t max_payload = 0;
     // Other addresses of the hub: "host:port".
     std::function<void(const std::vector<std::string>& urls)> on_urls;
     // The last call. A new attempt may be made after `pause_ns`.
@@ -43,7 +47,8 @@ class HubLink final : public LeafLink {
   const std::string& domain() const { return first_info_.domain; }
   // Bytes of headers and payload that the hub takes.
   size_t max_message() const {
-    return first_info_.max_payload > 0 ? static_cast<size_t>(first_info_.max_payload) : SIZE_MAX;
+    const int64_t max = other_side().max_payload;
+    return max > 0 ? static_cast<size_t>(max) : SIZE_MAX;
   }
   // Whether the hub's permissions let it send this literal subject.
   bool hears(std::string_view subject) const;

@@ -226,6 +226,11 @@ void HubRemote::take(const std::shared_ptr<DialedHub>& dialed, const std::string
     events.on_open = [outbox = outbox_](HubLink& link) { outbox->link_up(link); };
     events.inbox = outbox_->inbox();
   }
+  // nats-server does not tell the limit of an account or a user. An outbox would send the same message again and again.
+  events.max_payload = max_payload_;
+  events.on_too_large = [self = shared_from_this()](size_t size) {
+    self->lower_max_payload(size);
+  };
   events.on_urls = [self = shared_from_this(), url = dialed->url](
                        const std::vector<std::string>& urls) { self->discover(url, urls); };
   events.on_gone = [self = shared_from_this()](std::string_view why, int64_t pause_ns) {
@@ -236,6 +241,13 @@ void HubRemote::take(const std::shared_ptr<DialedHub>& dialed, const std::string
                                       std::move(events));
   const std::lock_guard lock(mutex_);
   if (!link.closing()) link_ = {link.cid(), link.slot(), home_.index()};
+}
+
+void HubRemote::lower_max_payload(size_t refused) {
+  max_payload_ = static_cast<int64_t>(refused) - 1;
+  was_lowered_ = true;
+  say(true, "The hub of the " + shown() + " takes less than it has announced. Messages of " +
+                std::to_string(refused) + " bytes or more are not sent to it");
 }
 
 // They have the names and passwords of the configured one by which the hub was reached.
@@ -267,6 +279,9 @@ void HubRemote::on_gone(std::string_view why, int64_t pause_ns) {
   {
     const std::lock_guard lock(mutex_);
     link_ = {};
+    // The hub may have raised its limit meanwhile.
+    const bool lasted = was_joined && std::chrono::steady_clock::now() - changed_ > kLongOutage;
+    if (!std::exchange(was_lowered_, false) && lasted) max_payload_ = 0;
   }
   say(false, "Leafnode connection closed: " + std::string(why) + " - Account: " + account_.name);
   if (stopped_.load()) return;

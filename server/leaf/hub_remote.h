@@ -62,6 +62,7 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
   void take(const std::shared_ptr<DialedHub>& dialed, const std::string& connect);
   void discover(const LeafUrl& by, const std::vector<std::string>& urls);
   void on_gone(std::string_view why, int64_t pause_ns);
+  void lower_max_payload(size_t refused);
   void advise_timeout();
   void say(bool is_error, const std::string& text) const;
 
@@ -77,6 +78,9 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
   std::atomic<uint32_t> attempts_{0};  // since the last link
   std::atomic<bool> is_far_{false};    // the last INFO took long, and the login had to wait for it
   std::atomic<bool> advised_{false};   // see advise_timeout(); since the last link
+  // Of the reactor:
+  int64_t max_payload_ = 0;   // see HubLink::Events
+  bool was_lowered_ = false;  // by the present link
   // Of the thread that dials:
   size_t turn_ = 0;  // of the next url
   Random random_;

@@ -6,15 +6,17 @@
 
 namespace pipit {
 
-uint32_t LeafDirectory::enter_cluster(const std::string& name) {
+uint32_t LeafDirectory::enter_cluster(const std::string& name, const Account& account) {
   if (name.empty()) return 0;
   const std::lock_guard lock(mutex_);
-  auto cluster = std::ranges::find(clusters_, name, [](const auto& each) { return each.second.name; });
+  auto cluster = std::ranges::find_if(clusters_, [&](const auto& each) {
+    return each.second.account == &account && each.second.name == name;
+  });
   // A number is used again as late as possible: messages of its last cluster may still be on their way.
   while (cluster == clusters_.end()) {
     last_cluster_ = last_cluster_ % kMaxClusters + 1;
     if (!clusters_.contains(last_cluster_))
-      cluster = clusters_.emplace(last_cluster_, Cluster{name}).first;
+      cluster = clusters_.emplace(last_cluster_, Cluster{name, &account}).first;
   }
   ++cluster->second.links;
   return cluster->first;

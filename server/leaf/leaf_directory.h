@@ -24,8 +24,8 @@ class LeafDirectory {
   };
 
   // The number of a cluster, for link_id(), which stays the same until leave_cluster() was called as often. 0: `name` is
-  // empty.
-  uint32_t enter_cluster(const std::string& name);
+  // empty. A cluster has another number in each account of this server, so that an import leads from one of its links to another.
+  uint32_t enter_cluster(const std::string& name, const Account& account);
   void leave_cluster(uint32_t number);
 
   // Adds `leaf`, unless its account has `max` already; -1: no limit.
@@ -43,6 +43,7 @@ class LeafDirectory {
   mutable std::mutex mutex_;
   struct Cluster {
     std::string name;
+    const Account* account = nullptr;
     size_t links = 0;
   };
   std::map<uint32_t, Cluster> clusters_;  // by number

@@ -7,6 +7,7 @@
 #include "protocol/errors.h"
 #include "protocol/leaf/leaf_writer.h"
 #include "protocol/writer.h"
+#include "server/accounts/lower_limit.h"
 #include "server/broker/broker.h"
 #include "server/broker/publishing.h"
 #include "server/broker/reactor.h"
@@ -30,7 +31,7 @@ constexpr size_t kAnnouncedPerTurn = 4096;
 constexpr int64_t kLeafAnswerNs = kNsPerSecond, kLeafEchoNs = 10 * kNsPerMs;
 
 // Messages of a consumer travel under the subject to which it delivers. Their own one follows an '@' in the reply.
-// Gives `message` its own subject and reply back.
+// Gives `message` its own subject and reply back, and keeps the other one for the next link.
 void restore_delivered(proto::Message& message) {
   if (!message.reply.starts_with(kAckReplies)) return;
   constexpr int kDotsBefore = 8;
@@ -38,7 +39,7 @@ void restore_delivered(proto::Message& message) {
   for (size_t i = 0; i < message.reply.size(); ++i) {
     if (message.reply[i] == '.') ++dots;
     if (message.reply[i] != '@' || dots < kDotsBefore) continue;
-    message.subject = message.reply.substr(i + 1);
+    message.to = std::exchange(message.subject, message.reply.substr(i + 1));
     message.reply = message.reply.substr(0, i);
     return;
   }
@@ -246,8 +247,12 @@ void LeafLink::handle(proto::LeafEvent event) {
   }
 }
 
+int64_t LeafLink::max_taken() const {
+  return lower_limit(reactor_.settings().options.max_payload, own_max_payload_);
+}
+
 bool LeafLink::check_size() {
-  const int64_t max = reactor_.settings().options.max_payload;
+  const int64_t max = max_taken();
   if (max < 0 || parser_.args().size <= max) return true;
   fail(proto::err::kMaxPayload, proto::CloseReason::max_payload);
   return false;

@@ -83,6 +83,11 @@ class LeafLink : public Endpoint, protected net::StreamHandler, private Interest
   void join(Peer peer, LeafRules rules, bool alone = false);
   // What forward() may send: the rules of the other side. Without this call, nothing.
   void allow_forwarding(SubjectPermissions sent);
+  // A limit beside the server's max_payload; -1: none. A larger message of the other side closes the link.
+  void limit_payload(int64_t bytes) { own_max_payload_ = bytes; }
+  int64_t max_taken() const;
+  // Bytes of headers and payload of the largest message that was sent.
+  size_t largest_sent() const { return largest_sent_; }
   bool joined() const { return joined_; }
   const Peer& other_side() const { return peer_; }
 
@@ -178,6 +183,8 @@ class LeafLink : public Endpoint, protected net::StreamHandler, private Interest
   std::unique_ptr<const LeafRules> rules_;         // null: join() was not called
   std::string why_;                                // the reason for closing
   MemberTimer<LeafLink> ping_timer_, write_timer_, announce_timer_, pace_timer_;
+  int64_t own_max_payload_ = -1;
+  size_t largest_sent_ = 0;
   int64_t last_read_ns_, last_ping_ns_ = 0;
   int64_t progress_ns_ = 0;    // when the other side last took bytes that had to wait
   size_t unsent_ = 0;          // ByteStream::unsent_bytes(), while the stream is blocked

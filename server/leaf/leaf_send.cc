@@ -1,4 +1,5 @@
 // This part of LeafLink writes messages and lines, and sends them to the other side.
+#include <algorithm>
 #include <cstdint>
 #include <cstring>
 #include <string>
@@ -126,6 +127,7 @@ void LeafLink::write_gathered() {
     out_to.append(proto::kCrlf, chunks);
   }
   gathered_.groups.clear();
+  largest_sent_ = std::max(largest_sent_, size);
   Traffic& total = account_traffic();
   ++traffic_.out_msgs;
   traffic_.out_bytes += size;

@@ -2,7 +2,7 @@
 // interest carry the number of the link that has brought them.
 //
 //   bit 62       the other server is a hub of this one
-//   bits 40-61   the cluster of the other server, as LeafDirectory::cluster() numbers it; 0: none
+//   bits 40-61   the cluster of the other server, as LeafDirectory::enter_cluster() numbers it; 0: none
 //   bits 0-39    the number that people see
 //
 // Numbers of clients have only the lowest bits, and 0 stands for the clients of this server together.

@@ -40,7 +40,9 @@ Outbox::Outbox(Broker& broker, Reactor& home, const LeafRemote& remote)
 
 OutboxInfo Outbox::status() const {
   const std::lock_guard lock(mutex_);
-  return status_;
+  OutboxInfo status = status_;
+  if (status.fault.empty()) status.fault = unchanged_;
+  return status;
 }
 
 void Outbox::start() {
@@ -150,18 +152,31 @@ void Outbox::make_stream() {
     if (!there.ok() && there.error().code != Errc::not_found) return open_later(there.error().text);
     if (there.ok() && !is_outbox_stream(there.value().config))
       return open_later("there is another stream of this name; set `stream` of the outbox");
-    const auto made = update_or_create(
-        *client_, outbox_stream(options_), kTimeout,
-        [weak = weak_from_this()](const Result<StreamInfo>& stream) {
-          const auto self = weak.lock();
-          if (!self || self->stopped_) return;
-          if (!stream.ok())
-            return self->open_later("its stream cannot be made: " + stream.error().text);
-          self->take_stream(stream.value());
-        },
-        kOutbox);
-    if (!made.ok()) open_later(made.error().text);
+    if (there.ok()) return take_stream(there.value());
+    change_stream([this](const Result<StreamInfo>& stream) {
+      if (!stream.ok()) return open_later("its stream cannot be made: " + stream.error().text);
+      take_stream(stream.value());
+    });
   });
+}
+
+// Gives it the settings of this outbox, or makes it.
+void Outbox::change_stream(const std::function<void(const Result<StreamInfo>&)>& then) {
+  const auto asked = update_or_create(
+      *client_, outbox_stream(options_), kTimeout,
+      [weak = weak_from_this(), then](const Result<StreamInfo>& stream) {
+        const auto self = weak.lock();
+        if (self && !self->stopped_) then(stream);
+      },
+      kOutbox);
+  if (!asked.ok()) then(asked.error());
+}
+
+void Outbox::set_unchanged(const std::string& why) {
+  const std::string text = why.empty() ? "" : "its stream keeps its earlier settings: " + why;
+  if (text == unchanged_) return;
+  note([&](OutboxInfo&) { unchanged_ = text; });
+  say(!text.empty(), text.empty() ? "its stream has the new settings" : text);
 }
 
 void Outbox::take_stream(const StreamInfo& stream) {
@@ -195,26 +210,35 @@ void Outbox::make_consumer() {
       if (!reset.ok()) return open_later(reset.error().text);
       const auto done = read_consumer_info(reset.value().payload, kOutbox);
       if (!done.ok()) return open_later(done.error().text);
+      begin_counting();
+    });
+  });
+}
+
+// Before the stream is changed, because lower limits delete messages.
+void Outbox::begin_counting() {
+  ask("STREAM.INFO." + options_.stream, {}, [this](const Result<MessageView>& answer) {
+    if (!answer.ok()) return open_later(answer.error().text);
+    const auto stream = read_stream_info(answer.value().payload, kOutbox);
+    if (!stream.ok()) return open_later(stream.error().text);
+    count_deleted(stream.value());
+    // A stream that keeps its earlier settings goes on acknowledging messages, so they have to be passed on.
+    change_stream([this](const Result<StreamInfo>& changed) {
+      set_unchanged(changed.ok() ? "" : changed.error().text);
       begin_reading();
     });
   });
 }
 
 void Outbox::begin_reading() {
-  ask("STREAM.INFO." + options_.stream, {}, [this](const Result<MessageView>& answer) {
-    if (!answer.ok()) return open_later(answer.error().text);
-    const auto stream = read_stream_info(answer.value().payload, kOutbox);
-    if (!stream.ok()) return open_later(stream.error().text);
-    count_deleted(stream.value());
-    // A new one, so that nothing arrives that was asked for before the consumer was reset.
-    pull_inbox_ = client_->make_inbox() + ".";
-    pulled_ = listen(pull_inbox_, &Outbox::on_pulled);
-    if (!pulled_) return open_later("cannot subscribe");
-    asked_ = 0;
-    if (holds_nothing_back() && !is_deaf_) set_fault({});
-    if (!std::exchange(rewinds_, false)) say(false, "ready");
-    pump();
-  });
+  // A new one, so that nothing arrives that was asked for before the consumer was reset.
+  pull_inbox_ = client_->make_inbox() + ".";
+  pulled_ = listen(pull_inbox_, &Outbox::on_pulled);
+  if (!pulled_) return open_later("cannot subscribe");
+  asked_ = 0;
+  if (holds_nothing_back() && !is_deaf_) set_fault({});
+  if (!std::exchange(rewinds_, false)) say(false, "ready");
+  pump();
 }
 
 // ---- Reading ahead.
@@ -325,6 +349,10 @@ void Outbox::look_at_stream() {
         const auto stream = read_stream_info(answer.value().payload, kOutbox);
         if (!stream.ok()) return open_later("its stream is gone");
         count_deleted(stream.value());
+        if (!unchanged_.empty())
+          change_stream([this](const Result<StreamInfo>& changed) {
+            set_unchanged(changed.ok() ? "" : changed.error().text);
+          });
         marks_.forget_before(stream.value().first_seq);
         if (stream.value().first_seq > sent_before_ && !looks_) marks_.forget_answers();
         // Subjects whose messages are deleted. Ever new ones would else fill the memory.

@@ -69,8 +69,11 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   void open_later(const std::string& why);
   void stop_reading();
   void make_stream();
+  void change_stream(const std::function<void(const Result<StreamInfo>&)>& then);
+  void set_unchanged(const std::string& why);
   void take_stream(const StreamInfo& stream);
   void make_consumer();
+  void begin_counting();
   void begin_reading();
   void ask(const std::string& api, const std::string& body, const Then& then);
   void pull();
@@ -135,6 +138,7 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   const std::string answer_inbox_;
   mutable std::mutex mutex_;
   OutboxInfo status_;  // changed under mutex_
+  std::string unchanged_;  // the same: why the stream still has earlier settings; empty: it has not
 
   // Of the reactor:
   bool stopped_ = false;

@@ -74,8 +74,14 @@ void settle_outbox_streams(Broker& broker, js::Manager& manager) {
     if (there != nullptr &&
         (!is_marked_as_outbox(*there) || there->config.subjects == outbox->subjects))
       continue;
+    StreamConfig config = outbox_stream(*outbox);
+    // Outbox changes the limits, and counts the messages that lower ones delete.
+    if (there != nullptr) {
+      config.max_bytes = there->config.max_bytes;
+      config.max_age = std::chrono::nanoseconds(there->config.max_age_ns);
+    }
     manager.execute_here((there != nullptr ? "STREAM.UPDATE." : "STREAM.CREATE.") + outbox->stream,
-                         write_stream_config(outbox_stream(*outbox)));
+                         write_stream_config(config));
   }
 }
 

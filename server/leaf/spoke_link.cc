@@ -11,6 +11,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/config/host_port.h"
+#include "server/leaf/leaf_certificate.h"
 #include "server/leaf/link_id.h"
 #include "server/leaf/version.h"
 
@@ -81,6 +82,8 @@ void SpokeLink::tls_open(const net::TlsPeer* peer) {
   if (peer != nullptr) {
     details().tls_version = peer->version;
     details().tls_cipher_suite = peer->cipher_suite;
+    if (reactor_.settings().options.leafnodes.tls.verify_and_map)
+      details().certificate = peer->certificate;
   }
   if (greeted_)
     expect_within(reactor_.settings().auth_timeout_ns(Wire::leaf));
@@ -157,6 +160,9 @@ void SpokeLink::on_connect(std::string_view json) {
   shown.proxy_signature = std::exchange(connect_.proxy_signature, {});
   // A name alone is sent as a token, too.
   if (shown.auth_token == shown.user) shown.auth_token.clear();
+  if (!name_by_certificate(reactor_.settings(), by_, std::exchange(details().certificate, {}), shown))
+    return refuse(proto::err::kAuthorization, CloseReason::auth_violation,
+                  "its certificate names no user");
   shown.name = connect_.server_name;
   shown.version = connect_.version;
   request->nonce = details().nonce;
@@ -202,6 +208,11 @@ void SpokeLink::finish_login(const LoginRequest& request, const LoginVerdict& ve
   const LoginGrant& grant = verdict.grant;
   if (verdict.kind != Kind::accepted || (grant.proxy_required && request.proxy.empty()))
     return refuse(proto::err::kAuthorization, CloseReason::auth_violation, verdict.reason);
+  const proto::Connect& shown = request.connect;
+  const auto mask = [](const std::string& secret) { return secret.empty() ? "" : "a secret"; };
+  shown_ = {shown.user, mask(shown.password), mask(shown.auth_token), shown.nkey};
+  by_settings_ = grant.by_settings;
+  unnamed_ = request.unnamed();
   welcome(grant);
 }
 
@@ -215,8 +226,11 @@ void SpokeLink::welcome(const LoginGrant& grant) {
       grant.expires_ns == 0
           ? 0
           : std::max<int64_t>(reactor_.now_ns() + grant.expires_ns - leaf_wall_ns(), 1);
-  enter_as(link_id(cid_, broker_.leaves.enter_cluster(connect_.cluster), connect_.is_hub),
-           grant.account);
+  details().limits = grant.limits;
+  const uint32_t cluster =
+      broker_.leaves.enter_cluster(connect_.cluster, broker_.accounts.get(grant.account));
+  enter_as(link_id(cid_, cluster, connect_.is_hub), grant.account);
+  take_limits();
   const AccountLimits limits = broker_.limits_of(account());
   leaf_ = {connect_.server_id,
            connect_.server_name,
@@ -235,6 +249,7 @@ void SpokeLink::welcome(const LoginGrant& grant) {
   if (grant.rights != nullptr) rights = grant.rights->permissions();
   proto::LeafInfo second = info();
   second.connect_info = true;
+  second.max_payload = max_taken();
   second.remote_account = account().name;
   second.account_is_system = account().name == reactor_.settings().system_account();
   second.import_rules = without_queues(rights.subscribe);
@@ -321,14 +336,39 @@ void SpokeLink::on_gone(std::string_view why) {
                           " - Remote: " + leaf_.server_name + ", Account: " + account().name);
 }
 
-// A leaf node comes back at once, so it is closed if its login would have another result now.
+void SpokeLink::take_limits() {
+  limit_payload(lower_limit(broker_.limits_of(account()).max_payload, details().limits.max_payload));
+}
+
+// Whether its login would have the same result with the present settings.
+bool SpokeLink::login_holds(const Settings& before) const {
+  const Settings& now = reactor_.settings();
+  if (!by_settings_) {
+    const LoginProof* const proof = details_->proof.get();
+    return (!unnamed_ ||
+            before.authorization(by_).no_auth_user == now.authorization(by_).no_auth_user) &&
+           broker_.has_account(account().name) && (proof == nullptr || proof->holds_with(now));
+  }
+  const Login was = before.login(by_, shown_), is = now.login(by_, shown_);
+  const auto rights = [](const Login& login) {
+    return login.rights == nullptr ? Permissions() : login.rights->permissions();
+  };
+  return is.known && is.user == was.user && is.secret == was.secret &&
+         is.key.has_value() == was.key.has_value() && is.account == was.account &&
+         is.proxy_required == was.proxy_required && rights(is) == rights(was);
+}
+
+// A leaf node learns its permissions when it connects, and comes back at once. So it is closed if its login has changed.
 void SpokeLink::on_settings(const Settings& before) {
-  if (joined() && reactor_.settings().login_version != before.login_version)
+  if (joined() && reactor_.settings().login_version != before.login_version &&
+      !login_holds(before))
     return drop("its login is checked again after a reload", CloseReason::client_closed);
+  if (joined()) take_limits();
   LeafLink::on_settings(before);
 }
 
 void SpokeLink::check_login() {
+  if (joined()) take_limits();
   if (closing_ || details_ == nullptr || details_->proof == nullptr) return;
   const LoginProof::State state = details_->proof->now(leaf_wall_ns());
   if (state.holds) return;

@@ -41,6 +41,8 @@ class SpokeLink final : public LeafLink {
   void ask(const std::shared_ptr<const LoginRequest>& request);
   void finish_login(const LoginRequest& request, const LoginVerdict& verdict);
   void welcome(const LoginGrant& grant);
+  void take_limits();
+  bool login_holds(const Settings& before) const;
   void settle_twin(const LeafDirectory::Leaf& joining);
   void refuse(std::string_view text, proto::CloseReason reason, std::string_view why = {});
 
@@ -57,6 +59,9 @@ class SpokeLink final : public LeafLink {
   proto::LeafConnect connect_;            // without secrets once it has logged in
   LeafDirectory::Leaf leaf_;              // account: null until it has logged in
   std::unique_ptr<LoginDecision> login_;  // while it is being decided
+  Credentials shown_;                     // at the login; secrets are replaced
+  bool by_settings_ = false;              // see LoginGrant
+  bool unnamed_ = false;                  // see LoginRequest
   bool greeted_ = false;
 };
 

@@ -70,6 +70,28 @@ def test_tls():
                 work_together(hub, spoke)
 
 
+def test_users_by_certificates():
+    """With verify_and_map a leaf node cannot choose its user."""
+    with certificate() as (own, trust):
+        tls = f", tls {{ {own}, {trust}, verify_and_map: true }}"
+        of_leaves = ", authorization { users: [ { user: app, account: APP }, { user: NAMED, account: OTHER } ] }"
+        of_accounts = ACCOUNTS.replace("user: other, password: other", "user: NAMED")
+        for named, more, accounts in (
+            ("localhost", of_leaves, ACCOUNTS),
+            ('"CN=hub"', "", of_accounts),
+            ("nobody", of_leaves, ACCOUNTS),
+        ):
+            config = GENUINE_SPOKE.replace("app:app@", "app@")
+            with (
+                pipit_hub(tls + more.replace("NAMED", named), accounts=accounts.replace("NAMED", named)) as hub,
+                genuine_spoke(leaf_port(hub), "spoke", f", tls {{ {trust}, {own} }}", config=config),
+            ):
+                if named == "nobody":
+                    hub.wait_log("its certificate names no user")
+                else:
+                    equal(hub.wait_log(JOINED)[1], "OTHER")
+
+
 def test_websockets():
     with certificate() as (own, trust):
         for block, scheme, more in (

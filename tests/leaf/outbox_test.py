@@ -12,10 +12,10 @@ import signal
 import socket
 
 from tests.leaf.external_test import JETSTREAM, JETSTREAM_HUB, add_stream, api, numbers, stored, wait_messages
-from tests.leaf.joined import BY_THE_LINE, JOINED, PIPIT, alone, cases, leaf_port, meet, spoke_config
+from tests.leaf.joined import BY_THE_LINE, JOINED, PIPIT, alone, cases, is_older, leaf_port, meet, spoke_config
 from tests.support.nats_client import NatsClient
 from tests.support.nkeys import ACCOUNT_LIMITS, Key, account_jwt, jwt, user_jwt
-from tests.support.server_process import ServerProcess, attempts, check, equal, tap, wait_until
+from tests.support.server_process import ServerProcess, Skipped, attempts, check, equal, tap, wait_until
 
 OUTBOX = ', outbox { subjects: ["telemetry.>"], max_bytes: 100M, max_age: "24h" }'
 READY = "Outbox 'OUTBOX': ready"
@@ -337,6 +337,20 @@ def test_messages_of_the_largest_size():
             equal([base64.b64decode(one["data"]) for one in stored(there, "telemetry")] == payloads, True)
 
 
+def test_a_limit_that_the_hub_does_not_tell():
+    """nats-server closes the link for a message that is too large for the account. Those behind it still pass."""
+    if is_older(10):
+        raise Skipped("this nats-server does not apply the limit to leaf nodes")
+    with edge(hub=JETSTREAM_HUB.replace("APP {", "APP { limits { max_payload: 5000 },")) as (near, _, here, there, __):
+        store(here, 0, 1)
+        wait_empty(here)
+        here.request("telemetry.a", b"x" * 6000)
+        store(here, 1, 3)
+        near.wait_log("the hub refuses message 2 on telemetry.a, .*: it is larger than the hub takes")
+        wait_empty(here, 1)
+        equal(numbers(there, "telemetry"), [0, 1, 2, 3])
+
+
 def test_a_full_stream_at_the_hub():
     with edge(max_msgs=10, discard="new") as (near, _, here, there, __):
         events = watch(near)
@@ -458,6 +472,44 @@ def test_an_outbox_that_is_removed_before_a_start():
             line.heal()
             meet(there, here)
             equal(json.loads(here.request("telemetry.a").data)["stream"], "telemetry")
+
+
+def test_lower_limits_by_a_reload():
+    for subjects in ('"telemetry.>"', '"telemetry.>", "more"'):
+        with edge() as (near, _, here, __, line):
+            cut(near, line)
+            backlog(here, 0, 1000)
+            events = watch(near)
+            reload(near, edge_config(line, OUTBOX.replace("100M", "10K").replace('"telemetry.>"', subjects)))
+            equal(event(events), "DELETED")
+            equal(state(near)["deleted"] + state(near)["messages"], 1000)
+
+
+def test_settings_that_its_stream_cannot_get():
+    """The stream goes on acknowledging messages, so they go to the hub. It is changed as soon as that is possible."""
+    with edge() as (near, _, here, there, line):
+        add_stream(here, "local", subjects=["more"])
+        reload(near, edge_config(line, OUTBOX.replace('"telemetry.>"', '"telemetry.>", "more"')))
+        near.wait_log("subjects overlap with an existing stream")
+        store(here, 0, 3)
+        wait_messages(there, "telemetry", 3)
+        equal(state(near)["error"], "its stream keeps its earlier settings: subjects overlap with an existing stream")
+        api(here, "STREAM.DELETE.local")
+        near.wait_log("its stream has the new settings")
+        equal([json.loads(here.request("more").data)["stream"], "earlier" in state(near).get("error", "")], ["OUTBOX", False])
+
+
+def test_subjects_that_no_stream_can_have():
+    """The server does not start: it would neither store their messages nor pass them on."""
+    second = '}, { url: "nats://127.0.0.1:2", outbox { subjects: ["telemetry.a"], stream: SECOND }'
+    for outbox, other in (
+        (OUTBOX.replace('"telemetry.>"', '"telemetry.>", "telemetry.a"'), '"telemetry.>"'),
+        (OUTBOX + second, '"telemetry.>"'),
+        (OUTBOX.replace("telemetry.>", ">"), "the server's own subjects"),
+    ):
+        with ServerProcess(PIPIT, config=spoke_config(1, outbox) + JETSTREAM.replace("DOMAIN", "edge")) as near:
+            near.wait_log("of an outbox overlaps with " + other)
+            equal(near.end()[0], 1)
 
 
 def test_reloads():

@@ -7,8 +7,9 @@ sockets of this test.
 
 import contextlib
 import json
+import signal
 
-from tests.leaf.joined import PIPIT, cases, leaf_port, pipit_hub
+from tests.leaf.joined import ACCOUNTS, PIPIT, cases, leaf_port, pipit_hub
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import Client, ServerProcess, equal, tap
 
@@ -223,6 +224,74 @@ def test_too_large():
         one.joined()
         one.send("LMSG a 2000\r\n" + "a" * 100)
         equal(one.ends(), ["-ERR 'Maximum Payload Violation'"])
+
+
+def test_too_large_for_the_account():
+    accounts = ACCOUNTS.replace("APP {", "APP { limits { max_payload: 100 },")
+    with pipit_hub(accounts=accounts) as hub, contextlib.closing(Peer(leaf_port(hub))) as one:
+        equal(one.joined().second["max_payload"], 100)
+        one.send("LMSG a 100\r\n" + "a" * 100)
+        one.flush()
+        one.send("LMSG a 101")
+        equal(one.ends(), ["-ERR 'Maximum Payload Violation'"])
+
+
+def test_a_consumers_message_for_another_leaf_node():
+    """It goes on under the subject to which the consumer delivers. So leaf nodes can copy each other's streams."""
+    with peer("origin") as origin, peer("copy") as copy:
+        origin.joined()
+        copy.joined().send("LS+ deliver.*")
+        copy.flush()
+        line = "LMSG deliver.here $JS.ACK.S.c.1.1.1.1.0@stored.as 1"
+        origin.send(line + "\r\n1")
+        equal(copy.message(), line)
+
+
+def test_imports_between_two_accounts_of_one_leaf_node():
+    accounts = ACCOUNTS.replace("APP {", "APP { exports: [ { stream: news }, { service: help } ],").replace(
+        "OTHER {",
+        "OTHER { imports: [ { stream: { account: APP, subject: news } }, { service: { account: APP, subject: help } } ],",
+    )
+    second = {"user": "other", "pass": "other", "remote_account": "SECOND"}
+    with (
+        pipit_hub(accounts=accounts) as hub,
+        contextlib.closing(Peer(leaf_port(hub), cluster="edge")) as app,
+        contextlib.closing(Peer(leaf_port(hub), cluster="edge", **second)) as other,
+    ):
+        app.joined().send("LS+ help")
+        other.joined().send("LS+ news\r\nLS+ answer")
+        app.flush()
+        other.flush()
+        app.send("LMSG news 1\r\n1")
+        equal([other.message(), other.payload(1)], ["LMSG news 1", b"1"])
+        other.send("LMSG help answer 0\r\n")
+        _, subject, reply, _, size = app.message().split()
+        app.payload(int(size))
+        app.send(f"LMSG {reply} 1\r\n2")
+        equal([subject, other.message(), other.payload(1)], ["help", "LMSG answer 1", b"2"])
+
+
+def test_a_reload_closes_only_links_whose_login_has_changed():
+    users = {name: f", {{ user: {name}, password: {name} }}" for name in ("same", "password", "rights", "gone", "moved")}
+    with pipit_hub(users="".join(users.values())) as hub, contextlib.ExitStack() as stack:
+        links = {
+            name: stack.enter_context(contextlib.closing(Peer(leaf_port(hub), name, **{"user": name, "pass": name}))).joined()
+            for name in users
+        }
+        config = hub.config.read_text().replace(users["gone"], "").replace(users["moved"], "")
+        config = config.replace("password: other }", "password: other }" + users["moved"])
+        config = config.replace("password: password", "password: new")
+        hub.config.write_text(config.replace("password: rights", 'password: rights, permissions: { publish: "up.>" }'))
+        hub.send(signal.SIGHUP)
+        same = links.pop("same")
+        for link in links.values():
+            link.ends()
+        hub.wait_log("Reloaded server configuration")
+        same.send("LS+ still.here")
+        same.flush()
+        with NatsClient(hub.port()) as client:
+            client.publish("still.here")
+            equal(same.message(), "LMSG still.here 0")
 
 
 def test_old_version():
