@@ -101,6 +101,9 @@ void Broker::change_settings(Options now) {
       before->options.websocket.tls.verify_and_map == made->options.websocket.tls.verify_and_map &&
       before->options.authorization == made->options.authorization &&
       before->options.websocket.authorization == made->options.websocket.authorization &&
+      // Users of an OpenID provider may have the default permissions of their account.
+      (made->options.authorization.openid.empty() ||
+       before->options.account_options == made->options.account_options) &&
       before->options.leafnodes.users == made->options.leafnodes.users &&
       before->options.mqtt.authorization == made->options.mqtt.authorization;
   for (const std::string& name : made->options.accounts) accounts.get(name);

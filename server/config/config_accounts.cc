@@ -134,7 +134,7 @@ void AccountsReader::account(const ConfigEntry& entry) {
   account_ = &out;
   users_ = permissions_ = nullptr;
   walk(entry.value, account_table_, {}, "accounts");
-  read_users_(users_, permissions_, entry.key);
+  read_users_(users_, permissions_, out);
   if (out == AccountOptions{.name = out.name}) origins_.options.account_options.pop_back();
 }
 

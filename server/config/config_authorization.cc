@@ -42,7 +42,7 @@ class AuthorizationReader : private ConfigReader {
   void block(const ConfigValue& v, Authorization& out, bool websocket);
   // Either may be null.
   void account_users(const ConfigValue* given, const ConfigValue* defaults,
-                     const std::string& account);
+                     AccountOptions& account);
   void permissions(const ConfigValue& v, Permissions& out);
 
  private:
@@ -117,14 +117,14 @@ void AuthorizationReader::complete(std::vector<User>& users, size_t first,
 }
 
 void AuthorizationReader::account_users(const ConfigValue* given, const ConfigValue* defaults,
-                                        const std::string& account) {
+                                        AccountOptions& account) {
   std::vector<User>& all = origins_.options.authorization.users;
   const size_t first = all.size();
-  std::optional<Permissions> standard;
   if (given != nullptr) users(*given, all);
-  if (defaults != nullptr) permissions(*defaults, standard.emplace());
-  for (size_t i = first; i < all.size(); ++i) all[i].account = account;
-  if (standard) complete(all, first, *standard);
+  for (size_t i = first; i < all.size(); ++i) all[i].account = account.name;
+  if (defaults == nullptr) return;
+  permissions(*defaults, account.default_permissions);
+  complete(all, first, account.default_permissions);
 }
 
 ConfigReader::Table AuthorizationReader::table_of_users() {
@@ -268,7 +268,7 @@ void read_websocket_authorization(const ConfigValue& v, Authorization& out, Conf
 
 AccountUsersReader account_users_reader(ConfigOrigins& origins, ConfigFaults& faults) {
   return [reader = std::make_shared<AuthorizationReader>(origins, faults)](
-             const ConfigValue* users, const ConfigValue* defaults, const std::string& account) {
+             const ConfigValue* users, const ConfigValue* defaults, AccountOptions& account) {
     reader->account_users(users, defaults, account);
   };
 }

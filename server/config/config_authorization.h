@@ -12,10 +12,10 @@ void read_authorization(const ConfigValue& v, Authorization& out, ConfigOrigins&
                         ConfigFaults& faults);
 void read_websocket_authorization(const ConfigValue& v, Authorization& out, ConfigOrigins& origins,
                                   ConfigFaults& faults);
-// Reads `users` and `default_permissions` in the block of an account; null: not there. Made once for all
+// Reads `users` and `default_permissions` in the block of `account`; null: not there. Made once for all
 // accounts.
 using AccountUsersReader = std::function<void(const ConfigValue* users, const ConfigValue* defaults,
-                                              const std::string& account)>;
+                                              AccountOptions& account)>;
 AccountUsersReader account_users_reader(ConfigOrigins& origins, ConfigFaults& faults);
 // `permissions` of a user, or of those that another way to log in lets in.
 void read_permissions(const ConfigValue& v, Permissions& out, ConfigOrigins& origins,

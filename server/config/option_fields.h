@@ -223,7 +223,8 @@ inline constexpr auto kTableFor<AccountOptions> = all<AccountOptions>(
     taken("service_exports", &AccountOptions::service_exports),
     taken("stream_imports", &AccountOptions::stream_imports),
     taken("service_imports", &AccountOptions::service_imports),
-    taken("trace", &AccountOptions::trace), taken("slow_consumer", &AccountOptions::slow_consumer));
+    taken("trace", &AccountOptions::trace), taken("slow_consumer", &AccountOptions::slow_consumer),
+    taken("default_permissions", &AccountOptions::default_permissions));
 
 template <>
 inline constexpr auto kTableFor<ResolverOptions> = all<ResolverOptions>(

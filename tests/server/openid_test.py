@@ -263,6 +263,32 @@ def test_default_permissions():
                                    for subject in ("open.ann", "own", "admin") if subject != allowed])
 
 
+def test_default_permissions_of_accounts():
+    publish_keys(ED)
+    provider = f'audience: chat, keys_file: "{KEYS}", account: "{{{{claim(account)}}}}"'
+    text = f"""listen: "127.0.0.1:-1"
+        accounts {{ A {{ default_permissions {{ publish: "a" }} }}, B {{ default_permissions {{ publish: "b" }} }}, C {{}} }}
+        authorization {{
+          openid {{ issuer: "default", {provider} }}
+          openid {{ issuer: "own", {provider}, permissions {{ publish: "own" }} }}
+        }}"""
+
+    def allowed(client):
+        return [subject for subject in ("a", "b", "own") if client.send(f"PUB {subject} 0\r\n") or not client.flush()]
+
+    with ServerProcess(PIPIT, config=text) as server:
+        port = server.ready().port()
+        a, b, c, own = (Client(port, protocol=0, auth_token=ED.token(iss=issuer, account=account))
+                        for issuer, account in (("default", "A"), ("default", "B"), ("default", "C"), ("own", "A")))
+        equal([allowed(client) for client in (a, b, c, own)], [["a"], ["b"], ["a", "b", "own"], ["own"]])
+        server.config.write_text(text.replace('publish: "a"', 'publish: "b"'))
+        server.send(signal.SIGHUP)
+        server.wait_log("Reloaded server configuration")
+        equal(rest(a), [])
+        again = Client(port, protocol=0, auth_token=ED.token(iss="default", account="A"))
+        equal([allowed(client) for client in (again, b, c, own)], [["b"], ["b"], ["a", "b", "own"], ["own"]])
+
+
 def test_lists_with_values_that_do_not_fit():
     """They are left out, and the others count."""
     publish_keys(ED)
@@ -491,6 +517,7 @@ tap(FETCHED if "fetched" in sys.argv else [
     ("whoever guesses has to wait", test_failed_logins),
     ("clients stay over a reload that changes nothing for them", test_reload),
     ("default permissions are for tokens, too", test_default_permissions),
+    ("so are those of the token's account", test_default_permissions_of_accounts),
     ("of a list the values count that fit a subject", test_lists_with_values_that_do_not_fit),
     ("one issuer may serve two applications", test_one_issuer_for_two_applications),
     ("the header of a token may begin with a blank", test_headers_that_begin_with_a_blank),

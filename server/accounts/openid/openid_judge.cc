@@ -20,20 +20,30 @@ constexpr size_t kMaxRight = 100'000;
 constexpr int64_t kLongestWaitNs = 3600 * kNsPerSecond;  // of a login, whatever the timeout
 
 // Holds until the provider's settings change.
+// With templates for claims still in them.
+const Permissions& permissions_for(const OpenIdProvider& provider, std::string_view account,
+                                   const Options& options) {
+  if (provider.permissions != Permissions()) return provider.permissions;
+  const auto found = std::ranges::find(
+      options.account_options, account.empty() ? Accounts::kGlobal : account, &AccountOptions::name);
+  return found == options.account_options.end() ? provider.permissions : found->default_permissions;
+}
+
 class OpenIdProof final : public LoginProof {
  public:
-  OpenIdProof(std::shared_ptr<const OpenIdProvider> provider, int64_t expires_ns)
-      : provider_(std::move(provider)), expires_ns_(expires_ns) {}
+  OpenIdProof(std::shared_ptr<const OpenIdJudge::Terms> terms, int64_t expires_ns)
+      : terms_(std::move(terms)), expires_ns_(expires_ns) {}
   State now(int64_t) const override {
     return {true, {}, proto::CloseReason::client_closed, expires_ns_};
   }
   bool holds_with(const Settings& now) const override {
     const std::vector<OpenIdProvider>& providers = now.options.authorization.openid;
-    return std::ranges::find(providers, *provider_) != providers.end();
+    return std::ranges::find(providers, terms_->provider) != providers.end() &&
+           permissions_for(terms_->provider, terms_->account, now.options) == terms_->permissions;
   }
 
  private:
-  const std::shared_ptr<const OpenIdProvider> provider_;
+  const std::shared_ptr<const OpenIdJudge::Terms> terms_;
   const int64_t expires_ns_;
 };
 
@@ -176,11 +186,11 @@ void OpenIdJudge::warn_once(const std::string& line) {
   if (warned_.insert(line).second) broker_.log.line(LogLevel::warning, "openid: " + line);
 }
 
-std::shared_ptr<const OpenIdProvider> OpenIdJudge::shared(const OpenIdProvider& provider) {
+std::shared_ptr<const OpenIdJudge::Terms> OpenIdJudge::shared(Terms terms) {
   for (const auto& one : shared_)
-    if (*one == provider) return one;
+    if (*one == terms) return one;
   std::erase_if(shared_, [](const auto& one) { return one.use_count() == 1; });
-  return shared_.emplace_back(std::make_shared<const OpenIdProvider>(provider));
+  return shared_.emplace_back(std::make_shared<const Terms>(std::move(terms)));
 }
 
 LoginVerdict OpenIdJudge::weigh(std::string_view text, const openid::OpenIdToken& token,
@@ -202,7 +212,8 @@ LoginVerdict OpenIdJudge::weigh(std::string_view text, const openid::OpenIdToken
       (!now.has_account(account.value()) || (chosen && account.value() == now.system_account())))
     return turned_away("there is no account " + proto::quoted(account.value()) + " for the token");
   std::vector<std::string> left_out;
-  auto permissions = openid::expand_permissions(provider.permissions, claims, left_out);
+  const Permissions& templates = permissions_for(provider, account.value(), now.options);
+  auto permissions = openid::expand_permissions(templates, claims, left_out);
   if (!permissions.ok()) return turned_away(permissions.take_error().text);
   for (const std::string& what : left_out)
     warn_once("the token of " + proto::quoted(user.value()) + ": " + what);
@@ -211,8 +222,8 @@ LoginVerdict OpenIdJudge::weigh(std::string_view text, const openid::OpenIdToken
   if (!(permissions.value() == Permissions()))
     verdict.grant.rights = std::make_shared<const PermissionSet>(permissions.value());
   verdict.grant.expires_ns = openid::end_of_login_ns(claims, provider);
-  verdict.grant.proof =
-      std::make_shared<const OpenIdProof>(shared(provider), verdict.grant.expires_ns);
+  verdict.grant.proof = std::make_shared<const OpenIdProof>(
+      shared({verdict.grant.account, provider, templates}), verdict.grant.expires_ns);
   return verdict;
 }
 

@@ -22,6 +22,14 @@ namespace pipit {
 
 class OpenIdJudge final : public LoginJudge {
  public:
+  // The settings that a login depends on. It ends when a reload changes them.
+  struct Terms {
+    std::string account;
+    OpenIdProvider provider;
+    Permissions permissions;
+    bool operator==(const Terms&) const = default;
+  };
+
   explicit OpenIdJudge(const Broker& broker) : broker_(broker) {}
   ~OpenIdJudge() override { halt(); }
 
@@ -63,7 +71,7 @@ class OpenIdJudge final : public LoginJudge {
   LoginVerdict weigh(std::string_view text, const openid::OpenIdToken& token,
                      const OpenIdProvider& provider, const Settings& now);
   void warn_once(const std::string& line);
-  std::shared_ptr<const OpenIdProvider> shared(const OpenIdProvider& provider);
+  std::shared_ptr<const Terms> shared(Terms terms);
   bool is_signed(std::string_view text, const openid::OpenIdToken& token,
                  const OpenIdProvider& provider);
   Source& source_of(const OpenIdProvider& provider);
@@ -75,8 +83,7 @@ class OpenIdJudge final : public LoginJudge {
   std::map<std::string, std::unique_ptr<Source>> sources_;  // by address, and whom it trusts
   std::unordered_set<std::string> right_;
   std::unordered_set<std::string> warned_;  // lines that warn_once() has logged
-  // The providers whose tokens connected clients have logged in with.
-  std::vector<std::shared_ptr<const OpenIdProvider>> shared_;
+  std::vector<std::shared_ptr<const Terms>> shared_;  // of the clients that are connected
   TaskThread thread_;
 };
 

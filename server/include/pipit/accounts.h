@@ -4,6 +4,7 @@
 // Here a stream is a subject that other accounts may subscribe to, and a service is a subject that
 // they may send requests to. Subjects may have wildcards. Times are nanoseconds.
 #pragma once
+#include <pipit/listener.h>
 #include <pipit/slow_consumer.h>
 
 #include <cstdint>
@@ -125,6 +126,8 @@ struct AccountOptions {
   std::vector<ServiceImport> service_imports = {};
   TraceOptions trace = {};
   std::vector<SlowConsumerRule> slow_consumer = {};  // empty: those of Options
+  // For users of an OpenID provider whose `permissions` are empty.
+  Permissions default_permissions = {};
   bool operator==(const AccountOptions&) const = default;
 };
 

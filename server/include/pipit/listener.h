@@ -69,7 +69,7 @@ struct OpenIdProvider {
   int64_t leeway_ns = 30 * kNsPerSecond;  // accepted difference between the two clocks
   std::string user = "{{claim(sub)}}";
   std::string account = {};  // one of Options::accounts; empty: the global account
-  Permissions permissions = {};
+  Permissions permissions = {};  // empty: AccountOptions::default_permissions
   // Instead of `keys_file`: the https address of the public keys. They are fetched again when they
   // are old, or lack a key.
   std::string keys_url = {};
