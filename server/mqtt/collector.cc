@@ -89,9 +89,9 @@ Delivered Collector::deliver(const router::SubRef& ref, const proto::Message& me
 Delivered Collector::deliver_shared(uint32_t number, const proto::Message& message,
                                     const net::SlabRef& slab) {
   if (qos_in(message.headers()).value_or(0) == 0) return Delivered::no;
-  std::string hash = seats_.taker(number, message.subject);
-  if (hash.empty()) return Delivered::no;
-  collected_.push_back({{message, slab.share()}, std::move(hash)});
+  Share share = seats_.taker(number, message.subject);
+  if (share.hash.empty()) return Delivered::no;
+  collected_.push_back({{message, slab.share()}, std::move(share)});
   reactor_.mark_dirty(*this);
   return Delivered::yes;
 }
@@ -101,13 +101,13 @@ void Collector::flush() {
   for (Collected& each : std::exchange(collected_, {})) {
     const proto::Message& message = each.held.message;
     std::shared_ptr<StoredPublish> copy;
-    if (each.hash.empty()) {
+    if (each.share.hash.empty()) {
       copy = copy_of_missed(message.subject, message.headers(), message.body(), 0);
       has_copied_ = true;
     } else {
       copy = std::make_shared<StoredPublish>();
       copy->subject = message.subject;
-      copy->shares.push_back({{}, std::move(each.hash)});
+      copy->shares.push_back(std::move(each.share));
       copy->qos = qos_in(message.headers()).value_or(1);
       copy->insists = true;
       copy->held = std::move(each.held);

@@ -54,7 +54,7 @@ class Collector final : public Endpoint {
  private:
   struct Collected {
     HeldMessage held;
-    std::string hash;  // of the one client that gets it; empty: all do that want it
+    Share share;  // the one session that gets it; without a hash: all do that want it
   };
 
   void on_held() override {}

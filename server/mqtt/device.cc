@@ -427,7 +427,10 @@ void Device::on_settings(const Settings& before) {
     if (kept_ != nullptr && now.options.mqtt.ack_wait_ns != before.options.mqtt.ack_wait_ns)
       save_session(nullptr);
   }
-  if (state_ != State::open || now.login_version == before.login_version) return;
+  // One that still waits for its session has logged in, too.
+  if (!accepted_ || closing_) return;
+  take_rates(guard_ == nullptr ? RateLimits() : guard_->granted);
+  if (now.login_version == before.login_version) return;
   if (!by_settings_) {
     const LoginProof* const proof = details_ == nullptr ? nullptr : details_->proof.get();
     if (!broker_.has_account(account().name) || (proof != nullptr && !proof->holds_with(now)))
@@ -443,7 +446,8 @@ void Device::on_settings(const Settings& before) {
       &broker_.accounts.get(login.account) != account_)
     return turn_away();
   set_rights(std::move(login.rights));
-  if (kept_ != nullptr && !closing_ && leave_denied_groups()) save_session(nullptr);
+  if (state_ == State::open && kept_ != nullptr && !closing_ && leave_denied_groups())
+    save_session(nullptr);
 }
 
 }  // namespace pipit::mqtt

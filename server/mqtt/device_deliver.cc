@@ -167,6 +167,11 @@ bool Device::may_send(uint8_t qos, uint64_t stream_seq) const {
 }
 
 void Device::transmit(const Sending& sending) {
+  // count_out() does this for a message that comes live.
+  if (access_ != nullptr && (sending.stream_seq != 0 || sending.is_state || sending.duplicate)) {
+    const std::string_view reply = reply_of(sending.message.headers(), sending.message.reply);
+    if (!reply.empty()) access_->delivered(reply, reactor_.verdicts(), reactor_.now_ns());
+  }
   uint16_t packet_id = sending.packet_id;
   if (sending.qos > 0 && packet_id == 0)
     packet_id = sending.stream_seq != 0 ? packet_id_of(sending.stream_seq) : next_packet_id();

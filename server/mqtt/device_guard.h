@@ -24,6 +24,7 @@ struct DeviceGuard {
   AbuseGuard& all;
   std::optional<IpAddress> network;    // it is counted there
   int64_t neighbours = 0;              // of the same network when it came, and itself
+  RateLimits granted;                  // by its login, if the settings did not decide it
   RateLimits rates{0, 0};              // for what it publishes
   std::shared_ptr<RateBucket> bucket;  // null: no such limit
   MemberTimer<Device> timer;           // it is read again

@@ -210,13 +210,20 @@ bool Device::is_guesser() const {
          broker_.abuse.blocked(*guard_->network, most, reactor_.now_ns());
 }
 
+// After a login and a reload.
 void Device::take_rates(const RateLimits& granted) {
   const Settings& now = reactor_.settings();
   const User* const user = by_settings_ ? now.users.find_login(details().user) : nullptr;
   const RateLimits own = user != nullptr ? RateLimits::of(*user) : granted;
-  const RateLimits rates = RateLimits::merged(own, now.options, wire_);
-  if (!rates.any()) return;
+  const RateLimits rates =
+      RateLimits::merged(own, now.options, wire_ == Wire::mqtt_websocket ? Wire::websocket : wire_);
+  if (!by_settings_ && granted != RateLimits()) guard().granted = granted;
+  if (!rates.any()) {
+    if (guard_ != nullptr) guard_->bucket.reset();
+    return;
+  }
   guard().rates = rates;
+  if (guard_->bucket != nullptr) return;
   const bool named = !unnamed_ && !details().user.empty();
   guard_->bucket =
       named ? broker_.abuse.bucket_of(account_->name + (by_settings_ ? '/' : '\n') + details().user,
@@ -228,6 +235,9 @@ void Device::take_rates(const RateLimits& granted) {
 void Device::pace(size_t size) {
   const int64_t wait_ns = guard_->bucket->take(guard_->rates, size, reactor_.now_ns());
   if (wait_ns == 0 || (holds_ & kHoldPace) != 0) return;
+  if (broker_.abuse.count(AbuseGuard::Limit::rate, reactor_.now_ns()) > 0)
+    say(LogLevel::warning,
+        "publishes faster than max_msgs_per_second or max_bytes_per_second allow: held back");
   hold(kHoldPace);
   reactor_.timers().arm(guard_->timer, reactor_.after(wait_ns));
 }

@@ -131,6 +131,17 @@ void Device::publish_packet(const PublishPacket& packet) {
     message = composed.message;
     own = composed.own ? composed.own.share() : reactor_.inproc().area().slab().share();
   }
+  // Only PUBREC can tell a client that it lacks the right. A right to answer is used up by asking, so it waits for PUBREL.
+  if (packet.qos == 2 && version_ == Version::v5 && access_ != nullptr &&
+      access_->rights().max_responses() == 0 && !received().contains(packet.packet_id)) {
+    const HeldMessage* const other = mapped(message, own);
+    const proto::Message& named = other == nullptr ? message : other->message;
+    if (judge(named, kByWire) != Refusal::none) {
+      refuse_publish(named, true);
+      return send(
+          acknowledgement(Packet::pubrec, version_, packet.packet_id, Reason::not_authorized));
+    }
+  }
   if (packet.qos == 2) return receive(packet.packet_id, {{message, std::move(own)}, packet.retain});
   std::vector<Share> shares;
   publish_one(message, own, packet.qos, packet.retain, shares);
@@ -367,11 +378,15 @@ void Device::refuse_publish(const proto::Message& message, bool) {
 
 void Device::publish_will() {
   const std::unique_ptr<WillMessage> will = std::move(will_);
-  if (will->delay_s > 0 && session_expiry_s_ > 0 && may_publish_to(will->subject)) {
+  const HeldMessage held = will->message(unix_time_s());
+  if (will->delay_s > 0 && session_expiry_s_ > 0) {
+    const HeldMessage* const other = mapped(held.message, held.slab);
+    const proto::Message& named = other == nullptr ? held.message : other->message;
+    if (judge(named, kByWire) != Refusal::none) return refuse_publish(named, true);
+    will->subject = named.subject;
     const int64_t delay_ns = int64_t{std::min(will->delay_s, session_expiry_s_)} * kNsPerSecond;
     return realm_->wills().delay(details().name, std::move(*will), reactor_.now_ns() + delay_ns);
   }
-  const HeldMessage held = will->message(unix_time_s());
   std::vector<Share> shares;
   publish_one(held.message, held.slab, will->qos, will->retain, shares);
   if (const auto publish = to_store(held.message, held.slab, will->qos, std::move(shares)))

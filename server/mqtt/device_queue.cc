@@ -285,11 +285,15 @@ bool Device::match_queued(Sending& sending, bool shared, std::vector<uint32_t>& 
   const uint8_t published = std::max<uint8_t>(qos_in(headers).value_or(1), 1);
   const bool is_own = sender_in(headers) == Queues::hash_in(session().consumer);
   const int64_t missed_ns = missed_at(headers).value_or(0);
+  const std::string_view group = shared ? group_in(headers) : std::string_view();
   bool is_wanted = false;
   for_candidates(subject, [&](SubscriptionRecord& record) {
     const Granted& granted = granted_[record.slot];
     if (granted.shared != shared || (shared && is_wanted) || !is_for(granted, subject, is_own) ||
         !proto::matches(record.subject(), subject))
+      return;
+    if (!group.empty() && group != record.queue()) return;
+    if (shared && access_ != nullptr && !access_->rights().may_receive(subject, record.queue()))
       return;
     const std::string_view filter = record.sid().substr(0, record.sid().size() - granted.parent);
     const std::vector<SessionSubscription>& all = session().subscriptions;

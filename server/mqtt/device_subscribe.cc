@@ -25,6 +25,9 @@ constexpr size_t kOverlapsLookedFor = 256;
 // The id of the second record of a filter that ends in "/#". No filter has a zero byte.
 std::string parent_id(std::string_view filter) { return std::string(filter) + '\0'; }
 
+// Dashboards ask for all below $SYS, and get the part that every client may read.
+constexpr std::string_view kAllOfSystem = "$SYS/#", kAllFigures = "$SYS/broker/#";
+
 }  // namespace
 
 // A SUBSCRIBE that is answered when the session is on the disk.
@@ -134,7 +137,8 @@ void Device::finish_subscribe(const Subscribing& subscribing) {
 Device::Reason Device::add_filter(const RequestedFilter& requested, uint32_t id, Way way) {
   const std::optional<SharedFilter> split = split_shared(requested.filter);
   if (!split || !proto::mqtt::is_valid_filter(split->filter)) return Reason::invalid_topic_filter;
-  if (is_reserved(split->filter, true)) return Reason::not_authorized;
+  const bool is_narrowed = is_reserved(split->filter, true);
+  if (is_narrowed && requested.filter != kAllOfSystem) return Reason::not_authorized;
   Granted granted;
   granted.id = id;
   granted.way = way;
@@ -146,7 +150,7 @@ Device::Reason Device::add_filter(const RequestedFilter& requested, uint32_t id,
   granted.leading_wildcard = split->filter.front() == '+' || split->filter.front() == '#';
   granted.shared = !split->group.empty();
   if (granted.shared && granted.no_local) return Reason::protocol_error;
-  const std::vector<Wish> wishes = wishes_of(requested.filter);
+  const std::vector<Wish> wishes = wishes_of(is_narrowed ? kAllFigures : requested.filter);
   const std::string filter(requested.filter);
   if (!listen_to(wishes[0].pattern, wishes[0].group, filter, granted))
     return Reason::not_authorized;
@@ -190,6 +194,7 @@ void Device::look_for_overlaps(std::string_view pattern) {
 
 void Device::send_retained(std::string_view filter, const Granted& granted) {
   if (granted.shared) return;
+  if (is_reserved(filter, true)) filter = kAllFigures;
   // A client may subscribe again and again without reading.
   const auto most = static_cast<size_t>(reactor_.settings().options.max_pending);
   const auto send_all = [&](std::string_view topics) {

@@ -26,7 +26,8 @@ constexpr std::string_view kPub = "Nmqtt-Pub", kContentType = "Content-Type",
                            kTextMark = "Nmqtt-Text", kUserText = "Nmqtt-User",
                            kRetain = "Nmqtt-Retain", kMissed = "Nmqtt-Missed",
                            kResponse = "Nmqtt-Response", kOwnPrefix = "Nmqtt-",
-                           kKeptPrefix = "Nmqtt-Kept-", kSender = "Nmqtt-From";
+                           kKeptPrefix = "Nmqtt-Kept-", kSender = "Nmqtt-From",
+                           kGroup = "Nmqtt-Group";
 // As headers, these would have the server publish to a subject of the device's choice, also to one of its own.
 constexpr std::string_view kTracePrefix = "Nats-Trace-";
 
@@ -182,6 +183,19 @@ std::string restore_headers(std::string& headers) {
   if (!reply.empty()) proto::remove_header(headers, kResponse);
   rename_lines(headers, kKeptPrefix, {});
   return reply;
+}
+
+std::string_view reply_of(std::string_view headers, std::string_view reply) {
+  if (!reply.empty() || is_plain(headers)) return reply;
+  return proto::header_value(headers, kResponse).value_or(std::string_view());
+}
+
+void mark_group(std::string& headers, std::string_view group) {
+  proto::append_header(headers, kGroup, group);
+}
+
+std::string_view group_in(std::string_view headers) {
+  return proto::header_value(headers, kGroup).value_or(std::string_view());
 }
 
 void mark_sender(std::string& headers, std::string_view hash) {

@@ -13,6 +13,7 @@
 //   Nmqtt-Response: a.b       its reply subject
 //   Nmqtt-Kept-Nats-X: y      the header Nats-X, which would tell the stream what to do
 //   Nmqtt-From: LDWVWtTn      the hash of the client that has published it and does not want it
+//   Nmqtt-Group: workers      a copy for the member of this queue group
 //   Nmqtt-Missed: 1           a copy of a message of a stream; a larger number says when that got it, Unix time in ns
 #pragma once
 #include <cstddef>
@@ -44,6 +45,11 @@ std::optional<int64_t> expiry_in(std::string_view headers);
 // For one of MQTT's own streams, and back: restore_headers() returns the reply subject.
 std::string stored_headers(std::string_view headers, std::string_view reply);
 std::string restore_headers(std::string& headers);
+// Of a message that may come from such a stream. Empty: it has none.
+std::string_view reply_of(std::string_view headers, std::string_view reply);
+void mark_group(std::string& headers, std::string_view group);
+// Empty: it is not marked.
+std::string_view group_in(std::string_view headers);
 void mark_sender(std::string& headers, std::string_view hash);
 // Empty: it is not marked.
 std::string_view sender_in(std::string_view headers);

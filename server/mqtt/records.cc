@@ -179,10 +179,11 @@ void Records::write_queued(StreamPort& port, const std::shared_ptr<StoredPublish
   std::string made;
   std::string_view headers = message.headers();
   if (headers != plain_headers(publish->qos) || !message.reply.empty() || !publish->id.empty() ||
-      publish->received_seq != 0 || !publish->from.empty()) {
+      publish->received_seq != 0 || !publish->from.empty() || share != nullptr) {
     made = stored_headers(headers, message.reply);
     if (!publish->from.empty()) mark_sender(made, publish->from);
     const std::string_view group = share == nullptr ? std::string_view() : share->group;
+    if (share != nullptr && proto::is_header_value(group)) mark_group(made, group);
     const std::string id =
         publish->received_seq == 0 ? publish->id : id_of_copy(publish->received_seq, group);
     if (!id.empty()) proto::append_header(made, "Nats-Msg-Id", id);

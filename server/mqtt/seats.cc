@@ -101,9 +101,11 @@ void Seats::place(const Seat& seat, const Origin* device) {
   by_place_.emplace(now, seat);
 }
 
-std::string Seats::taker(uint32_t number, std::string_view subject) {
+Share Seats::taker(uint32_t number, std::string_view subject) {
   const std::lock_guard lock(mutex_);
-  return taker_for(number, subject);
+  std::string hash = taker_for(number, subject);
+  if (hash.empty()) return {};
+  return {std::get<0>(seats_.at(number)), std::move(hash)};
 }
 
 std::string Seats::taker_for(uint32_t number, std::string_view subject) {

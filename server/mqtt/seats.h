@@ -52,8 +52,8 @@ class Seats {
                   const Origin* device);
   bool empty() const { return is_empty_.load(std::memory_order_acquire); }
 
-  // The hash of the client whose queue gets a message that has reached this seat. Empty: the seat does not take it.
-  std::string taker(uint32_t number, std::string_view subject);
+  // The session whose queue gets a message that has reached this seat. Its hash is empty if the seat does not take it.
+  Share taker(uint32_t number, std::string_view subject);
 
  private:
   // The group, its pattern, and the hash of the client id.

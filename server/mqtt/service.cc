@@ -78,16 +78,18 @@ void Realm::publish(StreamPort& port, const WillMessage& will) {
   auto publish = std::make_shared<StoredPublish>();
   publish->held = will.message(unix_time_s());
   const proto::Message& message = publish->held.message;
+  const MqttOptions& options = port.reactor().settings().options.mqtt;
+  publish->to_retained = will.retain;
   if (will.retain && will.payload.empty())
     (void)retained_.remove(will.subject);
   else if (will.retain)
-    (void)retained_.set(will.subject, will.reply, message.headers(), will.payload, will.qos,
-                        {INT64_MAX, INT64_MAX});
+    publish->to_retained =
+        retained_.set(will.subject, will.reply, message.headers(), will.payload, will.qos,
+                      {options.max_retained_messages, options.max_retained_bytes});
   port.publish(will.subject, message.headers(), will.payload, will.reply);
   publish->subject = will.subject;
   publish->qos = will.qos;
   publish->to_queues = will.qos > 0;
-  publish->to_retained = will.retain;
   publish->insists = true;
   records_.store(port, publish);
 }

@@ -139,7 +139,7 @@ def case_topics_of_the_server():
         traced = ((0x26, ("Nats-Trace-Dest", "$MQTT.rmsgs.x")), (0x26, ("Nats-Trace-Only", "true")))
         hub.publish("traced", "x", qos=1, properties=traced)
         equal([message.properties for message in hub.waiting()], [traced])
-        equal(hub.subscribe("$MQTT/#", "$JS/API/#", "$SYS/#"), [0x87] * 3)
+        equal(hub.subscribe("$MQTT/#", "$JS/API/#", "$SYS/REQ/#", "$SYS/+", "$share/g/$SYS/#"), [0x87] * 5)
         check(b'"error"' not in program.request("$JS.API.STREAM.INFO.X").data)
 
 

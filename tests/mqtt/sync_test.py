@@ -133,6 +133,18 @@ def case_large_messages_wait_for_a_slow_disk():
         sent.result()
 
 
+def case_a_reload_reaches_a_client_that_waits_for_its_session():
+    users = "authorization { users: [ { user: hub, password: hub }, { user: lamp, password: old } ] }"
+    with Gated(STORE + "\nno_auth_user: hub\n" + users) as home:
+        former = home.keeper("lamp")
+        former.subscribe("x", qos=1)
+        with home.shut():
+            lamp = home.device("lamp", user="lamp", password="old", expect=None)
+            equal(former.read(), None)
+            home.reload("password: old", "password: new")
+            equal(lamp.read(), None)
+
+
 def case_the_gate_shows_an_early_acknowledgement():
     with Gated(STORE.replace("{", '{ sync_interval: "2m",')) as home:
         home.keeper("lamp").subscribe("x", qos=1)
