@@ -132,6 +132,12 @@ public_headers = include_directories('server/include')
 # is a library beside it, built for size in a release: it is half of the code, and every idle broker
 # pays for the pages of it that lie beside one in use.
 seldom = get_option('optimization') in ['2', '3'] ? ['optimization=s'] : []
+# Packed relocations take 130 KB less of the file and of the memory. The loader knows them from glibc 2.36 on.
+# Older versions of lld pass the check of the argument, and then warn.
+packs = cxx.get_linker_id() == 'ld.bfd' and cxx.compiles('''#include <features.h>
+  static_assert(__GLIBC_PREREQ(2, 36));''', name: 'glibc is 2.36 or newer')
+pack_relocations = packs ? cxx.get_supported_link_arguments('-Wl,-z,pack-relative-relocs') : []
+
 # Where the files of a library fill all its parts (unity), Meson looks for one part more when the library
 # goes into another one. Such a library gets this file, which is empty.
 parts = get_option('unity_size')
@@ -146,13 +152,8 @@ subdir('server/include')
 
 # Declared here so that it lands at <build folder>/pipit. One file: it has the library inside.
 if not meson.is_subproject()
-  # Packed relocations take 130 KB less of the file and of the memory. The loader knows them from glibc 2.36 on.
-  # Older versions of lld pass the check of the argument, and then warn.
-  packs = cxx.get_linker_id() == 'ld.bfd' and cxx.compiles('''#include <features.h>
-    static_assert(__GLIBC_PREREQ(2, 36));''', name: 'glibc is 2.36 or newer')
   pipit = executable('pipit', 'server/process/main.cc', dependencies: [server_without_tls, tls_of_broker],
-    link_args: packs ? cxx.get_supported_link_arguments('-Wl,-z,pack-relative-relocs') : [],
-    override_options: seldom, install: true)
+    link_args: pack_relocations, override_options: seldom, install: true)
   man_page = files('docs/pipit.1')
   install_man(man_page)
   subdir('tests/install')

@@ -12,7 +12,7 @@ if get_option('default_library') != 'shared'
 endif
 if get_option('default_library') != 'static'
   pipit_shared = shared_library('pipit', link_whole: library_parts, dependencies: library_needs,
-    version: meson.project_version(), soversion: '0', install: true)
+    link_args: pack_relocations, version: meson.project_version(), soversion: '0', install: true)
   pipit_library = pipit_shared
 endif
 meson.override_dependency('pipit', declare_dependency(link_with: pipit_library,
