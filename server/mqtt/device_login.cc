@@ -43,7 +43,10 @@ void Device::on_connect(std::string_view body) {
   ConnectPacket packet;
   const Reason why = read_connect(body, packet);
   if (why == Reason::unsupported_version) {
-    version_ = packet.version > Version::v5 ? Version::v5 : Version::v311;
+    // A bridge of Mosquitto sets the highest bit. It tries again without it if it can read the refusal.
+    const bool is_newer =
+        static_cast<Version>(static_cast<uint8_t>(packet.version) & 0x7f) > Version::v5;
+    version_ = is_newer ? Version::v5 : Version::v311;
     return refuse(why, "a version of MQTT that is not supported", CloseReason::bad_client_protocol);
   }
   if (why != Reason::success) return fail(why, "a CONNECT that is not valid");
