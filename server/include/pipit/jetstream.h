@@ -249,7 +249,8 @@ class PIPIT_API JetStream {
   // no more messages will come: the consumer does not exist or was deleted, or the server stops.
   // The server sends messages before the callback is ready for them. Subscription::close() returns
   // those that did not reach the callback to the consumer, and their delivery does not count
-  // towards ConsumerConfig::max_deliver. Subscription::drain() passes them to the callback first.
+  // towards ConsumerConfig::max_deliver. This needs AckPolicy::each: with the other policies they may
+  // count as acknowledged already. Subscription::drain() passes them to the callback first.
   // Do not use Subscription::close_after() here.
   Result<Subscription> consume(std::string_view stream, std::string_view consumer,
                                Client::OnMessage on_message, OnEnd on_end = nullptr) noexcept;
