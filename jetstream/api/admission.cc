@@ -25,7 +25,7 @@ ApiOutcome check_consumers(const StreamSetup& old, const ConsumerLimits& limits)
   const auto exceeds = [](int64_t value, int64_t limit) { return limit > 0 && value > limit; };
   std::string names;
   for (const ConsumerRef& consumer : old.consumers->all()) {
-    const ConsumerConfig& config = consumer->config;
+    const ConsumerRules& config = consumer->rules();
     if (!exceeds(config.inactive_threshold_ns, limits.inactive_threshold_ns) &&
         !exceeds(config.max_ack_pending, limits.max_ack_pending))
       continue;

@@ -33,23 +33,23 @@ void write_consumer(proto::JsonWriter& json, const Settings& settings, const Str
   const ConsumerReport& report = state.report;
   const ServerIdentity identity{settings.server_version, kApiLevel};
   json.field("stream_name", stream.name()).field("name", consumer.name());
-  json.field("created", proto::format_unix_ns(consumer.created_ns));
+  json.field("created", proto::format_unix_ns(consumer.created_ns()));
   if (config == WithConfig::yes)
-    write_consumer_config(json.key("config"), consumer.config,
+    write_consumer_config(json.key("config"), consumer.config(),
                           server == WithServer::yes ? &identity : nullptr);
   write_place(json, "delivered", report.delivered, report.delivered_ns);
   write_place(json, "ack_floor", report.ack_floor, report.acked_ns);
   json.field("num_ack_pending", report.ack_pending).field("num_redelivered", report.redelivered);
   json.field("num_waiting", report.waiting).field("num_pending", state.pending);
   if (report.push_bound) json.field("push_bound", true);
-  if (const auto& until = consumer.config.pause_until; until && until->unix_ns() > now_ns) {
+  if (const auto& until = consumer.rules().pause_until; until && until->unix_ns() > now_ns) {
     json.field("paused", true);
     json.field("pause_remaining", until->unix_ns() - now_ns);
   }
   json.field("ts", proto::format_unix_ns(now_ns));
-  if (consumer.config.priority_groups.empty()) return;
+  if (consumer.rules().priority_groups.empty()) return;
   json.key("priority_groups").begin_array().begin_object();
-  json.field("group", consumer.config.priority_groups.front());
+  json.field("group", consumer.rules().priority_groups.front());
   if (!report.pinned.empty()) json.field("pinned_client_id", report.pinned);
   json.field("pinned_ts", proto::format_unix_ns(report.pinned_ns));
   json.end_object().end_array();
@@ -100,7 +100,7 @@ ApiOutcome check_subject(const NamedInSubject& named, ConsumerConfigRequest& req
 // Those that are listed, by name.
 std::vector<ConsumerRef> listed(const StreamSetup& stream) {
   std::vector<ConsumerRef> all = stream.consumers->all();
-  std::erase_if(all, [](const ConsumerRef& each) { return !each->config.is_counted(); });
+  std::erase_if(all, [](const ConsumerRef& each) { return !each->rules().is_counted(); });
   return all;
 }
 
@@ -113,8 +113,7 @@ std::string identity_block(std::string_view identity) {
 // A server that copies the stream names its consumer alike each time. Where messages stay only until they are consumed, the
 // consumer has to last until the copy is safe, and continues at its old place; elsewhere each one is new. True: an old
 // one continues.
-bool adapt_to_copier(const StreamSetup& stream, const Settings& settings,
-                            ConsumerConfig& config) {
+bool adapt_to_copier(const StreamSetup& stream, const Settings& settings, ConsumerConfig& config) {
   if (!config.direct || !config.sourcing || config.name.empty()) return false;
   if (stream.config.retention == Retention::limits) {
     config.name += '-' + settings.new_id().substr(0, 8);
@@ -126,9 +125,9 @@ bool adapt_to_copier(const StreamSetup& stream, const Settings& settings,
   config.ack_wait_ns = config.max_deliver = config.inactive_threshold_ns = 0;
   const ConsumerRef before = stream.consumers->find(config.name);
   if (before == nullptr) return false;
-  config.deliver_policy = before->config.deliver_policy;
-  config.opt_start_seq = before->config.opt_start_seq;
-  config.opt_start_time = before->config.opt_start_time;
+  config.deliver_policy = before->rules().deliver_policy;
+  config.opt_start_seq = before->rules().opt_start_seq;
+  config.opt_start_time = before->rules().opt_start_time;
   return true;
 }
 
@@ -167,7 +166,7 @@ ApiOutcome Api::consumer_create(ApiCall& call) {
       return fault;
   write_consumer(call.json, settings_, *stream, state, clock_.wall_ns());
   if (copies) headers_ = identity_block(identity);
-  if (state.consumer->config.is_push())
+  if (state.consumer->rules().is_push())
     then_ = [this, stream, consumer = state.consumer] { consumers_.begin(stream, consumer); };
   return {};
 }

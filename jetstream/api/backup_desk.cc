@@ -42,9 +42,9 @@ std::vector<ArchivedConsumer> BackupDesk::consumers_of(const SetupRef& stream) {
                      states->emplace_back(each, std::move(*state));
                });
     for (const auto& [consumer, encoded] : *states) {
-      DeliveryState state(consumer->config.ack_policy, 1);
-      if (!consumer->config.direct && state.decode(encoded))
-        consumers.push_back({consumer->config, consumer->created_ns, state.values()});
+      DeliveryState state(consumer->rules().ack_policy, 1);
+      if (!consumer->rules().direct && state.decode(encoded))
+        consumers.push_back({consumer->config(), consumer->created_ns(), state.values()});
     }
   }
   return consumers;
@@ -168,17 +168,17 @@ std::optional<ApiError> BackupDesk::finish(const SetupRef& stream, const NewStre
   Catalogue::Restored restored{stream, filled.last_seq(), filled.created_ns(), {}};
   const ConsumerContext context{stream->config, {}, settings_.consumer_limits(), false};
   for (const ArchivedConsumer& each : filled.consumers()) {
-    const auto consumer = std::make_shared<ConsumerSetup>();
-    consumer->config = each.config;
-    consumer->created_ns = each.created_ns != 0 ? each.created_ns : clock_.wall_ns();
-    set_static_metadata(consumer->config);
-    if (const auto fault = check_consumer(context, consumer->config))
+    ConsumerConfig config = each.config;
+    set_static_metadata(config);
+    if (const auto fault = check_consumer(context, config))
       return api_error(JsErr::restore_failed,
                        "consumer " + each.config.name + ": " + fault->description);
     DeliveryState state(each.config.ack_policy, 1);
     state.set_values(each.state);
     state.roll_back(filled.last_seq());
-    restored.consumers.push_back({consumer, std::move(state)});
+    const int64_t created_ns = each.created_ns != 0 ? each.created_ns : clock_.wall_ns();
+    restored.consumers.push_back(
+        {stream->consumers->make(config, created_ns, 0), std::move(state)});
   }
   return catalogue_.finish_restore(restored, out);
 }

@@ -15,19 +15,18 @@ namespace {
 // The store keeps this word instead of a configuration until the restore is complete.
 constexpr std::string_view kUnfinished = "unfinished";
 
-bool is_noted(const StreamSetup& stream, const ConsumerConfig& consumer) {
+bool is_noted(const StreamSetup& stream, const ConsumerRules& consumer) {
   return stream.config.storage != StorageKind::memory && !consumer.mem_storage && !consumer.direct;
 }
 
 // In the store, before the stream is one: a crash in between leaves neither.
 Result<void> note_consumers(const StreamSetup& stream, RestoredConsumers& consumers) {
   for (RestoredConsumer& each : consumers) {
-    if (!is_noted(stream, each.consumer->config)) continue;
+    if (!is_noted(stream, each.consumer->rules())) continue;
     const auto notes = ConsumerNotes::open(stream);
     if (!notes) return notes.error();
-    auto noted = std::make_shared<ConsumerSetup>(*each.consumer);
-    noted->notes = notes.value();
-    each.consumer = std::move(noted);
+    each.consumer =
+        stream.consumers->make(each.consumer->config(), each.consumer->created_ns(), notes.value());
     ConsumerNotes::Chain first;
     const auto kept =
         ConsumerNotes(*stream.store, notes.value()).keep(*each.consumer, each.state, first);

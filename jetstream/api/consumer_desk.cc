@@ -20,8 +20,8 @@ constexpr size_t kNameLetters = 8;
 bool is_alone(const StreamSetup& stream, const ConsumerConfig& config) {
   const std::vector<std::string> wanted = config.filters();
   for (const ConsumerRef& other : stream.consumers->all()) {
-    if (!other->config.is_counted() || other->name() == config.name) continue;
-    const std::vector<std::string> taken = other->config.filters();
+    if (!other->rules().is_counted() || other->name() == config.name) continue;
+    const std::vector<std::string> taken = other->filter().patterns();
     for (const std::string& filter : wanted)
       if (taken.empty() || std::any_of(taken.begin(), taken.end(), [&](const std::string& each) {
             return proto::collide(filter, each);
@@ -40,7 +40,7 @@ std::optional<ApiError> check_workqueue(const StreamSetup& stream, const Consume
     return api_error(JsErr::consumer_wq_not_deliver_all);
   const std::vector<ConsumerRef> all = stream.consumers->all();
   const bool others = std::any_of(
-      all.begin(), all.end(), [](const ConsumerRef& each) { return each->config.is_counted(); });
+      all.begin(), all.end(), [](const ConsumerRef& each) { return each->rules().is_counted(); });
   if (!others) return {};
   if (config.filters().empty()) return api_error(JsErr::consumer_wq_multiple_unfiltered);
   if (!is_alone(stream, config)) return api_error(JsErr::consumer_wq_not_unique);
@@ -88,7 +88,7 @@ std::optional<ApiError> ConsumerDesk::check_room(const ConsumerContext& context,
   const int64_t most = max_consumers(context);
   if (most <= 0 || stream.consumers->count() < static_cast<size_t>(most)) return {};
   int64_t counted = 0;
-  for (const ConsumerRef& each : stream.consumers->all()) counted += each->config.is_counted();
+  for (const ConsumerRef& each : stream.consumers->all()) counted += each->rules().is_counted();
   if (counted >= most) return api_error(JsErr::maximum_consumers_limit);
   return {};
 }
@@ -100,11 +100,11 @@ std::optional<ApiError> ConsumerDesk::create(const SetupRef& stream, ConsumerCon
                                 settings_.consumer_limits(), request.pedantic};
   const ConsumerRef old = config.name.empty() ? nullptr : stream->consumers->find(config.name);
   // Of one that is there only PAUSE changes this.
-  if (old != nullptr) config.pause_until = old->config.pause_until;
+  if (old != nullptr) config.pause_until = old->rules().pause_until;
   set_static_metadata(config);
   if (auto fault = check_consumer(context, config)) return fault;
   if (old != nullptr) {
-    if (request.action == ConsumerAction::create && !same_consumer(old->config, config))
+    if (request.action == ConsumerAction::create && !same_consumer(old->config(), config))
       return api_error(JsErr::consumer_already_exists);
     if (stream->config.retention == Retention::workqueue && !is_alone(*stream, config))
       return api_error(JsErr::consumer_wq_not_unique);
@@ -126,16 +126,13 @@ std::optional<ApiError> ConsumerDesk::add(const SetupRef& stream, ConsumerConfig
                                           ConsumerState& out) {
   if (!config.is_durable() && config.inactive_threshold_ns <= 0)
     config.inactive_threshold_ns = kUnusedNs;
-  const auto consumer = std::make_shared<ConsumerSetup>();
-  consumer->config = std::move(config);
-  consumer->created_ns = clock_.wall_ns();
-  if (!consumer->config.mem_storage && !consumer->config.direct) {
-    const auto notes = ConsumerNotes::open(*stream);
-    if (!notes) return api_error(JsErr::consumer_store_failed, notes.error().text);
-    consumer->notes = notes.value();
-  }
+  const int64_t created_ns = clock_.wall_ns();
+  Result<store::StreamId> notes = store::StreamId{0};
+  if (!config.mem_storage && !config.direct) notes = ConsumerNotes::open(*stream);
+  if (!notes) return api_error(JsErr::consumer_store_failed, notes.error().text);
+  const ConsumerRef consumer = stream->consumers->make(config, created_ns, notes.value());
   settle(*stream);
-  const auto start = find_start(*stream, consumer->config);
+  const auto start = find_start(*stream, config);
   if (!start) return api_error(JsErr::consumer_store_failed, start.error().text);
   if (auto failed = change(stream, [consumer, start = start.value()](Consumers& consumers) {
         return consumers.add(consumer, start);
@@ -144,7 +141,7 @@ std::optional<ApiError> ConsumerDesk::add(const SetupRef& stream, ConsumerConfig
   // As it was when it was made: it may have delivered since.
   out.consumer = consumer;
   out.report.delivered.stream = out.report.ack_floor.stream = start.value().told_seq - 1;
-  out.report.push_bound = consumer->config.is_push() && is_heard(stream, consumer);
+  out.report.push_bound = consumer->rules().is_push() && is_heard(stream, consumer);
   out.pending = start.value().pending.messages;
   return {};
 }
@@ -166,7 +163,7 @@ bool ConsumerDesk::is_heard(const SetupRef& stream, const ConsumerRef& consumer)
   const auto heard = std::make_shared<bool>(false);
   homes_.run(homes_.of(stream->name()), [heard, stream, consumer](Shard& shard) {
     if (Stream* const there = shard.find(stream->name()))
-      *heard = there->consumers().is_bound(consumer->config);
+      *heard = there->consumers().is_bound(consumer->rules());
   });
   return *heard;
 }
@@ -175,17 +172,17 @@ std::optional<ApiError> ConsumerDesk::update(const SetupRef& stream, const Consu
                                              ConsumerConfig config) {
   if (!config.is_durable() && config.inactive_threshold_ns <= 0)
     config.inactive_threshold_ns = kUnusedNs;
-  const bool moves = old->config.is_push() && old->config.deliver_subject != config.deliver_subject;
+  const bool moves =
+      old->rules().is_push() && old->rules().deliver_subject != config.deliver_subject;
   const bool heard = moves && is_heard(stream, old);
-  if (auto fault = check_consumer_update(old->config, config, heard)) return fault;
-  const auto now = std::make_shared<ConsumerSetup>(*old);
-  now->config = std::move(config);
+  if (auto fault = check_consumer_update(old->config(), config, heard)) return fault;
+  const ConsumerRef now = stream->consumers->make(config, old->created_ns(), old->notes());
   return change(stream, [now](Consumers& consumers) { return consumers.update(now); });
 }
 
 std::optional<ApiError> ConsumerDesk::pause(const SetupRef& stream, const ConsumerRef& consumer,
                                             std::optional<proto::Timestamp> until) {
-  ConsumerConfig config = consumer->config;
+  ConsumerConfig config = consumer->config();
   config.pause_until = until;
   set_static_metadata(config);
   return update(stream, consumer, std::move(config));
@@ -200,7 +197,7 @@ std::optional<ApiError> ConsumerDesk::remove(const SetupRef& stream, const Consu
 
 std::optional<ApiError> ConsumerDesk::reset(const SetupRef& stream, const ConsumerRef& consumer,
                                             uint64_t& seq, ConsumerState& out) {
-  const ConsumerConfig& config = consumer->config;
+  const ConsumerConfig config = consumer->config();
   ConsumerState before;
   if (!look(stream, consumer, before)) return api_error(JsErr::consumer_invalid_reset, "closed");
   if (seq == 0) {
@@ -247,7 +244,7 @@ void ConsumerDesk::messages_went(const SetupRef& stream, bool purged) {
 
 std::optional<ApiError> ConsumerDesk::unpin(const SetupRef& stream, const ConsumerRef& consumer,
                                             const std::string& group) {
-  const auto& groups = consumer->config.priority_groups;
+  const auto& groups = consumer->rules().priority_groups;
   if (std::find(groups.begin(), groups.end(), group) == groups.end())
     return api_error(JsErr::consumer_invalid_group);
   homes_.run(homes_.of(stream->name()), [stream, consumer, group](Shard& shard) {

@@ -1,6 +1,6 @@
 // ConsumerConfig: what a consumer is, field by field as in nats-server 2.15.
 //
-// A plain value: copied, compared, shared as an immutable snapshot (consumer_setup.h). As parsed,
+// A plain value: copied and compared; consumer_setup.h keeps it compactly. As parsed,
 // what the request left out is zero; consumer_config_check.h fills in the defaults. Durations are
 // nanoseconds; -1 is "no limit".
 #pragma once
@@ -28,9 +28,8 @@ enum class AckPolicy : uint8_t { none, all, explicitly, flow_control };  // "exp
 enum class ReplayPolicy : uint8_t { instant, original };
 enum class PriorityPolicy : uint8_t { none, overflow, pinned_client, prioritized };
 
-struct ConsumerConfig {
-  std::string durable_name;
-  std::string name;
+// All of a configuration but the names and the filters. The consumers of a fleet of devices agree in this part.
+struct ConsumerRules {
   std::string description;
   DeliverPolicy deliver_policy = DeliverPolicy::all;
   uint64_t opt_start_seq = 0;
@@ -39,8 +38,6 @@ struct ConsumerConfig {
   int64_t ack_wait_ns = 0;
   int64_t max_deliver = 0;
   std::vector<int64_t> backoff_ns;
-  std::string filter_subject;
-  std::vector<std::string> filter_subjects;
   ReplayPolicy replay_policy = ReplayPolicy::instant;
   uint64_t rate_limit_bps = 0;  // bits a second
   std::string sample_freq;
@@ -67,12 +64,22 @@ struct ConsumerConfig {
   PriorityPolicy priority_policy = PriorityPolicy::none;
   int64_t priority_timeout_ns = 0;
 
-  bool operator==(const ConsumerConfig&) const = default;
+  bool operator==(const ConsumerRules&) const = default;
 
   bool is_push() const { return !deliver_subject.empty(); }
-  bool is_durable() const { return !durable_name.empty(); }
   // Those that fill places of a stream's limit and of its lists.
   bool is_counted() const { return !direct && !sourcing; }
+};
+
+struct ConsumerConfig : ConsumerRules {
+  std::string durable_name;
+  std::string name;
+  std::string filter_subject;
+  std::vector<std::string> filter_subjects;
+
+  bool operator==(const ConsumerConfig&) const = default;
+
+  bool is_durable() const { return !durable_name.empty(); }
   // Both ways to name filters; none: every subject.
   std::vector<std::string> filters() const {
     return filter_subject.empty() ? filter_subjects : std::vector<std::string>{filter_subject};

@@ -23,7 +23,7 @@ constexpr size_t kNoteBytes = 64;  // that a note takes besides
 Consumer::Consumer(World& world, ConsumerRef setup, DeliveryState state, MessageFeed feed)
     : world_(world),
       setup_(std::move(setup)),
-      filter_(ConsumerFilter::make(setup_)),
+      rules_(&setup_->rules()),
       state_(std::move(state)),
       feed_(std::move(feed)) {
   waiting_.is_active(world.now_ns());
@@ -34,10 +34,10 @@ Consumer::Consumer(World& world, ConsumerRef setup, DeliveryState state, Message
 }
 
 void Consumer::update(ConsumerRef setup) {
-  const bool filters = setup->config.filters() != config().filters();
-  const bool target = setup->config.deliver_subject != config().deliver_subject;
+  const bool filters = setup->filter().patterns() != filter().patterns();
+  const bool target = setup->rules().deliver_subject != config().deliver_subject;
   setup_ = std::move(setup);
-  filter_ = ConsumerFilter::make(setup_);
+  rules_ = &setup_->rules();
   // Messages that the new filters take were skipped when the feed read ahead with the old ones.
   refiltered_ = refiltered_ || filters;
   if (filters) {
@@ -120,7 +120,7 @@ void Consumer::purged(uint64_t below) {
   if (state_.pending().size() < before) acked_ns_ = world_.now_ns();
   forget_search();  // what it brings was counted before
   feed_.drop_lasts(world_.stream(), world_.recent());
-  feed_.recount(world_.stream(), *filter_, world_.recent());
+  feed_.recount(world_.stream(), filter(), world_.recent());
   world_.wake(*this);
 }
 
@@ -157,7 +157,7 @@ void Consumer::reset(uint64_t seq, const ConsumerStart& start) {
 }
 
 Interest::Need Consumer::need(uint64_t seq, std::string_view subject) const {
-  if (seq < state_.begins_at() || !filter_->takes(subject)) return Interest::Need::none;
+  if (seq < state_.begins_at() || !filter().takes(subject)) return Interest::Need::none;
   return state_.needs(seq) ? Interest::Need::waiting : Interest::Need::done;
 }
 
@@ -204,7 +204,7 @@ Consumer::Then Consumer::run() {
   if (is_unused()) return Then::expire;
   if (stop == Stop::budget) return Then::go_on;
   // A request with no_wait ends when the messages before it are committed, whatever their subjects are.
-  if (stop == Stop::at_end && !filter_->takes_all() && arrived_.empty() &&
+  if (stop == Stop::at_end && !filter().takes_all() && arrived_.empty() &&
       !waiting_.has_no_wait() && feed_.lasts_left() == 0)
     return Then::match;
   // A request in arrived_ waits for a search, or until more messages are committed.
@@ -268,11 +268,11 @@ Result<store::Ticket> Consumer::save(Save what) {
     free_passing();
   }
   store::Ticket ticket = 0;
-  if (setup_->notes == 0) {
+  if (setup_->notes() == 0) {
     (void)state_.take_changes();
   } else if (const bool shrunk = state_.forgotten() > kForgottenMost;
              state_.has_changed() || shrunk || !answers.empty() || what != Save::changes) {
-    ConsumerNotes notes(*world_.stream().store, setup_->notes);
+    ConsumerNotes notes(*world_.stream().store, setup_->notes());
     const std::string changes = state_.take_changes();
     noted_bytes_ += changes.size() + kNoteBytes;
     const bool awaited = !answers.empty() || what == Save::awaited;
@@ -321,14 +321,14 @@ ConsumerReport Consumer::report() {
   }
   report.next_seq = feed_.next_seq();
   report.lasts = feed_.lasts_left();
-  report.filter = filter_;
+  report.filter = filter_ref();
   return report;
 }
 
 ConsumerGlance Consumer::glance() const {
   ConsumerGlance glance;
   glance.consumer = setup_;
-  glance.filter = filter_;
+  glance.filter = filter_ref();
   glance.delivered = state_.delivered().consumer;
   glance.next_seq = feed_.next_seq();
   glance.lasts = feed_.lasts_left();

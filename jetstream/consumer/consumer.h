@@ -55,7 +55,7 @@ class Consumer final : private PullQueue::Wire {
     virtual void publish(const HostMessage& message) = 0;
     virtual bool is_heard(std::string_view subject) = 0;
     // Does somebody listen where this push consumer delivers? With a group: one of its members.
-    virtual bool is_bound(const ConsumerConfig& push) { return is_heard(push.deliver_subject); }
+    virtual bool is_bound(const ConsumerRules& push) { return is_heard(push.deliver_subject); }
     virtual RecentMessages& recent() = 0;
     // Reads elsewhere, and calls found() if the consumer is still there.
     virtual void search(Consumer& consumer, MessageSearch search) = 0;
@@ -95,7 +95,7 @@ class Consumer final : private PullQueue::Wire {
   // Delivers what it may. Late in a turn.
   Then run();
   int64_t next_ns() const { return next_ns_; }
-  bool takes(std::string_view subject) const { return filter_->takes(subject); }
+  bool takes(std::string_view subject) const { return filter().takes(subject); }
   // After run() has said Then::match: there is no message for it up to this sequence.
   uint64_t looked_through() const { return looked_through_; }
   // Requires: run() has said Then::match, and it takes none of the messages that have come since, up to `through`.
@@ -179,7 +179,9 @@ class Consumer final : private PullQueue::Wire {
   void send_status(std::string_view subject, std::string_view headers) override;
   bool is_heard(std::string_view subject) override;
 
-  const ConsumerConfig& config() const { return setup_->config; }
+  const ConsumerRules& config() const { return *rules_; }
+  const ConsumerFilter& filter() const { return setup_->filter(); }
+  std::shared_ptr<const ConsumerFilter> filter_ref() const { return {setup_, &filter()}; }
   // Null: it has none.
   PushWindow* window() { return special_ && special_->window ? &*special_->window : nullptr; }
   Pace* pace() { return special_ && special_->pace ? &*special_->pace : nullptr; }
@@ -218,7 +220,7 @@ class Consumer final : private PullQueue::Wire {
 
   World& world_;
   ConsumerRef setup_;
-  std::shared_ptr<const ConsumerFilter> filter_;
+  const ConsumerRules* rules_;  // of `setup_`; delivery reads them for each message
   DeliveryState state_;
   MessageFeed feed_;
   PullQueue waiting_;

@@ -41,7 +41,7 @@ Consumer::Stop Consumer::deliver() {
     plan(config().pause_until->unix_ns());
     return Stop::stalled;
   }
-  if (!searching_ && wanted() > 0) feed_.count_new(world_.stream(), *filter_, world_.recent());
+  if (!searching_ && wanted() > 0) feed_.count_new(world_.stream(), filter(), world_.recent());
   turn_ns_ = world_.now_ns();
   // A message that was read in an earlier turn may have been deleted since.
   size_t old = feed_.ahead();
@@ -73,7 +73,7 @@ Consumer::Stop Consumer::deliver() {
     constexpr int kCountedAgainMost = 4;
     if (!again && feed_.pending() == 0 && feed_.has_missed() &&
         counted_again_ < kCountedAgainMost &&
-        !feed_.count_new(world_.stream(), *filter_, world_.recent())) {
+        !feed_.count_new(world_.stream(), filter(), world_.recent())) {
       if (searching_) return Stop::searching;
       ++counted_again_;
       feed_.rest();
@@ -142,8 +142,8 @@ Consumer::Stop Consumer::next_new(size_t wanted) {
   // In work queues what goes was consumed.
   if (feed_.is_empty() && world_.stream().config.retention == Retention::limits &&
       turn_ns_ >= recount_ns_)
-    feed_.recount(world_.stream(), *filter_, world_.recent());
-  switch (feed_.step(world_.stream(), *filter_, wanted, world_.recent())) {
+    feed_.recount(world_.stream(), filter(), world_.recent());
+  switch (feed_.step(world_.stream(), filter(), wanted, world_.recent())) {
     case MessageFeed::Step::ready:
       return Stop::budget;
     case MessageFeed::Step::at_end:
@@ -163,7 +163,7 @@ void Consumer::search(MessageSearch search, uint64_t again) {
   searching_ = true;
   passing.sought_again = again;
   passing.searched_ns = now;
-  search.filter = filter_;
+  search.filter = filter_ref();
   world_.search(*this, std::move(search));
 }
 

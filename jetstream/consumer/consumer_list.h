@@ -2,8 +2,11 @@
 // API, monitoring. Changed by the reactor alone, so that it is what is there. Any thread.
 #pragma once
 #include <algorithm>
+#include <cstdint>
+#include <memory>
 #include <mutex>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "jetstream/consumer/consumer_setup.h"
@@ -12,6 +15,17 @@ namespace pipit::js {
 
 class ConsumerList {
  public:
+  // Makes the setup for a consumer of this stream, without listing it. It shares its rules with the one that was made
+  // before, if they are equal.
+  ConsumerRef make(const ConsumerConfig& config, int64_t created_ns, store::StreamId notes) {
+    std::unique_lock lock(mutex_);
+    std::shared_ptr<const ConsumerRules> known = latest_rules_.lock();
+    lock.unlock();
+    auto made = std::make_shared<const ConsumerSetup>(config, created_ns, notes, std::move(known));
+    lock.lock();
+    latest_rules_ = made->rules_ref();
+    return made;
+  }
   // Null: there is none.
   ConsumerRef find(std::string_view name) const {
     const std::lock_guard lock(mutex_);
@@ -54,6 +68,7 @@ class ConsumerList {
 
   mutable std::mutex mutex_;
   std::vector<ConsumerRef> all_;
+  std::weak_ptr<const ConsumerRules> latest_rules_;
 };
 
 }  // namespace pipit::js

@@ -20,9 +20,9 @@ std::optional<ConsumerNotes::Remembered> read_all(std::string_view text) {
   const std::string_view state = text.substr(text.size() - reader.left());
   auto stored = read_stored_consumer(definition);
   if (!reader.ok() || !stored) return {};
-  ConsumerNotes::Remembered found{{}, DeliveryState(stored->config.ack_policy, 1)};
-  found.consumer.config = std::move(stored->config);
-  found.consumer.created_ns = stored->created.unix_ns();
+  ConsumerNotes::Remembered found{{}, 0, DeliveryState(stored->config.ack_policy, 1)};
+  found.config = std::move(stored->config);
+  found.created_ns = stored->created.unix_ns();
   if (!found.state.decode(state)) return {};
   return found;
 }
@@ -43,7 +43,7 @@ Result<store::StreamId> ConsumerNotes::open(const StreamSetup& stream) {
 Result<store::Ticket> ConsumerNotes::keep(const ConsumerSetup& consumer, const DeliveryState& state,
                                           Chain& chain) {
   const std::string definition =
-      write_stored_consumer({proto::timestamp_utc(consumer.created_ns), consumer.config});
+      write_stored_consumer({proto::timestamp_utc(consumer.created_ns()), consumer.config()});
   std::string text(1, kWhole);
   put_varint(text, definition.size());
   text += definition;
@@ -111,7 +111,7 @@ std::vector<ConsumerNotes::Remembered> ConsumerNotes::recover() {
     const std::string_view text = message.value().payload;
     const std::string& name = message.value().subject;
     if (text.starts_with(kWhole)) {
-      if (auto all = read_all(text.substr(1)); all && all->consumer.name() == name)
+      if (auto all = read_all(text.substr(1)); all && all->config.name == name)
         found.insert_or_assign(name, Found{std::move(*all), message.value().seq});
     } else if (text.starts_with(kForgotten)) {
       found.erase(name);
@@ -128,7 +128,6 @@ std::vector<ConsumerNotes::Remembered> ConsumerNotes::recover() {
   }
   std::vector<Remembered> all;
   for (auto& [name, one] : found) {
-    one.all.consumer.notes = id_;
     one.all.whole = one.whole;
     all.push_back(std::move(one.all));
   }

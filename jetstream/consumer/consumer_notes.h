@@ -43,7 +43,8 @@ class ConsumerNotes {
   Result<store::Ticket> forget(std::string_view name);
 
   struct Remembered {
-    ConsumerSetup consumer;
+    ConsumerConfig config;
+    int64_t created_ns = 0;
     DeliveryState state;
     uint64_t whole = 0;  // as in Chain
   };

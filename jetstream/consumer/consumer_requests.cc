@@ -89,7 +89,7 @@ bool Consumer::accept(const Arrived& arrived, bool may_search) {
   if (counts && !has_none(arrived.stream_end)) {
     using Step = MessageFeed::Step;
     const Step step =
-        searching_ ? Step::search : feed_.step(world_.stream(), *filter_, 1, world_.recent());
+        searching_ ? Step::search : feed_.step(world_.stream(), filter(), 1, world_.recent());
     const bool is_known = step == Step::ready || has_none(arrived.stream_end);
     if (!is_known && !again && full && may_search) {
       if (step == Step::search && !searching_) search(feed_.search(1));

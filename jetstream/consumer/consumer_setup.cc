@@ -9,16 +9,12 @@
 namespace pipit::js {
 
 ConsumerFilter::ConsumerFilter(const ConsumerConfig& config) {
-  std::vector<std::string_view> patterns(config.filter_subjects.begin(),
-                                         config.filter_subjects.end());
-  if (!config.filter_subject.empty()) patterns.push_back(config.filter_subject);
-  if (patterns.empty() || std::find(patterns.begin(), patterns.end(), ">") != patterns.end())
-    return;
-  if (patterns.size() == 1) {
-    only_ = patterns.front();
-    return;
-  }
+  std::vector<std::string> given = config.filters();
+  all_ = given.empty() || std::find(given.begin(), given.end(), ">") != given.end();
+  if (given.size() == 1) only_ = std::move(given.front());
+  if (given.size() <= 1) return;
   several_ = std::make_unique<Several>();
+  const std::vector<std::string>& patterns = several_->patterns = std::move(given);
   several_->prefix = proto::literal_prefix(patterns.front());
   for (const std::string_view pattern : patterns) {
     const std::string_view prefix = proto::literal_prefix(pattern);
@@ -36,18 +32,15 @@ ConsumerFilter::ConsumerFilter(const ConsumerConfig& config) {
   std::sort(several_->subjects.begin(), several_->subjects.end());
 }
 
-std::shared_ptr<const ConsumerFilter> ConsumerFilter::make(ConsumerRef consumer) {
-  struct Kept {
-    explicit Kept(ConsumerRef c) : consumer(std::move(c)), filter(consumer->config) {}
-    const ConsumerRef consumer;
-    const ConsumerFilter filter;
-  };
-  const auto kept = std::make_shared<const Kept>(std::move(consumer));
-  return {kept, &kept->filter};
+std::vector<std::string> ConsumerFilter::patterns() const {
+  if (several_ != nullptr) return several_->patterns;
+  if (only_.empty()) return {};
+  return {only_};
 }
 
 bool ConsumerFilter::takes(std::string_view subject) const {
-  if (several_ == nullptr) return only_.empty() || proto::matches(only_, subject);
+  if (all_) return true;
+  if (several_ == nullptr) return proto::matches(only_, subject);
   return several_->literals.contains(subject) ||
          (several_->wildcards && several_->wildcards->takes(subject));
 }
@@ -65,15 +58,35 @@ store::SubjectFilter ConsumerFilter::for_store() const {
 Result<store::Counted> ConsumerFilter::count(store::Store& store, store::StreamId stream,
                                              uint64_t from, store::Patience patience) const {
   store::Counted before;
-  {
-    const std::lock_guard lock(mutex_);
+  if (!is_copied_.test_and_set(std::memory_order_acquire)) {
     before = latest_;
+    is_copied_.clear(std::memory_order_release);
   }
   auto counted = store.count_again(stream, for_store(), from, before, patience);
-  if (!counted) return counted;
-  const std::lock_guard lock(mutex_);
-  latest_ = counted.value();
+  if (counted && !is_copied_.test_and_set(std::memory_order_acquire)) {
+    latest_ = counted.value();
+    is_copied_.clear(std::memory_order_release);
+  }
   return counted;
+}
+
+ConsumerSetup::ConsumerSetup(const ConsumerConfig& config, int64_t created_ns,
+                             store::StreamId notes, std::shared_ptr<const ConsumerRules> known)
+    : rules_(known != nullptr && *known == static_cast<const ConsumerRules&>(config)
+                 ? std::move(known)
+                 : std::make_shared<const ConsumerRules>(config)),
+      name_(config.name),
+      filter_(config),
+      created_ns_(created_ns),
+      notes_(notes),
+      is_durable_(config.is_durable()),
+      lists_filters_(config.filter_subject.empty()) {}
+
+ConsumerConfig ConsumerSetup::config() const {
+  ConsumerConfig config{
+      *rules_, is_durable_ ? name_ : std::string(), name_, {}, filter_.patterns()};
+  if (!lists_filters_) config.filter_subject = std::exchange(config.filter_subjects, {}).front();
+  return config;
 }
 
 }  // namespace pipit::js

@@ -1,9 +1,9 @@
 // ConsumerSetup: what a consumer is, at one time: its configuration and whose it is. Immutable; an
 // update makes another one. Shared by the worker of the API, monitoring and the stream's reactor.
 #pragma once
+#include <atomic>
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <string_view>
 #include <unordered_set>
@@ -15,28 +15,17 @@
 
 namespace pipit::js {
 
-struct ConsumerSetup {
-  ConsumerConfig config;
-  int64_t created_ns = 0;
-  // The internal stream in the stream's store that remembers it; 0: it ends with the process.
-  store::StreamId notes = 0;
-
-  // config.name is always set here.
-  const std::string& name() const { return config.name; }
-};
-
-using ConsumerRef = std::shared_ptr<const ConsumerSetup>;
-
-// Which subjects a consumer wants, as the store and a comparison with one subject need it. Views
-// into the configuration, which has to outlive it. With many filters, construction is expensive and takes() is cheap.
+// Which subjects a consumer wants, as the store and a comparison with one subject need it. With many filters, construction
+// is expensive and takes() is cheap.
 class ConsumerFilter {
  public:
   explicit ConsumerFilter(const ConsumerConfig& config);
-  // Makes a filter that keeps the consumer's configuration alive.
-  static std::shared_ptr<const ConsumerFilter> make(ConsumerRef consumer);
+  ConsumerFilter(const ConsumerFilter&) = delete;
 
+  // As ConsumerConfig::filters().
+  std::vector<std::string> patterns() const;
   bool takes(std::string_view subject) const;
-  bool takes_all() const { return only_.empty() && several_ == nullptr; }
+  bool takes_all() const { return all_; }
   store::SubjectFilter for_store() const;
 
   // [any thread] The number of messages from `from` on that match. The filter remembers its latest count, so that the next
@@ -47,6 +36,7 @@ class ConsumerFilter {
 
  private:
   struct Several {
+    std::vector<std::string> patterns;  // the members below are views into these
     // The patterns without wildcards, sorted, and the same ones as a set.
     std::vector<std::string_view> subjects;
     std::unordered_set<std::string_view> literals;
@@ -54,10 +44,41 @@ class ConsumerFilter {
     std::string_view prefix;                // the common beginning of all patterns
   };
 
-  std::string_view only_;             // the pattern, if there is a single one
+  std::string only_;                  // the pattern, if there is a single one
   std::unique_ptr<Several> several_;  // the patterns, if there are more
-  mutable std::mutex mutex_;          // of `latest_`
   mutable store::Counted latest_;
+  // Set while a thread copies `latest_`. Another thread does not wait for it, but counts without it.
+  mutable std::atomic_flag is_copied_;
+  bool all_ = false;
 };
+
+class ConsumerSetup {
+ public:
+  // `config` was checked and has a name. `known`: rules of another consumer, which this one shares if they are equal
+  // to its own; may be null.
+  ConsumerSetup(const ConsumerConfig& config, int64_t created_ns, store::StreamId notes,
+                std::shared_ptr<const ConsumerRules> known = nullptr);
+
+  const std::string& name() const { return name_; }
+  const ConsumerRules& rules() const { return *rules_; }
+  const std::shared_ptr<const ConsumerRules>& rules_ref() const { return rules_; }
+  const ConsumerFilter& filter() const { return filter_; }
+  // A copy of the configuration that it was made from.
+  ConsumerConfig config() const;
+  int64_t created_ns() const { return created_ns_; }
+  // The internal stream in the stream's store that remembers it; 0: it ends with the process.
+  store::StreamId notes() const { return notes_; }
+
+ private:
+  const std::shared_ptr<const ConsumerRules> rules_;
+  const std::string name_;
+  const ConsumerFilter filter_;
+  const int64_t created_ns_;
+  const store::StreamId notes_;
+  const bool is_durable_;
+  const bool lists_filters_;  // they were given as filter_subjects
+};
+
+using ConsumerRef = std::shared_ptr<const ConsumerSetup>;
 
 }  // namespace pipit::js

@@ -25,7 +25,7 @@ std::string_view token_before_end(std::string_view subject, int behind) {
 }
 
 std::vector<std::string> filters_of(const Consumer& consumer) {
-  std::vector<std::string> filters = consumer.setup().config.filters();
+  std::vector<std::string> filters = consumer.setup().filter().patterns();
   if (filters.empty()) filters.emplace_back(">");
   return filters;
 }
@@ -56,7 +56,7 @@ bool Consumers::is_heard(std::string_view subject) {
   return shard_.host() != nullptr && shard_.host()->has_interest(subject);
 }
 
-bool Consumers::is_bound(const ConsumerConfig& push) {
+bool Consumers::is_bound(const ConsumerRules& push) {
   if (push.deliver_group.empty()) return is_heard(push.deliver_subject);
   return shard_.host() != nullptr &&
          shard_.host()->has_group_interest(push.deliver_subject, push.deliver_group);
@@ -75,8 +75,8 @@ void Consumers::open() {
     if (state && state.value().first_seq > 0) each.state.forget({0, state.value().first_seq - 1});
     const uint64_t next = each.state.delivered().stream + 1;
     auto one = std::make_shared<Consumer>(
-        *this, std::make_shared<const ConsumerSetup>(std::move(each.consumer)),
-        std::move(each.state), MessageFeed(next));
+        *this, stream.consumers->make(each.config, each.created_ns, notes), std::move(each.state),
+        MessageFeed(next));
     one->is_kept_at(each.whole);
     wake(*one);
     insert(std::move(one));
@@ -233,15 +233,15 @@ Result<store::Ticket> Consumers::save(Consumer& consumer, Consumer::Save what) {
 }
 
 Result<store::Ticket> Consumers::add(ConsumerRef consumer, const ConsumerStart& start) {
-  DeliveryState state(consumer->config.ack_policy, start.told_seq);
+  DeliveryState state(consumer->rules().ack_policy, start.told_seq);
   auto one =
       std::make_shared<Consumer>(*this, std::move(consumer), std::move(state), MessageFeed(start));
   auto kept = save(*one, Consumer::Save::awaited);
   if (!kept) return kept;
   const ConsumerPlace place{settings(), stream().name(), one->name()};
-  const auto until = one->setup().config.pause_until;
+  const auto until = one->setup().rules().pause_until;
   const Advisory advisory = consumer_advisory(place, now_ns(), "create");
-  if (!one->setup().config.is_push()) wake(*one);
+  if (!one->setup().rules().is_push()) wake(*one);
   insert(std::move(one));
   advise(advisory);
   if (until && until->unix_ns() > now_ns()) advise(pause_advisory(place, now_ns(), until));
@@ -269,8 +269,8 @@ Result<store::Ticket> Consumers::reset(std::string_view name, uint64_t seq,
 Result<store::Ticket> Consumers::update(ConsumerRef consumer) {
   Consumer* const one = find(consumer->name());
   if (one == nullptr) return Error{Errc::invalid_argument, 0, "consumer", "it has gone"};
-  const auto& until = consumer->config.pause_until;
-  if (until != one->setup().config.pause_until)
+  const auto& until = consumer->rules().pause_until;
+  if (until != one->setup().rules().pause_until)
     advise(pause_advisory({settings(), stream().name(), one->name()}, now_ns(), until));
   stream().consumers->put(consumer);
   rouse(*one);
@@ -300,9 +300,9 @@ std::optional<Result<store::Ticket>> Consumers::remove(std::string_view name) {
   remove_filters(*gone);
   listen();
   stream_changed();
-  if (gone->setup().notes == 0) return Result<store::Ticket>(0);
+  if (gone->setup().notes() == 0) return Result<store::Ticket>(0);
   shard_.write_out(*stream().store);
-  return ConsumerNotes(*stream().store, gone->setup().notes).forget(gone->name());
+  return ConsumerNotes(*stream().store, gone->setup().notes()).forget(gone->name());
 }
 
 bool Consumers::unpin(std::string_view name, std::string_view group) {
@@ -437,7 +437,7 @@ bool Consumers::receive(const HostMessage& message) {
   }
   Consumer* const one = find(consumer_of_ack(message.subject));
   // Without acknowledgements nobody listens to them.
-  if (one == nullptr || one->setup().config.ack_policy == AckPolicy::none) return false;
+  if (one == nullptr || one->setup().rules().ack_policy == AckPolicy::none) return false;
   one->ack(message);
   return true;
 }

@@ -68,7 +68,7 @@ class Consumers final : public Receiver, public Consumer::World {
   std::optional<ConsumerReport> report(std::string_view name);
   std::optional<ConsumerGlance> glance(std::string_view name) const;
   // Does anybody listen to the deliver subject of a push consumer?
-  bool is_bound(const ConsumerConfig& push) override;
+  bool is_bound(const ConsumerRules& push) override;
 
   bool receive(const HostMessage& message) override;
 

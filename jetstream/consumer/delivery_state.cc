@@ -256,13 +256,13 @@ void DeliveryState::exceed(uint64_t seq) {
   move_floor(first, seq);
 }
 
-int64_t DeliveryState::wait_of(const ConsumerConfig& config, uint64_t seq) const {
+int64_t DeliveryState::wait_of(const ConsumerRules& config, uint64_t seq) const {
   if (config.backoff_ns.empty()) return config.ack_wait_ns;
   const size_t times = std::clamp<uint64_t>(deliveries(seq), 1, config.backoff_ns.size());
   return config.backoff_ns[times - 1];
 }
 
-int64_t DeliveryState::expire(const ConsumerConfig& config, int64_t now_ns,
+int64_t DeliveryState::expire(const ConsumerRules& config, int64_t now_ns,
                               std::vector<Exceeded>& exceeded) {
   if (config.ack_wait_ns == 0) return 0;
   int64_t next_ns = repeats_ ? std::exchange(repeats_->due_ns, 0) : 0;
@@ -296,7 +296,7 @@ int64_t DeliveryState::expire(const ConsumerConfig& config, int64_t now_ns,
   return next_ns == 0 ? 0 : std::max(next_ns, now_ns + std::max(rest_ns, kMillisNs));
 }
 
-std::optional<DeliveryState::Exceeded> DeliveryState::give_up(const ConsumerConfig& config,
+std::optional<DeliveryState::Exceeded> DeliveryState::give_up(const ConsumerRules& config,
                                                               uint64_t seq) {
   const uint64_t times = deliveries(seq);
   if (config.max_deliver <= 0 || times < static_cast<uint64_t>(config.max_deliver)) return {};

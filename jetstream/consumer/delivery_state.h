@@ -96,11 +96,11 @@ class DeliveryState {
   // Queues those whose time to acknowledge is over, and drops those that were delivered as often as
   // they may be. Returns when to ask again; 0: when something else happens. Where very many wait it looks at some
   // thousand of them at a time.
-  int64_t expire(const ConsumerConfig& config, int64_t now_ns, std::vector<Exceeded>& exceeded);
+  int64_t expire(const ConsumerRules& config, int64_t now_ns, std::vector<Exceeded>& exceeded);
   // With another configuration all have to be looked at again.
   void look_anew();
   // A message that is due again was delivered as often as it may be: it is dropped.
-  std::optional<Exceeded> give_up(const ConsumerConfig& config, uint64_t seq);
+  std::optional<Exceeded> give_up(const ConsumerRules& config, uint64_t seq);
   // All that wait are due now: they go to somebody else.
   void expire_all();
 
@@ -157,7 +157,7 @@ class DeliveryState {
   void move_floor(uint64_t consumer_seq, uint64_t seq);
   void ack_through(uint64_t seq, uint64_t consumer_seq);
   void exceed(uint64_t seq);
-  int64_t wait_of(const ConsumerConfig& config, uint64_t seq) const;
+  int64_t wait_of(const ConsumerRules& config, uint64_t seq) const;
 
   SequencePair delivered_, floor_;
   uint64_t begins_at_ = 0;

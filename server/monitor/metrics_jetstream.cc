@@ -78,7 +78,7 @@ void collect_consumers(AllOfJetStream& all, const js::Manager::ConsumerSurvey& s
   const auto found = survey.find(stream.setup->name());
   if (found == survey.end()) return;
   for (const js::ConsumerState& each : found->second) {
-    const js::ConsumerConfig& config = each.consumer->config;
+    const js::ConsumerRules& config = each.consumer->rules();
     if (config.direct) continue;
     all.consumers.push_back({metric_labels(stream.labels, {{"consumer_name", each.consumer->name()},
                                                            {"consumer_leader", ""},

@@ -82,7 +82,7 @@ void write_consumers(JsonWriter& w, const MonitorInput& in, const MonitorQuery& 
   if (found == survey->second.end()) return;
   bool any = false;
   for (const js::ConsumerState& each : found->second) {
-    if (each.consumer->config.direct != direct) continue;
+    if (each.consumer->rules().direct != direct) continue;
     if (!std::exchange(any, true))
       w.key(direct ? "direct_consumer_detail" : "consumer_detail").begin_array();
     w.begin_object();

@@ -220,7 +220,7 @@ void StreamWatch::judge(Candidate& candidate, Note& note, int64_t now_ns) const 
 ConsumerFigures StreamWatch::take(const js::ConsumerGlance& glance, const StreamFigures& stream,
                                   uint64_t waiting) {
   ConsumerFigures f;
-  const js::ConsumerConfig& config = glance.consumer->config;
+  const js::ConsumerRules& config = glance.consumer->rules();
   f.account = stream.account;
   f.stream = stream.name;
   f.name = glance.consumer->name();
@@ -246,7 +246,7 @@ void StreamWatch::look_at(js::Manager::StreamGlance& seen, StreamFigures& stream
   const int64_t minute = health_minute_ns();
   const size_t first = candidates.size();
   for (js::ConsumerGlance& glance : seen.consumers) {
-    if (glance.consumer->config.direct) continue;
+    if (glance.consumer->rules().direct) continue;
     ++stream.consumers;
     uint64_t waiting = glance.lasts;
     if (glance.next_seq <= stream.last_seq)
@@ -256,8 +256,8 @@ void StreamWatch::look_at(js::Manager::StreamGlance& seen, StreamFigures& stream
     Candidate candidate{seen.stream, std::move(glance), {}, &stream, 0};
     ConsumerFigures& f = candidate.figures;
     f = take(candidate.glance, stream, waiting);
-    candidate.active_ns =
-        std::max({now.start_ns, f.delivered_ns, f.acked_ns, candidate.glance.consumer->created_ns});
+    candidate.active_ns = std::max(
+        {now.start_ns, f.delivered_ns, f.acked_ns, candidate.glance.consumer->created_ns()});
     if (f.given_up > 0 && now.ns - candidate.glance.given_up.last_ns < 10 * minute)
       f.trouble = ConsumerTrouble::gave_up;
     stream.waiting += waiting;

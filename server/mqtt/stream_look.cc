@@ -56,8 +56,8 @@ bool look_here(Reactor& here, const Account& account, const std::vector<std::str
     const js::ConsumerRef consumer = setup.consumers->find(name);
     const auto encoded = stream->consumers().state_of(name);
     if (consumer == nullptr || !encoded) continue;
-    js::DeliveryState delivery(consumer->config.ack_policy, 1);
-    if (delivery.decode(*encoded)) look.queues.push_back(state_of(consumer->config, delivery));
+    js::DeliveryState delivery(consumer->rules().ack_policy, 1);
+    if (delivery.decode(*encoded)) look.queues.push_back(state_of(consumer->config(), delivery));
   }
   return true;
 }

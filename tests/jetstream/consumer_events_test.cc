@@ -67,13 +67,12 @@ struct World final : Consumer::World {
 };
 
 std::unique_ptr<Consumer> made(World& world, ConsumerConfig config) {
-  auto setup = std::make_shared<ConsumerSetup>();
   config.name = "c";
   config.ack_wait_ns = 30 * kSecond;
   config.max_ack_pending = 1000;
   config.max_waiting = 512;
-  setup->config = std::move(config);
-  DeliveryState state(setup->config.ack_policy, 1);
+  auto setup = std::make_shared<ConsumerSetup>(config, 0, 0);
+  DeliveryState state(config.ack_policy, 1);
   return std::make_unique<Consumer>(world, std::move(setup), std::move(state), MessageFeed(1));
 }
 

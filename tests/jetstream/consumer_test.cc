@@ -63,15 +63,37 @@ struct Fixture : Consumer::World {
   std::unique_ptr<Consumer> make(ConsumerConfig config) {
     config.name = "c";
     config.max_waiting = 512;
-    const auto consumer = std::make_shared<ConsumerSetup>();
-    consumer->config = std::move(config);
+    const auto consumer = std::make_shared<ConsumerSetup>(config, 0, 0);
     ConsumerStart start;
     start.pending = store.count(setup.id, {}, 1).value();
-    return std::make_unique<Consumer>(
-        *this, consumer, DeliveryState(consumer->config.ack_policy, 1), MessageFeed(start));
+    return std::make_unique<Consumer>(*this, consumer, DeliveryState(config.ack_policy, 1),
+                                      MessageFeed(start));
   }
   using Told = std::vector<std::string>;
 };
+
+TEST_CASE("a setup gives back its configuration, and shares only rules that are equal") {
+  ConsumerList list;
+  ConsumerConfig config;
+  config.metadata["key"] = "value";
+  config.name = "first";
+  const ConsumerRef first = list.make(config, 1, 0);
+  CHECK(first->config() == config);
+  config.name = config.durable_name = "second";
+  using Filters = std::vector<std::string>;
+  for (const Filters& filters : {Filters{"a"}, {">"}, {"b", "a.*"}, {"a", ">"}}) {
+    config.filter_subjects = filters;
+    const ConsumerRef next = list.make(config, 2, 0);
+    CHECK(next->config() == config);
+    CHECK(&next->rules() == &first->rules());
+    CHECK(next->filter().takes("c") == (filters.back() == ">"));
+  }
+  config.filter_subjects.clear();
+  config.filter_subject = "a";
+  config.metadata["key"] = "other";
+  CHECK(list.make(config, 3, 0)->config() == config);
+  CHECK(first->rules().metadata.at("key") == "value");
+}
 
 TEST_CASE_FIXTURE(Fixture, "a request that has only just arrived is told when the consumer goes") {
   const auto consumer = make({});

@@ -102,21 +102,23 @@ struct Process : store::StoreListener {
   }
   Consumers& consumers() { return shard.find("S")->consumers(); }
   void add_consumer(std::string filter = {}) {
-    auto consumer = std::make_shared<ConsumerSetup>();
-    consumer->config.filter_subject = std::move(filter);
-    consumer->config.name = consumer->config.durable_name = "c";
-    consumer->config.ack_policy = AckPolicy::explicitly;
-    consumer->config.ack_wait_ns = int64_t{1} << 50;
-    consumer->config.max_deliver = -1;
-    consumer->config.max_waiting = 10;
-    consumer->notes = ConsumerNotes::open(*setup).value();
-    REQUIRE(consumers().add(consumer, find_start(*setup, consumer->config).value()).ok());
+    ConsumerConfig config;
+    config.filter_subject = std::move(filter);
+    config.name = config.durable_name = "c";
+    config.ack_policy = AckPolicy::explicitly;
+    config.ack_wait_ns = int64_t{1} << 50;
+    config.max_deliver = -1;
+    config.max_waiting = 10;
+    const ConsumerRef consumer =
+        setup->consumers->make(config, 0, ConsumerNotes::open(*setup).value());
+    REQUIRE(consumers().add(consumer, find_start(*setup, config).value()).ok());
   }
   template <class Change>
   void change_consumer(const Change& change) {
-    const auto now = std::make_shared<ConsumerSetup>(*setup->consumers->find("c"));
-    change(now->config);
-    REQUIRE(consumers().update(now).ok());
+    const ConsumerRef old = setup->consumers->find("c");
+    ConsumerConfig config = old->config();
+    change(config);
+    REQUIRE(consumers().update(setup->consumers->make(config, 0, old->notes())).ok());
   }
   void publish(std::string_view subject, std::string_view payload) {
     shard.find("S")->receive({subject, {}, {}, payload});
@@ -163,9 +165,7 @@ TEST_CASE(
       CHECK(report->next_seq == 1);
       continue;
     }
-    const auto now = std::make_shared<ConsumerSetup>(*process->setup->consumers->find("c"));
-    now->config.ack_wait_ns = 1;
-    REQUIRE(process->consumers().update(now).ok());
+    process->change_consumer([](ConsumerConfig& config) { config.ack_wait_ns = 1; });
     system.wall += 1'000'000'000;
     system.monotonic += 1'000'000'000;
     process->pull(100);
@@ -403,14 +403,14 @@ TEST_CASE("a stored list of messages that have left the stream shrinks when it i
   state.set_values(values);
   const ConsumerRef setup = process->setup->consumers->find("c");
   ConsumerNotes::Chain chain;
-  REQUIRE(ConsumerNotes(*process->files, setup->notes).keep(*setup, state, chain).ok());
+  REQUIRE(ConsumerNotes(*process->files, setup->notes()).keep(*setup, state, chain).ok());
   // Two are left, with a gap between them.
   REQUIRE(process->files->skip(process->setup->id, kMessages - 3, 0).ok());
   for (int i = 0; i < 3; ++i) process->publish("a", "x");
   REQUIRE(process->files->remove(process->setup->id, {kMessages - 1, kMessages - 1}, false).ok());
   process->turns();
   const auto stored = [&] {
-    const auto found = ConsumerNotes(*process->files, setup->notes).recover();
+    const auto found = ConsumerNotes(*process->files, setup->notes()).recover();
     REQUIRE(found.size() == 1);
     return found.front().state.redelivered();
   };

@@ -11,13 +11,14 @@ namespace {
 
 // Adds a consumer to the stream that needs `filter`.
 void need(Server& server, const std::string& stream, std::string filter) {
-  auto consumer = std::make_shared<ConsumerSetup>();
-  consumer->config.name = consumer->config.durable_name = "c";
-  consumer->config.filter_subject = std::move(filter);
-  consumer->config.ack_policy = AckPolicy::explicitly;
+  ConsumerConfig config;
+  config.name = config.durable_name = "c";
+  config.filter_subject = std::move(filter);
+  config.ack_policy = AckPolicy::explicitly;
   const SetupRef& setup = server.streams.at(stream);
-  const auto start = find_start(*setup, consumer->config);
+  const auto start = find_start(*setup, config);
   REQUIRE(start.ok());
+  const ConsumerRef consumer = setup->consumers->make(config, 0, 0);
   REQUIRE(server.shard.find(stream)->consumers().add(consumer, start.value()).ok());
 }
 

@@ -191,8 +191,7 @@ class Simulation {
   }
 
   void add(const std::string& name, const std::string& filter) {
-    auto consumer = std::make_shared<ConsumerSetup>();
-    ConsumerConfig& config = consumer->config;
+    ConsumerConfig config;
     config.name = config.durable_name = name;
     config.ack_policy = AckPolicy::explicitly;
     config.ack_wait_ns = kAckWaitNs;
@@ -202,7 +201,7 @@ class Simulation {
     config.filter_subject = filter;
     const auto notes = ConsumerNotes::open(*life_->setup);
     if (!notes) return;  // the power is gone
-    consumer->notes = notes.value();
+    const ConsumerRef consumer = life_->setup->consumers->make(config, 0, notes.value());
     const auto start = find_start(*life_->setup, config);
     if (start) (void)life_->stream().consumers().add(consumer, start.value());
   }
