@@ -435,7 +435,7 @@ void Endpoint::append_who(std::string& line) const {
 
 void Endpoint::say(LogLevel level, std::string_view what) const {
   std::string line;
-  if (details_ != nullptr && !details_->forwarded_for.empty()) line = details_->forwarded_for + "/";
+  if (!of_arrival(&Arrival::forwarded_for).empty()) line = details_->arrival->forwarded_for + "/";
   line += join_host_port(peer().host, peer().port);
   line += log_label(wire_);
   line += std::to_string(shown_number(cid_));
@@ -494,10 +494,10 @@ ConnectionSnapshot Endpoint::snapshot(bool with_subscriptions) const {
     s.lang = details_->lang;
     s.version = details_->version;
     s.user = details_->user;
-    s.tls_version = details_->tls_version;
-    s.tls_cipher_suite = details_->tls_cipher_suite;
+    s.tls_version = of_arrival(&Arrival::tls_version);
+    s.tls_cipher_suite = of_arrival(&Arrival::tls_cipher_suite);
     s.tls_first = details_->tls_first;
-    s.proxy = details_->proxy;
+    s.proxy = of_arrival(&Arrival::proxy);
   }
   if (with_subscriptions)
     subscriptions_.for_each([&](const SubscriptionRecord& sub) {

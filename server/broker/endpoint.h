@@ -291,18 +291,23 @@ class Endpoint {
   // The length of the pause of stall().
   static constexpr int64_t kStallNs = 5'000'000;
 
-  struct Details {  // as the client gave them, for monitoring
-    std::string name, lang, version, user, forwarded_for;
+  // What is known only of a client that comes by TLS, WebSocket, HTTP or a proxy, or has to sign a nonce.
+  struct Arrival {
+    std::string forwarded_for;
     std::string tls_version, tls_cipher_suite, tls_pin;  // of TlsPeer
     std::string nonce;                                   // of its INFO
     std::string proxy;                                   // as LoginRequest::proxy
-    std::shared_ptr<const LoginProof> proof;
-    std::shared_ptr<const Credentials> given;  // LoginGrant::given
-    AccountLimits limits;                      // its own, by its login
     // For the login: headers of the request that began a WebSocket, until it has logged in, and its TLS
     // certificate, as DER.
     std::vector<std::pair<std::string, std::string>> headers;
     std::string certificate;
+  };
+  struct Details {  // as the client gave them, for monitoring
+    std::string name, lang, version, user;
+    std::unique_ptr<Arrival> arrival;  // null: all of it is empty
+    std::shared_ptr<const LoginProof> proof;
+    std::shared_ptr<const Credentials> given;  // LoginGrant::given
+    AccountLimits limits;                      // its own, by its login
     int64_t expires_ns = 0;  // when its login ends, by the reactor's clock; 0: never
     PendingPeak pending_peak;
     bool tls_first = false;
@@ -316,6 +321,15 @@ class Endpoint {
   Details& details() {
     if (details_ == nullptr) details_ = std::make_unique<Details>();
     return *details_;
+  }
+  Arrival& arrival() {
+    if (!has_arrival()) details().arrival = std::make_unique<Arrival>();
+    return *details_->arrival;
+  }
+  bool has_arrival() const { return details_ != nullptr && details_->arrival != nullptr; }
+  // Reads a field without allocating the Arrival.
+  std::string_view of_arrival(std::string Arrival::*field) const {
+    return has_arrival() ? std::string_view(*details_->arrival.*field) : std::string_view();
   }
 
   Reactor& reactor_;

@@ -91,7 +91,7 @@ void Connection::upgraded(const net::WsUpgrade& upgrade) {
     return;
   }
   compresses_ = stream_->compresses();
-  if (!upgrade.headers.empty()) details().headers = upgrade.headers;
+  if (!upgrade.headers.empty()) arrival().headers = upgrade.headers;
   greet();
 }
 
@@ -114,12 +114,12 @@ void Connection::pass_on(const MakeStream& make) {
   close(proto::CloseReason::client_closed);
   if (guard_ != nullptr) guard_->leave();
   adopt(reactor_, wire_, [&](Connection& next) {
-    if (details_ != nullptr && !details_->tls_version.empty()) {
-      Details& tls = next.details();
-      tls.tls_version = details_->tls_version;
-      tls.tls_cipher_suite = details_->tls_cipher_suite;
-      tls.tls_pin = details_->tls_pin;
-      tls.certificate = details_->certificate;
+    if (!of_arrival(&Arrival::tls_version).empty()) {
+      Arrival& tls = next.arrival();
+      tls.tls_version = of_arrival(&Arrival::tls_version);
+      tls.tls_cipher_suite = of_arrival(&Arrival::tls_cipher_suite);
+      tls.tls_pin = of_arrival(&Arrival::tls_pin);
+      tls.certificate = of_arrival(&Arrival::certificate);
     }
     return make(next);
   });
@@ -396,10 +396,10 @@ void Connection::greet() {
     arm_first_deadline();
   say(LogLevel::debug, "Client connection created");
   // Until a PROXY header arrives, the known address may be that of the proxy.
-  if (reactor_.settings().nonce_required()) details().nonce = make_nonce();
+  if (reactor_.settings().nonce_required()) arrival().nonce = make_nonce();
   send_info([](proto::Info& info, const Connection& self) {
     if (self.proxied_) info.client_ip.clear();
-    if (self.details_ != nullptr) info.nonce = self.details_->nonce;
+    if (self.details_ != nullptr) info.nonce = self.of_arrival(&Arrival::nonce);
   });
   take_rates();
   if (!room)

@@ -57,22 +57,22 @@ void Connection::know_forwarded(const net::WsUpgrade& upgrade) {
       !proxies.contain(peer().host))
     broker_.abuse.forwards(*guard_->network);
   if (proxies.empty()) {
-    if (!upgrade.forwarded_for.empty()) details().forwarded_for = upgrade.forwarded_for;
+    if (!upgrade.forwarded_for.empty()) arrival().forwarded_for = upgrade.forwarded_for;
     return;
   }
   if (!proxies.contain(peer().host)) return;
   const std::string client = proxies.client_of(upgrade.forwarded_chain);
   if (client.empty()) return;
-  details().forwarded_for = client;
+  arrival().forwarded_for = client;
   count_address(client);
 }
 
 bool Connection::change_client(const net::WsUpgrade& request) {
   const std::string before =
-      details_ == nullptr ? std::string() : std::exchange(details_->forwarded_for, {});
+      has_arrival() ? std::exchange(arrival().forwarded_for, {}) : std::string();
   leave_client();
   know_forwarded(request);
-  return before != (details_ == nullptr ? std::string() : details_->forwarded_for);
+  return before != of_arrival(&Arrival::forwarded_for);
 }
 
 bool Connection::leave_client() {
@@ -162,9 +162,10 @@ RateBucket& Connection::bucket() {
                                   reactor_.now_ns());
   } else if (translated_) {
     // By HTTP a client may open a connection for each request.
-    const bool forwarded =
-        !details().forwarded_for.empty() && reactor_.settings().proxies.contain(peer().host);
-    const auto address = IpAddress::parse(forwarded ? details_->forwarded_for : peer().host);
+    const bool forwarded = !of_arrival(&Arrival::forwarded_for).empty() &&
+                           reactor_.settings().proxies.contain(peer().host);
+    const auto address = IpAddress::parse(forwarded ? of_arrival(&Arrival::forwarded_for)
+                                                    : std::string_view(peer().host));
     own = broker_.abuse.bucket_of(address.value_or(IpAddress()).network(), reactor_.now_ns());
   } else {
     own = std::make_shared<RateBucket>();
@@ -216,8 +217,8 @@ void Connection::on_new_limits() {
   const Options& now = reactor_.settings().options;
   const bool now_proxied = reactor_.settings().proxies.contain(peer().host);
   if (!limits_addresses(now) || (guard_ != nullptr && guard_->network)) return;
-  if (details_ != nullptr && !details_->forwarded_for.empty() && now_proxied)
-    count_address(details_->forwarded_for);
+  if (!of_arrival(&Arrival::forwarded_for).empty() && now_proxied)
+    count_address(of_arrival(&Arrival::forwarded_for));
   else
     know_peer();
 }

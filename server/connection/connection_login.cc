@@ -33,21 +33,21 @@ void Connection::log_in(proto::Connect&& connect, bool connected) {
   auto request = std::make_shared<LoginRequest>();
   request->connect = std::move(connect);
   request->connected = connected;
-  if (details_ != nullptr) request->nonce = details_->nonce;
+  request->nonce = of_arrival(&Arrival::nonce);
   request->cid = cid_;
   request->reactor = reactor_.index();
   request->wire = wire_;
   request->host = stream_->peer().host;
   request->port = stream_->peer().port;
-  if (details_ != nullptr) {
-    request->headers = std::move(details_->headers);
-    details_->headers.clear();
-    request->certificate = details_->certificate;
+  if (has_arrival()) {
+    request->headers = std::exchange(arrival().headers, {});
+    request->certificate = of_arrival(&Arrival::certificate);
     // A trusted proxy names its client.
-    if (!details_->forwarded_for.empty() && reactor_.settings().proxies.contain(peer().host))
-      request->host = details_->forwarded_for;
+    if (!of_arrival(&Arrival::forwarded_for).empty() &&
+        reactor_.settings().proxies.contain(peer().host))
+      request->host = of_arrival(&Arrival::forwarded_for);
     // An earlier CONNECT may have named the proxy.
-    if (request->connect.proxy_signature.empty()) request->proxy = details_->proxy;
+    if (request->connect.proxy_signature.empty()) request->proxy = of_arrival(&Arrival::proxy);
   }
   unnamed_ = request->unnamed();
   if (lacks_name()) {
@@ -63,7 +63,7 @@ void Connection::expect_login(Credentials credentials,
   shown_ = std::make_unique<Credentials>(std::move(credentials));
   drop_subscriptions();
   accepted_ = false;
-  details().headers = std::move(headers);
+  arrival().headers = std::move(headers);
 }
 
 void Connection::add_cookies(proto::Connect& connect) const {
@@ -73,7 +73,7 @@ void Connection::add_cookies(proto::Connect& connect) const {
         std::pair(&names.pass_cookie, &connect.password),
         std::pair(&names.token_cookie, &connect.auth_token)}) {
     if (cookie->empty() || !field->empty()) continue;
-    for (const auto& [name, value] : details_->headers)
+    for (const auto& [name, value] : details_->arrival->headers)
       if (net::equals_ignoring_case(name, "Cookie"))
         if (const std::optional<std::string_view> one = net::cookie_in(value, *cookie))
           *field = *one;
@@ -134,7 +134,7 @@ void Connection::finish_login(const LoginRequest& request, LoginVerdict verdict)
   details().given = std::move(grant.given);
   details().limits = grant.limits;
   if (guard_ != nullptr || grant.rates != RateLimits()) guard().granted = grant.rates;
-  if (!request.proxy.empty()) details().proxy = request.proxy;
+  if (!request.proxy.empty()) arrival().proxy = request.proxy;
   expire_at(grant.expires_ns);
   enter(grant.account);
   set_rights(std::move(grant.rights));
@@ -277,14 +277,14 @@ void Connection::on_new_rules(const Settings& before) {
   }
   // Without credentials it is always whom no_auth_user names now.
   const bool known = details_ != nullptr && !unnamed_;
-  const std::string_view certificate =
-      details_ == nullptr ? std::string_view() : std::string_view(details_->certificate);
+  const std::string_view certificate = of_arrival(&Arrival::certificate);
   const Credentials shown{known ? details_->user : std::string(),
                           {},
                           known && details_->token ? "a token" : std::string(),
                           known ? details_->user : std::string()};
   Login login = reactor_.settings().login(wire_, shown, certificate);
-  if (!login.known || (login.proxy_required && details().proxy.empty())) return turn_away();
+  if (!login.known || (login.proxy_required && of_arrival(&Arrival::proxy).empty()))
+    return turn_away();
   // It has only named the key so far: nobody has seen a signature.
   if (login.key && !before.login(wire_, shown).key) return turn_away();
   // It comes back, and begins anew.

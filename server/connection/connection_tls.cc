@@ -41,7 +41,7 @@ const std::vector<std::string>& Connection::pinned_certs(const Settings& setting
 bool Connection::pinned() const {
   const std::vector<std::string>& pins = pinned_certs(reactor_.settings());
   return pins.empty() || std::any_of(pins.begin(), pins.end(), [this](const std::string& pin) {
-           return proto::lowered(pin) == details_->tls_pin;
+           return proto::lowered(pin) == of_arrival(&Arrival::tls_pin);
          });
 }
 
@@ -49,12 +49,13 @@ void Connection::on_settings(const Settings& before) {
   parser_.set_max_control_line(reactor_.settings().options.max_control_line);
   on_new_limits();
   on_account_limits();
-  if (details_ != nullptr && !reactor_.settings().trusts_proxy(details_->proxy))
+  if (details_ != nullptr &&
+      !reactor_.settings().trusts_proxy(std::string(of_arrival(&Arrival::proxy))))
     return turn_away_proxy();
   if (reactor_.settings().login_version != before.login_version) on_new_rules(before);
   take_rates();
   if (accepted_) take_slow_rules();
-  if (details_ == nullptr || details_->tls_version.empty() ||
+  if (of_arrival(&Arrival::tls_version).empty() ||
       pinned_certs(before) == pinned_certs(reactor_.settings()) || pinned())
     return;
   if (closing()) return;
@@ -66,11 +67,11 @@ void Connection::tls_open(const net::TlsPeer* peer) {
   reactor_.awake();
   tls_ = nullptr;
   if (peer != nullptr) {
-    details().tls_version = peer->version;
-    details().tls_cipher_suite = peer->cipher_suite;
+    arrival().tls_version = peer->version;
+    arrival().tls_cipher_suite = peer->cipher_suite;
     details().tls_first = wire_ == Wire::tcp && !opened_;
-    details().tls_pin = peer->pin;
-    if (reactor_.settings().wants_certificate(wire_)) details().certificate = peer->certificate;
+    arrival().tls_pin = peer->pin;
+    if (reactor_.settings().wants_certificate(wire_)) arrival().certificate = peer->certificate;
     // By the list of today: the handshake had that of its beginning.
     if (!pinned()) return close(proto::CloseReason::tls_handshake_error);
   }

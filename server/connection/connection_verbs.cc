@@ -97,7 +97,7 @@ void Connection::on_connect() {
     c.password = std::move(shown->password);
     c.jwt = c.auth_token = std::move(shown->token);
   }
-  if (details_ != nullptr && !details_->headers.empty()) add_cookies(c);
+  if (has_arrival() && !details_->arrival->headers.empty()) add_cookies(c);
   if (accepted_) drop_subscriptions();
   verbose_ = c.verbose;
   pedantic_ = c.pedantic;

@@ -80,10 +80,10 @@ void SpokeLink::tls_open(const net::TlsPeer* peer) {
   reactor_.awake();
   tls_ = nullptr;
   if (peer != nullptr) {
-    details().tls_version = peer->version;
-    details().tls_cipher_suite = peer->cipher_suite;
+    arrival().tls_version = peer->version;
+    arrival().tls_cipher_suite = peer->cipher_suite;
     if (reactor_.settings().options.leafnodes.tls.verify_and_map)
-      details().certificate = peer->certificate;
+      arrival().certificate = peer->certificate;
   }
   if (greeted_)
     expect_within(reactor_.settings().auth_timeout_ns(Wire::leaf));
@@ -117,7 +117,7 @@ proto::LeafInfo SpokeLink::info() const {
 void SpokeLink::greet() {
   greeted_ = true;
   proto::LeafInfo first = info();
-  first.nonce = details().nonce = make_nonce();
+  first.nonce = arrival().nonce = make_nonce();
   std::string text;
   proto::write_leaf_info(text, first);
   if (tls_ != nullptr)
@@ -160,12 +160,13 @@ void SpokeLink::on_connect(std::string_view json) {
   shown.proxy_signature = std::exchange(connect_.proxy_signature, {});
   // A name alone is sent as a token, too.
   if (shown.auth_token == shown.user) shown.auth_token.clear();
-  if (!name_by_certificate(reactor_.settings(), by_, std::exchange(details().certificate, {}), shown))
+  if (!name_by_certificate(reactor_.settings(), by_, std::exchange(arrival().certificate, {}),
+                           shown))
     return refuse(proto::err::kAuthorization, CloseReason::auth_violation,
                   "its certificate names no user");
   shown.name = connect_.server_name;
   shown.version = connect_.version;
-  request->nonce = details().nonce;
+  request->nonce = of_arrival(&Arrival::nonce);
   request->cid = cid_;
   request->reactor = reactor_.index();
   request->wire = by_;
@@ -337,7 +338,8 @@ void SpokeLink::on_gone(std::string_view why) {
 }
 
 void SpokeLink::take_limits() {
-  limit_payload(lower_limit(broker_.limits_of(account()).max_payload, details().limits.max_payload));
+  limit_payload(
+      lower_limit(broker_.limits_of(account()).max_payload, details().limits.max_payload));
 }
 
 // Whether its login would have the same result with the present settings.
@@ -360,8 +362,7 @@ bool SpokeLink::login_holds(const Settings& before) const {
 
 // A leaf node learns its permissions when it connects, and comes back at once. So it is closed if its login has changed.
 void SpokeLink::on_settings(const Settings& before) {
-  if (joined() && reactor_.settings().login_version != before.login_version &&
-      !login_holds(before))
+  if (joined() && reactor_.settings().login_version != before.login_version && !login_holds(before))
     return drop("its login is checked again after a reload", CloseReason::client_closed);
   if (joined()) take_limits();
   LeafLink::on_settings(before);

@@ -87,10 +87,10 @@ void Device::know_proxied(std::string_view fault) {
 void Device::tls_open(const net::TlsPeer* peer) {
   reactor_.awake();
   if (peer != nullptr) {
-    details().tls_version = peer->version;
-    details().tls_cipher_suite = peer->cipher_suite;
-    details().tls_pin = peer->pin;
-    if (reactor_.settings().wants_certificate(wire_)) details().certificate = peer->certificate;
+    arrival().tls_version = peer->version;
+    arrival().tls_cipher_suite = peer->cipher_suite;
+    arrival().tls_pin = peer->pin;
+    if (reactor_.settings().wants_certificate(wire_)) arrival().certificate = peer->certificate;
     const std::vector<std::string>& pins = reactor_.settings().tls(wire_).pinned_certs;
     const auto is_own = [&](const std::string& pin) {
       return std::ranges::equal(pin, peer->pin, [](char a, char b) {
@@ -440,8 +440,8 @@ void Device::on_settings(const Settings& before) {
   // It shows its credentials again when it comes back, so that a changed password needs no copy of the old one here.
   const std::string user = unnamed_ ? std::string() : details().user;
   const Credentials shown{user, {}, details().token ? "a token" : std::string(), {}};
-  Login login = now.login(wire_, shown, details().certificate);
-  const Login former = before.login(wire_, shown, details().certificate);
+  Login login = now.login(wire_, shown, of_arrival(&Arrival::certificate));
+  const Login former = before.login(wire_, shown, of_arrival(&Arrival::certificate));
   if (!login.known || login.secret != former.secret ||
       &broker_.accounts.get(login.account) != account_)
     return turn_away();

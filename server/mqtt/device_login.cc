@@ -132,9 +132,8 @@ void Device::log_in(const ConnectPacket& packet) {
   request->wire = wire_;
   request->host = peer().host;
   request->port = peer().port;
-  request->headers = std::move(details().headers);
-  details().headers.clear();
-  request->certificate = details().certificate;
+  if (has_arrival()) request->headers = std::exchange(arrival().headers, {});
+  request->certificate = of_arrival(&Arrival::certificate);
   unnamed_ = request->unnamed();
   if (!unnamed_ && is_guesser())
     return refuse(Reason::server_busy, proto::err::kMaxFailedLogins, CloseReason::auth_violation);
