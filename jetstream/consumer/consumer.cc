@@ -102,8 +102,8 @@ size_t Consumer::messages_went() {
   for (const uint64_t seq : gone) {
     // As nats-server counts here: those before the latest one, and at least 1.
     const uint64_t deliveries = std::max<uint64_t>(state_.deliveries(seq), 2) - 1;
-    note({ConsumerEvent::Kind::terminated, seq, state_.pending().at(seq).consumer_seq, deliveries,
-          "Unacknowledged message was deleted", 0});
+    note({ConsumerEvent::Kind::terminated, seq, state_.pending().find(seq)->second.consumer_seq,
+          deliveries, "Unacknowledged message was deleted", 0});
     state_.removed(seq);
   }
   if (gone.empty()) return looked;
@@ -204,11 +204,11 @@ Consumer::Then Consumer::run() {
   if (is_unused()) return Then::expire;
   if (stop == Stop::budget) return Then::go_on;
   // A request with no_wait ends when the messages before it are committed, whatever their subjects are.
-  if (stop == Stop::at_end && !filter().takes_all() && arrived_.empty() &&
-      !waiting_.has_no_wait() && feed_.lasts_left() == 0)
+  if (stop == Stop::at_end && !filter().takes_all() && !has_arrived() && !waiting_.has_no_wait() &&
+      feed_.lasts_left() == 0)
     return Then::match;
-  // A request in arrived_ waits for a search, or until more messages are committed.
-  return at_end || (!arrived_.empty() && !searching_) ? Then::new_one : Then::wait;
+  // A request that was not accepted waits for a search, or until more messages are committed.
+  return at_end || (has_arrived() && !searching_) ? Then::new_one : Then::wait;
 }
 
 void Consumer::skip(uint64_t through) {
@@ -257,7 +257,7 @@ bool Consumer::is_unused() {
 }
 
 void Consumer::free_passing() {
-  if (searching_ || !passing_->events.empty() || !passing_->again.empty()) return;
+  if (searching_ || has_arrived() || !passing_->events.empty() || !passing_->again.empty()) return;
   if (passing_->retry_ns == 0 || passing_->retry_ns <= world_.now_ns()) passing_.reset();
 }
 
@@ -294,11 +294,11 @@ Result<store::Ticket> Consumer::save(Save what) {
 
 void Consumer::end(std::string_view status) {
   waiting_.clear(status, *this);
-  for (const Arrived& arrived : std::exchange(arrived_, {})) refuse(arrived.reply, status);
+  for (const Arrived& arrived : take_arrived()) refuse(arrived.reply, status);
 }
 
 void Consumer::server_stops() {
-  for (const Arrived& arrived : std::exchange(arrived_, {})) (void)accept(arrived, false);
+  for (const Arrived& arrived : take_arrived()) (void)accept(arrived, false);
   waiting_.server_stops(*this);
 }
 

@@ -167,6 +167,7 @@ class Consumer final : private PullQueue::Wire {
   };
   // What a consumer needs for a short time. save() frees it when nothing of it is in use.
   struct Passing {
+    std::vector<Arrived> arrived;       // pull requests that were not accepted yet
     std::vector<ConsumerEvent> events;  // to be told
     std::vector<std::string> answers;   // to acknowledgements that want one
     std::vector<MessageRef> again;      // read for redelivery
@@ -187,6 +188,8 @@ class Consumer final : private PullQueue::Wire {
   Pace* pace() { return special_ && special_->pace ? &*special_->pace : nullptr; }
   Pin* pin() { return special_ && special_->pin ? &*special_->pin : nullptr; }
   void note(ConsumerEvent event) { passing_.make().events.push_back(std::move(event)); }
+  bool has_arrived() const { return passing_ && !passing_->arrived.empty(); }
+  std::vector<Arrived> take_arrived();
   void free_passing();
   void acknowledge(const AckPlace& place, bool sampled, int64_t now);
   std::string_view check_group(PullRequest& request);
@@ -224,7 +227,6 @@ class Consumer final : private PullQueue::Wire {
   DeliveryState state_;
   MessageFeed feed_;
   PullQueue waiting_;
-  std::vector<Arrived> arrived_;
   Lazy<Special> special_;
   Lazy<Passing> passing_;
 

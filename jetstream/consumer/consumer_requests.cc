@@ -17,8 +17,12 @@ namespace pipit::js {
 // Only queued here: inside a delivery the router cannot say whether anybody listens to `reply`.
 void Consumer::pull(std::string_view reply, std::string_view body) {
   if (reply.empty()) return;
-  arrived_.push_back({.reply = std::string(reply), .body = std::string(body)});
+  passing_.make().arrived.push_back({.reply = std::string(reply), .body = std::string(body)});
   world_.wake(*this);
+}
+
+std::vector<Consumer::Arrived> Consumer::take_arrived() {
+  return passing_ ? std::exchange(passing_->arrived, {}) : std::vector<Arrived>();
 }
 
 // Checks a request against the consumer's priority groups: an error status, or empty.
@@ -49,15 +53,15 @@ std::string_view Consumer::check_group(PullRequest& request) {
 // If a search or a commit decides about the answer to a request, the request waits for that, and so do all requests after
 // it.
 void Consumer::accept_all() {
-  if (arrived_.empty()) return;
-  std::vector<Arrived> arrived = std::exchange(arrived_, {});
+  if (!has_arrived()) return;
+  std::vector<Arrived> arrived = take_arrived();
   // The end may have moved back since: then the disk has refused messages.
   const uint64_t end = stream_end();
   for (Arrived& each : arrived) each.stream_end = std::min(each.stream_end, end);
   auto next = arrived.begin();
   while (next != arrived.end() && accept(*next, true)) ++next;
-  arrived_.insert(arrived_.begin(), std::make_move_iterator(next),
-                  std::make_move_iterator(arrived.end()));
+  std::vector<Arrived>& left = passing_->arrived;
+  left.insert(left.begin(), std::make_move_iterator(next), std::make_move_iterator(arrived.end()));
 }
 
 // False: call it again after the search, or when more messages are committed. Without `may_search` it always returns true.

@@ -37,9 +37,8 @@ DeliveryState::DeliveryState(AckPolicy policy, uint64_t first_seq) : policy_(pol
 void DeliveryState::reset(uint64_t seq) {
   begins_at_ = std::max<uint64_t>(seq, 1);
   delivered_ = floor_ = {0, begins_at_ - 1};
-  pending_.clear();
+  open_.reset();
   repeats_.reset();
-  changes_.clear();
   has_told_ = false;
 }
 
@@ -59,14 +58,22 @@ uint64_t DeliveryState::deliveries(uint64_t seq) const {
 bool DeliveryState::needs(uint64_t seq) const {
   if (repeats_ && repeats_->counts.contains(seq)) return true;
   if (seq <= floor_.stream) return false;
-  return policy_ != AckPolicy::explicitly || seq > delivered_.stream || pending_.contains(seq);
+  return policy_ != AckPolicy::explicitly || seq > delivered_.stream ||
+         pending().find(seq) != pending().end();
+}
+
+std::optional<DeliveryState::PendingMap::iterator> DeliveryState::find(uint64_t seq) {
+  if (!open_) return {};
+  const auto found = open_->pending.find(seq);
+  if (found == open_->pending.end()) return {};
+  return found;
 }
 
 void DeliveryState::note(char what, uint64_t seq, int64_t at_ns) {
-  changes_.push_back(what);
-  put_signed(changes_, static_cast<int64_t>(delivered_.stream - seq));
-  if (what == kDelivered || what == kAgain || what == kTime)
-    put_signed(changes_, at_ns / kMillisNs);
+  std::string& changes = open_.make().changes;
+  changes.push_back(what);
+  put_signed(changes, static_cast<int64_t>(delivered_.stream - seq));
+  if (what == kDelivered || what == kAgain || what == kTime) put_signed(changes, at_ns / kMillisNs);
 }
 
 uint64_t DeliveryState::deliver(uint64_t seq, int64_t now_ns) {
@@ -79,7 +86,7 @@ uint64_t DeliveryState::deliver(uint64_t seq, int64_t now_ns) {
   }
   note(kDelivered, seq, now_ns);
   delivered_.stream = std::max(delivered_.stream, seq);
-  pending_.emplace_hint(pending_.end(), seq, Pending{++delivered_.consumer, now_ns, 0});
+  open_->pending.emplace_hint(open_->pending.end(), seq, Pending{++delivered_.consumer, now_ns, 0});
   has_new_time(seq);
   return delivered_.consumer;
 }
@@ -90,11 +97,11 @@ std::optional<uint64_t> DeliveryState::next_again() const {
 }
 
 uint64_t DeliveryState::deliver_again(uint64_t seq, int64_t now_ns) {
-  const auto found = pending_.find(seq);
+  const auto found = find(seq);
   note(kAgain, seq, now_ns);
-  if (found != pending_.end()) {
-    dequeue(found->second);
-    set_time(seq, found->second, now_ns);
+  if (found) {
+    dequeue((*found)->second);
+    set_time(seq, (*found)->second, now_ns);
   }
   Repeats& repeats = repeats_.make();
   if (repeats.unseen.erase(seq) == 0) repeats.counts.set(seq, repeats.counts.times(seq) + 1);
@@ -116,22 +123,22 @@ void DeliveryState::dequeue(Pending& pending) {
   if (pending.queued != 0) repeats_->queue.erase(std::exchange(pending.queued, 0));
 }
 
-void DeliveryState::erase(std::map<uint64_t, Pending>::iterator found) {
+void DeliveryState::erase(PendingMap::iterator found) {
   dequeue(found->second);
   if (repeats_) repeats_->unseen.erase(found->first);
-  pending_.erase(found);
+  open_->pending.erase(found);
 }
 
 // After a message of these sequences does not wait any more.
 void DeliveryState::move_floor(uint64_t consumer_seq, uint64_t seq) {
-  if (pending_.empty()) {
+  if (pending().empty()) {
     floor_ = delivered_;
     return;
   }
   if (consumer_seq != floor_.consumer + 1) return;
   floor_ = {consumer_seq, seq};
-  const auto next = pending_.upper_bound(seq);
-  if (next != pending_.end()) floor_ = {next->second.consumer_seq - 1, next->first - 1};
+  const auto next = open_->pending.upper_bound(seq);
+  if (next != pending().end()) floor_ = {next->second.consumer_seq - 1, next->first - 1};
 }
 
 bool DeliveryState::ack(uint64_t seq, uint64_t consumer_seq) {
@@ -140,11 +147,10 @@ bool DeliveryState::ack(uint64_t seq, uint64_t consumer_seq) {
     if (seq <= floor_.stream || seq > delivered_.stream || consumer_seq <= floor_.consumer)
       return false;
     // The delivery was before a reset or a purge: nothing waits up to there.
-    const bool waits = !pending_.empty() && pending_.begin()->first <= seq;
+    const bool waits = !pending().empty() && pending().begin()->first <= seq;
     if (!waits && (redelivered() == 0 || next_counted(0) > seq)) return false;
-    changes_.push_back(kAckedAll);
-    put_signed(changes_, static_cast<int64_t>(delivered_.stream - seq));
-    put_varint(changes_, consumer_seq);
+    note(kAckedAll, seq);
+    put_varint(open_->changes, consumer_seq);
     ack_through(seq, consumer_seq);
     return true;
   }
@@ -152,32 +158,31 @@ bool DeliveryState::ack(uint64_t seq, uint64_t consumer_seq) {
 }
 
 bool DeliveryState::removed(uint64_t seq) {
-  const auto found = pending_.find(seq);
-  const bool waited = found != pending_.end();
+  const auto found = find(seq);
+  const bool waited = found.has_value();
   const bool was_counted = repeats_ && repeats_->counts.erase(seq);
   if (!was_counted && !waited) return false;
   note(kAcked, seq);
   if (!waited) return false;
-  const uint64_t first = found->second.consumer_seq;
-  erase(found);
+  const uint64_t first = (*found)->second.consumer_seq;
+  erase(*found);
   move_floor(first, seq);
   return true;
 }
 
 void DeliveryState::ack_through(uint64_t seq, uint64_t consumer_seq) {
-  if (const auto found = pending_.find(seq); found != pending_.end())
-    consumer_seq = found->second.consumer_seq;
-  while (!pending_.empty() && pending_.begin()->first <= seq) erase(pending_.begin());
+  if (const auto found = find(seq); found) consumer_seq = (*found)->second.consumer_seq;
+  while (!pending().empty() && pending().begin()->first <= seq) erase(open_->pending.begin());
   if (repeats_) repeats_->counts.erase({0, seq});
   floor_ = {std::min(consumer_seq, delivered_.consumer), seq};
-  if (pending_.empty()) floor_ = delivered_;
+  if (pending().empty()) floor_ = delivered_;
 }
 
 bool DeliveryState::nak(uint64_t seq) {
-  const auto found = pending_.find(seq);
-  if (found == pending_.end()) return false;
-  enqueue(seq, found->second);
-  found->second.at_ns = 0;  // due at once after a restart, too
+  const auto found = find(seq);
+  if (!found) return false;
+  enqueue(seq, (*found)->second);
+  (*found)->second.at_ns = 0;  // due at once after a restart, too
   note(kTime, seq, 0);
   return true;
 }
@@ -196,31 +201,31 @@ bool DeliveryState::give_back(uint64_t seq) {
 }
 
 bool DeliveryState::nak(uint64_t seq, int64_t delay_ns, int64_t ack_wait_ns, int64_t now_ns) {
-  const auto found = pending_.find(seq);
-  if (found == pending_.end()) return false;
-  dequeue(found->second);
-  set_time(seq, found->second, later(now_ns - ack_wait_ns, delay_ns));
-  note(kTime, seq, found->second.at_ns);
+  const auto found = find(seq);
+  if (!found) return false;
+  dequeue((*found)->second);
+  set_time(seq, (*found)->second, later(now_ns - ack_wait_ns, delay_ns));
+  note(kTime, seq, (*found)->second.at_ns);
   return true;
 }
 
 bool DeliveryState::progress(uint64_t seq, int64_t now_ns) {
-  const auto found = pending_.find(seq);
-  if (found == pending_.end()) return false;
-  set_time(seq, found->second, now_ns);
+  const auto found = find(seq);
+  if (!found) return false;
+  set_time(seq, (*found)->second, now_ns);
   note(kTime, seq, now_ns);
   return true;
 }
 
 void DeliveryState::removed_below(uint64_t seq) {
-  while (!pending_.empty() && pending_.begin()->first < seq) removed(pending_.begin()->first);
+  while (!pending().empty() && pending().begin()->first < seq) removed(pending().begin()->first);
   if (seq > 0) forget({0, seq - 1});
 }
 
 void DeliveryState::forget(store::SequenceRange gone) {
   if (!repeats_) return;
-  auto waits = pending_.lower_bound(gone.first);
-  for (; waits != pending_.end() && waits->first <= gone.last; ++waits) {
+  auto waits = pending().lower_bound(gone.first);
+  for (; waits != pending().end() && waits->first <= gone.last; ++waits) {
     if (waits->first > gone.first)
       repeats_->forgotten += repeats_->counts.erase({gone.first, waits->first - 1});
     gone.first = waits->first + 1;
@@ -236,23 +241,23 @@ void DeliveryState::purged_below(uint64_t seq) {
   if (seq <= floor_.stream + 1) return removed_below(seq);
   note(kPurged, seq);
   SequencePair floor{floor_.consumer, seq - 1};
-  while (!pending_.empty() && pending_.begin()->first < seq) {
-    floor.consumer = std::max(floor.consumer, pending_.begin()->second.consumer_seq);
-    erase(pending_.begin());
+  while (!pending().empty() && pending().begin()->first < seq) {
+    floor.consumer = std::max(floor.consumer, pending().begin()->second.consumer_seq);
+    erase(open_->pending.begin());
   }
   forget({0, seq - 1});
   delivered_.stream = std::max(delivered_.stream, seq - 1);
-  floor_ = pending_.empty() ? delivered_ : floor;
+  floor_ = pending().empty() ? delivered_ : floor;
 }
 
 // It waits no more, but is remembered: it is still to be had from the stream.
 void DeliveryState::exceed(uint64_t seq) {
-  const auto found = pending_.find(seq);
-  if (found == pending_.end()) return;
+  const auto found = find(seq);
+  if (!found) return;
   note(kExceeded, seq);
-  const uint64_t first = found->second.consumer_seq;
+  const uint64_t first = (*found)->second.consumer_seq;
   repeats_.make().counts.set(seq, deliveries(seq));
-  erase(found);
+  erase(*found);
   move_floor(first, seq);
 }
 
@@ -265,11 +270,13 @@ int64_t DeliveryState::wait_of(const ConsumerRules& config, uint64_t seq) const 
 int64_t DeliveryState::expire(const ConsumerRules& config, int64_t now_ns,
                               std::vector<Exceeded>& exceeded) {
   if (config.ack_wait_ns == 0) return 0;
+  PendingMap none;
+  PendingMap& all = open_ ? open_->pending : none;
   int64_t next_ns = repeats_ ? std::exchange(repeats_->due_ns, 0) : 0;
   std::vector<uint64_t> over;
   size_t looked = 0;
-  auto at = pending_.lower_bound(repeats_ ? std::exchange(repeats_->looked_to, 0) : 0);
-  for (; at != pending_.end() && looked < kLookedAtOnce; ++at, ++looked) {
+  auto at = all.lower_bound(repeats_ ? std::exchange(repeats_->looked_to, 0) : 0);
+  for (; at != all.end() && looked < kLookedAtOnce; ++at, ++looked) {
     auto& [seq, pending] = *at;
     if (pending.queued != 0) continue;
     const int64_t due_ns = later(pending.at_ns, wait_of(config, seq));
@@ -282,7 +289,7 @@ int64_t DeliveryState::expire(const ConsumerRules& config, int64_t now_ns,
       enqueue(seq, pending);
     }
   }
-  if (at != pending_.end()) repeats_.make().looked_to = at->first;
+  if (at != all.end()) repeats_.make().looked_to = at->first;
   for (const uint64_t seq : over) {
     exceeded.push_back({seq, deliveries(seq)});
     exceed(seq);
@@ -292,7 +299,7 @@ int64_t DeliveryState::expire(const ConsumerRules& config, int64_t now_ns,
     return now_ns + kMillisNs;
   }
   if (repeats_ && std::exchange(repeats_->look_again, false)) next_ns = now_ns + kMillisNs;
-  const auto rest_ns = static_cast<int64_t>(pending_.size()) * kRestForEachNs;
+  const auto rest_ns = static_cast<int64_t>(pending().size()) * kRestForEachNs;
   return next_ns == 0 ? 0 : std::max(next_ns, now_ns + std::max(rest_ns, kMillisNs));
 }
 
@@ -305,39 +312,52 @@ std::optional<DeliveryState::Exceeded> DeliveryState::give_up(const ConsumerRule
 }
 
 void DeliveryState::expire_all() {
-  for (auto& [seq, pending] : pending_) enqueue(seq, pending);
+  if (!open_) return;
+  for (auto& [seq, pending] : open_->pending) enqueue(seq, pending);
 }
 
 void DeliveryState::roll_back(uint64_t last_seq) {
   if (delivered_.stream <= last_seq) return;
-  pending_.erase(pending_.upper_bound(last_seq), pending_.end());
+  if (open_) {
+    open_->pending.erase(open_->pending.upper_bound(last_seq), open_->pending.end());
+    for (auto& [seq, pending] : open_->pending) pending.queued = 0;
+  }
   if (repeats_) {
     repeats_->counts.erase({last_seq + 1, ~uint64_t{0}});
     repeats_->unseen.erase(repeats_->unseen.upper_bound(last_seq), repeats_->unseen.end());
     repeats_->queue.clear();
   }
-  for (auto& [seq, pending] : pending_) pending.queued = 0;
   delivered_.stream = last_seq;
   begins_at_ = std::min(begins_at_, last_seq + 1);
   floor_.stream = std::min(floor_.stream, last_seq);
-  if (pending_.empty()) floor_ = delivered_;
+  if (pending().empty()) floor_ = delivered_;
+}
+
+void DeliveryState::drop_changes() {
+  has_told_ = false;
+  if (pending().empty())
+    open_.reset();
+  else
+    open_->changes.clear();
 }
 
 std::string DeliveryState::take_changes() {
-  if (std::exchange(has_told_, false)) {
-    changes_.assign(1, kTold);
-    put_varint(changes_, delivered_.consumer);
-    put_varint(changes_, delivered_.stream);
+  std::string changes = open_ ? std::move(open_->changes) : std::string();
+  if (has_told_) {
+    changes.assign(1, kTold);
+    put_varint(changes, delivered_.consumer);
+    put_varint(changes, delivered_.stream);
   }
   if (repeats_ && repeats_->is_unused()) repeats_.reset();
-  return std::exchange(changes_, {});
+  drop_changes();
+  return changes;
 }
 
 size_t DeliveryState::encoded_bytes() const {
   constexpr size_t kPendingBytes = 12, kCountBytes = 2, kRunBytes = 12;
   const size_t counts = redelivered() > kCountedSingly ? kRunBytes * repeats_->counts.runs().size()
                                                        : kCountBytes * redelivered();
-  return kPendingBytes * pending_.size() + counts;
+  return kPendingBytes * pending().size() + counts;
 }
 
 std::string DeliveryState::encode() const {
@@ -353,12 +373,12 @@ std::string DeliveryState::encode() const {
   for (const uint64_t value :
        {delivered_.consumer, delivered_.stream, floor_.consumer, floor_.stream})
     put_varint(out, value);
-  put_varint(out, pending_.size());
+  put_varint(out, pending().size());
   uint64_t before = 0;
-  for (const auto& [seq, pending] : pending_) {
+  for (const auto& [seq, each] : pending()) {
     put_varint(out, seq - std::exchange(before, seq));
-    put_varint(out, pending.consumer_seq);
-    put_signed(out, pending.at_ns / kMillisNs);
+    put_varint(out, each.consumer_seq);
+    put_signed(out, each.at_ns / kMillisNs);
   }
   put_varint(out, runs ? counts.runs().size() : counts.size());
   before = 0;
@@ -392,7 +412,7 @@ bool DeliveryState::decode(std::string_view text) {
   for (uint64_t left = reader.number(); left > 0 && reader.ok(); --left) {
     seq += reader.number();
     const uint64_t consumer_seq = reader.number();
-    read.pending_[seq] = {consumer_seq, reader.signed_number() * kMillisNs, 0};
+    read.open_.make().pending[seq] = {consumer_seq, reader.signed_number() * kMillisNs, 0};
   }
   seq = 0;
   for (uint64_t left = reader.number(); left > 0 && reader.ok(); --left) {
@@ -413,7 +433,7 @@ bool DeliveryState::decode(std::string_view text) {
 }
 
 DeliveryState::Values DeliveryState::values() const {
-  Values values{delivered_, floor_, pending_, {}};
+  Values values{delivered_, floor_, {pending().begin(), pending().end()}, {}};
   if (!repeats_) return values;
   for (const auto& [first, run] : repeats_->counts.runs())
     for (uint64_t seq = first; seq <= run.last; ++seq)
@@ -433,10 +453,11 @@ void DeliveryState::set_values(const Values& values) {
   }
   for (const auto& [seq, pending] : values.pending)
     if (seq > floor_.stream && seq <= delivered_.stream)
-      pending_[seq] = {std::min(pending.consumer_seq, delivered_.consumer), pending.at_ns, 0};
+      open_.make().pending[seq] = {std::min(pending.consumer_seq, delivered_.consumer),
+                                   pending.at_ns, 0};
   for (const auto& [seq, times] : values.redelivered)
     if (seq <= delivered_.stream && times > 0) repeats_.make().counts.set(seq, times);
-  if (pending_.empty()) floor_ = delivered_;
+  if (pending().empty()) floor_ = delivered_;
 }
 
 bool DeliveryState::apply(std::string_view changes) {
@@ -477,13 +498,11 @@ bool DeliveryState::apply(std::string_view changes) {
         exceed(seq);
         break;
       default:
-        changes_.clear();
-        has_told_ = false;
+        drop_changes();
         return false;
     }
   }
-  changes_.clear();
-  has_told_ = false;
+  drop_changes();
   return reader.ok();
 }
 

@@ -33,6 +33,25 @@ class DeliveryState {
     uint64_t queued = 0;        // its place among those to deliver again; 0: it is none
     bool operator==(const Pending&) const = default;
   };
+  using PendingMap = std::map<uint64_t, Pending>;  // by stream sequence
+  // A view of a PendingMap that may not exist. Valid until the state changes.
+  class PendingView {
+   public:
+    explicit PendingView(const PendingMap* map) : map_(map) {}
+    size_t size() const { return map_ ? map_->size() : 0; }
+    bool empty() const { return size() == 0; }
+    PendingMap::const_iterator begin() const { return map_ ? map_->begin() : end(); }
+    PendingMap::const_iterator end() const {
+      return map_ ? map_->end() : PendingMap::const_iterator();
+    }
+    PendingMap::const_iterator find(uint64_t seq) const { return map_ ? map_->find(seq) : end(); }
+    PendingMap::const_iterator lower_bound(uint64_t seq) const {
+      return map_ ? map_->lower_bound(seq) : end();
+    }
+
+   private:
+    const PendingMap* map_;
+  };
   // A message that was delivered as often as it may be, without success.
   struct Exceeded {
     uint64_t stream_seq = 0, deliveries = 0;
@@ -44,7 +63,7 @@ class DeliveryState {
   const SequencePair& delivered() const { return delivered_; }
   const SequencePair& ack_floor() const { return floor_; }
   // Those that wait for an acknowledgement, by their stream sequence.
-  const std::map<uint64_t, Pending>& pending() const { return pending_; }
+  PendingView pending() const { return PendingView(open_ ? &open_->pending : nullptr); }
   // Those that were delivered more than once, or as often as they may be.
   size_t redelivered() const { return repeats_ ? repeats_->counts.size() : 0; }
   // The first of these messages from `seq` on; 0: there is none.
@@ -109,7 +128,7 @@ class DeliveryState {
   // The stream ends at `last_seq`, earlier than this knows: damage took messages.
   void roll_back(uint64_t last_seq);
 
-  bool has_changed() const { return has_told_ || !changes_.empty(); }
+  bool has_changed() const { return has_told_ || (open_ && !open_->changes.empty()); }
   std::string take_changes();
   // The whole state, and about how many bytes that takes.
   std::string encode() const;
@@ -122,7 +141,7 @@ class DeliveryState {
   // The whole state as plain values, for backups and those of other servers.
   struct Values {
     SequencePair delivered, ack_floor;
-    std::map<uint64_t, Pending> pending;       // by stream sequence
+    PendingMap pending;
     std::map<uint64_t, uint64_t> redelivered;  // deliveries beyond the first
   };
   Values values() const;
@@ -130,10 +149,15 @@ class DeliveryState {
   void set_values(const Values& values);
 
  private:
+  // What a consumer needs only while messages wait for an acknowledgement, or changes are not taken.
+  struct Open {
+    PendingMap pending;
+    std::string changes;
+  };
   // What a consumer needs only while it delivers messages again, remembers that it has, or looks for those that are due.
   struct Repeats {
     DeliveryCounts counts;      // redeliveries
-    std::set<uint64_t> unseen;  // messages of pending_ whose first delivery was returned unseen
+    std::set<uint64_t> unseen;  // pending messages whose first delivery was returned unseen
     std::map<uint64_t, uint64_t> queue;  // to deliver again: the message of each place
     uint64_t last_place = 0;
     uint64_t forgotten = 0;
@@ -148,12 +172,15 @@ class DeliveryState {
     }
   };
 
+  // Nothing: the message does not wait for an acknowledgement.
+  std::optional<PendingMap::iterator> find(uint64_t seq);
+  void drop_changes();
   void note(char what, uint64_t seq, int64_t at_ns = 0);
   void has_new_time(uint64_t seq);
   void set_time(uint64_t seq, Pending& pending, int64_t at_ns);
   void enqueue(uint64_t seq, Pending& pending);
   void dequeue(Pending& pending);
-  void erase(std::map<uint64_t, Pending>::iterator found);
+  void erase(PendingMap::iterator found);
   void move_floor(uint64_t consumer_seq, uint64_t seq);
   void ack_through(uint64_t seq, uint64_t consumer_seq);
   void exceed(uint64_t seq);
@@ -161,9 +188,8 @@ class DeliveryState {
 
   SequencePair delivered_, floor_;
   uint64_t begins_at_ = 0;
-  std::map<uint64_t, Pending> pending_;
+  Lazy<Open> open_;
   Lazy<Repeats> repeats_;
-  std::string changes_;
   AckPolicy policy_;
   bool has_told_ = false;  // without acknowledgements: how far it is now is all that changed
 };

@@ -107,9 +107,9 @@ class MessageFeed {
   uint64_t next_;  // all before it were looked at
   Lazy<Lasts> lasts_;
   std::vector<MessageRef> ahead_;
-  size_t ahead_at_ = 0;
   uint64_t pending_ = 0, counted_ = 0;
-  uint64_t gone_ = 0;         // when it was counted
+  uint64_t gone_ = 0;  // when it was counted
+  uint32_t ahead_at_ = 0;
   bool ahead_lasts_ = false;  // the messages in ahead_ are of lasts_
   bool is_counted_ = false;
   bool missed_ = false;
