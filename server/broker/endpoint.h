@@ -307,7 +307,7 @@ class Endpoint {
     std::unique_ptr<Arrival> arrival;  // null: all of it is empty
     std::shared_ptr<const LoginProof> proof;
     std::shared_ptr<const Credentials> given;  // LoginGrant::given
-    AccountLimits limits;                      // its own, by its login
+    std::unique_ptr<AccountLimits> limits;     // its own, by its login; null: it has none
     int64_t expires_ns = 0;  // when its login ends, by the reactor's clock; 0: never
     PendingPeak pending_peak;
     bool tls_first = false;
@@ -325,6 +325,13 @@ class Endpoint {
   Arrival& arrival() {
     if (!has_arrival()) details().arrival = std::make_unique<Arrival>();
     return *details_->arrival;
+  }
+  void set_own_limits(const AccountLimits& limits) {
+    details().limits =
+        limits == AccountLimits() ? nullptr : std::make_unique<AccountLimits>(limits);
+  }
+  AccountLimits own_limits() const {
+    return details_ != nullptr && details_->limits != nullptr ? *details_->limits : AccountLimits();
   }
   bool has_arrival() const { return details_ != nullptr && details_->arrival != nullptr; }
   // Reads a field without allocating the Arrival.

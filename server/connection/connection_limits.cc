@@ -8,7 +8,7 @@
 namespace pipit {
 void Connection::take_limits(const AccountLimits& limits) {
   const Options& options = reactor_.settings().options;
-  const AccountLimits own = details_ == nullptr ? AccountLimits() : details_->limits;
+  const AccountLimits own = own_limits();
   max_payload_ = lower_limit(options.max_payload, lower_limit(limits.max_payload, own.max_payload));
   max_subscriptions_ = lower_limit(options.max_subscriptions > 0 ? options.max_subscriptions : -1,
                                    lower_limit(limits.max_subscriptions, own.max_subscriptions));

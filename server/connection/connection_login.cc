@@ -132,7 +132,7 @@ void Connection::finish_login(const LoginRequest& request, LoginVerdict verdict)
   details().user = std::move(grant.user);
   details().proof = std::move(grant.proof);
   details().given = std::move(grant.given);
-  details().limits = grant.limits;
+  set_own_limits(grant.limits);
   if (guard_ != nullptr || grant.rates != RateLimits()) guard().granted = grant.rates;
   if (!request.proxy.empty()) arrival().proxy = request.proxy;
   expire_at(grant.expires_ns);

@@ -227,7 +227,7 @@ void SpokeLink::welcome(const LoginGrant& grant) {
       grant.expires_ns == 0
           ? 0
           : std::max<int64_t>(reactor_.now_ns() + grant.expires_ns - leaf_wall_ns(), 1);
-  details().limits = grant.limits;
+  set_own_limits(grant.limits);
   const uint32_t cluster =
       broker_.leaves.enter_cluster(connect_.cluster, broker_.accounts.get(grant.account));
   enter_as(link_id(cid_, cluster, connect_.is_hub), grant.account);
@@ -338,8 +338,7 @@ void SpokeLink::on_gone(std::string_view why) {
 }
 
 void SpokeLink::take_limits() {
-  limit_payload(
-      lower_limit(broker_.limits_of(account()).max_payload, details().limits.max_payload));
+  limit_payload(lower_limit(broker_.limits_of(account()).max_payload, own_limits().max_payload));
 }
 
 // Whether its login would have the same result with the present settings.

@@ -177,7 +177,7 @@ void Device::finish_login(LoginVerdict verdict) {
   by_settings_ = grant.by_settings;
   details().user = std::move(grant.user);
   details().proof = std::move(grant.proof);
-  details().limits = grant.limits;
+  set_own_limits(grant.limits);
   expire_at(grant.expires_ns);
   enter(grant.account);
   set_rights(std::move(grant.rights));
@@ -263,7 +263,7 @@ void Device::turn_away() {
 }
 
 void Device::take_limits(const AccountLimits& limits) {
-  const AccountLimits own = details_ == nullptr ? AccountLimits() : details_->limits;
+  const AccountLimits own = own_limits();
   const Options& options = reactor_.settings().options;
   max_payload_ = lower_limit(options.max_payload, lower_limit(limits.max_payload, own.max_payload));
   max_subscriptions_ = lower_limit(options.max_subscriptions > 0 ? options.max_subscriptions : -1,
