@@ -118,6 +118,10 @@ class Delivery {
   // Frees the match caches of accounts without clients. Do not call it inside publish() or handle().
   void drop_idle_caches();
 
+  // See MatchCache::expect_seldom().
+  void expect_seldom(const Account& account, std::string_view subject) {
+    cache_of(account).expect_seldom(subject);
+  }
   // Does anybody want this subject, on whatever reactor? Not inside publish() or handle().
   bool has_interest(const Account& account, std::string_view subject) {
     return !cache_of(account).find(subject)->empty();

@@ -161,7 +161,7 @@ bool Device::may_send(uint8_t qos, uint64_t stream_seq) const {
   if (flights_.size() >= window_) return false;
   if (stream_seq == 0) return true;
   const uint16_t packet_id = packet_id_of(stream_seq);
-  const std::vector<Release>& releases = session().releases;
+  const std::span<const Release> releases = session().releases();
   return std::ranges::find(flights_, packet_id, &Flight::packet_id) == flights_.end() &&
          std::ranges::find(releases, packet_id, &Release::packet_id) == releases.end();
 }
@@ -181,7 +181,7 @@ void Device::transmit(const Sending& sending) {
   }
   flights_.push_back({sending.stream_seq, packet_id, sending.qos});
   if (kept_ == nullptr || sending.stream_seq != 0) return;
-  DueMessage& copy = session().due.emplace_back(
+  DueMessage& copy = session().make_unfinished().due.emplace_back(
       due_of(sending, sending.is_state ? HeldMessage{sending.message, sending.slab.share()}
                                        : own_copy(sending.message)));
   copy.packet_id = packet_id;
@@ -211,8 +211,8 @@ void Device::send_waiting() {
 uint16_t Device::next_packet_id() {
   const auto is_taken = [this](uint16_t id) {
     return std::ranges::find(flights_, id, &Flight::packet_id) != flights_.end() ||
-           (kept_ != nullptr && std::ranges::find(session().releases, id, &Release::packet_id) !=
-                                    session().releases.end());
+           (kept_ != nullptr && std::ranges::find(session().releases(), id, &Release::packet_id) !=
+                                    session().releases().end());
   };
   // A client that acknowledges faster than the disk writes may leave none free. Then it gets one that it has completed.
   for (uint32_t tries = 0;; ++tries) {

@@ -204,7 +204,7 @@ void Device::count_stored(uint32_t units, const std::string& error) {
 }
 
 ReceivedPublishes& Device::received() {
-  if (kept_ != nullptr) return session().received;
+  if (kept_ != nullptr) return session().make_unfinished().received;
   if (received_ == nullptr) received_ = std::make_unique<ReceivedPublishes>();
   return *received_;
 }
@@ -247,7 +247,7 @@ void Device::save_received(uint16_t packet_id) {
   const uint32_t units = count_unstored(received()[packet_id].held.message);
   const auto saved = [open = kept_->open, home = &reactor_, self = origin(), packet_id, units](
                          const std::string& error, uint64_t seq) {
-    ReceivedPublishes& all = open->session().received;
+    ReceivedPublishes& all = open->session().make_unfinished().received;
     all[packet_id].is_stored = error.empty();
     all[packet_id].stored_seq = error.empty() ? seq : 0;
     if (auto* const device = static_cast<Device*>(home->find(self))) {
@@ -295,7 +295,7 @@ void Device::on_release(uint16_t packet_id) {
       device->finish_release(packet_id, error);
     }
     if (open == nullptr) return;
-    if (error.empty()) open->session().received.erase(packet_id);
+    if (error.empty()) open->session().make_unfinished().received.erase(packet_id);
     open->end_write();
   };
   if (open != nullptr) open->begin_write();
@@ -308,7 +308,7 @@ void Device::on_release(uint16_t packet_id) {
   publish->done = [finish, open, packet_id, to = &port(),
                    stored = publish.get()](const std::string& error) {
     if (open != nullptr && !error.empty()) {
-      ReceivedPublish& left = open->session().received[packet_id];
+      ReceivedPublish& left = open->session().make_unfinished().received[packet_id];
       left.is_queued = !stored->to_queues;
       left.shares = stored->shares;
     }

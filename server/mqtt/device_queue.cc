@@ -41,13 +41,14 @@ void Device::resume() {
   (void)leave_denied_groups();
   // The client may remember ids of messages that a restart has lost.
   last_packet_id_ = static_cast<uint16_t>(kLastQueuedId + reactor_.now_ns() % (kLastQueuedId - 1));
-  for (const Release& release : own.releases) {
+  for (const Release& release : own.releases()) {
     if (release.is_completed) continue;
     flights_.push_back({release.stream_seq, release.packet_id, 2, true});
     send(acknowledgement(Packet::pubrel, version_, release.packet_id, Reason::success));
   }
-  for (const DueMessage& due : std::exchange(own.due, {}))
-    if (may_inherit(due.held.message.subject)) send_or_keep(sending_of(due));
+  if (own.unfinished != nullptr)
+    for (const DueMessage& due : std::exchange(own.unfinished->due, {}))
+      if (may_inherit(due.held.message.subject)) send_or_keep(sending_of(due));
   if (!closing_) save_session(nullptr);
 }
 
@@ -96,15 +97,17 @@ void Device::leave_session() {
     realm_->queues().acknowledge(port(), own.consumer, seq);
   for (const Flight& flight : flights_)
     if (flight.stream_seq != 0 && flight.qos == 2 && !flight.received)
-      own.unanswered.push_back(flight);
+      own.make_unfinished().unanswered.push_back(flight);
   if (const std::unique_ptr<Waiting> waiting = std::move(waiting_))
     for (DueMessage& due : waiting->messages) {
       if (due.stream_seq != 0 && due.qos == 2 && due.duplicate)
-        own.unanswered.push_back({due.stream_seq, packet_id_of(due.stream_seq), 2});
-      if (due.stream_seq != 0 || due.qos == 0 || (own.due.size() >= kMostDue && !due.duplicate))
+        own.make_unfinished().unanswered.push_back(
+            {due.stream_seq, packet_id_of(due.stream_seq), 2});
+      if (due.stream_seq != 0 || due.qos == 0 ||
+          (own.make_unfinished().due.size() >= kMostDue && !due.duplicate))
         continue;
       if (!due.is_state) due.held = own_copy(due.held.message);
-      own.due.push_back(std::move(due));
+      own.make_unfinished().due.push_back(std::move(due));
     }
   kept_->open->end();
 }
@@ -136,14 +139,15 @@ void Device::open_queue() {
 void Device::rewind_queue(const QueueState* queue) {
   kept_->open->settle_releases(queue == nullptr ? UINT64_MAX : queue->delivered_seq);
   // The client may have these, and they do not come again: it has to hear that their ids are free.
-  std::erase_if(session().unanswered, [&](const Flight& flight) {
-    if (queue != nullptr && std::ranges::binary_search(queue->unacknowledged, flight.stream_seq, {},
-                                                       &QueueState::Sent::stream_seq))
-      return false;
-    flights_.push_back({flight.stream_seq, flight.packet_id, 2, true});
-    kept_->open->release(flight);
-    return true;
-  });
+  if (session().unfinished != nullptr)
+    std::erase_if(session().unfinished->unanswered, [&](const Flight& flight) {
+      if (queue != nullptr && std::ranges::binary_search(queue->unacknowledged, flight.stream_seq,
+                                                         {}, &QueueState::Sent::stream_seq))
+        return false;
+      flights_.push_back({flight.stream_seq, flight.packet_id, 2, true});
+      kept_->open->release(flight);
+      return true;
+    });
   if (queue == nullptr) return;
   realm_->queues().rewind(port(), *queue);
   kept_->queue = Kept::Queue::open;
@@ -248,11 +252,13 @@ void Device::take_queued(const proto::Message& message, const net::SlabRef& slab
   kept_->last_seq = seq;
   Session& kept = session();
   // The client has it already. tend_queue() tells the queue.
-  if (std::ranges::find(kept.releases, seq, &Release::stream_seq) != kept.releases.end()) return;
+  if (std::ranges::find(kept.releases(), seq, &Release::stream_seq) != kept.releases().end())
+    return;
   std::vector<uint32_t> ids;
   bool is_wanted = match_queued(sending, shared, ids) && !was_sent_live(sending);
   // A message that went with QoS 2 ends with it, whatever has become of the subscription.
-  if (std::erase_if(kept.unanswered,
+  if (kept.unfinished != nullptr &&
+      std::erase_if(kept.unfinished->unanswered,
                     [seq](const Flight& each) { return each.stream_seq == seq; })) {
     if (!is_wanted && !may_inherit(own.subject)) return release_unsent(seq);
     sending.qos = 2;
@@ -360,11 +366,12 @@ void Device::on_received(uint16_t packet_id) {
   // It answers a message of an earlier connection, which comes again.
   if (!is_known) return;
   if (!std::exchange(flight->received, true)) {
-    std::erase_if(session().due, [&](const DueMessage& due) { return due.packet_id == packet_id; });
+    std::erase_if(session().make_unfinished().due,
+                  [&](const DueMessage& due) { return due.packet_id == packet_id; });
     return kept_->open->release(*flight);
   }
-  const auto release = std::ranges::find(session().releases, packet_id, &Release::packet_id);
-  if (release != session().releases.end() && release->is_saved)
+  const auto release = std::ranges::find(session().releases(), packet_id, &Release::packet_id);
+  if (release != session().releases().end() && release->is_saved)
     send(acknowledgement(Packet::pubrel, version_, packet_id, Reason::success));
 }
 
@@ -385,7 +392,8 @@ void Device::end_flight(uint16_t packet_id) {
   else if (flight.stream_seq != 0)
     realm_->queues().acknowledge(port(), session().consumer, flight.stream_seq);
   else if (kept_ != nullptr)
-    std::erase_if(session().due, [&](const DueMessage& due) { return due.packet_id == packet_id; });
+    std::erase_if(session().make_unfinished().due,
+                  [&](const DueMessage& due) { return due.packet_id == packet_id; });
   send_waiting();
 }
 

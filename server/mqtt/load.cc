@@ -167,9 +167,9 @@ class Loader : public std::enable_shared_from_this<Loader> {
     received.held = own_copy(*subject, reply, headers, message.body);
     received.retain = is_marked_retained(headers);
     received.stored_seq = seq;
-    session->second->received.insert_or_assign(packet_id, std::move(received));
+    session->second->make_unfinished().received.insert_or_assign(packet_id, std::move(received));
     session->second->has_side_records = true;
-    unreleased_[&session->second->received[packet_id]] = {std::string(message.subject),
+    unreleased_[&session->second->make_unfinished().received[packet_id]] = {std::string(message.subject),
                                                           place_of(message.reply).ts_ns};
   }
 
@@ -231,12 +231,12 @@ class Loader : public std::enable_shared_from_this<Loader> {
     drop_leftovers(queues);
     for (const auto& [hash, session] : sessions_) {
       if (const auto text = releases_.find(hash); text != releases_.end()) {
-        session->releases = Records::read_releases(text->second);
+        session->make_unfinished().releases = Records::read_releases(text->second);
         session->has_side_records = true;
       }
       std::vector<Wish> wishes = wishes_of(*session);
       const bool is_whole =
-          session->record_hash != 0 && session->inherited.empty() &&
+          session->record_hash != 0 && session->inherited().empty() &&
           (wishes.empty() || std::ranges::binary_search(queues, session->consumer));
       realm_.upkeep().collect(session->client_id, {}, wishes, nullptr);
       session->collected = std::move(wishes);
@@ -260,7 +260,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
     std::set<std::string_view> named;
     for (const auto& [hash, session] : sessions_) {
       named.insert(session->consumer);
-      named.insert(session->inherited.begin(), session->inherited.end());
+      named.insert(session->inherited().begin(), session->inherited().end());
     }
     for (const std::string& queue : queues)
       if (Queues::is_name(queue) && !named.contains(queue))

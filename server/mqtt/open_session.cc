@@ -31,7 +31,7 @@ void OpenSession::run_next() {
   for (SessionSubscription& sub : session_->subscriptions)
     if (sub.after_seq == SessionSubscription::kNotBegun)
       sub.after_seq = SessionSubscription::kBeginning;
-  std::vector<std::string> names = session_->inherited;
+  std::vector<std::string> names(session_->inherited().begin(), session_->inherited().end());
   if (!session_->consumer.empty()) names.push_back(session_->consumer);
   realm_.queues().look(
       port(), std::move(names),
@@ -74,7 +74,7 @@ void OpenSession::set_queue(const QueueLook& look) {
 
 // One queue takes the place of the consumers that nats-server has made. Each subscription goes on where its own ones are.
 void OpenSession::inherit(const QueueLook& look, uint64_t& start_seq) {
-  if (session_->inherited.empty()) return;
+  if (session_->inherited().empty()) return;
   for (SessionSubscription& sub : session_->subscriptions) {
     uint64_t done_seq = look.last_seq;
     for (const Wish& wish : wishes_of(sub.filter))
@@ -105,8 +105,9 @@ void OpenSession::write_record() {
         self->saved_->record_error = error;
         if (error.empty()) {
           self->session_->record_hash = hash;
-          for (const std::string& theirs : std::exchange(self->session_->inherited, {}))
-            self->realm_.queues().drop(self->port(), theirs, nullptr);
+          if (Unfinished* const rest = self->session_->unfinished.get())
+            for (const std::string& theirs : std::exchange(rest->inherited, {}))
+              self->realm_.queues().drop(self->port(), theirs, nullptr);
         }
         self->finish_step();
       });
@@ -132,9 +133,9 @@ void OpenSession::run_drop() {
   realm_.records().drop_session(port(), *session_, [self = shared_from_this()](const std::string&) {
     Session over = std::exchange(*self->session_, {});
     self->session_->client_id = std::move(over.client_id);
-    if (!over.consumer.empty()) over.inherited.push_back(std::move(over.consumer));
-    for (const std::string& name : over.inherited)
+    for (const std::string& name : over.inherited())
       self->realm_.queues().drop(self->port(), name, nullptr);
+    if (!over.consumer.empty()) self->realm_.queues().drop(self->port(), over.consumer, nullptr);
     self->finish_step();
   });
 }
@@ -165,10 +166,12 @@ void OpenSession::end() {
 void OpenSession::give_back() {
   if (!has_ended_ || session_ == nullptr || !steps_.empty() || writes_ > 0) return;
   std::shared_ptr<Session> session = std::move(session_);
-  // The client has no PUBREC for these, and sends them again.
-  std::erase_if(session->received, [](const auto& each) { return !each.second.is_stored; });
-  for (auto& [packet_id, publish] : session->received) publish.answers_due = 0;
-  for (Release& release : session->releases) release.is_settling = release.is_settled;
+  if (Unfinished* const rest = session->unfinished.get()) {
+    // The client has no PUBREC for these, and sends them again.
+    std::erase_if(rest->received, [](const auto& each) { return !each.second.is_stored; });
+    for (auto& [packet_id, publish] : rest->received) publish.answers_due = 0;
+    for (Release& release : rest->releases) release.is_settling = release.is_settled;
+  }
   const std::string client_id = session->client_id;
   if (session->expiry_s == 0) session = nullptr;
   // The next holder may be on another reactor, and shall find the acknowledgements of this one at the queue.

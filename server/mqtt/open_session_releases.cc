@@ -18,13 +18,13 @@ bool is_over(const Release& release) { return release.is_settled && release.is_c
 }  // namespace
 
 void OpenSession::release(const Flight& flight) {
-  session_->releases.push_back({flight.stream_seq, flight.packet_id});
+  session_->make_unfinished().releases.push_back({flight.stream_seq, flight.packet_id});
   save_releases();
 }
 
 void OpenSession::complete(uint16_t packet_id) {
-  const auto found = std::ranges::find(session_->releases, packet_id, &Release::packet_id);
-  if (found == session_->releases.end()) return;
+  const auto found = std::ranges::find(session_->releases(), packet_id, &Release::packet_id);
+  if (found == session_->releases().end()) return;
   found->is_completed = true;
   save_releases();
 }
@@ -34,7 +34,7 @@ void OpenSession::save_releases() {
   if (saves_releases_) return;
   std::vector<uint16_t> written, left_out;
   std::vector<Release> kept;
-  for (const Release& release : session_->releases) {
+  for (const Release& release : session_->releases()) {
     if (!release.is_saved) written.push_back(release.packet_id);
     if (is_over(release))
       left_out.push_back(release.packet_id);
@@ -57,10 +57,10 @@ void OpenSession::save_releases() {
 void OpenSession::releases_saved(const std::vector<uint16_t>& written,
                                  const std::vector<uint16_t>& left_out) {
   saves_releases_ = false;
-  std::erase_if(session_->releases, [&](const Release& release) {
+  std::erase_if(session_->make_unfinished().releases, [&](const Release& release) {
     return std::ranges::find(left_out, release.packet_id) != left_out.end();
   });
-  for (Release& release : session_->releases) {
+  for (Release& release : session_->releases()) {
     if (release.is_saved || std::ranges::find(written, release.packet_id) == written.end())
       continue;
     release.is_saved = true;
@@ -72,7 +72,7 @@ void OpenSession::releases_saved(const std::vector<uint16_t>& written,
 }
 
 void OpenSession::settle_releases(uint64_t seq) {
-  for (Release& release : session_->releases)
+  for (Release& release : session_->releases())
     if (release.is_saved && !release.is_settling && release.stream_seq <= seq) settle(release);
 }
 
@@ -82,7 +82,7 @@ void OpenSession::settle(Release& release) {
   const Queues::Done settled = [self = shared_from_this(),
                                 packet_id = release.packet_id](const std::string&) {
     if (self->has_ended_) return;
-    for (Release& each : self->session_->releases)
+    for (Release& each : self->session_->releases())
       if (each.packet_id == packet_id) each.is_settled = true;
     self->save_releases();
   };

@@ -58,8 +58,9 @@ void Records::note(const std::string& error) {
 // ---- Sessions.
 
 void Records::save_session(StreamPort& port, const Session& session, Done done) {
-  port.write(std::string(kSessionSubjects) + proto::short_hash(session.client_id), {},
-             write_session_record(session, origin_),
+  const std::string subject = std::string(kSessionSubjects) + proto::short_hash(session.client_id);
+  port.reactor().delivery().expect_seldom(port.account(), subject);
+  port.write(subject, {}, write_session_record(session, origin_),
              [this, done = std::move(done)](const std::string& error, uint64_t) {
                note(error);
                done(error);
@@ -75,8 +76,9 @@ void Records::drop_session(StreamPort& port, const Session& session, Done done) 
   if (!session.has_side_records)
     return port.call_api("STREAM.PURGE.$MQTT_sess", purge_request(subject), std::move(done));
   port.call_api("STREAM.PURGE.$MQTT_sess", purge_request(subject), nullptr);
-  for (const auto& [packet_id, publish] : session.received)
-    if (publish.stored_seq != 0) drop_received(port, publish.stored_seq, nullptr);
+  if (session.unfinished != nullptr)
+    for (const auto& [packet_id, publish] : session.unfinished->received)
+      if (publish.stored_seq != 0) drop_received(port, publish.stored_seq, nullptr);
   port.call_api("STREAM.PURGE.$MQTT_sess", purge_request(subject + std::string(kReleasedToken)),
                 std::move(done));
 }

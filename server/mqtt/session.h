@@ -3,6 +3,8 @@
 #pragma once
 #include <cstdint>
 #include <map>
+#include <memory>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -84,23 +86,37 @@ struct ReceivedPublish {
 };
 using ReceivedPublishes = std::map<uint16_t, ReceivedPublish>;  // by packet id
 
-struct Session {
-  static constexpr uint32_t kNeverExpires = 0xffffffff;
-
-  std::string client_id;
-  std::vector<SessionSubscription> subscriptions;
-  std::vector<Wish> collected;  // what the Collector listens to for it
+// What a session has only with QoS 2, with messages that are not from its queue, or after an import.
+struct Unfinished {
   std::vector<Release> releases;
   std::vector<Flight> unanswered;  // from the queue with QoS 2, by an earlier connection
   // Unacknowledged messages that are not from the queue, such as retained ones, the oldest first. In memory only.
   std::vector<DueMessage> due;
   ReceivedPublishes received;
-  std::string consumer;  // the name of its queue; empty: it has none
-  // Consumers that nats-server has made for the subscriptions. The one above takes their place.
+  // Consumers that nats-server has made for the subscriptions. Session::consumer takes their place.
   std::vector<std::string> inherited;
-  size_t record_hash = 0;         // of the record on the disk; 0: there is none
+};
+
+struct Session {
+  static constexpr uint32_t kNeverExpires = 0xffffffff;
+
+  std::string client_id;
+  std::vector<SessionSubscription> subscriptions;
+  std::vector<Wish> collected;             // what the Collector listens to for it
+  std::unique_ptr<Unfinished> unfinished;  // null: all of it is empty
+  std::string consumer;                    // the name of its queue; empty: it has none
+  size_t record_hash = 0;                  // of the record on the disk; 0: there is none
   uint32_t expiry_s = 0;          // after the connection has ended; 0: the session ends with it
   bool has_side_records = false;  // the disk may have releases or received messages of it
+
+  Unfinished& make_unfinished() {
+    if (unfinished == nullptr) unfinished = std::make_unique<Unfinished>();
+    return *unfinished;
+  }
+  std::span<Release> releases() { return unfinished ? unfinished->releases : std::span<Release>(); }
+  std::span<const std::string> inherited() const {
+    return unfinished ? unfinished->inherited : std::span<const std::string>();
+  }
 };
 
 }  // namespace pipit::mqtt

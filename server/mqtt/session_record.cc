@@ -138,7 +138,7 @@ std::optional<Session> read_session_record(std::string_view json) {
     InheritedConsumer consumer;
     if (proto::read_json_request(config.text, false, consumer, kInherited).empty() &&
         !consumer.durable.empty())
-      session.inherited.push_back(std::move(consumer.durable));
+      session.make_unfinished().inherited.push_back(std::move(consumer.durable));
   }
   return session;
 }

@@ -178,6 +178,7 @@ struct MatchCache::Impl {
   uint32_t of_many_turn = 0;
   uint32_t repeats = 0;      // how often in a row the same subject had no entry
   uint64_t missed_hash = 0;  // of that subject
+  uint64_t seldom_hash = 0;  // as expect_seldom() was told
 };
 
 MatchCache::MatchCache(const SubjectTrie& trie, uint32_t capacity, MatchMemory* memory)
@@ -185,6 +186,10 @@ MatchCache::MatchCache(const SubjectTrie& trie, uint32_t capacity, MatchMemory* 
 MatchCache::~MatchCache() = default;
 
 const MatchResult* MatchCache::find(std::string_view subject) { return impl_->find(subject); }
+
+void MatchCache::expect_seldom(std::string_view subject) {
+  impl_->seldom_hash = XXH3_64bits(subject.data(), subject.size());
+}
 
 CacheStats MatchCache::stats() const { return impl_->stats; }
 
@@ -248,7 +253,8 @@ const MatchResult* MatchCache::Impl::missed(std::string_view subject, uint64_t h
     return walked.result;
   }
   const bool is_free = stats.entries < std::max(ways * max_sets / kFreePart, ways);
-  if (subject.size() > kLongestSubject || (!is_free && !is_busy && !passers.came_by(hash)))
+  if (subject.size() > kLongestSubject || hash == seldom_hash ||
+      (!is_free && !is_busy && !passers.came_by(hash)))
     return walk_only(subject, version);
   void* block = ::operator new(sizeof(Entry) + subject.size());
   auto* entry = new (block) Entry{};

@@ -33,6 +33,9 @@ class MatchCache {
   // [its reactor, online in the epoch] Never null; the empty result if nobody is interested. Valid
   // until the next call; MatchRef::share() it to keep it longer.
   const MatchResult* find(std::string_view subject);
+  // `subject` is looked up next, and is one of very many that are used now and then: it gets no entry. The next call
+  // replaces this one.
+  void expect_seldom(std::string_view subject);
   CacheStats stats() const;
 
  private:

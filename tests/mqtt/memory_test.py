@@ -57,7 +57,7 @@ def case_idle_sessions():
             groups.append((memory(home, "RssAnon") - before) / 225)
         each = min(groups)
         print(f"# {each:.1f} KB for an idle client with a session and a subscription", flush=True)
-        check(each < 5.6, groups)
+        check(each < 4.1, groups)
         equal(home.json("/varz")["mqtt"]["clients"], len(clients))
 
 

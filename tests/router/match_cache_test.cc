@@ -111,6 +111,16 @@ TEST_CASE_FIXTURE(Fixture,
   CHECK(first->plain == std::vector{ref(1)});
 }
 
+TEST_CASE_FIXTURE(Fixture, "a subject that is expected seldom is answered, and gets no entry") {
+  REQUIRE(trie.insert("a.1", "", ref(1)));
+  cache.expect_seldom("a.1");
+  for (int i = 0; i < 3; ++i) CHECK(cache.find("a.1")->plain == std::vector{ref(1)});
+  CHECK(cache.stats().entries == 0);
+  cache.expect_seldom("a.2");
+  cache.find("a.1");
+  CHECK(hits("a.1"));
+}
+
 TEST_CASE("a cache has no more entries than its capacity and still answers right") {
   Epoch epoch;
   SubjectTrie trie(epoch);
