@@ -217,6 +217,9 @@ class Device final : public Endpoint, private net::StreamHandler {
   // `shares`: as for Seats::Choosing.
   void publish_one(const proto::Message& message, const net::SlabRef& slab, uint8_t qos,
                    bool retain, std::vector<Share>& shares);
+  // The subject of the message under way, if a mapping has changed it; else empty.
+  std::string_view mapped_subject() const { return mapped_ ? *mapped_ : std::string_view(); }
+  void set_mapped(std::string_view subject);
   void keep_retained(std::string_view subject);
   void publish_will();
   // For a message that publish_one() has routed. Null: nothing of it is to be stored.
@@ -309,7 +312,8 @@ class Device final : public Endpoint, private net::StreamHandler {
   Realm* realm_ = nullptr;                // null: not logged in
   Inbound inbound_;
   Outbound outbound_;
-  MemberTimer<Device> idle_timer_, write_timer_;
+  SmallTimer<Device, &Device::on_idle_timer> idle_timer_;
+  SmallTimer<Device, &Device::on_write_timer> write_timer_;
   int64_t last_read_ns_;
   int64_t max_payload_;
   int64_t receive_room_ = 0;  // at least so many bytes may be added to received()
@@ -323,7 +327,7 @@ class Device final : public Endpoint, private net::StreamHandler {
   std::unique_ptr<std::map<uint16_t, std::string>> aliases_;
   net::SlabRef last_slab_;  // of the message that overlapping filters have matched last
   const char* last_body_ = nullptr;
-  std::string mapped_;  // the subject of the message under way, if a mapping has changed it
+  std::unique_ptr<std::string> mapped_;  // see mapped_subject(); null: no mapping has ever applied
   const Sending* publishing_ = nullptr;  // the message under way
   uint32_t unstored_ = 0;                // what waits for the disk
   uint32_t session_expiry_s_ = 0;

@@ -172,7 +172,7 @@ std::shared_ptr<StoredPublish> Device::to_store(const proto::Message& message,
   if (refused_ || (qos == 0 && !is_retained_)) return nullptr;
   auto publish = std::make_shared<StoredPublish>();
   publish->held = {message, slab.share()};
-  publish->subject = mapped_.empty() ? message.subject : std::string_view(mapped_);
+  publish->subject = mapped_subject().empty() ? message.subject : mapped_subject();
   if (is_retained_) publish->user = details().user;
   if (has_no_local_ && qos > 0) publish->from = proto::short_hash(details().name);
   publish->qos = qos;
@@ -281,10 +281,10 @@ void Device::on_release(uint16_t packet_id) {
   const proto::Message& message = known.held.message;
   if (!std::exchange(known.is_published, true)) {
     publish_one(message, known.held.slab, 2, known.retain, known.shares);
-    known.mapped = mapped_;
+    known.mapped = mapped_subject();
     known.is_refused = refused_;
   }
-  mapped_ = known.mapped;
+  set_mapped(known.mapped);
   refused_ = known.is_refused;
   is_retained_ = known.retain;
   const std::shared_ptr<OpenSession> open = kept_ == nullptr ? nullptr : kept_->open;
@@ -332,7 +332,7 @@ void Device::publish_one(const proto::Message& message, const net::SlabRef& slab
   const Sending sending{message, slab, qos, retain};
   publishing_ = &sending;
   refused_ = is_retained_ = false;
-  mapped_.clear();
+  set_mapped({});
   std::optional<Seats::Choosing> choosing;
   if (Seats& seats = realm_->upkeep().seats(); qos > 0 && (!seats.empty() || !shares.empty()))
     choosing.emplace(seats, reactor_, cid_, shares);
@@ -340,11 +340,18 @@ void Device::publish_one(const proto::Message& message, const net::SlabRef& slab
   publishing_ = nullptr;
 }
 
-void Device::on_mapped(std::string_view, std::string_view to) { mapped_ = to; }
+void Device::on_mapped(std::string_view, std::string_view to) { set_mapped(to); }
+
+void Device::set_mapped(std::string_view subject) {
+  if (mapped_ != nullptr)
+    *mapped_ = subject;
+  else if (!subject.empty())
+    mapped_ = std::make_unique<std::string>(subject);
+}
 
 void Device::accept_publish() {
   if (publishing_ != nullptr && publishing_->retain)
-    keep_retained(mapped_.empty() ? publishing_->message.subject : std::string_view(mapped_));
+    keep_retained(mapped_subject().empty() ? publishing_->message.subject : mapped_subject());
 }
 
 void Device::keep_retained(std::string_view subject) {

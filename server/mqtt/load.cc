@@ -169,8 +169,8 @@ class Loader : public std::enable_shared_from_this<Loader> {
     received.stored_seq = seq;
     session->second->make_unfinished().received.insert_or_assign(packet_id, std::move(received));
     session->second->has_side_records = true;
-    unreleased_[&session->second->make_unfinished().received[packet_id]] = {std::string(message.subject),
-                                                          place_of(message.reply).ts_ns};
+    unreleased_[&session->second->make_unfinished().received[packet_id]] = {
+        std::string(message.subject), place_of(message.reply).ts_ns};
   }
 
   static void take_copies(std::string_view names, ReceivedPublish& received) {
