@@ -109,6 +109,7 @@ std::vector<Manager::StreamGlance> Manager::glance(std::string_view only) {
     if (!only.empty() && stream->name() != only) continue;
     all.push_back({stream, {}});
     if (stream->consumers->count() == 0) continue;
+    all.back().consumers.reserve(stream->consumers->count());
     const size_t home = homes_.of(stream->name());
     for (const ConsumerRef& consumer : stream->consumers->all()) {
       std::shared_ptr<Step>& step = steps[home];
