@@ -57,7 +57,7 @@ Endpoint::Endpoint(Reactor& reactor, uint32_t slot, uint64_t cid, Wire wire)
       broker_(reactor.broker()),
       account_(&broker_.accounts.global()),
       account_traffic_(&reactor.counters().traffic_of(*account_)),
-      stall_timer_(*this),
+      stall_timer_(*this, &Endpoint::on_stall_timer),
       cid_(cid),
       start_ns_(reactor.now_ns()),
       last_activity_ns_(reactor.now_ns()),

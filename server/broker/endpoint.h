@@ -56,17 +56,6 @@ class MemberTimer final : public net::Timer {
   Fire fire_;
 };
 
-// The same with the function as a constant, which saves 16 bytes. For timers that every client has.
-template <class T, void (T::*kFire)()>
-class SmallTimer final : public net::Timer {
- public:
-  explicit SmallTimer(T& owner) : owner_(owner) {}
-  void on_timer(int64_t) override { (owner_.*kFire)(); }
-
- private:
-  T& owner_;
-};
-
 enum class Delivered : uint8_t {
   no,  // the subscription is gone, or the publisher's own and echo is off
   yes,
@@ -350,8 +339,6 @@ class Endpoint {
     return has_arrival() ? std::string_view(*details_->arrival.*field) : std::string_view();
   }
 
-  void on_stall_timer();
-
   Reactor& reactor_;
   Broker& broker_;
   Account* account_;
@@ -361,7 +348,7 @@ class Endpoint {
   Subscriptions subscriptions_;
   std::unique_ptr<Details> details_;
   std::unique_ptr<Access> access_;  // null: it may do everything
-  SmallTimer<Endpoint, &Endpoint::on_stall_timer> stall_timer_;
+  MemberTimer<Endpoint> stall_timer_;
   uint64_t cid_;  // that of a leaf link changes once, before messages pass: see link_id.h
   Traffic traffic_;
   int64_t start_ns_, stop_ns_ = 0, rtt_ns_ = 0;
@@ -411,6 +398,7 @@ class Endpoint {
                            bool by_import) const;
   // The same in the exporting account.
   void listen_abroad(const StreamRoute& route, const SubscriptionRecord& sub, bool on);
+  void on_stall_timer();
   void tell_account();
   void tell_system(ConnectionEvent::Kind kind);
   bool has_right_to_publish(std::string_view subject);

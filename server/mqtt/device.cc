@@ -50,8 +50,8 @@ void Device::adopt(Reactor& reactor, Wire wire, const MakeStream& make) {
 
 Device::Device(Reactor& reactor, uint32_t slot, uint64_t cid, Wire wire)
     : Endpoint(reactor, slot, cid, wire),
-      idle_timer_(*this),
-      write_timer_(*this),
+      idle_timer_(*this, &Device::on_idle_timer),
+      write_timer_(*this, &Device::on_write_timer),
       last_read_ns_(reactor.now_ns()),
       max_payload_(reactor.settings().options.max_payload) {
   wants_.echo = wants_.headers = true;

@@ -312,8 +312,7 @@ class Device final : public Endpoint, private net::StreamHandler {
   Realm* realm_ = nullptr;                // null: not logged in
   Inbound inbound_;
   Outbound outbound_;
-  SmallTimer<Device, &Device::on_idle_timer> idle_timer_;
-  SmallTimer<Device, &Device::on_write_timer> write_timer_;
+  MemberTimer<Device> idle_timer_, write_timer_;
   int64_t last_read_ns_;
   int64_t max_payload_;
   int64_t receive_room_ = 0;  // at least so many bytes may be added to received()
