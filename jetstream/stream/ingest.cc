@@ -76,10 +76,14 @@ Verdict check_last_seqs(const StreamSetup& setup, const Publish& publish) {
   return publish.in_batch ? Verdict() : check_last_seq(setup, publish.asks);
 }
 
+// The stream of an outbox stores the headers Nats-TTL, Nats-Rollup and Nats-Expected-Stream for the hub's stream, and does
+// not act on them.
+bool is_outbox(const StreamConfig& config) { return config.metadata.contains(kOutboxKey); }
+
 // One that makes no sense is refused later, but in a batch.
 Verdict check_ttl(const StreamConfig& config, const Publish& publish) {
   const std::string_view text = publish.asks[Header::ttl];
-  if (publish.by_stream || text.empty()) return {};
+  if (publish.by_stream || text.empty() || is_outbox(config)) return {};
   const auto ttl_ns = parse_message_ttl(text);
   const bool is_one = ttl_ns ? *ttl_ns != 0 : publish.in_batch;
   if (is_one && !config.allow_msg_ttl) return refused(JsErr::ttl_disabled);
@@ -90,7 +94,7 @@ Verdict check_ttl(const StreamConfig& config, const Publish& publish) {
 Verdict check_rollup(const StreamSetup& setup, Publish& publish, bool is_copy) {
   const std::string rollup =
       publish.schedule.add_rollup ? "sub" : proto::lowered(publish.asks[Header::rollup]);
-  if (rollup.empty()) return {};
+  if (rollup.empty() || is_outbox(setup.config)) return {};
   const bool allowed = setup.config.allow_rollup && !setup.config.deny_purge;
   if (!allowed && !is_copy) return refused(JsErr::rollup_failed, {"rollup not permitted"});
   if (rollup == "sub")
@@ -142,7 +146,7 @@ std::optional<CounterOrigin> source_of(std::string_view headers, std::string_vie
 // older one is; unless there is one message a subject anyway.
 Verdict apply_ttl(const StreamConfig& config, Publish& publish) {
   const std::string_view text = publish.asks[Header::ttl];
-  if (text.empty()) return {};
+  if (text.empty() || is_outbox(config)) return {};
   std::optional<int64_t> ttl_ns = parse_message_ttl(text);
   if (!ttl_ns) return refused(JsErr::ttl_invalid);
   const int64_t marker_s = config.subject_delete_marker_ttl_ns / kSecondNs;
@@ -202,7 +206,8 @@ Verdict Ingest::check_headers(const StreamSetup& setup, Publish& publish, uint64
   if (!asks[Header::batch_id].empty() && !config.allow_atomic && !publish.in_batch)
     return refused(JsErr::atomic_disabled);
   if (Verdict verdict = check_increment(config, publish); is_refused(verdict)) return verdict;
-  if (!asks[Header::expected_stream].empty() && asks[Header::expected_stream] != setup.name())
+  if (!asks[Header::expected_stream].empty() && asks[Header::expected_stream] != setup.name() &&
+      !is_outbox(config))
     return refused(JsErr::stream_not_match);
   if (Verdict verdict = check_ttl(config, publish); is_refused(verdict)) return verdict;
   publish.id = asks[Header::msg_id];

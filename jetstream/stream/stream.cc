@@ -152,6 +152,9 @@ Schedules::Sent Stream::append(Publish& publish) {
   const uint64_t failures = shard_.progress().failures();
   const Verdict verdict = ingest_.check(*setup_, publish, failures);
   if (verdict.kind == Verdict::Kind::refused) {
+    // The messages of an outbox reach the hub in no other way.
+    if (publish.reply.empty() && setup_->config.metadata.contains(kOutboxKey))
+      dropped(verdict.error);
     refuse(publish.reply, verdict.error);
     return Schedules::Sent::refused;
   }

@@ -189,7 +189,7 @@ class Delivery {
   void on_answers_due();
   void publish_measured();
   Named named(const proto::Message& message, const net::SlabRef& slab, std::string_view subject,
-              std::string_view reply, std::string_view headers);
+              std::string_view reply, std::string_view headers, std::string_view to = {});
 
   // delivery_trace.cc
   void trace_leg(std::deque<Leg>& legs, size_t at, MessageTrace& trace);

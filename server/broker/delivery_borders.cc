@@ -32,8 +32,9 @@ bool is_of_device(const Endpoint* publisher, const proto::Message& message) {
 
 Delivery::Named Delivery::named(const proto::Message& message, const net::SlabRef& slab,
                                 std::string_view subject, std::string_view reply,
-                                std::string_view headers) {
-  Outgoing out{.subject = subject, .reply = reply, .headers = headers, .bytes = message.body()};
+                                std::string_view headers, std::string_view to) {
+  Outgoing out{
+      .subject = subject, .reply = reply, .headers = headers, .bytes = message.body(), .to = to};
   Payload body;
   if (out.bytes.size() > kInlinePayloadMax) {
     const auto release = [](void* held) { net::SlabRef(static_cast<net::Slab*>(held)).reset(); };
@@ -216,7 +217,8 @@ void Delivery::add_answer(std::deque<Leg>& legs, size_t at, Endpoint* publisher)
   next.named =
       named(message, from.named.slab, renamed ? std::string_view(next.to) : message.subject,
             next.reply.empty() ? message.reply : std::string_view(next.reply),
-            marked.empty() ? message.headers() : std::string_view(marked));
+            marked.empty() ? message.headers() : std::string_view(marked),
+            renamed ? std::string_view() : std::string_view(next.to));
   add_leg(legs, std::move(next));
 }
 
@@ -294,15 +296,17 @@ bool Delivery::to_importer(Endpoint& target, const router::SubRef& ref, const Pa
   const StreamRoute* const route = all == nullptr ? nullptr : all->find(ref.import);
   if (route == nullptr || parcel.by_import) return false;
   const proto::Message& message = parcel.message;
-  local_name_ = route->name_here(message.subject);
-  if (local_name_.empty()) local_name_ = message.subject;
-  if (message.header_size + message.body().size() > kInlinePayloadMax) {
-    const Named large = named(message, parcel.slab, local_name_, message.reply, message.headers());
+  proto::Message small = message;
+  // A consumer's message passes a link under the subject to which it is delivered. The link copies that name.
+  const bool keeps_subject = !message.to.empty() && target.is_link();
+  std::string_view& name = keeps_subject ? small.to : small.subject;
+  local_name_ = route->name_here(name);
+  if (!local_name_.empty()) name = local_name_;
+  if (!keeps_subject && message.header_size + message.body().size() > kInlinePayloadMax) {
+    const Named large = named(message, parcel.slab, name, message.reply, message.headers());
     return taken_with(target.deliver(ref, large.message, large.slab, parcel.origin.cid),
                       parcel.origin);
   }
-  proto::Message small = message;
-  small.subject = local_name_;
   return taken_with(target.deliver(ref, small, parcel.slab, parcel.origin.cid), parcel.origin);
 }
 

@@ -394,9 +394,9 @@ void Endpoint::finish() {
   reactor_.bury(*this);
 }
 
-// That it has a client more, or one less.
 void Endpoint::tell_account() {
-  if (broker_.system != nullptr && is_client()) broker_.system->account_changed(*account_);
+  if (broker_.system != nullptr && (is_client() || is_link()))
+    broker_.system->account_changed(*account_);
 }
 
 void Endpoint::tell_system(ConnectionEvent::Kind kind) {

@@ -223,6 +223,8 @@ class Endpoint {
   std::string subscribe(std::string_view subject, std::string_view queue, std::string_view sid);
   void unsubscribe(SubscriptionRecord& sub, bool has_max, uint64_t max);
   void remove_subscription(SubscriptionRecord& sub);
+  // Tells the system account that this one has a client or leaf link more, or one less.
+  void tell_account();
   // Of a leaf link: how many members of the queue group are at the other end.
   void set_members(SubscriptionRecord& sub, uint32_t members);
 
@@ -399,7 +401,6 @@ class Endpoint {
   // The same in the exporting account.
   void listen_abroad(const StreamRoute& route, const SubscriptionRecord& sub, bool on);
   void on_stall_timer();
-  void tell_account();
   void tell_system(ConnectionEvent::Kind kind);
   bool has_right_to_publish(std::string_view subject);
   void count_violation(std::string_view subject);

@@ -73,7 +73,8 @@ void JsHost::publish(const js::HostMessage& message) {
   if (closing_) return;
   Outgoing out{
       .subject = message.subject, .reply = message.reply, .headers = message.headers, .bytes = message.payload};
-  if (reactor_.interest_news().is_read(account())) [[unlikely]]
+  // Imports can bring it to a link of any account.
+  if (reactor_.interest_news().has_readers()) [[unlikely]]
     out.to = message.to;
   const bool now = !reactor_.delivery().busy() && waiting_.empty() && !held();
   if (now && in_turn_ && !message.to.empty() && gather(out, message.to)) return;

@@ -39,6 +39,8 @@ class InterestNews {
     if (!readers_.empty()) [[unlikely]]
       tell(account, change);
   }
+  // Whether this server has or had leaf links.
+  bool has_readers() const { return !readers_.empty(); }
   // Whether any reactor has leaf links of `account`.
   bool is_read(const Account& account) const {
     return account.index < readers_.size() && readers_[account.index] != 0;

@@ -103,6 +103,7 @@ void LeafLink::join(Peer peer, LeafRules rules, bool alone) {
   joined_ = accepted_ = true;
   details().name = peer_.server_name;
   account_->leaf_links.fetch_add(1, std::memory_order_relaxed);
+  tell_account();
   note(ConnectionEvent::Kind::connected);
   note(ConnectionEvent::Kind::authenticated);
   interest_->add_reader(*this, cid_, alone);
@@ -126,6 +127,8 @@ void LeafLink::announce_more() {
 
 void LeafLink::on_settings(const Settings&) {
   if (!joined_ || closing_) return;
+  if (subscriptions_.size() > most_subscriptions())
+    return fail(proto::err::kMaxSubscriptions, proto::CloseReason::max_subscriptions);
   std::set<std::string, std::less<>> now =
       fixed_interest(*account_, broker_, reactor_.settings().options);
   now.swap(fixed_);
@@ -294,6 +297,14 @@ void LeafLink::on_message() {
   reactor_.delivery().publish_by_link(to, *this, message, *slab, &args.groups);
 }
 
+// The lowest limit of the server, the account and the user. Without one, -1 becomes the highest number.
+size_t LeafLink::most_subscriptions() {
+  const int64_t of_server = reactor_.settings().options.max_subscriptions;
+  return static_cast<size_t>(lower_limit(
+      of_server > 0 ? of_server : -1, lower_limit(broker_.limits_of(account()).max_subscriptions,
+                                                  own_limits().max_subscriptions)));
+}
+
 void LeafLink::on_interest(bool begins) {
   const proto::LeafArgs& args = parser_.args();
   last_activity_ns_ = last_read_ns_;
@@ -309,6 +320,11 @@ void LeafLink::on_interest(bool begins) {
   if (!begins) {
     if (sub != nullptr) remove_subscription(*sub);
     return;
+  }
+  if (sub == nullptr && subscriptions_.size() >= most_subscriptions()) {
+    if (refusals_ == kRefusalsSaid) return;
+    ++refusals_;
+    return send_error(proto::err::kMaxSubscriptions);
   }
   // A pattern that is not valid matches nothing.
   if (sub == nullptr && subscribe(args.subject, args.queue, sid).empty())
@@ -367,6 +383,7 @@ void LeafLink::on_close() {
   if (joined_) {
     interest_->remove_reader(*this);
     account_->leaf_links.fetch_sub(1, std::memory_order_relaxed);
+    tell_account();
     note(ConnectionEvent::Kind::disconnected, proto::reason_text(reason_));
   }
   joined_ = false;

@@ -145,6 +145,8 @@ class LeafLink : public Endpoint, protected net::StreamHandler, private Interest
   void on_message();
   void on_interest(bool begins);
   bool check_size();
+  size_t most_subscriptions();
+  void send_error(std::string_view text);
   void announce_answers(std::string_view reply);
   void announce(std::string_view subject, std::string_view queue, uint64_t count);
   void say_too_large(std::string_view subject, size_t size);
@@ -189,6 +191,7 @@ class LeafLink : public Endpoint, protected net::StreamHandler, private Interest
   int64_t progress_ns_ = 0;    // when the other side last took bytes that had to wait
   size_t unsent_ = 0;          // ByteStream::unsent_bytes(), while the stream is blocked
   uint32_t silent_pings_ = 0;  // PINGs since the last sign of life
+  uint32_t refusals_ = 0;      // of subscriptions, as far as they were reported
   uint64_t pings_ = 0, pongs_ = 0;
   std::deque<std::pair<uint64_t, std::function<void()>>> round_trips_;  // by the number of their PING
   uint64_t paced_round_ = 0;       // see LinkPacer

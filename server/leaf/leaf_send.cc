@@ -64,7 +64,8 @@ void LeafLink::gather(const proto::Message& message, const net::SlabRef& slab) {
   proto::Message& kept = gathered_.message;
   if (gathered_.is_waiting) {
     if (kept.payload.data() == message.payload.data() && gathered_.slab.get() == slab.get() &&
-        kept.payload.size() == message.payload.size() && kept.subject == message.subject)
+        kept.payload.size() == message.payload.size() &&
+        kept.to == (message.to.empty() ? message.subject : message.to))
       return;
     write_gathered();
   }
@@ -143,12 +144,16 @@ void LeafLink::send(std::string_view text) {
   flush_urgently();
 }
 
-void LeafLink::fail(std::string_view text, proto::CloseReason reason) {
-  if (closing_) return;
+void LeafLink::send_error(std::string_view text) {
   std::string line(proto::err_size(text), '\0');
   line.resize(static_cast<size_t>(proto::write_err(line.data(), text) - line.data()));
   send(line);
   say(LogLevel::error, text);
+}
+
+void LeafLink::fail(std::string_view text, proto::CloseReason reason) {
+  if (closing_) return;
+  send_error(text);
   why_ = text;
   close(reason);
 }

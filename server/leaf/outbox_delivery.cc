@@ -3,6 +3,7 @@
 #include <charconv>
 #include <utility>
 
+#include "jetstream/formats/publish_headers.h"
 #include "protocol/header_edit.h"
 #include "protocol/pub_ack_text.h"
 #include "server/broker/broker.h"
@@ -22,6 +23,8 @@ constexpr size_t kMostOnWay = 16u << 20;
 // More than the outbox adds to a message, apart from ids that publishers have given.
 constexpr size_t kAddedBytes = 256;
 constexpr uint16_t kWrongLastId = 10070, kIsInProcess = 10158, kTooManyRequests = 429;
+// It has the code 500, although the fault lies with one message.
+constexpr uint16_t kRollupFailed = 10111;
 // Errors of a stream that has no room at present, and of one that has no leader.
 constexpr uint16_t kNoRoom[] = {10002, 10023, 10028, 10047, 10077}, kNoLeader[] = {10008, 10118};
 
@@ -30,11 +33,18 @@ bool is_of_stream(const proto::PubAckText& ack) {
   return !ack.stream.empty() && (!ack.error.empty() || ack.is_duplicate || ack.seq != 0);
 }
 
-// The publisher's, without those that were about the stream of this outbox or an earlier one.
-std::string own_headers(const OutboxMessage& message) {
+// The publisher's, without those that were about `stream`, which is the outbox's own, or about an earlier outbox.
+std::string own_headers(const OutboxMessage& message, std::string_view stream,
+                        const OutboxMarks& marks) {
   std::string headers = message.headers;
   if (headers.empty()) return headers;
   proto::remove_headers_beginning(headers, "Nats-Expected-");
+  const std::string_view expected =
+      js::PublishHeaders(message.headers)[js::PublishHeader::expected_stream];
+  if (!expected.empty() && expected != stream)
+    proto::append_header(headers, "Nats-Expected-Stream", expected);
+  // It would delete the newer messages that have passed it.
+  if (marks.is_overtaken(message)) proto::remove_header(headers, "Nats-Rollup");
   proto::remove_header(headers, OutboxMarks::kHeader);
   return headers;
 }
@@ -122,7 +132,7 @@ bool Outbox::send(Entry& entry, const std::string& behind) {
     return true;
   }
   stuck_ns_ = 0;
-  std::string headers = own_headers(message);
+  std::string headers = own_headers(message, options_.stream, marks_);
   proto::set_header(headers, "Nats-Msg-Id", message.id);
   if (const std::string mark = marks_.header_of(message); !mark.empty())
     proto::append_header(headers, OutboxMarks::kHeader, mark);
@@ -131,7 +141,7 @@ bool Outbox::send(Entry& entry, const std::string& behind) {
   const bool is_bare = headers.size() + message.payload.size() > room_for(message.subject);
   const bool is_alone = is_bare || marks_.is_overtaken(message);
   if (is_alone && window_.on_way() > 0) return false;
-  if (is_bare) headers = own_headers(message);
+  if (is_bare) headers = own_headers(message, options_.stream, marks_);
   if (headers.size() + message.payload.size() > link_->max_message()) {
     give_up(message.seq, "it is larger than the hub takes");
     return true;
@@ -262,8 +272,8 @@ void Outbox::on_refusal(const OutboxWindow::Answer& answer, const Error& error) 
   const auto is_one_of = [&](const auto& errors) {
     return std::ranges::find(errors, error.api_error) != std::end(errors);
   };
-  if (error.code != Errc::no_responders && error.api_code < 500 && !is_one_of(kNoRoom) &&
-      !is_one_of(kNoLeader))
+  if (error.code != Errc::no_responders && !is_one_of(kNoRoom) && !is_one_of(kNoLeader) &&
+      (error.api_code < 500 || error.api_error == kRollupFailed))
     return give_up(answer.seq, error.text);
   const Entry* const entry = window_.find(answer.seq);
   if (!is_one_of(kNoRoom) || entry == nullptr || !pass_full_stream(entry->message.subject))

@@ -71,8 +71,22 @@ void write_abuse(JsonWriter& w, const Broker& broker, const Settings& now) {
   w.field("publish_rate", broker.abuse.counted(Limit::rate)).end_object();
 }
 
-void write_leaf_remotes(JsonWriter& w, const LeafnodeOptions& options) {
+double as_seconds(int64_t ns) { return static_cast<double>(ns) / 1e9; }
+
+void write_leafnodes(JsonWriter& w, const Broker& broker, const Settings& settings) {
+  const LeafnodeOptions& options = settings.options.leafnodes;
   w.key("leaf").begin_object();
+  if (options.port != 0) {
+    w.field("host", options.host.empty() ? "0.0.0.0" : std::string_view(options.host));
+    w.field("port", broker.leaves.port);
+    w.field("auth_timeout", as_seconds(settings.auth_timeout_ns(Wire::leaf)));
+    w.field("tls_timeout", as_seconds(options.tls.handshake_timeout_ns()));
+    if (PIPIT_TLS && options.tls.enabled()) {
+      w.field("tls_required", true);
+      optional_field(w, "tls_verify", options.tls.verify);
+      write_certificate_end(w, broker, TlsPort::leaf);
+    }
+  }
   if (!options.remotes.empty()) w.key("remotes").begin_array();
   for (const LeafRemote& remote : options.remotes) {
     w.begin_object().field("local_account", remote.account.empty() ? "$G" : remote.account);
@@ -228,7 +242,6 @@ void write_mqtt(JsonWriter& w, const Broker& broker, const Settings& settings) {
   const MqttOptions& mqtt = settings.options.mqtt;
   w.key("mqtt").begin_object();
   if (mqtt.enabled()) {
-    const auto as_seconds = [](int64_t ns) { return static_cast<double>(ns) / 1e9; };
     const mqtt::Figures now = mqtt::figures(broker);
     w.field("host", mqtt.host).field("port", now.port);
     optional_field(w, "no_auth_user", mqtt.authorization.no_auth_user);
@@ -286,7 +299,7 @@ std::string varz_json(const MonitorInput& in) {
   optional_field(w, "name", o.cluster_name);
   w.end_object();
   w.key("gateway").begin_object().end_object();
-  write_leaf_remotes(w, o.leafnodes);
+  write_leafnodes(w, broker, *settings);
   write_mqtt(w, broker, *settings);
   w.key("websocket").begin_object();
   if (o.websocket.enabled()) {

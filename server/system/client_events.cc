@@ -144,7 +144,8 @@ void ClientEvents::on_timer() {
     told_accounts_ns_ = home.now_ns();
     for (const Account* const account : broker_.accounts.all())
       if (account != &broker_.accounts.global() &&
-          account->connections.load(std::memory_order_relaxed) > 0)
+          (account->connections.load(std::memory_order_relaxed) > 0 ||
+           account->leaf_links.load(std::memory_order_relaxed) > 0))
         changed_.insert(account);
     tell_accounts();
   }

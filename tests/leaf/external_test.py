@@ -327,5 +327,63 @@ def test_streams_of_another_account():
                 equal({message["subject"] for message in stored(b, copy)}, {"orders.a", "orders.b"})
 
 
+IMPORTING_HUB = """
+listen: "127.0.0.1:-1", server_name: hub, reactors: 3, no_auth_user: app
+leafnodes { listen: "127.0.0.1:-1", no_advertise: true }
+accounts {
+  A { jetstream: enabled, users: [ { user: a, password: a } ]
+      exports: [ { service: "$JS.API.>", response_type: stream }, { service: "$JS.ACK.>" }, { service: "$JS.FC.>" }
+                 { stream: "to.app.>" }, { stream: "pushed.>" } ] }
+  APP { users: [ { user: app, password: app } ]
+        imports: [ { service: { account: A, subject: "$JS.API.>" }, to: "JS.A.>" }
+                   { service: { account: A, subject: "$JS.ACK.>" } }, { service: { account: A, subject: "$JS.FC.>" } }
+                   { stream: { account: A, subject: "to.app.>" } }
+                   { stream: { account: A, subject: "pushed.>" }, prefix: one }
+                   { stream: { account: A, subject: "pushed.*" }, prefix: two } ] }
+}
+""" + JETSTREAM.replace("DOMAIN", "hub")
+
+
+def test_streams_that_the_hub_imports():
+    """The stream is in an account of the hub that has no leaf node. Its messages keep their subjects."""
+    with ServerProcess(PIPIT, config=IMPORTING_HUB) as hub:
+        owner, there = NatsClient(hub.port(), user="a", **{"pass": "a"}), NatsClient(hub.port())
+        add_stream(owner, "orders", subjects=["orders.*"])
+        sent = [(b"orders.small", b"1"), (b"orders.large", b"2" * 50_000)]
+        for subject, data in sent:
+            owner.request(subject, data)
+        with ServerProcess(PIPIT, config=spoke_config(leaf_port(hub)) + JETSTREAM.replace("DOMAIN", "edge")) as near:
+            here = NatsClient(near.port())
+            meet(there, here)
+
+            def consume(name, **more):
+                config = {"durable_name": name, "ack_policy": "explicit", "ack_wait": 600 * 10**9, **more}
+                api(here, f"CONSUMER.CREATE.orders.{name}", {"stream_name": "orders", "config": config}, "JS.A")
+
+            def receive(client):
+                messages = [client.next() for _ in sent]
+                equal([(message.subject, message.data) for message in messages], sent)
+                return messages
+
+            consume("pull")
+            here.subscribe("pulled")
+            here.publish("JS.A.CONSUMER.MSG.NEXT.orders.pull", b"2", reply=b"pulled")
+            for message in receive(here):
+                equal(here.request(message.reply, b"+ACK").status, b"")
+            equal(api(owner, "CONSUMER.INFO.orders.pull")["ack_floor"]["stream_seq"], 2)
+
+            listeners = [NatsClient(near.port()) for _ in range(2)]
+            for listener, prefix in zip(listeners, ("one", "two"), strict=True):
+                listener.subscribe(f"{prefix}.pushed.x")
+                meet(listener, there)
+            consume("push", deliver_subject="pushed.x")
+            for listener in listeners:
+                receive(listener)
+
+            add_stream(here, "mirror", mirror={"name": "orders", "external": {"api": "JS.A", "deliver": "to.app"}})
+            wait_messages(here, "mirror", 2)
+            equal([(one["subject"].encode(), base64.b64decode(one["data"])) for one in stored(here, "mirror")], sent)
+
+
 if __name__ == "__main__":
     tap(cases(globals()), at_once=4)

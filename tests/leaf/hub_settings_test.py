@@ -67,6 +67,9 @@ def test_tls():
                 continue
             with pipit_hub(", " + here) as hub, genuine_spoke(leaf_port(hub), "spoke", there) as spoke:
                 await_spokes(hub)
+                told = hub.json("/varz")["leaf"]
+                equal([told["tls_required"], told["tls_timeout"], "tls_cert_not_after" in told], [True, 60, True])
+                equal(told.get("tls_verify", False), "verify" in here)
                 work_together(hub, spoke)
 
 

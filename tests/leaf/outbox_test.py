@@ -13,7 +13,7 @@ import socket
 
 from tests.leaf.external_test import JETSTREAM, JETSTREAM_HUB, add_stream, api, numbers, stored, wait_messages
 from tests.leaf.joined import BY_THE_LINE, JOINED, PIPIT, alone, cases, is_older, leaf_port, meet, spoke_config
-from tests.support.nats_client import NatsClient
+from tests.support.nats_client import NatsClient, header_block
 from tests.support.nkeys import ACCOUNT_LIMITS, Key, account_jwt, jwt, user_jwt
 from tests.support.server_process import ServerProcess, Skipped, attempts, check, equal, tap, wait_until
 
@@ -431,6 +431,49 @@ def test_a_message_that_the_hub_refuses():
         api(there, "STREAM.UPDATE.telemetry", {"name": "telemetry", "subjects": ["telemetry.>"]})
         wait_empty(start(near))
         equal(numbers(there, "telemetry"), [0, 1, *range(3, 24), 2])
+
+
+def publish_with(client, number, name, value):
+    client.publish("telemetry.a", b"%d" % number, header_block([(name, value)]))
+
+
+def test_headers_for_the_stream_of_the_hub():
+    """They do not act on the outbox's own stream."""
+    with edge(allow_rollup_hdrs=True, allow_msg_ttl=True) as (near, _, here, there, line):
+        cut(near, line)
+        store(here, 0, 1)
+        publish_with(here, 1, b"Nats-Rollup", b"sub")
+        publish_with(here, 2, b"Nats-TTL", b"1h")
+        publish_with(here, 3, b"Nats-Expected-Stream", b"telemetry")
+        publish_with(here, 4, b"Nats-Expected-Stream", b"OUTBOX")
+        publish_with(here, 5, b"Nats-Expected-Stream", b"another")
+        store(here, 6, 1)
+        equal(api(here, "STREAM.INFO.OUTBOX")["state"]["messages"], 7)
+        line.heal()
+        near.wait_log("the hub refuses message 6 on telemetry.a, .*: expected stream does not match")
+        wait_empty(here, 1)
+        equal(numbers(there, "telemetry"), [1, 2, 3, 4, 6])
+        check(b"Nats-TTL: 1h" in base64.b64decode(list(stored(there, "telemetry"))[1]["hdrs"]), "the hub gets Nats-TTL")
+
+
+def test_a_rollup_that_the_hub_refuses():
+    """It holds up nobody, and does not delete the messages that have passed it."""
+    with edge() as (near, _, here, there, __):
+        publish_with(here, 0, b"Nats-Rollup", b"sub")
+        store(here, 1, 2)
+        near.wait_log("the hub refuses message 1 on telemetry.a, .*: rollup not permitted")
+        wait_messages(there, "telemetry", 2)
+        wait_empty(here, 1)
+        near.stop()
+        api(there, "STREAM.UPDATE.telemetry", {"name": "telemetry", "subjects": ["telemetry.>"], "allow_rollup_hdrs": True})
+        wait_empty(start(near))
+        equal(numbers(there, "telemetry"), [1, 2, 0])
+
+
+def test_a_message_that_the_edge_refuses():
+    with edge() as (near, _, here, __, ___):
+        publish_with(here, 0, b"Nats-Expected-Last-Sequence", b"7")
+        near.wait_log("Stream OUTBOX: 1 messages published without a reply were not stored: wrong last sequence")
 
 
 def test_a_full_outbox():

@@ -294,6 +294,41 @@ def test_a_reload_closes_only_links_whose_login_has_changed():
             equal(same.message(), "LMSG still.here 0")
 
 
+def test_max_subscriptions():
+    """Subjects beyond the limit are refused, and the link stays. A reload that lowers the limit closes it."""
+    of_account = ACCOUNTS.replace("APP {", "APP { limits { max_subscriptions: 2 },")
+    for settings in ({"accounts": of_account}, {"config": "max_subscriptions: 2\n"}):
+        with pipit_hub(**settings) as hub, contextlib.closing(Peer(leaf_port(hub))) as one:
+            one.joined().send("LS+ a\r\nLS+ b workers 1\r\nLS+ b workers 2\r\nLS+ c\r\nLS- a\r\nLS+ d")
+            equal([line for line in one.flush() if line.startswith("-ERR")], ["-ERR 'maximum subscriptions exceeded'"])
+            equal(sorted(hub.json("/leafz?subs=1")["leafs"][0]["subscriptions_list"]), ["b", "d"])
+            if "accounts" in settings:
+                hub.config.write_text(hub.config.read_text().replace("max_subscriptions: 2", "max_subscriptions: 1"))
+                hub.send(signal.SIGHUP)
+                equal(one.ends()[-1], "-ERR 'maximum subscriptions exceeded'")
+
+
+def test_varz():
+    hub = WORLD["hub"]
+    equal(hub.json("/varz")["leaf"], {"host": "127.0.0.1", "port": leaf_port(hub), "auth_timeout": 2, "tls_timeout": 2})
+
+
+def test_connections_of_an_account_without_clients():
+    accounts = ACCOUNTS.replace("accounts {", "system_account: SYS\naccounts { SYS { users: [ { user: sys, password: sys } ] }")
+    with pipit_hub(accounts=accounts) as hub, NatsClient(hub.port(), user="sys", **{"pass": "sys"}) as operator:
+
+        def await_leaf_nodes(count):
+            while (told := json.loads(operator.next().data))["leafnodes"] != count:
+                pass
+            equal([told["conns"], told["total_conns"]], [0, count])
+
+        operator.subscribe("$SYS.ACCOUNT.OTHER.SERVER.CONNS")
+        operator.flush()
+        with contextlib.closing(Peer(leaf_port(hub), **{"user": "other", "pass": "other"})):
+            await_leaf_nodes(1)
+        await_leaf_nodes(0)
+
+
 def test_old_version():
     with peer(server="limits", version="2.8.4", **{"user": "other", "pass": "other"}) as one:
         one.expect("INFO ")
