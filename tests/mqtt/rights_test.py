@@ -183,6 +183,16 @@ def case_tls_and_certificates():
             lamp = device(home, "lamp", wrap=secure)
             equal(lamp.publish("lamp", "x", qos=1), 0)
             equal(home.json("/connz?auth=1")["connections"][0]["authorized_user"], "lamp@home")
+        pages = mapped.replace("mqtt {", "mqtt { listen: 127.0.0.1:-1 }\nwebsocket {")
+        with server(pages + "\n" + users.replace("password: x", "allowed_connection_types: [MQTT_WS]")) as home:
+
+            def as_page(former):
+                former.close()
+                return WebSocket(home.port("websocket clients"), ["Sec-WebSocket-Protocol: mqtt"], tls=trust)
+
+            page = device(home, "page", wrap=as_page, user="x")  # the name does not count
+            equal(page.publish("lamp", "x", qos=1), 0)
+            equal(home.json("/connz?auth=1")["connections"][0]["authorized_user"], "lamp@home")
 
 
 def case_jwt():

@@ -28,7 +28,10 @@ CertificateUsers::CertificateUsers(const Options& options) {
     wires_ = static_cast<uint8_t>(wires_ | 1U << static_cast<unsigned>(wire));
   };
   if (options.tls.verify_and_map && !options.dont_listen) set(Wire::tcp);
-  if (options.websocket.tls.verify_and_map && options.websocket.enabled()) set(Wire::websocket);
+  if (options.websocket.tls.verify_and_map && options.websocket.enabled()) {
+    set(Wire::websocket);
+    set(Wire::mqtt_websocket);
+  }
   if (options.mqtt.tls.verify_and_map && options.mqtt.enabled()) set(Wire::mqtt);
   if (wires_ == 0) return;
   for (const User& user : options.authorization.users)

@@ -28,8 +28,8 @@ class CertificateUsers {
   // anybody in by his name.
   bool alone_vouch_for(const User& user) const {
     const auto mapped = [&](Wire wire) { return map(wire) && may_use(user, wire); };
-    return user.password.empty() &&
-           (mapped(Wire::tcp) || mapped(Wire::websocket) || mapped(Wire::mqtt));
+    return user.password.empty() && (mapped(Wire::tcp) || mapped(Wire::websocket) ||
+                                     mapped(Wire::mqtt) || mapped(Wire::mqtt_websocket));
   }
 
  private:
