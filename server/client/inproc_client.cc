@@ -21,7 +21,7 @@ namespace {
 // Pauses in a row for connections that take nothing: a second of them.
 constexpr uint8_t kVainPauses = 200;
 
-constexpr const char* kTooManyRequests = "too many requests wait for JetStream: try again later";
+constexpr const char* kWindowIsFull = "too many requests wait for JetStream: try again later";
 
 // Do more commands wait than a program brings that publishes at a steady rate?
 bool has_burst(ClientLink& link) { return link.calls().bytes() > link.limits().max_pending / 16; }
@@ -368,7 +368,7 @@ void InprocClient::run_command(Command& command) {
           number, {.subject = message.subject, .reply = message.reply, .bytes = message.body()},
           link_->limits().max_pending);
       if (turn == ApiWindow::Turn::never)
-        requests_.at(number)->refuse(Errc::slow_consumer, kTooManyRequests);
+        requests_.at(number)->refuse(Errc::slow_consumer, kWindowIsFull);
       if (turn != ApiWindow::Turn::now) return;
     }
   }
@@ -487,7 +487,7 @@ Result<void> InprocClient::request(const Outgoing& out, RequestOrder order, cons
     const ApiWindow::Turn turn =
         to_api ? api_window_.enter(number, out, link_->limits().max_pending) : ApiWindow::Turn::now;
     if (turn == ApiWindow::Turn::never)
-      return Error{Errc::slow_consumer, 0, where, kTooManyRequests};
+      return Error{Errc::slow_consumer, 0, where, kWindowIsFull};
     return turn == ApiWindow::Turn::now ? publish(out, where) : Result<void>();
   };
   auto result = start();
