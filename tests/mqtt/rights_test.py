@@ -231,6 +231,7 @@ def case_who_subscribes_and_does_not_read_is_cut():
         lamp = device(home, "lamp")
         for number in range(100):
             lamp.publish(f"r/{number}", b"x" * 2000, retain=True)
+        equal(lamp.waiting(), [])  # the server has them all
         greedy = device(home, "greedy")
         greedy.send(b"\x82\x06\x00\x01\x00\x01#\x00" * 400)
 
