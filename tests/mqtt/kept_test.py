@@ -5,11 +5,12 @@ server is killed.
     kept_test.py PIPIT [CASE]
 """
 
+import select
 import signal
 import sys
 
 from tests.mqtt.device import PUBREC, Device, packet
-from tests.support.server_process import ServerProcess, check, equal, tap
+from tests.support.server_process import PATIENCE_S, ServerProcess, check, equal, tap
 
 CONFIG = """
 listen: 127.0.0.1:-1
@@ -95,6 +96,15 @@ def case_comes_again_at_once(kept, version):
         equal(lamp.waiting(), [])
 
 
+def case_the_network_breaks_before_the_client_has_read(kept, version):
+    lamp, hub = kept.keeper("unread", version), kept.device(version=version)
+    lamp.subscribe("unread", qos=1)
+    hub.publish("unread", b"1", qos=1)
+    check(select.select([lamp.socket], [], [], PATIENCE_S)[0], "it was not sent")
+    lamp.vanish()
+    equal([(m.payload, m.duplicate) for m in kept.keeper("unread", version).take(1)], [(b"1", True)])
+
+
 def case_exactly_once_across_a_broken_connection(kept, version):
     lamp = kept.keeper("exact", version)
     lamp.subscribe("exact", qos=2)
@@ -149,6 +159,22 @@ def case_unsubscribed_while_messages_wait(kept, version):
     lamp.unsubscribe("change/a")
     hub.publish("change/a", b"4", qos=1)
     equal(lamp.waiting(), [])
+
+
+def case_a_restart_keeps_what_waits_for_an_absent_client(kept, version):
+    for number in (signal.SIGINT, signal.SIGKILL):
+        topic = f"absent/{number}"
+        lamp, hub = kept.keeper(topic, version), kept.device(version=version)
+        lamp.subscribe(topic, qos=2)
+        lamp.vanish()
+        for value in range(20):
+            hub.publish(topic, b"%d" % value, qos=2, retain=True)
+        kept.again(number)
+        lamp, new = kept.keeper(topic, version), kept.device(version=version)
+        check(lamp.session_present, "no session")
+        equal(numbers(lamp.take(20)), list(range(20)))
+        new.subscribe(topic)
+        equal([(m.payload, m.retain) for m in new.take(1)], [(b"19", True)])
 
 
 def case_the_server_ends(kept, version):

@@ -6,6 +6,10 @@ if get_option('mqtt').allowed()
     test('mqtt, ' + what, python, args: [files(name + '_test.py'), pipit], env: python_env,
       suite: name in ['between', 'queue'] ? ['mqtt', 'threads'] : 'mqtt', protocol: 'tap', timeout: 200)
   endforeach
+  foreach name : ['between', 'crowd', 'home', 'kept', 'limits', 'odd', 'rights']
+    test('mqtt, ' + mqtt_tests[name] + ', by paho', python, args: [files('paho_test.py'), pipit, name], env: python_env,
+      suite: 'interop', protocol: 'tap', timeout: 200)
+  endforeach
   test('mqtt, sessions of a nats-server', python, args: [files('inherited_test.py'), pipit], env: python_env,
     suite: 'genuine', protocol: 'tap', timeout: 200)
   foreach name, what : {'export': 'sessions for a nats-server', 'genuine': 'beside a nats-server'}
