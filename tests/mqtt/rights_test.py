@@ -183,16 +183,14 @@ def case_tls_and_certificates():
             lamp = device(home, "lamp", wrap=secure)
             equal(lamp.publish("lamp", "x", qos=1), 0)
             equal(home.json("/connz?auth=1")["connections"][0]["authorized_user"], "lamp@home")
-        pages = mapped.replace("mqtt {", "mqtt { listen: 127.0.0.1:-1 }\nwebsocket {")
-        with server(pages + "\n" + users.replace("password: x", "allowed_connection_types: [MQTT_WS]")) as home:
-
-            def as_page(former):
-                former.close()
-                return WebSocket(home.port("websocket clients"), ["Sec-WebSocket-Protocol: mqtt"], tls=trust)
-
-            page = device(home, "page", wrap=as_page, user="x")  # the name does not count
-            equal(page.publish("lamp", "x", qos=1), 0)
-            equal(home.json("/connz?auth=1")["connections"][0]["authorized_user"], "lamp@home")
+        pages = mapped.replace("mqtt {", "websocket {")
+        users = users.replace("password: x", "allowed_connection_types: [MQTT_WS]")
+        for blocks in (("mqtt { listen: 127.0.0.1:-1 }", pages), (mapped, pages.replace("verify_and_map", "verify"))):
+            with server("\n".join((*blocks, users))) as home:
+                line = Page(home.port("websocket clients"), "mqtt", trust)
+                page = device(home, "page", wrap=line, user="x")  # the name does not count
+                equal(page.publish("lamp", "x", qos=1), 0)
+                equal(home.json("/connz?auth=1")["connections"][0]["authorized_user"], "lamp@home")
 
 
 def case_jwt():
@@ -265,8 +263,8 @@ def case_a_proxy_names_its_clients():
 class Page:
     """A browser's end of an MQTT connection."""
 
-    def __init__(self, port, protocol):
-        self.line = WebSocket(port, [f"Sec-WebSocket-Protocol: {protocol}"])
+    def __init__(self, port, protocol, tls=None):
+        self.line = WebSocket(port, [f"Sec-WebSocket-Protocol: {protocol}"], tls)
 
     def __call__(self, former):
         former.close()

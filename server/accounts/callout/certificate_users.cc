@@ -33,6 +33,8 @@ CertificateUsers::CertificateUsers(const Options& options) {
     set(Wire::mqtt_websocket);
   }
   if (options.mqtt.tls.verify_and_map && options.mqtt.enabled()) set(Wire::mqtt);
+  // As in nats-server, the mqtt block also maps the certificates of MQTT clients that come by WebSocket.
+  if (map(Wire::mqtt) && options.websocket.tls.verify) set(Wire::mqtt_websocket);
   if (wires_ == 0) return;
   for (const User& user : options.authorization.users)
     if (std::optional<DistinguishedName> name = DistinguishedName::parse(user.name))
