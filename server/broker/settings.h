@@ -52,9 +52,10 @@ struct Settings {
   // The same, or, where the listener maps them, the user whom `certificate` names, as DER.
   Login login(Wire wire, const Credentials& given, std::string_view certificate) const;
   bool mapped(Wire wire) const { return certificate_users.map(wire) && !users.empty(); }
-  // Whether logins need what a client's certificate says.
+  // Whether logins need what a client's certificate says. A WebSocket may turn out to carry MQTT.
   bool wants_certificate(Wire wire) const {
-    return mapped(wire) || options.on_login != nullptr || options.auth_callout.enabled();
+    return mapped(wire) || (wire == Wire::websocket && mapped(Wire::mqtt_websocket)) ||
+           options.on_login != nullptr || options.auth_callout.enabled();
   }
   // Beside the global and the system account there are those of the options.
   bool has_account(std::string_view name) const;
