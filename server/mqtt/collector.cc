@@ -64,7 +64,7 @@ void Collector::remove(const Wish& wish, const std::string& hash) {
   account().interest.remove(wish.pattern, {}, {slot_, 0, heard_since_, reactor_.index()});
 }
 
-// No is the answer also for a message of a stream that is collected: the stream answers requests, not the collector.
+// Returns no for a message that it copies for all sessions: the stream answers requests, not the collector.
 Delivered Collector::deliver(const router::SubRef& ref, const proto::Message& message,
                              const net::SlabRef& slab, uint64_t origin_cid) {
   if (closing_) return Delivered::no;
@@ -74,8 +74,9 @@ Delivered Collector::deliver(const router::SubRef& ref, const proto::Message& me
       (void)realm_.records().take_retained(message.subject, message.headers(), message.body());
     return Delivered::no;
   }
-  if (ref.sub != 0) return by_device ? deliver_shared(ref.sub, message, slab) : Delivered::no;
-  if (by_device || !realm_.is_in_stream(reactor_, message)) return Delivered::no;
+  if (!by_device && !realm_.is_in_stream(reactor_, message)) return Delivered::no;
+  if (ref.sub != 0) return deliver_shared(ref.sub, message, slab, by_device);
+  if (by_device) return Delivered::no;
   // Several patterns may match it.
   const HeldMessage* const last = collected_.empty() ? nullptr : &collected_.back().held;
   if (last == nullptr || last->slab.get() != slab.get() ||
@@ -87,11 +88,11 @@ Delivered Collector::deliver(const router::SubRef& ref, const proto::Message& me
 }
 
 Delivered Collector::deliver_shared(uint32_t number, const proto::Message& message,
-                                    const net::SlabRef& slab) {
-  if (qos_in(message.headers()).value_or(0) == 0) return Delivered::no;
+                                    const net::SlabRef& slab, bool by_device) {
+  if (by_device && qos_in(message.headers()).value_or(0) == 0) return Delivered::no;
   Share share = seats_.taker(number, message.subject);
   if (share.hash.empty()) return Delivered::no;
-  collected_.push_back({{message, slab.share()}, std::move(share)});
+  collected_.push_back({{message, slab.share()}, std::move(share), by_device});
   reactor_.mark_dirty(*this);
   return Delivered::yes;
 }
@@ -104,6 +105,12 @@ void Collector::flush() {
     if (each.share.hash.empty()) {
       copy = copy_of_missed(message.subject, message.headers(), message.body(), 0);
       has_copied_ = true;
+    } else if (!each.by_device) {
+      copy = copy_of_missed(message.subject, message.headers(), message.body(), 0);
+      // The copies for other groups, and the one for all sessions, must not count as duplicates of this one.
+      if (!copy->id.empty()) copy->id.append(" ").append(proto::short_hash(each.share.group));
+      copy->to_queues = false;
+      copy->shares.push_back(std::move(each.share));
     } else {
       copy = std::make_shared<StoredPublish>();
       copy->subject = message.subject;

@@ -2,7 +2,7 @@
 //
 // - What a NATS client publishes to a stream. It is as safe as an MQTT message with QoS 1, so it takes the same way to each
 //   session with such a subscription, whether its client is connected or not.
-// - Messages with QoS 1 and 2 that Delivery brings to a seat (seats.h): delayed wills, messages of other accounts, and those
+// - Messages with QoS 1 and 2 that Delivery brings to a seat (seats.h): delayed wills, messages of streams and of other accounts, and those
 //   that the chosen member of a queue group could not take.
 //
 // It also hears of retained messages that NATS clients set by publishing to $MQTT.rmsgs.
@@ -55,6 +55,7 @@ class Collector final : public Endpoint {
   struct Collected {
     HeldMessage held;
     Share share;  // the one session that gets it; without a hash: all do that want it
+    bool by_device = false;
   };
 
   void on_held() override {}
@@ -65,7 +66,7 @@ class Collector final : public Endpoint {
   void add(const Wish& wish, const std::string& hash, const Origin* device);
   void remove(const Wish& wish, const std::string& hash);
   Delivered deliver_shared(uint32_t number, const proto::Message& message,
-                           const net::SlabRef& slab);
+                           const net::SlabRef& slab, bool by_device);
 
   Realm& realm_;
   Seats& seats_;

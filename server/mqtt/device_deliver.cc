@@ -48,8 +48,8 @@ Delivered Device::deliver(const router::SubRef& ref, const proto::Message& messa
   uint8_t published = 0;
   if (by_device)
     published = message.header_size > 0 ? qos_in(message.headers()).value_or(0) : uint8_t{0};
-  else if ((granted.qos > 0 || granted.way != Way::live || overlaps_) && !granted.shared &&
-           ref.import == 0 && realm_->is_in_stream(reactor_, message))
+  else if ((granted.qos > 0 || granted.way != Way::live || overlaps_) && ref.import == 0 &&
+           realm_->is_in_stream(reactor_, message))
     published = 1;
   // The queues of an account have only what is published in it.
   const bool is_queued =

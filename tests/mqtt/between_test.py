@@ -10,7 +10,7 @@ import signal
 import sys
 
 from tests.mqtt.device import Device
-from tests.support.nats_client import NatsClient
+from tests.support.nats_client import NatsClient, header_block
 from tests.support.server_process import ServerProcess, attempts, check, equal, tap, wait_until
 
 CONFIG = """
@@ -60,6 +60,26 @@ def case_a_message_of_a_stream_for_a_client_that_is_away(both):
     equal((message.payload, message.qos), (b"while it is away", 1))
     check(b'"seq":3' in program.request("cmd.lamp", b"again here").data)
     equal([(m.payload, m.qos) for m in lamp.take(1) + lamp.waiting()], [(b"again here", 1)])
+
+
+def case_one_member_of_each_group_gets_a_message_of_a_stream(both):
+    program = both.program()
+    program.request("$JS.API.STREAM.CREATE.JOBS", b'{"name":"JOBS","subjects":["jobs.>"]}')
+    filters = {"here": "$share/g/jobs/#", "away": "$share/g/jobs/#", "audit": "$share/h/jobs/#", "all": "jobs/#",
+               "without a session": "$share/i/jobs/#"}  # fmt: skip
+    clients = {name: both.device(name, clean=name == "without a session") for name in filters}
+    for name, client in clients.items():
+        client.subscribe(filters[name], qos=1)
+    for name in ("away", "audit"):
+        clients.pop(name).vanish()
+    wait_until(lambda: not any(both.server.json(f"/connz?mqtt_client={name}")["connections"] for name in ("away", "audit")))
+    for number in range(50):
+        stored = program.request("jobs.x", b"%d" % number, header_block([(b"Nats-Msg-Id", b"%d" % number)]))
+        check(b'"seq":' in stored.data, stored)
+    for name, client in (clients | {"audit": both.device("audit", clean=False)}).items():
+        equal((name, sorted((int(m.payload), m.qos) for m in client.take(50))), (name, [(n, 1) for n in range(50)]))
+        equal(client.waiting(), [])
+    equal(both.device("away", clean=False).waiting(), [])
 
 
 def case_headers_of_a_publisher_stay_with_its_stream(both):

@@ -19,7 +19,7 @@ CASES = {
     "home": ("quality", "wildcards", "retained", "will", "keep alive", "take over", "many", "names", "client ids, MQTT 5",
              "unsubscribe", "subscribed again", "order", "between"),
     "kept": ("sleeps", "a clean start", "unsubscribed", "the network breaks", "a restart"),
-    "between": ("a stream has", "a message of a stream", "headers", "who listens", "forwarded", "names", "wildcards",
+    "between": ("a stream has", "a message of a stream", "one member", "headers", "who listens", "forwarded", "names", "wildcards",
                 "a program sets", "over a leaf node", "the outbox"),
     "rights": ("passwords", "tokens", "a user name", "permissions", "a denied subject", "accounts", "topics of the server", "jwt"),
     "limits": ("a queue has a limit", "one absent client", "sessions end", "more absent clients", "a reload"),
