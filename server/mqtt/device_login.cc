@@ -1,6 +1,5 @@
 // From CONNECT to CONNACK: the login, as server/accounts/login.h decides it, and the session of the client.
 #include <algorithm>
-#include <chrono>
 #include <utility>
 
 #include "protocol/mqtt/topics.h"
@@ -23,11 +22,6 @@ using proto::mqtt::Property;
 namespace {
 
 constexpr uint16_t kTopicAliases = 32;  // that a client may use
-
-int64_t unix_time_ns() {
-  const auto now = std::chrono::system_clock::now().time_since_epoch();
-  return std::chrono::duration_cast<std::chrono::nanoseconds>(now).count();
-}
 
 }  // namespace
 

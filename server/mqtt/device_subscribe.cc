@@ -9,6 +9,7 @@
 #include "server/broker/reactor.h"
 #include "server/mqtt/device.h"
 #include "server/mqtt/filters.h"
+#include "server/mqtt/message_headers.h"
 #include "server/mqtt/service.h"
 
 namespace pipit::mqtt {
@@ -87,7 +88,7 @@ void Device::remember_filter(std::string_view filter, Way before) {
   sub.by_queue = granted.way != Way::live;
   if (before != Way::live || !sub.by_queue) return;
   sub.after_seq = SessionSubscription::kNotBegun;
-  sub.since_ns = broker_.wall_ns(reactor_.now_ns());
+  sub.since_ns = unix_time_ns();
   if (kept_->moved == nullptr) kept_->moved = std::make_unique<Moved>();
   kept_->moved->is_open = true;
   kept_->moved->until_seq = UINT64_MAX;

@@ -121,10 +121,12 @@ void append_line(std::string_view line, int64_t now_s, proto::mqtt::PropertyWrit
 
 std::string_view plain_headers(uint8_t qos) { return kPlain[qos]; }
 
-int64_t unix_time_s() {
+int64_t unix_time_ns() {
   const auto now = std::chrono::system_clock::now().time_since_epoch();
-  return std::chrono::duration_cast<std::chrono::seconds>(now).count();
+  return std::chrono::duration_cast<std::chrono::nanoseconds>(now).count();
 }
+
+int64_t unix_time_s() { return unix_time_ns() / 1'000'000'000; }
 
 std::string headers_of(uint8_t qos, const proto::mqtt::Properties& properties, int64_t now_s) {
   std::string block(plain_headers(qos));

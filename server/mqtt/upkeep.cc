@@ -1,4 +1,5 @@
 #include "server/mqtt/upkeep.h"
+#include "transport/loop.h"
 
 #include <algorithm>
 #include <memory>
@@ -92,7 +93,8 @@ void Upkeep::note_progress() {
   if (collector_->has_copied()) progress_writes_ = 2;
   if (progress_writes_ == 0 || collector_->is_copying()) return;
   --progress_writes_;
-  Records::save_progress(*port_, broker_.wall_ns(reactor_->now_ns()) - kOnItsWayNs);
+  const int64_t turn_began_ns = unix_time_ns() - (net::Loop::now_ns() - reactor_->now_ns());
+  Records::save_progress(*port_, turn_began_ns - kOnItsWayNs);
 }
 
 void Upkeep::look_at_queues([[maybe_unused]] bool full) {
