@@ -124,7 +124,7 @@ void Consumer::purged(uint64_t below) {
   world_.wake(*this);
 }
 
-// Whoever listens to advisories. Requires: `passing_` exists.
+// Publishes the advisories that were noted. Requires: `passing_` exists.
 void Consumer::tell() {
   if (passing_->events.empty()) return;
   const ConsumerPlace place{world_.settings(), world_.stream().name(), name()};

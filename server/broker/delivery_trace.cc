@@ -45,7 +45,7 @@ size_t Delivery::publish_traced(Endpoint& publisher, const proto::Message& messa
   size_t subscribers = 0;
   for (Leg& leg : legs) {
     if (leg.traced) subscribers += leg.match->plain.size() + leg.match->groups.size();
-    // Nobody gets the request, so no answer will come.
+    // A request that is only traced reaches no service, so no answer will come.
     if (trace.only() && !leg.reply.empty()) answers_.forget(std::exchange(leg.reply, {}));
   }
   deliver_legs(legs, &publisher, nullptr);

@@ -33,7 +33,7 @@ Subscription& Subscription::operator=(Subscription&& other) noexcept {
 Subscription::~Subscription() { close(); }
 
 void Subscription::close() noexcept {
-  // A copy: the callback may own what this lies in, and goes during the call.
+  // Copies the link: the call destroys the callback, which may own this Subscription.
   if (const auto link = link_) link->close_handle(state_);
 }
 

@@ -226,7 +226,7 @@ void HubRemote::take(const std::shared_ptr<DialedHub>& dialed, const std::string
     events.on_open = [outbox = outbox_](HubLink& link) { outbox->link_up(link); };
     events.inbox = outbox_->inbox();
   }
-  // nats-server does not tell the limit of an account or a user. An outbox would send the same message again and again.
+  // nats-server does not announce the limit of an account or a user. Without it, an outbox would repeat a large message.
   events.max_payload = max_payload_;
   events.on_too_large = [self = shared_from_this()](size_t size) {
     self->lower_max_payload(size);

@@ -10,7 +10,7 @@
 namespace pipit {
 namespace {
 
-// Empty: it names none of those who may be leaf nodes.
+// Empty: the certificate names no user who may connect as a leaf node.
 std::string leaf_user_of(const Settings& settings, Wire wire, std::string_view certificate) {
   const std::optional<CertificateNames> names = CertificateNames::read(certificate);
   if (!names) return {};

@@ -222,7 +222,7 @@ void Outbox::begin_counting() {
     const auto stream = read_stream_info(answer.value().payload, kOutbox);
     if (!stream.ok()) return open_later(stream.error().text);
     count_deleted(stream.value());
-    // A stream that keeps its earlier settings goes on acknowledging messages, so they have to be passed on.
+    // If the change fails, the stream still acknowledges messages. So the outbox sends them in any case.
     change_stream([this](const Result<StreamInfo>& changed) {
       set_unchanged(changed.ok() ? "" : changed.error().text);
       begin_reading();

@@ -26,7 +26,7 @@ bool is_covered(std::string_view name, std::string_view pattern) {
   return pattern.starts_with('*') ? name.ends_with(pattern.substr(1)) : name == pattern;
 }
 
-// Nobody can register it in the public DNS. `name` is in lower case.
+// True for addresses, and for names that the public DNS cannot have. `name` is in lower case.
 bool is_private_name(std::string_view name) {
   constexpr std::array<std::string_view, 11> kPrivate = {
       "*.localhost", "*.local", "*.localdomain", "*.internal", "*.intranet", "*.private",

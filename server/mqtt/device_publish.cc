@@ -131,7 +131,7 @@ void Device::publish_packet(const PublishPacket& packet) {
     message = composed.message;
     own = composed.own ? composed.own.share() : reactor_.inproc().area().slab().share();
   }
-  // Only PUBREC can tell a client that it lacks the right. A right to answer is used up by asking, so it waits for PUBREL.
+  // Only PUBREC can tell a client that it lacks the right. The check uses up a right to reply, so that waits for PUBREL.
   if (packet.qos == 2 && version_ == Version::v5 && access_ != nullptr &&
       access_->rights().max_responses() == 0 && !received().contains(packet.packet_id)) {
     const HeldMessage* const other = mapped(message, own);

@@ -1,6 +1,6 @@
 // Handovers: the messages with QoS 2 that are on their way from $MQTT_qos2in into the queues. Such a message is in both
 // places for a moment. If the server ends then, the next start knows by its copies that the queues have it. So no queue may
-// forget a copy during that moment, and whoever acknowledges one waits here first.
+// forget a copy during that moment, and a device calls wait() before it acknowledges a copy.
 //
 // Any thread.
 #pragma once

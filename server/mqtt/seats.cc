@@ -114,7 +114,7 @@ std::string Seats::taker_for(uint32_t number, std::string_view subject) {
   const auto& [group, pattern, hash] = seat->second;
   if (subject.front() == '$' && (pattern.front() == '*' || pattern.front() == '>')) return {};
   if (present_.contains(seat->second)) return hash;
-  // Those who are there take turns with the share of one who is not.
+  // Connected members take turns at the messages for an absent member.
   for (const auto at : {present_.upper_bound({group, pattern, last_taker_}),
                         present_.lower_bound({group, pattern, {}})})
     if (at != present_.end() && std::get<0>(at->first) == group &&
