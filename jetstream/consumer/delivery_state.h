@@ -161,8 +161,8 @@ class DeliveryState {
     std::map<uint64_t, uint64_t> queue;  // to deliver again: the message of each place
     uint64_t last_place = 0;
     uint64_t forgotten = 0;
-    // expire() goes on at `looked_to`, and has found `due_ns` so far; 0: it begins anew, nothing was found. One in
-    // front of that has another time since: all are looked at again.
+    // expire() continues at the sequence `looked_to` (0: at the first), and `due_ns` is the earliest time that it has
+    // found (0: none). `look_again`: the time of an earlier message has changed, so another pass has to follow.
     uint64_t looked_to = 0;
     int64_t due_ns = 0;
     bool look_again = false;

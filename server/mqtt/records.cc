@@ -141,7 +141,7 @@ void Records::drop_received(StreamPort& port, uint64_t seq, Done done) {
   port.call_api("STREAM.MSG.DELETE.$MQTT_qos2in", delete_request(seq), std::move(done));
 }
 
-// No blank is in it, as in the ids of copy_of_missed().
+// It has no blank, so it never equals an id of copy_of_missed(), which has one.
 std::string Records::id_of_copy(uint64_t received_seq, std::string_view group) {
   return ("q2-" + std::to_string(received_seq)).append(group.empty() ? "" : "-").append(group);
 }
