@@ -72,6 +72,15 @@ def await_end(server, kind):
         wait_until(lambda: kind not in on_the_page(server))
 
 
+def await_health(server):
+    """Other programs may be filling the disk of the store, of which the server rightly warns."""
+    def look():
+        told = server.json("/overviewz")
+        equal(told["state"] == "healthy", not told["reasons"])
+        return all(reason["kind"].startswith("disk_full_") for reason in told["reasons"])
+    wait_until(look)
+
+
 def start(more="", **popen):
     server = ServerProcess(PIPIT, CONFIG + more, **popen).ready()
     if BROWSER:
@@ -124,7 +133,7 @@ def consumers_that_do_not_read():
         await_end(server, "stopped")
         api(client, "CONSUMER.DELETE.S.absent")
         await_end(server, "unread")
-        equal(server.json("/overviewz")["state"], "healthy")
+        await_health(server)
 
 
 def consumers_that_are_too_slow():
