@@ -18,6 +18,7 @@ from tests.leaf.joined import (
     HUB,
     JOINED,
     PIPIT,
+    await_links,
     cases,
     is_older,
     leaf_port,
@@ -96,7 +97,7 @@ def both(binaries=None, hub=JETSTREAM_HUB, login="app:app"):
             config = GENUINE_SPOKE.replace("NAME", "spoke").replace("PORT", str(line.port)).replace("MORE", "")
         config = config.replace("app:app", login) + JETSTREAM.replace("DOMAIN", "edge")
         with ServerProcess(of_edge, config=config) as near:
-            near.wait_log("Leafnode connection created")
+            await_links(near if of_edge == PIPIT else far)
             here, there = NatsClient(near.port()), NatsClient(far.port())
             meet(here, there)
             meet(there, here)

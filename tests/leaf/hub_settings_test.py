@@ -17,7 +17,7 @@ from tests.leaf.joined import (
     GENUINE_SPOKE,
     JOINED,
     PIPIT,
-    await_spokes,
+    await_links,
     cases,
     genuine_spoke,
     is_older,
@@ -25,6 +25,7 @@ from tests.leaf.joined import (
     meet,
     pipit_hub,
 )
+from tests.support.line import Line
 from tests.support.nats_client import NatsClient
 from tests.support.nkeys import Key, account_jwt, credentials, jwt, user_jwt
 from tests.support.server_process import ServerProcess, Skipped, equal, tap
@@ -66,7 +67,7 @@ def test_tls():
             if "handshake_first: true" in there and is_older(10):
                 continue
             with pipit_hub(", " + here) as hub, genuine_spoke(leaf_port(hub), "spoke", there) as spoke:
-                await_spokes(hub)
+                await_links(hub)
                 told = hub.json("/varz")["leaf"]
                 equal([told["tls_required"], told["tls_timeout"], "tls_cert_not_after" in told], [True, 60, True])
                 equal(told.get("tls_verify", False), "verify" in here)
@@ -106,7 +107,7 @@ def test_websockets():
                 port = int(hub.wait_log(r"Listening for websocket clients on \S*:(\d+)")[1])
                 config = GENUINE_SPOKE.replace("nats://", f"{scheme}://")
                 with genuine_spoke(port, "spoke", more, config=config) as spoke:
-                    await_spokes(hub)
+                    await_links(hub)
                     work_together(hub, spoke)
 
 
@@ -163,7 +164,7 @@ def test_services_of_other_accounts():
     }
     """
     with pipit_hub(accounts=accounts) as hub, genuine_spoke(leaf_port(hub), "spoke") as spoke:
-        await_spokes(hub)
+        await_links(hub)
         other = NatsClient(hub.port(), user="other", **{"pass": "other"})
         here, there = NatsClient(hub.port()), NatsClient(spoke.port())
         meet(here, there)
@@ -198,7 +199,7 @@ def test_jetstream():
     with pipit_hub(config=JETSTREAM.replace("DOMAIN", "hub"), accounts=accounts) as hub:
         config = GENUINE_SPOKE + JETSTREAM.replace("DOMAIN", "edge")
         with genuine_spoke(leaf_port(hub), "spoke", config=config) as spoke:
-            await_spokes(hub)
+            await_links(hub)
             here, there = NatsClient(hub.port()), NatsClient(spoke.port())
             meet(here, there)
             meet(there, here)
@@ -214,7 +215,7 @@ def test_jetstream():
 def test_exchanged_roles():
     """The server that connects is the hub."""
     with pipit_hub() as near, genuine_spoke(leaf_port(near), "boss", ", hub: true") as far:
-        await_spokes(near)
+        await_links(near)
         work_together(near, far)
         equal(near.json("/leafz")["leafs"][0]["is_spoke"], True)
         equal(far.json("/leafz")["leafs"][0].get("is_spoke", False), False)  # older servers do not say
@@ -239,6 +240,7 @@ def test_isolation():
         genuine_spoke(leaf_port(hub), "one") as one,
         genuine_spoke(leaf_port(hub), "other") as other,
     ):
+        await_links(hub, 2)
         here, first, second = (NatsClient(server.ready().port()) for server in (hub, one, other))
         first.subscribe("of.one")
         meet(first, here)
@@ -277,23 +279,25 @@ def test_a_loop():
 
 def test_a_restart():
     """The leaf node comes back by itself, and its clients do nothing for it."""
-    with pipit_hub() as hub:
-        port = leaf_port(hub)
-        with genuine_spoke(port, "spoke") as spoke, NatsClient(spoke.port()) as there:
-            await_spokes(hub)
-            there.subscribe("to.spoke")
-            hub.config.write_text(
-                hub.config.read_text().replace("no_advertise: true", f"port: {port}, no_advertise: true")
-            )
-            hub.process.kill()
-            hub.process.wait()
-            equal(there.request("to.hub").status, b"503")
-            hub.launch()
-            hub.wait_log(JOINED)
-            with NatsClient(hub.port()) as here:
-                meet(there, here)
-                here.publish("to.spoke", b"again")
-                equal(there.next().data, b"again")
+    with (
+        pipit_hub() as hub,
+        Line(leaf_port(hub)) as line,
+        genuine_spoke(line.port, "spoke") as spoke,
+        NatsClient(spoke.port()) as there,
+    ):
+        await_links(hub)
+        there.subscribe("to.spoke")
+        line.target = 1  # another program may get the hub's port
+        hub.process.kill()
+        hub.process.wait()
+        equal(there.request("to.hub").status, b"503")
+        hub.launch()
+        line.target = leaf_port(hub)
+        await_links(hub)
+        with NatsClient(hub.port()) as here:
+            meet(there, here)
+            here.publish("to.spoke", b"again")
+            equal(there.next().data, b"again")
 
 
 if __name__ == "__main__":

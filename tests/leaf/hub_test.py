@@ -12,7 +12,7 @@ from collections import Counter
 
 from tests.leaf.joined import (
     PIPIT,
-    await_spokes,
+    await_links,
     cases,
     genuine_spoke,
     leaf_port,
@@ -41,8 +41,8 @@ def world():
         WORLD["old"] = stack.enter_context(genuine_spoke(port, "old", binary=binary))
         middle = WORLD["middle"] = stack.enter_context(ServerProcess(PIPIT, config=MIDDLE.replace("PORT", str(port))))
         WORLD["end"] = stack.enter_context(genuine_spoke(leaf_port(middle), "end"))
-        await_spokes(hub, 3)
-        await_spokes(middle, 2)
+        await_links(hub, 3)
+        await_links(middle, 2)
         yield
 
 
@@ -101,22 +101,24 @@ def test_each_server_gets_a_message_once():
 
 
 def test_queue_groups():
-    for listener, speaker in pairs():
+    for turn, (listener, speaker) in enumerate(pairs()):
+        # A server may not have heard yet that the members of the turn before are gone.
+        work = b"work.%d" % turn
         for sid in (2, 3):
-            listener.send(b"SUB work workers %d\r\n" % sid)
-        listener.send(b"SUB work others 4\r\nSUB work 5\r\n")
+            listener.send(b"SUB %s workers %d\r\n" % (work, sid))
+        listener.send(b"SUB %s others 4\r\nSUB %s 5\r\n" % (work, work))
         meet(listener, speaker)
         for number in range(50):
-            speaker.publish("work", b"%d" % number)
+            speaker.publish(work, b"%d" % number)
         # One for each of both groups, and one for the plain subscription.
         told = [listener.next().data for _ in range(150)]
         equal(sorted(told), sorted([b"%d" % n for n in range(50)] * 3))
         with NatsClient(speaker.socket.getpeername()[1]) as own:
             # Members beside the publisher come first.
-            own.send(b"SUB work workers 2\r\n")
+            own.send(b"SUB %s workers 2\r\n" % work)
             own.flush()
             for _ in range(20):
-                speaker.publish("work", b"near")
+                speaker.publish(work, b"near")
             equal([own.next().data for _ in range(20)], [b"near"] * 20)
             equal([listener.next().data for _ in range(40)], [b"near"] * 40)
 
@@ -168,7 +170,7 @@ def test_interest_ends():
         listener.subscribe("gone", 3)
         meet(listener, speaker)
         equal("gone" in leaf(hub, "middle")["subscriptions_list"], True)
-        equal("gone" in leaf(WORLD["genuine"], "hub")["subscriptions_list"], True)
+        wait_until(lambda: "gone" in leaf(WORLD["genuine"], "hub")["subscriptions_list"])
         listener.send(b"UNSUB 2\r\n")
         meet(listener, speaker)
         speaker.publish("gone", b"to the other")

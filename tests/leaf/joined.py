@@ -79,7 +79,7 @@ def alone(hub=HUB, binary=None, **slow):
 def joined(hub=HUB, more="", reactors=2):
     """The same, and a Pipit that has joined it. A second one of its name would take its place again and again."""
     with alone(hub) as (far, line), ServerProcess(PIPIT, config=spoke_config(line.port, more, reactors)) as near:
-        near.wait_log(JOINED)
+        await_links(near)
         yield far, near, line
 
 
@@ -99,12 +99,12 @@ def meet(listener, speaker):
     listener.kept = type(listener.kept)(m for m in listener.kept if m.subject != subject)
 
 
-def await_spokes(hub, count=1):
-    """Returns once so many have joined a Pipit, and have announced their subscriptions. nats-server 2.9 never announces one
-    that a client makes at the same moment.
+def await_links(pipit, count=1):
+    """Returns once a Pipit has so many links, to hubs or leaf nodes, and these have announced their subscriptions.
+    nats-server 2.9 never announces one that a client makes at the same moment.
     """
-    hub.wait_log(JOINED, count)
-    wait_until(lambda: sum(leaf["subscriptions"] > 0 for leaf in hub.json("/leafz")["leafs"]) >= count)
+    pipit.wait_log(JOINED, count)
+    wait_until(lambda: sum(leaf["subscriptions"] > 0 for leaf in pipit.json("/leafz")["leafs"]) >= count)
 
 
 def pipit_hub(more="", users="", config="", accounts=ACCOUNTS):

@@ -12,7 +12,18 @@ import signal
 import socket
 
 from tests.leaf.external_test import JETSTREAM, JETSTREAM_HUB, add_stream, api, numbers, stored, wait_messages
-from tests.leaf.joined import BY_THE_LINE, JOINED, PIPIT, alone, cases, is_older, leaf_port, meet, spoke_config
+from tests.leaf.joined import (
+    BY_THE_LINE,
+    JOINED,
+    PIPIT,
+    alone,
+    await_links,
+    cases,
+    is_older,
+    leaf_port,
+    meet,
+    spoke_config,
+)
 from tests.support.nats_client import NatsClient, header_block
 from tests.support.nkeys import ACCOUNT_LIMITS, Key, account_jwt, jwt, user_jwt
 from tests.support.server_process import ServerProcess, Skipped, attempts, check, equal, tap, wait_until
@@ -33,7 +44,7 @@ def edge(outbox=OUTBOX, rights=None, rate=0, hub=JETSTREAM_HUB, binary=None, **s
         there = NatsClient(far.ready().port())
         add_stream(there, "telemetry", **{"subjects": ["telemetry.>"], **stream})
         with ServerProcess(PIPIT, config=edge_config(line, outbox).replace("app:app", "edge:edge")) as near:
-            near.wait_log(JOINED)
+            await_links(near)
             near.wait_log(READY)
             yield near, far, NatsClient(near.port()), there, line
 

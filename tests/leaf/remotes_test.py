@@ -17,6 +17,7 @@ from tests.leaf.joined import (
     JOINED,
     PIPIT,
     alone,
+    await_links,
     both_ways,
     cases,
     is_older,
@@ -58,7 +59,7 @@ def test_several_accounts():
             "remotes [", f'remotes [ {{ url: "nats://other:other@127.0.0.1:{line.port}", account: B }}, '
         )
         with ServerProcess(PIPIT, config=config) as near:
-            near.wait_log(JOINED, 2)
+            await_links(near, 2)
             ends = [(login(near, "a"), login(far, "app")), (login(near, "b"), login(far, "other"))]
             for here, there in ends:
                 here.subscribe("x")
@@ -93,7 +94,7 @@ def test_permissions_of_the_hub():
     with alone(config) as (far, line):
         edge = spoke_config(line.port).replace("app:app", "edge:edge")
         with ServerProcess(PIPIT, config=edge) as near:
-            near.wait_log(JOINED)
+            await_links(near)
             here, there = NatsClient(near.port()), login(far, "app")
             for client in (here, there):
                 client.subscribe(">")
@@ -202,6 +203,7 @@ def test_two_hubs():
     with alone() as (one, line), alone(HUB.replace("server_name: hub", "server_name: second")) as (other, second_line):
         remote = f'remotes [ {{ url: "nats://app:app@127.0.0.1:{second_line.port}" }}, '
         with ServerProcess(PIPIT, config=spoke_config(line.port).replace("remotes [", remote)) as near:
+            await_links(near, 2)
             here, first, second = (NatsClient(server.ready().port()) for server in (near, one, other))
             for client in (here, first, second):
                 client.subscribe("x")
@@ -225,7 +227,7 @@ def websocket(compression, more):
         line.target = int(far.wait_log(r"Listening for websocket clients on \S*:(\d+)")[1])
         config = spoke_config(line.port, more).replace("nats://", "ws://")
         with ServerProcess(PIPIT, config=config) as near:
-            near.wait_log(JOINED)
+            await_links(near)
             for listener, speaker in both_ways(far, near):
                 listener.subscribe("x")
                 meet(listener, speaker)
@@ -304,7 +306,7 @@ def test_the_system_account():
     with alone(hub) as (far, line):
         config = spoke_config(line.port, ', account: "$SYS"').replace("app:app", "sys:sys")
         with ServerProcess(PIPIT, config=config) as near:
-            near.wait_log(JOINED)
+            await_links(near)
             for _ in attempts():
                 leaf = far.json("/leafz?subs=1")["leafs"][0]
                 if "$SYS.REQ.SERVER.PING" in leaf.get("subscriptions_list", []):
@@ -382,7 +384,7 @@ def test_jetstream_of_both_sides():
     with alone(hub) as (far, line):
         config = spoke_config(line.port) + JETSTREAM.replace("DOMAIN", "edge")
         with ServerProcess(PIPIT, config=config) as near:
-            near.wait_log(JOINED)
+            await_links(near)
             here, there = NatsClient(near.port()), NatsClient(far.port())
             meet(here, there)
             meet(there, here)

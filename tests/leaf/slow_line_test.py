@@ -9,7 +9,18 @@ import contextlib
 import tempfile
 
 from tests.leaf.external_test import JETSTREAM_HUB, add_stream, numbers, wait_messages
-from tests.leaf.joined import BY_THE_LINE, HUB, JOINED, PIPIT, alone, cases, leaf_port, meet, pipit_hub, spoke_config
+from tests.leaf.joined import (
+    BY_THE_LINE,
+    HUB,
+    PIPIT,
+    alone,
+    await_links,
+    cases,
+    leaf_port,
+    meet,
+    pipit_hub,
+    spoke_config,
+)
 from tests.leaf.outbox_test import OUTBOX, backlog, edge_config, state, wait_empty
 from tests.leaf.remotes_test import make_certificate
 from tests.support.line import Line
@@ -80,6 +91,7 @@ def test_a_line_that_takes_nothing():
     with alone() as (far, line):
         config = spoke_config(line.port).replace("leafnodes {", 'leafnodes { write_deadline: "1s", ping_interval: "2m",')
         with ServerProcess(PIPIT, config=config) as near:
+            await_links(near)
             listener, speaker = NatsClient(far.port()), NatsClient(near.port())
             listener.subscribe("x")
             meet(listener, speaker)
@@ -106,7 +118,7 @@ def test_a_hub_that_needs_a_longer_timeout():
 
 def test_a_message_that_is_larger_than_the_hub_takes():
     with alone(HUB + "max_payload: 1000\n") as (far, line), ServerProcess(PIPIT, config=spoke_config(line.port)) as near:
-        near.wait_log(JOINED)
+        await_links(near)
         here, there = NatsClient(near.port()), NatsClient(far.port())
         for client in (here, there):
             client.subscribe("x")

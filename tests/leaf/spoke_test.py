@@ -75,22 +75,24 @@ def test_a_request_does_not_overtake_its_inbox():
 
 def test_queue_groups():
     with joined() as (far, near, _):
-        for listener, speaker in both_ways(far, near):
+        for turn, (listener, speaker) in enumerate(both_ways(far, near)):
+            # A server may not have noticed yet that the members of the turn before are gone.
+            work = b"work.%d" % turn
             own = NatsClient(speaker.socket.getpeername()[1])
             for sid in (2, 3):
-                listener.send(b"SUB work workers %d\r\n" % sid)
-            listener.send(b"SUB work others 4\r\nSUB work 5\r\n")
+                listener.send(b"SUB %s workers %d\r\n" % (work, sid))
+            listener.send(b"SUB %s others 4\r\nSUB %s 5\r\n" % (work, work))
             meet(listener, speaker)
             for number in range(100):
-                speaker.publish("work", b"%d" % number)
+                speaker.publish(work, b"%d" % number)
             # One for each of both groups, and one for the plain subscription.
             told = [listener.next().data for _ in range(300)]
             equal(sorted(told), sorted([b"%d" % n for n in range(100)] * 3))
             # Members beside the publisher come first.
-            own.send(b"SUB work workers 2\r\n")
+            own.send(b"SUB %s workers 2\r\n" % work)
             own.flush()
             for _ in range(50):
-                speaker.publish("work", b"near")
+                speaker.publish(work, b"near")
             equal([own.next().data for _ in range(50)], [b"near"] * 50)
             equal([listener.next().data for _ in range(100)], [b"near"] * 100)
             meet(listener, speaker)
@@ -140,6 +142,7 @@ def test_after_a_cut():
         meet(at_hub, at_spoke)
         at_spoke.publish("to.hub", b"again")
         equal(at_hub.next().data, b"again")
+        meet(at_spoke, at_hub)
         at_hub.publish("to.spoke", b"again")
         equal(at_spoke.next().data, b"again")
 
