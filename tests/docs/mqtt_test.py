@@ -15,7 +15,7 @@ from tests.docs.markdown import pages
 from tests.docs.operating_test import needs, run, running
 from tests.docs.sandbox import ROOT, run_inside
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import attempts, check, equal, tap
+from tests.support.server_process import WebSocket, attempts, check, equal, tap
 
 MQTT = pages(ROOT)["docs/MQTT.md"]
 
@@ -94,10 +94,8 @@ def a_user_publishes_what_it_may():
 
 def a_page_connects():
     with server("pages.conf"):
-        answer = run("curl -s -i -m 1 -H 'Upgrade: websocket' -H 'Connection: Upgrade' -H 'Sec-WebSocket-Version: 13' "
-                     "-H 'Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==' -H 'Sec-WebSocket-Protocol: mqtt' "
-                     "-H 'Origin: http://127.0.0.1:8000' http://127.0.0.1:8080/mqtt || true")
-        check(answer.startswith("HTTP/1.1 101") and "protocol: mqtt" in answer.lower(), answer)
+        page = WebSocket(8080, ["Sec-WebSocket-Protocol: mqtt", "Origin: http://127.0.0.1:8000"], path="/mqtt", host="127.0.0.1:8080")
+        check(page.status.startswith("HTTP/1.1 101") and "protocol: mqtt" in page.head.lower(), page.head)
 
 
 def main():

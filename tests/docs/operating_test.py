@@ -9,6 +9,7 @@ import os
 import re
 import shlex
 import shutil
+import socket
 import subprocess
 import sys
 from contextlib import contextmanager
@@ -192,7 +193,8 @@ def nats_clients_connect_through_haproxy():
     Path("pipit.log").unlink(missing_ok=True)
     with running("pipit", "-c", "/etc/pipit/pipit.conf", "-D", "-l", "pipit.log"), \
             running("haproxy", "-f", "/etc/haproxy/haproxy.cfg", ready=4223):
-        run("curl --silent --interface 127.0.0.5 --max-time 1 telnet://127.0.0.1:4223 </dev/null | grep INFO")
+        with socket.create_connection(("127.0.0.1", 4223), PATIENCE_S, ("127.0.0.5", 0)) as line:
+            check(line.makefile("rb").readline().startswith(b"INFO "))
         wait_until(lambda: re.search(r" 127\.0\.0\.5(/127\.0\.0\.1)?:", Path("pipit.log").read_text()))
 
 
@@ -328,7 +330,7 @@ def certificates_are_renewed():
     run(f"chmod +x {hook}; mkdir -p renewed; "
         "cp /etc/ssl/site.pem renewed/fullchain.pem; cp /etc/ssl/site.key renewed/privkey.pem")
     write("/etc/pipit/pipit.conf", "Install")
-    with running("pipit", "-c", "/etc/pipit/pipit.conf", "-P", "/run/pipit.pid"):
+    with running("pipit", "-c", "/etc/pipit/pipit.conf", "-P", "/run/pipit.pid", ready=8222):
         before = json.loads(run("curl -s http://127.0.0.1:8222/varz"))
         check(before["tls_cert_not_after"])
         run(hook, env=os.environ | {"RENEWED_LINEAGE": "/tmp/renewed"})

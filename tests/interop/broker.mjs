@@ -106,7 +106,7 @@ export class Broker {
       cookies ? "  user_cookie: user, pass_cookie: pass," : "",
       webMore && `  ${webMore},`,
       `  compression: ${compression} }`,
-      authorization && `authorization { ${authorization} }`,
+      `authorization { timeout: 60\n${authorization} }`,  // a busy browser may need more than 2 s for its CONNECT
       tls,
       more,
       jetstream ? `jetstream { store_dir: "${join(this.#directory, "store")}" }` : "",

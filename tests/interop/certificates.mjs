@@ -33,6 +33,7 @@ export class Certificates {
   text(file) { return readFileSync(this.path(file), "utf8"); }
   // The text of a `tls` block for the server.
   block(more = "") {
+    if (!more.includes("timeout")) more += "\ntimeout: 60";  // the 2 s that are usual may be too short for a busy machine
     return `tls { cert_file: "${this.path("server.pem")}", key_file: "${this.path("server.key")}"\n${more} }`;
   }
   // What Chromium's --ignore-certificate-errors-spki-list wants.

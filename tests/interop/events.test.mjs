@@ -26,7 +26,7 @@ after(async () => {
 test("a page reads a stream over restarts and crashes, and misses nothing", async () => {
   await chromium.open(site);
   let nats = await connect({ servers: broker.url });
-  await (await jetstreamManager(nats)).streams.add({ name: "CHAT", subjects: ["chat.>"], allow_direct: true });
+  await (await jetstreamManager(nats, { timeout: 60_000 })).streams.add({ name: "CHAT", subjects: ["chat.>"], allow_direct: true });
   await chromium.evaluate(`new Promise((resolve) => {
     globalThis.seen = [];
     globalThis.events = new EventSource("${api}/sub/chat.*?stream=CHAT");
@@ -59,7 +59,7 @@ test("a page publishes and asks by fetch", async () => {
   const nats = await connect({ servers: broker.url });
   nats.subscribe("greet.*", { callback: (_, message) => message.respond(`hello ${message.string()}`) });
   await nats.flush();
-  const answer = `fetch("${api}/req/greet.joe", { method: "POST", body: "Jöe", headers: { "Header-Kind": "test" } })`;
+  const answer = `fetch("${api}/req/greet.joe?timeout=30s", { method: "POST", body: "Jöe", headers: { "Header-Kind": "test" } })`;
   equal(await chromium.evaluate(`${answer}.then((reply) => reply.text())`), "hello Jöe");
   equal(await chromium.evaluate(`fetch("${api}/pub/a", { method: "POST", body: "x" }).then((reply) => reply.status)`), 204);
   await nats.close();

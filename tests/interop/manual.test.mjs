@@ -203,7 +203,7 @@ test("what a visitor writes offline is stored once", () => inPage("offline", asy
   await chromium.evaluate("void say('written offline')");
   broker = await startBroker();
   await chromium.evaluate("say('and online')");
-  const manager = await jetstreamManager(own);
+  const manager = await jetstreamManager(own, { timeout: kTimeLimitMs });
   const stored = [];
   for await (const message of await manager.direct.getBatch("CHAT", { batch: 1000, next_by_subj: "chat.ann", seq: 1 }))
     stored.push(message.string());

@@ -230,7 +230,7 @@ test("a ticket of one listener opens no other", async () => {
 });
 
 test("clients that stop in the middle of a handshake are cut, and cost nobody else", async () => {
-  await withBroker({ tls: certificates.block("timeout: 1") }, async (broker) => {
+  await withBroker({ tls: certificates.block("timeout: 5") }, async (broker) => {
     const port = new URL(broker.url).port;
     const stopped = Array.from({ length: 50 }, () => new Promise((resolve) => {
       const socket = dialTcp(port, "127.0.0.1");

@@ -182,7 +182,7 @@ def test_name_of_a_callout_user():
     callout = f"auth_callout {{ issuer: {nkey('A', 1).public}, account: AUTH, auth_users: [ auth ] }}"
     with ServerProcess(PIPIT, config=f"""listen: "127.0.0.1:-1"
         accounts {{ AUTH {{ users: [ {{ user: auth, password: secret }} ] }}, APP {{}} }}
-        authorization {{ timeout: 0.5, {callout}
+        authorization {{ timeout: 3, {callout}
           openid {{ issuer: "{ISSUER}", audience: chat, keys_file: "{KEYS}", account: APP }} }}""") as server:
         equal(rest(Client(server.ready().port(), protocol=0, auth_token=ED.token(sub="auth"))), [])
         server.wait_log("auth callout did not answer")

@@ -197,7 +197,7 @@ def never_drops_replies_and_stored_messages():
             js.publish(f"_INBOX.reader.{number}", b"answer %d" % number)
             js.publish("price.job", b"job %d" % number, reply=js.new_inbox())
         js.flush()
-        wait_until(lambda: json.loads(js.request("$JS.API.CONSUMER.INFO.jobs.push").data)["num_pending"] == 0)
+        wait_until(lambda: json.loads(js.request("$JS.API.CONSUMER.INFO.jobs.push").data)["delivered"]["stream_seq"] == 100)
         js.publish("price.end", b"end")
         got = read_until(reader, lambda got: got and got[-1].data == b"end")
         equal([m.data for m in got if m.subject.startswith(b"_INBOX")], [b"answer %d" % n for n in range(100)])

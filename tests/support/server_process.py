@@ -331,7 +331,8 @@ class WebSocket:
         while b"\r\n\r\n" not in self._bytes and self._more():
             pass
         head, _, self._bytes = self._bytes.partition(b"\r\n\r\n")
-        self.status = head.partition(b"\r\n")[0].decode()
+        self.head = head.decode()
+        self.status = self.head.partition("\r\n")[0]
 
     def _more(self):
         piece = self._below.recv(65536)

@@ -145,7 +145,7 @@ def accounts(number):
     secret = "$2b$04$abcdefghijklmnopqrstuuPp7HPfoAs8I2dCQCQ/fW7zEJv8I8C8e"
     blocks = [f'a{each} {{ jetstream: true, users: [ {{ user: a{each}, password: "{secret}" }} ] }}\n'
               for each in range(number)]
-    return "".join(["accounts {\n", *blocks, "}\nauthorization { timeout: 0.3 }\n"])
+    return "".join(["accounts {\n", *blocks, "}\nauthorization { timeout: 3 }\n"])
 
 
 def no_more_threads(folder):

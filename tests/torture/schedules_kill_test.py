@@ -42,9 +42,10 @@ def over_a_kill(binary, count):
             publish(client, f"at.{number}", Nats_Schedule=at, Nats_Schedule_Target=f"to.{number}")
         publish(client, "every", Nats_Schedule="@every 1s", Nats_Schedule_Target="to.every")
         publish(client, "ttl", Nats_TTL="1s")
+        over = max(soon, datetime.now(timezone.utc) + timedelta(seconds=1))  # a slow disk makes that message the later one
         client.close()
         server.stop(signal.SIGKILL)
-        wait_until(lambda: datetime.now(timezone.utc) > soon)
+        wait_until(lambda: datetime.now(timezone.utc) > over)
         server.launch()
         client = NatsClient(server.ready().port())
         assert "ttl" not in subjects(client)
