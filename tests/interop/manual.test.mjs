@@ -12,6 +12,7 @@ import { createServer, request as passOn } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { jetstreamManager } from "@nats-io/jetstream";
@@ -135,11 +136,24 @@ after(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
+// It subscribes after it has made the streams that the pages read.
+async function backendListens() {
+  const question = JSON.stringify({ subscriptions: true });
+  for (const deadline = Date.now() + kTimeLimitMs; ; await sleep(20)) {
+    const answer = await own.request("$SYS.REQ.ACCOUNT.PING.CONNZ", question, { timeout: kTimeLimitMs });
+    if (answer.string().includes('"say.*"')) return;
+    ok(backend.exitCode === null && Date.now() < deadline, backend.said);
+  }
+}
+
 async function inPage(name, use) {
   equal(backend.exitCode, null, backend.said);
   await chromium.open(`${kIssuer}/${name}`);
-  await use();
-  await chromium.evaluate("location = 'about:blank'");
+  try {
+    await use();
+  } finally {
+    await chromium.evaluate("location = 'about:blank'");  // it would take messages from the next pages
+  }
 }
 
 // The lines that the page has logged, once there are `count`.
@@ -169,6 +183,7 @@ test("the configuration has the permissions of the table", () => {
   deepEqual(publish.sort(), ["chat", "missed", "history", "settings"].flatMap(subjectsFor).sort());
 });
 
+test("the back end starts", backendListens);
 for (const name of ["chat", "missed", "history", "settings", "status"]) logsWhatItSays(name);
 
 test("a page misses nothing of a stream while its token is renewed", async () => {
