@@ -128,6 +128,12 @@ void Connection::finish_login(const LoginRequest& request, LoginVerdict verdict)
                       unproxied ? CloseReason::proxy_required : CloseReason::auth_violation);
   }
   LoginGrant& grant = verdict.grant;
+  // The settings also let in as no_auth_user whoever names it, or shows a JWT or key that they do not know.
+  if (wants_name_ && grant.by_settings && !reactor_.settings().users.empty() &&
+      (request.connect.password.empty() || !request.connect.nkey.empty())) {
+    say_denied("the monitoring port lets in users with a password only");
+    return close_with(proto::err::kAuthorization, CloseReason::auth_violation);
+  }
   by_settings_ = grant.by_settings;
   details().user = std::move(grant.user);
   details().proof = std::move(grant.proof);

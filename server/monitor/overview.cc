@@ -43,6 +43,12 @@ bool is_unsteady(HealthReason::Kind kind) {
          kind == Kind::disk_full_later;
 }
 
+// For the log. Accounts may have streams and clients of the same name.
+std::string logged_text(const HealthReason& reason) {
+  const bool named = !reason.account.empty() && reason.account != Accounts::kGlobal;
+  return proto::quoted(reason.text) + (named ? " in account " + proto::quoted(reason.account) : "");
+}
+
 }  // namespace
 
 std::optional<OverviewQuery> parse_overview_query(std::string_view text, std::string& error) {
@@ -270,7 +276,7 @@ void Overview::note_events(const HealthFigures& figures) {
     events_.add(now, bad ? Level::trouble : Level::attention, reason.what);
     broker_.log.line(
         bad ? LogLevel::error : LogLevel::warning,
-        (bad ? "Health: in trouble: " : "Health: needs attention: ") + proto::quoted(reason.text));
+        (bad ? "Health: in trouble: " : "Health: needs attention: ") + logged_text(reason));
   }
   for (HealthReason& reason : before) {
     if (is_unsteady(reason.kind) && now - reason.seen_ns < health_minute_ns()) {
@@ -278,7 +284,7 @@ void Overview::note_events(const HealthFigures& figures) {
       continue;
     }
     events_.add(now, Level::good, "Over: " + reason.text);
-    broker_.log.line(LogLevel::info, "Health: over: " + proto::quoted(reason.text));
+    broker_.log.line(LogLevel::info, "Health: over: " + logged_text(reason));
   }
   std::ranges::stable_sort(reasons, {}, &HealthReason::kind);
 }

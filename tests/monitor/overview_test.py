@@ -14,6 +14,7 @@ import sys
 from pathlib import Path
 
 from tests.support.nats_client import NatsClient
+from tests.support.nkeys import key
 from tests.support.server_process import PATIENCE_S, Client, ServerProcess, WebClient, check, equal, tap, wait_until
 
 PIPIT = str(Path(sys.argv[1]).resolve())
@@ -194,6 +195,15 @@ class Page(WebClient):
         super().__init__(port, fields, path="/nats", host=host.replace("@", str(port)), **connect)
 
 
+def the_log_names_the_account_of_a_reason():
+    config = 'jetstream { store_dir: "@DIR@/js" }\naccounts { SHOP { jetstream: enabled, users: [{user: a, password: b}] } }\n'
+    with start(config) as server, NatsClient(server.port(), user="a", **{"pass": "b"}) as client:
+        client.request("$JS.API.STREAM.CREATE.S", '{"name":"S","max_msgs":1,"discard":"new","storage":"memory"}')
+        wait_until(lambda: b"error" in client.request("S", "x").data and
+                   any(reason["kind"] == "stream_full" for reason in server.json("/overviewz")["reasons"]))
+        server.wait_log('Health: in trouble: "S is full and refuses messages" in account "SHOP"')
+
+
 def messages_for_those_who_log_in():
     with start(USERS) as server:
         page = Page(server, user="a", **{"pass": "b"})
@@ -214,6 +224,20 @@ def messages_for_those_who_log_in():
         check("101" in Page(server, origin="https://broker.example", host="broker.example").socket.status)
 
 
+def no_messages_as_the_user_of_visitors():
+    """Its name is no secret: /connz shows it."""
+    nkey = key("U", 1).public
+    others = [{"jwt": "x"}, {"nkey": "x"}, {"jwt": "x", "pass": "x"}]
+    for config, logins in (
+            (USERS, others),
+            (USERS.replace(", password: c", ""), [{"user": "guest"} | more for more in ({}, {"auth_token": "x"}, {"pass": "x"})]),
+            (f"authorization {{ users: [{{nkey: {nkey}}}] }}\nno_auth_user: {nkey}\n", [{"nkey": nkey}, {"nkey": nkey, "pass": "x"}]),
+            ("accounts { $SYS { users: [{user: a, password: b}] } }\n", [{"user": "nats-global"}, *others])):
+        with start(config) as server:
+            for login in logins:
+                equal((login, Page(server, verbose=True, **login).line()), (login, "-ERR 'Authorization Violation'"))
+
+
 def messages_without_users():
     with start() as server:
         page = Page(server, name="page")
@@ -227,4 +251,5 @@ def messages_without_users():
 tap([(case.__name__.replace("_", " "), case) for case in (
     the_page, figures, the_page_below_a_base_path, requests_from_other_sites, names_that_other_sites_can_point_here,
     messages_that_do_not_arrive, a_client_that_was_slow, the_limits_of_the_process, questions_that_make_no_sense,
-    messages_for_those_who_log_in, messages_without_users)])
+    the_log_names_the_account_of_a_reason, messages_for_those_who_log_in, no_messages_as_the_user_of_visitors,
+    messages_without_users)])
