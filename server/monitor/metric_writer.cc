@@ -4,22 +4,36 @@
 #include <charconv>
 
 #include "pipit/result.h"
+#include "protocol/utf8.h"
 
 namespace pipit {
 namespace {
+
+// Prometheus refuses the whole answer for one byte that is not UTF-8. Such a byte is spelt as in "\xe9", so that
+// different names stay different series.
+void append_label_value(std::string& out, std::string_view value) {
+  constexpr std::string_view kHex = "0123456789abcdef";
+  while (!value.empty()) {
+    const auto byte = static_cast<unsigned char>(value.front());
+    const size_t size = byte < 0x80 ? 1 : proto::utf8_sequence_size(value);
+    if (byte == '\\' || byte == '"') out += '\\';
+    if (byte == '\n')
+      out += "\\n";
+    else if (size == 1)
+      out += value.front();
+    else if (size == 0)
+      out.append("\\\\x").append({kHex[byte >> 4], kHex[byte & 15]});
+    else
+      out.append(value.substr(0, size));
+    value.remove_prefix(size == 0 ? 1 : size);
+  }
+}
 
 void append_metric_labels(std::string& out, std::initializer_list<MetricLabel> labels) {
   for (const auto& [name, value] : labels) {
     if (out.back() != '{') out += ',';
     out.append(name).append("=\"");
-    for (const char c : value) {
-      if (c == '\n') {
-        out += "\\n";
-        continue;
-      }
-      if (c == '\\' || c == '"') out += '\\';
-      out += c;
-    }
+    append_label_value(out, value);
     out += '"';
   }
   out += '}';

@@ -115,6 +115,16 @@ def origins_with_one_name(_):
                          for labels, _ in found[f"jetstream_stream_{kind}_lag"]), expected)
 
 
+def names_that_are_not_utf8(_):
+    with ServerProcess(PIPIT, config=CONFIG) as own, NatsClient(own.ready().port()) as client:
+        client.request("$JS.API.STREAM.CREATE.S", '{"name":"S"}')
+        for name in (b"caf\xe9", b"caf\xe8", "café".encode()):
+            client.request(b"$JS.API.CONSUMER.CREATE.S." + name,
+                           '{"stream_name":"S","config":{"inactive_threshold":600000000000}}')
+        equal(sorted(labels["consumer_name"] for labels, _ in metrics(own)["jetstream_consumer_num_pending"]),
+              [r"caf\\xe8", r"caf\\xe9", "café"])
+
+
 def connections_on_request(server):
     name = 'says "hi"\n\\o/'
     with NatsClient(server.port(), name=name) as client:
@@ -171,8 +181,8 @@ def main():
             # The copy is complete when its last message can be had.
             wait_until(lambda: b'"seq":3' in client.request("$JS.API.STREAM.MSG.GET.COPY", b'{"seq":3}').data)
             tap([(case.__name__, lambda case=case: case(server))
-                 for case in (pages_become_metrics, streams_become_metrics, origins_with_one_name, connections_on_request,
-                              sums_of_many_connections, another_prefix, the_type_that_was_asked_for)])
+                 for case in (pages_become_metrics, streams_become_metrics, origins_with_one_name, names_that_are_not_utf8,
+                              connections_on_request, sums_of_many_connections, another_prefix, the_type_that_was_asked_for)])
         server.stop()
 
 
