@@ -13,6 +13,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/health_minute.h"
 #include "server/broker/reactor.h"
+#include "server/monitor/forecast.h"
 
 namespace pipit {
 namespace {
@@ -77,13 +78,6 @@ int64_t clock_now_ns(clockid_t clock) {
   timespec now;
   clock_gettime(clock, &now);
   return int64_t{now.tv_sec} * kNsPerSecond + now.tv_nsec;
-}
-
-// How long `left` lasts if `change` of it is used up in `span_ns`; -1: for ever.
-int64_t lasts_ns(double left, double change, int64_t span_ns) {
-  if (change <= 0 || span_ns <= 0) return -1;
-  const double ns = left / change * static_cast<double>(span_ns);
-  return ns > 1e18 ? -1 : static_cast<int64_t>(std::max(ns, 0.0));
 }
 
 bool holds_all_it_may(const ConsumerFigures& consumer) {
@@ -191,19 +185,19 @@ void StreamWatch::judge(Candidate& candidate, Note& note, int64_t now_ns) const 
   } else if (lag >= 5 * minute && before.at_ns != 0 && consumer.waiting > before.waiting) {
     consumer.trouble = ConsumerTrouble::slower;
   }
-  if (before.at_ns == 0 || lag < minute || stream.discard_new) return;
+  if (before.at_ns == 0 || lag < minute) return;
   const int64_t span = now_ns - before.at_ns;
   int64_t left = -1;
   const auto at_most = [&left](int64_t ns) {
     if (ns >= 0 && (left < 0 || ns < left)) left = ns;
   };
   if (stream.max_age_ns > 0)
-    at_most(lasts_ns(static_cast<double>(stream.max_age_ns - lag),
-                     static_cast<double>(before.oldest_ns + span - consumer.oldest_ns), span));
+    at_most(expires_unread_in_ns(stream.max_age_ns, before.at_ns - before.oldest_ns, lag, span));
   const auto nearly = [](uint64_t value, int64_t limit) {
     return limit > 0 && static_cast<double>(value) > 0.9 * static_cast<double>(limit);
   };
-  if (nearly(stream.bytes, stream.max_bytes) || nearly(stream.messages, stream.max_msgs)) {
+  if (!stream.discard_new &&
+      (nearly(stream.bytes, stream.max_bytes) || nearly(stream.messages, stream.max_msgs))) {
     const auto distance = [](uint64_t from, uint64_t to) {
       return static_cast<double>(to) - static_cast<double>(from);
     };

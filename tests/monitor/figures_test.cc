@@ -16,6 +16,7 @@
 #include "server/broker/incidents.h"
 #include "server/broker/stats.h"
 #include "server/monitor/figure_text.h"
+#include "server/monitor/forecast.h"
 #include "server/monitor/history.h"
 #include "server/monitor/process_usage.h"
 #include "server/monitor/recent_events.h"
@@ -46,6 +47,20 @@ TEST_CASE("the history keeps an hour, and knows what it has missed") {
   history.add(5000, point(7));  // after a long sleep
   CHECK(history.count() == 1);
   CHECK(history.first() == 5000);
+}
+
+TEST_CASE("a consumer misses messages also while its lag stays at max_age") {
+  const auto expires_in_s = [](int64_t lag_before_s, int64_t lag_s) {
+    constexpr int64_t kSecond = 1'000'000'000;
+    const int64_t ns = pipit::expires_unread_in_ns(3600 * kSecond, lag_before_s * kSecond,
+                                                   lag_s * kSecond, 60 * kSecond);
+    return ns < 0 ? ns : ns / kSecond;
+  };
+  CHECK(expires_in_s(2970, 3000) == 1200);
+  CHECK(expires_in_s(3000, 3000) == -1);
+  CHECK(expires_in_s(3599, 3599) == 1);
+  CHECK(expires_in_s(3599, 3598) == 2);
+  CHECK(expires_in_s(3599, 3500) == -1);  // it catches up
 }
 
 TEST_CASE("figures are worded as people read them") {

@@ -4,6 +4,8 @@ if not sanitized
     include_directories: build_root, dependencies: server, override_options: light)
   test('reasons of health', python, args: [files('health_test.py'), short_minutes], env: python_env,
     suite: 'process', protocol: 'tap', timeout: 120)
+  test('health while messages expire', python, args: [files('expiry_test.py'), short_minutes], env: python_env,
+    suite: 'process', protocol: 'tap', timeout: 120)
 endif
 test('overview of monitoring', python, args: [files('overview_test.py'), pipit], env: python_env,
   suite: 'process', protocol: 'tap', timeout: 120)
