@@ -118,3 +118,37 @@ test("JSON is indented, and keeps its numbers and the order of its keys", async 
   await until("live.messages.length");
   deepEqual(await shown(), ['{\n  "id": 1234567890123456789,\n  "2": [\n    1.10,\n    {}\n  ],\n  "text": "a, \\"b\\": {c}"\n}']);
 });
+
+test("a long text is shown as text, also where it is cut within a character", async () => {
+  await signIn("boss");
+  await watch("long");
+  client.publish("long", "x" + "ä".repeat(40_000));
+  await until("live.messages.length");
+  match((await shown())[0], /^xä+\n… 80,001 bytes in all$/);
+});
+
+test("the messages of a stream can be drawn while a login waits for the name of its account", async () => {
+  match(await chromium.evaluate(`(async () => {
+    const ask = Nats.prototype.ask;
+    let drawn;
+    Nats.prototype.ask = function(...all) {
+      Nats.prototype.ask = ask;
+      drawn = lastMessages({ account: "SHOP", last_seq: 0 });
+      return ask.apply(this, all);
+    };
+    signOut();
+    await signIn({ user: "boss", pass: "secret" });
+    return loginError || drawn;
+  })()`), /Last messages/);
+});
+
+test("the overview names the account of each stream", async () => {
+  const text = await chromium.evaluate(`{
+    const real = data, streams = ["SHOP", "$G"].map((account) => ({ account, name: "ORDERS", bytes: 1 }));
+    data = { ...real, events: [], consumers: [], slow: [], streams, streams_total: 2 };
+    const shown = new DOMParser().parseFromString(views.overview(), "text/html");
+    data = real;
+    [...shown.querySelectorAll("#largest tbody td:first-child")].map((cell) => cell.textContent);
+  }`);
+  deepEqual(text, ["ORDERS in SHOP", "ORDERS"]);
+});

@@ -19,12 +19,12 @@ async function signIn(credentials) {
     const url = new URL(base() + "nats", location.href);
     url.protocol = url.protocol.replace("http", "ws");
     nats = await Nats.open(url, credentials);
+    const user = who = { user: credentials.user };  // the page may be drawn before the broker has said more
     nats.onend = () => { nats = who = null; live.sid = 0; draw(); };
     nats.onerror = tellError;
     const [answer] = await nats.ask("$SYS.REQ.USER.INFO");
-    who = answer && !status(answer) ? JSON.parse(decode(answer.data)).data : {};
-    who.user ??= credentials.user;
-  } catch (error) { loginError = error.message; nats = null; }
+    if (answer && !status(answer)) Object.assign(user, JSON.parse(decode(answer.data)).data);
+  } catch (error) { loginError = error.message; nats = who = null; }
   signing = false;
   follow();
   draw();
@@ -45,8 +45,9 @@ const login = () => !safe()
     }<form class="row" id="login"><label>User<input id="user" autocomplete="username"></label><label>Password or token<input id="password" type="password" autocomplete="current-password"></label><button class="main"${signing ? " disabled" : ""}>Sign in</button></form>`;
 
 // ---- how a message is shown
-function decode(payload) {
-  try { return new TextDecoder("utf-8", { fatal: true }).decode(payload); } catch { return null; }
+// `cut`: it may end within a character.
+function decode(payload, cut = false) {
+  try { return new TextDecoder("utf-8", { fatal: true }).decode(payload, { stream: cut }); } catch { return null; }
 }
 // By its text: JSON.parse() rounds large numbers, and changes the order of keys.
 function indented(json) {
@@ -59,7 +60,7 @@ function indented(json) {
   });
 }
 function readable(payload) {
-  const text = decode(payload.subarray(0, 65536));
+  const text = decode(payload.subarray(0, 65536), payload.length > 65536);
   if (text === null || /[\0-\x08\x0e-\x1f]/.test(text))
     return { line: `${num(payload.length)} bytes`, all: [...payload.subarray(0, 1024)].map(b => b.toString(16).padStart(2, "0")).join(" ") };
   let all = text;

@@ -10,6 +10,8 @@ let cursor = kPoints - 1, filter = "";
 const hour = { last: 0, rows: {} };         // the points of the last hour, by row
 
 const href = (...path) => "#/" + path.map(encodeURIComponent).join("/");
+// Accounts may have streams of the same name.
+const inAccount = account => account === "$G" ? "" : ` in ${own(account)}`;
 const ago = ms => Math.max(0, data.at - ms);
 
 // ---- the pace of what only counts up: from two answers
@@ -109,7 +111,7 @@ function state() {
     return `<div id="state" class="${worst} small">${sign(worst)}${word}<span>${worst === "gone" || !n ? text
       : `${esc(reasons[0].what)}${n > 1 ? `, and ${n - 1} more` : ""}. <a href="${href()}">What to do</a>`}</span></div>`;
   const item = r => `<li>${sign(r.level === "trouble" ? "bad" : "warn")}<div><b>${esc(r.what)}</b><br><small>${esc(r.more)}</small></div><div>${
-    esc(r.todo)}${r.show === "stream" && r.stream ? ` <a href="${href("stream", r.account, r.stream)}">Show ${own(r.stream)}</a>`
+    esc(r.todo)}${r.show === "stream" && r.stream ? ` <a href="${href("stream", r.account, r.stream)}">Show ${own(r.stream)}${inAccount(r.account)}</a>`
       : r.show === "clients" ? ` <a href="${href("clients")}">Show clients</a>` : ""}</div></li>`;
   const shown = reasons.slice(0, 5), rest = n - shown.length;
   return `<div id="state" class="${worst}">${sign(worst)}${word}<span>${text}</span></div>${worst === "gone" || !n ? "" :

@@ -89,9 +89,9 @@ const views = {
     const consumers = data.consumers.slice(0, 6), n = data.consumers_total;
     return `${state()}<div class="two"><div class="stack">${hourTable()}${happened()}</div><div class="stack">${
       n ? section("Consumers", consumers.length < n ? `the ${consumers.length} furthest behind of ${num(n)}` : "", table("behind", "Consumers furthest behind", [
-        column("Consumer", c => c.name, c => `<a href="${href("stream", c.account, c.stream)}">${own(c.name)}</a><small>${own(c.stream)}</small>`), ...consumerColumns()], consumers, { column: 2, way: -1 })) : ""}${
+        column("Consumer", c => c.name, c => `<a href="${href("stream", c.account, c.stream)}">${own(c.name)}</a><small>${own(c.stream)}${inAccount(c.account)}</small>`), ...consumerColumns()], consumers, { column: 2, way: -1 })) : ""}${
       section("Slow clients", data.slow.length ? "more than 1 MB has waited for them in the last minute" : "", data.slow.length ? table("slow", "Slow clients", [clientName, column("Address", c => c.ip, null, "wideonly"), { ...unsent, css: "n wideonly" }, peak, ofLimit, trip], data.slow, { column: 3, way: -1 }) : "<p>None.</p>")}${
-      data.streams_total ? section("Streams", data.streams_total > 4 ? `the 4 largest of ${num(data.streams_total)}` : "", table("largest", "The largest streams", [column("Stream", s => s.name, streamLink),
+      data.streams_total ? section("Streams", data.streams_total > 4 ? `the 4 largest of ${num(data.streams_total)}` : "", table("largest", "The largest streams", [column("Stream", s => s.name, s => `${streamLink(s)}<small>${inAccount(s.account)}</small>`),
         column("New /s", newRate, s => num(newRate(s)), "n"), column("Size", s => s.bytes, s => bytes(s.bytes), "n"), column("Of its limit", s => s.max_bytes ? s.bytes / s.max_bytes : 0, s => share(s.bytes, s.max_bytes), "n")], data.streams, { column: 2, way: -1 })) : noStreams()}</div></div>`;
   },
 
