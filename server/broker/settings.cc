@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <concepts>
+#include <numeric>
 #include <optional>
 #include <type_traits>
 #include <utility>
@@ -45,6 +46,28 @@ const auto& spokesman(const MqttOptions& mqtt) { return mqtt.port; }
 const auto& spokesman(const AuthCalloutOptions& callout) { return callout.issuer; }
 const auto& spokesman(const JetStreamOptions& jetstream) { return jetstream.enabled; }
 
+std::string_view name_of_account(const std::string& name) { return name; }
+std::string_view name_of_account(const AccountOptions& account) { return account.name; }
+
+template <class T>
+std::vector<uint32_t> places_by_name(const std::vector<T>& accounts) {
+  std::vector<uint32_t> places(accounts.size());
+  std::iota(places.begin(), places.end(), 0U);
+  const auto name = [&accounts](uint32_t place) { return name_of_account(accounts[place]); };
+  // std::sort would add more machine code.
+  std::ranges::make_heap(places, {}, name);
+  std::ranges::sort_heap(places, {}, name);
+  return places;
+}
+
+template <class T>
+const T* find_by_name(const std::vector<T>& accounts, const std::vector<uint32_t>& places,
+                      std::string_view wanted) {
+  const auto name = [&accounts](uint32_t place) { return name_of_account(accounts[place]); };
+  const auto found = std::ranges::lower_bound(places, wanted, {}, name);
+  return found != places.end() && name(*found) == wanted ? &accounts[*found] : nullptr;
+}
+
 }  // namespace
 
 Options without_users(Options& all) {
@@ -61,6 +84,8 @@ Options without_users(Options& all) {
 Settings::Settings(Options now, int64_t since, std::shared_ptr<PermissionSets> permission_sets)
     : options(std::move(now)),
       users(options.authorization.users),
+      sorted_accounts(places_by_name(options.accounts)),
+      sorted_account_options(places_by_name(options.account_options)),
       certificate_users(options),
       proxies(options.trusted_proxies),
       sets(std::move(permission_sets)),
@@ -154,7 +179,11 @@ bool Settings::trusts_proxy(const std::string& key) const {
 
 bool Settings::has_account(std::string_view name) const {
   return name == Accounts::kGlobal || name == system_account() ||
-         std::ranges::find(options.accounts, name) != options.accounts.end();
+         find_by_name(options.accounts, sorted_accounts, name) != nullptr;
+}
+
+const AccountOptions* Settings::options_of_account(std::string_view name) const {
+  return find_by_name(options.account_options, sorted_account_options, name);
 }
 
 int64_t Settings::auth_timeout_ns(Wire wire) const {

@@ -4,6 +4,8 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <string_view>
+#include <vector>
 
 #include "pipit/options.h"
 #include "protocol/connect_info.h"
@@ -59,6 +61,8 @@ struct Settings {
   }
   // Beside the global and the system account there are those of the options.
   bool has_account(std::string_view name) const;
+  // Null: Options::account_options say nothing about it.
+  const AccountOptions* options_of_account(std::string_view name) const;
   std::string_view system_account() const {
     return options.system_account.empty() ? std::string_view("$SYS") : options.system_account;
   }
@@ -79,6 +83,8 @@ struct Settings {
 
   Options options;
   Users users;
+  // Places in options.accounts and options.account_options, by name: a reload looks up the account of each client.
+  std::vector<uint32_t> sorted_accounts, sorted_account_options;
   CertificateUsers certificate_users;
   TrustedProxies proxies;
   std::shared_ptr<PermissionSets> sets;

@@ -19,16 +19,16 @@ namespace {
 constexpr size_t kMaxRight = 100'000;
 constexpr int64_t kLongestWaitNs = 3600 * kNsPerSecond;  // of a login, whatever the timeout
 
-// Holds until the provider's settings change.
 // With templates for claims still in them.
 const Permissions& permissions_for(const OpenIdProvider& provider, std::string_view account,
-                                   const Options& options) {
+                                   const Settings& settings) {
   if (provider.permissions != Permissions()) return provider.permissions;
-  const auto found = std::ranges::find(
-      options.account_options, account.empty() ? Accounts::kGlobal : account, &AccountOptions::name);
-  return found == options.account_options.end() ? provider.permissions : found->default_permissions;
+  const AccountOptions* const found =
+      settings.options_of_account(account.empty() ? Accounts::kGlobal : account);
+  return found == nullptr ? provider.permissions : found->default_permissions;
 }
 
+// Holds until the provider's settings change.
 class OpenIdProof final : public LoginProof {
  public:
   OpenIdProof(std::shared_ptr<const OpenIdJudge::Terms> terms, int64_t expires_ns)
@@ -39,7 +39,7 @@ class OpenIdProof final : public LoginProof {
   bool holds_with(const Settings& now) const override {
     const std::vector<OpenIdProvider>& providers = now.options.authorization.openid;
     return std::ranges::find(providers, terms_->provider) != providers.end() &&
-           permissions_for(terms_->provider, terms_->account, now.options) == terms_->permissions;
+           permissions_for(terms_->provider, terms_->account, now) == terms_->permissions;
   }
 
  private:
@@ -212,7 +212,7 @@ LoginVerdict OpenIdJudge::weigh(std::string_view text, const openid::OpenIdToken
       (!now.has_account(account.value()) || (chosen && account.value() == now.system_account())))
     return turned_away("there is no account " + proto::quoted(account.value()) + " for the token");
   std::vector<std::string> left_out;
-  const Permissions& templates = permissions_for(provider, account.value(), now.options);
+  const Permissions& templates = permissions_for(provider, account.value(), now);
   auto permissions = openid::expand_permissions(templates, claims, left_out);
   if (!permissions.ok()) return turned_away(permissions.take_error().text);
   for (const std::string& what : left_out)
