@@ -64,8 +64,8 @@ class Connection final : public Endpoint, private net::StreamHandler {
   void book_bytes(size_t bytes);
   // Its address has more connections than it may have.
   bool crowded() const { return crowd() > 0; }
-  // The client's own choice, in place of Options::slow_consumer and the like.
-  void choose_slow_rule(SlowConsumer action);
+  // The client's own choice for these subjects, in place of Options::slow_consumer and the like.
+  void choose_slow_rule(SlowConsumer action, const std::vector<std::string>& subjects);
   // The stream that is going to be opened does TLS; `tls` is it, on TCP. Then what it tells.
   void await_tls(net::TlsStream& tls) { tls_ = &tls; }
   void tls_hello();

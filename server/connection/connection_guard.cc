@@ -117,6 +117,7 @@ bool Connection::is_guesser() {
 bool Connection::admits(const net::WsUpgrade& upgrade) {
   reactor_.awake();
   know_forwarded(upgrade);
+  if (upgrade.http) return true;  // its Session makes an answer of the -ERR
   if (crowd() > 0) {
     met(Limit::connections, proto::err::kMaxAddressConnections);
     return false;

@@ -3,6 +3,7 @@
 #include "server/connection/connection_slow.h"
 
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "server/broker/broker.h"
@@ -17,9 +18,12 @@ constexpr size_t kCaughtUpAtOnce = 1024 * 1024;
 
 }  // namespace
 
-void Connection::choose_slow_rule(SlowConsumer action) {
+void Connection::choose_slow_rule(SlowConsumer action, const std::vector<std::string>& subjects) {
   chosen_slow_rules_ = std::make_unique<std::vector<SlowConsumerRule>>(1);
   chosen_slow_rules_->front().action = action;
+  // The first rule is for ">", which leaves these out.
+  for (const std::string& subject : subjects)
+    if (subject.starts_with('$')) chosen_slow_rules_->push_back({subject, action});
   take_slow_rules();
 }
 

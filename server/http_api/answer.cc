@@ -152,12 +152,12 @@ std::string cors_headers(const net::HttpHead& head) {
   return out.append("\r\nAccess-Control-Allow-Credentials: true\r\nVary: Origin\r\n");
 }
 
-std::string preflight_answer(const net::HttpHead& head) {
+std::string preflight_answer(const net::HttpHead& head, bool close) {
   std::string extra = cors_headers(head);
   extra += "Access-Control-Allow-Methods: GET, POST\r\nAccess-Control-Max-Age: 600\r\n";
   if (const auto wanted = head.field("Access-Control-Request-Headers"))
     extra.append("Access-Control-Allow-Headers: ").append(*wanted).append("\r\n");
-  return text_answer(204, "", extra, false);
+  return text_answer(204, "", extra, close);
 }
 
 std::string text_answer(int status, std::string_view text, std::string_view extra, bool close) {

@@ -16,7 +16,7 @@ int status_of_error(std::string_view error);
 // Headers that let a page of another origin read the answer; empty: no such page has asked.
 std::string cors_headers(const net::HttpHead& head);
 // To a browser that asks whether a page may send its request.
-std::string preflight_answer(const net::HttpHead& head);
+std::string preflight_answer(const net::HttpHead& head, bool close);
 
 // `extra`: more headers, each with its line end. `close`: no request may follow on this connection.
 std::string text_answer(int status, std::string_view text, std::string_view extra, bool close);

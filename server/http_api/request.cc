@@ -52,8 +52,8 @@ std::string subject_fault(const std::string& subject, Request::Kind kind) {
 // NATS names distinguish upper and lower case, HTTP names do not, and proxies change them. So each word begins with a
 // capital letter, as in "Nats-Msg-Id".
 std::string nats_name(std::string_view name) {
-  if (net::equals_ignoring_case(name, "Nats-TTL")) return "Nats-TTL";
-  if (net::equals_ignoring_case(name, "Nats-Schedule-TTL")) return "Nats-Schedule-TTL";
+  for (const std::string_view known : {"Nats-TTL", "Nats-Schedule-TTL", "KV-Operation"})
+    if (net::equals_ignoring_case(name, known)) return std::string(known);
   std::string out = net::lowered(name);
   for (size_t i = 0; i < out.size(); ++i)
     if ((i == 0 || out[i - 1] == '-') && out[i] >= 'a' && out[i] <= 'z')

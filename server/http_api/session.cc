@@ -251,7 +251,7 @@ void Session::read_head() {
     }
     const Refusal refusal = judge(head);
     const bool asks_first = head.method == "OPTIONS" && refusal.status == 0;
-    const std::string preflight = asks_first ? preflight_answer(head) : std::string();
+    const std::string preflight = asks_first ? preflight_answer(head, !keeps_alive_) : std::string();
     in_.erase(0, size);
     reactor_.timers().cancel(deadline_);
     if (asks_first) {
@@ -508,6 +508,22 @@ void Session::refuse(int status, std::string_view text) {
   if (up_ != nullptr) send();
 }
 
+// A page of another site can read the refusal only if it has headers for CORS, and if its preflight has succeeded.
+void Session::answer_unjudged(std::string_view reason) {
+  net::HttpHead head;
+  size_t size = 0;
+  const bool parsed =
+      net::parse_http_head(in_, head, size, net::HttpBody::allowed) == net::HttpParse::done;
+  const bool allowed = parsed && !fault_of_page(head, rules_);
+  if (allowed && head.method == "OPTIONS")
+    out_ += preflight_answer(head, true);
+  else
+    out_ += text_answer(status_of_error(reason), reason, allowed ? cors_headers(head) : "", true);
+  if (!parsed) return;
+  body_ = RequestBody(head);
+  in_.erase(0, size);
+}
+
 void Session::close(uint16_t code, std::string_view why) {
   if (up_ == nullptr) return;
   up_ = nullptr;
@@ -518,8 +534,10 @@ void Session::close(uint16_t code, std::string_view why) {
   release_token();
   if (below_ == nullptr) return;
   const std::string_view reason = error_.empty() ? why : std::string_view(error_);
-  if (waits() || (step_ == Step::head && !in_.empty()))
+  if (waits())
     out_ += text_answer(status_of_error(reason), reason, cors_, true);
+  else if (step_ == Step::head && !in_.empty())
+    answer_unjudged(reason);
   send();
   std::string_view rest = in_;
   body_.take(rest, nullptr);

@@ -128,6 +128,8 @@ class Session final : public net::ByteStream,
   void on_pong();
   void answer(std::string_view text);
   void refuse(int status, std::string_view text);
+  // The Connection has ended before it saw the request at the beginning of in_, as at a limit of connections.
+  void answer_unjudged(std::string_view reason);
   // False: the HTTP connection did not take all of out_.
   bool send();
   // Returns how many bytes it took.

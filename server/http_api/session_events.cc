@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "protocol/subject.h"
 #include "server/broker/reactor.h"
 #include "server/connection/connection.h"
 #include "server/crypto/identity.h"
@@ -21,7 +22,7 @@ constexpr uint8_t kStuckMax = 4;
 }  // namespace
 
 void Session::subscribe() {
-  if (request_.slow_consumer) client_.choose_slow_rule(*request_.slow_consumer);
+  if (request_.slow_consumer) client_.choose_slow_rule(*request_.slow_consumer, request_.subjects);
   std::string lines;
   size_t subscriptions = 0;
   for (const std::string& subject : request_.subjects) {
@@ -33,6 +34,11 @@ void Session::subscribe() {
     feed_ = std::make_unique<StreamFeed>(request_.stream, request_.subjects[0], request_.last_id);
     request_.inbox += make_unique_id();
     lines.append("SUB ").append(request_.inbox).append(" ").append(id_).append("stream\r\n");
+    // A subscription such as ">" would take each request and each answer for a new message, and ask again without
+    // end. It has shown that the user may read the subject, and polls find the messages.
+    const std::string& subject = request_.subjects[0];
+    if (proto::matches(subject, feed_->api()) || proto::matches(subject, request_.inbox))
+      lines.append("UNSUB ").append(id_).append("0\r\n");
   }
   step_ = Step::answer;
   tell_and_ask(std::move(lines));

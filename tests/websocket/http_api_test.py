@@ -7,6 +7,7 @@ limits of a WebSocket.
 import base64
 import json
 import shutil
+import signal
 import socket
 import subprocess
 import tempfile
@@ -36,10 +37,10 @@ def publish_and_listen():
         equal(web.status("POST", "/pub/greet.joe", "hello\r\n\"you\" ä".encode()), 204)
         equal(events.next(), {"subject": "greet.joe", "data": "hello\r\n\"you\" ä"})
         every_byte = bytes(range(256))
-        headers = {"header-kind": "new", "nats-msg-id": "7", "X-Other": "stays here"}
+        headers = {"header-kind": "new", "nats-msg-id": "7", "header-kv-operation": "DEL", "X-Other": "stays here"}
         equal(web.status("POST", "/pub/news.a+b", every_byte, headers), 204)
         equal(events.next(), {"subject": "news.a+b", "base64": base64.b64encode(every_byte).decode(),
-                              "headers": {"Kind": ["new"], "Nats-Msg-Id": ["7"]}})
+                              "headers": {"Kind": ["new"], "Nats-Msg-Id": ["7"], "KV-Operation": ["DEL"]}})
         with NatsClient(server.port()) as client:
             client.publish("greet.ann", b"", reply="answers")
         equal(events.next(), {"subject": "greet.ann", "reply": "answers", "data": ""})
@@ -374,6 +375,47 @@ def origins():
         equal(web.status("OPTIONS", "/pub/a", None, {"Origin": other}), 403)
 
 
+def limits_of_the_server():
+    """A page of another site can read why it is refused."""
+    page = {"Origin": "http://example.org"}
+    sockets = f'allowed_origins: ["{page["Origin"]}"]'
+
+    def is_refused(server, status, reason, login):
+        got, headers, text = Web(server).ask("POST", "/pub/b.1", "x" * 5_000_000, page | login)
+        equal((got, headers["Access-Control-Allow-Origin"], reason in text), (status, page["Origin"], True))
+
+    proxied = {"X-Forwarded-For": "203.0.113.1"}
+    for limit, status in (("max_connections", 503), ("max_connections_per_address", 429)):
+        with started(f'{limit}: 1\ntrusted_proxies: ["127.0.0.1"]\n', sockets) as server:
+            events = Events(server, "/sub/a", proxied)
+            equal(events.answer.status, 200)
+            equal(Web(server).status("OPTIONS", "/pub/b.1", None, page | proxied), 204)
+            is_refused(server, status, b"maximum connections", proxied)
+            other = Web(server).ask("POST", "/pub/b.1", "x", proxied | {"Origin": "http://elsewhere.org"})
+            equal((other[0], other[1]["Access-Control-Allow-Origin"]), (status, None))
+    for more, visitor in (("", 401), ("no_auth_user: ben\n", 204)):
+        with started(USERS + more + "max_payload: 8MB\nmax_failed_logins_per_minute: 1\n", sockets) as server:
+            is_refused(server, 401, b"Authorization Violation", basic("ben", "wrong"))
+            is_refused(server, 429, b"too many failed logins", basic("ben", "pass:word"))
+            equal(Web(server).status("POST", "/pub/b.1", "x"), visitor)
+
+
+def a_reload():
+    """Event streams stay open, unless their user may not read any more."""
+    with started(USERS + "reactors: 3\n") as server:
+        ann, web = basic("ann", "secret"), Web(server)
+        events, others = Events(server, "/sub/a.1", ann), Events(server, "/sub/b.1", basic("ben", "pass:word"))
+        server.config.write_text(server.config.read_text().replace("pass:word", "another"))
+        server.send(signal.SIGHUP)
+        check(b"data:" not in others.answer.read())
+        server.wait_log("Reloaded server configuration")
+        equal(web.status("POST", "/pub/a.1", "x", ann), 204)
+        equal(events.texts(1), ["x"])
+        server.config.write_text(server.config.read_text().replace('subscribe: ["a.>", ', "subscribe: ["))
+        server.send(signal.SIGHUP)
+        check(b"Permissions Violation" in events.answer.read())
+
+
 def bad_requests():
     with started() as server:
         web = Web(server)
@@ -435,6 +477,17 @@ def slow_readers():
         check(len(got) < count / 2, len(got))
 
 
+def a_slow_reader_of_a_bucket():
+    """Its choice applies to subjects that begin with "$", too."""
+    with started("max_pending: 1MB\n") as server, NatsClient(server.port()) as publisher, \
+         paused_reader(server, "/sub/$KV.prices.*?slow_consumer=keep_newest") as reader:
+        count = 3000
+        for number in range(count):
+            publisher.publish(f"$KV.prices.{number % 10}", f"{number} ".ljust(1000, "-"))
+        publisher.flush()
+        check(len(numbers_up_to(reader, count - 1)) < count)
+
+
 def many_streams():
     """1,000 event streams, one of which is never read, and one message for all."""
     with started() as server:
@@ -460,8 +513,8 @@ def bursts():
 
 
 CASES = [publish_and_listen, ask_a_service, any_cut, chunks, users, a_shared_connection, a_websocket_follows, behind_nginx,
-         accounts, long_tokens, jwts, openid, queue_groups, refused_logins, cookies, origins, bad_requests, tokens,
-         slow_readers, many_streams, bursts]
+         accounts, long_tokens, jwts, openid, queue_groups, refused_logins, cookies, origins, limits_of_the_server,
+         a_reload, bad_requests, tokens, slow_readers, a_slow_reader_of_a_bucket, many_streams, bursts]
 
 if __name__ == "__main__":
     run(CASES)

@@ -124,6 +124,20 @@ def messages_without_a_publisher():
             check(time.monotonic() < deadline, "they come late")
 
 
+def all_subjects():
+    """A subscription to these would receive the reader's own requests, or the answers, and each would cause another."""
+    with started(JETSTREAM + 'http: "127.0.0.1:-1"\n') as server, NatsClient(server.port()) as client:
+        equal(Events(server, "/sub/%3E?stream=CHAT").answer.status, 404)
+        create_stream(client)
+        readers = [Events(server, f"/sub/{subject}?stream=CHAT") for subject in ("%3E", "*.*")]
+        for text in ("1", "2"):
+            client.request("chat.a", text)
+            equal([reader.texts(1) for reader in readers], [[text]] * 2)
+        connections = server.json("/connz?subs=1")["connections"]
+        subjects = [subject for each in connections for subject in each.get("subscriptions_list", [])]
+        equal([subject for subject in subjects if not subject.startswith("_INBOX.")], [])
+
+
 def a_slow_reader_of_a_stream():
     """Gets each message once, though it may lose others."""
     with started(JETSTREAM + "slow_consumer: keep_newest\nmax_pending: 400KB\n") as server, NatsClient(server.port()) as client:
@@ -139,4 +153,4 @@ def a_slow_reader_of_a_stream():
 
 if __name__ == "__main__":
     run([streams, headers_of_stored_messages, a_stream_changes_under_its_reader, large_stored_messages,
-         the_first_event_has_an_id, messages_without_a_publisher, a_slow_reader_of_a_stream])
+         the_first_event_has_an_id, messages_without_a_publisher, all_subjects, a_slow_reader_of_a_stream])
