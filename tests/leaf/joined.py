@@ -78,7 +78,10 @@ def alone(hub=HUB, binary=None, **slow):
 @contextlib.contextmanager
 def joined(hub=HUB, more="", reactors=2):
     """The same, and a Pipit that has joined it. A second one of its name would take its place again and again."""
-    with alone(hub) as (far, line), ServerProcess(PIPIT, config=spoke_config(line.port, more, reactors)) as near:
+    with (
+        alone(hub) as (far, line),
+        ServerProcess(PIPIT, config=spoke_config(line.port, more + BY_THE_LINE, reactors)) as near,
+    ):
         await_links(near)
         yield far, near, line
 
