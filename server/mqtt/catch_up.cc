@@ -8,9 +8,11 @@
 #include <utility>
 
 #include "protocol/headers.h"
+#include "protocol/short_hash.h"
 #include "protocol/subject.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/mqtt/filters.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/own_copy.h"
 #include "server/mqtt/stream_look.h"
@@ -25,15 +27,58 @@ struct CatchingUp {
   std::vector<UserStream> streams;  // that are still to be read
   CatchUp what;
   std::function<void()> done;
-  std::multiset<size_t> copied = {};  // what copies there are, as content_key()
+  std::multiset<size_t> copied = {};  // what copies there are, as copy_key()
   std::deque<std::shared_ptr<StoredPublish>> missed = {};
+  std::deque<size_t> copies_of_each = {};  // message in `missed`, while a stream is read
   size_t storing = 0;
+  size_t turn = 0;  // of the members of groups
 };
 using CatchingUpRef = std::shared_ptr<CatchingUp>;
 
 bool is_wanted(const CatchUp& what, std::string_view subject) {
   return std::ranges::any_of(
       what.patterns, [&](const std::string& pattern) { return proto::matches(pattern, subject); });
+}
+
+bool is_wanted_of(const CatchUp& what, const std::string& subjects) {
+  for (const auto& [group, members] : what.groups)
+    for (const CatchUp::Member& member : members)
+      if (proto::collide(subjects, member.pattern)) return true;
+  return std::ranges::any_of(
+      what.patterns, [&](const std::string& pattern) { return proto::collide(subjects, pattern); });
+}
+
+// `group`: empty for the copy that all other subscriptions have in common.
+size_t copy_key(std::string_view subject, std::string_view payload, std::string_view group) {
+  return content_key(subject, payload) ^ std::hash<std::string_view>()(group);
+}
+
+// Unless there is such a copy already.
+void add_copy(CatchingUp& work, const StreamPort::Answer& message, int64_t stored_ns, Share share) {
+  const auto copy = work.copied.find(copy_key(message.subject, message.body, share.group));
+  if (copy != work.copied.end()) return void(work.copied.erase(copy));
+  work.missed.push_back(
+      copy_of_missed(message.subject, message.headers, message.body, stored_ns, std::move(share)));
+}
+
+void take_missed(CatchingUp& work, const StreamPort::Answer& message) {
+  // Devices store what they publish before it is acknowledged.
+  if (qos_in(message.headers)) return;
+  const int64_t stored_ns = place_of(message.reply).ts_ns;
+  const size_t before = work.missed.size();
+  if (is_wanted(work.what, message.subject)) add_copy(work, message, stored_ns, {});
+  ++work.turn;
+  for (const auto& [group, members] : work.what.groups)
+    for (size_t i = 0; i < members.size(); ++i) {
+      const CatchUp::Member& member = members[(work.turn + i) % members.size()];
+      if (member.since_ns > stored_ns || !proto::matches(member.pattern, message.subject)) continue;
+      add_copy(work, message, stored_ns, {group, member.hash});
+      break;
+    }
+  if (work.missed.size() > before) work.copies_of_each.push_back(work.missed.size() - before);
+  if (work.copies_of_each.size() <= work.what.most) return;
+  for (size_t left = work.copies_of_each.front(); left > 0; --left) work.missed.pop_front();
+  work.copies_of_each.pop_front();
 }
 
 void read_next(const CatchingUpRef& work);
@@ -60,18 +105,8 @@ void read_next(const CatchingUpRef& work) {
   read.stream = work->streams.back().name;
   read.since_unix_ns = work->what.since_unix_ns;
   work->streams.pop_back();
-  const auto take = [work](const StreamPort::Answer& message) {
-    // Devices store what they publish before it is acknowledged.
-    if (qos_in(message.headers) || !is_wanted(work->what, message.subject)) return;
-    if (const auto copy = work->copied.find(content_key(message.subject, message.body));
-        copy != work->copied.end()) {
-      work->copied.erase(copy);
-      return;
-    }
-    work->missed.push_back(copy_of_missed(message.subject, message.headers, message.body,
-                                          place_of(message.reply).ts_ns));
-    if (work->missed.size() > work->what.most) work->missed.pop_front();
-  };
+  work->copies_of_each.clear();
+  const auto take = [work](const StreamPort::Answer& message) { take_missed(*work, message); };
   // A stream that cannot be read so, such as a work queue, is for others.
   read_stream(work->port, read, take, [work](const std::string&) { store_missed(work); });
 }
@@ -79,7 +114,8 @@ void read_next(const CatchingUpRef& work) {
 }  // namespace
 
 std::shared_ptr<StoredPublish> copy_of_missed(std::string_view subject, std::string_view headers,
-                                              std::string_view payload, int64_t stored_ns) {
+                                              std::string_view payload, int64_t stored_ns,
+                                              Share share) {
   auto copy = std::make_shared<StoredPublish>();
   // What its stream takes once is copied once.
   if (const auto id = proto::header_value(headers, "Nats-Msg-Id"); id && !id->empty())
@@ -89,18 +125,20 @@ std::shared_ptr<StoredPublish> copy_of_missed(std::string_view subject, std::str
   copy->held = own_copy(subject, {}, marked, payload);
   copy->subject = subject;
   copy->qos = 1;
-  copy->to_queues = copy->insists = true;
+  copy->insists = true;
+  copy->to_queues = share.hash.empty();
+  if (copy->to_queues) return copy;
+  // The copies for other groups, and the one for all sessions, must not count as duplicates of this one.
+  if (!copy->id.empty()) copy->id.append(" ").append(proto::short_hash(share.group));
+  copy->shares.push_back(std::move(share));
   return copy;
 }
 
 void catch_up(StreamPort& port, Records& records, CatchUp what, std::function<void()> done) {
   std::vector<UserStream> streams = user_streams(port.reactor().broker(), port.account());
   std::erase_if(streams, [&](const UserStream& stream) {
-    return std::ranges::none_of(stream.subjects, [&](const std::string& subject) {
-      return std::ranges::any_of(what.patterns, [&](const std::string& pattern) {
-        return proto::collide(subject, pattern);
-      });
-    });
+    return std::ranges::none_of(
+        stream.subjects, [&](const std::string& subjects) { return is_wanted_of(what, subjects); });
   });
   if (streams.empty() || what.since_unix_ns == 0) return done();
   const auto work = std::make_shared<CatchingUp>(
@@ -109,8 +147,11 @@ void catch_up(StreamPort& port, Records& records, CatchUp what, std::function<vo
   copies.stream = kQueueStream;
   copies.since_unix_ns = work->what.since_unix_ns;
   const auto take = [work](const StreamPort::Answer& message) {
-    if (missed_at(message.headers))
-      work->copied.insert(content_key(message.subject.substr(kQueueSubjects.size()), message.body));
+    if (!missed_at(message.headers)) return;
+    std::string_view subject = message.subject.substr(kQueueSubjects.size());
+    if (subject.starts_with(kOwnSubjects))
+      subject.remove_prefix(subject.find('.', kOwnSubjects.size()) + 1);
+    work->copied.insert(copy_key(subject, message.body, group_in(message.headers)));
   };
   read_stream(port, copies, take, [work](const std::string&) { read_next(work); });
 }

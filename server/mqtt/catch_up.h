@@ -3,6 +3,7 @@
 #pragma once
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -14,13 +15,22 @@
 namespace pipit::mqtt {
 
 // A message of a stream as one with QoS 1 for the queues. `stored_ns`: when its stream got it, Unix time; 0: just now.
+// `share`: the one session that gets it; without a hash, all do that want it.
 std::shared_ptr<StoredPublish> copy_of_missed(std::string_view subject, std::string_view headers,
-                                              std::string_view payload, int64_t stored_ns);
+                                              std::string_view payload, int64_t stored_ns,
+                                              Share share);
 
 struct CatchUp {
-  std::vector<std::string> patterns;  // that the sessions want with QoS 1 or 2
-  int64_t since_unix_ns = 0;          // up to then everything was copied
-  size_t most = 0;                    // messages of each stream that are copied; the latest ones
+  // A shared subscription with QoS 1 or 2.
+  struct Member {
+    std::string pattern;
+    std::string hash;      // of the client id
+    int64_t since_ns = 0;  // as in SessionSubscription
+  };
+  std::vector<std::string> patterns;  // of all other subscriptions with QoS 1 or 2
+  std::map<std::string, std::vector<Member>> groups;
+  int64_t since_unix_ns = 0;  // up to then everything was copied
+  size_t most = 0;            // messages of each stream that are copied; the latest ones
 };
 // [the reactor of the port, not inside a delivery] `done` is called there when the copies are on the disk.
 void catch_up(StreamPort& port, Records& records, CatchUp what, std::function<void()> done);

@@ -102,15 +102,10 @@ void Collector::flush() {
   for (Collected& each : std::exchange(collected_, {})) {
     const proto::Message& message = each.held.message;
     std::shared_ptr<StoredPublish> copy;
-    if (each.share.hash.empty()) {
-      copy = copy_of_missed(message.subject, message.headers(), message.body(), 0);
+    if (!each.by_device) {
+      copy = copy_of_missed(message.subject, message.headers(), message.body(), 0,
+                            std::move(each.share));
       has_copied_ = true;
-    } else if (!each.by_device) {
-      copy = copy_of_missed(message.subject, message.headers(), message.body(), 0);
-      // The copies for other groups, and the one for all sessions, must not count as duplicates of this one.
-      if (!copy->id.empty()) copy->id.append(" ").append(proto::short_hash(each.share.group));
-      copy->to_queues = false;
-      copy->shares.push_back(std::move(each.share));
     } else {
       copy = std::make_shared<StoredPublish>();
       copy->subject = message.subject;

@@ -304,26 +304,37 @@ void Device::collect_session() {
   if (!closing_) take_session(realm_->sessions().collect(details().name, origin()), false);
 }
 
-// A session that is not resumed is gone from the disk before CONNACK says so.
+// A session that is not resumed is gone from the disk before CONNACK says so, and so is a will that has waited.
 void Device::take_session(const std::shared_ptr<Session>& former, bool is_over) {
   if (former == nullptr && session_expiry_s_ == 0) return begin(false);
   kept_ = std::make_unique<Kept>();
   kept_->open = std::make_shared<OpenSession>(*realm_, reactor_, origin(),
                                               former ? former : std::make_shared<Session>());
   if (former == nullptr) session().client_id = details().name;
-  if (former == nullptr || (!clean_start_ && !is_over)) return begin(former != nullptr);
+  if (former == nullptr) return begin(false);
+  const bool resumes = !clean_start_ && !is_over;
+  const WillMessage* const will = former->will();
+  if (resumes && will == nullptr) return begin(true);
   hold(kHoldSession);
+  if (!resumes || will->due_ns <= reactor_.now_ns()) realm_->publish_will(port(), *former);
+  if (resumes) {
+    former->unfinished->will.reset();
+    // If it fails, resume() tries again.
+    kept_->open->save([then = on_me([](Device& device) { device.begin(true); })](
+                          const OpenSession::Saved&) { then(); });
+  } else {
+    former->expiry_s = 0;
+    kept_->open->drop(on_me([](Device& device) {
+      if (device.session_expiry_s_ == 0) device.kept_.reset();
+      device.begin(false);
+    }));
+  }
   release(kHoldAuth);
-  kept_->open->drop(on_me([](Device& device) {
-    if (device.session_expiry_s_ == 0) device.kept_.reset();
-    device.begin(false);
-  }));
 }
 
 void Device::begin(bool resumes) {
   state_ = State::open;
   take_window();
-  realm_->wills().client_is_back(details().name, resumes);
   note(ConnectionEvent::Kind::authenticated);
   proto::mqtt::PropertyWriter properties;
   if (version_ == Version::v5) {

@@ -252,10 +252,12 @@ void Device::save_received(uint16_t packet_id) {
     all[packet_id].stored_seq = error.empty() ? seq : 0;
     if (auto* const device = static_cast<Device*>(home->find(self))) {
       device->count_stored(units, error);
-      if (error.empty() || device->version_ == Version::v5)
+      const bool is_v5 = device->version_ == Version::v5;
+      const bool insists = is_v5 ? device->port().awaits_stream(error) : may_pass(error);
+      if (error.empty() || (is_v5 && !insists))
         device->send(
             acknowledgement(Packet::pubrec, device->version_, packet_id, reason_of(error)));
-      if (device->version_ != Version::v5 && may_pass(error))
+      if (insists)
         device->port().in_a_second(
             device->on_me([packet_id](Device& again) { again.save_received(packet_id); }));
       else if (!error.empty())
@@ -384,7 +386,7 @@ void Device::refuse_publish(const proto::Message& message, bool) {
 }
 
 void Device::publish_will() {
-  const std::unique_ptr<WillMessage> will = std::move(will_);
+  std::unique_ptr<WillMessage> will = std::move(will_);
   const HeldMessage held = will->message(unix_time_s());
   if (will->delay_s > 0 && session_expiry_s_ > 0) {
     const HeldMessage* const other = mapped(held.message, held.slab);
@@ -392,7 +394,10 @@ void Device::publish_will() {
     if (judge(named, kByWire) != Refusal::none) return refuse_publish(named, true);
     will->subject = named.subject;
     const int64_t delay_ns = int64_t{std::min(will->delay_s, session_expiry_s_)} * kNsPerSecond;
-    return realm_->wills().delay(details().name, std::move(*will), reactor_.now_ns() + delay_ns);
+    will->due_ns = reactor_.now_ns() + delay_ns;
+    will->due_unix_ns = unix_time_ns() + delay_ns;
+    session().make_unfinished().will = std::move(will);
+    return;
   }
   std::vector<Share> shares;
   publish_one(held.message, held.slab, will->qos, will->retain, shares);

@@ -78,6 +78,12 @@ void Device::save_session(std::function<void(Device&, const std::string& queue_e
   });
 }
 
+// One that has not begun yet saves its session when it does.
+void Device::save_anew(const std::shared_ptr<void>& until_saved) {
+  if (kept_ != nullptr && state_ == State::open)
+    save_session([until_saved](Device&, const std::string&) {});
+}
+
 void Device::save_later() {
   if (std::exchange(kept_->saves_again, true)) return;
   port().in_a_second(on_me([](Device& device) {
@@ -92,7 +98,7 @@ void Device::leave_session() {
   constexpr size_t kMostDue = 1024;
   close_queue();
   Session& own = session();
-  own.expiry_s = state_ == State::open ? session_expiry_s_ : 0;  // else it is being dropped
+  if (state_ == State::open) own.expiry_s = session_expiry_s_;
   for (const uint64_t seq : std::exchange(kept_->settled, {}))
     realm_->queues().acknowledge(port(), own.consumer, seq);
   for (const Flight& flight : flights_)

@@ -4,6 +4,7 @@
 #include <charconv>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -34,16 +35,16 @@ struct StreamSettings {
   std::string_view name, subjects;
   bool by_interest, one_a_subject;
 };
-constexpr StreamSettings kStreams[] = {{"$MQTT_sess", "$MQTT.sess.>", false, true},
+constexpr StreamSettings kStreams[] = {{kSessionStream, "$MQTT.sess.>", false, true},
                                        {"$MQTT_rmsgs", "$MQTT.rmsgs.>", false, true},
                                        {"$MQTT_qos2in", "$MQTT.qos2.in.>", false, true},
-                                       {"$MQTT_msgs", "$MQTT.msgs.>", true, false}};
+                                       {kQueueStream, "$MQTT.msgs.>", true, false}};
 // A header of a message in $MQTT_qos2in: which of its copies the queues have got. The value has the names of queue groups,
 // and kCommonCopy for the copy of all other subscriptions, with blanks between them.
 constexpr std::string_view kQueuedCopies = "Nmqtt-Queued", kCommonCopy = "+";
 constexpr size_t kSessions = 0, kReceivedMessages = 2, kReadAtStart = 3;
 
-std::string stream_json(const StreamSettings& stream) {
+std::string stream_json(const StreamSettings& stream, uint64_t first_seq) {
   std::string text;
   proto::JsonWriter json(text);
   json.begin_object().field("name", stream.name).key("subjects").begin_array();
@@ -52,6 +53,7 @@ std::string stream_json(const StreamSettings& stream) {
   json.field("max_msgs_per_subject", stream.one_a_subject ? 1 : -1);
   json.field("max_consumers", stream.by_interest ? kMaxSessionConsumers : int64_t{-1});
   json.field("max_msgs", -1).field("max_bytes", -1).field("max_msg_size", -1);
+  if (first_seq != 0) json.field("first_seq", first_seq);
   json.field("num_replicas", 1).field("discard", "old").end_object();
   return text;
 }
@@ -64,20 +66,18 @@ class Loader : public std::enable_shared_from_this<Loader> {
         broker_(reactor.broker()),
         port_(realm.port(reactor)),
         done_(std::move(done)),
-        had_streams_(std::ranges::all_of(kStreams, [&](const StreamSettings& stream) {
-          return has_stream(broker_, port_.account(), stream.name);
-        })) {}
+        had_streams_(missing_stream(broker_, port_.account()).empty()) {}
 
   // A stream that nats-server has made may have other settings: it is used as it is.
   void create(size_t which) {
     if (which == std::size(kStreams)) return read(0);
     const StreamSettings& stream = kStreams[which];
     if (has_stream(broker_, port_.account(), stream.name)) return create(which + 1);
-    port_.call_api("STREAM.CREATE." + std::string(stream.name), stream_json(stream),
-                   [self = shared_from_this(), which](const std::string& error) {
-                     if (error.empty()) return self->create(which + 1);
-                     self->not_created(kStreams[which].name, error);
-                   });
+    create_stream(port_, stream.name, 0,
+                  [self = shared_from_this(), which](const std::string& error) {
+                    if (error.empty()) return self->create(which + 1);
+                    self->not_created(kStreams[which].name, error);
+                  });
   }
 
  private:
@@ -85,6 +85,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
   struct ReceivedRecord {
     std::string subject;
     int64_t stored_ns = 0;
+    bool is_outdated = false;  // it does not name all copies
   };
 
   void not_created(std::string_view stream, const std::string& error) {
@@ -103,7 +104,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
   }
 
   void read(size_t which) {
-    if (which == kReadAtStart) return mend();
+    if (which == kReadAtStart) return find_copies();
     StreamRead what;
     what.stream = kStreams[which].name;
     what.filter = kStreams[which].subjects;
@@ -135,6 +136,12 @@ class Loader : public std::enable_shared_from_this<Loader> {
       releases_.emplace(name, message.body);
     } else if (auto session = read_session_record(message.body)) {
       const std::string hash = proto::short_hash(session->client_id);
+      if (WillMessage* const will = session->will()) {
+        // The system's clock may have been set back.
+        const int64_t now_ns = unix_time_ns();
+        will->due_ns = reactor_.now_ns() - now_ns +
+                       std::clamp(will->due_unix_ns, now_ns, now_ns + will->delay_s * kNsPerSecond);
+      }
       // Of a nats-server with a domain. The record is written under the hash alone from now on.
       if (name != hash) aliens_.push_back(place_of(message.reply).stream_seq);
       if (name != hash) session->record_hash = 0;
@@ -186,26 +193,32 @@ class Loader : public std::enable_shared_from_this<Loader> {
 
   // The server may have ended between the copies of a message and its deletion. The queues still have such copies
   // (handovers.h), but its publisher may come back long after they have forgotten them. So its record has to name them.
-  void note_copies() {
-    std::set<std::string_view> groups;
-    for (const auto& [hash, session] : sessions_)
-      for (const Wish& wish : session->collected)
-        if (!wish.group.empty()) groups.insert(wish.group);
-    for (const auto& [received, record] : std::exchange(unreleased_, {})) {
-      const size_t known = received->shares.size() + size_t{received->is_queued};
-      received->is_queued = received->is_queued || has_copy(*received, record, {});
-      for (const std::string_view group : groups)
-        if (has_copy(*received, record, group))
-          received->shares.push_back({std::string(group), {}, false});
-      if (received->shares.size() + size_t{received->is_queued} > known)
-        save_copies(*received, record.subject);
-    }
+  void find_copies() {
+    if (unreleased_.empty()) return mend();
+    const auto self = shared_from_this();
+    look_at_queued_ids(
+        broker_, port_.account(), [self](const HasQueuedId& has_id) { self->note_copies(has_id); },
+        [self, port = port_.origin()] {
+          if (self->reactor_.find(port) != nullptr) self->mend();
+        });
   }
 
-  bool has_copy(const ReceivedPublish& received, const ReceivedRecord& record,
-                std::string_view group) const {
-    return has_queued_id(broker_, port_.account(), Records::id_of_copy(received.stored_seq, group),
-                         record.stored_ns);
+  // On another thread. Nothing else uses the sessions meanwhile.
+  void note_copies(const HasQueuedId& has_id) {
+    std::set<std::string> groups;
+    for (const auto& [hash, session] : sessions_)
+      for (const Wish& wish : wishes_of(*session))
+        if (!wish.group.empty()) groups.insert(wish.group);
+    for (auto& [received, record] : unreleased_) {
+      const uint64_t seq = received->stored_seq;
+      if (!received->is_queued && has_id(Records::id_of_copy(seq, {}), record.stored_ns))
+        received->is_queued = record.is_outdated = true;
+      for (const std::string& group : groups) {
+        if (!has_id(Records::id_of_copy(seq, group), record.stored_ns)) continue;
+        received->shares.push_back({group, {}, false});
+        record.is_outdated = true;
+      }
+    }
   }
 
   // The new record replaces the old one. If there is no room for it, the session knows the copies until the server ends.
@@ -248,7 +261,8 @@ class Loader : public std::enable_shared_from_this<Loader> {
             if (--self->saving_ == 0) self->copy_missed();
           });
     }
-    note_copies();
+    for (const auto& [received, record] : std::exchange(unreleased_, {}))
+      if (record.is_outdated) save_copies(*received, record.subject);
     if (saving_ == 0) copy_missed();
   }
 
@@ -274,10 +288,16 @@ class Loader : public std::enable_shared_from_this<Loader> {
         port_.call_api("STREAM.MSG.DELETE.$MQTT_sess", "{\"seq\":" + std::to_string(seq) + "}",
                        nullptr);
     std::set<std::string> patterns;
-    for (const auto& [hash, session] : sessions_)
-      for (const Wish& wish : session->collected)
-        if (wish.group.empty()) patterns.insert(wish.pattern);
     CatchUp what;
+    for (const auto& [hash, session] : sessions_)
+      for (const SessionSubscription& sub : session->subscriptions) {
+        if (!sub.by_queue) continue;
+        for (Wish& wish : wishes_of(sub.filter))
+          if (wish.group.empty())
+            patterns.insert(std::move(wish.pattern));
+          else
+            what.groups[wish.group].push_back({std::move(wish.pattern), hash, sub.since_ns});
+      }
     what.patterns.assign(patterns.begin(), patterns.end());
     what.since_unix_ns = copied_until_ns_;
     what.most = static_cast<size_t>(broker_.options.mqtt.max_queued_messages);
@@ -306,7 +326,35 @@ class Loader : public std::enable_shared_from_this<Loader> {
   bool has_unknown_ = false, has_unsaved_ = false;  // records
 };
 
+bool is_urgent(std::string_view record) {
+  // Reading all records twice would delay the start.
+  if (record.find("\"will\":") == record.npos && record.find("$share/") == record.npos)
+    return false;
+  const std::optional<Session> session = read_session_record(record);
+  if (!session) return false;
+  const auto is_shared = [](const Wish& wish) { return !wish.group.empty(); };
+  return session->will() != nullptr || std::ranges::any_of(wishes_of(*session), is_shared);
+}
+
 }  // namespace
+
+void if_load_is_urgent(const Broker& broker, const Account& account, std::function<void()> then) {
+  if_any_session_record(broker, account, &is_urgent, std::move(then));
+}
+
+std::string_view missing_stream(const Broker& broker, const Account& account) {
+  if (!has_jetstream(broker, account)) return {};
+  for (size_t which = std::size(kStreams); which-- > 0;)
+    if (!has_stream(broker, account, kStreams[which].name)) return kStreams[which].name;
+  return {};
+}
+
+void create_stream(StreamPort& port, std::string_view name, uint64_t first_seq,
+                   StreamPort::Done done) {
+  port.call_api("STREAM.CREATE." + std::string(name),
+                stream_json(*std::ranges::find(kStreams, name, &StreamSettings::name), first_seq),
+                std::move(done));
+}
 
 void load_realm(Realm& realm, Reactor& reactor, std::function<void(Loaded)> done) {
   if (!has_jetstream(reactor.broker(), realm.account())) return done(Loaded::in_memory);

@@ -28,6 +28,19 @@ void OpenSession::drop(std::function<void()> done) {
 void OpenSession::run_next() {
   saved_ = std::make_unique<Saved>();
   if (steps_.front().drops) return run_drop();
+  constexpr int kPatienceS = 10;
+  run_save(kPatienceS);
+}
+
+// Upkeep makes a deleted stream anew, so a subscription need not be refused for it.
+void OpenSession::run_save(int patience_s) {
+  if (patience_s > 0 && realm_.is_loaded() &&
+      missing_stream(reactor_.broker(), realm_.account()) == kQueueStream)
+    return port().in_a_second(
+        [self = shared_from_this(), patience_s] { self->run_save(patience_s - 1); });
+  const uint8_t remakes = realm_.queues().remakes();
+  if (std::exchange(session_->remakes, remakes) != remakes && session_->record_hash != 0)
+    session_->record_hash = Session::kOutdated;
   for (SessionSubscription& sub : session_->subscriptions)
     if (sub.after_seq == SessionSubscription::kNotBegun)
       sub.after_seq = SessionSubscription::kBeginning;

@@ -1,4 +1,4 @@
-// OpenSession: a session that outlives connections, while one holder has it: a device, or the server, which deletes it. It
+// OpenSession: a session that outlives connections, while one holder has it: a device, or the server. It
 // does all writes for the session, one kind after the other, and goes on with them when the device has closed. The next
 // holder gets the session only when all of them are answered, so no write of one connection can overtake one of the next.
 //
@@ -59,6 +59,8 @@ class OpenSession : public std::enable_shared_from_this<OpenSession> {
  private:
   StreamPort& port();
   void run_next();
+  // `patience_s`: how long it may wait for a missing $MQTT_msgs.
+  void run_save(int patience_s);
   void set_queue(const QueueLook& look);
   void inherit(const QueueLook& look, uint64_t& start_seq);
   void write_record();

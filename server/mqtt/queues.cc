@@ -1,7 +1,5 @@
 #include "server/mqtt/queues.h"
 
-#include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include "protocol/json_writer.h"
@@ -14,23 +12,6 @@ namespace pipit::mqtt {
 namespace {
 
 constexpr size_t kHashLetters = 8, kUniqueLetters = 22;
-
-// JetStream looks at the two sequences alone.
-std::string ack_subject(std::string_view name, uint64_t stream_seq, uint64_t consumer_seq) {
-  constexpr std::string_view kBegin = "$JS.ACK.$MQTT_msgs.";
-  constexpr size_t kDigits = 20;
-  std::string subject(kBegin.size() + name.size() + 2 * kDigits + 8, '.');
-  char* at = subject.data();
-  const auto put = [&at](std::string_view text) { at = std::ranges::copy(text, at).out; };
-  put(kBegin);
-  put(name);
-  put(".1.");
-  at = std::to_chars(at, at + kDigits, stream_seq).ptr + 1;
-  at = std::to_chars(at, at + kDigits, consumer_seq).ptr;
-  put(".0.0");
-  subject.resize(static_cast<size_t>(at - subject.data()));
-  return subject;
-}
 
 }  // namespace
 

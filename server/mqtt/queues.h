@@ -27,6 +27,12 @@ class Queues {
   bool is_kept() const { return kept_.load(std::memory_order_acquire); }
   void be_kept() { kept_.store(true, std::memory_order_release); }
   MemoryQueues& memory() { return memory_; }
+  // [any thread] How often the streams of queues and sessions were deleted and made anew, modulo 256.
+  uint8_t remakes() const { return remakes_.load(std::memory_order_acquire); }
+  void count_remake() { remakes_.fetch_add(1, std::memory_order_release); }
+  // [any thread] While sessions get their queues back after that, no message may be queued.
+  bool is_paused() const { return paused_.load(std::memory_order_acquire); }
+  void pause(bool on) { paused_.store(on, std::memory_order_release); }
 
   // A name for a new queue of this client, and what all such names have in common with those of nats-server.
   static std::string new_name(std::string_view client_id);
@@ -54,7 +60,8 @@ class Queues {
   void acknowledge(StreamPort& port, const std::string& name, uint64_t seq, Done done = nullptr);
 
  private:
-  std::atomic<bool> kept_{false};
+  std::atomic<bool> kept_{false}, paused_{false};
+  std::atomic<uint8_t> remakes_{0};
   MemoryQueues memory_;
 };
 

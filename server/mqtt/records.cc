@@ -195,6 +195,7 @@ void Records::write_queued(StreamPort& port, const std::shared_ptr<StoredPublish
   if (share != nullptr) subject += own_prefix(share->hash);
   subject += publish->subject;
   bool& part = share == nullptr ? publish->to_queues : share->is_due;
+  if (queues_.is_paused()) return part_done(port, publish, part, std::string(kNoJetStream));
   if (queues_.is_kept())
     return port.ask(subject, headers, message.body(), port.patience_ns(),
                     [this, &port, publish, &part](const StreamPort::Answer* answer) {
@@ -295,7 +296,8 @@ void Records::end_attempt(StreamPort& port, const std::shared_ptr<StoredPublish>
   constexpr int kMostAttempts = 60;  // one a second
   // Also after an error: a full store gets room only if queues may forget messages.
   if (publish->received_seq != 0) handovers_.end(publish->handover);
-  if (publish->insists && !publish->error.empty() && may_pass(publish->error) &&
+  if (!publish->error.empty() &&
+      (publish->insists ? may_pass(publish->error) : port.awaits_stream(publish->error)) &&
       ++publish->attempts < kMostAttempts)
     return port.in_a_second([this, &port, publish] {
       if (!publish->gives_up || !publish->gives_up()) return store(port, publish);

@@ -6,7 +6,7 @@
 //   $MQTT_qos2in messages with QoS 2 that wait for their PUBREL
 //   $MQTT_msgs   messages with QoS 1 and 2, as long as a session wants them (queues.h)
 //
-// All of it is read once, when the first client of the account comes (load.h); then Sessions and Retained have it. Without
+// All of it is read once, before the first client of the account is served (load.h); then Sessions and Retained have it. Without
 // JetStream nothing is written, and each write succeeds.
 //
 // [the reactor of the port, not inside a delivery] All functions that take a port. Callbacks are as StreamPort::Done.

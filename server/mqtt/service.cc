@@ -56,6 +56,11 @@ bool Realm::load(Reactor& reactor, std::function<void(bool is_ready)> ready) {
   return false;
 }
 
+bool Realm::is_loaded() {
+  const std::lock_guard lock(mutex_);
+  return loaded_ == Loaded::kept;
+}
+
 void Realm::finish_load(Loaded loaded) {
   const std::lock_guard lock(mutex_);
   loaded_ = loaded;
@@ -74,7 +79,15 @@ bool Realm::is_in_stream(Reactor& reactor, const proto::Message& message) {
          locals_[reactor.index()].streams.take(broker_, account_, message, reactor.now_ns());
 }
 
-void Realm::publish(StreamPort& port, const WillMessage& will) {
+void Realm::have_devices_save(const std::shared_ptr<void>& until_saved) {
+  for (const Origin& holder : sessions_.devices())
+    tell_device(broker_, holder, [until_saved](Device& device) { device.save_anew(until_saved); });
+}
+
+void Realm::publish_will(StreamPort& port, Session& session) {
+  if (session.will() == nullptr) return;
+  const std::unique_ptr<WillMessage> taken = std::move(session.unfinished->will);
+  const WillMessage& will = *taken;
   auto publish = std::make_shared<StoredPublish>();
   publish->held = will.message(unix_time_s());
   const proto::Message& message = publish->held.message;
@@ -92,6 +105,13 @@ void Realm::publish(StreamPort& port, const WillMessage& will) {
   publish->to_queues = will.qos > 0;
   publish->insists = true;
   records_.store(port, publish);
+}
+
+Service::Service(Broker& broker, int port) : broker_(broker), port_(port) {
+  for (const Account* const account : broker.accounts.all())
+    if_load_is_urgent(broker, *account, [this, account] {
+      (void)realm(*account).load(*broker_.reactors[0], [](bool) {});
+    });
 }
 
 Realm& Service::realm(const Account& account) {

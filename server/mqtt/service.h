@@ -18,7 +18,6 @@
 #include "server/mqtt/retained.h"
 #include "server/mqtt/sessions.h"
 #include "server/mqtt/upkeep.h"
-#include "server/mqtt/wills.h"
 
 namespace pipit {
 struct Broker;
@@ -34,20 +33,23 @@ class Realm {
   // [any reactor] True: clients can be served. Else `ready` is called on that reactor, with false if they cannot. A load
   // that has failed is tried again for the next client, and so is one that has found no JetStream if there is no session.
   bool load(Reactor& reactor, std::function<void(bool is_ready)> ready);
+  // Whether a load has found the streams, and is over.
+  bool is_loaded();
 
   const Account& account() const { return account_; }
   Sessions& sessions() { return sessions_; }
   Retained& retained() { return retained_; }
   Queues& queues() { return queues_; }
   Records& records() { return records_; }
-  Wills& wills() { return wills_; }
   Upkeep& upkeep() { return upkeep_; }
   // [that reactor]
   StreamPort& port(Reactor& reactor);
   // [that reactor] Whether a stream of the account stores this message of a NATS client.
   bool is_in_stream(Reactor& reactor, const proto::Message& message);
-  // [the reactor of the port] Publishes in place of a client that has gone.
-  void publish(StreamPort& port, const WillMessage& will);
+  // [the reactor of the port] Takes the will that waits out of the session, if there is one, and publishes it.
+  void publish_will(StreamPort& port, Session& session);
+  // As Device::save_anew(), for all that are connected.
+  void have_devices_save(const std::shared_ptr<void>& until_saved);
 
  private:
   // What the thread of one reactor alone uses.
@@ -64,7 +66,6 @@ class Realm {
   Retained retained_;
   Queues queues_;
   Records records_;
-  Wills wills_;
   Upkeep upkeep_;
   std::mutex mutex_;  // of what follows
   Loaded loaded_ = Loaded::failed;
@@ -73,9 +74,10 @@ class Realm {
 
 class Service {
  public:
-  Service(Broker& broker, int port) : broker_(broker), port_(port) {}
+  // Loads the realms whose sessions cannot wait for the first client, as soon as the server runs.
+  Service(Broker& broker, int port);
 
-  // Made when the first client of the account logs in.
+  // Made when it is first asked for.
   Realm& realm(const Account& account);
   Figures figures() const;
 

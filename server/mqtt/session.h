@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "server/buffers/held_message.h"
+#include "server/mqtt/wills.h"
 
 namespace pipit::mqtt {
 
@@ -86,7 +87,7 @@ struct ReceivedPublish {
 };
 using ReceivedPublishes = std::map<uint16_t, ReceivedPublish>;  // by packet id
 
-// What a session has only with QoS 2, with messages that are not from its queue, or after an import.
+// What a session has only with QoS 2, with messages that are not from its queue, with a will that waits, or after an import.
 struct Unfinished {
   std::vector<Release> releases;
   std::vector<Flight> unanswered;  // from the queue with QoS 2, by an earlier connection
@@ -95,10 +96,13 @@ struct Unfinished {
   ReceivedPublishes received;
   // Consumers that nats-server has made for the subscriptions. Session::consumer takes their place.
   std::vector<std::string> inherited;
+  std::unique_ptr<WillMessage>
+      will;  // of the latest connection, until its delay is over; null: none
 };
 
 struct Session {
   static constexpr uint32_t kNeverExpires = 0xffffffff;
+  static constexpr size_t kOutdated = 2;  // as `record_hash`: it equals the hash of no record
 
   std::string client_id;
   std::vector<SessionSubscription> subscriptions;
@@ -108,12 +112,14 @@ struct Session {
   size_t record_hash = 0;                  // of the record on the disk; 0: there is none
   uint32_t expiry_s = 0;          // after the connection has ended; 0: the session ends with it
   bool has_side_records = false;  // the disk may have releases or received messages of it
+  uint8_t remakes = 0;            // Queues::remakes() when it was last saved
 
   Unfinished& make_unfinished() {
     if (unfinished == nullptr) unfinished = std::make_unique<Unfinished>();
     return *unfinished;
   }
   std::span<Release> releases() { return unfinished ? unfinished->releases : std::span<Release>(); }
+  WillMessage* will() const { return unfinished ? unfinished->will.get() : nullptr; }
   std::span<const std::string> inherited() const {
     return unfinished ? unfinished->inherited : std::span<const std::string>();
   }

@@ -3,10 +3,13 @@
 #include <algorithm>
 #include <functional>
 #include <map>
+#include <memory>
 
 #include "protocol/json_reader.h"
 #include "protocol/json_writer.h"
 #include "protocol/mqtt/topics.h"
+#include "protocol/subject.h"
+#include "transport/base64.h"
 
 namespace pipit::mqtt {
 namespace {
@@ -17,6 +20,7 @@ struct OwnPart {
   std::vector<SessionSubscription> subscriptions;
   std::string consumer;
   int64_t expiry_s = Session::kNeverExpires;
+  std::optional<WillMessage> will;
 };
 struct InheritedConsumer {
   std::string durable;
@@ -29,20 +33,17 @@ struct Record {
   std::optional<OwnPart> own;
 };
 
+uint32_t read_at_most(JsonReader& json, uint32_t most) {
+  int64_t number = 0;
+  json.read(number);
+  return static_cast<uint32_t>(std::clamp<int64_t>(number, 0, most));
+}
+
 constexpr proto::JsonField<SessionSubscription> kSubscriptionFields[] = {
     {"filter", [](JsonReader& json, SessionSubscription& s) { json.read(s.filter); }},
-    {"id",
-     [](JsonReader& json, SessionSubscription& s) {
-       int64_t id = 0;
-       json.read(id);
-       s.id = static_cast<uint32_t>(id);
-     }},
-    {"qos",
-     [](JsonReader& json, SessionSubscription& s) {
-       int64_t qos = 0;
-       json.read(qos);
-       s.qos = static_cast<uint8_t>(std::clamp<int64_t>(qos, 0, 2));
-     }},
+    {"id", [](JsonReader& json, SessionSubscription& s) { s.id = read_at_most(json, UINT32_MAX); }},
+    {"qos", [](JsonReader& json,
+               SessionSubscription& s) { s.qos = static_cast<uint8_t>(read_at_most(json, 2)); }},
     {"after_seq", [](JsonReader& json, SessionSubscription& s) { json.read(s.after_seq); }},
     {"since", [](JsonReader& json, SessionSubscription& s) { json.read(s.since_ns); }},
     {"no_local", [](JsonReader& json, SessionSubscription& s) { json.read(s.no_local); }},
@@ -51,11 +52,40 @@ constexpr proto::JsonField<SessionSubscription> kSubscriptionFields[] = {
 };
 constexpr proto::JsonShape<SessionSubscription> kSubscription{"subscription", kSubscriptionFields};
 
+void read_bytes(JsonReader& json, std::string& out) {
+  json.read(out);
+  out = net::base64_decode(out).value_or("");
+}
+
+constexpr proto::JsonField<WillMessage> kWillFields[] = {
+    {"subject", [](JsonReader& json, WillMessage& w) { json.read(w.subject); }},
+    {"reply", [](JsonReader& json, WillMessage& w) { json.read(w.reply); }},
+    {"headers", [](JsonReader& json, WillMessage& w) { read_bytes(json, w.headers); }},
+    {"payload", [](JsonReader& json, WillMessage& w) { read_bytes(json, w.payload); }},
+    {"qos",
+     [](JsonReader& json, WillMessage& w) { w.qos = static_cast<uint8_t>(read_at_most(json, 2)); }},
+    {"retain", [](JsonReader& json, WillMessage& w) { json.read(w.retain); }},
+    {"delay", [](JsonReader& json, WillMessage& w) { w.delay_s = read_at_most(json, UINT32_MAX); }},
+    {"expiry",
+     [](JsonReader& json, WillMessage& w) { w.expiry_s = read_at_most(json, UINT32_MAX); }},
+    {"due", [](JsonReader& json, WillMessage& w) { json.read(w.due_unix_ns); }},
+};
+constexpr proto::JsonShape<WillMessage> kWill{"will", kWillFields};
+
+void write_will(proto::JsonWriter& json, const WillMessage& will) {
+  json.key("will").begin_object().field("subject", will.subject).field("reply", will.reply);
+  json.key("headers").base64(will.headers).key("payload").base64(will.payload);
+  json.field("qos", int{will.qos}).field("retain", will.retain).field("delay", will.delay_s);
+  if (will.expiry_s) json.field("expiry", *will.expiry_s);
+  json.field("due", will.due_unix_ns).end_object();
+}
+
 constexpr proto::JsonField<OwnPart> kOwnFields[] = {
     {"subscriptions",
      [](JsonReader& json, OwnPart& o) { json.read(o.subscriptions, kSubscription, false); }},
     {"consumer", [](JsonReader& json, OwnPart& o) { json.read(o.consumer); }},
     {"expiry", [](JsonReader& json, OwnPart& o) { json.read(o.expiry_s); }},
+    {"will", [](JsonReader& json, OwnPart& o) { json.read(o.will, kWill); }},
 };
 constexpr proto::JsonShape<OwnPart> kOwnShape{"pipit", kOwnFields};
 
@@ -98,6 +128,7 @@ std::string write_session_record(const Session& session, std::string_view origin
   }
   json.key("pipit").begin_object().field("expiry", session.expiry_s);
   json.field("consumer", session.consumer);
+  if (session.will() != nullptr) write_will(json, *session.will());
   json.key("subscriptions").begin_array();
   for (const SessionSubscription& sub : session.subscriptions) {
     json.begin_object().field("filter", sub.filter).field("qos", int{sub.qos});
@@ -126,6 +157,9 @@ std::optional<Session> read_session_record(std::string_view json) {
     session.subscriptions = std::move(record.own->subscriptions);
     session.consumer = std::move(record.own->consumer);
     session.expiry_s = static_cast<uint32_t>(record.own->expiry_s);
+    if (std::optional<WillMessage>& will = record.own->will;
+        will && proto::is_valid_literal(will->subject))
+      session.make_unfinished().will = std::make_unique<WillMessage>(std::move(*will));
   } else {
     session.expiry_s = record.clean ? 0 : Session::kNeverExpires;
     for (const auto& [pattern, qos] : record.subs)

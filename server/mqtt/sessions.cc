@@ -57,7 +57,10 @@ void Sessions::release(const std::string& client_id, const Origin& device,
     return;
   }
   if (!is_same(entry.holder, device)) return;
-  if (is_same(entry.holder, kServer)) --dropping_;
+  if (is_same(entry.holder, kServer))
+    --with_server_;
+  else
+    entry.parked_ns = now_ns;
   if (entry.parked != nullptr) session = std::move(entry.parked);
   entry.holder.reset();
   if (const std::unique_ptr<Origin> next = std::move(entry.waiting)) {
@@ -70,7 +73,6 @@ void Sessions::release(const std::string& client_id, const Origin& device,
     return;
   }
   entry.parked = std::move(session);
-  entry.parked_ns = now_ns;
   ++absent_;
 }
 
@@ -83,17 +85,23 @@ void Sessions::park(std::shared_ptr<Session> session, int64_t now_ns) {
   ++absent_;
 }
 
-Sessions::Expired Sessions::expire(int64_t now_ns, int64_t max_ns, size_t most) {
+Sessions::Expired Sessions::expire(int64_t now_ns, int64_t max_ns, size_t most, uint8_t remakes) {
   Expired expired;
   const std::lock_guard lock(mutex_);
-  const auto take = [&](Entry& entry) {
-    expired.sessions.push_back(std::move(entry.parked));
+  const auto take = [&](Entry& entry, std::vector<std::shared_ptr<Session>>& to) {
+    to.push_back(std::move(entry.parked));
     entry.holder = kServer;
     --absent_;
-    ++dropping_;
+    ++with_server_;
   };
-  for (auto& [client_id, entry] : entries_)
-    if (!entry.holder && is_over(entry, now_ns, max_ns)) take(entry);
+  for (auto& [client_id, entry] : entries_) {
+    if (entry.holder) continue;
+    const WillMessage* const will = entry.parked->will();
+    if (is_over(entry, now_ns, max_ns))
+      take(entry, expired.sessions);
+    else if ((will != nullptr && will->due_ns <= now_ns) || entry.parked->remakes != remakes)
+      take(entry, expired.to_save);
+  }
   if (absent_ <= most) return expired;
   expired.surplus = absent_ - most;
   std::vector<std::pair<int64_t, std::string>> away;
@@ -101,13 +109,22 @@ Sessions::Expired Sessions::expire(int64_t now_ns, int64_t max_ns, size_t most) 
     if (!entry.holder) away.emplace_back(entry.parked_ns, client_id);
   const auto last = away.begin() + static_cast<std::ptrdiff_t>(expired.surplus);
   std::nth_element(away.begin(), last - 1, away.end());
-  for (auto each = away.begin(); each != last; ++each) take(entries_[each->second]);
+  for (auto each = away.begin(); each != last; ++each)
+    take(entries_[each->second], expired.sessions);
   return expired;
+}
+
+std::vector<Origin> Sessions::devices() const {
+  std::vector<Origin> holders;
+  const std::lock_guard lock(mutex_);
+  for (const auto& [client_id, entry] : entries_)
+    if (entry.holder && !is_same(entry.holder, kServer)) holders.push_back(*entry.holder);
+  return holders;
 }
 
 Sessions::Counts Sessions::counts() const {
   const std::lock_guard lock(mutex_);
-  return {entries_.size() - absent_ - dropping_, absent_};
+  return {entries_.size() - absent_ - with_server_, absent_};
 }
 
 std::map<std::string, Sessions::Client, std::less<>> Sessions::clients() const {

@@ -51,11 +51,15 @@ class Sessions {
   struct Expired {
     std::vector<std::shared_ptr<Session>> sessions;
     size_t surplus = 0;  // the last ones of these: there were more than `most`
+    std::vector<std::shared_ptr<Session>> to_save;
   };
   // Takes the sessions of absent clients whose time is over, and those that are away longest if there are more than `most`.
-  // The caller holds them as kServer, and releases each when it has dropped it.
+  // Takes those as `to_save` whose will is due, or that were saved before the latest of `remakes`.
+  // The caller holds all of them as kServer, and releases each when it has dropped or saved it.
   // `max_ns`: the time of all of them; 0: no limit.
-  Expired expire(int64_t now_ns, int64_t max_ns, size_t most);
+  Expired expire(int64_t now_ns, int64_t max_ns, size_t most, uint8_t remakes);
+  // Those that hold a session.
+  std::vector<Origin> devices() const;
 
   struct Counts {
     size_t connected = 0, absent = 0;
@@ -80,7 +84,7 @@ class Sessions {
   const Notify notify_;
   mutable std::mutex mutex_;
   std::unordered_map<std::string, Entry> entries_;
-  size_t absent_ = 0, dropping_ = 0;
+  size_t absent_ = 0, with_server_ = 0;
 };
 
 }  // namespace pipit::mqtt

@@ -8,6 +8,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #if PIPIT_JETSTREAM
+#include "jetstream/formats/ack_subject.h"
 #include "jetstream/jetstream.h"
 #include "jetstream/stream/stream.h"
 #endif
@@ -64,6 +65,18 @@ bool look_here(Reactor& here, const Account& account, const std::vector<std::str
 
 }  // namespace
 
+StoredPlace place_of(std::string_view reply) {
+  const js::AckPlace place = js::parse_ack_subject(reply).value_or(js::AckPlace());
+  return {place.deliveries, place.stream_seq, place.ts_ns};
+}
+
+// JetStream looks at the two sequences alone.
+std::string ack_subject(std::string_view queue, uint64_t stream_seq, uint64_t consumer_seq) {
+  std::string subject;
+  js::write_ack_subject(subject, kQueueStream, queue, {1, stream_seq, consumer_seq});
+  return subject;
+}
+
 bool has_jetstream(const Broker& broker, const Account& account) {
   return manager_of(broker, account) != nullptr;
 }
@@ -81,13 +94,34 @@ std::vector<std::string> queue_names(const Broker& broker, const Account& accoun
   return names;
 }
 
-bool has_queued_id(const Broker& broker, const Account& account, std::string_view id,
-                   int64_t since_unix_ns) {
-  const js::Manager* const manager = manager_of(broker, account);
-  const js::SetupRef stream = manager ? manager->catalogue().find(kQueueStream) : nullptr;
-  if (stream == nullptr) return false;
-  const auto seq = stream->store->find_id(stream->id, id, since_unix_ns);
-  return seq && seq.value() != 0;
+void look_at_queued_ids(const Broker& broker, const Account& account,
+                        std::function<void(const HasQueuedId&)> look, std::function<void()> then) {
+  js::Manager* const manager = manager_of(broker, account);
+  Reactor* const first = broker.reactors[0];
+  if (manager == nullptr) return void(first->mailbox().post(std::move(then)));
+  manager->run_on_worker([manager, first, look = std::move(look), then = std::move(then)] {
+    if (const js::SetupRef stream = manager->catalogue().find(kQueueStream))
+      look([&stream](std::string_view id, int64_t since_unix_ns) {
+        const auto seq = stream->store->find_id(stream->id, id, since_unix_ns);
+        return seq && seq.value() != 0;
+      });
+    first->mailbox().post(then);
+  });
+}
+
+void if_any_session_record(const Broker& broker, const Account& account,
+                           bool (*test)(std::string_view record), std::function<void()> then) {
+  js::Manager* const manager = manager_of(broker, account);
+  const js::SetupRef stream = manager ? manager->catalogue().find(kSessionStream) : nullptr;
+  if (stream == nullptr) return;
+  manager->run_on_worker([stream, first = broker.reactors[0], test, then = std::move(then)] {
+    for (uint64_t seq = 1;;) {
+      const auto message = stream->store->next(stream->id, {}, seq);
+      if (!message) return;
+      if (test(message.value().payload)) return void(first->mailbox().post(then));
+      seq = message.value().seq + 1;
+    }
+  });
 }
 
 std::vector<UserStream> user_streams(const Broker& broker, const Account& account) {
@@ -131,10 +165,15 @@ bool look_here(Reactor&, const Account&, const std::vector<std::string>&, QueueL
 }
 }  // namespace
 
+StoredPlace place_of(std::string_view) { return {}; }
+std::string ack_subject(std::string_view, uint64_t, uint64_t) { return {}; }
 bool has_jetstream(const Broker&, const Account&) { return false; }
 bool has_stream(const Broker&, const Account&, std::string_view) { return false; }
 std::vector<std::string> queue_names(const Broker&, const Account&) { return {}; }
-bool has_queued_id(const Broker&, const Account&, std::string_view, int64_t) { return false; }
+void look_at_queued_ids(const Broker&, const Account&, std::function<void(const HasQueuedId&)>,
+                        std::function<void()>) {}
+void if_any_session_record(const Broker&, const Account&, bool (*)(std::string_view),
+                           std::function<void()>) {}
 std::vector<UserStream> user_streams(const Broker&, const Account&) { return {}; }
 bool StreamSubjects::take(const Broker&, const Account&, const proto::Message&, int64_t) {
   return false;

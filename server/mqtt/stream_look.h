@@ -21,15 +21,34 @@ class Reactor;
 namespace pipit::mqtt {
 
 inline constexpr std::string_view kQueueStream = "$MQTT_msgs", kQueueSubjects = "$MQTT.msgs.";
+inline constexpr std::string_view kSessionStream = "$MQTT_sess";
+
+// Where a message stands that a consumer has delivered.
+struct StoredPlace {
+  uint64_t deliveries = 0, stream_seq = 0;  // 0: no consumer has delivered it
+  int64_t ts_ns = 0;                        // when it was stored, Unix time
+};
+// `reply`: of the message.
+StoredPlace place_of(std::string_view reply);
+// For a message of $MQTT_msgs.
+std::string ack_subject(std::string_view queue, uint64_t stream_seq, uint64_t consumer_seq);
 
 bool has_jetstream(const Broker& broker, const Account& account);
 bool has_stream(const Broker& broker, const Account& account, std::string_view name);
 // The names of the consumers of $MQTT_msgs, sorted.
 std::vector<std::string> queue_names(const Broker& broker, const Account& account);
+
+// The two that follow read the disk. So they call `look` and `test` on the thread of JetStream's API, and `then` on the first
+// reactor, unless the server stops. They may be called before the reactors run.
+
 // Whether $MQTT_msgs has a message with this id that it has got at `since_unix_ns` or later. Of messages that it has deleted
-// it knows only the latest. This may read the disk.
-bool has_queued_id(const Broker& broker, const Account& account, std::string_view id,
-                   int64_t since_unix_ns);
+// it knows only the latest.
+using HasQueuedId = std::function<bool(std::string_view id, int64_t since_unix_ns)>;
+void look_at_queued_ids(const Broker& broker, const Account& account,
+                        std::function<void(const HasQueuedId&)> look, std::function<void()> then);
+// `then` is called only if a message of $MQTT_sess passes the test.
+void if_any_session_record(const Broker& broker, const Account& account,
+                           bool (*test)(std::string_view record), std::function<void()> then);
 
 struct UserStream {
   std::string name;

@@ -12,35 +12,15 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/crypto/identity.h"
+#include "server/mqtt/stream_look.h"
 
 namespace pipit::mqtt {
 namespace {
 
 constexpr int64_t kLookForLateNs = kNsPerSecond;
-constexpr std::string_view kNoAnswer = "JetStream did not answer in time",
-                           kNoJetStream = "JetStream is not available";
+constexpr std::string_view kNoAnswer = "JetStream did not answer in time";
 
 }  // namespace
-
-// $JS.ACK.<stream>.<consumer>.<deliveries>.<stream seq>.<consumer seq>.<time>.<pending>
-StoredPlace place_of(std::string_view reply) {
-  StoredPlace place;
-  if (!reply.starts_with("$JS.ACK.")) return place;
-  const auto last_number = [&reply] {
-    const size_t dot = reply.rfind('.');
-    uint64_t value = 0;
-    if (dot == reply.npos) return value;
-    std::from_chars(reply.data() + dot + 1, reply.data() + reply.size(), value);
-    reply = reply.substr(0, dot);
-    return value;
-  };
-  (void)last_number();  // messages that follow
-  place.ts_ns = static_cast<int64_t>(last_number());
-  (void)last_number();
-  place.stream_seq = last_number();
-  place.deliveries = last_number();
-  return place;
-}
 
 std::string error_in(const StreamPort::Answer* answer) {
   if (answer == nullptr) return std::string(kNoAnswer);
@@ -94,6 +74,10 @@ Origin StreamPort::origin() const { return {cid_, slot_, reactor_.index()}; }
 int64_t StreamPort::patience_ns() const {
   constexpr int64_t kLeastNs = 60 * kNsPerSecond;
   return std::max(broker_.options.mqtt.js_api_timeout_ns, kLeastNs);
+}
+
+bool StreamPort::awaits_stream(std::string_view error) const {
+  return error == kNoJetStream && has_jetstream(broker_, *account_);
 }
 
 void StreamPort::publish(std::string_view subject, std::string_view headers,

@@ -39,6 +39,8 @@ class StreamPort final : public Endpoint {
   Origin origin() const;
   // How long an answer is waited for that needs the disk. Whoever gives up earlier cannot know what is stored.
   int64_t patience_ns() const;
+  // Whether this error of a write says that its stream is missing. Upkeep makes it anew, so the write is worth another attempt.
+  bool awaits_stream(std::string_view error) const;
   size_t calls() const { return calls_.size(); }  // of call_api() that wait for their turn
 
   // All that follows: [the reactor] not inside a delivery.
@@ -110,14 +112,8 @@ class StreamPort final : public Endpoint {
   MemberTimer<StreamPort> late_timer_;
 };
 
-// Where a message stands that a consumer has delivered.
-struct StoredPlace {
-  uint64_t deliveries = 0, stream_seq = 0;  // 0: no consumer has delivered it
-  int64_t ts_ns = 0;                        // when it was stored, Unix time
-};
-// `reply`: of the message.
-StoredPlace place_of(std::string_view reply);
-
+// The error if no stream takes a subject.
+inline constexpr std::string_view kNoJetStream = "JetStream is not available";
 // What JetStream's API has answered. Empty: it has done what was asked; else its error.
 std::string error_in(const StreamPort::Answer* answer);
 // Whether such an error says that the disk, the store or the account is full.

@@ -51,8 +51,8 @@ uint64_t Upkeep::dropped() const {
 }
 
 void Upkeep::tend() {
-  publish_wills();
-  end_sessions();
+  remake_streams();
+  tend_sessions();
   note_progress();
   if (!looks_ && shortening_ == 0) {
     const bool full = realm_.records().was_full();
@@ -61,16 +61,50 @@ void Upkeep::tend() {
   if (reactor_->now_ns() >= figures_ns_) tell_figures();
 }
 
-void Upkeep::publish_wills() {
-  for (const WillMessage& will : realm_.wills().take_due(reactor_->now_ns()))
-    realm_.publish(*port_, will);
+// One stream at a time. A new $MQTT_msgs would drop the messages of sessions that have no queue in it yet, so publishers
+// wait until all sessions are saved.
+void Upkeep::remake_streams() {
+  if (is_remaking_ || !realm_.is_loaded()) return;
+  const std::string_view stream = missing_stream(broker_, account_);
+  if (stream == kQueueStream)
+    realm_.queues().pause(true);
+  else if (saves_.expired())
+    realm_.queues().pause(false);
+  if (stream.empty()) return;
+  is_remaking_ = true;
+  // Sessions and message ids still have sequences of the deleted stream, so the new one begins above all of them.
+  constexpr int64_t kNsPerSequence = 1000;
+  create_stream(*port_, stream, static_cast<uint64_t>(unix_time_ns() / kNsPerSequence),
+                [this, stream](const std::string& error) { finish_remake(stream, error); });
 }
 
-void Upkeep::end_sessions() {
+void Upkeep::finish_remake(std::string_view stream, const std::string& error) {
+  is_remaking_ = false;
+  const std::string which =
+      "MQTT: the stream " + std::string(stream) + " of account " + account_.name;
+  if (!std::exchange(remake_failed_, !error.empty()) && remake_failed_)
+    broker_.log.line(LogLevel::error,
+                     which + " is gone, and cannot be made anew for now: " + error);
+  if (remake_failed_) return;
+  broker_.log.line(LogLevel::warning,
+                   which + " was deleted and is made anew, without the messages that it had");
+  if (stream == kQueueStream || stream == kSessionStream) {
+    std::shared_ptr<void> until_saved = saves_.lock();
+    if (until_saved == nullptr) saves_ = until_saved = std::make_shared<bool>();
+    realm_.queues().count_remake();
+    realm_.have_devices_save(until_saved);
+    tend_sessions();
+    progress_writes_ = 2;
+  }
+  remake_streams();
+}
+
+// Those of absent clients.
+void Upkeep::tend_sessions() {
   const MqttOptions& options = reactor_->settings().options.mqtt;
-  const Sessions::Expired expired =
-      realm_.sessions().expire(reactor_->now_ns(), options.consumer_inactive_threshold_ns,
-                               static_cast<size_t>(options.max_absent_sessions));
+  Sessions::Expired expired = realm_.sessions().expire(
+      reactor_->now_ns(), options.consumer_inactive_threshold_ns,
+      static_cast<size_t>(options.max_absent_sessions), realm_.queues().remakes());
   if (expired.surplus > 0 && !had_surplus_)
     broker_.log.line(LogLevel::warning,
                      "MQTT: more clients are away than max_absent_sessions: the sessions of those "
@@ -81,14 +115,29 @@ void Upkeep::end_sessions() {
   for (const auto& session : expired.sessions) {
     session->expiry_s = 0;
     shortened_.erase(session->consumer);
-    std::make_shared<OpenSession>(realm_, *reactor_, Sessions::kServer, session)->end();
+    realm_.publish_will(*port_, *session);
   }
+  for (const auto& session : expired.to_save)
+    if (session->will() != nullptr && session->will()->due_ns <= reactor_->now_ns())
+      realm_.publish_will(*port_, *session);
+  std::vector<std::shared_ptr<Session>>& all = expired.sessions;
+  all.insert(all.end(), expired.to_save.begin(), expired.to_save.end());
+  if (all.empty()) return;
+  // A will leaves the record only after the streams have got it, so that no kill loses it.
+  port_->after_publishes([this, taken = std::move(all), until_saved = saves_.lock()] {
+    for (const auto& session : taken) {
+      const auto open =
+          std::make_shared<OpenSession>(realm_, *reactor_, Sessions::kServer, session);
+      if (session->expiry_s != 0) open->save([until_saved](const OpenSession::Saved&) {});
+      open->end();
+    }
+  });
 }
 
 // What comes now may be on its way to this reactor for a moment.
 void Upkeep::note_progress() {
   constexpr int64_t kOnItsWayNs = kNsPerSecond / 2;
-  if (collector_ == nullptr) return;
+  if (collector_ == nullptr || !realm_.is_loaded()) return;  // catch_up() comes first
   // The second write is for what has come just before the first one.
   if (collector_->has_copied()) progress_writes_ = 2;
   if (progress_writes_ == 0 || collector_->is_copying()) return;

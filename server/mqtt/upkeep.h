@@ -1,10 +1,11 @@
 // Upkeep: what the MQTT part of an account does by itself, once a second, on the first reactor: it publishes wills that had
-// to wait, deletes sessions whose time is over, keeps the queues of absent clients within their limit, and tells
-// $SYS/broker/... topics as Mosquitto does.
+// to wait, deletes sessions whose time is over, keeps the queues of absent clients within their limit, makes streams anew
+// that somebody has deleted, and tells $SYS/broker/... topics as Mosquitto does.
 #pragma once
 #include <atomic>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <set>
 #include <string>
@@ -45,8 +46,9 @@ class Upkeep {
   };
 
   void tend();
-  void publish_wills();
-  void end_sessions();
+  void remake_streams();
+  void finish_remake(std::string_view stream, const std::string& error);
+  void tend_sessions();
   // Remembers up to when messages of streams were copied.
   void note_progress();
   // `full`: there was no room for a message.
@@ -76,6 +78,8 @@ class Upkeep {
   int progress_writes_ = 0;                               // that are due, one a second
   bool has_long_queues_ = false;                          // at the latest look
   bool had_surplus_ = false;
+  bool is_remaking_ = false, remake_failed_ = false;
+  std::weak_ptr<void> saves_;  // those that follow a remake keep it alive
   std::atomic<uint64_t> dropped_{0};
 };
 

@@ -219,8 +219,8 @@ def kills(pipit, seed, count, by_power):
         for hub in hubs:
             for qos in (1, 2):
                 wanted[qos].update(hub.acknowledged[qos])
-        compare(members, wanted)
         wanted[1].update(stored)
+        compare(members, wanted)
         compare([reader], wanted)
     print(f"# {count} kills, {len(wanted[1])} messages with QoS 1 ({len(stored)} of a stream), {len(wanted[2])} with QoS 2;"
           f" {len(reader.got[1]) - len(set(reader.got[1]))} with QoS 1 came again", flush=True)  # fmt: skip

@@ -8,11 +8,10 @@ Settings of MQTT's own streams stop the server between two writes, where a kill 
 
 import json
 import sys
-import time
 
 from tests.mqtt.device import PUBCOMP, PUBREC, packet, text
 from tests.mqtt.home import MEMORY, STORE, Home, payloads, run_cases
-from tests.support.nats_client import NatsClient
+from tests.support.nats_client import NatsClient, header_block
 from tests.support.server_process import check, equal, wait_until
 
 PATIENT = 'ack_wait: "1h"'  # no message is sent again because the test is slow
@@ -28,8 +27,15 @@ def one_message_a_subject(home, is_on):
 
 
 def stay_away(home):
+    """Until the queues have forgotten the ids of all messages so far. No session wants the probe."""
     change(home, "$MQTT_msgs", duplicate_window=int(WINDOW_S * 1e9))
-    time.sleep(2 * WINDOW_S)
+    with home.program() as program:
+
+        def is_new():
+            return b'"duplicate"' not in program.request("$MQTT.msgs.probe", b"", header_block([(b"Nats-Msg-Id", b"probe")])).data
+
+        check(is_new())
+        wait_until(is_new)
 
 
 def leave(home, **filters):

@@ -14,7 +14,7 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from tests.mqtt.device import CONNACK, PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL, SUBACK, UNSUBACK, packet, text
+from tests.mqtt.device import CONNACK, PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL, SUBACK, UNSUBACK, Message, packet, text
 from tests.mqtt.home import STORE, Home, run_cases
 from tests.support.server_process import PATIENCE_S, check, equal, wait_until
 
@@ -101,6 +101,19 @@ def case_subscriptions_and_a_clean_start():
             equal(home.device(raw=b"").read(), None)  # so the time for a CONNECT is over
             home.stay_silent(lamp)
         lamp.expect(CONNACK)
+
+
+def case_a_client_is_back_only_when_its_will_has_left_the_disk():
+    with Gated() as home:
+        home.keeper("lamp", 5, will=Message("x", b"gone"), will_properties=[(0x18, 3600)]).vanish()
+        wait_until(lambda: home.json("/varz")["mqtt"]["absent_sessions"] == 1)
+        with home.shut():
+            lamp = home.keeper("lamp", 5, expect=None)
+            home.stay_silent(lamp)
+            # The session stays if this connection ends before its CONNACK.
+            again = home.keeper("lamp", 5, expect=None)
+            equal(lamp.read(), None)
+        equal(again.connack(), (True, 0))
 
 
 def case_a_second_pubrel_on_the_next_connection():
