@@ -224,7 +224,7 @@ class Device final : public Endpoint, private net::StreamHandler {
   void set_mapped(std::string_view subject);
   void keep_retained(std::string_view subject);
   void publish_will();
-  // For a message that publish_one() has routed. Null: nothing of it is to be stored.
+  // For a message that publish_one() has routed. Null: nothing of it is to be stored, and no PUBACK is due before its own.
   std::shared_ptr<StoredPublish> to_store(const proto::Message& message, const net::SlabRef& slab,
                                           uint8_t qos, std::vector<Share> shares);
   // Returns what count_stored() takes back.
@@ -317,7 +317,6 @@ class Device final : public Endpoint, private net::StreamHandler {
   MemberTimer<Device> idle_timer_, write_timer_;
   int64_t last_read_ns_;
   int64_t max_payload_;
-  int64_t receive_room_ = 0;  // at least so many bytes may be added to received()
 
   std::vector<Granted> granted_;
   std::unique_ptr<Kept> kept_;        // null: its session began and ends with the connection
@@ -330,7 +329,9 @@ class Device final : public Endpoint, private net::StreamHandler {
   const char* last_body_ = nullptr;
   std::unique_ptr<std::string> mapped_;  // see mapped_subject(); null: no mapping has ever applied
   const Sending* publishing_ = nullptr;  // the message under way
-  uint32_t unstored_ = 0;                // what waits for the disk
+  std::weak_ptr<StoredPublish> last_stored_;  // with QoS 1, while any waits for the disk
+  uint32_t unstored_ = 0;                     // what waits for the disk
+  uint32_t receive_room_ = 0;                 // at least so many bytes may be added to received()
   uint32_t session_expiry_s_ = 0;
   uint32_t max_packet_ = 0;                // that the client takes; 0: any
   uint16_t receive_maximum_ = UINT16_MAX;  // as the client has said

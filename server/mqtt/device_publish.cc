@@ -30,10 +30,12 @@ constexpr uint16_t kMaxAlias = 32;
 constexpr size_t kMaxAliasBytes = 64 * 1024;
 // A message that waits for the disk counts once, and once more for each unit of its bytes.
 constexpr uint32_t kMaxUnstored = 1024, kUnstoredUnit = 16 * 1024;
+constexpr std::string_view kNoRight = "not authorized";  // as StoredPublish::refusal
 
 proto::mqtt::Reason reason_of(const std::string& store_error) {
   using proto::mqtt::Reason;
   if (store_error.empty()) return Reason::success;
+  if (store_error == kNoRight) return Reason::not_authorized;
   return may_pass(store_error) ? Reason::quota_exceeded : Reason::unspecified_error;
 }
 
@@ -169,8 +171,19 @@ void Device::publish_packet(const PublishPacket& packet) {
 std::shared_ptr<StoredPublish> Device::to_store(const proto::Message& message,
                                                 const net::SlabRef& slab, uint8_t qos,
                                                 std::vector<Share> shares) {
-  if (refused_ || (qos == 0 && !is_retained_)) return nullptr;
+  // PUBACK packets have the order of the PUBLISH packets, however long each write takes. A will gets none.
+  const bool gets_puback = qos == 1 && !closing_;
+  const std::shared_ptr<StoredPublish> before = gets_puback ? last_stored_.lock() : nullptr;
+  const bool has_to_wait = before != nullptr && !before->is_answered();
+  if (refused_ ? !has_to_wait : qos == 0 && !is_retained_) return nullptr;
   auto publish = std::make_shared<StoredPublish>();
+  publish->has_to_wait = has_to_wait;
+  if (has_to_wait) before->next = publish;
+  if (gets_puback) last_stored_ = publish;
+  if (refused_) {
+    if (version_ == Version::v5) publish->refusal = kNoRight;
+    return publish;
+  }
   publish->held = {message, slab.share()};
   publish->subject = mapped_subject().empty() ? message.subject : mapped_subject();
   if (is_retained_) publish->user = details().user;
@@ -195,9 +208,10 @@ uint32_t Device::count_unstored(const proto::Message& message) {
 // Perhaps inside a delivery.
 void Device::count_stored(uint32_t units, const std::string& error) {
   unstored_ -= units;
+  if (unstored_ == 0) last_stored_.reset();  // frees its memory
   if (unstored_ <= kMaxUnstored / 2 && unstored_ + units > kMaxUnstored / 2)
     reactor_.mailbox().post(on_me([](Device& device) { device.release(kHoldStore); }));
-  if (!error.empty() && refusals_ < kRefusalsLogged) {
+  if (!error.empty() && error != kNoRight && refusals_ < kRefusalsLogged) {
     ++refusals_;
     say(LogLevel::error, "a message could not be stored: " + error);
   }
@@ -215,12 +229,14 @@ bool Device::has_room_to_receive(const ReceivedPublish& publish) {
     return static_cast<int64_t>(message.subject.size() + message.reply.size() +
                                 message.headers().size() + message.body().size());
   };
-  if (receive_room_ < size_of(publish)) {
-    receive_room_ = reactor_.settings().options.max_pending;
-    for (const auto& [packet_id, each] : received()) receive_room_ -= size_of(each);
+  int64_t room = receive_room_;
+  if (room < size_of(publish)) {
+    room = reactor_.settings().options.max_pending;
+    for (const auto& [packet_id, each] : received()) room -= size_of(each);
   }
-  receive_room_ -= size_of(publish);
-  return receive_room_ >= 0 || received().empty();
+  room -= size_of(publish);
+  receive_room_ = static_cast<uint32_t>(std::clamp<int64_t>(room, 0, UINT32_MAX));
+  return room >= 0 || received().empty();
 }
 
 // A message with QoS 2 is published with its PUBREL, so once, however often the PUBLISH comes.

@@ -41,6 +41,16 @@ bool is_final_for_deletion(std::string_view error) {
          error == "message delete not permitted";
 }
 
+// Also those that have only waited for this one.
+void answer_in_turn(std::shared_ptr<StoredPublish> publish) {
+  publish->is_over = true;
+  while (publish != nullptr && publish->is_answered()) {
+    if (publish->done) publish->done(publish->refusal.empty() ? publish->error : publish->refusal);
+    publish = std::exchange(publish->next, nullptr);
+    if (publish != nullptr) publish->has_to_wait = false;
+  }
+}
+
 }  // namespace
 
 Records::Records(const Broker& broker, Retained& retained, Queues& queues,
@@ -301,9 +311,9 @@ void Records::end_attempt(StreamPort& port, const std::shared_ptr<StoredPublish>
       ++publish->attempts < kMostAttempts)
     return port.in_a_second([this, &port, publish] {
       if (!publish->gives_up || !publish->gives_up()) return store(port, publish);
-      if (publish->done) publish->done(publish->error);
+      answer_in_turn(publish);
     });
-  if (publish->done) publish->done(publish->error);
+  answer_in_turn(publish);
 }
 
 bool Records::take_retained(std::string_view subject, std::string_view headers,

@@ -46,6 +46,13 @@ struct StoredPublish {
   std::function<bool()> gives_up;  // asked before each new attempt; null: never
   // Null: nobody waits. It may be called inside a delivery, or before store() returns.
   std::function<void(const std::string& error)> done;
+  std::string refusal;  // for `done`, of a message that is not written at all
+  // The `done` of a publisher's messages is called in their order: `next` waits for this one.
+  std::shared_ptr<StoredPublish> next;
+  bool has_to_wait = false, is_over = false;
+
+  // Whether `done` has been called.
+  bool is_answered() const { return is_over && !has_to_wait; }
 
   // While it is under way:
   int left = 0, attempts = 0;

@@ -7,7 +7,7 @@ as a delayed will, by WebSocket, and after a reload.
 
 import sys
 
-from tests.mqtt.device import Message
+from tests.mqtt.device import PUBACK, Message, packet, text
 from tests.mqtt.home import MEMORY, STORE, Home, payloads, run_cases
 from tests.support.server_process import WebSocket, check, equal
 
@@ -61,6 +61,19 @@ def case_a_refused_message_with_qos_2_has_a_reason():
         hub.subscribe("#")
         equal([lamp.publish(topic, topic, qos=2) for topic in ("other", "old/secret", "old/open")], [0x87, 0x87, 0])
         equal(hub.next()[:2], ("new/open", b"old/open"))
+
+
+def case_pubacks_have_the_order_of_their_messages():
+    """Each kind takes its own time: a retained message, its removal, a plain one, a refused one."""
+    kinds = [(0x33, "state", b"on"), (0x32, "plain", b"x"), (0x33, "state", b""), (0x32, "plain", b"x"), (0x32, "secret", b"x")] * 20
+    with Home(top=users('publish { deny: [ "secret" ] }') + "reactors: 2") as home:
+        for version in (4, 5):
+            lamp, properties = home.device(version=version, **LAMP), b"\0" if version == 5 else b""
+            lamp.send(b"".join(packet(first, text(topic) + bytes([0, number]) + properties + payload)
+                               for number, (first, topic, payload) in enumerate(kinds, 1)))  # fmt: skip
+            for number, (_, topic, _) in enumerate(kinds, 1):
+                answer = lamp.expect(PUBACK)
+                equal((answer[1], sum(answer[2:3])), (number, 0x87 if (version, topic) == (5, "secret") else 0))
 
 
 def case_a_delayed_will_is_mapped_before_its_right_is_judged():
