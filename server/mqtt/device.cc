@@ -25,6 +25,8 @@ constexpr int64_t kDeviceGoodbyeNs = 2 * kNsPerSecond;
 constexpr size_t kMaxFirstPacket = 512 * 1024;
 // What a PUBLISH may have beside its payload: the topic and properties.
 constexpr size_t kMaxPublishHead = 256 * 1024;
+constexpr std::string_view kWrongPort =
+    "this port is for MQTT clients: HTTP and NATS have their own";
 
 bool is_other_protocol(std::string_view bytes) {
   return bytes.starts_with("GET ") || bytes.starts_with("POST ") || bytes.starts_with("HEAD ") ||
@@ -165,10 +167,10 @@ size_t Device::parse(std::string_view& bytes) {
   while (!closing_ && !held() && !bytes.empty()) {
     Frame frame;
     const Framing framing = read_frame(bytes, frame);
+    if (state_ == State::expects_connect) has_spoken_ = true;
     if (state_ == State::expects_connect && frame.type != Packet::connect) {
       fail(Reason::protocol_error,
-           is_other_protocol(bytes) ? "this port is for MQTT clients: HTTP and NATS have their own"
-                                    : "the first packet is no CONNECT");
+           is_other_protocol(bytes) ? kWrongPort : "the first packet is no CONNECT");
       return 0;
     }
     if (framing == Framing::need_more) return 0;
@@ -336,7 +338,9 @@ void Device::on_idle_timer() {
   if (state_ == State::joins) return;
   if (state_ != State::open) {
     if (login_ != nullptr && !login_->timed()) return;  // its judge sees to an end
-    say(LogLevel::error, "no valid CONNECT in time");
+    // A NATS client waits for the server to speak first.
+    say(LogLevel::error, has_spoken_ ? std::string("no valid CONNECT in time")
+                                     : "nothing came in time: " + std::string(kWrongPort));
     return close(CloseReason::auth_timeout);
   }
   check_login();

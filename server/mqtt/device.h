@@ -227,6 +227,10 @@ class Device final : public Endpoint, private net::StreamHandler {
   // For a message that publish_one() has routed. Null: nothing of it is to be stored, and no PUBACK is due before its own.
   std::shared_ptr<StoredPublish> to_store(const proto::Message& message, const net::SlabRef& slab,
                                           uint8_t qos, std::vector<Share> shares);
+  // The latest message with QoS 1, if its PUBACK is still due.
+  std::shared_ptr<StoredPublish> unanswered() const;
+  // True: it is sent now. False: it waits for PUBACK packets, and kHoldSession is held until it is sent.
+  bool send_after_pubacks(const std::string& answer);
   // Returns what count_stored() takes back.
   uint32_t count_unstored(const proto::Message& message);
   void count_stored(uint32_t units, const std::string& error);
@@ -346,6 +350,7 @@ class Device final : public Endpoint, private net::StreamHandler {
   bool by_settings_ : 1 = true;
   bool unnamed_ : 1 = false;        // it gave no credentials
   bool is_named_here_ : 1 = false;  // its client id is the server's choice
+  bool has_spoken_ : 1 = false;     // it has sent a byte
   bool blocked_ : 1 = false;
   bool overlaps_ : 1 = false;      // two filters may match one message
   bool sends_will_ : 1 = false;    // it closes, and the will is due

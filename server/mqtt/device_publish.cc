@@ -173,8 +173,8 @@ std::shared_ptr<StoredPublish> Device::to_store(const proto::Message& message,
                                                 std::vector<Share> shares) {
   // PUBACK packets have the order of the PUBLISH packets, however long each write takes. A will gets none.
   const bool gets_puback = qos == 1 && !closing_;
-  const std::shared_ptr<StoredPublish> before = gets_puback ? last_stored_.lock() : nullptr;
-  const bool has_to_wait = before != nullptr && !before->is_answered();
+  const std::shared_ptr<StoredPublish> before = gets_puback ? unanswered() : nullptr;
+  const bool has_to_wait = before != nullptr;
   if (refused_ ? !has_to_wait : qos == 0 && !is_retained_) return nullptr;
   auto publish = std::make_shared<StoredPublish>();
   publish->has_to_wait = has_to_wait;
@@ -194,6 +194,29 @@ std::shared_ptr<StoredPublish> Device::to_store(const proto::Message& message,
   publish->to_retained = is_retained_;
   publish->insists = true;
   return publish;
+}
+
+std::shared_ptr<StoredPublish> Device::unanswered() const {
+  std::shared_ptr<StoredPublish> last = last_stored_.lock();
+  if (last != nullptr && last->is_answered()) last.reset();
+  return last;
+}
+
+bool Device::send_after_pubacks(const std::string& answer) {
+  const std::shared_ptr<StoredPublish> before = unanswered();
+  if (before == nullptr) {
+    send(answer);
+    return true;
+  }
+  hold(kHoldSession);
+  const auto then = on_me([answer](Device& device) {
+    device.send(answer);
+    device.release(kHoldSession);
+  });
+  before->next = std::make_shared<StoredPublish>();
+  before->next->is_over = true;
+  before->next->done = [home = &reactor_, then](const std::string&) { home->mailbox().post(then); };
+  return false;
 }
 
 // The port that writes for all devices is never paused, so each of them pauses itself.

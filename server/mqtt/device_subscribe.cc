@@ -225,11 +225,10 @@ void Device::on_unsubscribe(std::string_view body) {
   for (const std::string_view filter : packet.filters)
     reasons.push_back(remove_filter(filter) ? Reason::success : Reason::no_subscription_existed);
   const std::string answer = suback(Packet::unsuback, version_, packet.packet_id, reasons);
-  if (kept_ == nullptr) return send(answer);
+  if (kept_ == nullptr) return void(send_after_pubacks(answer));
   hold(kHoldSession);
   save_session([answer](Device& device, const std::string&) {
-    device.send(answer);
-    device.release(kHoldSession);
+    if (device.send_after_pubacks(answer)) device.release(kHoldSession);
   });
 }
 

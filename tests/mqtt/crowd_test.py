@@ -9,7 +9,7 @@ import signal
 import sys
 import time
 
-from tests.mqtt.device import SUBACK, Device, packet, text
+from tests.mqtt.device import Device
 from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
 
 CONFIG = """
@@ -30,9 +30,9 @@ def case_all_come_back_at_once(server, count):
     first = [Device(port, f"meter {number}", clean=False, expect=None) for number in range(count)]
     for number, device in enumerate(first):
         equal(device.connack(), (False, 0))
-        device.send(packet(0x82, b"\0\1" + text(f"meters/{number}") + b"\1"))
+        equal(device.ask_to_subscribe(f"meters/{number}", qos=1), 1)
     for device in first:
-        equal(device.expect(SUBACK), b"\0\1\1")
+        equal(device.granted(1), [1])
     server.send(signal.SIGKILL)
     server.process.wait()
     for device in first:

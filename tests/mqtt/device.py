@@ -278,12 +278,19 @@ class Device:
 
     def subscribe(self, *filters, qos=0, options=0, properties=()):
         """The codes of the SUBACK. A filter may be (filter, QoS)."""
+        return self.granted(self.ask_to_subscribe(*filters, qos=qos, options=options, properties=properties))
+
+    def ask_to_subscribe(self, *filters, qos=0, options=0, properties=()):
+        """The packet id, for granted()."""
         packet_id = self.new_id()
         body = struct.pack(">H", packet_id) + (block(properties) if self.version == 5 else b"")
         for each in filters:
             name, wanted = each if isinstance(each, tuple) else (each, qos)
             body += text(name) + bytes([wanted | options])
         self.send(packet(0x82, body))
+        return packet_id
+
+    def granted(self, packet_id):
         answer = Reader(self.expect(SUBACK))
         equal(answer.integer(2), packet_id)
         if self.version == 5:

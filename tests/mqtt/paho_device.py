@@ -5,7 +5,7 @@ import contextlib
 import select
 import socket
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 from paho.mqtt import client as paho  # type: ignore[import-untyped,import-not-found,unused-ignore]
@@ -151,10 +151,53 @@ class PahoDevice:
         return int(self._answer(sent.mid)) if wait or not qos else int(sent.mid)
 
     def subscribe(self, *filters: str | tuple[str, int], qos: int = 0, properties: Properties = ()) -> list[int]:
+        return self.granted(self.ask_to_subscribe(*filters, qos=qos, properties=properties))
+
+    def ask_to_subscribe(self, *filters: str | tuple[str, int], qos: int = 0, properties: Properties = ()) -> int:
         pairs = [each if isinstance(each, tuple) else (each, qos) for each in filters]
         wanted = [(name, paho.SubscribeOptions(level) if self.version == 5 else level) for name, level in pairs]
-        return codes_of(self._answer(self._client.subscribe(wanted, properties=self._of(paho.SUBSCRIBE, properties))[1])[0])
+        return int(self._client.subscribe(wanted, properties=self._of(paho.SUBSCRIBE, properties))[1])
+
+    def granted(self, packet_id: int) -> list[int]:
+        return codes_of(self._answer(packet_id)[0])
 
     def unsubscribe(self, *filters: str) -> list[int]:
-        answer = self._answer(self._client.unsubscribe(list(filters))[1])
+        answer = self._answer(self.ask_to_unsubscribe(*filters))
         return codes_of(answer[1]) if answer else []
+
+    # Device has none of what follows.
+
+    def ask_to_unsubscribe(self, *filters: str) -> int:
+        return int(self._client.unsubscribe(list(filters))[1])
+
+    def answered(self, count: int) -> list[int]:
+        """The packet ids of the next answers, in their order."""
+        check(self._run(lambda: len(self._answers) >= count), "closed instead of an answer")
+        packet_ids = list(self._answers)
+        self._answers.clear()
+        return packet_ids
+
+    @contextlib.contextmanager
+    def in_one_write(self) -> Iterator[None]:
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)
+        yield
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 0)
+
+    def lose(self, first_byte: int) -> bytes:
+        """paho goes on until a short packet with this first byte comes. Then the network breaks, and paho connects again.
+        Returns the packet.
+        """
+        while True:
+            if self._client.want_write():
+                self._client.loop_write()
+            check(select.select([self.socket], [], [], PATIENCE_S)[0], "the server is silent")
+            unread = self.socket.recv(128, socket.MSG_PEEK)
+            check(unread, "closed instead of a packet")
+            if unread[0] == first_byte:
+                break
+            self._client.loop_read()
+        self._answers.pop(0, None)
+        self._client.reconnect()
+        self.socket = self._client.socket()
+        equal(self.connack(), (True, 0))
+        return bytes(unread)

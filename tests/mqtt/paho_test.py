@@ -2,7 +2,7 @@
 """Runs the cases of another test with paho in place of the client that tests steer packet by packet. It leaves out those
 that need what no library does, such as broken packets or acknowledgements that are held back.
 
-    paho_test.py PIPIT NAME     NAME: a key of CASES, for NAME_test.py
+    paho_test.py PIPIT NAME [CASE]     NAME: a key of CASES, for NAME_test.py
 """
 
 import os
@@ -24,7 +24,10 @@ CASES = {
     "rights": ("passwords", "tokens", "a user name", "permissions", "a denied subject", "accounts", "topics of the server", "jwt"),
     "limits": ("a queue has a limit", "one absent client", "sessions end", "more absent clients", "a reload"),
     "odd": ("share", "properties", "a request", "messages expire", "sessions and wills", "figures"),
-    "crowd": ("some do not read",),
+    "crowd": ("",),
+    "memory": ("idle clients",),
+    "inherited": ("",),
+    "stepwise": ("",),
 }  # fmt: skip
 
 
@@ -36,7 +39,7 @@ def main():
         except server_process.Skipped as why:
             print("1..0 # SKIP", why)
             return
-        os.execvp(python, [python, *sys.argv, name])
+        os.execvp(python, [python, *sys.argv[:2], name, *sys.argv[2:]])
     from tests.mqtt.paho_device import PahoDevice
 
     def tap_chosen(cases, **more):

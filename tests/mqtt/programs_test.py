@@ -4,14 +4,19 @@
 programs_test.py PIPIT [CASE]
 """
 
+import contextlib
 import shutil
 import subprocess
 import sys
+import tempfile
+import urllib.request
 from pathlib import Path
 
 from tests.mqtt.device import Device
+from tests.mqtt.home import Home
 from tests.mqtt.library import node_with_mqtt_js, python_with_paho
-from tests.support.server_process import PATIENCE_S, ServerProcess, Skipped, check, equal, tap
+from tests.mqtt.rights_test import certificate
+from tests.support.server_process import PATIENCE_S, ServerProcess, Skipped, check, equal, tap, wait_until
 
 CONFIG = """
 listen: 127.0.0.1:-1
@@ -55,6 +60,35 @@ def case_mosquitto_with_a_request_and_an_answer(port, _server):
         equal(question.payload, b"how much?")
         worker.publish(dict(question.properties)[8].decode(), "42")
         equal(asker.communicate(timeout=PATIENCE_S)[0], b"42\n")
+
+
+def case_mosquitto_with_a_certificate(_port, _server):
+    with tempfile.TemporaryDirectory() as folder:
+        certificate(folder, "server", "-addext", "subjectAltName=IP:127.0.0.1")
+        certificate(folder, "lamp", "-addext", "subjectAltName=email:lamp@home")
+        tls = f"""tls {{ cert_file: "{folder}/server.pem", key_file: "{folder}/server.key", ca_file: "{folder}/lamp.pem"
+                        verify_and_map: true, timeout: 60 }}"""
+        with Home(tls, "authorization { users: [ { user: lamp@home }, { user: other } ] }") as home:
+            if "left out" in home.wait_log("Server is ready|left out")[0]:
+                raise Skipped("TLS is left out of this build")
+            command = [need("mosquitto_pub"), "-h", "127.0.0.1", "-p", str(home.port("MQTT clients")), "-t", "x", "-m", "x",
+                       "-q", "1", "-r", "--cafile", f"{folder}/server.pem"]  # fmt: skip
+            subprocess.run(command, check=False, capture_output=True, timeout=PATIENCE_S)
+            home.wait_log("TLS handshake error")
+            equal(home.json("/varz")["mqtt"]["clients"], 0)
+            run(*command, "--cert", f"{folder}/lamp.pem", "--key", f"{folder}/lamp.key", "-i", "lamp")
+            wait_until(lambda: [each["authorized_user"] for each in home.json("/connz?state=closed&auth=1")["connections"]
+                                if each.get("mqtt_client") == "lamp"] == ["lamp@home"])  # fmt: skip
+
+
+def case_clients_of_http_and_nats_on_the_port(port, server):
+    with contextlib.suppress(OSError):
+        urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://127.0.0.1:{port}/", timeout=PATIENCE_S)
+    server.wait_log("this port is for MQTT clients")
+    # A NATS client waits for the server to speak first.
+    script = f'require("nats").connect({{ servers: "127.0.0.1:{port}", timeout: 60000 }}).catch(() => console.log("closed"))'
+    equal(run(node_with_mqtt_js(), "-e", script, cwd=Path(__file__).parent.parent / "interop"), b"closed\n")
+    server.wait_log("nothing came in time: this port is for MQTT clients")
 
 
 def case_paho(port, _server):
