@@ -98,8 +98,9 @@ class Loader : public std::enable_shared_from_this<Loader> {
   }
 
   void fail(const std::string& why) {
-    broker_.log.line(LogLevel::error, "MQTT clients of account " + port_.account().name +
-                                          " are refused for now: " + why);
+    if (!why.ends_with("409 Server Shutdown"))
+      broker_.log.line(LogLevel::error, "MQTT clients of account " + port_.account().name +
+                                            " are refused for now: " + why);
     done_(Loaded::failed);
   }
 

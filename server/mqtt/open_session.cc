@@ -169,6 +169,13 @@ void OpenSession::end() {
   bool is_lowered = false;
   for (SessionSubscription& sub : session.subscriptions)
     if (sub.by_queue && sub.qos == 0) sub.by_queue = false, is_lowered = true;
+  // A server that stops takes this write still, but answers no look at the queue.
+  if (session.will() != nullptr && holder_.cid != 0 && realm_.queues().is_kept() &&
+      steps_.empty()) {
+    steps_.emplace_back();
+    saved_ = std::make_unique<Saved>();
+    write_record();
+  }
   if (is_lowered || (realm_.queues().is_kept() && hash_of_record(session) != session.record_hash))
     return save(nullptr);
   // Later, as the device may be closed in the middle of its own work.

@@ -43,14 +43,14 @@ def waiting_wills(home):
     return sorted(record["id"] for record in records(home).values() if "will" in record["pipit"])
 
 
-def restart_an_hour_later(home, number=signal.SIGKILL, **seconds_left):
+def restart_an_hour_later(home, **seconds_left):
     """For the wills of these clients, whose records say so then. The server that runs does not read them again."""
     with home.program() as program:
         for subject, record in records(home).items():
             if record["id"] in seconds_left:
                 record["pipit"]["will"]["due"] -= (3600 - seconds_left[record["id"]]) * 10**9
                 check(b'"seq"' in program.request(subject, json.dumps(record)).data)
-    home.restart(number)
+    home.restart()
 
 
 def case_a_will_that_waits_survives_a_kill():
@@ -79,6 +79,16 @@ def case_a_will_that_waits_survives_a_kill():
         wait_until(lambda: home.stored("WILLS") == 3)
         hub.subscribe("wills/+")
         equal([(message.topic, message.retain) for message in hub.take(2)], [("wills/overdue", True), ("wills/soon", True)])
+
+
+def case_the_wills_of_connected_clients_wait_over_a_stop():
+    for reactors in (1, 2):
+        with Home(top=f"reactors: {reactors}") as home:
+            lamps = [home.keeper(name, 5, will=Message("x", b"gone"), will_properties=[(WILL_DELAY, 3600)]) for name in "ab"]
+            for lamp in lamps:
+                lamp.subscribe("x", qos=1)
+            home.restart(signal.SIGINT)
+            equal(waiting_wills(home), ["a", "b"])
 
 
 def case_a_client_that_is_back_has_no_will_on_the_disk():
@@ -199,4 +209,4 @@ def case_all_deleted_streams_are_made_anew():
 
 
 if __name__ == "__main__":
-    run_cases(globals(), sys.argv[2:], at_once=7)
+    run_cases(globals(), sys.argv[2:], at_once=4)
