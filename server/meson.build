@@ -45,13 +45,15 @@ if sodium.found() or tls_found
                        'https/web_client.cc', 'https/web_fetcher.cc')
 endif
 mqtt_files = files('mqtt/mqtt_absent.cc')
+mqtt_seldom_files = []
 if get_option('mqtt').allowed()
-  mqtt_files = files('mqtt/catch_up.cc', 'mqtt/collector.cc', 'mqtt/device.cc', 'mqtt/device_deliver.cc',
-                     'mqtt/device_login.cc', 'mqtt/device_publish.cc', 'mqtt/device_queue.cc', 'mqtt/device_subscribe.cc',
-                     'mqtt/filters.cc', 'mqtt/front.cc', 'mqtt/load.cc', 'mqtt/memory_queues.cc', 'mqtt/message_headers.cc',
-                     'mqtt/open_session.cc', 'mqtt/open_session_releases.cc', 'mqtt/queues.cc', 'mqtt/records.cc',
-                     'mqtt/retained.cc', 'mqtt/seats.cc', 'mqtt/service.cc', 'mqtt/session_record.cc', 'mqtt/sessions.cc',
-                     'mqtt/stream_look.cc', 'mqtt/stream_port.cc', 'mqtt/stream_reader.cc', 'mqtt/upkeep.cc', 'mqtt/wills.cc')
+  mqtt_files = files('mqtt/collector.cc', 'mqtt/device.cc', 'mqtt/device_deliver.cc', 'mqtt/device_publish.cc',
+                     'mqtt/device_queue.cc', 'mqtt/device_subscribe.cc', 'mqtt/memory_queues.cc', 'mqtt/message_headers.cc',
+                     'mqtt/open_session_releases.cc', 'mqtt/queues.cc', 'mqtt/records.cc', 'mqtt/retained.cc',
+                     'mqtt/seats.cc', 'mqtt/service.cc', 'mqtt/stream_look.cc', 'mqtt/stream_port.cc')
+  mqtt_seldom_files = files('mqtt/catch_up.cc', 'mqtt/device_login.cc', 'mqtt/filters.cc', 'mqtt/front.cc', 'mqtt/load.cc',
+                            'mqtt/open_session.cc', 'mqtt/session_record.cc', 'mqtt/sessions.cc', 'mqtt/stream_reader.cc',
+                            'mqtt/upkeep.cc', 'mqtt/wills.cc')
 endif
 if get_option('mqtt').allowed() and get_option('jetstream')
   check_files += files('process/backup_file.cc', 'process/export_backup.cc')
@@ -238,7 +240,7 @@ server_seldom_sources = jetstream_files + key_login_files + openid_files + certi
   'system/server_subscriber.cc',
   'system/server_stamp.cc',
   'system/system_account.cc',
-  'system/system_services.cc')
+  'system/system_services.cc') + mqtt_seldom_files
 server_seldom_lib = static_library('pipit_server_seldom',
   server_seldom_sources, server_seldom_sources.length() % parts == 0 ? one_more : [], live_page,
   include_directories: [build_root, public_headers], override_options: seldom,
