@@ -96,8 +96,8 @@ struct Unfinished {
   ReceivedPublishes received;
   // Consumers that nats-server has made for the subscriptions. Session::consumer takes their place.
   std::vector<std::string> inherited;
-  std::unique_ptr<WillMessage>
-      will;  // of the latest connection, until its delay is over; null: none
+  // Of the latest connection, until its delay is over. Null: there is none.
+  std::unique_ptr<WillMessage> will;
 };
 
 struct Session {
