@@ -27,7 +27,7 @@ Consumer::Consumer(World& world, ConsumerRef setup, DeliveryState state, Message
       state_(std::move(state)),
       feed_(std::move(feed)) {
   waiting_.is_active(world.now_ns());
-  if (config().flow_control) special_.make().window.emplace();
+  if (config().flow_control) extras_.make().window.emplace();
   set_pace();
   refiltered_ = !state_.pending().empty();
   if (refiltered_) expire_ns_ = 1;
@@ -46,7 +46,7 @@ void Consumer::update(ConsumerRef setup) {
   }
   if (target) state_.expire_all();
   state_.look_anew();
-  if (special_ && config().priority_policy != PriorityPolicy::pinned_client) special_->pin.reset();
+  if (extras_ && config().priority_policy != PriorityPolicy::pinned_client) extras_->pin.reset();
   set_pace();
   was_paused_ = false;
   expire_ns_ = 1;
@@ -70,7 +70,7 @@ void Consumer::advise(const Advisory& advisory) {
 void Consumer::unpin(std::string_view group, std::string_view reason) {
   const ConsumerPlace place{world_.settings(), world_.stream().name(), name()};
   advise(pin_advisory(place, world_.now_ns(), group, {}, reason));
-  if (special_) special_->pin.reset();
+  if (extras_) extras_->pin.reset();
   world_.wake(*this);
 }
 
@@ -124,11 +124,11 @@ void Consumer::purged(uint64_t below) {
   world_.wake(*this);
 }
 
-// Publishes the advisories that were noted. Requires: `passing_` exists.
+// Publishes the advisories that were noted. Requires: `transient_` exists.
 void Consumer::tell() {
-  if (passing_->events.empty()) return;
+  if (transient_->events.empty()) return;
   const ConsumerPlace place{world_.settings(), world_.stream().name(), name()};
-  for (const ConsumerEvent& event : std::exchange(passing_->events, {})) {
+  for (const ConsumerEvent& event : std::exchange(transient_->events, {})) {
     const std::string subject = subject_of(place, event.kind);
     if (!world_.is_heard(subject)) continue;
     world_.publish({subject, {}, {}, event_json(place, world_.now_ns(), event)});
@@ -136,20 +136,20 @@ void Consumer::tell() {
 }
 
 void Consumer::set_pace() {
-  if (special_) special_->pace.reset();
+  if (extras_) extras_->pace.reset();
   if (!Pace::is_wanted(config())) return;
   constexpr uint64_t kBurst = 1u << 20;  // as large as a message may be, if nobody says otherwise
   const StreamSetup& stream = world_.stream();
   const auto state = stream.store->state(stream.id);
   const int32_t largest = stream.config.max_msg_size;
-  special_.make().pace.emplace(state ? state.value().last_seq : 0,
-                               largest > 0 ? static_cast<uint64_t>(largest) : kBurst);
+  extras_.make().pace.emplace(state ? state.value().last_seq : 0,
+                              largest > 0 ? static_cast<uint64_t>(largest) : kBurst);
 }
 
 void Consumer::reset(uint64_t seq, const ConsumerStart& start) {
   state_.reset(seq);
   feed_ = MessageFeed(start);
-  if (passing_) passing_->again.clear();
+  if (transient_) transient_->again.clear();
   forget_search();
   looked_through_ = 0;
   delivered_ns_ = acked_ns_ = 0;
@@ -163,7 +163,7 @@ Interest::Need Consumer::need(uint64_t seq, std::string_view subject) const {
 
 void Consumer::note_exceeded(const DeliveryState::Exceeded& exceeded) {
   note({ConsumerEvent::Kind::exceeded, exceeded.stream_seq, 0, exceeded.deliveries, {}, 0});
-  special_.make().given_up.add(exceeded.stream_seq, world_.now_ns());
+  extras_.make().given_up.add(exceeded.stream_seq, world_.now_ns());
 }
 
 void Consumer::plan(int64_t at_ns) {
@@ -186,7 +186,7 @@ Consumer::Then Consumer::run() {
     if (!heard_)
       plan(now + std::clamp((now - waiting_.active_ns()) / 8, kFirstLookNs, kLastLookNs));
   }
-  if (passing_) tell();
+  if (transient_) tell();
   const Stop stop = deliver();
   // For those who wait and take none of what there is, or may not, it is as if there were none.
   const bool at_end =
@@ -200,7 +200,7 @@ Consumer::Then Consumer::run() {
     beat();
   }
   plan(expire_ns_);
-  if (passing_) tell();
+  if (transient_) tell();
   if (is_unused()) return Then::expire;
   if (stop == Stop::budget) return Then::go_on;
   // A request with no_wait ends when the messages before it are committed, whatever their subjects are.
@@ -256,16 +256,17 @@ bool Consumer::is_unused() {
   return false;
 }
 
-void Consumer::free_passing() {
-  if (searching_ || has_arrived() || !passing_->events.empty() || !passing_->again.empty()) return;
-  if (passing_->retry_ns == 0 || passing_->retry_ns <= world_.now_ns()) passing_.reset();
+void Consumer::free_transient() {
+  if (searching_ || has_arrived() || !transient_->events.empty() || !transient_->again.empty())
+    return;
+  if (transient_->retry_ns == 0 || transient_->retry_ns <= world_.now_ns()) transient_.reset();
 }
 
 Result<store::Ticket> Consumer::save(Save what) {
   std::vector<std::string> answers;
-  if (passing_) {
-    answers.swap(passing_->answers);
-    free_passing();
+  if (transient_) {
+    answers.swap(transient_->answers);
+    free_transient();
   }
   store::Ticket ticket = 0;
   if (setup_->notes() == 0) {
@@ -338,7 +339,7 @@ ConsumerGlance Consumer::glance() const {
   glance.delivered_ns = delivered_ns_;
   glance.acked_ns = acked_ns_;
   glance.paused = was_paused_;
-  if (special_) glance.given_up = special_->given_up;
+  if (extras_) glance.given_up = extras_->given_up;
   if (!config().is_push())
     glance.readers = waiting_.readers(ConsumerGlance::kReaders);
   else if (heard_)

@@ -158,7 +158,7 @@ class Consumer final : private PullQueue::Wire {
     int64_t since_ns = 0, until_ns = 0;
   };
   // What a consumer needs only with certain settings, or after it has given up a message. It stays once it is made.
-  struct Special {
+  struct Extras {
     std::optional<PushWindow> window;  // of push consumers with flow control
     std::optional<Pace> pace;
     std::optional<Pin> pin;
@@ -166,7 +166,7 @@ class Consumer final : private PullQueue::Wire {
     int64_t beats_ns = 0;  // the next heartbeat of a push consumer
   };
   // What a consumer needs for a short time. save() frees it when nothing of it is in use.
-  struct Passing {
+  struct Transient {
     std::vector<Arrived> arrived;       // pull requests that were not accepted yet
     std::vector<ConsumerEvent> events;  // to be told
     std::vector<std::string> answers;   // to acknowledgements that want one
@@ -184,13 +184,13 @@ class Consumer final : private PullQueue::Wire {
   const ConsumerFilter& filter() const { return setup_->filter(); }
   std::shared_ptr<const ConsumerFilter> filter_ref() const { return {setup_, &filter()}; }
   // Null: it has none.
-  PushWindow* window() { return special_ && special_->window ? &*special_->window : nullptr; }
-  Pace* pace() { return special_ && special_->pace ? &*special_->pace : nullptr; }
-  Pin* pin() { return special_ && special_->pin ? &*special_->pin : nullptr; }
-  void note(ConsumerEvent event) { passing_.make().events.push_back(std::move(event)); }
-  bool has_arrived() const { return passing_ && !passing_->arrived.empty(); }
+  PushWindow* window() { return extras_ && extras_->window ? &*extras_->window : nullptr; }
+  Pace* pace() { return extras_ && extras_->pace ? &*extras_->pace : nullptr; }
+  Pin* pin() { return extras_ && extras_->pin ? &*extras_->pin : nullptr; }
+  void note(ConsumerEvent event) { transient_.make().events.push_back(std::move(event)); }
+  bool has_arrived() const { return transient_ && !transient_->arrived.empty(); }
   std::vector<Arrived> take_arrived();
-  void free_passing();
+  void free_transient();
   void acknowledge(const AckPlace& place, bool sampled, int64_t now);
   std::string_view check_group(PullRequest& request);
   std::optional<PullQueue::Taker> next_taker(size_t size, uint64_t pending);
@@ -227,13 +227,13 @@ class Consumer final : private PullQueue::Wire {
   DeliveryState state_;
   MessageFeed feed_;
   PullQueue waiting_;
-  Lazy<Special> special_;
-  Lazy<Passing> passing_;
+  Lazy<Extras> extras_;
+  Lazy<Transient> transient_;
 
   uint32_t selective_at_ = 0;
   uint8_t counted_again_ = 0;  // recounts since the last message was sent
   bool awake_ = false;
-  bool searching_ = false;  // `passing_` exists meanwhile
+  bool searching_ = false;  // `transient_` exists meanwhile
   bool heard_ = false;      // of push consumers
   bool was_paused_ = false;
   bool refiltered_ = false;  // it may have messages that its filters do not take any more

@@ -101,8 +101,8 @@ Consumer::Stop Consumer::next_again(uint64_t seq, MessageRef& message) {
     search(feed_.search(1));
     return Stop::searching;
   }
-  if (passing_) {
-    std::vector<MessageRef>& again = passing_->again;
+  if (transient_) {
+    std::vector<MessageRef>& again = transient_->again;
     const auto read = std::find_if(again.begin(), again.end(),
                                    [&](const MessageRef& each) { return is_read(each, seq); });
     if (read != again.end()) {
@@ -158,11 +158,11 @@ Consumer::Stop Consumer::next_new(size_t wanted) {
 
 void Consumer::search(MessageSearch search, uint64_t again) {
   const int64_t now = world_.now_ns();
-  Passing& passing = passing_.make();
-  if (now < passing.retry_ns) return plan(passing.retry_ns);
+  Transient& transient = transient_.make();
+  if (now < transient.retry_ns) return plan(transient.retry_ns);
   searching_ = true;
-  passing.sought_again = again;
-  passing.searched_ns = now;
+  transient.sought_again = again;
+  transient.searched_ns = now;
   search.filter = filter_ref();
   world_.search(*this, std::move(search));
 }
@@ -176,16 +176,16 @@ void Consumer::found(FoundMessages found, uint64_t search) {
   if (search != searches_) return;  // it is wanted no more
   constexpr int64_t kRetryNs = 250'000'000;
   searching_ = false;
-  Passing& passing = passing_.make();
-  if (found.failed) passing.retry_ns = world_.now_ns() + kRetryNs;
-  if (passing.sought_again != 0) {
-    if (found.messages.empty() && !found.failed) state_.removed(passing.sought_again);
-    passing.again = std::move(found.messages);
+  Transient& transient = transient_.make();
+  if (found.failed) transient.retry_ns = world_.now_ns() + kRetryNs;
+  if (transient.sought_again != 0) {
+    if (found.messages.empty() && !found.failed) state_.removed(transient.sought_again);
+    transient.again = std::move(found.messages);
   } else {
     // To count may mean to look at very many subjects.
     constexpr int64_t kRestTimes = 20;
     const int64_t now = world_.now_ns();
-    if (found.counted) recount_ns_ = now + kRestTimes * (now - passing.searched_ns);
+    if (found.counted) recount_ns_ = now + kRestTimes * (now - transient.searched_ns);
     feed_.found(std::move(found));
   }
   world_.wake(*this);
@@ -212,8 +212,8 @@ std::optional<PullQueue::Taker> Consumer::next_taker(size_t size, uint64_t pendi
   turn.new_pin = new_pin;
   auto taker = waiting_.take(size, now, *this, turn);
   if (!taker || !taker->is_pinned_now) return taker;
-  special_.make().pin = Pin{std::move(new_pin), std::string(taker->group), now,
-                            later(now, config().priority_timeout_ns)};
+  extras_.make().pin = Pin{std::move(new_pin), std::string(taker->group), now,
+                           later(now, config().priority_timeout_ns)};
   const ConsumerPlace place{world_.settings(), world_.stream().name(), name()};
   advise(pin_advisory(place, now, pin()->group, pin()->id, {}));
   return taker;
@@ -274,7 +274,7 @@ bool Consumer::send(const store::MessageView& message, bool again) {
     send_status(taker->reply,
                 status_headers("409 Batch Completed", taker->messages_left, taker->bytes_left));
   if (config().idle_heartbeat_ns > 0)
-    special_.make().beats_ns = later(now, config().idle_heartbeat_ns);
+    extras_.make().beats_ns = later(now, config().idle_heartbeat_ns);
   if (PushWindow* const flow = window()) {
     flow->sent(size);
     const bool stalls = config().ack_policy == AckPolicy::flow_control && is_full();
@@ -300,7 +300,7 @@ void Consumer::beat() {
   const int64_t span = config().idle_heartbeat_ns;
   if (span == 0 || !heard_) return;
   const int64_t now = world_.now_ns();
-  int64_t& beats_ns = special_.make().beats_ns;
+  int64_t& beats_ns = extras_.make().beats_ns;
   if (beats_ns == 0) beats_ns = later(now, span);
   if (beats_ns <= now) {
     const std::string_view stalled = window() ? window()->open_question() : std::string_view();

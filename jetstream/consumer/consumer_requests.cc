@@ -17,12 +17,12 @@ namespace pipit::js {
 // Only queued here: inside a delivery the router cannot say whether anybody listens to `reply`.
 void Consumer::pull(std::string_view reply, std::string_view body) {
   if (reply.empty()) return;
-  passing_.make().arrived.push_back({.reply = std::string(reply), .body = std::string(body)});
+  transient_.make().arrived.push_back({.reply = std::string(reply), .body = std::string(body)});
   world_.wake(*this);
 }
 
 std::vector<Consumer::Arrived> Consumer::take_arrived() {
-  return passing_ ? std::exchange(passing_->arrived, {}) : std::vector<Arrived>();
+  return transient_ ? std::exchange(transient_->arrived, {}) : std::vector<Arrived>();
 }
 
 // Checks a request against the consumer's priority groups: an error status, or empty.
@@ -60,7 +60,7 @@ void Consumer::accept_all() {
   for (Arrived& each : arrived) each.stream_end = std::min(each.stream_end, end);
   auto next = arrived.begin();
   while (next != arrived.end() && accept(*next, true)) ++next;
-  std::vector<Arrived>& left = passing_->arrived;
+  std::vector<Arrived>& left = transient_->arrived;
   left.insert(left.begin(), std::make_move_iterator(next), std::make_move_iterator(arrived.end()));
 }
 
@@ -169,7 +169,7 @@ void Consumer::ack(const HostMessage& message) {
   if (word.kind == AckKind::next)
     pull(message.reply, word.rest);
   else if (!message.reply.empty() && !ahead)
-    passing_.make().answers.emplace_back(message.reply);
+    transient_.make().answers.emplace_back(message.reply);
   world_.wake(*this);
 }
 
