@@ -98,7 +98,8 @@ void Device::publish_packet(const PublishPacket& packet) {
       own || (!response.empty() && is_reserved(response))) {
     refuse_publish({own ? packet.topic : response, {}, {}, {}, {}}, true);
     if (packet.qos == 1)
-      send(acknowledgement(Packet::puback, version_, packet.packet_id, Reason::not_authorized));
+      (void)send_after_pubacks(
+          acknowledgement(Packet::puback, version_, packet.packet_id, Reason::not_authorized));
     if (packet.qos == 2)
       send(acknowledgement(Packet::pubrec, version_, packet.packet_id,
                            version_ == Version::v5 ? Reason::not_authorized : Reason::success));

@@ -64,8 +64,10 @@ def case_a_refused_message_with_qos_2_has_a_reason():
 
 
 def case_pubacks_have_the_order_of_their_messages():
-    """Each kind takes its own time: a retained message, its removal, a plain one, a refused one."""
-    kinds = [(0x33, "state", b"on"), (0x32, "plain", b"x"), (0x33, "state", b""), (0x32, "plain", b"x"), (0x32, "secret", b"x")] * 20
+    """Each kind takes its own time: a retained message, its removal, a plain one, and those that are refused."""
+    refused = ("secret", "$JS/API/INFO")
+    kinds = [(0x33, "state", b"on"), (0x32, "plain", b"x"), (0x33, "state", b""), (0x32, "plain", b"x"),
+             *[(0x32, topic, b"x") for topic in refused]] * 20  # fmt: skip
     with Home(top=users('publish { deny: [ "secret" ] }') + "reactors: 2") as home:
         for version in (4, 5):
             lamp, properties = home.device(version=version, **LAMP), b"\0" if version == 5 else b""
@@ -73,7 +75,7 @@ def case_pubacks_have_the_order_of_their_messages():
                                for number, (first, topic, payload) in enumerate(kinds, 1)))  # fmt: skip
             for number, (_, topic, _) in enumerate(kinds, 1):
                 answer = lamp.expect(PUBACK)
-                equal((answer[1], sum(answer[2:3])), (number, 0x87 if (version, topic) == (5, "secret") else 0))
+                equal((answer[1], sum(answer[2:3])), (number, 0x87 if version == 5 and topic in refused else 0))
 
 
 def case_a_delayed_will_is_mapped_before_its_right_is_judged():
