@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """Many MQTT clients at once: all come back after a power cut, some do not read.
 
-crowd_test.py PIPIT [--clients N]
+crowd_test.py PIPIT [--full]
+
+With --full, 10,000 come back and 100 do not read. That needs a build without sanitizers, as it judges memory.
 """
 
 import resource
@@ -10,8 +12,10 @@ import sys
 import time
 
 from tests.mqtt.device import Device
+from tests.mqtt.memory_test import memory
 from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
 
+FULL = "--full" in sys.argv[2:]
 CONFIG = """
 listen: 127.0.0.1:-1
 http: 127.0.0.1:-1
@@ -43,6 +47,11 @@ def case_all_come_back_at_once(server, count):
     for device in again:
         equal(device.connack(), (True, 0))
     print(f"# {count} clients are back after {time.monotonic() - began:.2f} s", flush=True)
+    if FULL:
+        # An idle client with a session may take 4 KB. Loading the sessions takes more, and the allocator keeps those pages.
+        each = memory(server, "RssAnon") / count
+        print(f"# {each:.1f} KB for each", flush=True)
+        check(each < 8, each)
     hub = Device(port, "hub")
     for number in range(0, count, 7):
         hub.publish(f"meters/{number}", b"%d" % number, qos=1)
@@ -52,10 +61,10 @@ def case_all_come_back_at_once(server, count):
     wait_until(lambda: server.json("/varz")["mqtt"]["absent_sessions"] == count)
 
 
-def case_some_do_not_read(server):
+def case_some_do_not_read(server, count):
     port, messages = server.port("MQTT clients"), 300
     reader, hub = Device(port, "reader"), Device(port, "writer")
-    slow = [Device(port, f"slow {number}") for number in range(20)]
+    slow = [Device(port, f"slow {number}") for number in range(count)]
     for device in [reader, *slow]:
         device.subscribe("camera")
     for number in range(messages):
@@ -67,10 +76,10 @@ def case_some_do_not_read(server):
 
 
 def main():
-    count = int(sys.argv[3]) if len(sys.argv) > 3 else 300
+    count, slow = (10_000, 100) if FULL else (300, 20)
     with ServerProcess(sys.argv[1], config=CONFIG) as one, ServerProcess(sys.argv[1], config=CONFIG) as other:
         tap([(f"{count} come back at once", lambda: case_all_come_back_at_once(one, count)),
-             ("some do not read", lambda: case_some_do_not_read(other))])  # fmt: skip
+             (f"{slow} do not read", lambda: case_some_do_not_read(other, slow))])  # fmt: skip
 
 
 if __name__ == "__main__":

@@ -239,7 +239,7 @@ def case_many_retained(home, version):
 
 def case_retained_right_after_its_acknowledgement(home, version):
     device = home.device(version=version)
-    for number in range(200):
+    for number in range(1500):
         device.publish("at/once", b"%d" % number, qos=1, retain=True)
         new = home.device(version=version)
         new.subscribe("at/once")
