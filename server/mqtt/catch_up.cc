@@ -26,7 +26,7 @@ struct CatchingUp {
   Records& records;
   std::vector<UserStream> streams;  // that are still to be read
   CatchUp what;
-  std::function<void()> done;
+  std::function<void(bool is_complete)> done;
   std::multiset<size_t> copied = {};  // what copies there are, as copy_key()
   std::deque<std::shared_ptr<StoredPublish>> missed = {};
   std::deque<size_t> copies_of_each = {};  // message in `missed`, while a stream is read
@@ -81,6 +81,11 @@ void take_missed(CatchingUp& work, const StreamPort::Answer& message) {
   work.copies_of_each.pop_front();
 }
 
+// JetStream ends the requests that it has when the server stops, and nobody answers later ones.
+bool is_cut_short(const std::string& error) {
+  return is_shutdown(error) || error == kNoJetStream || error.starts_with("NATS/1.0 503");
+}
+
 void read_next(const CatchingUpRef& work);
 
 // Some at a time: a stream refuses messages if too many wait for the disk.
@@ -100,7 +105,7 @@ void store_missed(const CatchingUpRef& work) {
 }
 
 void read_next(const CatchingUpRef& work) {
-  if (work->streams.empty()) return work->done();
+  if (work->streams.empty()) return work->done(true);
   StreamRead read;
   read.stream = work->streams.back().name;
   read.since_unix_ns = work->what.since_unix_ns;
@@ -108,7 +113,10 @@ void read_next(const CatchingUpRef& work) {
   work->copies_of_each.clear();
   const auto take = [work](const StreamPort::Answer& message) { take_missed(*work, message); };
   // A stream that cannot be read so, such as a work queue, is for others.
-  read_stream(work->port, read, take, [work](const std::string&) { store_missed(work); });
+  read_stream(work->port, read, take, [work](const std::string& error) {
+    if (is_cut_short(error)) return work->done(false);
+    store_missed(work);
+  });
 }
 
 }  // namespace
@@ -134,13 +142,14 @@ std::shared_ptr<StoredPublish> copy_of_missed(std::string_view subject, std::str
   return copy;
 }
 
-void catch_up(StreamPort& port, Records& records, CatchUp what, std::function<void()> done) {
+void catch_up(StreamPort& port, Records& records, CatchUp what,
+              std::function<void(bool is_complete)> done) {
   std::vector<UserStream> streams = user_streams(port.reactor().broker(), port.account());
   std::erase_if(streams, [&](const UserStream& stream) {
     return std::ranges::none_of(
         stream.subjects, [&](const std::string& subjects) { return is_wanted_of(what, subjects); });
   });
-  if (streams.empty() || what.since_unix_ns == 0) return done();
+  if (streams.empty() || what.since_unix_ns == 0) return done(true);
   const auto work = std::make_shared<CatchingUp>(
       CatchingUp{port, records, std::move(streams), std::move(what), std::move(done)});
   StreamRead copies;
@@ -153,7 +162,10 @@ void catch_up(StreamPort& port, Records& records, CatchUp what, std::function<vo
       subject.remove_prefix(subject.find('.', kOwnSubjects.size()) + 1);
     work->copied.insert(copy_key(subject, message.body, group_in(message.headers)));
   };
-  read_stream(port, copies, take, [work](const std::string&) { read_next(work); });
+  read_stream(port, copies, take, [work](const std::string& error) {
+    if (is_cut_short(error)) return work->done(false);
+    read_next(work);
+  });
 }
 
 }  // namespace pipit::mqtt

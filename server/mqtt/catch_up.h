@@ -32,7 +32,9 @@ struct CatchUp {
   int64_t since_unix_ns = 0;  // up to then everything was copied
   size_t most = 0;            // messages of each stream that are copied; the latest ones
 };
-// [the reactor of the port, not inside a delivery] `done` is called there when the copies are on the disk.
-void catch_up(StreamPort& port, Records& records, CatchUp what, std::function<void()> done);
+// [the reactor of the port, not inside a delivery] `done` is called there when the copies are on the disk, or with
+// false when the server stops before it has read the streams.
+void catch_up(StreamPort& port, Records& records, CatchUp what,
+              std::function<void(bool is_complete)> done);
 
 }  // namespace pipit::mqtt

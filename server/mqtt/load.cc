@@ -98,7 +98,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
   }
 
   void fail(const std::string& why) {
-    if (!why.ends_with("409 Server Shutdown"))
+    if (!is_shutdown(why))
       broker_.log.line(LogLevel::error, "MQTT clients of account " + port_.account().name +
                                             " are refused for now: " + why);
     done_(Loaded::failed);
@@ -303,8 +303,8 @@ class Loader : public std::enable_shared_from_this<Loader> {
     what.since_unix_ns = copied_until_ns_;
     what.most = static_cast<size_t>(broker_.options.mqtt.max_queued_messages);
     catch_up(port_, realm_.records(), std::move(what),
-             [self = shared_from_this(), now_ns = unix_time_ns()] {
-               Records::save_progress(self->port_, now_ns);
+             [self = shared_from_this(), now_ns = unix_time_ns()](bool is_complete) {
+               if (is_complete) Records::save_progress(self->port_, now_ns);
                for (const auto& [hash, session] : std::exchange(self->sessions_, {}))
                  self->realm_.sessions().park(session, self->reactor_.now_ns());
                self->done_(Loaded::kept);

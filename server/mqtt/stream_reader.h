@@ -20,5 +20,7 @@ struct StreamRead {
 void read_stream(StreamPort& port, const StreamRead& what,
                  std::function<void(const StreamPort::Answer& message)> take,
                  std::function<void(const std::string& error)> done);
+// Whether such an error says that the server stops.
+inline bool is_shutdown(const std::string& error) { return error.ends_with("409 Server Shutdown"); }
 
 }  // namespace pipit::mqtt

@@ -155,6 +155,26 @@ def case_a_group_gets_what_a_stream_has_and_no_session():
         check(got["a"] and got["b"], got)
 
 
+def case_a_stop_while_the_start_reads_a_stream_loses_no_copy():
+    with Home(PATIENT) as home:
+        home.api("STREAM.CREATE.JOBS", {"name": "JOBS", "subjects": ["jobs.>"]})
+        home.keeper("a").subscribe("$share/g/jobs/x", qos=1)
+        config = home.config.read_text()
+        home.config.write_text(config[: config.index("mqtt {")])
+        home.restart()
+        with home.program() as program:
+            for _ in range(10):  # these keep the start busy
+                for _ in range(1000):
+                    program.publish("jobs.other", b"")
+                program.request("jobs.other", b"")
+            check(b'"seq"' in program.request("jobs.x", b"last").data)
+        home.config.write_text(config)
+        home.restart()
+        wait_until(lambda: home.api("CONSUMER.NAMES.JOBS")["consumers"] or home.stored("$MQTT_msgs"))
+        home.restart(signal.SIGINT)
+        equal(payloads(home.keeper("a").take(1)), [b"last"])
+
+
 def delete(home, *streams):
     for stream in streams:
         home.api("STREAM.DELETE." + stream)

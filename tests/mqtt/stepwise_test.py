@@ -58,7 +58,7 @@ def byte_by_byte(port):
 
 def case_byte_by_byte_and_all_at_once():
     numbers = [b"%d" % number for number in range(100)]
-    with Home() as home, byte_by_byte(home.ready().port("MQTT clients")) as slow:
+    with Home("authorization { timeout: 60 }") as home, byte_by_byte(home.ready().port("MQTT clients")) as slow:
         for topic, device in (("slow", slow), ("fast", home.device())):
             device.subscribe(topic)
             with device.in_one_write():
