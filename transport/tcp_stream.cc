@@ -25,6 +25,15 @@ void discard_input(int fd) {
   }
 }
 
+// For a single part, send() saves the kernel the copies of a msghdr and an iovec.
+ssize_t send_parts(int fd, std::span<const iovec> parts) {
+  if (parts.size() == 1) return send(fd, parts[0].iov_base, parts[0].iov_len, MSG_NOSIGNAL);
+  msghdr message{};
+  message.msg_iov = const_cast<iovec*>(parts.data());
+  message.msg_iovlen = parts.size();
+  return sendmsg(fd, &message, MSG_NOSIGNAL);
+}
+
 }  // namespace
 
 TcpStream::TcpStream(Loop& loop, int fd, PeerAddress peer, std::string read_already)
@@ -65,17 +74,14 @@ size_t TcpStream::write(std::span<const iovec> parts) {
 
   size_t taken = 0;
   while (!parts.empty()) {
-    msghdr message{};
-    message.msg_iov = const_cast<iovec*>(parts.data());
-    message.msg_iovlen = std::min(parts.size(), kMaxParts);
-    auto batch = parts.first(message.msg_iovlen);
+    const auto batch = parts.first(std::min(parts.size(), kMaxParts));
     parts = parts.subspan(batch.size());
     size_t asked = 0;
     for (const iovec& part : batch) asked += part.iov_len;
 
     ssize_t sent;
     do {
-      sent = sendmsg(fd_, &message, MSG_NOSIGNAL);
+      sent = send_parts(fd_, batch);
     } while (sent < 0 && errno == EINTR);
     if (sent < 0 && errno != EAGAIN) {
       failed_errno_ = errno;
