@@ -3,7 +3,7 @@
 
     PYTHONPATH=. python3 bench/monitor.py PIPIT [FIGURE ...]
 
-Figures: scrape, page, held, memory. All together take less than two minutes. CPU time is what the server uses more than
+Figures: scrape, page, held, memory. All together take about two minutes. CPU time is what the server uses more than
 when nobody asks, so other programs hardly matter for it. The time for which a reactor is held is a round trip, and
 needs a quiet machine.
 """
@@ -92,30 +92,44 @@ def page(server: ServerProcess) -> Iterator[Row]:
         yield f"CPU of an open page: {view}", percent_of_a_core(server, paths, 2), 0.5, "% of a core"
 
 
-def longest_round_trip_ms(server: ServerProcess, client: NatsClient, path: str) -> float:
-    """Of a client that sends one PING after the other while the server works on `path`."""
+def longest_round_trip_ms(client: NatsClient, start: float, goes_on: Callable[[], object]) -> float:
+    """Of a client that sends one PING after the other. The first round trip counts from `start`."""
     longest = 0.0
+    while goes_on():
+        client.flush()
+        longest = max(longest, time.perf_counter() - start)
+        start = time.perf_counter()
+    return longest * 1000
+
+
+def while_answering_ms(server: ServerProcess, client: NatsClient, path: str) -> float:
     with socket.create_connection(("127.0.0.1", server.monitor_port())) as browser:
         answer = select.poll()
         answer.register(browser, select.POLLIN)
         client.flush()
         start = time.perf_counter()
         browser.sendall(f"GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
-        while not answer.poll(0) or browser.recv(1 << 20):
-            client.flush()
-            longest = max(longest, time.perf_counter() - start)
-            start = time.perf_counter()
-    return longest * 1000
+        return longest_round_trip_ms(client, start, lambda: not answer.poll(0) or browser.recv(1 << 20))
+
+
+def while_nobody_asks_ms(client: NatsClient) -> float:
+    """For about as long as an answer takes. It shows how quiet the machine is."""
+    client.flush()
+    start = time.perf_counter()
+    return longest_round_trip_ms(client, start, lambda: time.perf_counter() < start + 0.01)
 
 
 def held(server: ServerProcess) -> Iterator[Row]:
     with NatsClient(server.port()) as client:
+        noise = []
         for view, (query, _, _) in VIEWS.items():
             longest = []
-            for _ in range(5):
+            for _ in range(9):
                 time.sleep(1.01)  # for a second the server answers with the figures that it has
-                longest.append(longest_round_trip_ms(server, client, OVERVIEW + query))
-            yield f"a reactor is held by the page: {view} (median of 5)", statistics.median(longest), 1, "ms"
+                noise.append(while_nobody_asks_ms(client))
+                longest.append(while_answering_ms(server, client, OVERVIEW + query))
+            yield f"a reactor is held by the page: {view} (median of 9)", statistics.median(longest), 1, "ms"
+        yield "the same while nobody asks", statistics.median(noise), 1, "ms"
 
 
 def memory(server: ServerProcess) -> Iterator[Row]:

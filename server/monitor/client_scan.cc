@@ -12,8 +12,8 @@
 namespace pipit {
 namespace {
 
-constexpr size_t kSlotsAtOnce = 512;
-constexpr size_t kSlotsWithTexts = 128;  // where names are compared
+// In one turn. A client takes 0.4 µs, and 5 µs if it is copied for the list.
+constexpr size_t kSlotsAtOnce = 64;
 
 uint64_t rank_of(const Endpoint::Figures& client, uint64_t peak, ClientOrder order) {
   switch (order) {
@@ -106,8 +106,7 @@ struct ClientScan {
 
 void scan_some(const std::shared_ptr<ClientScan>& scan, Reactor& reactor) {
   ClientScan::Part& part = scan->parts[reactor.index()];
-  part.slot = reactor.for_some_clients(part.slot,
-                                       scan->wanted.text.empty() ? kSlotsAtOnce : kSlotsWithTexts,
+  part.slot = reactor.for_some_clients(part.slot, kSlotsAtOnce,
                                        [&](const Endpoint& client) { scan->look(client, part); });
   if (part.slot != 0) {
     reactor.mailbox().post([scan, &reactor] { scan_some(scan, reactor); });

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <thread>
 #include <tuple>
 #include <utility>
 #include <vector>
@@ -29,6 +30,8 @@ constexpr uint64_t kUnreadMost = 20;
 constexpr size_t kSubjectsShown = 4;
 constexpr size_t kTroubledMost = 16;
 constexpr size_t kCandidatesMost = 2048;  // that are held at a time
+// With no free core, this thread may run on that of a reactor, which then waits. So it yields after this many streams.
+constexpr size_t kStreamsAtOnce = 64;
 
 bool has_text(const js::StreamSetup& stream, const std::string& account, const std::string& text) {
   const auto has = [&text](std::string_view where) {
@@ -296,6 +299,7 @@ StoreFigures StreamWatch::look(const js::JetStream& jetstream, const StreamsWant
       if (!text.empty() && !has_text(*seen.stream, account, text)) continue;
       const auto state = seen.stream->store->state(seen.stream->id);
       if (!state) continue;  // it is being deleted
+      if (streams.size() % kStreamsAtOnce == 0) std::this_thread::yield();
       streams.push_back(std::make_unique<StreamFigures>(figures_of(*seen.stream, state.value())));
       StreamFigures& stream = *streams.back();
       stream.account = account;
