@@ -97,6 +97,8 @@ def meet(listener, speaker):
         listener.flush()
         if any(m.subject == subject for m in listener.kept):
             break
+    else:
+        raise AssertionError("the subscription never reached the other server")
     listener.send(b"UNSUB 999\r\n")
     listener.flush()
     listener.kept = type(listener.kept)(m for m in listener.kept if m.subject != subject)

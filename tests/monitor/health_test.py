@@ -17,6 +17,7 @@ import socket
 import subprocess
 import sys
 import tempfile
+import time
 from functools import partial
 from pathlib import Path
 
@@ -343,6 +344,17 @@ exec unshare --user --map-root-user --mount sh -c \\
 """
 
 
+def steady_publisher(client, bytes_a_second):
+    """A function that publishes what is due since its last call, so that the rate does not depend on how often it is called."""
+    last = time.monotonic()
+
+    def publish_more():
+        nonlocal last
+        before, last = last, time.monotonic()
+        publish(client, data=b"x" * int(bytes_a_second * min(last - before, 1)))
+    return publish_more
+
+
 def a_full_disk():
     if subprocess.run(["unshare", "--user", "--map-root-user", "--mount", "true"], check=False,
                       capture_output=True).returncode:
@@ -357,8 +369,8 @@ def a_full_disk():
              NatsClient(server.ready().port()) as client:
             add_stream(client)
             # It fills up slowly at first.
-            await_reason(server, "disk_full_later", "attention", cause=lambda: publish(client, data=b"x" * 1_000))
-            await_reason(server, "disk_full_soon", "trouble", cause=lambda: publish(client, data=b"x" * 20_000))
+            await_reason(server, "disk_full_later", "attention", cause=steady_publisher(client, 60_000))
+            await_reason(server, "disk_full_soon", "trouble", cause=steady_publisher(client, 400_000))
             check("pipit_jetstream_disk_full_seconds{" in server.get("/metrics")[2])
             # After a first refusal the store may find room again, which it had kept at the end of a segment.
             reason = await_reason(server, "store", "trouble", healthz=503, cause=lambda: publish(client, data=b"x" * 200_000))

@@ -9,7 +9,7 @@ import time
 
 from tests.mqtt.device import CONNACK, DISCONNECT, PUBREC, Device, Message, block, packet, text
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import ServerProcess, check, equal, tap
+from tests.support.server_process import PATIENCE_S, ServerProcess, check, equal, tap
 
 CONFIG = """
 listen: 127.0.0.1:-1
@@ -139,6 +139,8 @@ def case_share(odd):
             hub.publish("jobs/x", b"%d" % number, qos=1)
         got = [int(message.payload) for worker in workers for message in worker.waiting()]
         equal(sorted(got), list(range(10)))
+        for worker in workers:
+            worker.goodbye()  # or it may get jobs of the next version
 
 
 def case_properties_reach_subscribers(odd):
@@ -223,7 +225,7 @@ def case_aliases(odd):
 def case_messages_expire(odd):
     keeper = odd.device("expires", version=5, clean=False, properties=[(0x11, 100)])
     keeper.subscribe("e/#", qos=1)
-    keeper.close()
+    keeper.vanish()
     hub = odd.device(version=5)
     hub.publish("e/1", "short", qos=1, properties=[(2, 1)])
     hub.publish("e/2", "long", qos=1, properties=[(2, 1000)])
@@ -250,7 +252,12 @@ def case_sessions_and_wills_wait(odd):
 def case_figures_for_dashboards(odd):
     device = odd.device()
     device.subscribe("$SYS/broker/uptime", "$SYS/broker/clients/connected")
-    got = {message.topic: message.payload for message in device.take(2)}
+    got = {}
+    # The figures may be from a moment without clients. New ones come each 10 s.
+    deadline = time.monotonic() + PATIENCE_S
+    while (len(got) < 2 or got["$SYS/broker/clients/connected"] == b"0") and time.monotonic() < deadline:
+        message = device.next()
+        got[message.topic] = message.payload
     check(got["$SYS/broker/uptime"].endswith(b" seconds"), got)
     check(int(got["$SYS/broker/clients/connected"]) > 0, got)
 
