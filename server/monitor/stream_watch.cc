@@ -30,8 +30,11 @@ constexpr uint64_t kUnreadMost = 20;
 constexpr size_t kSubjectsShown = 4;
 constexpr size_t kTroubledMost = 16;
 constexpr size_t kCandidatesMost = 2048;  // that are held at a time
-// With no free core, this thread may run on that of a reactor, which then waits. So it yields after this many streams.
-constexpr size_t kStreamsAtOnce = 64;
+constexpr size_t kStreamsAtOnce = 32;     // between two calls of let_reactors_run()
+
+// With no free core, a look runs on the core of a reactor, which then waits. So it yields between its steps, each of which
+// takes at most half a millisecond with 1,000 streams. A low priority would not do: a look takes locks that reactors need.
+void let_reactors_run() { std::this_thread::yield(); }
 
 bool has_text(const js::StreamSetup& stream, const std::string& account, const std::string& text) {
   const auto has = [&text](std::string_view where) {
@@ -299,7 +302,7 @@ StoreFigures StreamWatch::look(const js::JetStream& jetstream, const StreamsWant
       if (!text.empty() && !has_text(*seen.stream, account, text)) continue;
       const auto state = seen.stream->store->state(seen.stream->id);
       if (!state) continue;  // it is being deleted
-      if (streams.size() % kStreamsAtOnce == 0) std::this_thread::yield();
+      if (streams.size() % kStreamsAtOnce == 0) let_reactors_run();
       streams.push_back(std::make_unique<StreamFigures>(figures_of(*seen.stream, state.value())));
       StreamFigures& stream = *streams.back();
       stream.account = account;
@@ -315,6 +318,7 @@ StoreFigures StreamWatch::look(const js::JetStream& jetstream, const StreamsWant
   }
 
   keep_for_judging(candidates, std::max(kJudged, wanted.consumers));
+  let_reactors_run();
   for (Candidate& each : candidates) {
     ConsumerFigures& f = each.figures;
     if (f.waiting == 0) continue;
@@ -330,12 +334,15 @@ StoreFigures StreamWatch::look(const js::JetStream& jetstream, const StreamsWant
     if (i < wanted.consumers || candidates[i].figures.trouble != ConsumerTrouble::none)
       all.behind.push_back(std::move(candidates[i].figures));
 
+  let_reactors_run();
+  all.largest.reserve(streams.size());
   for (const auto& each : streams) {
     all.add(*each);
     if (each->lost > 0 || (each->discard_new && now_ns - each->refused_full_ns < minute))
       all.troubled.push_back(*each);
     all.largest.push_back(std::move(*each));
   }
+  let_reactors_run();
   keep_first(all.largest, wanted.streams, by_size);
   keep_first(all.troubled, kTroubledMost, by_size);
   return all;
@@ -351,6 +358,7 @@ void look_at_streams(Broker& broker, const std::shared_ptr<StreamWatch>& watch,
     const int64_t began = clock_now_ns(CLOCK_THREAD_CPUTIME_ID);
     StoreFigures figures =
         watch->look(jetstream, wanted, broker.start_wall_ns, clock_now_ns(CLOCK_REALTIME));
+    let_reactors_run();
     if (wanted.finish) wanted.finish(figures);
     figures.took_ns = clock_now_ns(CLOCK_THREAD_CPUTIME_ID) - began;
     broker.reactors[0]->mailbox().post(
