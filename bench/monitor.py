@@ -10,14 +10,16 @@ needs a quiet machine.
 
 import functools
 import json
+import os
 import resource
 import select
 import socket
 import statistics
+import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 from tests.support.nats_client import NatsClient
@@ -113,14 +115,36 @@ def while_answering_ms(server: ServerProcess, client: NatsClient, path: str) -> 
 
 
 def while_nobody_asks_ms(client: NatsClient) -> float:
-    """For about as long as an answer takes. It shows how quiet the machine is."""
+    """For 10 ms, which is about as long as an answer takes. It shows how quiet the machine is."""
     client.flush()
     start = time.perf_counter()
     return longest_round_trip_ms(client, start, lambda: time.perf_counter() < start + 0.01)
 
 
+@contextmanager
+def on_own_cores(server: ServerProcess) -> Iterator[None]:
+    """All threads of the server share one core, and this program has another. A loop of the lowest priority keeps each core
+    awake, because a virtual machine may need milliseconds to wake one."""
+    allowed = os.sched_getaffinity(0)
+
+    def pin(server_cores: set[int], own_cores: set[int]) -> None:
+        for task in Path(f"/proc/{server.pid}/task").iterdir():
+            os.sched_setaffinity(int(task.name), server_cores)
+        os.sched_setaffinity(0, own_cores)
+
+    with ExitStack() as stack:
+        for core in (min(allowed), max(allowed)):
+            loop = stack.enter_context(subprocess.Popen([sys.executable, "-c", "while True: pass"]))
+            stack.callback(loop.kill)
+            os.sched_setscheduler(loop.pid, os.SCHED_IDLE, os.sched_param(0))
+            os.sched_setaffinity(loop.pid, {core})
+        pin({min(allowed)}, {max(allowed)})
+        stack.callback(pin, allowed, allowed)
+        yield
+
+
 def held(server: ServerProcess) -> Iterator[Row]:
-    with NatsClient(server.port()) as client:
+    with NatsClient(server.port()) as client, on_own_cores(server):
         noise = []
         for view, (query, _, _) in VIEWS.items():
             longest = []
