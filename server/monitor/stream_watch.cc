@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include <algorithm>
+#include <chrono>
 #include <memory>
 #include <thread>
 #include <tuple>
@@ -32,9 +33,10 @@ constexpr size_t kTroubledMost = 16;
 constexpr size_t kCandidatesMost = 2048;  // that are held at a time
 constexpr size_t kStreamsAtOnce = 32;     // between two calls of let_reactors_run()
 
-// With no free core, a look runs on the core of a reactor, which then waits. So it yields between its steps, each of which
-// takes at most half a millisecond with 1,000 streams. A low priority would not do: a look takes locks that reactors need.
-void let_reactors_run() { std::this_thread::yield(); }
+// With no free core, a look runs on the core of a reactor, which then waits. So it sleeps between its steps, each of which
+// takes at most half a millisecond with 1,000 streams. After a mere yield the kernel may run the look again, and a low
+// priority would not do: a look takes locks that reactors need.
+void let_reactors_run() { std::this_thread::sleep_for(std::chrono::microseconds(50)); }
 
 bool has_text(const js::StreamSetup& stream, const std::string& account, const std::string& text) {
   const auto has = [&text](std::string_view where) {
@@ -335,15 +337,15 @@ StoreFigures StreamWatch::look(const js::JetStream& jetstream, const StreamsWant
       all.behind.push_back(std::move(candidates[i].figures));
 
   let_reactors_run();
-  all.largest.reserve(streams.size());
   for (const auto& each : streams) {
     all.add(*each);
     if (each->lost > 0 || (each->discard_new && now_ns - each->refused_full_ns < minute))
       all.troubled.push_back(*each);
-    all.largest.push_back(std::move(*each));
   }
+  keep_first(streams, wanted.streams, [](const auto& a, const auto& b) { return by_size(*a, *b); });
   let_reactors_run();
-  keep_first(all.largest, wanted.streams, by_size);
+  all.largest.reserve(streams.size());
+  for (const auto& each : streams) all.largest.push_back(std::move(*each));
   keep_first(all.troubled, kTroubledMost, by_size);
   return all;
 }
@@ -361,6 +363,7 @@ void look_at_streams(Broker& broker, const std::shared_ptr<StreamWatch>& watch,
     let_reactors_run();
     if (wanted.finish) wanted.finish(figures);
     figures.took_ns = clock_now_ns(CLOCK_THREAD_CPUTIME_ID) - began;
+    let_reactors_run();
     broker.reactors[0]->mailbox().post(
         [then, figures = std::move(figures)]() mutable { then(std::move(figures)); });
   });
