@@ -223,7 +223,7 @@ class Endpoint {
   std::string subscribe(std::string_view subject, std::string_view queue, std::string_view sid);
   void unsubscribe(SubscriptionRecord& sub, bool has_max, uint64_t max);
   void remove_subscription(SubscriptionRecord& sub);
-  // Tells the system account that a client or leaf link has joined or left this account.
+  // Has the system account publish new connection counts, after a client or leaf link joined or left this account.
   void tell_account();
   // Of a leaf link: how many members of the queue group are at the other end.
   void set_members(SubscriptionRecord& sub, uint32_t members);

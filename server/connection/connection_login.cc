@@ -128,7 +128,7 @@ void Connection::finish_login(const LoginRequest& request, LoginVerdict verdict)
                       unproxied ? CloseReason::proxy_required : CloseReason::auth_violation);
   }
   LoginGrant& grant = verdict.grant;
-  // The settings also let in as no_auth_user whoever names it, or shows a JWT or key that they do not know.
+  // A client also becomes no_auth_user if it sends that name, or an unknown JWT or nkey. Only a password rules that out.
   if (wants_name_ && grant.by_settings && !reactor_.settings().users.empty() &&
       (request.connect.password.empty() || !request.connect.nkey.empty())) {
     say_denied("the monitoring port lets in users with a password only");

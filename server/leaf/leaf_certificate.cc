@@ -10,7 +10,7 @@
 namespace pipit {
 namespace {
 
-// Empty: the certificate names no user who may connect as a leaf node.
+// Returns the leaf node user that the certificate maps to, or an empty name if there is none.
 std::string leaf_user_of(const Settings& settings, Wire wire, std::string_view certificate) {
   const std::optional<CertificateNames> names = CertificateNames::read(certificate);
   if (!names) return {};

@@ -12,7 +12,7 @@
 namespace pipit {
 namespace {
 
-// In one turn. A client takes 0.4 µs, and 5 µs if it is copied for the list.
+// Slots that a reactor scans in one turn. The number is small because each client may be copied for the list.
 constexpr size_t kSlotsAtOnce = 64;
 
 uint64_t rank_of(const Endpoint::Figures& client, uint64_t peak, ClientOrder order) {

@@ -1,4 +1,4 @@
-// How long something lasts if it goes on as it did. Times are nanoseconds; a result of -1 means for ever.
+// Linear forecasts of when a stream removes unread messages. Times are nanoseconds; a result of -1 means never.
 #pragma once
 #include <algorithm>
 #include <cstdint>

@@ -29,7 +29,7 @@ struct CatchingUp {
   std::function<void(bool is_complete)> done;
   std::multiset<size_t> copied = {};  // what copies there are, as copy_key()
   std::deque<std::shared_ptr<StoredPublish>> missed = {};
-  std::deque<size_t> copies_of_each = {};  // message in `missed`, while a stream is read
+  std::deque<size_t> copies_of_each = {};  // how many entries of `missed` each stream message made
   size_t storing = 0;
   size_t turn = 0;  // of the members of groups
 };
@@ -53,7 +53,7 @@ size_t copy_key(std::string_view subject, std::string_view payload, std::string_
   return content_key(subject, payload) ^ std::hash<std::string_view>()(group);
 }
 
-// Unless there is such a copy already.
+// Adds a copy to `missed`, unless the queues contain that copy already.
 void add_copy(CatchingUp& work, const StreamPort::Answer& message, int64_t stored_ns, Share share) {
   const auto copy = work.copied.find(copy_key(message.subject, message.body, share.group));
   if (copy != work.copied.end()) return void(work.copied.erase(copy));
@@ -81,7 +81,7 @@ void take_missed(CatchingUp& work, const StreamPort::Answer& message) {
   work.copies_of_each.pop_front();
 }
 
-// JetStream ends the requests that it has when the server stops, and nobody answers later ones.
+// True for the errors of a stopping server: JetStream cancels open requests, and later requests have no responder.
 bool is_cut_short(const std::string& error) {
   return is_shutdown(error) || error == kNoJetStream || error.starts_with("NATS/1.0 503");
 }

@@ -62,7 +62,7 @@ class Device final : public Endpoint, private net::StreamHandler {
   void yield_session();
   // [Sessions] The session that this device waited for is there.
   void collect_session();
-  // [Realm] A stream was made anew. The device keeps `until_saved` until it has written its session again.
+  // [Realm] Writes the session again after a deleted stream was recreated. Holds `until_saved` until the write ends.
   void save_anew(const std::shared_ptr<void>& until_saved);
   // [OpenSession] PUBREL may be sent for these packet ids, and others may be free again.
   void on_releases(const std::vector<uint16_t>& saved);

@@ -304,7 +304,7 @@ void Device::collect_session() {
   if (!closing_) take_session(realm_->sessions().collect(details().name, origin()), false);
 }
 
-// A session that is not resumed is gone from the disk before CONNACK says so, and so is a will that has waited.
+// Before it sends CONNACK, the device deletes a delayed will from the disk, and also a session that is not resumed.
 void Device::take_session(const std::shared_ptr<Session>& former, bool is_over) {
   if (former == nullptr && session_expiry_s_ == 0) return begin(false);
   kept_ = std::make_unique<Kept>();

@@ -134,7 +134,7 @@ void Device::publish_packet(const PublishPacket& packet) {
     message = composed.message;
     own = composed.own ? composed.own.share() : reactor_.inproc().area().slab().share();
   }
-  // Only PUBREC can tell a client that it lacks the right. The check uses up a right to reply, so that waits for PUBREL.
+  // Only PUBREC can carry the refusal. With allow_responses the check would use up a reply, so it runs at PUBREL then.
   if (packet.qos == 2 && version_ == Version::v5 && access_ != nullptr &&
       access_->rights().max_responses() == 0 && !received().contains(packet.packet_id)) {
     const HeldMessage* const other = mapped(message, own);

@@ -78,7 +78,7 @@ void Device::save_session(std::function<void(Device&, const std::string& queue_e
   });
 }
 
-// One that has not begun yet saves its session when it does.
+// A device that has not sent CONNACK yet saves its session when it does.
 void Device::save_anew(const std::shared_ptr<void>& until_saved) {
   if (kept_ != nullptr && state_ == State::open)
     save_session([until_saved](Device&, const std::string&) {});

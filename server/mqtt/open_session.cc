@@ -32,7 +32,7 @@ void OpenSession::run_next() {
   run_save(kPatienceS);
 }
 
-// Upkeep makes a deleted stream anew, so a subscription need not be refused for it.
+// Waits while $MQTT_msgs is missing: Upkeep recreates the stream, so the subscription need not be refused.
 void OpenSession::run_save(int patience_s) {
   if (patience_s > 0 && realm_.is_loaded() &&
       missing_stream(reactor_.broker(), realm_.account()) == kQueueStream)
@@ -169,7 +169,7 @@ void OpenSession::end() {
   bool is_lowered = false;
   for (SessionSubscription& sub : session.subscriptions)
     if (sub.by_queue && sub.qos == 0) sub.by_queue = false, is_lowered = true;
-  // A server that stops takes this write still, but answers no look at the queue.
+  // Writes the record directly: save() would first query the queue, and a stopping server does not answer that.
   if (session.will() != nullptr && holder_.cid != 0 && realm_.queues().is_kept() &&
       steps_.empty()) {
     steps_.emplace_back();

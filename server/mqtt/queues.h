@@ -27,10 +27,10 @@ class Queues {
   bool is_kept() const { return kept_.load(std::memory_order_acquire); }
   void be_kept() { kept_.store(true, std::memory_order_release); }
   MemoryQueues& memory() { return memory_; }
-  // [any thread] How often the streams of queues and sessions were deleted and made anew, modulo 256.
+  // [any thread] Counts how often Upkeep has recreated $MQTT_msgs or $MQTT_sess, modulo 256.
   uint8_t remakes() const { return remakes_.load(std::memory_order_acquire); }
   void count_remake() { remakes_.fetch_add(1, std::memory_order_release); }
-  // [any thread] While sessions get their queues back after that, no message may be queued.
+  // [any thread] True while sessions create their queues in a recreated stream. No message may be queued meanwhile.
   bool is_paused() const { return paused_.load(std::memory_order_acquire); }
   void pause(bool on) { paused_.store(on, std::memory_order_release); }
 

@@ -41,7 +41,7 @@ bool is_final_for_deletion(std::string_view error) {
          error == "message delete not permitted";
 }
 
-// Also those that have only waited for this one.
+// Calls `done` of this message, and of the finished messages that waited for it.
 void answer_in_turn(std::shared_ptr<StoredPublish> publish) {
   publish->is_over = true;
   while (publish != nullptr && publish->is_answered()) {

@@ -99,7 +99,7 @@ void Upkeep::finish_remake(std::string_view stream, const std::string& error) {
   remake_streams();
 }
 
-// Those of absent clients.
+// Deletes the expired sessions of absent clients, publishes their due wills, and saves the sessions that changed.
 void Upkeep::tend_sessions() {
   const MqttOptions& options = reactor_->settings().options.mqtt;
   Sessions::Expired expired = realm_.sessions().expire(

@@ -1,6 +1,6 @@
 // Upkeep: what the MQTT part of an account does by itself, once a second, on the first reactor: it publishes wills that had
-// to wait, deletes sessions whose time is over, keeps the queues of absent clients within their limit, makes streams anew
-// that somebody has deleted, and tells $SYS/broker/... topics as Mosquitto does.
+// to wait, deletes sessions whose time is over, keeps the queues of absent clients within their limit, recreates deleted
+// streams, and publishes the $SYS/broker/... topics that Mosquitto has.
 #pragma once
 #include <atomic>
 #include <cstdint>
@@ -79,7 +79,7 @@ class Upkeep {
   bool has_long_queues_ = false;                          // at the latest look
   bool had_surplus_ = false;
   bool is_remaking_ = false, remake_failed_ = false;
-  std::weak_ptr<void> saves_;  // those that follow a remake keep it alive
+  std::weak_ptr<void> saves_;  // expires when all sessions are saved after a stream was recreated
   std::atomic<uint64_t> dropped_{0};
 };
 

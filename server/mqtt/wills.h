@@ -1,5 +1,5 @@
-// WillMessage: what is published when a client has gone. MQTT 5 lets a will wait, for a client that is back soon: then its
-// Session has it.
+// WillMessage: the message that the server publishes when a client disconnects unexpectedly. MQTT 5 can delay a will; the
+// Session stores it until the delay is over.
 #pragma once
 #include <cstdint>
 #include <optional>
