@@ -320,12 +320,13 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
     const ProcessOptions was = process;
     auto reloaded = running == nullptr
                         ? Result<void>(Error{Errc::closed, 0, "reload", "the server does not run"})
-                        : reload(*running, flags, shown, process, warnings,
-                                 [&say] { say(LogLevel::info, "Reloaded server configuration"); });
+                        : reload(*running, flags, shown, process, warnings);
     return_free_memory();
     if (reloaded.ok()) change_files(was, process, log);
     for (const std::string& text : warnings) say(LogLevel::warning, text);
-    if (!reloaded.ok())
+    if (reloaded.ok())
+      say(LogLevel::info, "Reloaded server configuration");
+    else
       say(LogLevel::error, "Failed to reload server configuration: " + reloaded.error().text);
     if (!reloaded.ok() && running != nullptr) running->reload_failed(reloaded.error().text);
     return reloaded;

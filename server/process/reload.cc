@@ -1,6 +1,8 @@
 #include "server/process/reload.h"
 
-#include <functional>
+#include <chrono>
+#include <future>
+#include <memory>
 #include <string>
 #include <utility>
 
@@ -35,11 +37,21 @@ void warn_of_changes(const ProcessOptions& was, const ProcessOptions& now,
   option_fields::kTableFor<ProcessOptions>([&](const auto&... field) { (compare(field), ...); });
 }
 
+// Waits for the reactors, so that a client that connects after the reload gets the new options.
+Result<void> apply_options(Server& server, Options options) {
+  // The reactors do not answer if the server stops meanwhile.
+  constexpr std::chrono::seconds kReactorsAnswerWithin(5);
+  const auto applied = std::make_shared<std::promise<void>>();
+  const std::future<void> waiting = applied->get_future();
+  PIPIT_TRY(server.reload(std::move(options), [applied] { applied->set_value(); }));
+  waiting.wait_for(kReactorsAnswerWithin);
+  return {};
+}
+
 }  // namespace
 
 Result<void> reload(Server& server, const Flags& flags, const Options& running,
-                    ProcessOptions& process, std::vector<std::string>& warnings,
-                    std::function<void()> done) {
+                    ProcessOptions& process, std::vector<std::string>& warnings) {
   constexpr const char* kWhere = "reload";
   if (flags.config_file.empty())
     return Error{Errc::invalid_argument, 0, kWhere,
@@ -56,7 +68,7 @@ Result<void> reload(Server& server, const Flags& flags, const Options& running,
     why = faults.errors.front();
     if (const size_t more = faults.errors.size() - 1; more > 0)
       why += " (-t tells " + std::to_string(more) + " more)";
-  } else if (auto result = server.reload(std::move(fresh), std::move(done)); result.ok()) {
+  } else if (auto result = apply_options(server, std::move(fresh)); result.ok()) {
     process = std::move(now);
     return {};
   } else {

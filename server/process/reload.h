@@ -1,6 +1,5 @@
 // The configuration of a running process, read anew.
 #pragma once
-#include <functional>
 #include <string>
 #include <vector>
 
@@ -9,13 +8,12 @@
 
 namespace pipit {
 
-// Reads the file that `flags` name, and what else they say over it, as at the start. `running`
-// tells how many reactors there are where neither says so. All or nothing: the error says why. On success
-// `process` is what the file says now, and its log and pid file are for the caller to change. `warnings`
-// gets what is worth a word though it is taken. `done`: as for Server::reload().
+// [not on a reactor] Reads the configuration file and applies the flags over it, as at the start. The number of
+// reactors is that of `running` unless the file or a flag sets it. Applies all changes or none, and returns when every
+// reactor has the new options. On success `process` holds the new settings; the caller changes the log and the pid file.
+// `warnings` receives the lines to log about settings that were accepted or ignored.
 Result<void> reload(Server& server, const Flags& flags, const Options& running,
-                    ProcessOptions& process, std::vector<std::string>& warnings,
-                    std::function<void()> done);
+                    ProcessOptions& process, std::vector<std::string>& warnings);
 
 // Whether a server that runs with `running` could go over to the file that flags.test_reload names.
 // Errc::invalid_config: the file is none; Errc::invalid_argument: it takes a restart.

@@ -331,7 +331,6 @@ def hangup_reloads():
         server.send(signal.SIGHUP)
         server.wait_log(r"\[INF\] Reloaded server configuration\n")
         equal(client.flush(), [])  # who is connected stays so
-        client.flush()  # the first one may have been read before its reactor's turn
         server.wait_log(r"\[TRC\] .*<<- \[PING\]")
         again = Client(server.port(), user="joe", **{"pass": "pw"})  # the command line wins as ever
         again.flush()
@@ -379,8 +378,6 @@ def max_payload_grows_for_who_is_there():
             server.config.write_text(f'listen: "127.0.0.1:-1"\nmax_payload: 5000\n{WEBSOCKET}')
             server.send(signal.SIGHUP)
             server.wait_log(r"\[INF\] Reloaded server configuration\n")
-            client.message(BINARY, b"PING\r\n")  # behind it its reactor has the new limit
-            client.expect(BINARY, b"PONG\r\n")
             client.message(BINARY, b"PUB a 4000\r\n" + 4000 * b"x" + b"\r\nPING\r\n")
             client.expect(BINARY, b"PONG\r\n")
 
