@@ -38,6 +38,31 @@ def names(client):
     return sorted(api(client, "STREAM.NAMES")["streams"])
 
 
+def progress(client, stream, consumer):
+    """(deliveries, unacknowledged messages)"""
+    info = api(client, f"CONSUMER.INFO.{stream}.{consumer}")
+    return info["delivered"]["consumer_seq"], info["num_ack_pending"]
+
+
+def saved_progress(path):
+    """The same from a consumer's o.dat, which begins with two bytes and five varints."""
+    numbers, shift = [0], 0
+    for byte in path.read_bytes()[2:] if path.exists() else b"":
+        numbers[-1] |= (byte & 127) << shift
+        shift = shift + 7 if byte & 128 else 0
+        numbers += [] if shift else [0]
+    return (numbers[2], numbers[4]) if len(numbers) > 5 else (0, 0)
+
+
+def stop_when_saved(server, **who):
+    """nats-server 2.9 exits without waiting for a consumer's file that it is writing, which loses the latest changes."""
+    with NatsClient(server.ready().port(), **who) as client:
+        for folder in server.folder.glob("js/jetstream/*/streams/*/obs/*"):
+            now = progress(client, folder.parent.parent.name, folder.name)
+            wait_until(lambda path=folder / "o.dat", now=now: saved_progress(path) == now)
+    server.stop()
+
+
 def streams(genuine, pipit):
     with ServerProcess(genuine, CONFIG) as old, ServerProcess(pipit, CONFIG) as new:
         new.ready()
@@ -48,8 +73,7 @@ def streams(genuine, pipit):
             status, said = run_import(pipit, old.folder / "js", new.folder / "js")
             equal(status, 2)
             check("is in use by" in said, said)
-        # nats-server 2.9 may forget a little of its consumers when it stops; what it has then counts.
-        old.stop()
+        stop_when_saved(old)
         old.launch()
         with NatsClient(old.ready().port()) as client:
             status, said = run_import(pipit, old.folder / "js", new.folder / "js")  # it has no file open yet
@@ -86,6 +110,19 @@ def login(server, user):
     return NatsClient(server.port(), user=user, **{"pass": "p"})
 
 
+def streams_survive_a_restart(server):
+    """Creates the streams of account A. stop_when_saved() cannot read encrypted files, so the caller repeats this."""
+    with login(server, "a") as client:
+        for name in api(client, "STREAM.NAMES")["streams"] or ():
+            api(client, f"STREAM.DELETE.{name}")
+        make_streams(client)
+        before = progress(client, "JOBS", "worker")
+    server.stop()
+    server.launch()
+    with login(server.ready(), "a") as client:
+        return progress(client, "JOBS", "worker") == before
+
+
 def sealed(genuine, pipit, cipher):
     """The store of a server with accounts and a key."""
     key = f'jetstream {{ key: "a secret", cipher: {cipher}, '
@@ -93,13 +130,10 @@ def sealed(genuine, pipit, cipher):
           ServerProcess(pipit, CONFIG + accounts(A=1, B=0, D=1)) as new):
         new.ready()
         new.stop()
-        with login(old.ready(), "a") as client:
-            make_streams(client)
         for user in "bc":
-            with login(old, user) as client:
+            with login(old.ready(), user) as client:
                 api(client, "STREAM.CREATE.JOBS", {"name": "JOBS", "subjects": ["jobs"], "storage": "file"})
-        old.stop()
-        old.launch()  # as above
+        wait_until(partial(streams_survive_a_restart, old))
         with login(old.ready(), "a") as client:
             all_names = names(client)
             before = [seen(client, name) for name in all_names]
@@ -142,7 +176,7 @@ def by_operator(genuine, pipit):
         with NatsClient(old.ready().port(), **who) as client:
             fill(client, memory=False)
             before = seen(client)
-        old.stop()
+        stop_when_saved(old, **who)
         status, said = run_import(pipit, old.folder / "js", new.folder / "js", "-c", new.config)
         equal(status, 0)
         check(f"{wren.public} > S: 54 messages, 3 consumers" in said, said)
@@ -155,7 +189,7 @@ def by_operator(genuine, pipit):
 def rehearsed(genuine, pipit):
     """nats-server goes on after a first import, and the second one brings what came since."""
     def again():
-        old.stop()
+        stop_when_saved(old)
         said = run_import(pipit, old.folder / "js", new.folder / "js")
         old.launch()
         return said
@@ -175,7 +209,7 @@ def rehearsed(genuine, pipit):
             api(client, "STREAM.MSG.DELETE.BLOCKS", {"seq": 95})
             client.flush()
         status, said = again()
-        equal((status, said.count("in place of"), said.count("is there already")), (0, 3, count - 3))
+        check((status, said.count("in place of"), said.count("is there already")) == (0, 3, count - 3), status, said)
         with NatsClient(old.ready().port()) as client:
             before = [seen(client, name) for name in ("BLOCKS", "EMPTY", "S")]
         equal(again()[1].count("is there already"), count)
@@ -211,15 +245,6 @@ def changed_without_messages(genuine, pipit):
         api(client, f"CONSUMER.DURABLE.CREATE.{stream}.{name}", {
             "stream_name": stream, "config": {"durable_name": name, "ack_policy": "explicit", **config}})
 
-    def open_jobs():
-        """In the files: nats-server 2.9 may forget a little of its consumers when it stops."""
-        old.stop()
-        old.launch()
-        with NatsClient(old.ready().port()) as client:
-            count = api(client, "CONSUMER.INFO.ACKED.w")["num_ack_pending"]
-        old.stop()
-        return count
-
     with ServerProcess(genuine, CONFIG) as old, ServerProcess(pipit, CONFIG) as new:
         new.ready()
         new.stop()
@@ -230,7 +255,7 @@ def changed_without_messages(genuine, pipit):
                     client.request(name, b"x")
                 consumer(client, name, ack_wait=3600 * 10**9)
             last_job = fetch(client, "ACKED", "w", 3)[-1]
-        open_before = open_jobs()
+        stop_when_saved(old)
         equal(run_import(pipit, old.folder / "js", new.folder / "js")[0], 0)
         old.launch()
         new.launch()
@@ -243,12 +268,11 @@ def changed_without_messages(genuine, pipit):
             api(client, "STREAM.UPDATE.SUBJECTS", {"name": "SUBJECTS", "subjects": ["more"], "storage": "file"})
             consumer(client, "USED", "second")
             here.request("USED", b"to Pipit")
-        acked = open_jobs() < open_before
+        stop_when_saved(old)
         new.stop()
         status, said = run_import(pipit, old.folder / "js", new.folder / "js")
         lines = dict(line.split(": ", 1) for line in said.splitlines() if ": " in line)
-        check(all("in place of" in lines[name] for name in ("ANEW", "SETTING")), said)
-        check("in place of" in lines["ACKED"] or not acked, said)
+        check(all("in place of" in lines[name] for name in ("ACKED", "ANEW", "SETTING")), said)
         # An update gives a stream of nats-server 2.9 a new time of creation, so it counts as another one.
         check("in place of" in lines["SUBJECTS"] or "name already in use" in lines["SUBJECTS"], said)
         equal(lines["SAME"], "is there already")
