@@ -128,6 +128,7 @@ void OpenSession::write_record() {
 
 void OpenSession::finish_step() {
   const std::unique_ptr<Saved> saved = std::move(saved_);
+  session_->is_unsaved = may_pass(saved->queue_error) || may_pass(saved->record_error);
   const auto done = std::move(steps_.front().done);
   steps_.erase(steps_.begin());
   if (steps_.empty())

@@ -112,6 +112,7 @@ struct Session {
   size_t record_hash = 0;                  // of the record on the disk; 0: there is none
   uint32_t expiry_s = 0;          // after the connection has ended; 0: the session ends with it
   bool has_side_records = false;  // the disk may have releases or received messages of it
+  bool is_unsaved = false;        // the latest save failed, and a later one may succeed
   uint8_t remakes = 0;            // Queues::remakes() when it was last saved
 
   Unfinished& make_unfinished() {

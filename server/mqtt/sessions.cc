@@ -85,8 +85,10 @@ void Sessions::park(std::shared_ptr<Session> session, int64_t now_ns) {
   ++absent_;
 }
 
-Sessions::Expired Sessions::expire(int64_t now_ns, int64_t max_ns, size_t most, uint8_t remakes) {
-  Expired expired;
+Sessions::Due Sessions::take_due(int64_t now_ns, int64_t max_ns, size_t most, uint8_t remakes) {
+  // Limits the work of each call while the store is full and every save fails.
+  constexpr size_t kRetriesAtOnce = 250;
+  Due due;
   const std::lock_guard lock(mutex_);
   const auto take = [&](Entry& entry, std::vector<std::shared_ptr<Session>>& to) {
     to.push_back(std::move(entry.parked));
@@ -98,20 +100,21 @@ Sessions::Expired Sessions::expire(int64_t now_ns, int64_t max_ns, size_t most, 
     if (entry.holder) continue;
     const WillMessage* const will = entry.parked->will();
     if (is_over(entry, now_ns, max_ns))
-      take(entry, expired.sessions);
-    else if ((will != nullptr && will->due_ns <= now_ns) || entry.parked->remakes != remakes)
-      take(entry, expired.to_save);
+      take(entry, due.to_drop);
+    else if ((will != nullptr && will->due_ns <= now_ns) || entry.parked->remakes != remakes ||
+             (entry.parked->is_unsaved && due.to_save.size() < kRetriesAtOnce))
+      take(entry, due.to_save);
   }
-  if (absent_ <= most) return expired;
-  expired.surplus = absent_ - most;
+  if (absent_ <= most) return due;
+  due.surplus = absent_ - most;
   std::vector<std::pair<int64_t, std::string>> away;
   for (const auto& [client_id, entry] : entries_)
     if (!entry.holder) away.emplace_back(entry.parked_ns, client_id);
-  const auto last = away.begin() + static_cast<std::ptrdiff_t>(expired.surplus);
+  const auto last = away.begin() + static_cast<std::ptrdiff_t>(due.surplus);
   std::nth_element(away.begin(), last - 1, away.end());
   for (auto each = away.begin(); each != last; ++each)
-    take(entries_[each->second], expired.sessions);
-  return expired;
+    take(entries_[each->second], due.to_drop);
+  return due;
 }
 
 std::vector<Origin> Sessions::devices() const {

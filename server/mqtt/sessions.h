@@ -48,16 +48,16 @@ class Sessions {
                int64_t now_ns);
   // A session that was read from its record.
   void park(std::shared_ptr<Session> session, int64_t now_ns);
-  struct Expired {
-    std::vector<std::shared_ptr<Session>> sessions;
-    size_t surplus = 0;  // the last ones of these: there were more than `most`
+  struct Due {
+    // Sessions that have expired, followed by `surplus` ones: those absent longest, if there are more than `most`.
+    std::vector<std::shared_ptr<Session>> to_drop;
+    size_t surplus = 0;
+    // Sessions whose will is due, that were saved before the latest of `remakes`, or whose latest save failed.
     std::vector<std::shared_ptr<Session>> to_save;
   };
-  // Takes the sessions of absent clients whose time is over, and those that are away longest if there are more than `most`.
-  // Takes those as `to_save` whose will is due, or that were saved before the latest of `remakes`.
-  // The caller holds all of them as kServer, and releases each when it has dropped or saved it.
-  // `max_ns`: the time of all of them; 0: no limit.
-  Expired expire(int64_t now_ns, int64_t max_ns, size_t most, uint8_t remakes);
+  // Takes the sessions of absent clients that the server has to drop or save. The caller holds them as kServer, and
+  // releases each when it is done. `max_ns`: the longest absence of any client; 0: no limit.
+  Due take_due(int64_t now_ns, int64_t max_ns, size_t most, uint8_t remakes);
   // Those that hold a session.
   std::vector<Origin> devices() const;
 

@@ -1,5 +1,4 @@
 #include "server/mqtt/upkeep.h"
-#include "transport/loop.h"
 
 #include <algorithm>
 #include <memory>
@@ -15,6 +14,7 @@
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/open_session.h"
 #include "server/mqtt/service.h"
+#include "transport/loop.h"
 #if PIPIT_JETSTREAM
 #include "jetstream/jetstream.h"
 #endif
@@ -102,26 +102,26 @@ void Upkeep::finish_remake(std::string_view stream, const std::string& error) {
 // Deletes the expired sessions of absent clients, publishes their due wills, and saves the sessions that changed.
 void Upkeep::tend_sessions() {
   const MqttOptions& options = reactor_->settings().options.mqtt;
-  Sessions::Expired expired = realm_.sessions().expire(
+  Sessions::Due due = realm_.sessions().take_due(
       reactor_->now_ns(), options.consumer_inactive_threshold_ns,
       static_cast<size_t>(options.max_absent_sessions), realm_.queues().remakes());
-  if (expired.surplus > 0 && !had_surplus_)
+  if (due.surplus > 0 && !had_surplus_)
     broker_.log.line(LogLevel::warning,
                      "MQTT: more clients are away than max_absent_sessions: the sessions of those "
                      "that are away longest are deleted, first that of " +
-                         proto::quoted(expired.sessions.back()->client_id) + ", account " +
+                         proto::quoted(due.to_drop.back()->client_id) + ", account " +
                          account_.name);
-  had_surplus_ = expired.surplus > 0;
-  for (const auto& session : expired.sessions) {
+  had_surplus_ = due.surplus > 0;
+  for (const auto& session : due.to_drop) {
     session->expiry_s = 0;
     shortened_.erase(session->consumer);
     realm_.publish_will(*port_, *session);
   }
-  for (const auto& session : expired.to_save)
+  for (const auto& session : due.to_save)
     if (session->will() != nullptr && session->will()->due_ns <= reactor_->now_ns())
       realm_.publish_will(*port_, *session);
-  std::vector<std::shared_ptr<Session>>& all = expired.sessions;
-  all.insert(all.end(), expired.to_save.begin(), expired.to_save.end());
+  std::vector<std::shared_ptr<Session>>& all = due.to_drop;
+  all.insert(all.end(), due.to_save.begin(), due.to_save.end());
   if (all.empty()) return;
   // A will leaves the record only after the streams have got it, so that no kill loses it.
   port_->after_publishes([this, taken = std::move(all), until_saved = saves_.lock()] {

@@ -124,6 +124,23 @@ def case_a_full_store_takes_new_subscriptions():
         equal(payloads(home.keeper("lamp").take(1)), [b"kept"])
 
 
+def case_a_client_leaves_while_the_store_is_full():
+    with Home('ack_wait: "1h"', store=SMALL) as home:
+        slow, hub = home.keeper("slow"), home.device(version=5)
+        slow.subscribe("big", qos=1)
+        count = fill(hub, "big")
+        lamp = home.keeper("lamp")
+        equal(lamp.subscribe("x", qos=1), [1])
+        home.wait_log("the session could not be stored yet")
+        lamp.goodbye()
+        wait_until(lambda: home.json("/varz")["mqtt"]["absent_sessions"] == 1)
+        slow.take(count)
+        wait_until(lambda: home.stored("$MQTT_sess") == 3)
+        home.restart()
+        home.device().publish("x", "kept", qos=1)
+        equal(payloads(home.keeper("lamp").take(1)), [b"kept"])
+
+
 def case_a_hanging_client_cannot_keep_the_store_full():
     with Home('ack_wait: "100ms"', store=SMALL) as home:
         hanging, hub = home.keeper("hanging", 5), home.device(version=5)
