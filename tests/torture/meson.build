@@ -34,6 +34,8 @@ if not sanitized
   test('torture, an odd machine', python,
     args: [files('odd_machine_test.py'), pipit, machine], env: torture_env,
     suite: 'torture', protocol: 'tap', timeout: 120)
+  shared_module('late_threads', 'late_threads.c', name_prefix: '',
+    dependencies: [dependency('dl'), threads], override_options: ['c_std=gnu11'])
 endif
 if get_option('jetstream')
   test('torture, a bad line to the hub', python, args: [files('bad_line_test.py'), pipit, '60'], env: torture_env,
