@@ -216,8 +216,11 @@ def a_log_that_nobody_reads():
         server.forget_log()
         fcntl.fcntl(pipe.fileno(), fcntl.F_SETPIPE_SZ, 4096)
         client = Client(server.port(), name="x")
-        for _ in range(12):  # 8 MiB may wait
-            client.send("PUB a 1000000\r\n" + 1000000 * "x")  # each is a line
+        client.send("PUB a 1000000\r\n" + 1000000 * "x")  # each is a line
+        # The log's thread is blocked in this line from here on, so the next ones wait in its queue.
+        wait_until(lambda: server.selector.select(0) and b"xxxx" in os.read(pipe.fileno(), 4096))
+        for _ in range(11):  # 8 MiB may wait
+            client.send("PUB a 1000000\r\n" + 1000000 * "x")
         client.flush()
         Client(server.port(), name="y").flush()
         wrong = Client(server.port())
