@@ -56,10 +56,13 @@ def figures():
          NatsClient(server.port(), name="<i>me</i>") as client:
         client.request("$JS.API.STREAM.CREATE.S", b'{"name":"S","subjects":["s"]}')
         client.request("s", b"x" * 1000)
-        wait_until(lambda: server.json("/broker/overviewz")["streams_total"])
+
+        def counts():  # a timer samples them, one after the other
+            sampled = server.json("/broker/overviewz")
+            return sampled["clients"], [(each["name"], each["messages"]) for each in sampled["streams"]]
+        wait_until(lambda: counts() == (1, [("S", 1)]))
         told = server.json("/broker/overviewz")
-        equal((told["state"], told["reasons"], told["clients"], told["streams_total"]), ("healthy", [], 1, 1))
-        equal((told["streams"][0]["name"], told["streams"][0]["messages"]), ("S", 1))
+        equal((told["state"], told["reasons"], told["streams_total"]), ("healthy", [], 1))
         check(told["server"]["disk_size"] >= told["server"]["disk_free"] > 0)
         history = told["history"]
         for row in ("in", "out", "waiting", "clients", "disk", "cpu", "memory"):

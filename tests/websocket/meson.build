@@ -12,7 +12,8 @@ if zlib.found()
     # Is the driver itself right? A server known to be has to pass.
     test('websocket conformance of npm ws', find_program('python3'),
       args: [conformance, '--late-utf8', 'node', files('ws_echo.mjs')],
-      env: {'PYTHONDONTWRITEBYTECODE': '1'}, suite: 'interop', protocol: 'tap', timeout: 120)
+      # Without the pauses of `./dev races`, with which Node compresses for ten minutes.
+      env: {'PYTHONDONTWRITEBYTECODE': '1', 'LD_PRELOAD': ''}, suite: 'interop', protocol: 'tap', timeout: 120)
   endif
 endif
 
