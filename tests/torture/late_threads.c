@@ -15,17 +15,20 @@
 #include <unistd.h>
 
 enum {
-  kShortPauseUs = 4000,  /* at most; one time slice */
-  kLongPauseUs = 120000, /* at most; a virtual machine whose host is busy */
-  kShortPausePercent = 20,
-  kLongPausePercent = 2,
-  /* A thread pauses for at most a quarter of its life, so that long loops still end in time. */
-  kShareOfTime = 4,
+  /* Only some threads are late, but these nearly always: a race needs one late and one on time. */
+  kLateThreadPercent = 50,
+  kPausePercent = 80,
+  kLongPausePercent = 4,
+  kShortPauseUs = 20000, /* at most; some time slices */
+  kLongPauseUs = 200000, /* at most; a virtual machine whose host is busy */
+  /* A thread pauses for at most a third of its life, so that long loops still end in time. */
+  kShareOfTime = 3,
 };
 
 static _Thread_local uint64_t random_state;
 static _Thread_local int64_t credit_us = kLongPauseUs;
 static _Thread_local int64_t credited_at_us;
+static _Thread_local int is_late;
 static int enabled;
 
 /* Chromium's sandbox forbids some of the calls below. */
@@ -44,12 +47,16 @@ static int64_t next_pause_us(void) {
   struct timespec now;
   clock_gettime(CLOCK_MONOTONIC, &now);
   const int64_t now_us = now.tv_sec * 1000000 + now.tv_nsec / 1000;
-  if (random_state == 0) random_state = (uint64_t)now.tv_nsec + 1;
+  if (random_state == 0) {
+    random_state = (uint64_t)now.tv_nsec + 1;
+    is_late = random_below(100) < kLateThreadPercent;
+  }
+  if (!is_late) return 0;
   credit_us += (now_us - credited_at_us) / kShareOfTime;
   if (credit_us > kLongPauseUs) credit_us = kLongPauseUs;
   credited_at_us = now_us - (now_us - credited_at_us) % kShareOfTime;
   const int64_t percent = random_below(100);
-  if (percent >= kShortPausePercent || credit_us <= 0) return 0;
+  if (percent >= kPausePercent || credit_us <= 0) return 0;
   const int64_t pause_us = random_below(percent < kLongPausePercent ? kLongPauseUs : kShortPauseUs);
   credit_us -= pause_us;
   return pause_us;
