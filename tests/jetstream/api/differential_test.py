@@ -234,8 +234,8 @@ class Differential:
             self.pipit.send(operation)
             genuine = self.genuine.answers(operation, SILENCE_S)
             pipit = self.pipit.answers(operation, PATIENCE_S if genuine else SILENCE_S)
-            if pipit and not genuine and not self.old:  # it may only have been slow
-                genuine = self.genuine.answers(operation, SLOW_S)
+            if pipit and not genuine:
+                genuine = self._late_answers(operation, pipit)
             if origins and re.search(rb"STREAM\.(CREATE|UPDATE)\.", operation.subject):
                 # How much was copied by then follows from who was quicker; _follow() waits for the end.
                 genuine, pipit = ([re.sub('"state":.*', "", expanded(answer)) for answer in answers]
@@ -251,6 +251,12 @@ class Differential:
             self.accepted[reason.what] += 1
             self._level(operation, genuine, pipit, generator)
         return None
+
+    def _late_answers(self, operation, pipit):
+        """The genuine server may only wait for the disk. It gets all the time, unless its silence would be accepted."""
+        if not self.same([], pipit) and not any(entry.applies(operation, [], pipit) for entry in ACCEPTED):
+            return self.genuine.answers(operation, PATIENCE_S)
+        return [] if self.old else self.genuine.answers(operation, SLOW_S)
 
     def _besides(self):
         """None when both said the same without being asked, be it a moment later."""
