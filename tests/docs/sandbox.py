@@ -27,7 +27,7 @@ mount --bind "$source" "./$source" && mount -o remount,bind,ro "./$source"
 mount -t proc proc proc
 ip link set lo up
 shift 2
-exec chroot . env PYTHONPATH="$source" PYTHONDONTWRITEBYTECODE=1 "$@"
+exec chroot . env -u TMPDIR PYTHONPATH="$source" PYTHONDONTWRITEBYTECODE=1 "$@"
 """
 
 
