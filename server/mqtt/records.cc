@@ -70,9 +70,11 @@ void Records::note(const std::string& error) {
 void Records::save_session(StreamPort& port, const Session& session, Done done) {
   const std::string subject = std::string(kSessionSubjects) + proto::short_hash(session.client_id);
   port.reactor().delivery().expect_seldom(port.account(), subject);
+  // Only the first refusal shortens a queue. If other streams fill the store, the retries would empty every queue in vain.
   port.write(subject, {}, write_session_record(session, origin_),
-             [this, done = std::move(done)](const std::string& error, uint64_t) {
-               note(error);
+             [this, is_retry = session.is_unsaved, done = std::move(done)](const std::string& error,
+                                                                           uint64_t) {
+               if (!is_retry) note(error);
                done(error);
              });
 }

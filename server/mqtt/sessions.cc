@@ -112,8 +112,7 @@ Sessions::Due Sessions::take_due(int64_t now_ns, int64_t max_ns, size_t most, ui
     if (!entry.holder) away.emplace_back(entry.parked_ns, client_id);
   const auto last = away.begin() + static_cast<std::ptrdiff_t>(due.surplus);
   std::nth_element(away.begin(), last - 1, away.end());
-  for (auto each = away.begin(); each != last; ++each)
-    take(entries_[each->second], due.to_drop);
+  for (auto each = away.begin(); each != last; ++each) take(entries_[each->second], due.to_drop);
   return due;
 }
 

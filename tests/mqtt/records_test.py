@@ -6,6 +6,7 @@ records_test.py PIPIT [CASE]
 
 import base64
 import json
+import re
 import sys
 
 from tests.mqtt.device import CONNACK, DISCONNECT, PUBACK, PUBREC, SUBACK, packet, text
@@ -139,6 +140,27 @@ def case_a_client_leaves_while_the_store_is_full():
         home.restart()
         home.device().publish("x", "kept", qos=1)
         equal(payloads(home.keeper("lamp").take(1)), [b"kept"])
+
+
+def case_retries_of_a_session_leave_the_queues_of_others_alone():
+    def refused():
+        return sum(map(int, re.findall(r"^pipit_jetstream_refused_publishes\S* (\d+)", home.get("/metrics")[2], re.M)))
+
+    with Home(store=SMALL) as home, home.program() as program:
+        sleeper, hub = home.keeper("sleeper"), home.device()
+        sleeper.subscribe("q", qos=1)
+        sleeper.goodbye()
+        for _ in range(64):
+            hub.publish("q", "x", qos=1)
+        home.api("STREAM.CREATE.OTHER", {"name": "OTHER", "subjects": ["other"]})
+        wait_until(lambda: b"error" in program.request("other", b"x" * 100_000).data)
+        lamp = home.keeper("lamp")
+        lamp.subscribe("x", qos=1)
+        lamp.goodbye()
+        wait_until(lambda: home.stored("$MQTT_msgs") <= 32)
+        before = refused()
+        wait_until(lambda: refused() >= before + 6)  # two for each retry
+        equal(home.stored("$MQTT_msgs"), 32)
 
 
 def case_a_hanging_client_cannot_keep_the_store_full():
