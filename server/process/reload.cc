@@ -38,13 +38,14 @@ void warn_of_changes(const ProcessOptions& was, const ProcessOptions& now,
 }
 
 // Waits for the reactors, so that a client that connects after the reload gets the new options.
-Result<void> apply_options(Server& server, Options options) {
+Result<void> apply_options(Server& server, Options options, std::vector<std::string>& warnings) {
   // The reactors do not answer if the server stops meanwhile.
   constexpr std::chrono::seconds kReactorsAnswerWithin(5);
   const auto applied = std::make_shared<std::promise<void>>();
   const std::future<void> waiting = applied->get_future();
   PIPIT_TRY(server.reload(std::move(options), [applied] { applied->set_value(); }));
-  waiting.wait_for(kReactorsAnswerWithin);
+  if (waiting.wait_for(kReactorsAnswerWithin) == std::future_status::timeout)
+    warnings.emplace_back("Some reactors have not applied the new configuration after 5 seconds");
   return {};
 }
 
@@ -68,7 +69,7 @@ Result<void> reload(Server& server, const Flags& flags, const Options& running,
     why = faults.errors.front();
     if (const size_t more = faults.errors.size() - 1; more > 0)
       why += " (-t tells " + std::to_string(more) + " more)";
-  } else if (auto result = apply_options(server, std::move(fresh)); result.ok()) {
+  } else if (auto result = apply_options(server, std::move(fresh), warnings); result.ok()) {
     process = std::move(now);
     return {};
   } else {

@@ -10,8 +10,8 @@ namespace pipit {
 
 // [not on a reactor] Reads the configuration file and applies the flags over it, as at the start. The number of
 // reactors is that of `running` unless the file or a flag sets it. Applies all changes or none, and returns when every
-// reactor has the new options. On success `process` holds the new settings; the caller changes the log and the pid file.
-// `warnings` receives the lines to log about settings that were accepted or ignored.
+// reactor has the new options, or after 5 seconds with a warning. On success `process` holds the new settings; the caller
+// changes the log and the pid file. `warnings` receives the lines that the caller logs as warnings.
 Result<void> reload(Server& server, const Flags& flags, const Options& running,
                     ProcessOptions& process, std::vector<std::string>& warnings);
 
