@@ -20,6 +20,8 @@
 #include <fstream>
 #include <iterator>
 #include <string>
+#include <utility>
+#include <vector>
 
 namespace {
 
@@ -44,19 +46,26 @@ class WebServer {
 
   // Until standard input ends.
   void run(pipit::Server& broker) const {
-    pollfd watched[] = {{listener_, POLLIN, 0}, {STDIN_FILENO, POLLIN, 0}};
-    while (::poll(watched, 2, -1) >= 0) {
+    // Browsers connect before they have a request, so a connection waits here until it is readable.
+    constexpr size_t kFirstClient = 2, kMostWaiting = 64;
+    std::vector<pollfd> watched = {{listener_, POLLIN, 0}, {STDIN_FILENO, POLLIN, 0}};
+    while (::poll(watched.data(), watched.size(), -1) >= 0) {
       char ignored[256];
       if (watched[1].revents != 0 && ::read(STDIN_FILENO, ignored, sizeof ignored) <= 0) break;
-      if (watched[0].revents != 0) serve(::accept(listener_, nullptr, nullptr), broker);
+      for (size_t i = kFirstClient; i < watched.size(); ++i)
+        if (watched[i].revents != 0) serve(std::exchange(watched[i].fd, -1), broker);
+      if (watched[0].revents != 0)
+        watched.push_back({::accept(listener_, nullptr, nullptr), POLLIN, 0});
+      if (watched.size() > kFirstClient + kMostWaiting)
+        ::close(std::exchange(watched[kFirstClient].fd, -1));
+      std::erase_if(watched, [](const pollfd& each) { return each.fd < 0; });
     }
     ::close(listener_);
   }
 
  private:
   void serve(int connection, pipit::Server& broker) const {
-    if (connection < 0) return;
-    // A real web server reads many requests at a time; this one gives each client two seconds.
+    // A real web server reads many requests at a time; this one waits two seconds for the rest of one.
     const timeval patience{2, 0};
     ::setsockopt(connection, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
     std::string request;

@@ -7,6 +7,7 @@ import { equal } from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { webcrypto } from "node:crypto";
 import { once } from "node:events";
+import { connect } from "node:net";
 import { createInterface } from "node:readline";
 import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -36,6 +37,16 @@ test("a page served by the program talks NATS to it over the page's port", async
   } finally {
     await chromium.close();
   }
+});
+
+test("a connection without a request holds up no other one, and is served later", async () => {
+  const early = connect(new URL(url).port, "127.0.0.1");
+  await within(once(early, "connect"), "connection");
+  equal((await within(fetch(url), "the page")).status, 200);
+  early.write("GET / HTTP/1.1\r\n\r\n");
+  const [answer] = await within(once(early, "data"), "the late page");
+  early.destroy();
+  equal(answer.toString().split("\r\n")[0], "HTTP/1.1 200 OK");
 });
 
 test("the official client talks to the program over the page's port", async () => {
