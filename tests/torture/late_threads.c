@@ -1,6 +1,6 @@
 /* late_threads: preloaded into tests and servers by `./dev races`. It pauses a thread where a busy
    kernel would: when the thread wakes up, after it has woken another one, and while it syncs a
-   file. A race that a busy machine shows once in a thousand runs then shows within a few. */
+   file. Races then show far more often than on a busy machine. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -31,7 +31,7 @@ static _Thread_local int64_t credited_at_us;
 static _Thread_local int is_late;
 static int enabled;
 
-/* Chromium's sandbox forbids some of the calls below. */
+/* Chromium runs at full speed: its races are not the project's. */
 __attribute__((constructor)) static void enable(void) {
   enabled = strstr(program_invocation_short_name, "chrom") == NULL;
 }
