@@ -144,7 +144,7 @@ def case_a_client_leaves_while_the_store_is_full():
 
 def case_retries_of_a_session_leave_the_queues_of_others_alone():
     def refused():
-        return sum(map(int, re.findall(r"^pipit_jetstream_refused_publishes\S* (\d+)", home.get("/metrics")[2], re.M)))
+        return sum(map(int, re.findall(r"\npipit_jetstream_refused_publishes\S* (\d+)", home.get("/metrics")[2])))
 
     with Home(store=SMALL) as home, home.program() as program:
         sleeper, hub = home.keeper("sleeper"), home.device()
