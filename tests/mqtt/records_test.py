@@ -107,7 +107,7 @@ def case_only_a_full_store_shortens_a_queue():
         wait_until(lambda: hub.publish("other", "x", qos=1) == 0)
 
 
-def case_a_full_store_takes_new_subscriptions():
+def case_a_full_store_takes_new_subscriptions(leaves=False):
     with Home('ack_wait: "1h"', store=SMALL) as home:
         slow, hub = home.keeper("slow"), home.device(version=5)
         slow.subscribe("big", qos=1)
@@ -116,6 +116,9 @@ def case_a_full_store_takes_new_subscriptions():
         lamp = home.keeper("lamp")
         equal(lamp.subscribe("x", qos=1), [1])
         home.wait_log("the session could not be stored yet")
+        if leaves:
+            lamp.goodbye()
+            wait_until(lambda: home.json("/varz")["mqtt"]["absent_sessions"] == 1)
         home.device().publish("state", "", retain=True)
         wait_until(lambda: home.stored("$MQTT_rmsgs") == 0)
         slow.take(count)
@@ -126,20 +129,7 @@ def case_a_full_store_takes_new_subscriptions():
 
 
 def case_a_client_leaves_while_the_store_is_full():
-    with Home('ack_wait: "1h"', store=SMALL) as home:
-        slow, hub = home.keeper("slow"), home.device(version=5)
-        slow.subscribe("big", qos=1)
-        count = fill(hub, "big")
-        lamp = home.keeper("lamp")
-        equal(lamp.subscribe("x", qos=1), [1])
-        home.wait_log("the session could not be stored yet")
-        lamp.goodbye()
-        wait_until(lambda: home.json("/varz")["mqtt"]["absent_sessions"] == 1)
-        slow.take(count)
-        wait_until(lambda: home.stored("$MQTT_sess") == 3)
-        home.restart()
-        home.device().publish("x", "kept", qos=1)
-        equal(payloads(home.keeper("lamp").take(1)), [b"kept"])
+    case_a_full_store_takes_new_subscriptions(leaves=True)
 
 
 def case_retries_of_a_session_leave_the_queues_of_others_alone():
