@@ -77,7 +77,7 @@ Result<void> Server::Impl::bind() {
   });
   broker_.lost_remotes = [this] { return remotes_->lost(); };
   broker_.outboxes = [this] { return remotes_->outboxes(); };
-  if (options.monitor_port() != 0 || options.jetstream.enabled) {
+  if (options.monitor_port() != 0 || options.log) {
     overview_ = std::make_unique<Overview>(broker_);
     broker_.overview = overview_.get();
     broker_.serve_page = [this](std::unique_ptr<net::ByteStream> stream) {

@@ -103,7 +103,7 @@ class Server::Impl {
   std::shared_ptr<ClaimsDoor> claims_door_;  // null: no operators
   std::unique_ptr<SystemAccount> system_;
   std::unique_ptr<HubRemotes> remotes_;
-  std::unique_ptr<Overview> overview_;  // null: nobody could look at it
+  std::unique_ptr<Overview> overview_;  // null: there is no monitoring port and no log
   std::mutex jetstream_mutex_;  // of jetstream_, once the reactors run, except on their threads
   JetStreamOwner jetstream_;    // the first to go: it has the reactors do things
 };

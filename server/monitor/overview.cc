@@ -117,7 +117,7 @@ void Overview::on_timer() {
   Reactor& home = *broker_.reactors[0];
   // At the beginning of each step: a timer that drifts would leave out points of the history.
   home.timers().arm(timer_, home.after(step_ns() - now_ns() % step_ns()));
-  look_at_process();
+  if (broker_.options.monitor_port() != 0) look_at_process();
   look();
 }
 
@@ -142,23 +142,26 @@ void Overview::count_open_files(OpenFileCount count) {
 void Overview::look() {
   if (looking_ || stopped_) return;
   looking_ = true;
+  if (broker_.options.monitor_port() == 0) return look_at_store({});
   ClientsWanted slow;
   slow.most = kSlowClients;
   slow.order = ClientOrder::peak;
   slow.peak_from = kSlowFrom;
-  scan_clients(broker_, slow, [this](ClientsSeen clients) {
-    if (stopped_) return;
-    if (now_ns() < rest_until_ns_) return take(std::move(clients), std::move(picture_.store));
-    look_at_streams(
-        broker_, streams_, {}, [this, clients = std::move(clients)](StoreFigures store) mutable {
-          if (stopped_) return;
-          rest_until_ns_ = now_ns() + std::min(kRestFactor * store.took_ns, kRestMostNs);
-          name_readers(broker_, std::move(store),
-                       [this, clients = std::move(clients)](StoreFigures named) mutable {
-                         take(std::move(clients), std::move(named));
-                       });
-        });
-  });
+  scan_clients(broker_, slow, [this](ClientsSeen clients) { look_at_store(std::move(clients)); });
+}
+
+void Overview::look_at_store(ClientsSeen clients) {
+  if (stopped_) return;
+  if (now_ns() < rest_until_ns_) return take(std::move(clients), std::move(picture_.store));
+  look_at_streams(broker_, streams_, {},
+                  [this, clients = std::move(clients)](StoreFigures store) mutable {
+                    if (stopped_) return;
+                    rest_until_ns_ = now_ns() + std::min(kRestFactor * store.took_ns, kRestMostNs);
+                    name_readers(broker_, std::move(store),
+                                 [this, clients = std::move(clients)](StoreFigures named) mutable {
+                                   take(std::move(clients), std::move(named));
+                                 });
+                  });
 }
 
 void Overview::take(ClientsSeen clients, StoreFigures store) {

@@ -2,6 +2,7 @@
 //
 // A timer looks every ten seconds. Whoever asks has it look again, but at most once a second. What is kept while nobody
 // looks is bounded: an hour of History, the latest events, and notes about the consumers that are furthest behind.
+// Without a monitoring port only the log shows health, so the clients and the open files are not counted.
 //
 // Lives on reactor 0, which outlives it.
 #pragma once
@@ -78,6 +79,7 @@ class Overview {
   void count_open_files(OpenFileCount count);
   void answer_all();
   void look();
+  void look_at_store(ClientsSeen clients);
   void take(ClientsSeen clients, StoreFigures store);
   void note_point(const ClientsSeen& clients);
   void note_events(const HealthFigures& figures);

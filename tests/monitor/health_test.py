@@ -267,6 +267,19 @@ def configurations_that_are_not_taken():
         await_end(server, "reload")
 
 
+def the_log_without_a_monitoring_port():
+    """With and without JetStream. Each change is logged once, however often the server checks."""
+    for streams in ("", 'jetstream { store_dir: "@DIR@/js" }\n'):
+        with ServerProcess(PIPIT, 'listen: "127.0.0.1:-1"\nmax_connections: 1\n' + streams) as server:
+            with NatsClient(server.ready().port()):
+                server.wait_log(r'\[ERR\] Health: in trouble: "No client can connect"\n')
+                server.config.write_text(server.config.read_text() + "max_payload: nonsense\n")
+                server.send(signal.SIGHUP)
+                server.wait_log(r'\[WRN\] Health: needs attention: "The new configuration was not taken"\n')
+            log = server.wait_log(r'\[INF\] Health: over: "No client can connect"\n').string
+            equal(len(re.findall('Health: .*"(?:No client|The new)', log)), 3)
+
+
 def no_open_files_left():
     def few_files():
         resource.setrlimit(resource.RLIMIT_NOFILE, (80, 80))
@@ -384,7 +397,7 @@ def a_full_disk():
 
 tap([(case.__name__.replace("_", " "), case) for case in (
     consumers_that_do_not_read, consumers_that_are_too_slow, messages_that_are_given_up, full_streams, storage_limits,
-    consumers_among_many_that_are_further_behind,
+    consumers_among_many_that_are_further_behind, the_log_without_a_monitoring_port,
     clients_that_are_cut_off, failed_logins, no_room_for_clients, no_open_files_left, damaged_messages,
     configurations_that_are_not_taken, certificates_that_end, a_stream_that_cannot_be_opened, a_full_disk)],
     at_once=1 if BROWSER else 4)
