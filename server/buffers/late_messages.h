@@ -64,6 +64,9 @@ class LateMessages {
   void expect_reply(std::string_view subject);
   // False: no message waits for the subscription in this slot.
   bool has_any_of(uint32_t slot) const;
+  // The Late::number of the latest message that was kept. has_any_until(): that one, or one before it, still waits.
+  uint64_t last_number() const { return last_number_; }
+  bool has_any_until(uint64_t number) const { return !empty() && front().number <= number; }
   bool empty() const { return newest_.empty() && oldest_.empty(); }
   // Requires: not empty().
   const Late& front() const {

@@ -349,7 +349,9 @@ void InprocClient::run_command(Command& command) {
   if (command.other != nullptr) {
     if (command.other->subscribe != nullptr) return subscribe(command.other->subscribe);
     if (command.other->fence != nullptr) {
-      fences_.push_back({inbox_.pushed(), api_window_.pushed(), std::move(command.other->fence)});
+      const uint64_t late = late_ == nullptr || late_->empty() ? 0 : late_->last_number();
+      fences_.push_back(
+          {inbox_.pushed(), api_window_.pushed(), late, std::move(command.other->fence)});
       reactor_.mark_dirty(*this);
       return;
     }
@@ -407,12 +409,17 @@ size_t InprocClient::run_callbacks(size_t budget) {
   for (; steps() < budget && inbox_.popped() < through && !closing_ && !link_->close_asked();
        ++ran) {
     Inbox::Entry& entry = inbox_.front();
-    run_callback(entry);
+    if (late_ == nullptr)
+      run_callback(entry);
+    else if (is_out_of_time())
+      break;
+    else
+      run_paced(entry);
     SubscriptionState& state = *entry.sub;
     inbox_.pop(reactor_.chunks());
     done_with(state);
   }
-  if (late_ != nullptr) catch_up();
+  if (late_ != nullptr) catch_up(ran);
   if (running_ != nullptr) {
     running_ = nullptr;
     link_->set_running(nullptr);
@@ -458,8 +465,8 @@ void InprocClient::flush() {
   if (fences_.empty() || finished_) return;
   // What came before a fence and goes to others must be on its way by then.
   reactor_.mailbox().publish();
-  if (late_ != nullptr && !late_->empty()) return;
-  while (!fences_.empty() && fences_.front().messages <= inbox_.popped() &&
+  while (!fences_.empty() && has_caught_up_with(fences_.front()) &&
+         fences_.front().messages <= inbox_.popped() &&
          fences_.front().requests <= api_window_.popped()) {
     link_->finish_fence(*fences_.front().done);
     fences_.pop_front();

@@ -13,6 +13,7 @@
 #include "server/buffers/inbox.h"
 #include "server/buffers/late_messages.h"
 #include "server/client/api_window.h"
+#include "server/client/callback_pace.h"
 #include "server/client/client_link.h"
 #include "server/client/unseen_messages.h"
 
@@ -41,6 +42,8 @@ class InprocClient final : public Endpoint {
   // At most `budget` callbacks, and what came by the link meanwhile. Says how many of both ran.
   size_t run_callbacks(size_t budget);
   bool waiting() const { return !inbox_.empty() || (closing_ && !lingers_); }
+  // Its callbacks have used up their time for this turn (CallbackPace).
+  bool is_out_of_time() const;
   bool ended() const { return finished_; }
   // InprocClients' mark.
   bool due = false;
@@ -58,6 +61,7 @@ class InprocClient final : public Endpoint {
   // A flush() of another thread. It is done when that many entries have left inbox_ and api_window_.
   struct Fence {
     uint64_t messages, requests;
+    uint64_t late;  // Late::number of the last message that has to move to inbox_ first; 0: none
     std::shared_ptr<bool> done;
   };
 
@@ -94,8 +98,12 @@ class InprocClient final : public Endpoint {
   // inproc_slow.cc. True: callbacks are behind, and a copy waits in late_.
   bool keep_late(const router::SubRef& ref, const SubscriptionRecord& sub,
                  const proto::Message& message);
-  // Moves messages from late_ to the inbox, if that is empty.
-  void catch_up();
+  // run_callback() for a client with late_, which is charged for the time.
+  void run_paced(Inbox::Entry& entry);
+  // After `ran` callbacks: moves messages from late_ to the inbox, if that is empty.
+  void catch_up(size_t ran);
+  // False: messages from before the fence still wait in late_.
+  bool has_caught_up_with(Fence& fence) const;
   // Those of the subscription in `slot`, and what waits before them.
   void take_late_of(uint32_t slot);
   void take_late();
@@ -116,6 +124,7 @@ class InprocClient final : public Endpoint {
   const std::shared_ptr<ClientLink> link_;
   Inbox inbox_;
   std::unique_ptr<LateMessages> late_;      // null: no message may be dropped
+  CallbackPace::Share share_;               // only used with late_
   std::vector<SubscriptionState*> states_;  // by slot of their records
   std::deque<Fence> fences_;
   MemberTimer<InprocClient> expiry_timer_{*this, &InprocClient::on_expiry};
@@ -129,6 +138,7 @@ class InprocClient final : public Endpoint {
   uint64_t pass_ = 0;                           // bytes of commands that have shared a pause
   uint64_t commands_run_ = 0;
   bool catching_up_ = false;
+  bool behind_ = false;  // it has run out of time, and the inbox has not been empty since
   uint64_t next_sid_ = 1;
 };
 

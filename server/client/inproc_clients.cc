@@ -21,6 +21,7 @@ InprocClients::InprocClients(Reactor& reactor, std::function<void()> wake)
     : reactor_(reactor), doorbell_(std::make_shared<Doorbell>(std::move(wake))) {}
 
 void InprocClients::turn() {
+  pace_.begin_turn(reactor_.now_ns());
   if (doorbell_->rung())
     for (const auto& link : doorbell_->take()) serve(link);
   for (size_t left = kStepsPerTurn; left > 0 && !due_.empty();) {
@@ -28,8 +29,15 @@ void InprocClients::turn() {
     due_.pop_front();
     client.due = false;
     left -= std::min(client.run_callbacks(std::min(left, kCallbacksInRow)) + 1, left);
-    if (client.waiting()) make_due(client);
+    if (!client.waiting() || client.due || client.ended()) continue;
+    client.due = true;
+    if (client.is_out_of_time())
+      next_turn_.push_back(&client);
+    else
+      due_.push_back(&client);
   }
+  for (InprocClient* const client : next_turn_) due_.push_back(client);
+  next_turn_.clear();
 }
 
 void InprocClients::serve(const std::shared_ptr<ClientLink>& link) {

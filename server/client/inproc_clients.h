@@ -12,6 +12,7 @@
 
 #include "pipit/client.h"
 #include "server/buffers/outgoing.h"
+#include "server/client/callback_pace.h"
 #include "server/client/inproc_client.h"
 #include "server/threads/doorbell.h"
 
@@ -42,6 +43,7 @@ class InprocClients {
   void shut();
 
   ComposeArea& area() { return area_; }
+  CallbackPace& pace() { return pace_; }
   const net::PeerAddress& address() const { return address_; }
 
  private:
@@ -52,6 +54,8 @@ class InprocClients {
   Reactor& reactor_;
   const std::shared_ptr<Doorbell> doorbell_;
   std::deque<InprocClient*> due_;
+  std::vector<InprocClient*> next_turn_;  // inside turn(): due, but out of time
+  CallbackPace pace_;
   bool opening_ = false;
   ComposeArea area_;
   const net::PeerAddress address_{"in-process", 0};

@@ -2,21 +2,30 @@
 // are dropped: they wait in LateMessages until the inbox is empty.
 #include "server/broker/reactor.h"
 #include "server/client/inproc_client.h"
+#include "server/client/inproc_clients.h"
 
 namespace pipit {
 namespace {
 
-// Callbacks run in every turn, so a client with less than this in its inbox keeps up.
+// Quick callbacks run in every turn, so a client with less than this in its inbox keeps up.
 constexpr size_t kInboxFull = 256 * 1024;
 
 }  // namespace
 
 bool InprocClient::keep_late(const router::SubRef& ref, const SubscriptionRecord& sub,
                              const proto::Message& message) {
-  if (catching_up_ || (late_->empty() && inbox_.bytes() < kInboxFull)) return false;
+  if (catching_up_ || (late_->empty() && !behind_ && inbox_.bytes() < kInboxFull)) return false;
   if (!late_->keep(ref, sub, message, reactor_.now_ns())) return false;
   if (const uint64_t dropped = late_->take_dropped(); dropped > 0) count_dropped(dropped);
   return true;
+}
+
+bool InprocClient::is_out_of_time() const { return reactor_.inproc().pace().is_used_up(share_); }
+
+void InprocClient::run_paced(Inbox::Entry& entry) {
+  const int64_t began_ns = reactor_.after(0);
+  run_callback(entry);
+  reactor_.inproc().pace().charge(share_, reactor_.after(0) - began_ns);
 }
 
 void InprocClient::take_late() {
@@ -31,11 +40,23 @@ void InprocClient::take_late_of(uint32_t slot) {
   catching_up_ = false;
 }
 
-void InprocClient::catch_up() {
+// A message in the inbox cannot be replaced by a newer one, so it gets little more than the callbacks have just taken.
+void InprocClient::catch_up(size_t ran) {
+  behind_ = !inbox_.empty() && (behind_ || is_out_of_time());
   if (closing_ || !inbox_.empty()) return;
+  const uint64_t through = inbox_.pushed() + 2 * ran + 1;
   catching_up_ = true;
-  while (!late_->empty() && inbox_.bytes() < LateMessages::kPortion) take_late();
+  while (!late_->empty() && inbox_.pushed() < through && inbox_.bytes() < LateMessages::kPortion)
+    take_late();
   catching_up_ = false;
+}
+
+bool InprocClient::has_caught_up_with(Fence& fence) const {
+  if (fence.late == 0) return true;
+  if (late_->has_any_until(fence.late)) return false;
+  fence.late = 0;
+  fence.messages = inbox_.pushed();
+  return true;
 }
 
 }  // namespace pipit

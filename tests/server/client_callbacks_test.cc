@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <chrono>
 #include <memory>
 #include <string>
 #include <thread>
@@ -282,6 +283,35 @@ TEST_CASE("a client whose callbacks are too slow gets the newest message of each
   CHECK(disordered == 0);
   CHECK(heard < kCount);
   for (size_t i = 0; i < kSubjects; ++i) CHECK(last[i] == kCount - (kSubjects - i) % kSubjects);
+}
+
+TEST_CASE("slow callbacks get the newest from a steady publisher on another reactor") {
+  constexpr size_t kSubjects = 50;
+  ThreadsWorld world(2);
+  ClientOptions rules;
+  rules.slow_consumer = {{"price.*", SlowConsumer::keep_newest}};
+  const auto slow = std::move(world.server->connect(rules)).value();
+  const auto market = world.client();
+  std::array<std::atomic<size_t>, kSubjects> last{};
+  std::atomic<size_t> published = 0;
+  Tally gaps;
+  const Subscription prices = subscribed(*slow, "price.*", [&](const MessageView& message) {
+    const size_t number = std::stoul(std::string(message.payload));
+    if (number > last[number % kSubjects].exchange(number) + kSubjects) gaps.add();
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));  // its work
+  });
+  REQUIRE(slow->flush(kLong).ok());
+  const std::jthread publisher([&](const std::stop_token& stop) {
+    for (size_t n = 1; !stop.stop_requested(); ++n) {
+      publish(*market, "price." + std::to_string(n % kSubjects), std::to_string(n));
+      if (n % kSubjects == 0 && market->flush(kLong).ok()) published = n;
+    }
+  });
+  REQUIRE(gaps.reaches(1));
+  // Messages keep waiting, but a flush only waits for those that were published before it.
+  const size_t before = published;
+  REQUIRE(slow->flush(kLong).ok());
+  for (const std::atomic<size_t>& number : last) CHECK(number + kSubjects > before);
 }
 
 TEST_CASE("a slow client that drains a subscription gets the messages that wait") {
