@@ -339,6 +339,13 @@ void Connection::say_ok() {
   send(proto::kOk);
 }
 
+void Connection::append_ping() {
+  if (reactor_.tracing()) [[unlikely]]
+    trace("->>", {"PING"});
+  outbound_.append(proto::kPing, reactor_.chunks());
+  if (late_ != nullptr) late_->receipts.pinged(outbound_.pending(), reactor_.now_ns());
+}
+
 void Connection::send_error(std::string_view text) {
   if (closing_) return;
   if (tls_ != nullptr) {
@@ -435,17 +442,21 @@ void Connection::flush() {
   if (finished_ || outbound_.empty()) return;
   // A PONG may be among it: what came before it and goes to others must be on its way by then.
   reactor_.mailbox().publish();
+  if (late_ != nullptr && !closing_) ask_for_receipt();
   const size_t had = outbound_.pending();
   const bool all = outbound_.flush(*stream_, reactor_.chunks());
   if (!all && (!blocked_ || outbound_.pending() < had)) [[unlikely]] {
     taken_ns_ = reactor_.now_ns();
     unsent_ = stream_->unsent_bytes();
-    if (late_ != nullptr) unjudged_max_ = 0;
   }
   if (std::exchange(flushed_msgs_, traffic_.out_msgs) != traffic_.out_msgs)
     last_activity_ns_ = reactor_.now_ns();
   reactor_.gatherer().wrote(last_read_ns_, reactor_.now_ns());
   blocked_ = !all;
+  if (late_ != nullptr) {
+    late_->receipts.wrote(had - outbound_.pending());
+    if (reads_too_slowly()) unjudged_max_ = 0;
+  }
   watch_write();
 }
 
@@ -561,9 +572,8 @@ void Connection::on_liveness_timer() {
     }
     ++pings_out_;
     last_ping_ns_ = now;
-    if (reactor_.tracing()) [[unlikely]]
-      trace("->>", {"PING"});
-    send(proto::kPing);
+    append_ping();
+    queued();
     return arm_liveness(interval);
   }
   arm_liveness(interval - (now - last_read_ns_));

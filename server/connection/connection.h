@@ -187,13 +187,22 @@ class Connection final : public Endpoint, private net::StreamHandler {
   // Called while the client is behind or messages wait in late_. True: a copy waits there.
   bool keep_late(const router::SubRef& ref, const SubscriptionRecord& sub,
                  const proto::Message& message);
-  // Sends what waits in late_ as far as the stream takes it.
+  // Sends what waits in late_ until the client is behind.
   void catch_up();
+  void send_late_before_pong();
+  void send_late_until(bool (Connection::*has_enough)() const);
+  bool is_blocked() const { return blocked_; }
   // Before UNSUB: the client expects what was published for the subscription until then.
   void send_late_of(const SubscriptionRecord& sub);
   // The first message that waits in late_.
   void send_late();
   void renew_unjudged();
+  // The stream takes no more, or a PONG is overdue (ReadReceipts). Requires late_.
+  bool reads_too_slowly() const;
+  // Before a write: appends a PING if one is due.
+  void ask_for_receipt();
+  void await_receipt();
+  void take_receipt();  // a PONG has come
 
   // connection_tls.cc
   void begin_tls();
@@ -218,6 +227,7 @@ class Connection final : public Endpoint, private net::StreamHandler {
       say_ok();
   }
   void say_ok();
+  void append_ping();  // to outbound_; the caller has it flushed
   void send_error(std::string_view text);
   // Refuses a request and keeps the client. The log has the first ones, as `line`: it may try any
   // number of times.

@@ -1,5 +1,5 @@
 // Messages for a client that reads too slowly, where `slow_consumer` allows that some are dropped: they wait in
-// LateMessages instead of Outbound, until the socket has room.
+// LateMessages instead of Outbound, until the socket has room and no PONG is overdue.
 #include "server/connection/connection_slow.h"
 
 #include <memory>
@@ -47,8 +47,31 @@ void Connection::take_slow_rules() {
   renew_unjudged();
 }
 
+// While the server does not read from the client, its PONG may wait unread.
+bool Connection::reads_too_slowly() const {
+  return blocked_ || (!held() && late_->receipts.is_behind(reactor_.now_ns()));
+}
+
+// Over HTTP the server answers the PING itself.
+void Connection::ask_for_receipt() {
+  if (!translated_ && traffic_.out_msgs > 0 && late_->messages.has_rules() &&
+      late_->receipts.wants_ping(outbound_.pending(), reactor_.now_ns()))
+    append_ping();
+}
+
+void Connection::take_receipt() {
+  late_->receipts.ponged(reactor_.now_ns());
+  if (!late_->messages.empty()) reactor_.timers().arm(late_->timer, reactor_.after(0));
+}
+
+// No PONG may come, so a timer checks whether the messages have to wait any longer.
+void Connection::await_receipt() {
+  if (!blocked_ && !late_->timer.armed())
+    reactor_.timers().arm(late_->timer, reactor_.after(ReadReceipts::kPatienceNs));
+}
+
 void Connection::renew_unjudged() {
-  const bool may_keep = late_ != nullptr && (blocked_ || !late_->messages.empty());
+  const bool may_keep = late_ != nullptr && (reads_too_slowly() || !late_->messages.empty());
   unjudged_max_ =
       may_keep ? 0 : static_cast<size_t>(reactor_.settings().options.max_pending) / 4 * 3;
 }
@@ -57,7 +80,7 @@ bool Connection::keep_late(const router::SubRef& ref, const SubscriptionRecord& 
                            const proto::Message& message) {
   LateMessages& late = late_->messages;
   if (late_->catching_up) return false;
-  if (!blocked_ && late.empty()) {
+  if (late.empty() && !reads_too_slowly()) {
     renew_unjudged();
     return false;
   }
@@ -66,6 +89,7 @@ bool Connection::keep_late(const router::SubRef& ref, const SubscriptionRecord& 
     return false;
   }
   if (const uint64_t dropped = late.take_dropped(); dropped > 0) count_dropped(dropped);
+  await_receipt();
   return true;
 }
 
@@ -83,12 +107,19 @@ void Connection::send_late_of(const SubscriptionRecord& sub) {
   late_->catching_up = false;
 }
 
-void Connection::catch_up() {
+void Connection::catch_up() { send_late_until(&Connection::reads_too_slowly); }
+
+// Clients take a PONG as a sign that they have received all earlier messages.
+void Connection::send_late_before_pong() {
+  if (!late_->messages.empty()) send_late_until(&Connection::is_blocked);
+}
+
+void Connection::send_late_until(bool (Connection::*has_enough)() const) {
   if (blocked_ || closing_) return;
   LateMessages& late = late_->messages;
   late_->owes = false;
   late_->catching_up = true;
-  for (size_t sent = 0; !late.empty() && !blocked_ && !closing_;) {
+  for (size_t sent = 0; !late.empty() && !(this->*has_enough)() && !closing_;) {
     if (sent >= kCaughtUpAtOnce) {
       reactor_.timers().arm(late_->timer, reactor_.after(0));
       break;
@@ -99,6 +130,7 @@ void Connection::catch_up() {
     flush();
   }
   late_->catching_up = false;
+  if (!late.empty()) await_receipt();
   renew_unjudged();
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 #include "server/broker/endpoint.h"
 #include "server/buffers/late_messages.h"
+#include "server/connection/read_receipts.h"
 
 namespace pipit {
 
@@ -12,6 +13,7 @@ struct SlowReader {
   SlowReader(Connection& owner, void (Connection::*catch_up)()) : timer(owner, catch_up) {}
 
   LateMessages messages;
+  ReadReceipts receipts;
   MemberTimer<Connection> timer;  // the client is sent more
   bool catching_up = false;       // what is delivered now has waited in `messages`
   bool owes = false;  // a message that must not be dropped waits in Outbound: write_deadline holds

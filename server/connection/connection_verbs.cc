@@ -219,6 +219,7 @@ void Connection::on_unsubscribe() {
 void Connection::on_ping() {
   if (reactor_.tracing()) [[unlikely]]
     trace("<<-", {"PING"});
+  if (late_ != nullptr) send_late_before_pong();
   if (reactor_.tracing()) [[unlikely]]
     trace("->>", {"PONG"});
   send(proto::kPong);
@@ -233,6 +234,7 @@ void Connection::on_pong() {
     trace("<<-", {"PONG"});
   if (pings_out_ > 0) rtt_ns_ = std::max<int64_t>(reactor_.now_ns() - last_ping_ns_, 1);
   pings_out_ = 0;
+  if (late_ != nullptr) take_receipt();
 }
 
 }  // namespace pipit
