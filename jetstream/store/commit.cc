@@ -57,6 +57,7 @@ FileStore::Batch& FileStore::batch_for(size_t size, bool message, bool more_come
   if (!fits) plan_segment(batch, size);
   batch.segment = state_.segments.back();
   batch.makes_room = !message;
+  batch.first_bytes = size;
   batch.number = ++number_;
   batch.offset = state_.active().end;
   if (!spare_bytes_.empty()) {
@@ -69,12 +70,15 @@ FileStore::Batch& FileStore::batch_for(size_t size, bool message, bool more_come
   return batch;
 }
 
+uint64_t FileStore::capacity_for(size_t size) {
+  return aligned(kSegmentHeader + kBatchHeader + size) * 8 / 7 + 64;
+}
+
 void FileStore::plan_segment(Batch& batch, size_t size) {
-  const uint64_t least = aligned(kSegmentHeader + kBatchHeader + size) * 8 / 7 + 64;
   auto segment = std::make_shared<Segment>();
   segment->id = state_.next_segment;
   segment->key = vfs_.random();
-  segment->capacity = aligned(std::max(least, next_capacity()));
+  segment->capacity = aligned(std::max(capacity_for(size), next_capacity()));
   const int64_t now = dead_at();
   for (const auto& old : state_.segments)
     if (old->may_go(now)) batch.given_up.push_back(old);
@@ -388,6 +392,8 @@ void FileStore::commit(Batch& batch) {
   blocked_until_ns_ = 0;
   // A deletion finds room where a message does not.
   if (!batch.makes_room || (batch.begins && !batch.on_reserve)) failing_ = false;
+  if (!batch.makes_room && std::max(batch.first_bytes, batch.bytes.size()) >= no_room_.bytes)
+    no_room_ = {};
 }
 
 void FileStore::forget(const std::vector<std::shared_ptr<Segment>>& segments) {
@@ -404,8 +410,14 @@ void FileStore::forget(const std::vector<std::shared_ptr<Segment>>& segments) {
 
 void FileStore::fail_all(const Failure& failure) {
   ++taken_back_;
-  if (failure.error.sys_errno == ENOSPC && !pending_.empty() && pending_.front().begins)
-    (void)tighten(pending_.front().segment->capacity);
+  if (failure.error.sys_errno != ENOSPC) {
+    no_room_ = {};
+  } else if (!pending_.empty() && pending_.front().begins) {
+    const Batch& first = pending_.front();
+    (void)tighten(first.segment->capacity);
+    if (!first.makes_room && first.first_bytes > 0)
+      no_room_ = {first.first_bytes, clock_.monotonic_ns() + options_.no_room_ns};
+  }
   for (; !pending_.empty(); pending_.pop_back()) {
     Batch& batch = pending_.back();
     state_.take_back(batch.undo);

@@ -12,7 +12,7 @@ constexpr const char* kProbe = "probe";
 
 std::optional<Error> FileStore::fault() {
   const std::lock_guard lock(mutex_);
-  if (!failing_) return {};
+  if (!failing_ && !is_short_of_room()) return {};
   return blocked_by_;
 }
 
@@ -61,29 +61,46 @@ void FileStore::keep_checkpoint() {
   batch_for(0, false);
 }
 
-// Clients may stay away from a store that fails, so it finds out by itself when that is over. A batch that fails takes
-// back all others, deletions too, so the disk is tried with a file of its own first.
-bool FileStore::try_again() {
-  uint64_t wanted = 0;
-  {
-    const std::lock_guard lock(mutex_);
-    if (!failing_ || displaced_ || clock_.monotonic_ns() < blocked_until_ns_) return false;
-    wanted = next_capacity();
-  }
-  // The reserve is not for this.
+bool FileStore::is_short_of_room() const {
+  return no_room_.bytes > 0 && clock_.monotonic_ns() < no_room_.until_ns;
+}
+
+// True if a file of `size` bytes can be written, and leaves `besides` bytes free. The reserve is not for this.
+bool FileStore::probe(uint64_t size, uint64_t besides) {
   const auto free = vfs_.free_bytes();
-  if (!free || free.value() < 2 * wanted) return false;
+  if (!free || free.value() < size + besides) return false;
   const auto write = [&]() -> Result<void> {
     auto file = vfs_.open(kProbe, Vfs::Mode::create);
     if (!file) return file.take_error();
-    PIPIT_TRY(file.value()->allocate(wanted));
+    PIPIT_TRY(file.value()->allocate(size));
     PIPIT_TRY(write_all(*file.value(), bytes_of(std::string_view(kProbe)), 0));
     return file.value()->sync();
   };
   const bool works = write().ok();
   (void)vfs_.remove(kProbe);
-  if (!works) return false;
+  return works;
+}
+
+// Clients may stay away from a store that fails, so it finds out by itself when that is over. A batch that fails takes
+// back all others, deletions too, so the disk is tried with a file of its own first.
+bool FileStore::try_again() {
+  uint64_t usual = 0, wanted = 0, taken_back = 0;
+  bool failing = false;
+  {
+    const std::lock_guard lock(mutex_);
+    const bool is_short = is_short_of_room();
+    if (!failing_ && !is_short) return false;
+    if (displaced_ || clock_.monotonic_ns() < blocked_until_ns_) return false;
+    failing = failing_;
+    taken_back = taken_back_;
+    usual = next_capacity();
+    wanted = is_short ? std::max(usual, capacity_for(no_room_.bytes)) : usual;
+  }
+  // Segments are small on a disk that is nearly full, so one may fit although the refused message does not.
+  const bool has_room = probe(wanted, usual);
+  if (!has_room && !(failing && wanted > usual && probe(usual, usual))) return false;
   const std::lock_guard lock(mutex_);
+  if (has_room && taken_back == taken_back_) no_room_ = {};
   if (!failing_ || displaced_ || !pending_.empty()) return false;
   must_roll_ = true;
   batch_for(0, false).makes_room = false;

@@ -45,6 +45,8 @@ struct FileStoreOptions {
   bool sync_always = true;  // else every sync_interval_ns
   int64_t sync_interval_ns = 120'000'000'000;
   int64_t retry_ns = 250'000'000;  // how long publishes are refused after a failure
+  // How long fault() reports a message that found no room, unless there is room for it earlier.
+  int64_t no_room_ns = 30'000'000'000;
   bool verify = true;              // off only to show that the tests notice it
 };
 
@@ -148,8 +150,9 @@ class FileStore final : public Store {
   // before the first call.
   std::function<void()> on_sealed;
 
-  // [any thread] Why messages cannot be stored now; nullopt: the last write succeeded.
   const CommitCounts& counts() const { return counts_; }  // [any thread]
+  // [any thread] Why messages cannot be stored now: the last write failed, or the disk still has no room for a message
+  // that it refused lately. Smaller messages may be accepted meanwhile.
   std::optional<Error> fault();
   // [any thread] How often long questions have let others have the store.
   uint64_t given_way() const { return mutex_.given_way(); }
@@ -171,6 +174,7 @@ class FileStore final : public Store {
     uint32_t number = 0, count = 0, last_stream = 0;
     uint64_t last_seq = 0;
     std::string bytes;  // with room for the header
+    size_t first_bytes = 0;  // the most that its first record, or group of records, takes
     Undo undo;
     Ticket first_ticket = 0, last_ticket = 0;
     // The last sequence of each stream in it, which may have been deleted meanwhile, and come back.
@@ -283,6 +287,7 @@ class FileStore final : public Store {
   bool take_turn();
   // With the lock: what is kept for ids only is given up from then on, at once on a full disk.
   int64_t dead_at() const;
+  static uint64_t capacity_for(size_t size);  // of the smallest segment that holds such a record
   void plan_segment(Batch& batch, size_t size);
   uint64_t next_capacity();
   // After a segment found no room. False: the next would be no smaller.
@@ -343,6 +348,8 @@ class FileStore final : public Store {
 
   // faults.cc
   void keep_checkpoint();
+  bool is_short_of_room() const;  // with the lock
+  bool probe(uint64_t size, uint64_t besides);
   bool try_again();
 
   Vfs& vfs_;
@@ -390,6 +397,11 @@ class FileStore final : public Store {
   bool displaced_ = false;  // the files are not where the next start looks for them
   int64_t blocked_until_ns_ = 0;
   Error blocked_by_;
+  // The latest message for which no segment could be begun on a full disk.
+  struct {
+    size_t bytes = 0;  // 0: there is none, or there is room for it now
+    int64_t until_ns = 0;
+  } no_room_;
   std::vector<std::pair<StreamId, SequenceRange>> lost_;  // to be told
   std::vector<std::shared_ptr<Segment>> unindexed_;       // sealed, their index still in memory
   struct {

@@ -577,6 +577,42 @@ TEST_CASE_FIXTURE(StoreFixture,
   CHECK((room || stored()));
 }
 
+TEST_CASE_FIXTURE(StoreFixture, "the fault of a full disk stays while only smaller messages fit") {
+  make({});
+  settle();
+  vfs.capacity = 1u << 20;
+  const auto stores = [&](size_t size) {
+    listener.errors.clear();
+    const bool taken = append("a", std::string(size, 'x')).ok();
+    settle();
+    return taken && listener.errors.empty();
+  };
+  const auto pass = [&](int64_t ns) {
+    clock.monotonic += ns;
+    while (store->tidy()) settle();
+  };
+  constexpr size_t kLarge = 1u << 20;
+  constexpr int64_t kPauseNs = 20'000'000'000;
+  for (int i = 0; i < 3; ++i) {
+    REQUIRE_FALSE(stores(kLarge));
+    pass(kPauseNs);
+    CHECK(store->fault().has_value());
+    CHECK(stores(10));
+    REQUIRE(store->fault().has_value());
+    CHECK(store->fault()->sys_errno == ENOSPC);
+  }
+  SUBCASE("it ends without a publish when there is room") {
+    vfs.capacity = 4u << 20;
+    pass(0);
+  }
+  SUBCASE("it ends when such a message is stored") {
+    vfs.capacity = 4u << 20;
+    CHECK(stores(kLarge));
+  }
+  SUBCASE("it ends when no such message is published any more") { pass(kPauseNs); }
+  CHECK_FALSE(store->fault().has_value());
+}
+
 TEST_CASE("what one of several streams held can be used again on a full disk") {
   StoreFixture f;
   f.store.reset();
