@@ -282,7 +282,9 @@ std::vector<HealthReason> judge_health(const Broker& broker) {
     const bool full = fault->sys_errno == ENOSPC;
     HealthReason reason{HealthKind::store, "JetStream cannot store messages: ", {}, {}};
     if (full) reason.text += "the disk is full: ";
-    reason.text += fault->text;
+    // A system error begins with the call and the file, which change from one attempt to the next.
+    const size_t colon = fault->sys_errno == 0 ? std::string::npos : fault->text.rfind(": ");
+    reason.text += colon == std::string::npos ? fault->text : fault->text.substr(colon + 2);
     reason.what = full ? "The disk is full" : "Messages cannot be stored";
     reason.more = fault->text + ". New messages are refused.";
     reason.todo = full ? "Purge or delete a stream, or make room on the disk. Publishing then goes "

@@ -12,6 +12,7 @@ import contextlib
 import json
 import re
 import resource
+import shutil
 import signal
 import socket
 import subprocess
@@ -368,7 +369,9 @@ def steady_publisher(client, bytes_a_second):
     return publish_more
 
 
-def a_full_disk():
+@contextlib.contextmanager
+def on_a_small_disk():
+    """A server with the stream S, a client, and the path of another file on the same disk."""
     if subprocess.run(["unshare", "--user", "--map-root-user", "--mount", "true"], check=False,
                       capture_output=True).returncode:
         raise Skipped("no file system can be mounted here")
@@ -381,23 +384,51 @@ def a_full_disk():
         with ServerProcess(wrapper, config) as server, \
              NatsClient(server.ready().port()) as client:
             add_stream(client)
-            # It fills up slowly at first.
-            await_reason(server, "disk_full_later", "attention", cause=steady_publisher(client, 60_000))
-            await_reason(server, "disk_full_soon", "trouble", cause=steady_publisher(client, 400_000))
-            check("pipit_jetstream_disk_full_seconds{" in server.get("/metrics")[2])
-            # After a first refusal the store may find room again, which it had kept at the end of a segment.
-            reason = await_reason(server, "store", "trouble", healthz=503, cause=lambda: publish(client, data=b"x" * 200_000))
-            equal(reason["what"], "The disk is full")
-            check("S is the largest" in reason["todo"], reason)
-            api(client, "STREAM.PURGE.S")
-            wait_until(lambda: "error" not in publish(client)[0])
-            await_end(server, "store")
-            equal(server.get("/healthz")[0], 200)
+            yield server, client, Path(f"/proc/{server.pid}/root{server.folder}/disk/ballast")
+
+
+def a_full_disk():
+    with on_a_small_disk() as (server, client, _):
+        # It fills up slowly at first.
+        await_reason(server, "disk_full_later", "attention", cause=steady_publisher(client, 60_000))
+        await_reason(server, "disk_full_soon", "trouble", cause=steady_publisher(client, 400_000))
+        check("pipit_jetstream_disk_full_seconds{" in server.get("/metrics")[2])
+        # After a first refusal the store may find room again, which it had kept at the end of a segment.
+        reason = await_reason(server, "store", "trouble", healthz=503, cause=lambda: publish(client, data=b"x" * 200_000))
+        equal(reason["what"], "The disk is full")
+        check("S is the largest" in reason["todo"], reason)
+        api(client, "STREAM.PURGE.S")
+        wait_until(lambda: "error" not in publish(client)[0])
+        await_end(server, "store")
+        equal(server.get("/healthz")[0], 200)
+
+
+def a_disk_with_room_for_small_messages_only():
+    """The reason begins once and ends once, although the store fails on one segment after another."""
+    with on_a_small_disk() as (server, client, ballast):
+        publish(client)
+        ballast.write_bytes(bytes(shutil.disk_usage(ballast.parent).free - 500_000))
+        causes = set()
+
+        def is_refused_for_two_segments():
+            equal(publish(client, data=bytes(2_000_000))[0]["error"]["err_code"], 10077)
+            status, _, body = server.get("/healthz")
+            check(status == 503 and "the disk is full: No space left on device" in body, body)
+            if reason := reasons(server).get("store"):
+                causes.add(reason["more"])
+            return len(causes) >= 2
+        wait_until(is_refused_for_two_segments)
+        wait_until(lambda: "error" not in publish(client)[0])
+        await_reason(server, "store", "trouble", healthz=503)
+        ballast.unlink()
+        await_end(server, "store")
+        equal(re.findall('Health: (.*): "JetStream cannot', server.stop()[1]), ["in trouble", "over"])
 
 
 tap([(case.__name__.replace("_", " "), case) for case in (
     consumers_that_do_not_read, consumers_that_are_too_slow, messages_that_are_given_up, full_streams, storage_limits,
     consumers_among_many_that_are_further_behind, the_log_without_a_monitoring_port,
     clients_that_are_cut_off, failed_logins, no_room_for_clients, no_open_files_left, damaged_messages,
-    configurations_that_are_not_taken, certificates_that_end, a_stream_that_cannot_be_opened, a_full_disk)],
+    configurations_that_are_not_taken, certificates_that_end, a_stream_that_cannot_be_opened, a_full_disk,
+    a_disk_with_room_for_small_messages_only)],
     at_once=1 if BROWSER else 4)
