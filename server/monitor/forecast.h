@@ -1,4 +1,4 @@
-// Linear forecasts of when a stream removes unread messages. Times are nanoseconds; a result of -1 means never.
+// Linear forecasts of when a stream removes unread messages, and the proof that it has. Times are nanoseconds; a result of -1 means never.
 #pragma once
 #include <algorithm>
 #include <cstdint>
@@ -24,6 +24,23 @@ inline int64_t expires_unread_in_ns(int64_t max_age_ns, int64_t lag_before_ns, i
     return std::max<int64_t>(max_age_ns - lag_ns, 0);
   return lasts_ns(static_cast<double>(max_age_ns - lag_ns),
                   static_cast<double>(lag_ns - lag_before_ns), span_ns);
+}
+
+// The messages that waited for a consumer at one moment.
+struct Backlog {
+  uint64_t waiting = 0;
+  uint64_t through = 0;    // the last sequence of the stream then
+  uint64_t delivered = 0;  // deliveries until then
+  int64_t oldest_ns = 0;   // time of the first of them
+};
+
+// True if a consumer has not delivered all the messages that it should have, after its stream has removed `backlog`.
+// `delivered` and `next_seq` are its present figures. `takes_each`: every sequence is a message for this consumer.
+inline bool has_missed(const Backlog& backlog, uint64_t delivered, uint64_t next_seq,
+                       bool takes_each) {
+  uint64_t due = backlog.waiting;
+  if (takes_each && next_seq > backlog.through) due += next_seq - 1 - backlog.through;
+  return delivered >= backlog.delivered && delivered - backlog.delivered < due;
 }
 
 }  // namespace pipit

@@ -162,7 +162,9 @@ void judge_consumer(const ConsumerFigures& consumer, const HealthFigures& now,
           "Look into the logs of " + clients + ": they receive, but do not acknowledge.");
     case ConsumerFigures::Trouble::will_miss:
       return say(HealthKind::will_miss, name + " will miss messages of " + stream,
-                 name + " will miss messages in " + span_text(consumer.misses_in_ns),
+                 consumer.misses_in_ns == 0
+                     ? name + " is missing messages of " + stream
+                     : name + " will miss messages in " + span_text(consumer.misses_in_ns),
                  waits + ", and " + stream + " removes them before they are read.",
                  "Let it read faster, or raise the limits of " + stream + ".");
     case ConsumerFigures::Trouble::unread:

@@ -26,7 +26,7 @@ struct ConsumerFigures {
 
   std::string account, stream, name;
   Trouble trouble = Trouble::none;
-  int64_t misses_in_ns = 0;  // of will_miss
+  int64_t misses_in_ns = 0;  // of will_miss; 0: it misses messages already
   uint64_t waiting = 0;      // messages that it has still to deliver
   int64_t oldest_ns = 0;     // time of the first of them
   uint64_t delivered = 0;    // deliveries so far
@@ -51,6 +51,7 @@ struct StreamFigures {
   uint64_t consumers = 0;
   uint64_t waiting = 0;               // messages, over all consumers
   uint64_t unread_consumers = 0;      // for which messages wait that no client asks for
+  uint64_t without_reader = 0;  // the same, however short the time that the messages have waited
   std::string furthest;               // the consumer that is furthest behind; empty: none is
   int64_t furthest_ns = 0;            // the time of its first message
   uint64_t lost = 0;                  // messages that the disk has damaged

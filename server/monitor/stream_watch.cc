@@ -93,6 +93,15 @@ bool holds_all_it_may(const ConsumerFigures& consumer) {
          consumer.ack_pending >= static_cast<uint64_t>(consumer.max_ack_pending);
 }
 
+// True if new messages make the stream remove its oldest ones, or will soon.
+bool is_nearly_full(const StreamFigures& stream) {
+  const auto nearly = [](uint64_t value, int64_t limit) {
+    return limit > 0 && static_cast<double>(value) > 0.9 * static_cast<double>(limit);
+  };
+  return !stream.discard_new &&
+         (nearly(stream.bytes, stream.max_bytes) || nearly(stream.messages, stream.max_msgs));
+}
+
 bool by_size(const StreamFigures& a, const StreamFigures& b) {
   return std::pair(b.bytes, std::string_view(a.name)) <
          std::pair(a.bytes, std::string_view(b.name));
@@ -115,6 +124,7 @@ struct StreamWatch::Candidate {
   const StreamFigures* of;
   int64_t active_ns = 0;  // when it was last used
   bool is_unread = false;
+  uint64_t counted_through = 0;  // the sequence up to which its waiting messages are counted
 };
 
 bool StreamWatch::furthest_first(const Candidate& a, const Candidate& b) {
@@ -125,8 +135,8 @@ bool StreamWatch::furthest_first(const Candidate& a, const Candidate& b) {
   return key(a.figures) < key(b.figures);
 }
 
-// Keeps the `most` that are furthest behind. A consumer that has given up messages, or may have stopped, need not be far
-// behind, so some of these stay, too.
+// Keeps the `most` that are furthest behind. A consumer that has given up messages, may have stopped, or is at the end of a
+// short stream need not be far behind, so some of these stay, too.
 void StreamWatch::keep_for_judging(std::vector<Candidate>& all, size_t most) {
   auto kept = all.begin();
   const auto keep = [&](size_t count, auto is_wanted, auto order) {
@@ -151,6 +161,13 @@ void StreamWatch::keep_for_judging(std::vector<Candidate>& all, size_t most) {
       [](const Candidate& a, const Candidate& b) {
         return a.figures.acked_ns < b.figures.acked_ns;
       });
+  keep(
+      kSuspects,
+      [](const Candidate& each) {
+        return each.figures.waiting > 0 && each.glance.next_seq <= each.of->first_seq &&
+               (each.of->max_age_ns > 0 || is_nearly_full(*each.of));
+      },
+      [](const Candidate& a, const Candidate& b) { return a.active_ns > b.active_ns; });
   all.erase(kept, all.end());
 }
 
@@ -163,6 +180,35 @@ int64_t StreamWatch::oldest_of(const Candidate& candidate, Note& note) const {
   note.next_seq = from;
   note.oldest_ns = first ? first.value().ts_ns : 0;
   return first ? note.oldest_ns : candidate.figures.oldest_ns;
+}
+
+// A stream that keeps its messages for less than a minute leaves no time for a forecast, so this finds the loss
+// afterwards. It has to happen twice in a row: a purge or a reset of the consumer looks the same once.
+bool StreamWatch::keeps_missing(const Candidate& candidate, Note& note, int64_t now_ns) {
+  const ConsumerFigures& consumer = candidate.figures;
+  const StreamFigures& stream = *candidate.of;
+  const js::StreamConfig& config = candidate.stream->config;
+  if (config.max_msgs_per_subject > 0)
+    return false;  // newer values are meant to replace unread ones
+  Backlog& backlog = note.backlog;
+  if (backlog.waiting > 0 && stream.first_seq > backlog.through) {
+    const bool by_limit =
+        is_nearly_full(stream) ||
+        (stream.max_age_ns > 0 && now_ns - backlog.oldest_ns >= stream.max_age_ns);
+    const bool is_away = stream.without_reader > kUnreadMost && !consumer.is_read &&
+                         consumer.delivered == backlog.delivered;
+    const bool takes_each = candidate.glance.filter->takes_all() && !config.mirror &&
+                            stream.first_seq + stream.messages == stream.last_seq + 1;
+    const bool missed =
+        by_limit && !is_away &&
+        has_missed(backlog, consumer.delivered, candidate.glance.next_seq, takes_each);
+    note.misses = missed ? note.misses + 1 : 0;
+    note.missed_ns = now_ns;
+    backlog = {};
+  }
+  if (backlog.waiting == 0)
+    backlog = {consumer.waiting, candidate.counted_through, consumer.delivered, consumer.oldest_ns};
+  return note.misses >= 2 && now_ns - note.missed_ns < health_minute_ns();
 }
 
 void StreamWatch::judge(Candidate& candidate, Note& note, int64_t now_ns) const {
@@ -193,6 +239,10 @@ void StreamWatch::judge(Candidate& candidate, Note& note, int64_t now_ns) const 
   } else if (lag >= 5 * minute && before.at_ns != 0 && consumer.waiting > before.waiting) {
     consumer.trouble = ConsumerTrouble::slower;
   }
+  if (keeps_missing(candidate, note, now_ns)) {
+    consumer.trouble = ConsumerTrouble::will_miss;
+    return;
+  }
   if (before.at_ns == 0 || lag < minute) return;
   const int64_t span = now_ns - before.at_ns;
   int64_t left = -1;
@@ -201,11 +251,7 @@ void StreamWatch::judge(Candidate& candidate, Note& note, int64_t now_ns) const 
   };
   if (stream.max_age_ns > 0)
     at_most(expires_unread_in_ns(stream.max_age_ns, before.at_ns - before.oldest_ns, lag, span));
-  const auto nearly = [](uint64_t value, int64_t limit) {
-    return limit > 0 && static_cast<double>(value) > 0.9 * static_cast<double>(limit);
-  };
-  if (!stream.discard_new &&
-      (nearly(stream.bytes, stream.max_bytes) || nearly(stream.messages, stream.max_msgs))) {
+  if (is_nearly_full(stream)) {
     const auto distance = [](uint64_t from, uint64_t to) {
       return static_cast<double>(to) - static_cast<double>(from);
     };
@@ -250,12 +296,13 @@ void StreamWatch::look_at(js::Manager::StreamGlance& seen, StreamFigures& stream
   for (js::ConsumerGlance& glance : seen.consumers) {
     if (glance.consumer->rules().direct) continue;
     ++stream.consumers;
-    uint64_t waiting = glance.lasts;
+    uint64_t waiting = glance.lasts, through = stream.last_seq;
     if (glance.next_seq <= stream.last_seq)
       if (const auto counted =
               glance.filter->count(*seen.stream->store, seen.stream->id, glance.next_seq))
-        waiting += counted.value().messages;
+        waiting += counted.value().messages, through = counted.value().through;
     Candidate candidate{seen.stream, std::move(glance), {}, &stream, 0};
+    candidate.counted_through = through;
     ConsumerFigures& f = candidate.figures;
     f = take(candidate.glance, stream, waiting);
     candidate.active_ns = std::max(
@@ -268,6 +315,7 @@ void StreamWatch::look_at(js::Manager::StreamGlance& seen, StreamFigures& stream
     candidate.is_unread = waiting > 0 && !f.is_read && now.ns - f.oldest_ns >= 5 * minute &&
                           now.ns - candidate.active_ns >= 5 * minute;
     if (candidate.is_unread) ++stream.unread_consumers;
+    if (waiting > 0 && !f.is_read) ++stream.without_reader;
     candidates.push_back(std::move(candidate));
     if (candidates.size() - first > kCandidatesMost)
       keep_for_judging(candidates, first + kCandidatesMost / 2);

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "jetstream/jetstream.h"
+#include "server/monitor/forecast.h"
 #include "server/monitor/stream_figures.h"
 #include "server/monitor/stream_survey.h"
 
@@ -34,6 +35,9 @@ class StreamWatch {
     int64_t full_since_ns = 0;  // 0: it may have more unacknowledged messages
     int64_t full_acked_ns = 0;  // when the latest acknowledgement had come by then
     Sample before, latest;      // `before` is at least a minute old; 0: there is none yet
+    Backlog backlog;            // is kept until the stream has removed it
+    uint64_t misses = 0;        // backlogs in a row that were removed with unread messages
+    int64_t missed_ns = 0;      // when the latest of them was found
     int64_t seen_ns = 0;
   };
   struct Candidate;
@@ -49,6 +53,7 @@ class StreamWatch {
   void look_at(js::Manager::StreamGlance& seen, StreamFigures& stream,
                std::vector<Candidate>& candidates, const Now& now) const;
   int64_t oldest_of(const Candidate& candidate, Note& note) const;
+  static bool keeps_missing(const Candidate& candidate, Note& note, int64_t now_ns);
   void judge(Candidate& candidate, Note& note, int64_t now_ns) const;
 
   std::unordered_map<uint64_t, Note> notes_;  // by a hash of the names

@@ -63,6 +63,17 @@ TEST_CASE("a consumer misses messages also while its lag stays at max_age") {
   CHECK(expires_in_s(3599, 3500) == -1);  // it catches up
 }
 
+TEST_CASE("a consumer has missed messages if it has delivered fewer than its stream has removed") {
+  const Backlog backlog{.waiting = 10, .through = 100, .delivered = 50};
+  CHECK(has_missed(backlog, 50, 91, true));  // it does not read
+  CHECK(has_missed(backlog, 59, 101, false));
+  CHECK_FALSE(has_missed(backlog, 60, 101, true));
+  CHECK(has_missed(backlog, 70, 121, true));
+  CHECK_FALSE(has_missed(backlog, 70, 121, false));  // its filter may have passed over the others
+  CHECK_FALSE(has_missed(backlog, 80, 121, true));
+  CHECK_FALSE(has_missed(backlog, 0, 121, true));  // it was created again
+}
+
 TEST_CASE("figures are worded as people read them") {
   CHECK(count_text(0) == "0");
   CHECK(count_text(999) == "999");

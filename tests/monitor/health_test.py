@@ -10,6 +10,7 @@ come and go on the page in Chromium.
 """
 import contextlib
 import json
+import os
 import re
 import resource
 import shutil
@@ -425,10 +426,41 @@ def a_disk_with_room_for_small_messages_only():
         equal(re.findall('Health: (.*): "JetStream cannot', server.stop()[1]), ["in trouble", "over"])
 
 
+def consumers_of_short_streams():
+    """Minutes are long here, so no message waits for one. Only a limit that removes unread messages is a reason."""
+    with start(env=os.environ | {"PIPIT_MINUTE_NS": str(3600 * 10**9)}) as server, NatsClient(server.port()) as client:
+        streams = {"RING": {"max_msgs": 10}, "AGE": {"max_age": 100_000_000}, "FLEET": {"max_msgs": 10},
+                   "KEYS": {"max_msgs": 1, "max_msgs_per_subject": 1}, "PURGED": {"max_msgs": 1000},
+                   "ENOUGH": {"max_msgs": 10}, "MIXED": {"max_msgs": 10, "subjects": ["MIXED", "mine"]}}
+        for name, config in streams.items():
+            add_stream(client, name, storage="memory", **config)
+            add_consumer(client, name, ack_policy="none", filter_subject="mine" if name == "MIXED" else "")
+        for number in range(20):
+            add_consumer(client, "FLEET", f"away{number}")
+
+        def fill():
+            for name in ("RING", "AGE", "FLEET", "KEYS", "PURGED", "MIXED"):
+                publish(client, name, count=12)
+            publish(client, "ENOUGH", count=10)
+            publish(client, "mine")
+        fill()
+        found = set()
+
+        def both_are_found():
+            for name, count in (("RING", 1), ("KEYS", 1), ("ENOUGH", 10), ("MIXED", 1)):
+                pull(client, name, count=count)
+            api(client, "STREAM.PURGE.PURGED")
+            fill()
+            found.update((each["level"], each["what"]) for each in server.json("/overviewz")["reasons"])
+            return len(found) >= 2
+        wait_until(both_are_found)
+        equal(found, {("trouble", f"c is missing messages of {name}") for name in ("RING", "AGE")})
+
+
 tap([(case.__name__.replace("_", " "), case) for case in (
     consumers_that_do_not_read, consumers_that_are_too_slow, messages_that_are_given_up, full_streams, storage_limits,
     consumers_among_many_that_are_further_behind, the_log_without_a_monitoring_port,
     clients_that_are_cut_off, failed_logins, no_room_for_clients, no_open_files_left, damaged_messages,
     configurations_that_are_not_taken, certificates_that_end, a_stream_that_cannot_be_opened, a_full_disk,
-    a_disk_with_room_for_small_messages_only)],
+    a_disk_with_room_for_small_messages_only, consumers_of_short_streams)],
     at_once=1 if BROWSER else 4)
