@@ -207,9 +207,14 @@ void SpokeLink::finish_login(const LoginRequest& request, const LoginVerdict& ve
     return ask(behind);
   }
   const LoginGrant& grant = verdict.grant;
-  if (verdict.kind != Kind::accepted || (grant.proxy_required && request.proxy.empty()))
-    return refuse(proto::err::kAuthorization, CloseReason::auth_violation, verdict.reason);
   const proto::Connect& shown = request.connect;
+  if (verdict.kind != Kind::accepted || (grant.proxy_required && request.proxy.empty())) {
+    // A name without a password may be a token, which monitoring must not show.
+    if (verdict.kind != Kind::proxy_not_trusted && verdict.guess && !request.unnamed())
+      broker_.incidents.login_failed(request.host, shown.password.empty() ? "" : shown.user,
+                                     broker_.wall_ns(reactor_.now_ns()));
+    return refuse(proto::err::kAuthorization, CloseReason::auth_violation, verdict.reason);
+  }
   const auto mask = [](const std::string& secret) { return secret.empty() ? "" : "a secret"; };
   shown_ = {shown.user, mask(shown.password), mask(shown.auth_token), shown.nkey};
   by_settings_ = grant.by_settings;

@@ -165,6 +165,9 @@ void Device::finish_login(LoginVerdict verdict) {
       guard_->all.login_failed(*guard_->network,
                                reactor_.settings().options.max_failed_logins_per_minute,
                                reactor_.now_ns());
+    if (!unnamed_ && verdict.guess)
+      broker_.incidents.login_failed(peer().host, details().user,
+                                     broker_.wall_ns(reactor_.now_ns()));
     return refuse(Reason::not_authorized, line, CloseReason::auth_violation);
   }
   LoginGrant& grant = verdict.grant;

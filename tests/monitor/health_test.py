@@ -26,8 +26,9 @@ from pathlib import Path
 from tests.jetstream.api.backup_test import api
 from tests.jetstream.api.damage_test import flip
 from tests.monitor.spoil_stream import spoil_streams
+from tests.mqtt.device import Device
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import ServerProcess, Skipped, check, equal, tap, wait_until
+from tests.support.server_process import PATIENCE_S, ServerProcess, Skipped, check, equal, tap, wait_until
 
 PIPIT = str(Path(sys.argv[1]).resolve())
 CONFIG = """listen: "127.0.0.1:-1"
@@ -457,10 +458,24 @@ def consumers_of_short_streams():
         equal(found, {("trouble", f"c is missing messages of {name}") for name in ("RING", "AGE")})
 
 
+def failed_logins_of_devices_and_leaf_nodes():
+    users = "authorization { user: a, password: b }\n"
+    with start(users + f'mqtt {{ listen: "127.0.0.1:-1" }}\nleafnodes {{ listen: "127.0.0.1:-1", {users} }}\n') as server:
+        Device(server.port("MQTT clients"), "d", user="sensor", password="wrong", expect=5).close()
+        # A leaf node sends a token also as its name. Without any credentials it has guessed nothing.
+        for login in ({"user": "edge", "pass": "wrong"}, {"user": "secret", "auth_token": "secret"}, {}):
+            with socket.create_connection(("127.0.0.1", server.port("leafnode connections")), PATIENCE_S) as leaf:
+                leaf.sendall(f"CONNECT {json.dumps({'name': 'edge'} | login)}\r\n".encode())
+                with leaf.makefile("rb") as lines:
+                    check(any(b"Authorization Violation" in line for line in lines))
+        failed = server.json("/overviewz?view=clients")["list"]["failed_logins"]
+        equal([(each["ip"], each["count"], each["users"]) for each in failed], [("127.0.0.1", 3, ["sensor", "edge"])])
+
+
 tap([(case.__name__.replace("_", " "), case) for case in (
     consumers_that_do_not_read, consumers_that_are_too_slow, messages_that_are_given_up, full_streams, storage_limits,
     consumers_among_many_that_are_further_behind, the_log_without_a_monitoring_port,
     clients_that_are_cut_off, failed_logins, no_room_for_clients, no_open_files_left, damaged_messages,
     configurations_that_are_not_taken, certificates_that_end, a_stream_that_cannot_be_opened, a_full_disk,
-    a_disk_with_room_for_small_messages_only, consumers_of_short_streams)],
+    a_disk_with_room_for_small_messages_only, consumers_of_short_streams, failed_logins_of_devices_and_leaf_nodes)],
     at_once=1 if BROWSER else 4)
