@@ -19,12 +19,14 @@ namespace {
 using HealthKind = HealthReason::Kind;
 using Show = HealthReason::Show;
 
-constexpr std::array<std::string_view, 17> kKindNames = {
-    "store",       "stream_not_opened", "disk_full_soon", "storage_limit",
-    "stream_full", "damaged",           "no_connections", "stopped",
-    "will_miss",   "disk_full_later",   "unread",         "slower",
-    "gave_up",     "cut_off",           "failed_logins",  "certificate",
-    "reload"};
+// Both kinds of a certificate have one name, so that an alert on it does not end when the certificate does.
+constexpr std::array<std::string_view, 18> kKindNames = {
+    "store",          "stream_not_opened", "disk_full_soon",
+    "storage_limit",  "stream_full",       "damaged",
+    "no_connections", "certificate",       "stopped",
+    "will_miss",      "disk_full_later",   "unread",
+    "slower",         "gave_up",           "cut_off",
+    "failed_logins",  "certificate",       "reload"};
 static_assert(kKindNames.size() == static_cast<size_t>(HealthKind::reload) + 1);
 
 constexpr uint64_t kFailedLogins = 30;  // from one address in ten minutes
@@ -255,10 +257,12 @@ void judge_configuration(const Broker& broker, const HealthFigures& now,
     const int64_t end = broker.tls.not_after(port) * kNsPerSecond;
     if (end == 0 || end - now.now_ns >= kCertificateDays * kDayNs) continue;
     const bool over = end <= now.now_ns;
-    HealthReason reason{
-        HealthKind::certificate, std::string("The certificate of ") + name + " ends soon", {}, {}};
-    reason.what = std::string("The certificate of ") + name +
-                  (over ? " has ended" : " ends in " + span_text(end - now.now_ns));
+    const std::string which = std::string("The certificate of ") + name;
+    HealthReason reason{over ? HealthKind::certificate_ended : HealthKind::certificate,
+                        which + (over ? " has ended" : " ends soon"),
+                        {},
+                        {}};
+    reason.what = over ? reason.text : which + " ends in " + span_text(end - now.now_ns);
     reason.more = over ? "Clients that check it refuse to connect."
                        : "From then on clients that check it refuse to connect.";
     reason.todo = "Renew its file, then reload the broker (pipit --signal reload).";

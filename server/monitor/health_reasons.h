@@ -21,12 +21,13 @@ struct HealthReason {
     stream,  // this stream could not be opened
     // Messages are refused or lost, or soon will be:
     disk_full_soon,
-    storage_limit,   // all streams together hold as much as they may
-    stream_full,     // this stream refuses messages
-    damaged,         // the disk has damaged messages of this stream
-    no_connections,  // no client can connect
-    stopped,         // a consumer gets no more messages, because its clients do not acknowledge
-    will_miss,       // the stream soon removes messages that a consumer has not delivered
+    storage_limit,      // all streams together hold as much as they may
+    stream_full,        // this stream refuses messages
+    damaged,            // the disk has damaged messages of this stream
+    no_connections,     // no client can connect
+    certificate_ended,  // clients refuse to connect
+    stopped,            // a consumer gets no more messages, because its clients do not acknowledge
+    will_miss,          // the stream soon removes messages that a consumer has not delivered
     // Something will go wrong, or one client suffers:
     disk_full_later,  // within a day
     unread,           // no client reads for a consumer

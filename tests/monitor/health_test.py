@@ -347,6 +347,12 @@ def certificates_that_end():
         with start(tls) as server:
             check(re.match("The certificate of the client port ends in [56] days",
                            await_reason(server, "certificate", "attention")["what"]))
+            subprocess.run(["openssl", "x509", "-in", "cert.pem", "-signkey", "key.pem", "-days", "0", "-out", "ended.pem"],
+                           cwd=folder.folder, check=True, capture_output=True)
+            (folder.folder / "ended.pem").replace(folder.folder / "cert.pem")
+            server.send(signal.SIGHUP)
+            server.wait_log(r'\[ERR\] Health: in trouble: "The certificate of the client port has ended"\n')
+            equal(await_reason(server, "certificate", "trouble")["level"], "trouble")
             certify(100)
             server.send(signal.SIGHUP)
             await_end(server, "certificate")
