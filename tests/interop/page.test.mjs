@@ -274,6 +274,22 @@ test("a disk that fills up is told of until there is room again",
     });
   });
 
+test("a stream shows how near it is to its nearest limit", () =>
+  withBroker({}, async (own, connection, manager) => {
+    const limits = { COUNTED: { max_msgs: 4, max_bytes: 1e6 }, AGED: { max_age: 100 * 86400e9 }, FREE: {} };
+    for (const [name, limit] of Object.entries(limits)) {
+      await manager.streams.add({ name, subjects: [name], ...limit });
+      await jetstream(connection).publish(name, "", { timeout: 60_000 });
+    }
+    await chromium.open(own.monitorUrl);
+    for (const [view, table] of [["#/", "#largest"], ["#/streams", "#streams"]]) {
+      await go(view);
+      const text = await shows(table, /(< 1 KB[^]*){3}/);
+      for (const [name, share] of [["COUNTED", "25 %"], ["AGED", "0 %"], ["FREE", "no limit"]])
+        equal(text.slice(text.indexOf(name)).match(/\d+ %|no limit/)[0], share, name);
+    }
+  }));
+
 test("a stream that could not be opened is told of until it is deleted", () =>
   withBroker({}, async (own, connection, manager) => {
     await manager.streams.add({ name: "ORDERS", subjects: ["orders"] });

@@ -47,6 +47,10 @@ const peak = column("Peak", c => c.pending_peak, c => bytes(c.pending_peak, "MB"
 const trip = column("Round trip", c => c.rtt, c => c.rtt.toFixed(1) + " ms", "n wideonly");
 const streamLink = s => `<a href="${href("stream", s.account, s.name)}">${own(s.name)}</a>`;
 const newRate = s => pace(`stream ${s.account} ${s.name}`, s.last_seq, s.seen);
+// A stream may have three limits. The one that it is nearest to counts.
+const fullness = s => Math.max(s.max_bytes ? s.bytes / s.max_bytes : -1, s.max_msgs ? s.messages / s.max_msgs : -1,
+  s.max_age ? Math.min(1, s.messages ? Math.max(0, s.seen - s.first_at) / s.max_age : 0) : -1);
+const ofStreamLimit = column("Of its limit", fullness, s => share(fullness(s), fullness(s) < 0 ? 0 : 1), "n");
 const subjects = s => s.subjects.map(own).join(", ") + (s.more_subjects ? ` and ${num(s.more_subjects)} more` : "");
 const kRefused = { disk: "disk full", storage_limit: "limit of server or account", stream_limit: "stream full", too_large: "too large", other: "not as expected" };
 
@@ -92,7 +96,7 @@ const views = {
         column("Consumer", c => c.name, c => `<a href="${href("stream", c.account, c.stream)}">${own(c.name)}</a><small>${own(c.stream)}${inAccount(c.account)}</small>`), ...consumerColumns()], consumers, { column: 2, way: -1 })) : ""}${
       section("Slow clients", data.slow.length ? "more than 1 MB has waited for them in the last minute" : "", data.slow.length ? table("slow", "Slow clients", [clientName, column("Address", c => c.ip, null, "wideonly"), { ...unsent, css: "n wideonly" }, peak, ofLimit, trip], data.slow, { column: 3, way: -1 }) : "<p>None.</p>")}${
       data.streams_total ? section("Streams", data.streams_total > 4 ? `the 4 largest of ${num(data.streams_total)}` : "", table("largest", "The largest streams", [column("Stream", s => s.name, s => `${streamLink(s)}<small>${inAccount(s.account)}</small>`),
-        column("New /s", newRate, s => num(newRate(s)), "n"), column("Size", s => s.bytes, s => bytes(s.bytes), "n"), column("Of its limit", s => s.max_bytes ? s.bytes / s.max_bytes : 0, s => share(s.bytes, s.max_bytes), "n")], data.streams, { column: 2, way: -1 })) : noStreams()}</div></div>`;
+        column("New /s", newRate, s => num(newRate(s)), "n"), column("Size", s => s.bytes, s => bytes(s.bytes), "n"), ofStreamLimit], data.streams, { column: 2, way: -1 })) : noStreams()}</div></div>`;
   },
 
   streams() {
@@ -101,7 +105,7 @@ const views = {
     return state() + `<section><div class="head"><h2>Streams</h2><span class="soft">${all.length < (list.streams_total ?? 0) ? `the ${num(all.length)} largest of ${num(list.streams_total)}` : "with key-value buckets and object stores"}</span>${filterBox}</div>${table("streams", "Streams", [
       column("Stream", s => s.name, s => `${streamLink(s)}<small>${subjects(s)}</small>`), column("Account", s => s.account, null, "wideonly"),
       column("Messages", s => s.messages, s => num(s.messages), "n wideonly"), column("New /s", newRate, s => num(newRate(s)), "n wideonly"),
-      column("Size", s => s.bytes, s => bytes(s.bytes), "n"), column("Of its limit", s => s.max_bytes ? s.bytes / s.max_bytes : 0, s => share(s.bytes, s.max_bytes), "n"),
+      column("Size", s => s.bytes, s => bytes(s.bytes), "n"), ofStreamLimit,
       column("Goes back", s => s.messages ? ago(s.first_at) : 0, s => s.messages ? span(ago(s.first_at)) : "–", "n wideonly"), column("Consumers", s => s.consumers, s => num(s.consumers), "n wideonly"),
       column("Furthest behind", s => s.furthest ? ago(s.furthest.oldest) : 0, s => !s.consumers ? "–" : !s.furthest || ago(s.furthest.oldest) < 5000 ? "up to date" : `${own(s.furthest.name)}, <span style="white-space:nowrap">${span(ago(s.furthest.oldest))}</span>`)],
       all, { column: 4, way: -1 })}</section>`;
