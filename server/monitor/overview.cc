@@ -183,6 +183,8 @@ void Overview::take(ClientsSeen clients, StoreFigures store) {
   figures.cut_off = broker_.incidents.cut_off_since(0);
   figures.guessers = broker_.incidents.guessers();
   figures.refusal = broker_.incidents.last_refusal();
+  // The limit of open files is also reached while no client tries to connect.
+  if (const int lack = lack_of_descriptors(); lack != 0) figures.refusal = {lack, now.at_ns};
   figures.reload_error = broker_.incidents.reload_error();
   judge_growth(figures);
   now.disk_full_in_ns = figures.disk_full_in_ns;

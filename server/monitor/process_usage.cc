@@ -1,12 +1,14 @@
 #include "server/monitor/process_usage.h"
 
 #include <poll.h>
+#include <sys/eventfd.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <cinttypes>
 #include <cstdio>
 #include <cstdlib>
@@ -37,6 +39,13 @@ uint64_t memory_limit_bytes(const std::string& root, std::string_view membership
 uint64_t open_files_limit() {
   rlimit limit{};
   return getrlimit(RLIMIT_NOFILE, &limit) == 0 ? limit.rlim_cur : 0;
+}
+
+int lack_of_descriptors() {
+  const int fd = eventfd(0, EFD_CLOEXEC);
+  if (fd < 0) return errno == EMFILE || errno == ENFILE ? errno : 0;
+  close(fd);
+  return 0;
 }
 
 std::optional<uint64_t> open_files_by_kernel() {

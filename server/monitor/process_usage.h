@@ -13,6 +13,8 @@ int64_t resident_bytes();
 uint64_t memory_limit_bytes(const std::string& root, std::string_view membership);
 
 uint64_t open_files_limit();
+// EMFILE or ENFILE if the process cannot open another file now, else 0. Cheaper than a count.
+int lack_of_descriptors();
 // Nothing before Linux 6.2, which does not tell; then OpenFileCount counts them.
 std::optional<uint64_t> open_files_by_kernel();
 

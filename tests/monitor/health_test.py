@@ -478,10 +478,21 @@ def failed_logins_of_devices_and_leaf_nodes():
         equal([(each["ip"], each["count"], each["users"]) for each in failed], [("127.0.0.1", 3, ["sensor", "edge"])])
 
 
+def no_open_files_left_and_no_attempt():
+    """The reason depends on the descriptors, not on a client that was refused lately."""
+    with ServerProcess(PIPIT, 'listen: "127.0.0.1:-1"\n').ready() as server:
+        limits = resource.prlimit(server.pid, resource.RLIMIT_NOFILE)
+        resource.prlimit(server.pid, resource.RLIMIT_NOFILE, (3, limits[1]))
+        server.wait_log(r'\[ERR\] Health: in trouble: "No client can connect"\n')
+        resource.prlimit(server.pid, resource.RLIMIT_NOFILE, limits)
+        server.wait_log(r'\[INF\] Health: over: "No client can connect"\n')
+
+
 tap([(case.__name__.replace("_", " "), case) for case in (
     consumers_that_do_not_read, consumers_that_are_too_slow, messages_that_are_given_up, full_streams, storage_limits,
     consumers_among_many_that_are_further_behind, the_log_without_a_monitoring_port,
     clients_that_are_cut_off, failed_logins, no_room_for_clients, no_open_files_left, damaged_messages,
     configurations_that_are_not_taken, certificates_that_end, a_stream_that_cannot_be_opened, a_full_disk,
-    a_disk_with_room_for_small_messages_only, consumers_of_short_streams, failed_logins_of_devices_and_leaf_nodes)],
+    a_disk_with_room_for_small_messages_only, consumers_of_short_streams, failed_logins_of_devices_and_leaf_nodes,
+    no_open_files_left_and_no_attempt)],
     at_once=1 if BROWSER else 4)
