@@ -54,7 +54,11 @@ void judge_disk(const HealthFigures& now, std::vector<HealthReason>& reasons) {
   reason.what = "The disk is full in about " + span_text(now.disk_full_in_ns);
   reason.more = size_text(now.store.disk_free) + " of " + size_text(now.store.disk_size) +
                 " are free, and " + size_text(now.disk_growth) + " are used up each second.";
-  if (const StreamFigures* const stream = largest(now)) {
+  if (now.grows_by_others) {
+    reason.more += " All streams together hold " + size_text(now.store.storage) + ".";
+    reason.todo = "Other files than those of streams fill the disk of " + now.store.folder +
+                  ". Find the program that writes them, or give the store a disk of its own. ";
+  } else if (const StreamFigures* const stream = largest(now)) {
     reason.more += " The largest stream is " + name_text(stream->name) + " with " +
                    size_text(stream->bytes) + ".";
     reason.todo =

@@ -66,6 +66,7 @@ struct HealthFigures {
   StoreFigures store;
   int64_t disk_full_in_ns = -1;  // at the pace of the last minutes; -1: it does not fill up
   uint64_t disk_growth = 0;      // bytes a second
+  bool grows_by_others = false;  // most of that growth is not of streams
   uint64_t clients = 0;
   std::vector<Incidents::CutOff> cut_off;
   std::vector<Incidents::Guesser> guessers;

@@ -1,4 +1,4 @@
-// History: the key figures of the last hour, a point every ten seconds, in 10 KB. One thread.
+// History: the key figures of the last hour, a point every ten seconds, in 12 KB. One thread.
 #pragma once
 #include <array>
 #include <cmath>
@@ -13,6 +13,7 @@ struct HistoryPoint {
   float waiting = NAN;        // messages, over all consumers
   float clients = NAN;
   float disk = NAN;    // bytes that are used on the disk of the store
+  float stored = NAN;  // bytes of the streams on that disk
   float cpu = NAN;     // percent of one core
   float memory = NAN;  // bytes
 };

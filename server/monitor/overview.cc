@@ -27,6 +27,7 @@ constexpr size_t kMaxText = 256;         // of a filter
 // A look at the streams may take a 600th of one core.
 constexpr int64_t kRestFactor = 600;
 constexpr int64_t kRestMostNs = 60 * kNsPerSecond;
+constexpr uint64_t kSegmentBytes = 32 << 20;  // the usual size of a file of the store
 
 int64_t step_ns() { return health_minute_ns() / 6; }
 
@@ -215,6 +216,7 @@ void Overview::note_point(const ClientsSeen& clients) {
   if (now.store.enabled) {
     point.waiting = static_cast<float>(now.waiting);
     point.disk = static_cast<float>(now.store.disk_size - now.store.disk_free);
+    point.stored = static_cast<float>(now.store.storage);
   }
 
   const auto number = static_cast<uint64_t>(now.at_ns / step_ns());
@@ -244,6 +246,19 @@ void Overview::judge_growth(HealthFigures& figures) const {
   const double left = static_cast<double>(figures.store.disk_free) / (grown / seconds);
   figures.disk_growth = static_cast<uint64_t>(grown / seconds);
   figures.disk_full_in_ns = static_cast<int64_t>(std::min(left, 1e9) * 1e9);
+
+  double added =
+      0;  // to streams; a purge is not subtracted, because the disk gets its space back later
+  for (uint64_t before = from, i = from + 1; i <= last; ++i) {
+    if (std::isnan(history_.at(i).stored)) continue;
+    added +=
+        static_cast<double>(std::max(history_.at(i).stored - history_.at(before).stored, 0.0F));
+    before = i;
+  }
+  // The store takes its space a segment at a time, so one small message can account for that much.
+  const auto segment = static_cast<double>(
+      std::min({kSegmentBytes, figures.store.disk_size / 16, figures.store.storage}));
+  figures.grows_by_others = grown > 2 * (added + segment);
 }
 
 void Overview::note_events(const HealthFigures& figures) {

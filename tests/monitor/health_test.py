@@ -488,11 +488,27 @@ def no_open_files_left_and_no_attempt():
         server.wait_log(r'\[INF\] Health: over: "No client can connect"\n')
 
 
+def a_disk_that_other_files_fill():
+    with on_a_small_disk() as (server, client, ballast):
+        publish(client, data=b"x" * 34_000)
+        began = time.monotonic()
+
+        def blames_other_files():
+            """The file grows by 400 KB a second, and begins again before the disk is full."""
+            with ballast.open("ab") as file:
+                size = int((time.monotonic() - began) % 12 * 400_000)
+                file.truncate(min(size, file.tell()))
+                file.write(bytes(max(size - file.tell(), 0)))
+            reason = reasons(server).get("disk_full_soon")
+            return reason and reason["todo"].startswith("Other files") and "stream" not in reason
+        wait_until(blames_other_files)
+
+
 tap([(case.__name__.replace("_", " "), case) for case in (
     consumers_that_do_not_read, consumers_that_are_too_slow, messages_that_are_given_up, full_streams, storage_limits,
     consumers_among_many_that_are_further_behind, the_log_without_a_monitoring_port,
     clients_that_are_cut_off, failed_logins, no_room_for_clients, no_open_files_left, damaged_messages,
     configurations_that_are_not_taken, certificates_that_end, a_stream_that_cannot_be_opened, a_full_disk,
     a_disk_with_room_for_small_messages_only, consumers_of_short_streams, failed_logins_of_devices_and_leaf_nodes,
-    no_open_files_left_and_no_attempt)],
+    no_open_files_left_and_no_attempt, a_disk_that_other_files_fill)],
     at_once=1 if BROWSER else 4)
