@@ -156,16 +156,24 @@ void judge_consumer(const ConsumerFigures& consumer, const HealthFigures& now,
                               std::string todo) {
     say(kind, what, what, std::move(more), std::move(todo));
   };
+  const auto say_unread = [&](std::string more) {
+    say_always(HealthKind::unread, "Nobody reads " + stream + " for " + name, std::move(more),
+               "Start its program, or delete the consumer.");
+  };
   switch (consumer.trouble) {
     case ConsumerFigures::Trouble::none:
       return;
-    case ConsumerFigures::Trouble::stopped:
+    case ConsumerFigures::Trouble::stopped: {
+      std::string more = (consumer.waiting > 0 ? waits + ", the first for " + since + ". " : "") +
+                         "All " + count_text(static_cast<uint64_t>(consumer.max_ack_pending)) +
+                         " that it may hold are unacknowledged, so it gets no more.";
+      // A client that subscribes for each fetch may have no subscription now, but it gets messages again.
+      if (!consumer.has_listener && now.now_ns - consumer.delivered_ns >= 5 * health_minute_ns())
+        return say_unread(std::move(more));
       return say_always(
-          HealthKind::stopped, name + " has stopped reading " + stream,
-          waits + ", the first for " + since + ". All " +
-              count_text(static_cast<uint64_t>(consumer.max_ack_pending)) +
-              " that it may hold are unacknowledged, so it gets no more.",
+          HealthKind::stopped, name + " has stopped reading " + stream, std::move(more),
           "Look into the logs of " + clients + ": they receive, but do not acknowledge.");
+    }
     case ConsumerFigures::Trouble::will_miss:
       return say(HealthKind::will_miss, name + " will miss messages of " + stream,
                  consumer.misses_in_ns == 0
@@ -174,9 +182,7 @@ void judge_consumer(const ConsumerFigures& consumer, const HealthFigures& now,
                  waits + ", and " + stream + " removes them before they are read.",
                  "Let it read faster, or raise the limits of " + stream + ".");
     case ConsumerFigures::Trouble::unread:
-      return say_always(HealthKind::unread, "Nobody reads " + stream + " for " + name,
-                        waits + ", the first for " + since + ".",
-                        "Start its program, or delete the consumer.");
+      return say_unread(waits + ", the first for " + since + ".");
     case ConsumerFigures::Trouble::slower:
       return say_always(HealthKind::slower, name + " is slower than its stream",
                         waits + ", the first for " + since + ", and they become more.",

@@ -50,12 +50,13 @@ void find_places(const Broker& broker, ReaderSearch& search) {
       search.places[ref.reactor].push_back({ref.connection, consumer});
   };
   for (size_t i = 0; i < search.store.behind.size(); ++i) {
-    const ConsumerFigures& consumer = search.store.behind[i];
+    ConsumerFigures& consumer = search.store.behind[i];
     const Account* const account = broker.accounts.find(consumer.account);
     if (account == nullptr) continue;
     for (const std::string& subject : consumer.reader_subjects) {
       const router::MatchRef found = account->interest.match(subject);
       if (!found) continue;
+      if (!found->plain.empty() || !found->groups.empty()) consumer.has_listener = true;
       for (const router::SubRef& ref : found->plain) add(ref, i);
       for (const router::QueueGroup& group : found->groups)
         for (const router::SubRef& ref : group.members) add(ref, i);

@@ -37,6 +37,7 @@ struct ConsumerFigures {
   std::vector<uint64_t> given_up_seqs{};   // the latest of them
   bool is_read = false, paused = false, push = false;
   std::vector<std::string> reader_subjects{};  // where its clients receive
+  bool has_listener = false;                   // a subscription matches one of these subjects
   std::vector<std::string> readers{};          // names of its clients
 };
 

@@ -155,9 +155,7 @@ void StreamWatch::keep_for_judging(std::vector<Candidate>& all, size_t most) {
       });
   keep(
       kSuspects,
-      [](const Candidate& each) {
-        return each.figures.waiting > 0 && !each.figures.paused && holds_all_it_may(each.figures);
-      },
+      [](const Candidate& each) { return !each.figures.paused && holds_all_it_may(each.figures); },
       [](const Candidate& a, const Candidate& b) {
         return a.figures.acked_ns < b.figures.acked_ns;
       });
@@ -223,6 +221,10 @@ void StreamWatch::judge(Candidate& candidate, Note& note, int64_t now_ns) const 
   else if (note.full_since_ns == 0 || note.full_acked_ns != consumer.acked_ns)
     note.full_since_ns = now_ns, note.full_acked_ns = consumer.acked_ns;
 
+  if (full && !consumer.paused && now_ns - note.full_since_ns >= 5 * minute)
+    consumer.trouble = ConsumerTrouble::stopped;
+  if (consumer.waiting == 0) return;
+
   const Sample now{now_ns, consumer.waiting, candidate.glance.next_seq, stream.first_seq,
                    consumer.oldest_ns};
   if (note.latest.at_ns == 0 || now_ns - note.latest.at_ns >= minute) {
@@ -231,13 +233,12 @@ void StreamWatch::judge(Candidate& candidate, Note& note, int64_t now_ns) const 
   }
   const Sample& before = note.before;
 
-  if (consumer.paused || consumer.waiting == 0) return;
-  if (full && now_ns - note.full_since_ns >= 5 * minute) {
-    consumer.trouble = ConsumerTrouble::stopped;
-  } else if (!consumer.is_read && lag >= 5 * minute && now_ns - candidate.active_ns >= 5 * minute) {
-    consumer.trouble = ConsumerTrouble::unread;
-  } else if (lag >= 5 * minute && before.at_ns != 0 && consumer.waiting > before.waiting) {
-    consumer.trouble = ConsumerTrouble::slower;
+  if (consumer.paused) return;
+  if (consumer.trouble != ConsumerTrouble::stopped && lag >= 5 * minute) {
+    if (!consumer.is_read && now_ns - candidate.active_ns >= 5 * minute)
+      consumer.trouble = ConsumerTrouble::unread;
+    else if (before.at_ns != 0 && consumer.waiting > before.waiting)
+      consumer.trouble = ConsumerTrouble::slower;
   }
   if (keeps_missing(candidate, note, now_ns)) {
     consumer.trouble = ConsumerTrouble::will_miss;
@@ -312,8 +313,8 @@ void StreamWatch::look_at(js::Manager::StreamGlance& seen, StreamFigures& stream
     stream.waiting += waiting;
     if (waiting > 0 && (stream.furthest.empty() || f.oldest_ns < stream.furthest_ns))
       stream.furthest = f.name, stream.furthest_ns = f.oldest_ns;
-    candidate.is_unread = waiting > 0 && !f.is_read && now.ns - f.oldest_ns >= 5 * minute &&
-                          now.ns - candidate.active_ns >= 5 * minute;
+    const bool is_due = holds_all_it_may(f) || (waiting > 0 && now.ns - f.oldest_ns >= 5 * minute);
+    candidate.is_unread = is_due && !f.is_read && now.ns - candidate.active_ns >= 5 * minute;
     if (candidate.is_unread) ++stream.unread_consumers;
     if (waiting > 0 && !f.is_read) ++stream.without_reader;
     candidates.push_back(std::move(candidate));
@@ -371,10 +372,10 @@ StoreFigures StreamWatch::look(const js::JetStream& jetstream, const StreamsWant
   let_reactors_run();
   for (Candidate& each : candidates) {
     ConsumerFigures& f = each.figures;
-    if (f.waiting == 0) continue;
+    if (f.waiting == 0 && !holds_all_it_may(f)) continue;
     Note& note = notes_[std::hash<std::string>()(f.account + '\n' + f.stream + '\n' + f.name)];
     note.seen_ns = now_ns;
-    f.oldest_ns = oldest_of(each, note);
+    if (f.waiting > 0) f.oldest_ns = oldest_of(each, note);
     judge(each, note, now_ns);
   }
   std::erase_if(notes_,

@@ -504,11 +504,32 @@ def a_disk_that_other_files_fill():
         wait_until(blames_other_files)
 
 
+def consumers_that_hold_all_they_may():
+    """No further message waits. The advice depends on whether the client is still there."""
+    with start() as server, NatsClient(server.port()) as client:
+        for stream, consumers in (("FLEET", 21), ("S", 1)):
+            add_stream(client, stream, storage="memory")
+            publish(client, stream)
+            for number in range(consumers):
+                add_consumer(client, stream, f"c{number}", max_ack_pending=1, ack_wait=3600 * 10**9)
+        with NatsClient(server.port()) as away:
+            for number in range(21):
+                pull(away, "FLEET", f"c{number}")
+
+        def told():
+            return [(each["what"], each["more"]) for each in server.json("/overviewz")["reasons"] if "consumer" in each]
+        more = "All 1 that it may hold are unacknowledged, so it gets no more."
+        with NatsClient(server.port()) as reader:
+            pull(reader, name="c0")
+            wait_until(lambda: told() == [("c0 has stopped reading S", more)])
+        wait_until(lambda: told() == [("Nobody reads S for c0", more)])
+
+
 tap([(case.__name__.replace("_", " "), case) for case in (
     consumers_that_do_not_read, consumers_that_are_too_slow, messages_that_are_given_up, full_streams, storage_limits,
     consumers_among_many_that_are_further_behind, the_log_without_a_monitoring_port,
     clients_that_are_cut_off, failed_logins, no_room_for_clients, no_open_files_left, damaged_messages,
     configurations_that_are_not_taken, certificates_that_end, a_stream_that_cannot_be_opened, a_full_disk,
     a_disk_with_room_for_small_messages_only, consumers_of_short_streams, failed_logins_of_devices_and_leaf_nodes,
-    no_open_files_left_and_no_attempt, a_disk_that_other_files_fill)],
+    no_open_files_left_and_no_attempt, a_disk_that_other_files_fill, consumers_that_hold_all_they_may)],
     at_once=1 if BROWSER else 4)

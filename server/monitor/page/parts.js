@@ -46,7 +46,8 @@ function keepHour(history) {
 function why(c) {
   const read = reading(c), lag = c.oldest ? ago(c.oldest) : 0;
   if (c.paused) return ["", "paused"];
-  if (!c.waiting) {
+  const named = data.reasons.some(r => /^(stopped|unread)$/.test(r.kind) && r.consumer === c.name && r.stream === c.stream && r.account === c.account);
+  if (!c.waiting && !named) {
     const idle = c.delivered_at ? ago(c.delivered_at) : 0;
     return ["soft", idle > 60000 ? "up to date, nothing new for " + span(idle) : "up to date"];
   }
