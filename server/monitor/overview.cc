@@ -44,9 +44,17 @@ bool is_unsteady(HealthReason::Kind kind) {
          kind == Kind::disk_full_later;
 }
 
+// The account that a reason is about. Those of the disk only point to the largest stream, which may change.
+std::string_view account_concerned(const HealthReason& reason) {
+  using Kind = HealthReason::Kind;
+  const bool of_disk = reason.kind == Kind::store || reason.kind == Kind::disk_full_soon ||
+                       reason.kind == Kind::disk_full_later;
+  return of_disk ? std::string_view() : reason.account;
+}
+
 // For the log. Accounts may have streams and clients of the same name.
 std::string logged_text(const HealthReason& reason) {
-  const bool named = !reason.account.empty() && reason.account != Accounts::kGlobal;
+  const bool named = !account_concerned(reason).empty() && reason.account != Accounts::kGlobal;
   return proto::quoted(reason.text) + (named ? " in account " + proto::quoted(reason.account) : "");
 }
 
@@ -282,7 +290,8 @@ void Overview::note_events(const HealthFigures& figures) {
   std::vector<HealthReason>& reasons = picture_.reasons;
   const auto find = [](std::vector<HealthReason>& among, const HealthReason& reason) {
     return std::ranges::find_if(among, [&reason](const HealthReason& each) {
-      return each.kind == reason.kind && each.text == reason.text && each.account == reason.account;
+      return each.kind == reason.kind && each.text == reason.text &&
+             account_concerned(each) == account_concerned(reason);
     });
   };
   for (HealthReason& reason : reasons) {

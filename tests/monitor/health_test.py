@@ -430,7 +430,8 @@ def a_disk_with_room_for_small_messages_only():
         await_reason(server, "store", "trouble", healthz=503)
         ballast.unlink()
         await_end(server, "store")
-        equal(re.findall('Health: (.*): "JetStream cannot', server.stop()[1]), ["in trouble", "over"])
+        log = server.stop()[1]
+        check(re.findall('Health: (.*): "JetStream cannot', log) == ["in trouble", "over"], log)
 
 
 def consumers_of_short_streams():
