@@ -437,7 +437,7 @@ def a_disk_with_room_for_small_messages_only():
 def consumers_of_short_streams():
     """Minutes are long here, so no message waits for one. Only a limit that removes unread messages is a reason."""
     with start(env=os.environ | {"PIPIT_MINUTE_NS": str(3600 * 10**9)}) as server, NatsClient(server.port()) as client:
-        streams = {"RING": {"max_msgs": 10}, "AGE": {"max_age": 100_000_000}, "FLEET": {"max_msgs": 10},
+        streams = {"RING": {"max_msgs": 10}, "AGE": {"max_age": 900_000_000}, "FLEET": {"max_msgs": 10},
                    "KEYS": {"max_msgs": 1, "max_msgs_per_subject": 1}, "PURGED": {"max_msgs": 1000},
                    "ENOUGH": {"max_msgs": 10}, "MIXED": {"max_msgs": 10, "subjects": ["MIXED", "mine"]}}
         for name, config in streams.items():
@@ -447,10 +447,11 @@ def consumers_of_short_streams():
             add_consumer(client, "FLEET", f"away{number}")
 
         def fill():
-            for name in ("RING", "AGE", "FLEET", "KEYS", "PURGED", "MIXED"):
+            for name in ("RING", "FLEET", "KEYS", "PURGED", "MIXED"):
                 publish(client, name, count=12)
             publish(client, "ENOUGH", count=10)
             publish(client, "mine")
+            publish(client, "AGE")
         fill()
         found = set()
 
