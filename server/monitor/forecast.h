@@ -1,4 +1,5 @@
-// Linear forecasts of when a stream removes unread messages, and the proof that it has. Times are nanoseconds; a result of -1 means never.
+// Linear forecasts of when a stream removes unread messages, and a check whether it has done so.
+// Times are nanoseconds; a result of -1 means never.
 #pragma once
 #include <algorithm>
 #include <cstdint>

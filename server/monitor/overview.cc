@@ -255,8 +255,8 @@ void Overview::judge_growth(HealthFigures& figures) const {
   figures.disk_growth = static_cast<uint64_t>(grown / seconds);
   figures.disk_full_in_ns = static_cast<int64_t>(std::min(left, 1e9) * 1e9);
 
-  double added =
-      0;  // to streams; a purge is not subtracted, because the disk gets its space back later
+  // Bytes added to streams. A purge is not subtracted, because the disk gets its space back later.
+  double added = 0;
   for (uint64_t before = from, i = from + 1; i <= last; ++i) {
     if (std::isnan(history_.at(i).stored)) continue;
     added +=

@@ -186,8 +186,8 @@ bool StreamWatch::keeps_missing(const Candidate& candidate, Note& note, int64_t 
   const ConsumerFigures& consumer = candidate.figures;
   const StreamFigures& stream = *candidate.of;
   const js::StreamConfig& config = candidate.stream->config;
-  if (config.max_msgs_per_subject > 0)
-    return false;  // newer values are meant to replace unread ones
+  // In such a stream, newer values are meant to replace unread ones.
+  if (config.max_msgs_per_subject > 0) return false;
   Backlog& backlog = note.backlog;
   if (backlog.waiting > 0 && stream.first_seq > backlog.through) {
     const bool by_limit =

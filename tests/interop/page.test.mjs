@@ -276,18 +276,20 @@ test("a disk that fills up is told of until there is room again",
 
 test("a stream shows how near it is to its nearest limit", () =>
   withBroker({}, async (own, connection, manager) => {
-    const limits = { COUNTED: { max_msgs: 4, max_bytes: 1e6 }, AGED: { max_age: 100 * 86400e9 }, FREE: {} };
+    const limits = { COUNTED: { max_msgs: 4, max_bytes: 1e6 }, AGED: { max_age: 100 * 86400e9 }, FREE: {},
+                     RING: { max_msgs: 1 }, REFUSES: { max_msgs: 1, discard: "new" } };
     for (const [name, limit] of Object.entries(limits)) {
       await manager.streams.add({ name, subjects: [name], ...limit });
       await jetstream(connection).publish(name, "", { timeout: 60_000 });
     }
     await chromium.open(own.monitorUrl);
-    for (const [view, table] of [["#/", "#largest"], ["#/streams", "#streams"]]) {
-      await go(view);
-      const text = await shows(table, /(< 1 KB[^]*){3}/);
-      for (const [name, share] of [["COUNTED", "25 %"], ["AGED", "0 %"], ["FREE", "no limit"]])
-        equal(text.slice(text.indexOf(name)).match(/\d+ %|no limit/)[0], share, name);
-    }
+    await shows("#largest", /100 %/);
+    await go("#/streams");
+    const text = await shows("#streams", /(< 1 KB[^]*){5}/);
+    for (const [name, share] of [["COUNTED", "25 %"], ["AGED", "0 %"], ["FREE", "no limit"], ["RING", "100 %"]])
+      equal(text.slice(text.indexOf(name)).match(/\d+ %|no limit/)[0], share, name);
+    equal(await chromium.evaluate(`[...document.querySelectorAll("#streams .bar.bad")].map(
+      (bar) => bar.closest("tr").querySelector("a").textContent).join()`), "REFUSES");
   }));
 
 test("a stream that could not be opened is told of until it is deleted", () =>

@@ -21,10 +21,10 @@ function span(ms) {
   return Math.floor(s / 86400) + " d";
 }
 
-const share = (part, whole) => {
+const share = (part, whole, warns = true) => {
   if (!whole || whole < 0) return "no limit";
   const percent = 100 * part / whole;
-  return `${Math.round(percent)} %<span class="bar${percent > 90 ? " bad" : ""}" style="--f:${Math.min(100, percent).toFixed(0)}%"></span>`;
+  return `${Math.round(percent)} %<span class="bar${warns && percent > 90 ? " bad" : ""}" style="--f:${Math.min(100, percent).toFixed(0)}%"></span>`;
 };
 
 // A state is a word, a shape and a colour.

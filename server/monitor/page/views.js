@@ -50,7 +50,9 @@ const newRate = s => pace(`stream ${s.account} ${s.name}`, s.last_seq, s.seen);
 // A stream may have three limits. The one that it is nearest to counts.
 const fullness = s => Math.max(s.max_bytes ? s.bytes / s.max_bytes : -1, s.max_msgs ? s.messages / s.max_msgs : -1,
   s.max_age ? Math.min(1, s.messages ? Math.max(0, s.seen - s.first_at) / s.max_age : 0) : -1);
-const ofStreamLimit = column("Of its limit", fullness, s => share(fullness(s), fullness(s) < 0 ? 0 : 1), "n");
+// Many streams are meant to stay at max_age or max_msgs, so that is red only where it makes them refuse messages.
+const isTight = s => (s.max_bytes && s.bytes > 0.9 * s.max_bytes) || (s.discard_new && s.max_msgs && s.messages > 0.9 * s.max_msgs);
+const ofStreamLimit = column("Of its limit", fullness, s => share(fullness(s), fullness(s) < 0 ? 0 : 1, Boolean(isTight(s))), "n");
 const subjects = s => s.subjects.map(own).join(", ") + (s.more_subjects ? ` and ${num(s.more_subjects)} more` : "");
 const kRefused = { disk: "disk full", storage_limit: "limit of server or account", stream_limit: "stream full", too_large: "too large", other: "not as expected" };
 
