@@ -1,8 +1,8 @@
 // CallbackPace: limits how long the callbacks of a client with `slow_consumer` rules run in one turn of its reactor.
 //
 // While they run, the reactor takes no messages. Without a limit, old messages would wait in mailboxes and sockets,
-// where none can be dropped, and would hold back their publishers. Each such client gets as much time as the last turn
-// has taken for everything else, so that a busy reactor or a program that polls seldom does not starve it.
+// where none can be dropped, and would hold back their publishers. Each such client gets kFactor times as long as the
+// last turn has taken for everything else, so that a busy reactor or a program that polls once a frame does not starve it.
 // One for each reactor, on its thread.
 #pragma once
 #include <algorithm>
@@ -12,7 +12,7 @@ namespace pipit {
 
 class CallbackPace {
  public:
-  static constexpr int64_t kShortestNs = 1'000'000, kLongestNs = 100'000'000;
+  static constexpr int64_t kShortestNs = 1'000'000, kLongestNs = 1'000'000'000, kFactor = 19;
 
   // Of one client.
   struct Share {
@@ -22,7 +22,8 @@ class CallbackPace {
 
   void begin_turn(int64_t now_ns) {
     ++turn_;
-    share_ns_ = std::clamp(now_ns - began_ns_ - charged_ns_, kShortestNs, kLongestNs);
+    const int64_t other_ns = std::min(now_ns - began_ns_ - charged_ns_, kLongestNs);
+    share_ns_ = std::clamp(kFactor * other_ns, kShortestNs, kLongestNs);
     began_ns_ = now_ns;
     charged_ns_ = 0;
   }

@@ -100,7 +100,7 @@ class InprocClient final : public Endpoint {
                  const proto::Message& message);
   // run_callback() for a client with late_, which is charged for the time.
   void run_paced(Inbox::Entry& entry);
-  // After `ran` callbacks: moves messages from late_ to the inbox, if that is empty.
+  // After `ran` callbacks: moves a portion from late_ to the inbox, if the last one has left it.
   void catch_up(size_t ran);
   // False: messages from before the fence still wait in late_.
   bool has_caught_up_with(Fence& fence) const;
@@ -137,6 +137,7 @@ class InprocClient final : public Endpoint {
   size_t ahead_ = 0;                            // bytes published while a mailbox was full
   uint64_t pass_ = 0;                           // bytes of commands that have shared a pause
   uint64_t commands_run_ = 0;
+  uint64_t portion_end_ = 0;  // Inbox::pushed() after the last portion from late_
   bool catching_up_ = false;
   bool behind_ = false;  // it has run out of time, and the inbox has not been empty since
   uint64_t next_sid_ = 1;

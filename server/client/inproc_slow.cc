@@ -1,5 +1,5 @@
 // Messages for a client in the process whose callbacks are too slow, where ClientOptions::slow_consumer allows that some
-// are dropped: they wait in LateMessages until the inbox is empty.
+// are dropped: they wait in LateMessages, and move to the inbox in portions.
 #include "server/broker/reactor.h"
 #include "server/client/inproc_client.h"
 #include "server/client/inproc_clients.h"
@@ -40,15 +40,17 @@ void InprocClient::take_late_of(uint32_t slot) {
   catching_up_ = false;
 }
 
-// A message in the inbox cannot be replaced by a newer one, so it gets little more than the callbacks have just taken.
+// A message in the inbox cannot be replaced by a newer one, so a portion is little more than the callbacks have just taken.
+// Messages that must not be dropped may keep the inbox from ever being empty. The portion then grows by their number.
 void InprocClient::catch_up(size_t ran) {
   behind_ = !inbox_.empty() && (behind_ || is_out_of_time());
-  if (closing_ || !inbox_.empty()) return;
-  const uint64_t through = inbox_.pushed() + 2 * ran + 1;
+  if (closing_ || late_->empty() || inbox_.popped() < portion_end_) return;
+  const uint64_t through = inbox_.pushed() + 2 * ran + 1 + (inbox_.pushed() - inbox_.popped());
+  const size_t most_bytes = inbox_.bytes() + LateMessages::kPortion;
   catching_up_ = true;
-  while (!late_->empty() && inbox_.pushed() < through && inbox_.bytes() < LateMessages::kPortion)
-    take_late();
+  while (!late_->empty() && inbox_.pushed() < through && inbox_.bytes() < most_bytes) take_late();
   catching_up_ = false;
+  portion_end_ = inbox_.pushed();
 }
 
 bool InprocClient::has_caught_up_with(Fence& fence) const {

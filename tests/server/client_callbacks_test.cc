@@ -314,6 +314,27 @@ TEST_CASE("slow callbacks get the newest from a steady publisher on another reac
   for (const std::atomic<size_t>& number : last) CHECK(number + kSubjects > before);
 }
 
+TEST_CASE("messages that may be dropped still arrive while others keep a slow client busy") {
+  ThreadsWorld world(1);
+  ClientOptions rules;
+  rules.slow_consumer = {{"price.*", SlowConsumer::keep_newest}};
+  const auto slow = std::move(world.server->connect(rules)).value();
+  Tally jobs, prices;
+  const Subscription of_prices =
+      subscribed(*slow, "price.*", [&](const MessageView&) { prices.add(); });
+  // Each job is followed by another one, so the inbox is never empty.
+  const Subscription of_jobs = subscribed(*slow, "job", [&](const MessageView&) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(2));  // its work
+    jobs.add();
+    (void)slow->publish("job", "");
+  });
+  for (int job = 0; job < 3; ++job) publish(*slow, "job", "");
+  REQUIRE(jobs.reaches(20));
+  for (int n = 0; n < 20; ++n) publish(*slow, "price." + std::to_string(n), "");
+  REQUIRE(slow->flush(kLong).ok());
+  CHECK(prices.count() == 20);
+}
+
 TEST_CASE("a slow client that drains a subscription gets the messages that wait") {
   constexpr size_t kCount = 3000;
   ThreadsWorld world(1, local_options());
