@@ -343,7 +343,8 @@ void Connection::append_ping() {
   if (reactor_.tracing()) [[unlikely]]
     trace("->>", {"PING"});
   outbound_.append(proto::kPing, reactor_.chunks());
-  if (late_ != nullptr) late_->receipts.pinged(outbound_.pending(), reactor_.now_ns());
+  if (late_ != nullptr && !translated_)
+    late_->receipts.pinged(outbound_.pending(), reactor_.now_ns());
 }
 
 void Connection::send_error(std::string_view text) {

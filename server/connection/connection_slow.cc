@@ -60,7 +60,10 @@ void Connection::ask_for_receipt() {
 }
 
 void Connection::take_receipt() {
-  late_->receipts.ponged(reactor_.now_ns());
+  if (late_->receipts.ponged(reactor_.now_ns())) {
+    append_ping();
+    queued();
+  }
   if (!late_->messages.empty()) reactor_.timers().arm(late_->timer, reactor_.after(0));
 }
 

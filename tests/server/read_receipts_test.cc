@@ -126,6 +126,20 @@ TEST_CASE("a reader that keeps up gets every message, and at most ten PINGs a se
   CHECK(ticker.pings <= static_cast<size_t>(ticker.now_ms / 100) + 1);
 }
 
+TEST_CASE("a reader that keeps up gets every message again after its network has become slower") {
+  for (const auto& [before_ms, after_ms] : {std::pair{20, 150}, {100, 450}, {0, 800}}) {
+    Ticker ticker;
+    ticker.round_trip_ms = before_ms;
+    ticker.run(500);
+    ticker.round_trip_ms = after_ms;
+    CAPTURE(ticker.round_trip_ms);
+    ticker.run(int64_t{8} * after_ms);
+    const size_t missed = ticker.published - ticker.heard;
+    ticker.run(2000);
+    CHECK(ticker.published - ticker.heard == missed);
+  }
+}
+
 TEST_CASE("messages that wait for a PONG are sent without it") {
   Ticker ticker;
   ticker.run(500);
