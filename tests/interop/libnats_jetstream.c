@@ -11,7 +11,8 @@
 
 #include "tests/interop/libnats_check.h"
 
-enum { kAckWaitMs = 3000, kStallMs = 2000, kAttempts = 40, kOutstanding = 1000, kBodyMax = 256 };
+enum { kAckWaitMs = 3000, kStallMs = 2000, kRetryMs = 100 };
+enum { kAttempts = 40, kOutstanding = 1000, kBodyMax = 256 };
 
 // As streams.mjs has it.
 static int body_of(char* body, int number) {
@@ -64,6 +65,19 @@ static void manage(jsCtx* js, const char* name) {
   CHECK(js_GetStreamInfo(&info, js, "none-such", NULL, &code) == NATS_NOT_FOUND);
 }
 
+// Publishes again the messages that have no ack. Until the client notices that the broker is gone,
+// a publish can fail, and the message is then no longer in the pending list.
+static void publish_pending(jsCtx* js) {
+  natsMsgList pending;
+  if (js_PublishAsyncGetPendingList(&pending, js) != NATS_OK) return;
+  for (int i = 0; i < pending.Count; ++i)
+    for (int attempt = 0; js_PublishMsgAsync(js, &pending.Msgs[i], NULL) != NATS_OK; ++attempt) {
+      CHECK(attempt < kAttempts);
+      nats_Sleep(kRetryMs);
+    }
+  natsMsgList_Destroy(&pending);
+}
+
 int main(int argc, char** argv) {
   if (argc != 4) return 2;
   const char* name = argv[2];
@@ -94,12 +108,7 @@ int main(int argc, char** argv) {
     natsStatus status = js_PublishMsgAsync(js, &message, NULL);
     for (int attempt = 0; status != NATS_OK && attempt < kAttempts; ++attempt) {
       // Acks that died with the broker stall it: what waits for one is published again.
-      natsMsgList pending;
-      if (js_PublishAsyncGetPendingList(&pending, js) == NATS_OK) {
-        for (int i = 0; i < pending.Count; ++i)
-          (void)js_PublishMsgAsync(js, &pending.Msgs[i], NULL);
-        natsMsgList_Destroy(&pending);
-      }
+      publish_pending(js);
       if (message == NULL) break;
       status = js_PublishMsgAsync(js, &message, NULL);
     }
@@ -110,11 +119,8 @@ int main(int argc, char** argv) {
   OK(jsPubOptions_Init(&wait));
   wait.MaxWait = kAckWaitMs;
   for (int attempt = 0; js_PublishAsyncComplete(js, &wait) != NATS_OK; ++attempt) {
-    natsMsgList pending;
     CHECK(attempt < kAttempts);
-    if (js_PublishAsyncGetPendingList(&pending, js) != NATS_OK) continue;
-    for (int i = 0; i < pending.Count; ++i) OK(js_PublishMsgAsync(js, &pending.Msgs[i], NULL));
-    natsMsgList_Destroy(&pending);
+    publish_pending(js);
   }
   jsCtx_Destroy(js);
   natsConnection_Destroy(connection);
