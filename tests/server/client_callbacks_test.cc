@@ -329,7 +329,8 @@ TEST_CASE("messages that may be dropped still arrive while others keep a slow cl
     (void)slow->publish("job", "");
   });
   for (int job = 0; job < 3; ++job) publish(*slow, "job", "");
-  REQUIRE(jobs.reaches(20));
+  // The jobs take longer than CallbackPace allows in any turn, so the client now counts as slow.
+  REQUIRE(jobs.reaches(600));
   for (int n = 0; n < 20; ++n) publish(*slow, "price." + std::to_string(n), "");
   REQUIRE(slow->flush(kLong).ok());
   CHECK(prices.count() == 20);
