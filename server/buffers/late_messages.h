@@ -14,6 +14,8 @@
 //   UNSUB     Before it, write front() and pop() it while has_any_of() the subscription.
 //   figures   Endpoint::count_dropped(take_dropped()).
 //
+// Connection also treats a client like a full stream while its PONG is overdue (ReadReceipts).
+//
 // Messages of one subject stay in order. With SlowConsumer::keep_newest, a new message takes the place of the one that
 // waits, so subjects that change often do not delay others. Memory: at most `max_bytes` for kMaxSubjects subjects, and
 // kOldestMax bytes for SlowConsumer::drop_oldest, or half of `max_bytes` during kPatienceNs. One thread.

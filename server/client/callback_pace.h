@@ -12,7 +12,8 @@ namespace pipit {
 
 class CallbackPace {
  public:
-  static constexpr int64_t kShortestNs = 1'000'000, kLongestNs = 1'000'000'000, kFactor = 19;
+  static constexpr int64_t kShortestNs = 1'000'000, kLongestNs = 1'000'000'000;
+  static constexpr int64_t kFactor = 19;  // so the callbacks get 95 % of the reactor's time
 
   // Of one client.
   struct Share {

@@ -65,8 +65,8 @@ static void manage(jsCtx* js, const char* name) {
   CHECK(js_GetStreamInfo(&info, js, "none-such", NULL, &code) == NATS_NOT_FOUND);
 }
 
-// Publishes again the messages that have no ack. Until the client notices that the broker is gone,
-// a publish can fail, and the message is then no longer in the pending list.
+// Resends every unacknowledged message. A write to the killed broker fails until libnats reconnects.
+// libnats does not put such a message back into its pending list, so this function retries it.
 static void publish_pending(jsCtx* js) {
   natsMsgList pending;
   if (js_PublishAsyncGetPendingList(&pending, js) != NATS_OK) return;
