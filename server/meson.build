@@ -116,6 +116,7 @@ server_sources = typed_files + mqtt_files + files(
   'connection/connection_slow.cc',
   'connection/connection_tls.cc',
   'connection/connection_verbs.cc',
+  'connection/reader_pace.cc',
   'crypto/identity.cc',
   'http_api/answer.cc',
   'http_api/event_texts.cc',

@@ -106,6 +106,7 @@ bool LateMessages::keep(const router::SubRef& ref, const SubscriptionRecord& sub
         copy_late(message, late.held);
         newest_.bytes += bytes_of(late);
         ++dropped_;
+        ++replaced_;
         return true;
       }
   }
@@ -162,6 +163,7 @@ void LateMessages::thin_out() {
     newest_.bytes += bytes_of(late) - bytes_of(older);
     older.held = std::move(late.held);
     ++dropped_;
+    ++replaced_;
   }
 }
 

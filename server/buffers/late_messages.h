@@ -14,7 +14,8 @@
 //   UNSUB     Before it, write front() and pop() it while has_any_of() the subscription.
 //   figures   Endpoint::count_dropped(take_dropped()).
 //
-// Connection also treats a client like a full stream while its PONG is overdue (ReadReceipts).
+// Connection also treats a client like a full stream while its PONG is overdue (ReadReceipts), or while it has used up
+// its limit (ReaderPace).
 //
 // Messages of one subject stay in order. With SlowConsumer::keep_newest, a new message takes the place of the one that
 // waits, so subjects that change often do not delay others. Memory: at most `max_bytes` for kMaxSubjects subjects, and
@@ -80,6 +81,8 @@ class LateMessages {
   size_t bytes() const { return newest_.bytes + oldest_.bytes; }
   // How many were dropped since the last call.
   uint64_t take_dropped() { return std::exchange(dropped_, 0); }
+  // How many were replaced by a newer message of their subject, in total.
+  uint64_t replaced() const { return replaced_; }
 
  private:
   // An empty one owns no memory: most readers keep up.
@@ -139,8 +142,8 @@ class LateMessages {
   std::unordered_map<uint32_t, uint64_t> last_of_;  // Late::number by the slot of the subscription
   std::vector<uint32_t> replies_;                   // hashes of subjects, as a ring
   size_t last_reply_ = 0;                           // index in replies_
-  uint64_t popped_ = 0;  // from newest_
-  uint64_t last_number_ = 0, dropped_ = 0;
+  uint64_t popped_ = 0;                             // from newest_
+  uint64_t last_number_ = 0, dropped_ = 0, replaced_ = 0;
   bool thinned_ = false;  // newest_ has each subject once, and places_ has them all
   bool cut_ = false;      // oldest_ is limited to kOldestMax, until it is empty
 };

@@ -1,5 +1,5 @@
 // Messages for a client that reads too slowly, where `slow_consumer` allows that some are dropped: they wait in
-// LateMessages instead of Outbound, until the socket has room and no PONG is overdue.
+// LateMessages instead of Outbound, until the socket has room, no PONG is overdue and ReaderPace allows more.
 #include "server/connection/connection_slow.h"
 
 #include <memory>
@@ -49,7 +49,17 @@ void Connection::take_slow_rules() {
 
 // While the server does not read from the client, its PONG may wait unread.
 bool Connection::reads_too_slowly() const {
-  return blocked_ || (!held() && late_->receipts.is_behind(reactor_.now_ns()));
+  return blocked_ || !late_->pace.allows(reactor_.now_ns()) ||
+         (!held() && late_->receipts.is_behind(reactor_.now_ns()));
+}
+
+void Connection::measure_reader() {
+  if (late_->messages.empty() ||
+      !late_->pace.resumed({late_->messages.replaced(), stream_->window_full_ns()},
+                           reactor_.now_ns()))
+    return;
+  say(LogLevel::debug, "slow event stream: it reads " + std::to_string(late_->pace.speed()) +
+                           " bytes a second, and is limited to less");
 }
 
 // Over HTTP the server answers the PING itself.
@@ -67,24 +77,25 @@ void Connection::take_receipt() {
   if (!late_->messages.empty()) reactor_.timers().arm(late_->timer, reactor_.after(0));
 }
 
-// No PONG may come, so a timer checks whether the messages have to wait any longer.
+// No PONG may come, so a timer checks whether the messages have to wait any longer. It also serves ReaderPace.
 void Connection::await_receipt() {
   if (!blocked_ && !late_->timer.armed())
     reactor_.timers().arm(late_->timer, reactor_.after(ReadReceipts::kPatienceNs));
 }
 
 void Connection::renew_unjudged() {
-  const bool may_keep = late_ != nullptr && (reads_too_slowly() || !late_->messages.empty());
+  const bool may_keep = late_ != nullptr && (reads_too_slowly() || !late_->messages.empty() ||
+                                             late_->pace.is_limited());
   unjudged_max_ =
       may_keep ? 0 : static_cast<size_t>(reactor_.settings().options.max_pending) / 4 * 3;
 }
 
 bool Connection::keep_late(const router::SubRef& ref, const SubscriptionRecord& sub,
-                           const proto::Message& message) {
+                           const proto::Message& message, size_t bytes) {
   LateMessages& late = late_->messages;
-  if (late_->catching_up) return false;
-  if (late.empty() && !reads_too_slowly()) {
-    renew_unjudged();
+  if (late_->catching_up || (late.empty() && !reads_too_slowly())) {
+    late_->pace.charge(bytes, reactor_.now_ns());
+    if (!late_->catching_up) renew_unjudged();
     return false;
   }
   if (!late.keep(ref, sub, message, reactor_.now_ns())) {
@@ -110,7 +121,13 @@ void Connection::send_late_of(const SubscriptionRecord& sub) {
   late_->catching_up = false;
 }
 
-void Connection::catch_up() { send_late_until(&Connection::reads_too_slowly); }
+void Connection::catch_up() {
+  const int64_t now_ns = reactor_.now_ns();
+  if (!late_->messages.empty() &&
+      late_->pace.waited(now_ns - late_->messages.front().since_ns, now_ns))
+    say(LogLevel::debug, "slow event stream: its limit is lifted");
+  send_late_until(&Connection::reads_too_slowly);
+}
 
 // Clients take a PONG as a sign that they have received all earlier messages.
 void Connection::send_late_before_pong() {

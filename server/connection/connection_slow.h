@@ -4,6 +4,7 @@
 #include "server/broker/endpoint.h"
 #include "server/buffers/late_messages.h"
 #include "server/connection/read_receipts.h"
+#include "server/connection/reader_pace.h"
 
 namespace pipit {
 
@@ -13,7 +14,8 @@ struct SlowReader {
   SlowReader(Connection& owner, void (Connection::*catch_up)()) : timer(owner, catch_up) {}
 
   LateMessages messages;
-  ReadReceipts receipts;
+  ReadReceipts receipts;          // for NATS clients
+  ReaderPace pace;                // for event streams, which answer no PING
   MemberTimer<Connection> timer;  // the client is sent more
   bool catching_up = false;       // what is delivered now has waited in `messages`
   bool owes = false;  // a message that must not be dropped waits in Outbound: write_deadline holds

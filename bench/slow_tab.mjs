@@ -1,0 +1,110 @@
+// Measures how old the messages are that a slow tab of Chromium gets by EventSource with slow_consumer=keep_newest.
+//
+//   node bench/slow_tab.mjs PIPIT [--seconds 180] [--cost-ms 0.4] [--rate 10000] [--nginx] [--listen sndbuf=64k]
+//
+// Prints one row for every ten seconds. The tab's handler takes --cost-ms for each message, from the third second on.
+// --nginx puts a proxy in between, with --listen added to its `listen` line. Needs `npm ci` in tests/interop.
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createConnection, createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { parseArgs } from "node:util";
+import { Chromium } from "../tests/interop/chromium.mjs";
+
+const { values: options, positionals: [binary] } = parseArgs({ allowPositionals: true, options: {
+  seconds: { type: "string", default: "180" }, "cost-ms": { type: "string", default: "0.4" },
+  rate: { type: "string", default: "10000" }, nginx: { type: "boolean", default: false },
+  listen: { type: "string", default: "" },
+} });
+const kSubjects = 500, kRowMs = 10_000;
+const folder = mkdtempSync(join(tmpdir(), "pipit-slow-tab-"));
+const children = [];
+
+// Resolves with the program's log once that contains `ready`.
+function start(program, parameters, ready) {
+  const child = spawn(program, parameters, { stdio: ["ignore", "ignore", "pipe"] });
+  children.push(child);
+  return new Promise((resolve, reject) => {
+    let log = "";
+    child.stderr.on("data", (bytes) => { if ((log += bytes).includes(ready)) resolve(log); });
+    child.on("error", reject).on("exit", () => reject(new Error(`${program} has ended:\n${log}`)));
+  });
+}
+
+async function startPipit() {
+  const config = join(folder, "pipit.conf");
+  writeFileSync(config, 'listen: "127.0.0.1:-1"\nwebsocket { listen: "127.0.0.1:-1", no_tls: true, http_api: true }\n');
+  const log = await start(binary, ["-c", config], "Server is ready");
+  return [/client connections on \S+:(\d+)/, /websocket clients on \S+:(\d+)/].map((line) => Number(log.match(line)[1]));
+}
+
+// Returns its port.
+async function startNginx(upstream) {
+  const probe = createServer().listen(0, "127.0.0.1");
+  await once(probe, "listening");
+  const { port } = probe.address();
+  await once(probe.close(), "close");
+  const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${name};`);
+  writeFileSync(join(folder, "nginx.conf"), `daemon off; pid nginx.pid; error_log stderr notice; events {}
+    http { access_log off; ${paths.join(" ")} server { listen 127.0.0.1:${port} ${options.listen};
+      location / { proxy_pass http://127.0.0.1:${upstream}; proxy_http_version 1.1; proxy_buffering off;
+                   proxy_set_header Host $http_host; } } }`);
+  await start("/usr/sbin/nginx", ["-p", folder, "-c", "nginx.conf", "-e", "stderr"], "start worker process");
+  return port;
+}
+
+// Each payload is the time of its publication.
+async function publish(port, untilMs) {
+  const socket = createConnection(port, "127.0.0.1").resume();
+  socket.write('CONNECT {"verbose":false}\r\n');
+  for (let number = 0, began = Date.now(), now = began; now < untilMs; now = Date.now()) {
+    let text = "PONG\r\n";  // the server's PINGs are not read
+    for (; number < (now - began) * options.rate / 1000; ++number)
+      text += `PUB price.${number % kSubjects} ${String(now).length}\r\n${now}\r\n`;
+    socket.write(text);
+    await sleep(10);
+  }
+  socket.end();
+}
+
+// Runs in the tab, and collects the figures in `window.rows`.
+function listen(costMs, rowMs, untilMs) {
+  const rows = [], shown = new Map(), began = Date.now();
+  const events = new EventSource("/sub/price.*?slow_consumer=keep_newest");
+  events.onmessage = (event) => {
+    const now = Date.now(), { subject, data } = JSON.parse(event.data);
+    if (now >= untilMs) return events.close();
+    const row = rows[Math.floor((now - began) / rowMs)] ??= { messages: 0, onArrival: 0, whenReplaced: 0 };
+    ++row.messages;
+    row.onArrival = Math.max(row.onArrival, now - data);
+    row.whenReplaced = Math.max(row.whenReplaced, now - (shown.get(subject) ?? data));
+    shown.set(subject, data);
+    if (now - began > 2000) for (const end = performance.now() + costMs; performance.now() < end;);
+  };
+  window.rows = rows;
+}
+
+let chromium;
+try {
+  const [natsPort, webPort] = await startPipit();
+  const port = options.nginx ? await startNginx(webPort) : webPort;
+  chromium = await Chromium.start();
+  await chromium.open(`http://127.0.0.1:${port}/pub/none`);  // any page of this origin
+  const untilMs = Date.now() + 1000 * options.seconds;
+  await chromium.evaluate(`(${listen})(${Number(options["cost-ms"])}, ${kRowMs}, ${untilMs})`);
+  await publish(natsPort, untilMs);
+  console.log("| until | messages a second | greatest age on arrival | greatest age when replaced |\n|---:|---:|---:|---:|");
+  const seconds = (ms) => `${(ms / 1000).toFixed(1)} s`;
+  (await chromium.evaluate("rows")).forEach((row, index) => {
+    const figures = row ? [Math.round(row.messages * 1000 / kRowMs), seconds(row.onArrival), seconds(row.whenReplaced)]
+                        : [0, "", ""];
+    console.log(`| ${(index + 1) * kRowMs / 1000} s | ${figures.join(" | ")} |`);
+  });
+} finally {
+  await chromium?.close();
+  for (const child of children) child.kill();
+  rmSync(folder, { recursive: true, force: true });
+}
