@@ -60,6 +60,8 @@ class LateMessages {
   }
   bool has_rules() const { return !rules_.empty(); }
 
+  // The rule for this message. SlowConsumer::disconnect: it must arrive.
+  SlowConsumer action_for(const SubscriptionRecord& sub, const proto::Message& message) const;
   // See above. `sub` is the subscription in `ref`.
   bool keep(const router::SubRef& ref, const SubscriptionRecord& sub, const proto::Message& message,
             int64_t now_ns);
@@ -71,6 +73,7 @@ class LateMessages {
   uint64_t last_number() const { return last_number_; }
   bool has_any_until(uint64_t number) const { return !empty() && front().number <= number; }
   bool empty() const { return newest_.empty() && oldest_.empty(); }
+  bool has_drop_oldest() const { return !oldest_.empty(); }
   // Requires: not empty().
   const Late& front() const {
     PIPIT_ASSERT(!empty());
@@ -127,7 +130,6 @@ class LateMessages {
   using Places = std::unordered_set<uint64_t, Hash, Equal>;
 
   Key key_at(uint64_t place) const;
-  SlowConsumer action_for(const SubscriptionRecord& sub, const proto::Message& message) const;
   bool is_reply(std::string_view subject) const;
   void drop_front(Queue& queue);
   void forget_front(Queue& queue);

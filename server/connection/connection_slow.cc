@@ -49,17 +49,21 @@ void Connection::take_slow_rules() {
 
 // While the server does not read from the client, its PONG may wait unread.
 bool Connection::reads_too_slowly() const {
-  return blocked_ || !late_->pace.allows(reactor_.now_ns()) ||
-         (!held() && late_->receipts.is_behind(reactor_.now_ns()));
+  const int64_t now_ns = reactor_.now_ns();
+  return blocked_ || (!held() && late_->receipts.is_behind(now_ns)) ||
+         (!late_->pace.allows(now_ns) && !late_->messages.has_drop_oldest());
 }
 
 void Connection::measure_reader() {
+  ReaderPace& pace = late_->pace;
+  const int64_t now_ns = reactor_.now_ns();
   if (late_->messages.empty() ||
-      !late_->pace.resumed({late_->messages.replaced(), stream_->window_full_ns()},
-                           reactor_.now_ns()))
+      !pace.resumed({late_->messages.replaced(), stream_->window_full_ns()}, now_ns))
     return;
-  say(LogLevel::debug, "slow event stream: it reads " + std::to_string(late_->pace.speed()) +
-                           " bytes a second, and is limited to less");
+  say(LogLevel::debug, "slow event stream: it reads " + std::to_string(pace.speed()) +
+                           " bytes a second, and gets at most half of that for " +
+                           std::to_string((pace.limited_until_ns() - now_ns) / kNsPerSecond) +
+                           " s");
 }
 
 // Over HTTP the server answers the PING itself.
@@ -77,7 +81,7 @@ void Connection::take_receipt() {
   if (!late_->messages.empty()) reactor_.timers().arm(late_->timer, reactor_.after(0));
 }
 
-// No PONG may come, so a timer checks whether the messages have to wait any longer. It also serves ReaderPace.
+// No PONG may come, and ReaderPace allows more as time passes. So a timer checks whether messages still have to wait.
 void Connection::await_receipt() {
   if (!blocked_ && !late_->timer.armed())
     reactor_.timers().arm(late_->timer, reactor_.after(ReadReceipts::kPatienceNs));
@@ -85,7 +89,7 @@ void Connection::await_receipt() {
 
 void Connection::renew_unjudged() {
   const bool may_keep = late_ != nullptr && (reads_too_slowly() || !late_->messages.empty() ||
-                                             late_->pace.is_limited());
+                                             late_->pace.is_limited(reactor_.now_ns()));
   unjudged_max_ =
       may_keep ? 0 : static_cast<size_t>(reactor_.settings().options.max_pending) / 4 * 3;
 }
@@ -98,6 +102,10 @@ bool Connection::keep_late(const router::SubRef& ref, const SubscriptionRecord& 
     if (!late_->catching_up) renew_unjudged();
     return false;
   }
+  // The limit does not apply to drop_oldest, whose readers want as many messages as they can take.
+  if (late_->pace.is_limited(reactor_.now_ns()) && !blocked_ && !late.has_drop_oldest() &&
+      late.action_for(sub, message) == SlowConsumer::drop_oldest)
+    return false;
   if (!late.keep(ref, sub, message, reactor_.now_ns())) {
     late_->owes = true;
     return false;
@@ -121,13 +129,7 @@ void Connection::send_late_of(const SubscriptionRecord& sub) {
   late_->catching_up = false;
 }
 
-void Connection::catch_up() {
-  const int64_t now_ns = reactor_.now_ns();
-  if (!late_->messages.empty() &&
-      late_->pace.waited(now_ns - late_->messages.front().since_ns, now_ns))
-    say(LogLevel::debug, "slow event stream: its limit is lifted");
-  send_late_until(&Connection::reads_too_slowly);
-}
+void Connection::catch_up() { send_late_until(&Connection::reads_too_slowly); }
 
 // Clients take a PONG as a sign that they have received all earlier messages.
 void Connection::send_late_before_pong() {

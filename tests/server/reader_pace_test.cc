@@ -25,9 +25,10 @@ struct Reader {
     ++totals.replaced;
     return pace.resumed(totals, now_ns);
   }
-  // Reads 100 KB a second.
+  // Reads 100 KB a second until it is limited. The limit is lower for 80 s, and then lasts for 800 s.
   void be_slow() {
-    for (int i = 0; i < 3; ++i) stall(kMegabyte, 10'000, 8000);
+    for (int i = 0; i < 4; ++i) stall(kMegabyte, 10'000, 8000);
+    REQUIRE(pace.is_limited(now_ns));
     REQUIRE(pace.speed() == 100'000);
   }
   // Returns the bytes per second that the limit allows.
@@ -37,12 +38,7 @@ struct Reader {
       for (; pace.allows(now_ns); bytes += 500) pace.charge(500, now_ns);
     return bytes / seconds;
   }
-  int minutes_until_lifted(int64_t wait_ms) {
-    int turns = 0;
-    for (; !pace.waited(wait_ms * kNsPerMs, now_ns); ++turns) now_ns += 100 * kNsPerMs;
-    CHECK_FALSE(pace.is_limited());
-    return (turns + 300) / 600;
-  }
+  int64_t seconds_left() const { return (pace.limited_until_ns() - now_ns) / kNsPerSecond; }
 
   ReaderPace pace;
   ReaderPace::Totals totals;
@@ -53,59 +49,67 @@ struct Reader {
 
 TEST_CASE_FIXTURE(Reader, "the lower of two samples is the speed of a slow reader") {
   CHECK_FALSE(stall(9 * kMegabyte, 30'000, 15'000));
-  CHECK_FALSE(stall(3 * kMegabyte, 10'000, 4000));
+  CHECK_FALSE(stall(kMegabyte, 10'000, 8000));
   // A burst fills the socket for a moment. That does not end a sample.
   CHECK_FALSE(stall(kMegabyte, 6000, 0));
-  CHECK(stall(0, 4000, 4000));
+  CHECK_FALSE(stall(0, 4000, 4000));
+  CHECK(stall(3 * kMegabyte, 10'000, 4000));
   CHECK(pace.speed() == 100'000);
-  CHECK(send_for(60) == doctest::Approx(25'000).epsilon(0.01));
-  CHECK(send_for(60) == doctest::Approx(50'000).epsilon(0.01));
+  CHECK(send_for(80) == doctest::Approx(25'000).epsilon(0.01));
+  CHECK(send_for(80) == doctest::Approx(50'000).epsilon(0.01));
 }
 
-TEST_CASE_FIXTURE(Reader, "a reader that becomes slower still gets a lower limit") {
+TEST_CASE_FIXTURE(Reader, "a reader that stalls in spite of its limit is measured without it") {
   be_slow();
-  stall(kMegabyte / 5, 10'000, 5000);
-  stall(kMegabyte / 5, 10'000, 5000);
-  CHECK(pace.speed() == 20'000);
+  for (int i = 0; i < 7; ++i) CHECK_FALSE(stall(kMegabyte / 5, 10'000, 8000));
+  stall(kMegabyte, 300'000, 8000);
+  CHECK(pace.is_limited(now_ns));
+  stall(kMegabyte / 5, 10'000, 8000);
+  CHECK_FALSE(pace.is_limited(now_ns));
+  for (int i = 0; i < 3; ++i) stall(kMegabyte / 2, 10'000, 8000);
+  CHECK(pace.speed() == 50'000);
+  CHECK(seconds_left() == 880);
 }
 
 TEST_CASE_FIXTURE(Reader, "a limited reader saves the allowance of one second") {
   be_slow();
-  now_ns += 3600 * kNsPerSecond;
+  now_ns += 600 * kNsPerSecond;
   CHECK(send_for(1) == doctest::Approx(95'000).epsilon(0.02));
 }
 
-TEST_CASE_FIXTURE(Reader, "stalls do not limit a reader that gets recent messages") {
+TEST_CASE_FIXTURE(Reader, "a large message delays the next ones for at most five seconds") {
+  be_slow();
+  pace.charge(kMegabyte, now_ns);
+  CHECK_FALSE(pace.allows(now_ns + 4 * kNsPerSecond));
+  CHECK(pace.allows(now_ns + 5 * kNsPerSecond));
+}
+
+TEST_CASE_FIXTURE(Reader, "stalls do not limit a reader that mostly keeps up") {
   const auto is_limited_by = [this](size_t bytes, int64_t gap_ms, int64_t full_ms) {
-    for (int i = 0; i < 100; ++i) stall(bytes, gap_ms, full_ms);
-    return pace.is_limited();
+    bool limited = false;
+    for (int i = 0; i < 200; ++i) limited |= stall(bytes, gap_ms, full_ms);
+    return limited;
   };
-  SUBCASE("it keeps up between its pauses") {
+  SUBCASE("it takes much between pauses") {
     CHECK_FALSE(is_limited_by(10 * kMegabyte, 30'000, 5000));
   }
-  SUBCASE("its pauses are rare") { CHECK_FALSE(is_limited_by(kMegabyte, 600'000, 5000)); }
-  SUBCASE("it reads its buffers within a second") {
+  SUBCASE("its pauses are rare") { CHECK_FALSE(is_limited_by(kMegabyte, 600'000, 30'000)); }
+  SUBCASE("the publisher has bursts") { CHECK_FALSE(is_limited_by(3 * kMegabyte, 15'000, 700)); }
+  SUBCASE("it reads its buffers in a second") {
     CHECK_FALSE(is_limited_by(5 * kMegabyte, 500, 300));
   }
 }
 
-TEST_CASE_FIXTURE(Reader, "a limit is lifted sooner if messages wait for longer") {
-  be_slow();
-  SUBCASE("not before the buffers are empty") { CHECK(minutes_until_lifted(600'000) == 1); }
-  SUBCASE("5 s") { CHECK(minutes_until_lifted(5000) == 6); }
-  SUBCASE("0.5 s") { CHECK(minutes_until_lifted(500) == 54); }
-  SUBCASE("hardly") { CHECK(minutes_until_lifted(1) == 268); }
-}
-
 TEST_CASE_FIXTURE(Reader, "a limit lasts longer if the reader was still slow after the last one") {
-  for (const int minutes : {6, 22, 86, 86}) {
-    now_ns += 20 * kNsPerSecond;
+  for (const int backoff : {1, 4, 16, 16}) {
     be_slow();
-    CHECK(minutes_until_lifted(5000) == minutes);
+    CHECK(seconds_left() == 80 + backoff * 800);
+    now_ns = pace.limited_until_ns();
+    CHECK_FALSE(pace.is_limited(now_ns));
   }
   now_ns += 3600 * kNsPerSecond;
   be_slow();
-  CHECK(minutes_until_lifted(5000) == 6);
+  CHECK(seconds_left() == 880);
 }
 
 }  // namespace reader_pace_test

@@ -9,6 +9,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "tests/websocket/http_world.h"
 
@@ -29,8 +30,9 @@ constexpr size_t kBuffered = size_t{400} * 1000;
 // A publisher, and a tab that takes events from its buffers in chunks, as Chromium does. Each payload begins with its
 // time and the number of its subject.
 struct Ticker {
-  explicit Ticker(const std::string& rule = "keep_newest")
-      : line(world.connect("GET /sub/p.*?slow_consumer=" + rule + " HTTP/1.1\r\nHost: h\r\n\r\n")) {
+  explicit Ticker(const std::string& query = "slow_consumer=keep_newest", Options options = {})
+      : world(std::move(options)),
+        line(world.connect("GET /sub/p.*?" + query + " HTTP/1.1\r\nHost: h\r\n\r\n")) {
     line->pipe.written().clear();
     line->stop_reading(kBuffered);
   }
@@ -47,6 +49,13 @@ struct Ticker {
       greatest_age_ms = std::max(greatest_age_ms, now_ms - std::ranges::min(shown_ms));
     }
     REQUIRE_FALSE(line->pipe.closed());
+  }
+  void be_slow_then_quick() {
+    chunk = kBuffered / 40;
+    read_per_second = kPublished / 4;
+    run(45);
+    read_per_second = kQuick;
+    run(1);
   }
   void publish() {
     const std::string subject = std::to_string(next_subject++ % kSubjects);
@@ -77,7 +86,7 @@ struct Ticker {
     credit %= 1000;
   }
 
-  HttpWorld world{{}};
+  HttpWorld world;
   std::shared_ptr<HttpLine> line, market = world.connect("");
   int64_t read_per_second = kQuick;
   size_t chunk = kBuffered / 4;
@@ -98,7 +107,7 @@ TEST_CASE("a tab that stays slow shows recent values once it has read its buffer
   SUBCASE("it reads three quarters") { ticker.read_per_second = kPublished * 3 / 4; }
   ticker.run(90);
   CHECK(ticker.greatest_age_ms > 10'000);
-  ticker.run(30);
+  ticker.run(70);
   ticker.run(30);
   CHECK(ticker.greatest_age_ms < 1500);
   CHECK(ticker.heard > 30 * ticker.read_per_second * 4 / 10);
@@ -106,16 +115,25 @@ TEST_CASE("a tab that stays slow shows recent values once it has read its buffer
 
 TEST_CASE("a tab that is no longer slow gets every message again") {
   Ticker ticker;
-  ticker.chunk = kBuffered / 40;
-  ticker.read_per_second = kPublished / 4;
-  ticker.run(30);
-  ticker.read_per_second = kQuick;
-  ticker.run(1);
+  ticker.be_slow_then_quick();
   ticker.run(2);
   CHECK(ticker.heard < ticker.published / 4);
-  ticker.run(30);
+  ticker.run(100);
   ticker.run(5);
   CHECK(ticker.heard == ticker.published);
+}
+
+TEST_CASE("the limit of a slow tab does not delay subjects with drop_oldest") {
+  Options options;
+  options.slow_consumer = {{"p.0", SlowConsumer::drop_oldest}, {">", SlowConsumer::keep_newest}};
+  Ticker ticker("", options);
+  ticker.be_slow_then_quick();
+  ticker.run(5);
+  ticker.run(4);
+  const auto all_of_one_subject = ticker.published / static_cast<int64_t>(kSubjects);
+  CHECK(ticker.now_ms - ticker.shown_ms[0] <= kStepMs);
+  CHECK(ticker.heard > all_of_one_subject);
+  CHECK(ticker.heard < 2 * all_of_one_subject);
 }
 
 TEST_CASE("an event stream is not limited after pauses, a slow network or with drop_oldest") {
@@ -125,9 +143,9 @@ TEST_CASE("an event stream is not limited after pauses, a slow network or with d
     ticker.run(2);
     return ticker.heard == ticker.published;
   };
-  SUBCASE("two pauses") {
+  SUBCASE("three pauses") {
     Ticker ticker;
-    for (int pause = 0; pause < 2; ++pause) {
+    for (int pause = 0; pause < 3; ++pause) {
       ticker.read_per_second = 0;
       ticker.run(15);
       CHECK(gets_all_at_once(ticker));
@@ -141,7 +159,7 @@ TEST_CASE("an event stream is not limited after pauses, a slow network or with d
     CHECK(gets_all_at_once(ticker));
   }
   SUBCASE("drop_oldest") {
-    Ticker ticker("drop_oldest");
+    Ticker ticker("slow_consumer=drop_oldest");
     ticker.read_per_second = kPublished / 4;
     ticker.run(60);
     CHECK(gets_all_at_once(ticker));
