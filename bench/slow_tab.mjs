@@ -1,9 +1,10 @@
 // Measures how old the messages are that a slow tab of Chromium gets by EventSource with slow_consumer=keep_newest.
 //
-//   node bench/slow_tab.mjs PIPIT [--seconds 180] [--cost-ms 0.4] [--rate 10000] [--nginx] [--listen sndbuf=64k]
+//   node bench/slow_tab.mjs PIPIT [--seconds 180] [--cost-ms 0.4] [--rate 10000] [--per-frame] [--nginx]
 //
 // Prints one row for every ten seconds. The tab's handler takes --cost-ms for each message, from the third second on.
-// --nginx puts a proxy in between, with --listen added to its `listen` line. Needs `npm ci` in tests/interop.
+// With --per-frame the handler only stores the message, and each frame takes that time for each subject that has changed.
+// --nginx puts a proxy in between. Needs `npm ci` in tests/interop.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -17,7 +18,7 @@ import { Chromium } from "../tests/interop/chromium.mjs";
 const { values: options, positionals: [binary] } = parseArgs({ allowPositionals: true, options: {
   seconds: { type: "string", default: "180" }, "cost-ms": { type: "string", default: "0.4" },
   rate: { type: "string", default: "10000" }, nginx: { type: "boolean", default: false },
-  listen: { type: "string", default: "" },
+  "per-frame": { type: "boolean", default: false },
 } });
 const kSubjects = 500, kRowMs = 10_000;
 const folder = mkdtempSync(join(tmpdir(), "pipit-slow-tab-"));
@@ -49,7 +50,7 @@ async function startNginx(upstream) {
   await once(probe.close(), "close");
   const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${name};`);
   writeFileSync(join(folder, "nginx.conf"), `daemon off; pid nginx.pid; error_log stderr notice; events {}
-    http { access_log off; ${paths.join(" ")} server { listen 127.0.0.1:${port} ${options.listen};
+    http { access_log off; ${paths.join(" ")} server { listen 127.0.0.1:${port};
       location / { proxy_pass http://127.0.0.1:${upstream}; proxy_http_version 1.1; proxy_buffering off;
                    proxy_set_header Host $http_host; } } }`);
   await start("/usr/sbin/nginx", ["-p", folder, "-c", "nginx.conf", "-e", "stderr"], "start worker process");
@@ -71,20 +72,28 @@ async function publish(port, untilMs) {
 }
 
 // Runs in the tab, and collects the figures in `window.rows`.
-function listen(costMs, rowMs, untilMs) {
-  const rows = [], shown = new Map(), began = Date.now();
-  const events = new EventSource("/sub/price.*?slow_consumer=keep_newest");
-  events.onmessage = (event) => {
-    const now = Date.now(), { subject, data } = JSON.parse(event.data);
-    if (now >= untilMs) return events.close();
-    const row = rows[Math.floor((now - began) / rowMs)] ??= { messages: 0, onArrival: 0, whenReplaced: 0 };
+function listen(costMs, perFrame, rowMs, untilMs) {
+  const rows = window.rows = [], shown = new Map(), latest = new Map(), began = Date.now();
+  function show(data, subject) {
+    const now = Date.now();
+    if (now >= untilMs) return;
+    const row = rows[Math.floor((now - began) / rowMs)] ??= { messages: 0, whenShown: 0, whenReplaced: 0 };
     ++row.messages;
-    row.onArrival = Math.max(row.onArrival, now - data);
+    row.whenShown = Math.max(row.whenShown, now - data);
     row.whenReplaced = Math.max(row.whenReplaced, now - (shown.get(subject) ?? data));
     shown.set(subject, data);
     if (now - began > 2000) for (const end = performance.now() + costMs; performance.now() < end;);
+  }
+  new EventSource("/sub/price.*?slow_consumer=keep_newest").onmessage = (event) => {
+    const { subject, data } = JSON.parse(event.data);
+    if (perFrame) latest.set(subject, data);
+    else show(data, subject);
   };
-  window.rows = rows;
+  requestAnimationFrame(function draw() {
+    latest.forEach(show);
+    latest.clear();
+    requestAnimationFrame(draw);
+  });
 }
 
 let chromium;
@@ -94,12 +103,12 @@ try {
   chromium = await Chromium.start();
   await chromium.open(`http://127.0.0.1:${port}/pub/none`);  // any page of this origin
   const untilMs = Date.now() + 1000 * options.seconds;
-  await chromium.evaluate(`(${listen})(${Number(options["cost-ms"])}, ${kRowMs}, ${untilMs})`);
+  await chromium.evaluate(`(${listen})(${Number(options["cost-ms"])}, ${options["per-frame"]}, ${kRowMs}, ${untilMs})`);
   await publish(natsPort, untilMs);
-  console.log("| until | messages a second | greatest age on arrival | greatest age when replaced |\n|---:|---:|---:|---:|");
+  console.log("| until | messages a second | greatest age when shown | greatest age when replaced |\n|---:|---:|---:|---:|");
   const seconds = (ms) => `${(ms / 1000).toFixed(1)} s`;
   (await chromium.evaluate("rows")).forEach((row, index) => {
-    const figures = row ? [Math.round(row.messages * 1000 / kRowMs), seconds(row.onArrival), seconds(row.whenReplaced)]
+    const figures = row ? [Math.round(row.messages * 1000 / kRowMs), seconds(row.whenShown), seconds(row.whenReplaced)]
                         : [0, "", ""];
     console.log(`| ${(index + 1) * kRowMs / 1000} s | ${figures.join(" | ")} |`);
   });

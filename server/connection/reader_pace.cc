@@ -14,7 +14,8 @@ namespace {
 constexpr int64_t kStallMinNs = kNsPerSecond / 10;
 // A reader stays slow if its stalls add up to more than kStalledNs. One stall counts for at most kStallMaxNs, so three
 // pauses of any length are not enough. One part in kForgivenShare of the time between stalls is subtracted.
-constexpr int64_t kStalledNs = 15 * kNsPerSecond, kStallMaxNs = kStalledNs / 3, kForgivenShare = 20;
+constexpr int64_t kStalledNs = 15 * kNsPerSecond, kStallMaxNs = kStalledNs / 3,
+                  kForgivenShare = 100;
 constexpr int64_t kSampleMinNs = 5 * kNsPerSecond;
 // About what Chromium, nginx and their kernels buffer together. A reader that takes more without a stall has kept up. One
 // that reads this much in a second gets recent messages without a limit.
@@ -29,11 +30,13 @@ constexpr int64_t kDrainGaps = 8, kDrainMaxNs = 300 * kNsPerSecond;
 // following ones, but not for longer than kDebtMaxNs.
 constexpr int64_t kSavedMaxNs = kNsPerSecond, kDebtMaxNs = 5 * kNsPerSecond;
 
-// If the reader is still slow when the limit expires, its buffers fill again. Long stalls show that this would take long
-// to repair, so the limit lasts for kLimitStalls times the longest stall.
-constexpr int64_t kLimitStalls = 100, kLimitMaxNs = 1800 * kNsPerSecond;
+// If the reader is still slow when the limit expires, its buffers fill again. It then gets old messages for at least as
+// long as the measurement took, so the limit lasts for kLimitFactor times that.
+constexpr int64_t kLimitFactor = 20, kLimitMaxNs = 1800 * kNsPerSecond;
+// A limit is lifted early if a stall takes one part in kLiftShare of the time since the last one.
+constexpr int64_t kLiftShare = 20;
 // Each limit that begins within kRelapseNs after the last one expired multiplies that time by kBackoff.
-constexpr int64_t kRelapseNs = 900 * kNsPerSecond;
+constexpr int64_t kRelapseNs = 1800 * kNsPerSecond;
 constexpr int kBackoff = 4, kBackoffMax = 16;
 
 }  // namespace
@@ -45,7 +48,7 @@ bool ReaderPace::resumed(Totals totals, int64_t now_ns) {
   const Mark before = std::exchange(last_stall_, {now_ns, written_});
   if (now_ns < limit_.drain_until_ns) return false;
   if (is_limited(now_ns)) {
-    if (stall_ns < (now_ns - before.time_ns) / kForgivenShare) return false;
+    if (stall_ns < (now_ns - before.time_ns) / kLiftShare) return false;
     // The buffers stay full in spite of the limit, so lifting it delays nothing. A sample under it would be too low.
     limit_ = {};
   }
@@ -60,11 +63,11 @@ bool ReaderPace::measure(int64_t stall_ns, const Mark& before) {
   if (state.stalled_ns <= 0 || written_ - before.written > uint64_t{kBufferedMax}) {
     state = {};
     state.stalled_ns = counted_ns;
+    state.begun_ns = last_stall_.time_ns;
     state.sample_begin = last_stall_;
     return false;
   }
   state.stalled_ns = std::min(state.stalled_ns + counted_ns, 2 * kStalledNs);
-  state.sample.longest_stall_ns = std::max(state.sample.longest_stall_ns, stall_ns);
   state.sample.longest_gap_ns = std::max(state.sample.longest_gap_ns, gap_ns);
   const int64_t span_ns = last_stall_.time_ns - state.sample_begin.time_ns;
   if (span_ns < kSampleMinNs) return false;
@@ -78,22 +81,22 @@ bool ReaderPace::measure(int64_t stall_ns, const Mark& before) {
     return sample.speed > 0 && sample.speed < kBufferedMax;
   };
   if (state.stalled_ns <= kStalledNs || !is_slow(first) || !is_slow(second)) return false;
-  state = {};
   limit(first, second, last_stall_.time_ns);
+  state = {};
   return true;
 }
 
 // The lower of two samples counts, because a sample is too high if the kernel has enlarged a buffer during it.
 void ReaderPace::limit(const Sample& first, const Sample& second, int64_t now_ns) {
   const int64_t gap_ns = std::max(first.longest_gap_ns, second.longest_gap_ns);
-  const int64_t stall_ns = std::max(first.longest_stall_ns, second.longest_stall_ns);
+  const int64_t measured_ns = now_ns - measurement_.begun_ns;
   const bool relapse = limit_.until_ns != 0 && now_ns - limit_.until_ns < kRelapseNs;
   limit_.backoff = relapse ? std::min(limit_.backoff * kBackoff, kBackoffMax) : 1;
   limit_.speed = std::min(first.speed, second.speed);
   limit_.due_ns = now_ns;
   limit_.drain_until_ns = now_ns + std::min(kDrainGaps * gap_ns, kDrainMaxNs);
   limit_.until_ns =
-      limit_.drain_until_ns + limit_.backoff * std::min(kLimitStalls * stall_ns, kLimitMaxNs);
+      limit_.drain_until_ns + limit_.backoff * std::min(kLimitFactor * measured_ns, kLimitMaxNs);
 }
 
 void ReaderPace::charge(size_t bytes, int64_t now_ns) {

@@ -43,13 +43,13 @@ class ReaderPace {
   };
   // From the end of one stall to the end of a later one.
   struct Sample {
-    int64_t speed = 0;  // bytes per second; 0: the sample is not complete
-    int64_t longest_stall_ns = 0;
+    int64_t speed = 0;           // bytes per second; 0: the sample is not complete
     int64_t longest_gap_ns = 0;  // between the ends of two stalls
   };
   struct Measurement {
     int64_t stalled_ns =
         0;  // grows during stalls, and shrinks between them; 0: nothing is measured
+    int64_t begun_ns = 0;
     Mark sample_begin;
     Sample sample, previous;
   };

@@ -118,7 +118,7 @@ TEST_CASE("a tab that is no longer slow gets every message again") {
   ticker.be_slow_then_quick();
   ticker.run(2);
   CHECK(ticker.heard < ticker.published / 4);
-  ticker.run(100);
+  ticker.run(400);
   ticker.run(5);
   CHECK(ticker.heard == ticker.published);
 }
