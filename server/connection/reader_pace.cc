@@ -17,9 +17,10 @@ constexpr int64_t kStallMinNs = kNsPerSecond / 10;
 constexpr int64_t kStalledNs = 15 * kNsPerSecond, kStallMaxNs = kStalledNs / 3,
                   kForgivenShare = 100;
 constexpr int64_t kSampleMinNs = 5 * kNsPerSecond;
-// About what Chromium, nginx and their kernels buffer together. A reader that takes more without a stall has kept up. One
-// that reads this much in a second gets recent messages without a limit.
-constexpr int64_t kBufferedMax = int64_t{8} << 20;
+// What Chromium, nginx and their kernels usually buffer together. A reader that reads this much in a second needs no limit.
+// One that takes more without a stall has kept up, unless the next stall takes one part in kGrownShare of the time: then
+// a kernel has only enlarged its buffer.
+constexpr int64_t kBufferedMax = int64_t{8} << 20, kGrownShare = 5;
 
 // The limit is a quarter of the reader's speed until the buffers should be empty, and then half of it. Half leaves room
 // for a sample that was too high, and for a reader whose speed varies.
@@ -60,7 +61,9 @@ bool ReaderPace::measure(int64_t stall_ns, const Mark& before) {
   const int64_t gap_ns = last_stall_.time_ns - before.time_ns;
   const int64_t counted_ns = std::min(stall_ns, kStallMaxNs);
   state.stalled_ns -= std::max<int64_t>(gap_ns - stall_ns, 0) / kForgivenShare;
-  if (state.stalled_ns <= 0 || written_ - before.written > uint64_t{kBufferedMax}) {
+  const bool kept_up =
+      written_ - before.written > uint64_t{kBufferedMax} && stall_ns < gap_ns / kGrownShare;
+  if (state.stalled_ns <= 0 || kept_up) {
     state = {};
     state.stalled_ns = counted_ns;
     state.begun_ns = last_stall_.time_ns;

@@ -53,7 +53,8 @@ TEST_CASE_FIXTURE(Reader, "the lower of two samples is the speed of a slow reade
   // A burst fills the socket for a moment. That does not end a sample.
   CHECK_FALSE(stall(kMegabyte, 6000, 0));
   CHECK_FALSE(stall(0, 4000, 4000));
-  CHECK(stall(3 * kMegabyte, 10'000, 4000));
+  // The kernel enlarges its buffer.
+  CHECK(stall(20 * kMegabyte, 10'000, 4000));
   CHECK(pace.speed() == 100'000);
   CHECK(send_for(80) == doctest::Approx(25'000).epsilon(0.01));
   CHECK(send_for(80) == doctest::Approx(50'000).epsilon(0.01));
