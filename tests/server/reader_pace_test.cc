@@ -22,7 +22,7 @@ struct Reader {
     pace.wrote(bytes);
     now_ns += gap_ms * kNsPerMs;
     totals.window_full_ns += full_ms * kNsPerMs;
-    ++totals.replaced;
+    if (replaces) ++totals.replaced;
     return pace.resumed(totals, now_ns);
   }
   // Reads 100 KB a second until it is limited. The limit is lower for 80 s, and then lasts for 600 s.
@@ -33,6 +33,7 @@ struct Reader {
   }
   // Returns the bytes per second that the limit allows.
   int64_t send_for(int seconds) {
+    REQUIRE(pace.is_limited(now_ns + seconds * kNsPerSecond));
     int64_t bytes = 0;
     for (int turn = 0; turn < 10 * seconds; ++turn, now_ns += 100 * kNsPerMs)
       for (; pace.allows(now_ns); bytes += 500) pace.charge(500, now_ns);
@@ -43,6 +44,7 @@ struct Reader {
   ReaderPace pace;
   ReaderPace::Totals totals;
   int64_t now_ns = kNsPerSecond;
+  bool replaces = true;
 };
 
 }  // namespace
@@ -102,6 +104,10 @@ TEST_CASE_FIXTURE(Reader, "stalls do not limit a reader that mostly keeps up") {
   };
   SUBCASE("it takes much between pauses") {
     CHECK_FALSE(is_limited_by(10 * kMegabyte, 30'000, 5000));
+  }
+  SUBCASE("it loses nothing") {
+    replaces = false;
+    CHECK_FALSE(is_limited_by(kMegabyte, 10'000, 8000));
   }
   SUBCASE("its pauses are rare") { CHECK_FALSE(is_limited_by(kMegabyte, 600'000, 30'000)); }
   SUBCASE("it reads its buffers in a second") {
