@@ -47,8 +47,8 @@ class ReaderPace {
     int64_t longest_gap_ns = 0;  // between the ends of two stalls
   };
   struct Measurement {
-    int64_t stalled_ns =
-        0;  // grows during stalls, and shrinks between them; 0: nothing is measured
+    // Grows during stalls, and shrinks between them. 0: nothing is measured.
+    int64_t stalled_ns = 0;
     int64_t begun_ns = 0;
     Mark sample_begin;
     Sample sample, previous;
