@@ -128,20 +128,21 @@ configure_file(output: 'pipit_config.h', configuration: config)
 build_root = include_directories('.')
 public_headers = include_directories('server/include')
 
-# One static library a floor; each names only what it may know. What runs once, or when somebody asks,
-# is a library beside it, built for size in a release: it is half of the code, and every idle broker
-# pays for the pages of it that lie beside one in use.
-seldom = get_option('optimization') in ['2', '3'] ? ['optimization=s'] : []
+# The arguments of a folder's static library. Code that runs once, or on request, is optimised for size in a release:
+# it is half of all code, and an idle broker pays for its pages that lie beside one in use.
+small = get_option('optimization') in ['2', '3'] ? ['optimization=s'] : []
+# A unity build compiles a folder as one file. Meson 1.0 cannot link a library whose files fill its last part exactly.
+one_part = ['unity_size=1000']
+folder_library = {'include_directories': [build_root, public_headers], 'implicit_include_directories': false,
+                  'cpp_pch': meson.project_source_root() / 'server/pch/standard.h'}
+for_speed = folder_library + {'override_options': one_part}
+for_size = folder_library + {'override_options': one_part + small}
 # Packed relocations take 130 KB less of the file and of the memory. The loader knows them from glibc 2.36 on.
 # Older versions of lld pass the check of the argument, and then warn.
 packs = cxx.get_linker_id() == 'ld.bfd' and cxx.compiles('''#include <features.h>
   static_assert(__GLIBC_PREREQ(2, 36));''', name: 'glibc is 2.36 or newer')
 pack_relocations = packs ? cxx.get_supported_link_arguments('-Wl,-z,pack-relative-relocs') : []
 
-# Where the files of a library fill all its parts (unity), Meson looks for one part more when the library
-# goes into another one. Such a library gets this file, which is empty.
-parts = get_option('unity_size')
-one_more = files('protocol/one_more.cc')
 subdir('protocol')
 subdir('transport')
 subdir('server/router')
@@ -153,7 +154,7 @@ subdir('server/include')
 # Declared here so that it lands at <build folder>/pipit. One file: it has the library inside.
 if not meson.is_subproject()
   pipit = executable('pipit', 'server/process/main.cc', dependencies: [server_without_tls, tls_of_broker],
-    link_args: pack_relocations, override_options: seldom, install: true)
+    link_args: pack_relocations, override_options: small, install: true)
   man_page = files('docs/pipit.1')
   install_man(man_page)
   subdir('tests/install')

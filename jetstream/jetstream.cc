@@ -65,7 +65,7 @@ void JetStream::destroy(Manager& manager) {
 void JetStream::later(std::function<void()> task) {
   {
     const std::lock_guard lock(mutex_);
-    if (!std::exchange(changes_began_, true)) changes_.start(storage_->crews().changes);
+    if (!std::exchange(changes_began_, true)) changes_.start(storage_->pools().changes);
   }
   changes_.push(std::move(task));
 }

@@ -100,7 +100,7 @@ void Manager::assemble() {
   catalogue_->on_change = [this](const std::string& name, std::string_view action) {
     changes_.push_back(stream_advisory(settings_, clock_.wall_ns(), name, action));
   };
-  consumers_ = std::make_unique<ConsumerDesk>(settings_, commits_, homes_, clock_);
+  consumers_ = std::make_unique<ConsumerApi>(settings_, commits_, homes_, clock_);
   api_ = std::make_unique<Api>(settings_, *catalogue_, *consumers_, commits_, clock_);
   transfers_ = std::make_unique<Transfers>(homes_, [this](std::function<void()> task) {
     worker_->push([this, task = std::move(task)] {
@@ -108,8 +108,8 @@ void Manager::assemble() {
       tell_changes();
     });
   });
-  backups_ = std::make_unique<BackupDesk>(settings_, *catalogue_, homes_, clock_, *transfers_,
-                                          [this](Advisory each) { advise(std::move(each)); });
+  backups_ = std::make_unique<BackupApi>(settings_, *catalogue_, homes_, clock_, *transfers_,
+                                         [this](Advisory each) { advise(std::move(each)); });
   api_->set_backups(*backups_);
   api_->set_pause([this] { worker_->let_others(); });
   worker_ = std::make_unique<Worker>(static_cast<size_t>(settings_.request_queue_limit),
@@ -135,9 +135,9 @@ Manager::~Manager() {
 void Manager::started() {
   homes_.running();
   if (started_.exchange(true)) return;
-  worker_->start(storage_.crews().requests);
-  reader_.start(storage_.crews().reads);
-  followers_->start(storage_.crews().followers);
+  worker_->start(storage_.pools().requests);
+  reader_.start(storage_.pools().reads);
+  followers_->start(storage_.pools().followers);
 }
 
 void Manager::finish_requests() {

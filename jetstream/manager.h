@@ -13,13 +13,13 @@
 #include <vector>
 
 #include "jetstream/api/api.h"
-#include "jetstream/api/backup_desk.h"
+#include "jetstream/api/backup_api.h"
 #include "jetstream/api/catalogue.h"
 #include "jetstream/api/commit_wait.h"
-#include "jetstream/api/consumer_desk.h"
+#include "jetstream/api/consumer_api.h"
 #include "jetstream/api/quick_info.h"
 #include "jetstream/api/worker.h"
-#include "jetstream/consumer/consumer_glance.h"
+#include "jetstream/consumer/consumer_stats.h"
 #include "jetstream/follow/followers.h"
 #include "jetstream/formats/advisory.h"
 #include "jetstream/settings.h"
@@ -68,7 +68,7 @@ class Manager final : public StorageUser {
   Usage usage() const { return catalogue_->usage(); }
   // How far all consumers are, by their streams. The worker finds out and calls `then`; when the
   // server stops first, nobody does.
-  using ConsumerSurvey = ConsumerDesk::Survey;
+  using ConsumerSurvey = ConsumerApi::Survey;
   void survey_consumers(std::function<void(ConsumerSurvey)> then);
   // [any thread] Runs `task` on the worker, which may read files; never if the server stops first.
   void run_on_worker(std::function<void()> task);
@@ -79,7 +79,7 @@ class Manager final : public StorageUser {
   // hundred consumers at a time, so that reactors are not held up. [a thread that may wait for reactors]
   struct StreamGlance {
     SetupRef stream;
-    std::vector<ConsumerGlance> consumers;
+    std::vector<ConsumerStats> consumers;
   };
   std::vector<StreamGlance> glance(std::string_view only = {});
 
@@ -112,9 +112,9 @@ class Manager final : public StorageUser {
   Homes homes_;
   std::unique_ptr<Catalogue> catalogue_;
   std::unique_ptr<Followers> followers_;
-  std::unique_ptr<ConsumerDesk> consumers_;
+  std::unique_ptr<ConsumerApi> consumers_;
   std::unique_ptr<Transfers> transfers_;
-  std::unique_ptr<BackupDesk> backups_;
+  std::unique_ptr<BackupApi> backups_;
   std::unique_ptr<Api> api_;
   std::unique_ptr<Worker> worker_;
   std::unique_ptr<QuickInfo> quick_info_;

@@ -46,8 +46,8 @@ Result<void> Storage::open_store() {
                  "cannot start a thread: " + error.code().message()};
   }
   // Whatever comes later, these have a thread. Followers get one with the first mirror or source.
-  for (Crew* const crew : {&crews_.requests, &crews_.reads, &crews_.changes})
-    PIPIT_TRY(crew->start());
+  for (WorkerPool* const pool : {&pools_.requests, &pools_.reads, &pools_.changes})
+    PIPIT_TRY(pool->start());
   return {};
 }
 

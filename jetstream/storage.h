@@ -17,7 +17,6 @@
 
 #include "jetstream/config/account_room.h"
 #include "jetstream/config/stores.h"
-#include "jetstream/crew.h"
 #include "jetstream/follow/source_notes.h"
 #include "jetstream/settings.h"
 #include "jetstream/store/file_store.h"
@@ -27,6 +26,7 @@
 #include "jetstream/stream/js_clock.h"
 #include "jetstream/stream/open_batches.h"
 #include "jetstream/stream/progress.h"
+#include "jetstream/worker_pool.h"
 
 namespace pipit::js {
 
@@ -50,13 +50,13 @@ class Storage final : public store::StoreListener {
 
   // The threads that all accounts share, by what they do: a request may wait long for a disk, and a read must not wait
   // for requests.
-  struct Crews {
-    explicit Crews(const std::function<void(const std::string&)>& complain)
+  struct Pools {
+    explicit Pools(const std::function<void(const std::string&)>& complain)
         : requests(8, complain), reads(4, complain), followers(2, complain), changes(1, complain) {}
-    Crew requests;
-    Crew reads;
-    Crew followers;  // mirrors and sources
-    Crew changes;    // accounts that get or lose JetStream, which waits for `requests`
+    WorkerPool requests;
+    WorkerPool reads;
+    WorkerPool followers;  // mirrors and sources
+    WorkerPool changes;    // accounts that get or lose JetStream, which waits for `requests`
   };
 
   // The folder of the store's files, by Settings::folder.
@@ -71,7 +71,7 @@ class Storage final : public store::StoreListener {
   Stores& stores() { return *stores_; }
   SourceNotes& notes() { return *notes_; }
   ServerBatches& batches() { return batches_; }
-  Crews& crews() { return crews_; }
+  Pools& pools() { return pools_; }
   // [any thread] The same ones for the same account; they stay.
   Rooms& rooms(const std::string& account);
 
@@ -101,7 +101,7 @@ class Storage final : public store::StoreListener {
 
  private:
   explicit Storage(Settings settings)
-      : settings_(std::move(settings)), crews_([this](const std::string& line) {
+      : settings_(std::move(settings)), pools_([this](const std::string& line) {
           settings_.log(Settings::Say::error, "JetStream: " + line);
         }) {}
   Result<void> open_store();
@@ -111,7 +111,7 @@ class Storage final : public store::StoreListener {
   void find_limit();
 
   Settings settings_;
-  Crews crews_;
+  Pools pools_;
   store::PosixClock system_clock_;
   JsClock clock_{system_clock_};
   ServerBatches batches_;

@@ -5,10 +5,7 @@ protocol_sources = files(
   'mqtt/topics.cc', 'mqtt/writer.cc', 'parser.cc', 'pub_ack_text.cc', 'quote.cc', 'rfc3339.cc', 'server_text.cc', 'sha256.cc', 'short_hash.cc',
   'stored_headers.cc', 'subject.cc', 'subject_transform.cc',
   'time_zone.cc', 'utf8.cc', 'writer.cc')
-protocol_lib = static_library('pipit_protocol',
-  protocol_sources, protocol_sources.length() % parts == 0 ? one_more : [],
-  implicit_include_directories: false,  # <limits.h> is the system's
-  include_directories: [build_root, public_headers],
+protocol_lib = static_library('pipit_protocol', protocol_sources, kwargs: for_speed,
   cpp_args: cxx.get_supported_arguments('-Wconversion'), dependencies: simdjson)
 protocol = declare_dependency(link_with: protocol_lib,
   include_directories: [build_root, public_headers])

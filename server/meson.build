@@ -1,266 +1,29 @@
-jetstream_files = files('config/config_jetstream_absent.cc', 'jetstream_host/jetstream_absent.cc',
-                        'leaf/outbox_absent.cc')
-check_files = files('process/check_store_absent.cc', 'process/import_store_absent.cc')
-typed_files = files('c_api/c_api_streams_absent.cc', 'client/jetstream_absent.cc')
-if get_option('jetstream')
-  jetstream_files = files('c_api/c_api_key_value.cc', 'c_api/c_api_streams.cc',
-                          'client/jetstream.cc', 'client/key_value.cc', 'client/key_watch.cc',
-                          'client/stream_records.cc',
-                          'config/config_jetstream.cc',
-                          'jetstream_host/foreign_streams.cc', 'jetstream_host/jetstream_accounts.cc',
-                          'jetstream_host/jetstream_setup.cc', 'jetstream_host/start_watch.cc',
-                          'jetstream_host/store_folder.cc',
-                          'leaf/outbox_lookup.cc', 'leaf/outbox_stream.cc',
-                          'monitor/metrics_jetstream.cc', 'monitor/monitor_jetstream.cc',
-                          'monitor/stream_watch.cc')
-  check_files = files('crypto/aes256.cc', 'process/check_store.cc', 'process/earlier_copy.cc',
-                      'process/import_accounts.cc',
-                      'process/import_store.cc', 'process/nats_store.cc', 'process/sealed_files.cc',
-                      'process/store_secrets.cc')
-  typed_files = files('client/consumption.cc', 'client/deliveries.cc', 'client/jetstream_calls.cc',
-                      'leaf/hub_streams.cc', 'leaf/outbox.cc', 'leaf/outbox_aside.cc', 'leaf/outbox_delivery.cc',
-                      'leaf/outbox_marks.cc', 'leaf/outbox_window.cc')
-endif
-# Logins by keys, and what JWTs say that are signed with them.
-key_login_files = files('accounts/jwt/operator_mode_absent.cc', 'config/config_operator_absent.cc')
-if sodium.found()
-  key_login_files = files('accounts/callout/callout.cc', 'accounts/callout/callout_judge.cc',
-                          'accounts/callout/callout_port.cc', 'accounts/jwt/account_claims.cc',
-                          'accounts/jwt/activation.cc', 'accounts/jwt/admission.cc',
-                          'accounts/jwt/claim_accounts.cc', 'accounts/jwt/claims_door.cc',
-                          'accounts/jwt/claims_requests.cc', 'accounts/jwt/jwt.cc', 'accounts/jwt/jwt_judge.cc',
-                          'accounts/jwt/key_judge.cc', 'accounts/jwt/key_logins.cc',
-                          'accounts/jwt/operator_claims.cc', 'accounts/jwt/operator_mode.cc',
-                          'accounts/jwt/recent_refusals.cc', 'accounts/jwt/resolver.cc',
-                          'accounts/jwt/url_resolver.cc', 'accounts/jwt/user_claims.cc',
-                          'config/config_operator.cc')
-endif
-# OpenID providers sign with what either library checks; they, and resolvers of JWTs, are asked by https.
-openid_files = files('accounts/openid/openid_absent.cc', 'config/config_openid_absent.cc')
-if sodium.found() or tls_found
-  openid_files = files('accounts/openid/claim_template.cc', 'accounts/openid/fetched_keys.cc',
-                       'accounts/openid/key_file.cc', 'accounts/openid/openid_judge.cc',
-                       'accounts/openid/openid_token.cc', 'accounts/openid/token_claims.cc',
-                       'accounts/openid/token_keys.cc', 'config/config_openid.cc', 'https/web_address.cc', 'https/web_answer.cc',
-                       'https/web_client.cc', 'https/web_fetcher.cc')
-endif
-mqtt_files = files('mqtt/mqtt_absent.cc')
-mqtt_seldom_files = []
-if get_option('mqtt').allowed()
-  mqtt_files = files('mqtt/collector.cc', 'mqtt/device.cc', 'mqtt/device_deliver.cc', 'mqtt/device_publish.cc',
-                     'mqtt/device_queue.cc', 'mqtt/device_subscribe.cc', 'mqtt/memory_queues.cc', 'mqtt/message_headers.cc',
-                     'mqtt/open_session_releases.cc', 'mqtt/queues.cc', 'mqtt/records.cc', 'mqtt/retained.cc',
-                     'mqtt/seats.cc', 'mqtt/service.cc', 'mqtt/stream_look.cc', 'mqtt/stream_port.cc')
-  mqtt_seldom_files = files('mqtt/catch_up.cc', 'mqtt/device_login.cc', 'mqtt/filters.cc', 'mqtt/front.cc', 'mqtt/load.cc',
-                            'mqtt/open_session.cc', 'mqtt/session_record.cc', 'mqtt/sessions.cc', 'mqtt/stream_reader.cc',
-                            'mqtt/upkeep.cc', 'mqtt/wills.cc')
-endif
-if get_option('mqtt').allowed() and get_option('jetstream')
-  check_files += files('process/backup_file.cc', 'process/export_backup.cc')
-else
-  check_files += files('process/export_backup_absent.cc')
-endif
-certificate_files = files('accounts/callout/certificate_names' + (tls_found ? '' : '_absent') + '.cc')
-# The library's own, in two halves: what runs with every message, or for each of 100,000 users of a
-# configuration; and the seldom one.
-server_sources = typed_files + mqtt_files + files(
-  'drive.cc',
-  'reactor_loop.cc',
-  'accounts/abuse_guard.cc',
-  'accounts/access.cc',
-  'accounts/answerable.cc',
-  'accounts/account.cc',
-  'accounts/auth.cc',
-  'accounts/import.cc',
-  'accounts/mapping.cc',
-  'accounts/login.cc',
-  'accounts/permission_set.cc',
-  'accounts/publish_verdicts.cc',
-  'broker/delivery.cc',
-  'broker/delivery_borders.cc',
-  'broker/domain_prefix.cc',
-  'broker/endpoint.cc',
-  'broker/event_queue.cc',
-  'broker/expected_answers.cc',
-  'broker/reactor.cc',
-  'broker/service_latency.cc',
-  'broker/subscriptions.cc',
-  'buffers/inbound.cc',
-  'buffers/inbox.cc',
-  'buffers/late_messages.cc',
-  'buffers/outbound.cc',
-  'buffers/outgoing.cc',
-  'buffers/shared_text.cc',
-  'c_api/c_api_client.cc',
-  'client/call_queue.cc',
-  'client/client.cc',
-  'client/client_link.cc',
-  'client/inproc_client.cc',
-  'client/inproc_clients.cc',
-  'client/inproc_slow.cc',
-  'client/unseen_messages.cc',
-  'client/api_window.cc',
-  'client/message.cc',
-  'config/config_authorization.cc',
-  'config/config_digest.cc',
-  'config/config_encoding.cc',
-  'config/config_origins.cc',
-  'config/config_parser.cc',
-  'config/config_reader.cc',
-  'config/config_value.cc',
-  'connection/connection.cc',
-  'connection/connection_alike.cc',
-  'connection/connection_guard.cc',
-  'connection/connection_limits.cc',
-  'connection/connection_login.cc',
-  'connection/connection_slow.cc',
-  'connection/connection_tls.cc',
-  'connection/connection_verbs.cc',
-  'connection/reader_pace.cc',
-  'crypto/identity.cc',
-  'http_api/answer.cc',
-  'http_api/event_texts.cc',
-  'http_api/late_senders.cc',
-  'http_api/login_tokens.cc',
-  'http_api/request.cc',
-  'http_api/request_body.cc',
-  'http_api/session.cc',
-  'http_api/session_body.cc',
-  'http_api/session_events.cc',
-  'http_api/stream_feed.cc',
-  'http_api/stream_polls.cc',
-  'jetstream_host/js_host.cc',
-  'jetstream_host/message_run.cc',
-  'leaf/interest_news.cc',
-  'leaf/interest_table.cc',
-  'leaf/leaf_forward.cc',
-  'leaf/leaf_link.cc',
-  'leaf/leaf_rules.cc',
-  'leaf/leaf_send.cc',
-  'leaf/request_info.cc',
-  'threads/doorbell.cc',
-  'threads/mailbox.cc',
-  'threads/task_thread.cc')
-server_lib = static_library('pipit_server',
-  server_sources, server_sources.length() % parts == 0 ? one_more : [],
-  include_directories: [build_root, public_headers],
-  dependencies: [protocol, transport_without_tls, router, jetstream, libcrypt, threads],
-  cpp_pch: 'pch/standard.h')
-# The page of the monitoring port.
-live_page = custom_target('live_page', input: ['monitor/page/embed_page.py', 'monitor/page/page.html'],
-  depend_files: files('monitor/page/live.js', 'monitor/page/main.js', 'monitor/page/nats.js', 'monitor/page/page.css',
-                      'monitor/page/parts.js', 'monitor/page/text.js', 'monitor/page/views.js'),
-  output: 'live_page_data.h', command: [find_program('python3'), '@INPUT0@', '@INPUT1@', '@OUTPUT@'])
-server_seldom_sources = jetstream_files + key_login_files + openid_files + certificate_files + files(
-  'connected_clients.cc',
-  'handover.cc',
-  'https/name_lookup.cc',
-  'https/secure_socket.cc',
-  'https/timed_socket.cc',
-  'server.cc',
-  'server_impl.cc',
-  'accounts/abuse_address.cc',
-  'accounts/callout/certificate_users.cc',
-  'accounts/callout/program_judge.cc',
-  'accounts/import_rules.cc',
-  'accounts/login_judges.cc',
-  'accounts/password_judge.cc',
-  'accounts/proxy_judge.cc',
-  'accounts/permission_sets.cc',
-  'accounts/users.cc',
-  'accounts/auth_worker.cc',
-  'broker/ask_judges.cc',
-  'broker/broker.cc',
-  'broker/cpu_meter.cc',
-  'broker/delivery_trace.cc',
-  'broker/endpoint_trace.cc',
-  'broker/health_minute.cc',
-  'broker/incidents.cc',
-  'broker/message_trace.cc',
-  'broker/reactor_snapshots.cc',
-  'broker/settings.cc',
-  'broker/stats.cc',
-  'broker/tls_listeners.cc',
-  'broker/trace_request.cc',
-  'c_api/c_api_login.cc',
-  'c_api/c_api_server.cc',
-  'config/config.cc',
-  'config/config_abuse.cc',
-  'config/config_slow_consumer.cc',
-  'config/config_accounts.cc',
-  'config/config_callout.cc',
-  'config/config_cluster.cc',
-  'config/config_proxies.cc',
-  'config/config_tls.cc',
-  'config/host_port.cc',
-  'config/config_leafnodes.cc',
-  'config/config_mqtt.cc',
-  'config/left_out.cc',
-  'config/read_file.cc',
-  'config/own_routes.cc',
-  'config/system_time_zone.cc',
-  'connection/trace.cc',
-  'crypto/nkey.cc',
-  'leaf/account_interest.cc',
-  'leaf/hub_dialer.cc',
-  'leaf/hub_link.cc',
-  'leaf/hub_login.cc',
-  'leaf/hub_remote.cc',
-  'leaf/hub_remotes.cc',
-  'leaf/leaf_address.cc',
-  'leaf/leaf_certificate.cc',
-  'leaf/leaf_directory.cc',
-  'leaf/leaf_url.cc',
-  'leaf/spoke_link.cc',
-  'leaf/version.cc',
-  'monitor/client_scan.cc',
-  'monitor/control_groups.cc',
-  'monitor/figure_text.cc',
-  'monitor/health.cc',
-  'monitor/health_reasons.cc',
-  'monitor/live_page.cc',
-  'monitor/metric_writer.cc',
-  'monitor/metrics.cc',
-  'monitor/monitor_accounts.cc',
-  'monitor/monitor_borders.cc',
-  'monitor/monitor_http.cc',
-  'monitor/monitor_json.cc',
-  'monitor/monitor_page.cc',
-  'monitor/monitor_peers.cc',
-  'monitor/monitor_query.cc',
-  'monitor/monitor_statsz.cc',
-  'monitor/overview.cc',
-  'monitor/overview_json.cc',
-  'monitor/page_access.cc',
-  'monitor/process_usage.cc',
-  'monitor/reader_names.cc',
-  'system/account_door.cc',
-  'system/client_events.cc',
-  'system/client_lookup.cc',
-  'system/request_options.cc',
-  'system/server_subscriber.cc',
-  'system/server_stamp.cc',
-  'system/system_account.cc',
-  'system/system_services.cc') + mqtt_seldom_files
-server_seldom_lib = static_library('pipit_server_seldom',
-  server_seldom_sources, server_seldom_sources.length() % parts == 0 ? one_more : [], live_page,
-  include_directories: [build_root, public_headers], override_options: seldom,
-  dependencies: [protocol, transport_without_tls, router, jetstream, sodium, threads],
-  cpp_pch: 'pch/standard.h')
-# What only a process of its own needs (flags, files).
-process_lib = static_library('pipit_process',
-  check_files,
-  'process/cpu_count.cc',
-  'process/flags.cc',
-  'process/log_file.cc', 'process/log_output.cc',
-  'process/ports_file.cc',
-  'process/reload.cc', 'process/reload_answer.cc',
-  'process/service_notify.cc',
-  'process/start_signals.cc',
-  'process/syslog.cc',
-  include_directories: [build_root, public_headers], override_options: seldom,
-  dependencies: [jetstream, sodium], link_with: [server_seldom_lib, server_lib], build_by_default: not meson.is_subproject())
-server_without_tls = declare_dependency(link_with: [process_lib, server_seldom_lib, server_lib],
+# One static library for each folder, from the lowest floor to the highest. A file `..._absent.cc` replaces a part
+# that the build leaves out.
+server_needs = [protocol, transport_without_tls, router, jetstream, threads]
+server_libs = []
+subdir('buffers')
+subdir('threads')
+subdir('crypto')
+subdir('https')
+subdir('accounts')
+subdir('config')
+subdir('broker')
+subdir('auth')
+subdir('client')
+subdir('jetstream_host')
+subdir('nats')
+subdir('http')
+subdir('mqtt')
+subdir('leaf')
+subdir('monitor')
+subdir('system')
+subdir('c_api')
+sources = files('connected_clients.cc', 'drive.cc', 'handover.cc', 'reactor_loop.cc', 'server.cc', 'server_impl.cc')
+server_libs += static_library('pipit_server', sources, kwargs: for_speed,
+  dependencies: server_needs)
+subdir('process')
+server_without_tls = declare_dependency(link_with: [process_lib, server_libs],
   include_directories: [build_root, public_headers],
   dependencies: [protocol, transport_without_tls, router, threads])
 server = declare_dependency(dependencies: [server_without_tls, tls_of_library])

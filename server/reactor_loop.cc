@@ -8,8 +8,8 @@
 #include "pipit_config.h"
 #include "protocol/limits.h"
 #include "server/broker/broker.h"
-#include "server/leaf/spoke_link.h"
-#include "server/mqtt/front.h"
+#include "server/leaf/inbound_leaf_link.h"
+#include "server/mqtt/mqtt.h"
 #include "transport/proxy_stream.h"
 #include "transport/tcp_stream.h"
 
@@ -148,7 +148,7 @@ void ReactorLoop::adopt_here(Arrival&& arrival) {
 }
 
 void ReactorLoop::accept_leaf(Arrival&& arrival) {
-  SpokeLink::accept(reactor_, Wire::leaf, [&](SpokeLink& link) {
+  InboundLeafLink::accept(reactor_, Wire::leaf, [&](InboundLeafLink& link) {
     TlsListeners::Wrapped wrapped = broker_.tls.wrap(
         TlsPort::leaf,
         std::make_unique<net::TcpStream>(loop_, arrival.fd, std::move(arrival.peer),
@@ -180,8 +180,8 @@ std::unique_ptr<net::ByteStream> ReactorLoop::begin_websocket(
         else if (upgrade.accepted && upgrade.mqtt)
           mqtt::take_over(reactor_, connection, connection.give_away());
         else if (upgrade.accepted && upgrade.leafnode)
-          SpokeLink::accept(reactor_, Wire::leaf_websocket,
-                            [&](SpokeLink&) { return connection.give_away(); });
+          InboundLeafLink::accept(reactor_, Wire::leaf_websocket,
+                                  [&](InboundLeafLink&) { return connection.give_away(); });
         else
           connection.upgraded(upgrade);
       });

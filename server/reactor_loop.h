@@ -6,9 +6,9 @@
 
 #include "server/broker/reactor.h"
 #include "server/broker/tls_listeners.h"
-#include "server/connection/connection.h"
-#include "server/http_api/front.h"
+#include "server/http/http_api.h"
 #include "server/leaf/hub_dialer.h"
+#include "server/nats/connection.h"
 #include "server/threads/reactor_thread.h"
 #include "transport/byte_stream.h"
 #include "transport/loop.h"

@@ -9,7 +9,7 @@
 #include "pipit_config.h"
 #include "server/config/config_origins.h"
 #include "server/leaf/leaf_address.h"
-#include "server/mqtt/front.h"
+#include "server/mqtt/mqtt.h"
 #include "server/threads/callback_scope.h"
 #include "transport/signals_blocked.h"
 #include "transport/start_thread.h"
@@ -65,7 +65,7 @@ Result<void> Server::Impl::bind() {
     broker_.jetstream = jetstream_.get();
   }
   broker_.mqtt = mqtt::open_service(broker_, devices_.port());
-  claims_door_ = open_claims_door(broker_);
+  claims_service_ = open_claims_service(broker_);
   system_ = std::make_unique<SystemAccount>(broker_);
   broker_.on_accounts = [this] {
     with_jetstream(
@@ -302,7 +302,7 @@ Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
 
 void Server::Impl::prepare_logins() {
   const std::shared_ptr<const Settings> now = broker_.settings();
-  for (const auto& judge : broker_.judges) judge->prepare(*now);
+  for (const auto& authenticator : broker_.authenticators) authenticator->prepare(*now);
 }
 
 void Server::Impl::close_listeners(bool monitor) {

@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "pipit/server.h"
-#include "server/accounts/jwt/claim_accounts.h"
-#include "server/accounts/jwt/operator_mode.h"
+#include "server/auth/jwt/claim_accounts.h"
+#include "server/auth/jwt/operator_mode.h"
 #include "server/broker/broker.h"
 #include "server/drive.h"
 #include "server/handover.h"
@@ -100,7 +100,7 @@ class Server::Impl {
   bool all_run_ = false;  // every reactor is turned, or will be
   std::vector<std::function<void()>> stop_done_;
   std::function<void()> lame_duck_done_;
-  std::shared_ptr<ClaimsDoor> claims_door_;  // null: no operators
+  std::shared_ptr<ClaimsService> claims_service_;  // null: no operators
   std::unique_ptr<SystemAccount> system_;
   std::unique_ptr<HubRemotes> remotes_;
   std::unique_ptr<Overview> overview_;  // null: there is no monitoring port and no log

@@ -7,25 +7,15 @@ endif
 # A library of its own, so that tests may link a broker that has the other lane.
 ws_lane_lib = []
 if get_option('websocket')
-  ws_lane_lib = static_library('pipit_ws_lane', 'ws_lane.cc', parts == 1 ? one_more : [],
-    include_directories: [build_root, public_headers])
+  ws_lane_lib = static_library('pipit_ws_lane', 'ws_lane.cc', kwargs: for_speed)
 endif
 transport_sources = files(ws_files) + files(
-  'loop.cc', 'memory_stream.cc', 'slab.cc', 'tcp_stream.cc', 'timer_heap.cc', 'tls_handshakes.cc',
-  'tls_stream.cc')
-transport_lib = static_library('pipit_transport',
-  transport_sources, transport_sources.length() % parts == 0 ? one_more : [],
-  include_directories: [build_root, public_headers],
-  dependencies: [libuv, wslay, zlib, threads], cpp_pch: '../server/pch/standard.h')
-# What a connection needs once, for size.
-transport_seldom_sources = files(
-  'base64.cc', 'handover_stream.cc', 'http_head.cc', 'proxy_header.cc', 'proxy_stream.cc', 'sha1.cc', 'tcp_listener.cc',
-  'start_thread.cc', 'tls_names.cc', 'tls_pem.cc', 'ws_client.cc', 'ws_handshake.cc')
-transport_seldom_lib = static_library('pipit_transport_seldom',
-  transport_seldom_sources, transport_seldom_sources.length() % parts == 0 ? one_more : [],
-  include_directories: [build_root, public_headers], override_options: seldom,
-  dependencies: [libuv, zlib, threads])
-transport_without_tls = declare_dependency(link_with: [transport_lib, transport_seldom_lib, ws_lane_lib],
+  'base64.cc', 'handover_stream.cc', 'http_head.cc', 'loop.cc', 'memory_stream.cc', 'proxy_header.cc',
+  'proxy_stream.cc', 'sha1.cc', 'slab.cc', 'start_thread.cc', 'tcp_listener.cc', 'tcp_stream.cc', 'timer_heap.cc',
+  'tls_handshakes.cc', 'tls_names.cc', 'tls_pem.cc', 'tls_stream.cc', 'ws_client.cc', 'ws_handshake.cc')
+transport_lib = static_library('pipit_transport', transport_sources, kwargs: for_speed,
+  dependencies: [libuv, wslay, zlib, threads])
+transport_without_tls = declare_dependency(link_with: [transport_lib, ws_lane_lib],
   include_directories: [build_root, public_headers], dependencies: [libuv])
 
 # The seam to the TLS library, or its absence: one of these is linked into each program, and into the
@@ -41,10 +31,8 @@ foreach name, needs : {
     'absent': tls_found ? [] : [[], ['tls_absent.cc']],
   }
   if needs.length() > 0
-    tls_libraries += {name: static_library('pipit_tls_' + name,
-      needs[1], needs[1].length() % parts == 0 ? one_more : [],
-      include_directories: [build_root, public_headers], dependencies: [needs[0], threads],
-      override_options: seldom)}
+    tls_libraries += {name: static_library('pipit_tls_' + name, needs[1], kwargs: for_size,
+      dependencies: [needs[0], threads])}
   endif
 endforeach
 tls_of_library_lib = tls_libraries.get('mbedtls', tls_libraries.get('openssl', tls_libraries.get('absent', 0)))

@@ -6,7 +6,7 @@
 namespace pipit::net {
 namespace {
 
-constexpr size_t kBlock = 64;
+constexpr size_t kSha1Block = 64;
 
 using State = std::array<uint32_t, 5>;
 
@@ -61,17 +61,17 @@ std::array<uint8_t, 20> sha1(std::string_view bytes) {
   State state = {0x67452301, 0xefcdab89, 0x98badcfe, 0x10325476, 0xc3d2e1f0};
   const auto* data = reinterpret_cast<const uint8_t*>(bytes.data());
   size_t left = bytes.size();
-  for (; left >= kBlock; data += kBlock, left -= kBlock) add_block(state, data);
+  for (; left >= kSha1Block; data += kSha1Block, left -= kSha1Block) add_block(state, data);
 
   // What is left, a set bit, zeros, and the length in bits: one block or two.
-  uint8_t last[2 * kBlock] = {};
+  uint8_t last[2 * kSha1Block] = {};
   if (left > 0) std::memcpy(last, data, left);
   last[left] = 0x80;
-  size_t size = left + 9 <= kBlock ? kBlock : 2 * kBlock;
+  size_t size = left + 9 <= kSha1Block ? kSha1Block : 2 * kSha1Block;
   uint64_t bits = static_cast<uint64_t>(bytes.size()) * 8;
   store_big(last + size - 8, static_cast<uint32_t>(bits >> 32));
   store_big(last + size - 4, static_cast<uint32_t>(bits));
-  for (size_t at = 0; at < size; at += kBlock) add_block(state, last + at);
+  for (size_t at = 0; at < size; at += kSha1Block) add_block(state, last + at);
 
   std::array<uint8_t, 20> digest;
   for (size_t i = 0; i < state.size(); ++i) store_big(digest.data() + 4 * i, state[i]);

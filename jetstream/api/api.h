@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "jetstream/api/catalogue.h"
-#include "jetstream/api/consumer_desk.h"
+#include "jetstream/api/consumer_api.h"
 #include "jetstream/api/worker.h"
 #include "jetstream/api_errors.h"
 #include "jetstream/config/stream_config_json.h"
@@ -18,7 +18,7 @@
 
 namespace pipit::js {
 
-class BackupDesk;
+class BackupApi;
 
 // One request at work, with its subject in tokens.
 struct ApiCall {
@@ -35,7 +35,7 @@ class Api {
  public:
   static constexpr std::string_view kPrefix = "$JS.API.";
 
-  Api(const Settings& settings, Catalogue& catalogue, ConsumerDesk& consumers, CommitWait& commits,
+  Api(const Settings& settings, Catalogue& catalogue, ConsumerApi& consumers, CommitWait& commits,
       store::Clock& clock)
       : settings_(settings),
         catalogue_(catalogue),
@@ -53,7 +53,7 @@ class Api {
   static bool is_audited(const ApiRequest& request, std::string_view response);
 
   // [start] Without it there are no snapshots and restores. Outlives this.
-  void set_backups(BackupDesk& backups) { backups_ = &backups; }
+  void set_backups(BackupApi& backups) { backups_ = &backups; }
 
   // [start] Called between two steps of a request that takes long. It may execute other requests.
   void set_pause(std::function<void()> pause) { pause_ = std::move(pause); }
@@ -115,10 +115,10 @@ class Api {
 
   const Settings& settings_;
   Catalogue& catalogue_;
-  ConsumerDesk& consumers_;
+  ConsumerApi& consumers_;
   CommitWait& commits_;
   store::Clock& clock_;
-  BackupDesk* backups_ = nullptr;
+  BackupApi* backups_ = nullptr;
   std::string headers_;
   std::function<void()> then_, pause_ = [] {};
   std::atomic<uint64_t> total_{0}, errors_{0};

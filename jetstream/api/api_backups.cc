@@ -1,6 +1,6 @@
 // Requests for backups of streams, and for streams from backups.
 #include "jetstream/api/api.h"
-#include "jetstream/api/backup_desk.h"
+#include "jetstream/api/backup_api.h"
 #include "jetstream/config/consumer_config_check.h"
 #include "jetstream/formats/api_types.h"
 #include "jetstream/transfer/backup_requests.h"
@@ -21,7 +21,7 @@ ApiOutcome Api::stream_snapshot(ApiCall& call) {
     return api_error(JsErr::snapshot_deliver_subject_invalid);
   if (backups_ == nullptr) return not_built(call);
   settle(*stream);
-  BackupDesk::Snapshot snapshot;
+  BackupApi::Snapshot snapshot;
   if (ApiOutcome failed = backups_->snapshot(
           stream, {request.deliver_subject, request.chunk_size, request.window_size},
           !request.no_consumers, snapshot))

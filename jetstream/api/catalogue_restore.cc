@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "jetstream/api/catalogue.h"
-#include "jetstream/consumer/consumer_notes.h"
+#include "jetstream/consumer/consumer_log.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"
 
@@ -23,13 +23,13 @@ bool is_noted(const StreamSetup& stream, const ConsumerRules& consumer) {
 Result<void> note_consumers(const StreamSetup& stream, RestoredConsumers& consumers) {
   for (RestoredConsumer& each : consumers) {
     if (!is_noted(stream, each.consumer->rules())) continue;
-    const auto notes = ConsumerNotes::open(stream);
+    const auto notes = ConsumerLog::open(stream);
     if (!notes) return notes.error();
     each.consumer =
         stream.consumers->make(each.consumer->config(), each.consumer->created_ns(), notes.value());
-    ConsumerNotes::Chain first;
+    ConsumerLog::Chain first;
     const auto kept =
-        ConsumerNotes(*stream.store, notes.value()).keep(*each.consumer, each.state, first);
+        ConsumerLog(*stream.store, notes.value()).keep(*each.consumer, each.state, first);
     if (!kept) return kept.error();
   }
   return {};

@@ -2,7 +2,7 @@
 #pragma once
 #include <cstdint>
 
-#include "jetstream/api/consumer_desk.h"
+#include "jetstream/api/consumer_api.h"
 #include "jetstream/api/stream_report.h"
 #include "jetstream/config/stream_setup.h"
 #include "jetstream/settings.h"

@@ -4,7 +4,7 @@
 #include <optional>
 #include <utility>
 
-#include "jetstream/api/consumer_desk.h"
+#include "jetstream/api/consumer_api.h"
 #include "jetstream/manager.h"
 #include "jetstream/stream/stream.h"
 
@@ -23,7 +23,7 @@ uint64_t count_pending(const StreamSetup& stream, const ConsumerReport& report) 
 }
 
 // As settle(), but waits for the reactors and for the disk once.
-void ConsumerDesk::settle_all(const std::vector<SetupRef>& streams) {
+void ConsumerApi::settle_all(const std::vector<SetupRef>& streams) {
   homes_.catch_up();
   commits_.begin();
   store::Ticket latest = 0;
@@ -39,7 +39,7 @@ void ConsumerDesk::settle_all(const std::vector<SetupRef>& streams) {
 }
 
 // The reactors look at consumers of several streams at a time, as each wait for a reactor takes longer than its work.
-ConsumerDesk::Survey ConsumerDesk::look_at_all(const std::vector<SetupRef>& streams) {
+ConsumerApi::Survey ConsumerApi::look_at_all(const std::vector<SetupRef>& streams) {
   settle_all(streams);
   Survey survey;
   // That reactor may still write here when this thread has given up.
@@ -87,7 +87,7 @@ std::vector<Manager::StreamGlance> Manager::glance(std::string_view only) {
   struct Step {
     std::vector<std::pair<SetupRef, ConsumerRef>> consumers;
     std::vector<size_t> of;  // the stream of each, in `all`
-    std::vector<std::optional<ConsumerGlance>> found;
+    std::vector<std::optional<ConsumerStats>> found;
   };
   std::vector<std::shared_ptr<Step>> steps(homes_.count());
   const auto look = [&](size_t home) {

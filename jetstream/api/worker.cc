@@ -9,8 +9,8 @@ namespace pipit::js {
 Worker::Worker(size_t limit, std::function<void(const ApiRequest&)> execute)
     : limit_(limit), execute_(std::move(execute)) {}
 
-void Worker::start(Crew& crew) {
-  job_.begin(crew);
+void Worker::start(WorkerPool& pool) {
+  job_.begin(pool);
   {
     const std::lock_guard lock(mutex_);
     started_ = true;
@@ -61,10 +61,10 @@ void Worker::release(std::optional<ApiRequest> undone) {
   job_.wake();
 }
 
-Crew::Next Worker::step() {
+WorkerPool::Next Worker::step() {
   std::unique_lock lock(mutex_);
   if (is_due()) run_one(lock);
-  return is_due() ? Crew::Next::at_once : Crew::Next::when_woken;
+  return is_due() ? WorkerPool::Next::at_once : WorkerPool::Next::when_woken;
 }
 
 void Worker::run_one(std::unique_lock<std::mutex>& lock) {

@@ -1,4 +1,4 @@
-// Worker: executes the requests of the API of one account, one after the other, on a thread of a crew, so that no
+// Worker: executes the requests of the API of one account, one after the other, on a thread of a pool, so that no
 // reactor waits for a disk. When too many wait, all of them are dropped, as on nats-server: their clients
 // time out and ask again, and the queue cannot grow without end.
 #pragma once
@@ -10,7 +10,7 @@
 #include <optional>
 #include <string>
 
-#include "jetstream/crew.h"
+#include "jetstream/worker_pool.h"
 
 namespace pipit::js {
 
@@ -39,8 +39,8 @@ class Worker {
   // [in a request or task] For a request that takes long, between two of its steps: executes the requests that have
   // come meanwhile. Does nothing if such requests are nested some levels deep already.
   void let_others();
-  // Executes what has come and what comes, on threads of `crew`, which outlives this.
-  void start(Crew& crew);
+  // Executes what has come and what comes, on threads of `pool`, which outlives this.
+  void start(WorkerPool& pool);
   // [any thread except the worker's] Returns when all requests have been executed, or at once if the worker was not
   // started. The caller makes sure that no more requests arrive.
   void finish();
@@ -50,7 +50,7 @@ class Worker {
   void stop();
 
  private:
-  Crew::Next step();
+  WorkerPool::Next step();
   // With the lock.
   bool is_due() const { return !stop_ && !claimed_ && !(queue_.empty() && tasks_.empty()); }
   bool is_idle() const { return !claimed_ && executing_ == 0 && queue_.empty() && tasks_.empty(); }
@@ -66,7 +66,7 @@ class Worker {
   bool stop_ = false, started_ = false, claimed_ = false;
   int executing_ = 0;  // more than one by let_others()
   int level_ = 0;      // of let_others(); of the step at hand
-  Crew::Job job_{[this] { return step(); }};
+  WorkerPool::Job job_{[this] { return step(); }};
 };
 
 }  // namespace pipit::js

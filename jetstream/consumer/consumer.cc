@@ -273,7 +273,7 @@ Result<store::Ticket> Consumer::save(Save what) {
     (void)state_.take_changes();
   } else if (const bool shrunk = state_.forgotten() > kForgottenMost;
              state_.has_changed() || shrunk || !answers.empty() || what != Save::changes) {
-    ConsumerNotes notes(*world_.stream().store, setup_->notes());
+    ConsumerLog notes(*world_.stream().store, setup_->notes());
     const std::string changes = state_.take_changes();
     noted_bytes_ += changes.size() + kNoteBytes;
     const bool awaited = !answers.empty() || what == Save::awaited;
@@ -326,8 +326,8 @@ ConsumerReport Consumer::report() {
   return report;
 }
 
-ConsumerGlance Consumer::glance() const {
-  ConsumerGlance glance;
+ConsumerStats Consumer::glance() const {
+  ConsumerStats glance;
   glance.consumer = setup_;
   glance.filter = filter_ref();
   glance.delivered = state_.delivered().consumer;
@@ -341,7 +341,7 @@ ConsumerGlance Consumer::glance() const {
   glance.paused = was_paused_;
   if (extras_) glance.given_up = extras_->given_up;
   if (!config().is_push())
-    glance.readers = waiting_.readers(ConsumerGlance::kReaders);
+    glance.readers = waiting_.readers(ConsumerStats::kReaders);
   else if (heard_)
     glance.readers.push_back(config().deliver_subject);
   return glance;

@@ -14,9 +14,9 @@
 #include <vector>
 
 #include "jetstream/config/stream_setup.h"
-#include "jetstream/consumer/consumer_glance.h"
-#include "jetstream/consumer/consumer_notes.h"
+#include "jetstream/consumer/consumer_log.h"
 #include "jetstream/consumer/consumer_setup.h"
+#include "jetstream/consumer/consumer_stats.h"
 #include "jetstream/consumer/delivery_state.h"
 #include "jetstream/consumer/lazy.h"
 #include "jetstream/consumer/message_feed.h"
@@ -131,7 +131,7 @@ class Consumer final : private PullQueue::Wire {
   void server_stops();
 
   ConsumerReport report();
-  ConsumerGlance glance() const;
+  ConsumerStats glance() const;
   std::string encoded_state() const { return state_.encode(); }
   // What a message of its stream is to it.
   Interest::Need need(uint64_t seq, std::string_view subject) const;
@@ -246,7 +246,7 @@ class Consumer final : private PullQueue::Wire {
   uint64_t searches_ = 0;        // rises when what is searched for is wanted no more
   // Changes since all of it was written, which is the first thing that is.
   size_t noted_bytes_ = SIZE_MAX / 2;
-  ConsumerNotes::Chain notes_;
+  ConsumerLog::Chain notes_;
 };
 
 }  // namespace pipit::js

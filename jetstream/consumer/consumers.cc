@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <span>
 
-#include "jetstream/consumer/consumer_notes.h"
+#include "jetstream/consumer/consumer_log.h"
 #include "jetstream/formats/ack_subject.h"
 #include "jetstream/stream/direct_reader.h"
 #include "jetstream/stream/shard.h"
@@ -65,11 +65,11 @@ bool Consumers::is_bound(const ConsumerRules& push) {
 void Consumers::open() {
   const StreamSetup& stream = stream_.setup();
   const store::StreamId notes =
-      stream.internal == nullptr ? 0 : stream.internal->find(stream.id, ConsumerNotes::kKind);
+      stream.internal == nullptr ? 0 : stream.internal->find(stream.id, ConsumerLog::kKind);
   if (notes == 0) return;
   const auto state = stream.store->state(stream.id);
   uint64_t farthest = 0;
-  for (ConsumerNotes::Remembered& each : ConsumerNotes(*stream.store, notes).recover()) {
+  for (ConsumerLog::Remembered& each : ConsumerLog(*stream.store, notes).recover()) {
     // Damage may have taken the end of the stream.
     if (state && each.state.delivered().consumer > 0) each.state.roll_back(state.value().last_seq);
     if (state && state.value().first_seq > 0) each.state.forget({0, state.value().first_seq - 1});
@@ -302,7 +302,7 @@ std::optional<Result<store::Ticket>> Consumers::remove(std::string_view name) {
   stream_changed();
   if (gone->setup().notes() == 0) return Result<store::Ticket>(0);
   shard_.write_out(*stream().store);
-  return ConsumerNotes(*stream().store, gone->setup().notes()).forget(gone->name());
+  return ConsumerLog(*stream().store, gone->setup().notes()).forget(gone->name());
 }
 
 bool Consumers::unpin(std::string_view name, std::string_view group) {
@@ -417,7 +417,7 @@ std::optional<ConsumerReport> Consumers::report(std::string_view name) {
   return one->report();
 }
 
-std::optional<ConsumerGlance> Consumers::glance(std::string_view name) const {
+std::optional<ConsumerStats> Consumers::glance(std::string_view name) const {
   Consumer* const one = find(name);
   if (one == nullptr) return {};
   if (one->selective_at() != 0) one->skip(examined_);

@@ -88,21 +88,21 @@ bool Followers::wants(std::string_view stream, std::string_view subject) const {
   return false;
 }
 
-void Followers::start(Crew& crew) {
+void Followers::start(WorkerPool& pool) {
   for (const Shared& each : all()) each->start();
-  job_.begin(crew);
+  job_.begin(pool);
   wake();
 }
 
-Crew::Next Followers::step() {
+WorkerPool::Next Followers::step() {
   {
     const std::lock_guard lock(mutex_);
-    if (stop_) return Crew::Next::when_woken;
+    if (stop_) return WorkerPool::Next::when_woken;
   }
-  if (turn()) return Crew::Next::at_once;
+  if (turn()) return WorkerPool::Next::at_once;
   const std::lock_guard lock(mutex_);
   // Followers look once a second, as often as nats-server's consumers say that they are there.
-  return streams_.empty() ? Crew::Next::when_woken : Crew::Next::in_a_second;
+  return streams_.empty() ? WorkerPool::Next::when_woken : WorkerPool::Next::in_a_second;
 }
 
 bool Followers::turn() {
@@ -124,7 +124,9 @@ void Followers::release(const std::vector<Shared>& followers) {
   std::map<std::string, uint64_t> below;
   for (const Shared& follower : followers) {
     const auto origin = world_.find(follower->source().name);
-    if (!origin || !follower->reads(origin->name()) || origin->config.retention == Retention::limits) continue;
+    if (!origin || !follower->reads(origin->name()) ||
+        origin->config.retention == Retention::limits)
+      continue;
     auto passed = follower->passed();
     const auto [entry, is_first] = below.emplace(origin->name(), passed ? passed->below : 0);
     entry->second = std::min(entry->second, passed ? passed->below : 0);

@@ -1,4 +1,4 @@
-// Followers: all mirrors and sources of an account. They work on a thread of a crew when some store has something
+// Followers: all mirrors and sources of an account. They work on a thread of a pool when some store has something
 // new or a stream comes or goes: then each follower gets its turn, a batch at a time.
 #pragma once
 #include <map>
@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "jetstream/crew.h"
 #include "jetstream/follow/follower.h"
+#include "jetstream/worker_pool.h"
 #include "protocol/json_writer.h"
 
 namespace pipit::js {
@@ -44,12 +44,12 @@ class Followers {
   // [one thread at a time] A batch of each at most, and what that makes superfluous goes. True: there may be
   // more.
   bool turn();
-  void start(Crew& crew);  // and all that were set before; `crew` outlives this
-  void stop();             // idempotent [not in a turn]
+  void start(WorkerPool& pool);  // and all that were set before; `pool` outlives this
+  void stop();                   // idempotent [not in a turn]
 
  private:
   using Shared = std::shared_ptr<Follower>;
-  Crew::Next step();
+  WorkerPool::Next step();
   std::vector<Shared> all() const;
   void release(const std::vector<Shared>& followers);
 
@@ -59,7 +59,7 @@ class Followers {
   std::map<std::string, std::vector<Shared>, std::less<>> streams_;  // those that have any
   std::map<std::string, uint64_t> released_;  // origins that keep only what is needed: up to where
   bool stop_ = false;
-  Crew::Job job_{[this] { return step(); }};
+  WorkerPool::Job job_{[this] { return step(); }};
 };
 
 }  // namespace pipit::js

@@ -7,10 +7,8 @@ store_sources = files(
   'message_cache.cc', 'packing.cc', 'part_scan.cc', 'posix_vfs.cc', 'quick_read.cc', 'reads.cc', 'record.cc',
   'recovery.cc', 'removal.cc', 'scrub.cc', 'segment_files.cc', 'segment_scan.cc', 'sequence_set.cc', 'space.cc',
   'start_thread.cc', 'state.cc', 'store_thread.cc', 'stream_list.cc', 'subject_merge.cc', 'tidy.cc', 'trim.cc', 'vfs.cc')
-store_lib = static_library('pipit_store',
-  store_sources, store_sources.length() % parts == 0 ? one_more : [],
-  include_directories: [build_root, public_headers],
-  cpp_args: ['-Wconversion'], override_options: busy,
-  dependencies: [xxhash, lz4, threads], cpp_pch: '../../server/pch/standard.h')
+store_lib = static_library('pipit_store', store_sources, kwargs: folder_library,
+  cpp_args: ['-Wconversion'], override_options: one_part + busy,
+  dependencies: [xxhash, lz4, threads])
 store = declare_dependency(link_with: store_lib,
   include_directories: [build_root, public_headers], dependencies: [lz4, threads])

@@ -36,8 +36,8 @@ void DirectReader::read(size_t home, Reading reading) {
   job_.wake();
 }
 
-void DirectReader::start(Crew& crew) {
-  job_.begin(crew);
+void DirectReader::start(WorkerPool& pool) {
+  job_.begin(pool);
   {
     const std::lock_guard lock(mutex_);
     if (queue_.empty() && readings_.empty()) return;

@@ -1,4 +1,4 @@
-// DirectReader: reads for direct gets of one account what may have to wait for the disk, on a thread of a crew. In
+// DirectReader: reads for direct gets of one account what may have to wait for the disk, on a thread of a pool. In
 // each turn it reads one piece for each get that waits; the next piece is read when the stream's reactor
 // has published this one, so that large gets take turns and hold little memory.
 #pragma once
@@ -10,9 +10,9 @@
 #include <string>
 #include <utility>
 
-#include "jetstream/crew.h"
 #include "jetstream/read/direct_read.h"
 #include "jetstream/stream/homes.h"
+#include "jetstream/worker_pool.h"
 
 namespace pipit::js {
 
@@ -37,10 +37,10 @@ class DirectReader {
   bool defer(size_t bytes) { return deferred_bytes_.fetch_add(bytes) + bytes > kDeferredMax; }
   void undefer(size_t bytes) { deferred_bytes_.fetch_sub(bytes); }
   bool is_behind() const { return deferred_bytes_.load() > kDeferredMax / 2; }
-  // `crew` outlives this.
-  void start(Crew& crew);
+  // `pool` outlives this.
+  void start(WorkerPool& pool);
   // Runs one turn of the work. False: there is nothing to do. Called by simulations, which do without
-  // a crew.
+  // a pool.
   bool turn();
   // The piece at hand is finished, all others are dropped. Idempotent. [not in a turn]
   void stop();
@@ -79,9 +79,9 @@ class DirectReader {
   size_t gets_ = 0, weight_ = 0;  // of all that were admitted
   std::atomic<size_t> deferred_bytes_{0};
   std::atomic<bool> stop_{false};
-  Crew::Job job_{[this] {
+  WorkerPool::Job job_{[this] {
     (void)turn();
-    return Crew::Next::when_woken;  // also by what came meanwhile
+    return WorkerPool::Next::when_woken;  // also by what came meanwhile
   }};
 };
 

@@ -6,15 +6,15 @@
 #include <string_view>
 #include <utility>
 
-#include "server/accounts/answerable.h"
+#include "server/accounts/permission_cache.h"
 #include "server/accounts/permission_set.h"
-#include "server/accounts/publish_verdicts.h"
+#include "server/accounts/response_permissions.h"
 
 namespace pipit {
 
 class Access {
  public:
-  static constexpr size_t kMaxRequests = Answerable::kMaxRequests;
+  static constexpr size_t kMaxRequests = ResponsePermissions::kMaxRequests;
 
   explicit Access(std::shared_ptr<const PermissionSet> rights) : rights_(std::move(rights)) {}
 
@@ -23,19 +23,19 @@ class Access {
   void change(std::shared_ptr<const PermissionSet> rights);
 
   // Asked once for each publish: it counts answers.
-  bool may_publish(std::string_view subject, PublishVerdicts& verdicts, int64_t now_ns) {
+  bool may_publish(std::string_view subject, PermissionCache& verdicts, int64_t now_ns) {
     return verdicts.allowed(*rights_, subject) ||
            (!requests_.empty() && requests_.take(subject, now_ns));
   }
   // A message that wants an answer to `reply` was delivered.
-  void delivered(std::string_view reply, PublishVerdicts& verdicts, int64_t now_ns) {
+  void delivered(std::string_view reply, PermissionCache& verdicts, int64_t now_ns) {
     if (rights_->max_responses() != 0 && !verdicts.allowed(*rights_, reply))
       requests_.add(reply, *rights_, now_ns);
   }
 
  private:
   std::shared_ptr<const PermissionSet> rights_;
-  Answerable requests_;
+  ResponsePermissions requests_;
 };
 
 }  // namespace pipit

@@ -1,9 +1,9 @@
-// Asks the judges of login.h about a client on a wire or a leaf node.
+// Asks the authenticators of login.h about a client on a wire or a leaf node.
 #pragma once
 #include <functional>
 #include <memory>
 
-#include "server/accounts/login.h"
+#include "server/auth/login.h"
 #include "server/threads/mailbox.h"
 
 namespace pipit {
@@ -15,7 +15,7 @@ using LoginRequestRef = std::shared_ptr<const LoginRequest>;
 // Called on the reactor of `client`, if that is still there. `verdict` is null if the rules have changed meanwhile: then
 // ask again.
 using LaterVerdict = std::function<void(Endpoint& client, const LoginRequestRef& request,
-                                        const LoginVerdict* verdict)>;
+                                        const AuthResult* verdict)>;
 
 // [home] `self`: who logs in. The caller calls settle() of the result next: either the verdict is there, or `later` is
 // called with it.

@@ -9,7 +9,7 @@
 #include "jetstream/settings.h"
 #include "pipit/result.h"
 #include "pipit_config.h"
-#include "server/accounts/jwt/claim_accounts.h"
+#include "server/auth/jwt/claim_accounts.h"
 #include "server/broker/reactor.h"
 #include "server/config/host_port.h"
 #include "server/crypto/identity.h"
@@ -40,7 +40,7 @@ Broker::Broker(Options given)
       start_wall_ns(unix_now_ns()),
       wall_offset_ns(start_wall_ns - net::Loop::now_ns()),
       accounts(epoch),
-      judges(all_judges(*this)),
+      authenticators(all_authenticators(*this)),
       login_answers(std::make_shared<LoginAnswers>()),
       permission_sets(std::make_shared<PermissionSets>()),
       cpu(start_wall_ns, used_cpu_ns()),
@@ -75,7 +75,7 @@ void Broker::check_logins() {
 
 void Broker::stop_logins() {
   login_answers->close();
-  for (const auto& judge : judges) judge->stop();
+  for (const auto& judge : authenticators) judge->stop();
   auth_worker.stop();
 }
 

@@ -13,11 +13,11 @@
 #include <vector>
 
 #include "pipit/options.h"
-#include "server/accounts/abuse_guard.h"
 #include "server/accounts/account.h"
-#include "server/accounts/auth_worker.h"
-#include "server/accounts/login.h"
 #include "server/accounts/permission_sets.h"
+#include "server/auth/abuse_guard.h"
+#include "server/auth/auth_worker.h"
+#include "server/auth/login.h"
 #include "server/broker/cpu_meter.h"
 #include "server/broker/incidents.h"
 #include "server/broker/log.h"
@@ -81,7 +81,7 @@ struct Broker {
   Accounts accounts;
   AuthWorker auth_worker;
   AbuseGuard abuse;
-  const std::vector<std::unique_ptr<LoginJudge>> judges;
+  const std::vector<std::unique_ptr<Authenticator>> authenticators;
   const std::shared_ptr<LoginAnswers> login_answers;
   // Accounts of operator mode; null without it.
   std::shared_ptr<jwt::ClaimAccounts> claims;

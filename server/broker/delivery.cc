@@ -410,7 +410,7 @@ void Delivery::found_nobody(const Parcel& parcel) {
 // Looked up in the trie: the publisher may have very many.
 void Delivery::answer_no_responders(Endpoint& publisher, const proto::Message& request) {
   // The request as its client sent it, if it has crossed the border of an account.
-  const std::optional<ExpectedAnswers::Asked> asked = answers_.asked(request.reply);
+  const std::optional<ReplyMap::Asked> asked = answers_.asked(request.reply);
   proto::Message message = request;
   if (asked) [[unlikely]] {
     message.subject = asked->subject;

@@ -22,7 +22,7 @@
 #include "server/accounts/account.h"
 #include "server/accounts/import.h"
 #include "server/broker/domain_prefix.h"
-#include "server/broker/expected_answers.h"
+#include "server/broker/reply_map.h"
 #include "server/buffers/held_message.h"
 #include "server/buffers/outgoing.h"
 #include "server/router/match_cache.h"
@@ -109,7 +109,7 @@ class Delivery {
   std::shared_ptr<const StreamImports> change_imports(const Account& account);
   // The rule by which publish() rewrites subjects of a JetStream domain.
   const DomainPrefix& domain() const { return domain_; }
-  // See ExpectedAnswers::root(). [any thread]
+  // See ReplyMap::root(). [any thread]
   const std::string& answers_root() const { return answers_.root(); }
   // For all that is published here from now on; null: members are drawn at random.
   void choose_by(MemberChooser* chooser) { chooser_ = chooser; }
@@ -142,7 +142,7 @@ class Delivery {
     uint32_t group, member;
   };
 
-  struct Leg;
+  struct AccountHop;
   struct Measured {
     Account* account;
     std::string subject, json;
@@ -175,13 +175,14 @@ class Delivery {
                     const proto::Message& message, const net::SlabRef& slab,
                     const std::string_view* groups);
   // Delivers the message in all accounts that it reaches, clears `legs`, and ends busy().
-  void deliver_legs(std::deque<Leg>& legs, Endpoint* publisher, const std::string_view* groups);
-  void expand(std::deque<Leg>& legs, size_t at, Endpoint* publisher);
-  void add_request(std::deque<Leg>& legs, size_t at, std::shared_ptr<const ServiceRoute> route,
-                   Endpoint* publisher);
-  void add_answer(std::deque<Leg>& legs, size_t at, Endpoint* publisher);
-  void add_leg(std::deque<Leg>& legs, Leg&& leg);
-  std::string expect(ExpectedAnswers::Expected expected);
+  void deliver_legs(std::deque<AccountHop>& legs, Endpoint* publisher,
+                    const std::string_view* groups);
+  void expand(std::deque<AccountHop>& legs, size_t at, Endpoint* publisher);
+  void add_request(std::deque<AccountHop>& legs, size_t at,
+                   std::shared_ptr<const ServiceRoute> route, Endpoint* publisher);
+  void add_answer(std::deque<AccountHop>& legs, size_t at, Endpoint* publisher);
+  void add_leg(std::deque<AccountHop>& legs, AccountHop&& leg);
+  std::string expect(ReplyMap::Expected expected);
   void forget(const std::string& reply);
   bool to_importer(Endpoint& target, const router::SubRef& ref, const Parcel& parcel);
   const StreamImports* first_imports(const Account& account);
@@ -192,7 +193,7 @@ class Delivery {
               std::string_view reply, std::string_view headers, std::string_view to = {});
 
   // delivery_trace.cc
-  void trace_leg(std::deque<Leg>& legs, size_t at, MessageTrace& trace);
+  void trace_leg(std::deque<AccountHop>& legs, size_t at, MessageTrace& trace);
   bool traced_to_one(Endpoint& target, const router::SubRef& ref, const Parcel& parcel);
   bool traced_to_server(Endpoint& target, const router::SubRef& ref, const Parcel& parcel);
 
@@ -247,7 +248,7 @@ class Delivery {
     Delivery& delivery_;
   };
   std::vector<Imports> imports_;  // by Account::index
-  ExpectedAnswers answers_;       // to requests that crossed a border here
+  ReplyMap answers_;              // to requests that crossed a border here
   AnswersTimer answers_timer_{*this};
   int64_t answers_due_ns_ = 0;  // while it is armed
   ComposeArea area_;

@@ -5,9 +5,9 @@
 
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
+#include "server/broker/account_hop.h"
 #include "server/broker/broker.h"
 #include "server/broker/delivery.h"
-#include "server/broker/delivery_leg.h"
 #include "server/broker/endpoint.h"
 #include "server/broker/reactor.h"
 #include "server/broker/service_latency.h"
@@ -57,8 +57,8 @@ const Delivery::Named* Delivery::map(const Mappings& mappings, const proto::Mess
 void Delivery::route_across(std::string_view to, Account& account, Endpoint* publisher,
                             const proto::Message& message, const net::SlabRef& slab,
                             const std::string_view* groups) {
-  std::deque<Leg> legs;
-  Leg first;
+  std::deque<AccountHop> legs;
+  AccountHop first;
   first.account = &account;
   first.to = to;
   first.named = {message, slab.share()};
@@ -67,14 +67,14 @@ void Delivery::route_across(std::string_view to, Account& account, Endpoint* pub
   deliver_legs(legs, publisher, groups);
 }
 
-void Delivery::deliver_legs(std::deque<Leg>& legs, Endpoint* publisher,
+void Delivery::deliver_legs(std::deque<AccountHop>& legs, Endpoint* publisher,
                             const std::string_view* groups) {
   const proto::Message& message = legs.front().named.message;
   RequestPiece request;
   if (publisher != nullptr && publisher->no_responders() && !message.reply.empty())
     request = RequestPiece::whole();
   const Origin origin = origin_of(publisher);
-  const auto parcel = [&](const Leg& leg) {
+  const auto parcel = [&](const AccountHop& leg) {
     return Parcel{.message = leg.named.message,
                   .slab = leg.named.slab,
                   .origin = origin,
@@ -84,13 +84,13 @@ void Delivery::deliver_legs(std::deque<Leg>& legs, Endpoint* publisher,
                   .traced = leg.traced,
                   .groups = leg.route == nullptr ? groups : nullptr};
   };
-  for (Leg& leg : legs) {
+  for (AccountHop& leg : legs) {
     if (leg.ends || leg.match->empty()) continue;
     leg.here = to_others(*leg.match, parcel(leg), leg.picked);
     leg.taken = leg.goes_elsewhere();
   }
   bool taken = false;
-  for (Leg& leg : legs) {
+  for (AccountHop& leg : legs) {
     const bool here = to_here(*leg.match, leg.here, leg.picked, parcel(leg));
     leg.taken |= here;
     taken |= here;
@@ -110,13 +110,13 @@ void Delivery::deliver_legs(std::deque<Leg>& legs, Endpoint* publisher,
   if (!measured_.empty()) publish_measured();
 }
 
-void Delivery::add_leg(std::deque<Leg>& legs, Leg&& leg) {
+void Delivery::add_leg(std::deque<AccountHop>& legs, AccountHop&& leg) {
   if (legs.size() == kMaxLegs) return;
   leg.match = router::MatchRef::share(cache_of(*leg.account).find(leg.to));
   legs.push_back(std::move(leg));
 }
 
-void Delivery::expand(std::deque<Leg>& legs, size_t at, Endpoint* publisher) {
+void Delivery::expand(std::deque<AccountHop>& legs, size_t at, Endpoint* publisher) {
   const router::MatchRef& match = legs[at].match;
   if (!match->crosses_border() || legs[at].depth == kMaxDepth) return;
   const Borders* const borders = legs[at].account->borders();
@@ -128,14 +128,14 @@ void Delivery::expand(std::deque<Leg>& legs, size_t at, Endpoint* publisher) {
   }
 }
 
-void Delivery::add_request(std::deque<Leg>& legs, size_t at,
+void Delivery::add_request(std::deque<AccountHop>& legs, size_t at,
                            std::shared_ptr<const ServiceRoute> route, Endpoint* publisher) {
-  const Leg& from = legs[at];
+  const AccountHop& from = legs[at];
   // The same service twice is a circle that nobody noticed.
   for (size_t i = at; legs[i].route != nullptr; i = legs[i].parent)
     if (legs[i].route->to == route->to && legs[i].route->service.subject == route->service.subject)
       return;
-  Leg next;
+  AccountHop next;
   next.account = route->to;
   next.parent = at;
   next.depth = from.depth + 1;
@@ -184,21 +184,20 @@ void Delivery::add_request(std::deque<Leg>& legs, size_t at,
   add_leg(legs, std::move(next));
 }
 
-void Delivery::add_answer(std::deque<Leg>& legs, size_t at, Endpoint* publisher) {
-  const Leg& from = legs[at];
-  const std::optional<uint16_t> reactor = ExpectedAnswers::reactor_of(from.to);
+void Delivery::add_answer(std::deque<AccountHop>& legs, size_t at, Endpoint* publisher) {
+  const AccountHop& from = legs[at];
+  const std::optional<uint16_t> reactor = ReplyMap::reactor_of(from.to);
   const std::vector<Reactor*>& reactors = reactor_.broker().reactors;
   if (!reactor || *reactor >= reactors.size()) return;
   const proto::Message& message = from.named.message;
   const bool last = message.header_size == 0 && message.body().empty();
-  std::optional<ExpectedAnswers::Expected> expected =
-      reactors[*reactor]->delivery().answers_.answered(from.to, *from.account, last,
-                                                       reactor_.now_ns());
+  std::optional<ReplyMap::Expected> expected = reactors[*reactor]->delivery().answers_.answered(
+      from.to, *from.account, last, reactor_.now_ns());
   if (!expected) return;
   if (expected->sample != nullptr)
     measured_.push_back({from.account, expected->route->service.latency.subject,
                          latency_json(*expected->sample, ServiceStatus::ok, publisher, reactor_)});
-  Leg next;
+  AccountHop next;
   next.account = expected->asker;
   next.parent = at;
   next.depth = from.depth + 1;
@@ -222,16 +221,16 @@ void Delivery::add_answer(std::deque<Leg>& legs, size_t at, Endpoint* publisher)
   add_leg(legs, std::move(next));
 }
 
-std::string Delivery::expect(ExpectedAnswers::Expected expected) {
+std::string Delivery::expect(ReplyMap::Expected expected) {
   expected.service->expect_answers();
-  const int64_t due_ns = reactor_.now_ns() + ExpectedAnswers::threshold_ns(*expected.route);
+  const int64_t due_ns = reactor_.now_ns() + ReplyMap::threshold_ns(*expected.route);
   if (!answers_timer_.armed() || due_ns < answers_due_ns_)
     reactor_.timers().arm(answers_timer_, answers_due_ns_ = due_ns);
   return answers_.add(std::move(expected), reactor_.random(), reactor_.now_ns());
 }
 
 void Delivery::forget(const std::string& reply) {
-  const std::optional<ExpectedAnswers::Expected> expected = answers_.forget(reply);
+  const std::optional<ReplyMap::Expected> expected = answers_.forget(reply);
   if (expected && expected->sample != nullptr)
     measured_.push_back(
         {expected->service, expected->route->service.latency.subject,
@@ -243,7 +242,7 @@ void Delivery::abandon_answers(const Account& account, std::string_view pattern)
   const auto is_heard = [&account](const std::string& reply) {
     return static_cast<bool>(account.interest.match(reply));
   };
-  for (const ExpectedAnswers::Expected& gone : answers_.abandoned(account, pattern, is_heard)) {
+  for (const ReplyMap::Expected& gone : answers_.abandoned(account, pattern, is_heard)) {
     measured_.push_back({gone.service, gone.route->service.latency.subject,
                          latency_json(*gone.sample, ServiceStatus::asker_gone, nullptr, reactor_)});
     reactor_.timers().arm(answers_timer_, answers_due_ns_ = reactor_.now_ns());
@@ -251,7 +250,7 @@ void Delivery::abandon_answers(const Account& account, std::string_view pattern)
 }
 
 void Delivery::on_answers_due() {
-  for (const ExpectedAnswers::Expected& late : answers_.expired(reactor_.now_ns()))
+  for (const ReplyMap::Expected& late : answers_.expired(reactor_.now_ns()))
     if (late.sample != nullptr)
       measured_.push_back({late.service, late.route->service.latency.subject,
                            latency_json(*late.sample, ServiceStatus::too_late, nullptr, reactor_)});

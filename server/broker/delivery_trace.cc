@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "protocol/header_edit.h"
+#include "server/broker/account_hop.h"
 #include "server/broker/broker.h"
 #include "server/broker/delivery.h"
-#include "server/broker/delivery_leg.h"
 #include "server/broker/message_trace.h"
 #include "server/broker/reactor.h"
 #include "server/broker/trace_request.h"
@@ -29,8 +29,8 @@ size_t Delivery::publish_traced(Endpoint& publisher, const proto::Message& messa
   const proto::Message resolved =
       domain_.covers(message.subject) ? domain_.resolve(message) : message;
   busy_ = true;
-  std::deque<Leg> legs;
-  Leg first;
+  std::deque<AccountHop> legs;
+  AccountHop first;
   first.account = &publisher.account();
   first.to = resolved.subject;
   MessageTrace::Named held = trace.hold(resolved, resolved.headers());
@@ -43,7 +43,7 @@ size_t Delivery::publish_traced(Endpoint& publisher, const proto::Message& messa
     for (size_t next = known; next < legs.size(); ++next) trace_leg(legs, next, trace);
   }
   size_t subscribers = 0;
-  for (Leg& leg : legs) {
+  for (AccountHop& leg : legs) {
     if (leg.traced) subscribers += leg.match->plain.size() + leg.match->groups.size();
     // A request that is only traced reaches no service, so no answer will come.
     if (trace.only() && !leg.reply.empty()) answers_.forget(std::exchange(leg.reply, {}));
@@ -53,9 +53,9 @@ size_t Delivery::publish_traced(Endpoint& publisher, const proto::Message& messa
 }
 
 // Whether the trace goes on in the account to which a service import has brought the message.
-void Delivery::trace_leg(std::deque<Leg>& legs, size_t at, MessageTrace& trace) {
-  Leg& leg = legs[at];
-  const Leg& from = legs[leg.parent];
+void Delivery::trace_leg(std::deque<AccountHop>& legs, size_t at, MessageTrace& trace) {
+  AccountHop& leg = legs[at];
+  const AccountHop& from = legs[leg.parent];
   if (!from.traced) return;
   trace.imported(*leg.account, from.to, leg.to);
   leg.traced = !leg.answers && leg.route->service.allow_trace;

@@ -28,7 +28,7 @@
 #include "server/buffers/shared_text.h"
 #include "server/client/inproc_clients.h"
 #include "server/crypto/identity.h"
-#include "server/leaf/interest_news.h"
+#include "server/leaf/interest_updates.h"
 #include "server/leaf/link_pacer.h"
 #include "server/threads/mailbox.h"
 #include "transport/timer_heap.h"
@@ -179,7 +179,7 @@ class Reactor {
   bool tracing() const { return tracing_; }
   Mailbox& mailbox() { return mailbox_; }
   Delivery& delivery() { return delivery_; }
-  InterestNews& interest_news() { return interest_news_; }
+  InterestUpdates& interest_news() { return interest_news_; }
   EventQueue& events() { return events_; }
   InprocClients& inproc() { return inproc_; }
   const InprocClients& inproc() const { return inproc_; }
@@ -190,7 +190,7 @@ class Reactor {
   Random& random() { return random_; }
   Gatherer& gatherer() { return gatherer_; }
   LinkPacer& link_pacer() { return link_pacer_; }
-  PublishVerdicts& verdicts() { return verdicts_; }
+  PermissionCache& verdicts() { return verdicts_; }
   ReactorCounters& counters() { return counters_; }
   proto::ConnectParser& connect_parser();
 
@@ -216,11 +216,11 @@ class Reactor {
   ChunkPool chunks_;
   net::TimerHeap timers_;
   Random random_;
-  PublishVerdicts verdicts_;
+  PermissionCache verdicts_;
   Mailbox mailbox_;
   ReactorCounters counters_;
   Delivery delivery_;
-  InterestNews interest_news_{*this};
+  InterestUpdates interest_news_{*this};
   InprocClients inproc_;
   EventQueue events_;
   std::unique_ptr<proto::ConnectParser> connect_parser_;

@@ -11,7 +11,7 @@
 #include "protocol/connect_info.h"
 #include "server/accounts/abuse_address.h"
 #include "server/accounts/auth.h"
-#include "server/accounts/callout/certificate_users.h"
+#include "server/accounts/certificate_users.h"
 #include "server/accounts/permission_sets.h"
 #include "server/accounts/users.h"
 #include "server/broker/stats.h"

@@ -26,11 +26,11 @@ void for_each_header(std::string_view block, Visit&& visit) {
 
 // The last field of the W3C's "version-trace-parent-flags" has the bit "sampled".
 bool asks_for_sample(std::string_view value) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
+  constexpr std::string_view kHexDigits = "0123456789abcdef";
   if (std::ranges::count(value, '-') != 3) return false;
   const std::string flags = proto::lowered(value.substr(value.rfind('-') + 1));
-  return flags.size() == 2 && kDigits.find(flags[0]) != kDigits.npos &&
-         kDigits.find(flags[1]) != kDigits.npos && kDigits.find(flags[1]) % 2 == 1;
+  return flags.size() == 2 && kHexDigits.find(flags[0]) != kHexDigits.npos &&
+         kHexDigits.find(flags[1]) != kHexDigits.npos && kHexDigits.find(flags[1]) % 2 == 1;
 }
 
 }  // namespace

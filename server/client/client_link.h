@@ -28,8 +28,8 @@
 
 #include "pipit/client.h"
 #include "protocol/errors.h"
-#include "server/accounts/answerable.h"
 #include "server/accounts/permission_set.h"
+#include "server/accounts/response_permissions.h"
 #include "server/buffers/outgoing.h"
 #include "server/client/call_queue.h"
 #include "server/client/client_limits.h"
@@ -203,7 +203,7 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   std::shared_ptr<const PermissionSet> rights_;  // under mutex_
   std::atomic<bool> restricted_{false};          // rights_ is not null
   std::atomic<bool> answers_{false};             // rights_ have max_responses
-  Answerable answerable_;                        // under mutex_
+  ResponsePermissions answerable_;               // under mutex_
   std::atomic<bool> changes_wait_{false};
 };
 

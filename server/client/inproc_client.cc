@@ -8,7 +8,7 @@
 #include "pipit_config.h"
 #include "protocol/headers.h"
 #include "protocol/writer.h"
-#include "server/accounts/login.h"
+#include "server/auth/login.h"
 #include "server/broker/broker.h"
 #include "server/broker/publishing.h"
 #include "server/broker/reactor.h"
@@ -68,7 +68,7 @@ InprocClient::InprocClient(Reactor& reactor, uint32_t slot, std::shared_ptr<Clie
   details().lang = "C++";
   details().user = options.user;
   if (!options.slow_consumer.empty()) {
-    late_ = std::make_unique<LateMessages>();
+    late_ = std::make_unique<ConflationQueue>();
     late_->change_rules(options.slow_consumer, link_->limits().max_pending);
   }
   be_counted();
@@ -493,8 +493,7 @@ Result<void> InprocClient::request(const Outgoing& out, RequestOrder order, cons
       return Error{Errc::exhausted, 0, where, std::string(proto::err::kMaxSubscriptions)};
     const ApiWindow::Turn turn =
         to_api ? api_window_.enter(number, out, link_->limits().max_pending) : ApiWindow::Turn::now;
-    if (turn == ApiWindow::Turn::never)
-      return Error{Errc::slow_consumer, 0, where, kWindowIsFull};
+    if (turn == ApiWindow::Turn::never) return Error{Errc::slow_consumer, 0, where, kWindowIsFull};
     return turn == ApiWindow::Turn::now ? publish(out, where) : Result<void>();
   };
   auto result = start();

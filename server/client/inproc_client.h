@@ -10,8 +10,8 @@
 
 #include "server/accounts/auth.h"
 #include "server/broker/endpoint.h"
+#include "server/buffers/conflation_queue.h"
 #include "server/buffers/inbox.h"
-#include "server/buffers/late_messages.h"
 #include "server/client/api_window.h"
 #include "server/client/callback_pace.h"
 #include "server/client/client_link.h"
@@ -123,7 +123,7 @@ class InprocClient final : public Endpoint {
 
   const std::shared_ptr<ClientLink> link_;
   Inbox inbox_;
-  std::unique_ptr<LateMessages> late_;      // null: no message may be dropped
+  std::unique_ptr<ConflationQueue> late_;   // null: no message may be dropped
   CallbackPace::Share share_;               // only used with late_
   std::vector<SubscriptionState*> states_;  // by slot of their records
   std::deque<Fence> fences_;

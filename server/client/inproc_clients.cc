@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "protocol/limits.h"
-#include "server/accounts/login.h"
+#include "server/auth/login.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/config/config_slow_consumer.h"
@@ -91,29 +91,30 @@ namespace {
 
 using Grant = std::shared_ptr<const LoginGrant>;
 
-Result<Grant> grant_of(LoginVerdict verdict) {
-  if (verdict.kind == LoginVerdict::Kind::accepted)
+Result<Grant> grant_of(AuthResult verdict) {
+  if (verdict.kind == AuthResult::Kind::accepted)
     return Grant(std::make_shared<const LoginGrant>(std::move(verdict.grant)));
   std::string text(proto::err::kAuthorization);
   if (!verdict.reason.empty()) text += ": " + verdict.reason;
   return Error{Errc::denied, 0, "Server::connect", std::move(text)};
 }
 
-// False: no judge takes these credentials, as they hold no token.
-bool ask_token_judges(const Broker& broker, const ClientOptions& options, const UseGrant& then) {
-  const LoginDecision decision(
-      [then](LoginVerdict verdict) { then(grant_of(std::move(verdict))); });
+// False: no authenticator takes these credentials, as they hold no token.
+bool ask_token_authenticators(const Broker& broker, const ClientOptions& options,
+                              const UseGrant& then) {
+  const LoginDecision decision([then](AuthResult verdict) { then(grant_of(std::move(verdict))); });
   const auto request = std::make_shared<LoginRequest>();
   request->connect.user = options.user;
   request->connect.password = options.password;
   request->connect.auth_token = options.token;
   request->wire = Wire::inproc;
   const std::shared_ptr<const Settings> now = broker.settings();
-  if (std::ranges::none_of(broker.judges, [&](const auto& judge) {
-        return judge->is_for_program() && judge->judge(*now, request, decision);
+  if (std::ranges::none_of(broker.authenticators, [&](const auto& authenticator) {
+        return authenticator->is_for_program() &&
+               authenticator->authenticate(*now, request, decision);
       }))
     return false;
-  LoginVerdict verdict;
+  AuthResult verdict;
   if (decision.settle(verdict)) then(grant_of(std::move(verdict)));
   return true;
 }
@@ -130,7 +131,7 @@ bool check_credentials(const Broker& broker, const ClientOptions& options, const
       then(Error{Errc::invalid_argument, 0, kWhere, "there is no account " + options.account});
     return true;
   }
-  if (ask_token_judges(broker, options, then)) return false;
+  if (ask_token_authenticators(broker, options, then)) return false;
   const Login login = broker.settings()->login(Wire::inproc, given);
   if (login.known && (!login.secret || credentials_match(*login.secret, given)))
     then(Grant());
@@ -153,8 +154,9 @@ Result<Grant> check_credentials(const Broker& broker, const ClientOptions& optio
     waiting->changed.notify_all();
   });
   if (!at_once && !may_wait)
-    return Error{Errc::invalid_argument, 0, kWhere,
-                 "a thread that runs the server cannot wait for the check of a token; pass a callback"};
+    return Error{
+        Errc::invalid_argument, 0, kWhere,
+        "a thread that runs the server cannot wait for the check of a token; pass a callback"};
   const std::chrono::nanoseconds timeout(broker.settings()->auth_timeout_ns(Wire::inproc));
   std::unique_lock lock(waiting->mutex);
   if (!waiting->changed.wait_for(lock, timeout, [&] { return waiting->grant.has_value(); }))

@@ -63,11 +63,11 @@ class InprocClients {
 
 // [any thread] What Server::connect() does with its options, in this order. Checking a password may
 // take as long as bcrypt does; a token waits until the keys of its provider have arrived. `then` gets the rights
-// that a token gives; null: they are those of Settings::login(). True: `then` was called in here; false: a judge
+// that a token gives; null: they are those of Settings::login(). True: `then` was called in here; false: an authenticator
 // calls it, perhaps on another thread, and never if the server stops first.
 using UseGrant = std::function<void(Result<std::shared_ptr<const LoginGrant>>)>;
 bool check_credentials(const Broker& broker, const ClientOptions& options, const UseGrant& then);
-// The same for a caller that waits. Errc::invalid_argument: it may not wait, and a judge has to be asked.
+// The same for a caller that waits. Errc::invalid_argument: it may not wait, and an authenticator has to be asked.
 Result<std::shared_ptr<const LoginGrant>> check_credentials(const Broker& broker,
                                                             const ClientOptions& options,
                                                             bool may_wait);

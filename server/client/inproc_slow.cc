@@ -1,5 +1,5 @@
 // Messages for a client in the process whose callbacks are too slow, where ClientOptions::slow_consumer allows that some
-// are dropped: they wait in LateMessages, and move to the inbox in portions.
+// are dropped: they wait in ConflationQueue, and move to the inbox in portions.
 #include "server/broker/reactor.h"
 #include "server/client/inproc_client.h"
 #include "server/client/inproc_clients.h"
@@ -29,7 +29,7 @@ void InprocClient::run_paced(Inbox::Entry& entry) {
 }
 
 void InprocClient::take_late() {
-  const LateMessages::Late& next = late_->front();
+  const ConflationQueue::Late& next = late_->front();
   if (deliver(next.ref, next.held.message, next.held.slab, 0) == Delivered::no) count_dropped(1);
   late_->pop();
 }
@@ -46,7 +46,7 @@ void InprocClient::catch_up(size_t ran) {
   behind_ = !inbox_.empty() && (behind_ || is_out_of_time());
   if (closing_ || late_->empty() || inbox_.popped() < portion_end_) return;
   const uint64_t through = inbox_.pushed() + 2 * ran + 1 + (inbox_.pushed() - inbox_.popped());
-  const size_t most_bytes = inbox_.bytes() + LateMessages::kPortion;
+  const size_t most_bytes = inbox_.bytes() + ConflationQueue::kPortion;
   catching_up_ = true;
   while (!late_->empty() && inbox_.pushed() < through && inbox_.bytes() < most_bytes) take_late();
   catching_up_ = false;

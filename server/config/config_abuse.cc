@@ -4,7 +4,7 @@
 
 #include "protocol/quote.h"
 #include "server/accounts/abuse_address.h"
-#include "server/accounts/abuse_guard.h"
+#include "server/auth/abuse_guard.h"
 
 namespace pipit {
 

@@ -13,9 +13,9 @@
 #include "pipit_config.h"
 #include "protocol/ascii.h"
 #include "protocol/quote.h"
-#include "server/accounts/jwt/account_claims.h"
-#include "server/accounts/jwt/operator_claims.h"
-#include "server/accounts/jwt/user_claims.h"
+#include "server/auth/jwt/account_claims.h"
+#include "server/auth/jwt/operator_claims.h"
+#include "server/auth/jwt/user_claims.h"
 #include "server/config/config_reader.h"
 #include "server/config/read_file.h"
 #include "server/https/web_address.h"
@@ -217,8 +217,9 @@ void validate_operators(const Options& options, ConfigFaults& faults) {
   if (r.type == Kind::none && !o.jwts.empty()) fault(at(o.jwts), "operators require a resolver");
   if (r.type == Kind::none && o.jwts.empty())
     faults.notices.push_back(
-        error_at(at(o.trusted_keys), "trusted_keys without a resolver: no account is known, so nobody "
-                                     "can log in"));
+        error_at(at(o.trusted_keys),
+                 "trusted_keys without a resolver: no account is known, so nobody "
+                 "can log in"));
   if ((r.type == Kind::full || r.type == Kind::cache)) {
     if (r.dir.empty()) fault(at(r.type), "the resolver needs a directory: `dir`");
     if (options.system_account.empty())

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "jetstream/jetstream.h"
-#include "server/accounts/jwt/claim_accounts.h"
 #include "server/accounts/with_jetstream.h"
+#include "server/auth/jwt/claim_accounts.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/jetstream_host/js_host.h"

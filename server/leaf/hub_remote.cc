@@ -11,8 +11,8 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/config/host_port.h"
-#include "server/leaf/hub_link.h"
 #include "server/leaf/hub_login.h"
+#include "server/leaf/outbound_leaf_link.h"
 
 namespace pipit {
 namespace {
@@ -210,7 +210,7 @@ int64_t HubRemote::pause_after(std::string_view why) {
 void HubRemote::take(const std::shared_ptr<DialedHub>& dialed, const std::string& connect) {
   if (stopped_.load()) return;
   const std::string where = join_host_port(dialed->peer.host, dialed->peer.port);
-  HubLink::Events events;
+  OutboundLeafLink::Events events;
   events.on_joined = [self = shared_from_this(), where](const std::string& hub) {
     self->attempts_ = 0;
     self->connected_ = true;
@@ -223,22 +223,20 @@ void HubRemote::take(const std::shared_ptr<DialedHub>& dialed, const std::string
                          where + ", " + proto::quoted(hub) + ")");
   };
   if (outbox_) {
-    events.on_open = [outbox = outbox_](HubLink& link) { outbox->link_up(link); };
+    events.on_open = [outbox = outbox_](OutboundLeafLink& link) { outbox->link_up(link); };
     events.inbox = outbox_->inbox();
   }
   // nats-server does not announce the limit of an account or a user. Without it, an outbox would repeat a large message.
   events.max_payload = max_payload_;
-  events.on_too_large = [self = shared_from_this()](size_t size) {
-    self->lower_max_payload(size);
-  };
+  events.on_too_large = [self = shared_from_this()](size_t size) { self->lower_max_payload(size); };
   events.on_urls = [self = shared_from_this(), url = dialed->url](
                        const std::vector<std::string>& urls) { self->discover(url, urls); };
   events.on_gone = [self = shared_from_this()](std::string_view why, int64_t pause_ns) {
     self->on_gone(why, pause_ns);
   };
   std::unique_ptr<net::ByteStream> stream = make_stream_(home_.index(), *dialed);
-  const HubLink& link = HubLink::open(home_, account_, remote_, *dialed, connect, std::move(stream),
-                                      std::move(events));
+  const OutboundLeafLink& link = OutboundLeafLink::open(home_, account_, remote_, *dialed, connect,
+                                                        std::move(stream), std::move(events));
   const std::lock_guard lock(mutex_);
   if (!link.closing()) link_ = {link.cid(), link.slot(), home_.index()};
 }
@@ -286,7 +284,8 @@ void HubRemote::on_gone(std::string_view why, int64_t pause_ns) {
   say(false, "Leafnode connection closed: " + std::string(why) + " - Account: " + account_.name);
   if (stopped_.load()) return;
   const std::shared_ptr<const Settings> settings = broker_.settings();
-  if (!was_joined && is_far_ && why != proto::err::kAuthorization && pause_ns == 0) advise_timeout();
+  if (!was_joined && is_far_ && why != proto::err::kAuthorization && pause_ns == 0)
+    advise_timeout();
   if (why == kDuplicateLeaf)
     say(true, "Another server called " + proto::quoted(settings->tcp_info.server_name) +
                   " has joined the same account of the hub. Each needs a server_name of its own");

@@ -79,7 +79,7 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
   std::atomic<bool> is_far_{false};    // the last INFO took long, and the login had to wait for it
   std::atomic<bool> advised_{false};   // see advise_timeout(); since the last link
   // Of the reactor:
-  int64_t max_payload_ = 0;   // see HubLink::Events
+  int64_t max_payload_ = 0;   // see OutboundLeafLink::Events
   bool was_lowered_ = false;  // by the present link
   // Of the thread that dials:
   size_t turn_ = 0;  // of the next url

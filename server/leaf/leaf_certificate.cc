@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "server/accounts/callout/certificate_users.h"
+#include "server/accounts/certificate_users.h"
 
 namespace pipit {
 namespace {

@@ -145,7 +145,7 @@ void LeafLink::interest_changed(std::string_view subject, std::string_view queue
 
 // A request that has crossed the border of an account waits for its answer under a subject of this server's.
 void LeafLink::announce_answers(std::string_view reply) {
-  const std::optional<uint16_t> reactor = ExpectedAnswers::reactor_of(reply);
+  const std::optional<uint16_t> reactor = ReplyMap::reactor_of(reply);
   if (!reactor || *reactor >= broker_.reactors.size()) return;
   const std::string& root = broker_.reactors[*reactor]->delivery().answers_root();
   if (!reply.starts_with(root) || answers_.contains(root)) return;
@@ -301,8 +301,8 @@ void LeafLink::on_message() {
 size_t LeafLink::most_subscriptions() {
   const int64_t of_server = reactor_.settings().options.max_subscriptions;
   return static_cast<size_t>(lower_limit(
-      of_server > 0 ? of_server : -1, lower_limit(broker_.limits_of(account()).max_subscriptions,
-                                                  own_limits().max_subscriptions)));
+      of_server > 0 ? of_server : -1,
+      lower_limit(broker_.limits_of(account()).max_subscriptions, own_limits().max_subscriptions)));
 }
 
 void LeafLink::on_interest(bool begins) {

@@ -11,7 +11,7 @@
 // While many links of the reactor are busy, messages may wait for more (link_pacer.h). Requests, what may be an answer, and
 // lines of the protocol never do, and take along what has waited.
 //
-// HubLink adds the tasks of the side that has opened the connection, SpokeLink those of the side that has accepted it.
+// OutboundLeafLink adds the tasks of the side that has opened the connection, InboundLeafLink those of the side that has accepted it.
 #pragma once
 #include <deque>
 #include <functional>
@@ -177,9 +177,8 @@ class LeafLink : public Endpoint, protected net::StreamHandler, private Interest
   LeafOutbound outbound_;
   Gathered gathered_;
   Peer peer_;
-  std::set<std::string, std::less<>> fixed_;  // announced even without a subscription
-  std::set<std::string, std::less<>>
-      answers_;  // announced: "_R_.<6>.>", see ExpectedAnswers::root()
+  std::set<std::string, std::less<>> fixed_;       // announced even without a subscription
+  std::set<std::string, std::less<>> answers_;     // announced: "_R_.<6>.>", see ReplyMap::root()
   std::unique_ptr<const PermissionSet> forwards_;  // null: allow_forwarding() was not called
   std::unique_ptr<router::MatchCache> forwarded_;  // of the same
   std::unique_ptr<const LeafRules> rules_;         // null: join() was not called
@@ -193,11 +192,12 @@ class LeafLink : public Endpoint, protected net::StreamHandler, private Interest
   uint32_t silent_pings_ = 0;  // PINGs since the last sign of life
   uint32_t refusals_ = 0;      // of subscriptions, as far as they were reported
   uint64_t pings_ = 0, pongs_ = 0;
-  std::deque<std::pair<uint64_t, std::function<void()>>> round_trips_;  // by the number of their PING
-  uint64_t paced_round_ = 0;       // see LinkPacer
-  int64_t answers_until_ns_ = 0;   // the other side may be waiting for an answer
-  bool is_urgent_ = false;         // something was added since the last write that must not wait
-  bool has_written_ = false;  // since the last turn of `ping_timer_`
+  std::deque<std::pair<uint64_t, std::function<void()>>>
+      round_trips_;               // by the number of their PING
+  uint64_t paced_round_ = 0;      // see LinkPacer
+  int64_t answers_until_ns_ = 0;  // the other side may be waiting for an answer
+  bool is_urgent_ = false;        // something was added since the last write that must not wait
+  bool has_written_ = false;      // since the last turn of `ping_timer_`
   bool admitted_ = true;
   bool joined_ = false;
   bool blocked_ = false;  // the stream took less than all

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "pipit/options.h"
+#include "server/accounts/permission_cache.h"
 #include "server/accounts/permission_set.h"
-#include "server/accounts/publish_verdicts.h"
 
 namespace pipit {
 
@@ -24,7 +24,7 @@ class LeafRules {
 
   bool enforced() const { return enforced_; }
   // Whether a message with this literal subject may pass to the other side. Asked for each message.
-  bool sends(std::string_view subject, PublishVerdicts& verdicts) const {
+  bool sends(std::string_view subject, PermissionCache& verdicts) const {
     return (sends_ordinary_ && is_ordinary(subject)) || verdicts.allowed(*sent_, subject) ||
            is_answer(subject);
   }
@@ -49,7 +49,7 @@ class LeafRules {
   }
 
   std::unique_ptr<const PermissionSet> sent_, taken_;
-  std::vector<std::string> allowed_;  // `allow` of `taken`; empty: all subjects
+  std::vector<std::string> allowed_;      // `allow` of `taken`; empty: all subjects
   bool sends_ordinary_, takes_ordinary_;  // all subjects of that kind
   bool enforced_;
   std::string inbox_;

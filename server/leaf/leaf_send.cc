@@ -78,7 +78,7 @@ void LeafLink::gather(const proto::Message& message, const net::SlabRef& slab) {
     copy_names();
   // Inboxes begin with '_', unless a client has chosen another prefix.
   is_urgent_ |= !message.reply.empty() || kept.to.starts_with('_');
-  if (message.reply.starts_with(ExpectedAnswers::kPrefix)) [[unlikely]]
+  if (message.reply.starts_with(ReplyMap::kPrefix)) [[unlikely]]
     announce_answers(message.reply);
   reactor_.mark_dirty(*this);
 }

@@ -6,7 +6,7 @@
 #include "protocol/headers.h"
 #include "protocol/json_writer.h"
 #include "protocol/sha256.h"
-#include "server/accounts/jwt/operator_mode.h"
+#include "server/auth/jwt/operator_mode.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/client/consumption.h"

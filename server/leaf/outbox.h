@@ -38,7 +38,7 @@
 namespace pipit {
 
 struct Broker;
-class HubLink;
+class OutboundLeafLink;
 class Reactor;
 
 class Outbox : public std::enable_shared_from_this<Outbox> {
@@ -52,7 +52,7 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   const std::string& inbox() const { return answer_inbox_; }
 
   // [home] Both sides know each other's interest. `link` lives until link_down().
-  void link_up(HubLink& link);
+  void link_up(OutboundLeafLink& link);
   void link_down();
 
  private:
@@ -137,7 +137,7 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   const SubjectRules deny_exports_;
   const std::string answer_inbox_;
   mutable std::mutex mutex_;
-  OutboxInfo status_;  // changed under mutex_
+  OutboxInfo status_;      // changed under mutex_
   std::string unchanged_;  // the same: why the stream still has earlier settings; empty: it has not
 
   // Of the reactor:
@@ -155,18 +155,19 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   uint64_t pulls_ = 0;  // ends the reply subject of the last one
   int64_t asked_ = 0;   // messages that are asked for and not there yet
   int64_t asked_ns_ = 0;
-  bool large_ = false;        // the next message has more bytes than were asked for
-  uint64_t sent_before_ = 0;  // messages up to this sequence may have been sent before this outbox began
+  bool large_ = false;  // the next message has more bytes than were asked for
+  uint64_t sent_before_ =
+      0;  // messages up to this sequence may have been sent before this outbox began
   int64_t looked_ns_ = 0;
   // Messages that had left the stream when counting began, less those that were counted then.
   std::optional<int64_t> left_before_;
 
   // Sending:
-  HubLink* link_ = nullptr;  // null: messages cannot pass
-  bool is_deaf_ = false;     // the hub of this link may not answer
+  OutboundLeafLink* link_ = nullptr;  // null: messages cannot pass
+  bool is_deaf_ = false;              // the hub of this link may not answer
   bool pumps_soon_ = false;
-  bool answers_come_ = false;          // the hub has stored the last message
-  std::vector<OutboxMessage> stored_;  // by the last answer
+  bool answers_come_ = false;              // the hub has stored the last message
+  std::vector<OutboxMessage> stored_;      // by the last answer
   size_t most_on_way_ = 4 * kLeastOnWay;   // bytes; rises while the hub answers quickly
   int64_t slower_ns_ = 0;                  // when that was last lowered
   int64_t latency_ns_ = kNsPerSecond / 2;  // of answers, on average
@@ -182,10 +183,10 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
     uint64_t last_seq = 0;      // of its messages that were read
   };
   std::map<std::string, Aside> aside_;
-  std::string probed_;                // the one of them that was looked at last
-  bool rewinds_ = false;              // one of them can pass: reading begins again when nothing is on its way
-  int64_t stuck_ns_ = 0;              // since when the next message has no subscriber at the hub; 0: it has
-  int64_t unanswered_pause_ns_ = 0;   // the last one of a subject without answers
+  std::string probed_;    // the one of them that was looked at last
+  bool rewinds_ = false;  // one of them can pass: reading begins again when nothing is on its way
+  int64_t stuck_ns_ = 0;  // since when the next message has no subscriber at the hub; 0: it has
+  int64_t unanswered_pause_ns_ = 0;  // the last one of a subject without answers
   // Streams of the hub that have no room, and when each is tried again. Their subjects are set aside until rewind().
   std::map<std::string, int64_t> full_;
   std::map<std::string, int64_t> refusing_;  // since when each full stream has stored nothing
@@ -204,7 +205,8 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   std::vector<HubStreams::Stream> listing_;
   std::map<std::string, std::vector<uint64_t>> sought_;  // sequences by subject
   std::vector<std::string> to_ask_;                      // subjects
-  std::map<std::string, Then, std::less<>> questions_;   // to the hub, by the end of their reply subject
+  std::map<std::string, Then, std::less<>>
+      questions_;  // to the hub, by the end of their reply subject
   uint64_t question_ = 0;
 };
 

@@ -9,7 +9,7 @@ Outbox::Outbox(Broker& broker, Reactor& home, const LeafRemote& remote)
 void Outbox::start() {}
 void Outbox::stop() {}
 OutboxInfo Outbox::status() const { return {}; }
-void Outbox::link_up(HubLink&) {}
+void Outbox::link_up(OutboundLeafLink&) {}
 void Outbox::link_down() {}
 void settle_outbox_streams(Broker&) {}
 

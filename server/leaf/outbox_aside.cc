@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "server/broker/reactor.h"
-#include "server/leaf/hub_link.h"
+#include "server/leaf/outbound_leaf_link.h"
 #include "server/leaf/outbox.h"
 
 namespace pipit {
@@ -126,8 +126,9 @@ void Outbox::look_at_aside(size_t most) {
 
 void Outbox::rewind() {
   std::erase_if(full_, [this](const auto& each) { return each.second <= home_.now_ns(); });
-  std::erase_if(
-      aside_, [this](const auto& each) { return may_return(each.first, each.second.not_before_ns); });
+  std::erase_if(aside_, [this](const auto& each) {
+    return may_return(each.first, each.second.not_before_ns);
+  });
   stuck_ns_ = 0;
   wants_list_ = true;
   stop_reading();

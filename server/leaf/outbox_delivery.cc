@@ -9,7 +9,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/client/stream_records.h"
-#include "server/leaf/hub_link.h"
+#include "server/leaf/outbound_leaf_link.h"
 #include "server/leaf/outbox.h"
 
 namespace pipit {
@@ -51,14 +51,15 @@ std::string own_headers(const OutboxMessage& message, std::string_view stream,
 
 }  // namespace
 
-void Outbox::link_up(HubLink& link) {
+void Outbox::link_up(OutboundLeafLink& link) {
   if (stopped_) return;
   // Without answers each message would be sent, and stored, again and again.
   if (!link.hears(answer_inbox_ + "1")) {
     is_deaf_ = true;
-    return set_fault("sends nothing, because the hub could not answer: the user of the remote needs "
-                     "the right to subscribe to _INBOX.>",
-                     "DENIED");
+    return set_fault(
+        "sends nothing, because the hub could not answer: the user of the remote needs "
+        "the right to subscribe to _INBOX.>",
+        "DENIED");
   }
   if (std::exchange(is_deaf_, false)) set_fault({});
   link_ = &link;

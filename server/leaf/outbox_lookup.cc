@@ -6,7 +6,7 @@
 #include "protocol/json_writer.h"
 #include "server/broker/reactor.h"
 #include "server/client/stream_records.h"
-#include "server/leaf/hub_link.h"
+#include "server/leaf/outbound_leaf_link.h"
 #include "server/leaf/outbox.h"
 
 namespace pipit {
@@ -45,7 +45,8 @@ void Outbox::ask_hub(const std::string& api, const std::string& body, Then then)
     if (self->stopped_ || question == self->questions_.end()) return;
     const Then answer = std::move(question->second);
     self->questions_.erase(question);
-    answer(Error{is_final ? Errc::denied : Errc::timeout, 0, kLookup, "its JetStream is not there"});
+    answer(
+        Error{is_final ? Errc::denied : Errc::timeout, 0, kLookup, "its JetStream is not there"});
   });
 }
 

@@ -1,6 +1,6 @@
 #include "server/monitor/live_page.h"
 
-#include "live_page_data.h"
+#include "server/monitor/live_page_data.h"
 
 namespace pipit {
 

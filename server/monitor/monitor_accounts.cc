@@ -8,7 +8,7 @@
 
 #include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
-#include "server/accounts/jwt/claim_accounts.h"
+#include "server/auth/jwt/claim_accounts.h"
 #include "server/broker/broker.h"
 #include "server/monitor/monitor_borders.h"
 #include "server/monitor/monitor_jetstream.h"

@@ -15,7 +15,7 @@
 #include "server/leaf/link_id.h"
 #include "server/monitor/monitor_jetstream.h"
 #include "server/monitor/process_usage.h"
-#include "server/mqtt/front.h"
+#include "server/mqtt/mqtt.h"
 
 namespace pipit {
 namespace {
@@ -398,12 +398,13 @@ std::string connz_json(MonitorInput& in, const MonitorQuery& query) {
   keep_latest(closed, in.broker.settings()->options.max_closed_clients);
   list.insert(list.end(), closed.begin(), closed.end());
   std::erase_if(list, [&](const ConnectionSnapshot* c) {
-    const bool is_client = query.mqtt_client.empty() ||
-                           (!is_leaf(c->wire) && client_type(c->wire) == "mqtt" &&
-                            c->name == query.mqtt_client);
+    const bool is_client =
+        query.mqtt_client.empty() ||
+        (!is_leaf(c->wire) && client_type(c->wire) == "mqtt" && c->name == query.mqtt_client);
     return (query.cid != 0 && shown_number(c->cid) != query.cid) || !is_client ||
            (!query.user.empty() && c->user != query.user) ||
-           (!query.account.empty() && c->account != query.account) || !has_matching_interest(*c, query);
+           (!query.account.empty() && c->account != query.account) ||
+           !has_matching_interest(*c, query);
   });
   const size_t total = list.size();
   sort_connections(list, query.sort, in.now_ns);

@@ -119,7 +119,7 @@ void keep_first(std::vector<T>& all, size_t most, Order order) {
 // A consumer for which messages wait, or that gave some up.
 struct StreamWatch::Candidate {
   js::SetupRef stream;
-  js::ConsumerGlance glance;
+  js::ConsumerStats glance;
   ConsumerFigures figures;
   const StreamFigures* of;
   int64_t active_ns = 0;  // when it was last used
@@ -266,7 +266,7 @@ void StreamWatch::judge(Candidate& candidate, Note& note, int64_t now_ns) const 
 }
 
 // What a glance tells, without what has to be judged over time.
-ConsumerFigures StreamWatch::take(const js::ConsumerGlance& glance, const StreamFigures& stream,
+ConsumerFigures StreamWatch::take(const js::ConsumerStats& glance, const StreamFigures& stream,
                                   uint64_t waiting) {
   ConsumerFigures f;
   const js::ConsumerRules& config = glance.consumer->rules();
@@ -294,7 +294,7 @@ void StreamWatch::look_at(js::Manager::StreamGlance& seen, StreamFigures& stream
                           std::vector<Candidate>& candidates, const Now& now) const {
   const int64_t minute = health_minute_ns();
   const size_t first = candidates.size();
-  for (js::ConsumerGlance& glance : seen.consumers) {
+  for (js::ConsumerStats& glance : seen.consumers) {
     if (glance.consumer->rules().direct) continue;
     ++stream.consumers;
     uint64_t waiting = glance.lasts, through = stream.last_seq;

@@ -48,7 +48,7 @@ class StreamWatch {
 
   static bool furthest_first(const Candidate& a, const Candidate& b);
   static void keep_for_judging(std::vector<Candidate>& all, size_t most);
-  static ConsumerFigures take(const js::ConsumerGlance& glance, const StreamFigures& stream,
+  static ConsumerFigures take(const js::ConsumerStats& glance, const StreamFigures& stream,
                               uint64_t waiting);
   void look_at(js::Manager::StreamGlance& seen, StreamFigures& stream,
                std::vector<Candidate>& candidates, const Now& now) const;

@@ -15,7 +15,7 @@
 #include "server/mqtt/filters.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/own_copy.h"
-#include "server/mqtt/stream_look.h"
+#include "server/mqtt/stream_queries.h"
 #include "server/mqtt/stream_reader.h"
 
 namespace pipit::mqtt {

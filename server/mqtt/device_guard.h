@@ -6,16 +6,17 @@
 #include <optional>
 
 #include "server/accounts/abuse_address.h"
-#include "server/accounts/abuse_guard.h"
+#include "server/auth/abuse_guard.h"
 #include "server/broker/endpoint.h"
 
 namespace pipit::mqtt {
 
-class Device;
+class MqttConnection;
 
 struct DeviceGuard {
-  using Fire = void (Device::*)();
-  DeviceGuard(AbuseGuard& guard, Device& owner, Fire fire) : all(guard), timer(owner, fire) {}
+  using Fire = void (MqttConnection::*)();
+  DeviceGuard(AbuseGuard& guard, MqttConnection& owner, Fire fire)
+      : all(guard), timer(owner, fire) {}
   ~DeviceGuard() {
     if (network) all.leave(*network);
   }
@@ -27,7 +28,7 @@ struct DeviceGuard {
   RateLimits granted;                  // by its login, if the settings did not decide it
   RateLimits rates{0, 0};              // for what it publishes
   std::shared_ptr<RateBucket> bucket;  // null: no such limit
-  MemberTimer<Device> timer;           // it is read again
+  MemberTimer<MqttConnection> timer;   // it is read again
 };
 
 }  // namespace pipit::mqtt

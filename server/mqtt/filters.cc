@@ -24,22 +24,22 @@ std::string_view parent_of(std::string_view filter) {
   return filter.ends_with("/#") ? filter.substr(0, filter.size() - 2) : std::string_view();
 }
 
-std::vector<Wish> wishes_of(std::string_view filter) {
+std::vector<QueueFilter> wishes_of(std::string_view filter) {
   const std::optional<SharedFilter> split = split_shared(filter);
   if (!split) return {};
   const std::string group =
       split->group.empty() ? std::string() : proto::mqtt::subject_of_topic(split->group);
-  std::vector<Wish> wishes{{proto::mqtt::pattern_of_filter(split->filter), group}};
+  std::vector<QueueFilter> wishes{{proto::mqtt::pattern_of_filter(split->filter), group}};
   if (const std::string_view parent = parent_of(split->filter); !parent.empty())
     wishes.push_back({proto::mqtt::pattern_of_filter(parent), group});
   return wishes;
 }
 
-std::vector<Wish> wishes_of(const Session& session) {
-  std::vector<Wish> wishes;
+std::vector<QueueFilter> wishes_of(const Session& session) {
+  std::vector<QueueFilter> wishes;
   for (const SessionSubscription& sub : session.subscriptions)
     if (sub.by_queue)
-      for (Wish& wish : wishes_of(sub.filter)) wishes.push_back(std::move(wish));
+      for (QueueFilter& wish : wishes_of(sub.filter)) wishes.push_back(std::move(wish));
   return wishes;
 }
 
@@ -49,7 +49,7 @@ std::string own_prefix(std::string_view hash) {
 
 std::vector<std::string> queue_patterns(const Session& session) {
   std::vector<std::string> all;
-  for (Wish& wish : wishes_of(session))
+  for (QueueFilter& wish : wishes_of(session))
     all.push_back(wish.group.empty() ? std::move(wish.pattern)
                                      : own_prefix(proto::short_hash(session.client_id)) + ">");
   std::ranges::sort(all);

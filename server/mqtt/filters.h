@@ -18,9 +18,9 @@ std::optional<SharedFilter> split_shared(std::string_view filter);
 std::string_view parent_of(std::string_view filter);
 
 // One or two; none if split_shared() refuses it.
-std::vector<Wish> wishes_of(std::string_view filter);
+std::vector<QueueFilter> wishes_of(std::string_view filter);
 // Of all subscriptions that go by the queue.
-std::vector<Wish> wishes_of(const Session& session);
+std::vector<QueueFilter> wishes_of(const Session& session);
 
 // A message for a shared subscription is queued for one session alone: under this prefix and its subject.
 // `hash`: of the client id.

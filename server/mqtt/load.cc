@@ -60,7 +60,7 @@ std::string stream_json(const StreamSettings& stream, uint64_t first_seq) {
 
 class Loader : public std::enable_shared_from_this<Loader> {
  public:
-  Loader(Realm& realm, Reactor& reactor, std::function<void(Loaded)> done)
+  Loader(MqttAccount& realm, Reactor& reactor, std::function<void(Loaded)> done)
       : realm_(realm),
         reactor_(reactor),
         broker_(reactor.broker()),
@@ -208,7 +208,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
   void note_copies(const HasQueuedId& has_id) {
     std::set<std::string> groups;
     for (const auto& [hash, session] : sessions_)
-      for (const Wish& wish : wishes_of(*session))
+      for (const QueueFilter& wish : wishes_of(*session))
         if (!wish.group.empty()) groups.insert(wish.group);
     for (auto& [received, record] : unreleased_) {
       const uint64_t seq = received->stored_seq;
@@ -248,7 +248,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
         session->make_unfinished().releases = Records::read_releases(text->second);
         session->has_side_records = true;
       }
-      std::vector<Wish> wishes = wishes_of(*session);
+      std::vector<QueueFilter> wishes = wishes_of(*session);
       const bool is_whole =
           session->record_hash != 0 && session->inherited().empty() &&
           (wishes.empty() || std::ranges::binary_search(queues, session->consumer));
@@ -293,7 +293,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
     for (const auto& [hash, session] : sessions_)
       for (const SessionSubscription& sub : session->subscriptions) {
         if (!sub.by_queue) continue;
-        for (Wish& wish : wishes_of(sub.filter))
+        for (QueueFilter& wish : wishes_of(sub.filter))
           if (wish.group.empty())
             patterns.insert(std::move(wish.pattern));
           else
@@ -311,7 +311,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
              });
   }
 
-  Realm& realm_;
+  MqttAccount& realm_;
   Reactor& reactor_;
   Broker& broker_;
   StreamPort& port_;
@@ -333,7 +333,7 @@ bool is_urgent(std::string_view record) {
     return false;
   const std::optional<Session> session = read_session_record(record);
   if (!session) return false;
-  const auto is_shared = [](const Wish& wish) { return !wish.group.empty(); };
+  const auto is_shared = [](const QueueFilter& wish) { return !wish.group.empty(); };
   return session->will() != nullptr || std::ranges::any_of(wishes_of(*session), is_shared);
 }
 
@@ -357,7 +357,7 @@ void create_stream(StreamPort& port, std::string_view name, uint64_t first_seq,
                 std::move(done));
 }
 
-void load_realm(Realm& realm, Reactor& reactor, std::function<void(Loaded)> done) {
+void load_realm(MqttAccount& realm, Reactor& reactor, std::function<void(Loaded)> done) {
   if (!has_jetstream(reactor.broker(), realm.account())) return done(Loaded::in_memory);
   std::make_shared<Loader>(realm, reactor, std::move(done))->create(0);
 }

@@ -9,7 +9,7 @@
 
 namespace pipit::mqtt {
 
-class Realm;
+class MqttAccount;
 
 enum class Loaded : uint8_t {
   kept,       // the realm has all that the streams have
@@ -17,7 +17,7 @@ enum class Loaded : uint8_t {
   failed,     // there are records, and they could not be read; the log says why
 };
 // [the first reactor, not inside a delivery] Calls `done` there, unless the server stops.
-void load_realm(Realm& realm, Reactor& reactor, std::function<void(Loaded)> done);
+void load_realm(MqttAccount& realm, Reactor& reactor, std::function<void(Loaded)> done);
 // [before the reactors run] Calls `then` on the first reactor if a session of the account has a will that waits, or a seat in
 // a queue group: these concern NATS clients, too, which may come long before the first MQTT client.
 void if_load_is_urgent(const Broker& broker, const Account& account, std::function<void()> then);

@@ -48,9 +48,9 @@ void MemoryQueues::drop(const std::string& name) {
   queues_.erase(found);
 }
 
-QueueLook MemoryQueues::look(const std::vector<std::string>& names) const {
+QueueStats MemoryQueues::look(const std::vector<std::string>& names) const {
   const std::lock_guard lock(mutex_);
-  QueueLook look;
+  QueueStats look;
   look.last_seq = last_seq_;
   for (const std::string& name : names) {
     const auto found = queues_.find(name);

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "server/buffers/held_message.h"
-#include "server/mqtt/stream_look.h"
+#include "server/mqtt/stream_queries.h"
 
 namespace pipit::mqtt {
 
@@ -30,7 +30,7 @@ class MemoryQueues {
 
   void set(const std::string& name, std::vector<std::string> patterns);
   void drop(const std::string& name);
-  QueueLook look(const std::vector<std::string>& names) const;
+  QueueStats look(const std::vector<std::string>& names) const;
   // To all queues that take `subject`. Returns the names of those that have dropped a message for the first time.
   std::vector<std::string> add(std::string_view subject, std::string_view headers,
                                std::string_view payload, const Limits& limits);

@@ -1,5 +1,5 @@
 // In place of this folder where the build leaves MQTT out. A configuration with an `mqtt` block is refused before.
-#include "server/mqtt/front.h"
+#include "server/mqtt/mqtt.h"
 
 namespace pipit::mqtt {
 

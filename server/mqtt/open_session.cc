@@ -32,7 +32,7 @@ void OpenSession::run_next() {
   run_save(kPatienceS);
 }
 
-// Waits while $MQTT_msgs is missing: Upkeep recreates the stream, so the subscription need not be refused.
+// Waits while $MQTT_msgs is missing: SessionMaintenance recreates the stream, so the subscription need not be refused.
 void OpenSession::run_save(int patience_s) {
   if (patience_s > 0 && realm_.is_loaded() &&
       missing_stream(reactor_.broker(), realm_.account()) == kQueueStream)
@@ -48,10 +48,10 @@ void OpenSession::run_save(int patience_s) {
   if (!session_->consumer.empty()) names.push_back(session_->consumer);
   realm_.queues().look(
       port(), std::move(names),
-      [self = shared_from_this()](const QueueLook& look) { self->set_queue(look); });
+      [self = shared_from_this()](const QueueStats& look) { self->set_queue(look); });
 }
 
-void OpenSession::set_queue(const QueueLook& look) {
+void OpenSession::set_queue(const QueueStats& look) {
   Session& session = *session_;
   const QueueState* const old = look.find(session.consumer);
   const bool begins = std::ranges::count(session.subscriptions, SessionSubscription::kBeginning,
@@ -86,11 +86,11 @@ void OpenSession::set_queue(const QueueLook& look) {
 }
 
 // One queue takes the place of the consumers that nats-server has made. Each subscription goes on where its own ones are.
-void OpenSession::inherit(const QueueLook& look, uint64_t& start_seq) {
+void OpenSession::inherit(const QueueStats& look, uint64_t& start_seq) {
   if (session_->inherited().empty()) return;
   for (SessionSubscription& sub : session_->subscriptions) {
     uint64_t done_seq = look.last_seq;
-    for (const Wish& wish : wishes_of(sub.filter))
+    for (const QueueFilter& wish : wishes_of(sub.filter))
       for (const QueueState& theirs : look.queues)
         if (std::ranges::find(theirs.patterns, wish.pattern) != theirs.patterns.end())
           done_seq = std::min(done_seq, theirs.unacknowledged.empty()
@@ -101,9 +101,9 @@ void OpenSession::inherit(const QueueLook& look, uint64_t& start_seq) {
   }
 }
 
-void OpenSession::collect(std::vector<Wish> wishes) {
+void OpenSession::collect(std::vector<QueueFilter> wishes) {
   if (!realm_.queues().is_kept())
-    std::erase_if(wishes, [](const Wish& wish) { return wish.group.empty(); });
+    std::erase_if(wishes, [](const QueueFilter& wish) { return wish.group.empty(); });
   if (wishes == session_->collected) return;
   realm_.upkeep().collect(session_->client_id, session_->collected, wishes,
                           has_ended_ || holder_.cid == 0 ? nullptr : &holder_);

@@ -14,18 +14,18 @@
 #include <vector>
 
 #include "server/mqtt/session.h"
-#include "server/mqtt/stream_look.h"
 #include "server/mqtt/stream_port.h"
+#include "server/mqtt/stream_queries.h"
 #include "server/threads/mailbox.h"
 
 namespace pipit::mqtt {
 
-class Realm;
+class MqttAccount;
 
 class OpenSession : public std::enable_shared_from_this<OpenSession> {
  public:
   // `holder`: as Sessions knows it.
-  OpenSession(Realm& realm, Reactor& reactor, const Origin& holder,
+  OpenSession(MqttAccount& realm, Reactor& reactor, const Origin& holder,
               std::shared_ptr<Session> session)
       : realm_(realm), reactor_(reactor), holder_(holder), session_(std::move(session)) {}
 
@@ -36,7 +36,7 @@ class OpenSession : public std::enable_shared_from_this<OpenSession> {
     std::string queue_error, record_error;  // empty: none
     bool is_other_queue = false;            // the one before is gone
   };
-  // Makes the queue, the Collector and the record agree with the session as it is now. It writes only what differs, and
+  // Makes the queue, the SessionCopier and the record agree with the session as it is now. It writes only what differs, and
   // makes a queue anew that is missing. `done` may be null.
   void save(std::function<void(const Saved&)> done);
   // Deletes all that is kept of it. Then the session is a new one of the same client, which ends with its connection.
@@ -49,8 +49,8 @@ class OpenSession : public std::enable_shared_from_this<OpenSession> {
   void begin_write() { ++writes_; }
   void end_write();
 
-  // The client has sent PUBREC. Device::on_releases() is told when PUBREL may follow.
-  void release(const Flight& flight);
+  // The client has sent PUBREC. MqttConnection::on_releases() is told when PUBREL may follow.
+  void release(const InflightMessage& flight);
   // The client has sent PUBCOMP.
   void complete(uint16_t packet_id);
   // The queue has sent all messages up to `seq`: it is told to forget the released ones.
@@ -61,12 +61,12 @@ class OpenSession : public std::enable_shared_from_this<OpenSession> {
   void run_next();
   // `patience_s`: how long it may wait for a missing $MQTT_msgs.
   void run_save(int patience_s);
-  void set_queue(const QueueLook& look);
-  void inherit(const QueueLook& look, uint64_t& start_seq);
+  void set_queue(const QueueStats& look);
+  void inherit(const QueueStats& look, uint64_t& start_seq);
   void write_record();
   void finish_step();
   void run_drop();
-  void collect(std::vector<Wish> wishes);
+  void collect(std::vector<QueueFilter> wishes);
   void give_back();
 
   void save_releases();
@@ -78,7 +78,7 @@ class OpenSession : public std::enable_shared_from_this<OpenSession> {
     std::function<void(const Saved&)> done;
   };
 
-  Realm& realm_;
+  MqttAccount& realm_;
   Reactor& reactor_;
   const Origin holder_;
   std::shared_ptr<Session> session_;  // null: it was given back

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "server/broker/reactor.h"
-#include "server/mqtt/device.h"
+#include "server/mqtt/mqtt_connection.h"
 #include "server/mqtt/open_session.h"
 #include "server/mqtt/service.h"
 
@@ -17,7 +17,7 @@ bool is_over(const Release& release) { return release.is_settled && release.is_c
 
 }  // namespace
 
-void OpenSession::release(const Flight& flight) {
+void OpenSession::release(const InflightMessage& flight) {
   session_->make_unfinished().releases.push_back({flight.stream_seq, flight.packet_id});
   save_releases();
 }
@@ -68,7 +68,7 @@ void OpenSession::releases_saved(const std::vector<uint16_t>& written,
   }
   save_releases();
   Endpoint* const device = has_ended_ ? nullptr : reactor_.find(holder_);
-  if (device != nullptr) static_cast<Device*>(device)->on_releases(written);
+  if (device != nullptr) static_cast<MqttConnection*>(device)->on_releases(written);
 }
 
 void OpenSession::settle_releases(uint64_t seq) {

@@ -24,11 +24,11 @@ bool Queues::is_name(std::string_view consumer) {
 }
 
 void Queues::look(StreamPort& port, std::vector<std::string> names,
-                  const std::function<void(const QueueLook&)>& then) {
+                  const std::function<void(const QueueStats&)>& then) {
   if (!is_kept())
     return port.later([this, names = std::move(names), then] { then(memory_.look(names)); });
   look_at_consumers(port.reactor(), port.account(), std::move(names),
-                    [home = &port.reactor(), self = port.origin(), then](const QueueLook& look) {
+                    [home = &port.reactor(), self = port.origin(), then](const QueueStats& look) {
                       if (home->find(self) != nullptr) then(look);
                     });
 }

@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "server/mqtt/memory_queues.h"
-#include "server/mqtt/stream_look.h"
 #include "server/mqtt/stream_port.h"
+#include "server/mqtt/stream_queries.h"
 
 namespace pipit::mqtt {
 
@@ -27,7 +27,7 @@ class Queues {
   bool is_kept() const { return kept_.load(std::memory_order_acquire); }
   void be_kept() { kept_.store(true, std::memory_order_release); }
   MemoryQueues& memory() { return memory_; }
-  // [any thread] Counts how often Upkeep has recreated $MQTT_msgs or $MQTT_sess, modulo 256.
+  // [any thread] Counts how often SessionMaintenance has recreated $MQTT_msgs or $MQTT_sess, modulo 256.
   uint8_t remakes() const { return remakes_.load(std::memory_order_acquire); }
   void count_remake() { remakes_.fetch_add(1, std::memory_order_release); }
   // [any thread] True while sessions create their queues in a recreated stream. No message may be queued meanwhile.
@@ -40,7 +40,7 @@ class Queues {
   static std::string_view hash_in(std::string_view name) { return name.substr(0, name.find('_')); }
 
   void look(StreamPort& port, std::vector<std::string> names,
-            const std::function<void(const QueueLook&)>& then);
+            const std::function<void(const QueueStats&)>& then);
   // The queue takes these patterns from now on, and has the settings of today. Nothing is written if that is so already.
   // `old`: null creates it; then it begins at `start_seq`, or for 0 with the next message.
   void set(StreamPort& port, const std::string& name, const QueueState* old, uint64_t start_seq,

@@ -4,35 +4,36 @@
 
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
-#include "server/mqtt/device.h"
 #include "server/mqtt/message_headers.h"
+#include "server/mqtt/mqtt_connection.h"
 
 namespace pipit::mqtt {
 namespace {
 
 // Calls `tell` on the reactor of a device, unless it has closed.
-void tell_device(Broker& broker, const Origin& device, std::function<void(Device&)> tell) {
+void tell_device(Broker& broker, const Origin& device, std::function<void(MqttConnection&)> tell) {
   Reactor* const home = broker.reactors[device.reactor];
   home->mailbox().post([home, device, tell = std::move(tell)] {
-    if (Endpoint* const found = home->find(device)) tell(static_cast<Device&>(*found));
+    if (Endpoint* const found = home->find(device)) tell(static_cast<MqttConnection&>(*found));
   });
 }
 
 }  // namespace
 
-Realm::Realm(Broker& broker, const Account& account)
+MqttAccount::MqttAccount(Broker& broker, const Account& account)
     : broker_(broker),
       account_(account),
       locals_(broker.reactors.size()),
-      sessions_({[&broker](const Origin& holder) {
-                   tell_device(broker, holder, [](Device& device) { device.yield_session(); });
-                 },
-                 [&broker](const Origin& waiting) {
-                   tell_device(broker, waiting, [](Device& device) { device.collect_session(); });
-                 },
-                 [&broker](const Origin& waiting) {
-                   tell_device(broker, waiting, [](Device& device) { device.yield_session(); });
-                 }}),
+      sessions_(
+          {[&broker](const Origin& holder) {
+             tell_device(broker, holder, [](MqttConnection& device) { device.yield_session(); });
+           },
+           [&broker](const Origin& waiting) {
+             tell_device(broker, waiting, [](MqttConnection& device) { device.collect_session(); });
+           },
+           [&broker](const Origin& waiting) {
+             tell_device(broker, waiting, [](MqttConnection& device) { device.yield_session(); });
+           }}),
       records_(broker, retained_, queues_,
                [this](const std::string& queue) { upkeep_.overflows(queue); }),
       upkeep_(broker, account, *this) {
@@ -40,8 +41,8 @@ Realm::Realm(Broker& broker, const Account& account)
   first.mailbox().post([this, &first] { upkeep_.begin(first); });
 }
 
-// On the first reactor, so that Upkeep has begun by then.
-bool Realm::load(Reactor& reactor, std::function<void(bool is_ready)> ready) {
+// On the first reactor, so that SessionMaintenance has begun by then.
+bool MqttAccount::load(Reactor& reactor, std::function<void(bool is_ready)> ready) {
   const std::lock_guard lock(mutex_);
   if (loaded_ == Loaded::kept) return true;
   if (loaded_ == Loaded::in_memory && waiting_.empty()) {
@@ -56,35 +57,36 @@ bool Realm::load(Reactor& reactor, std::function<void(bool is_ready)> ready) {
   return false;
 }
 
-bool Realm::is_loaded() {
+bool MqttAccount::is_loaded() {
   const std::lock_guard lock(mutex_);
   return loaded_ == Loaded::kept;
 }
 
-void Realm::finish_load(Loaded loaded) {
+void MqttAccount::finish_load(Loaded loaded) {
   const std::lock_guard lock(mutex_);
   loaded_ = loaded;
   for (auto& [reactor, ready] : std::exchange(waiting_, {}))
     reactor->mailbox().post([tell = std::move(ready), loaded] { tell(loaded != Loaded::failed); });
 }
 
-StreamPort& Realm::port(Reactor& reactor) {
+StreamPort& MqttAccount::port(Reactor& reactor) {
   StreamPort*& port = locals_[reactor.index()].port;
   if (port == nullptr) port = &StreamPort::open(reactor, account_, [&port] { port = nullptr; });
   return *port;
 }
 
-bool Realm::is_in_stream(Reactor& reactor, const proto::Message& message) {
+bool MqttAccount::is_in_stream(Reactor& reactor, const proto::Message& message) {
   return queues_.is_kept() &&
          locals_[reactor.index()].streams.take(broker_, account_, message, reactor.now_ns());
 }
 
-void Realm::have_devices_save(const std::shared_ptr<void>& until_saved) {
+void MqttAccount::have_devices_save(const std::shared_ptr<void>& until_saved) {
   for (const Origin& holder : sessions_.devices())
-    tell_device(broker_, holder, [until_saved](Device& device) { device.save_anew(until_saved); });
+    tell_device(broker_, holder,
+                [until_saved](MqttConnection& device) { device.save_anew(until_saved); });
 }
 
-void Realm::publish_will(StreamPort& port, Session& session) {
+void MqttAccount::publish_will(StreamPort& port, Session& session) {
   if (session.will() == nullptr) return;
   const std::unique_ptr<WillMessage> taken = std::move(session.unfinished->will);
   const WillMessage& will = *taken;
@@ -114,10 +116,10 @@ Service::Service(Broker& broker, int port) : broker_(broker), port_(port) {
     });
 }
 
-Realm& Service::realm(const Account& account) {
+MqttAccount& Service::realm(const Account& account) {
   const std::lock_guard lock(mutex_);
-  std::unique_ptr<Realm>& realm = realms_[account.index];
-  if (realm == nullptr) realm = std::make_unique<Realm>(broker_, account);
+  std::unique_ptr<MqttAccount>& realm = realms_[account.index];
+  if (realm == nullptr) realm = std::make_unique<MqttAccount>(broker_, account);
   return *realm;
 }
 

@@ -1,4 +1,4 @@
-// Service: MQTT of a server: a Realm for each account that MQTT clients use.
+// Service: MQTT of a server: a MqttAccount for each account that MQTT clients use.
 //
 // Lives as long as the reactors. Any thread.
 #pragma once
@@ -11,13 +11,13 @@
 #include <vector>
 
 #include "server/accounts/account.h"
-#include "server/mqtt/front.h"
 #include "server/mqtt/load.h"
+#include "server/mqtt/mqtt.h"
 #include "server/mqtt/queues.h"
 #include "server/mqtt/records.h"
 #include "server/mqtt/retained.h"
+#include "server/mqtt/session_maintenance.h"
 #include "server/mqtt/sessions.h"
-#include "server/mqtt/upkeep.h"
 
 namespace pipit {
 struct Broker;
@@ -26,9 +26,9 @@ struct Broker;
 namespace pipit::mqtt {
 
 // What the MQTT clients of an account share.
-class Realm {
+class MqttAccount {
  public:
-  Realm(Broker& broker, const Account& account);
+  MqttAccount(Broker& broker, const Account& account);
 
   // [any reactor] True: clients can be served. Else `ready` is called on that reactor, with false if they cannot. A load
   // that has failed is tried again for the next client, and so is one that has found no JetStream if there is no session.
@@ -41,14 +41,14 @@ class Realm {
   Retained& retained() { return retained_; }
   Queues& queues() { return queues_; }
   Records& records() { return records_; }
-  Upkeep& upkeep() { return upkeep_; }
+  SessionMaintenance& upkeep() { return upkeep_; }
   // [that reactor]
   StreamPort& port(Reactor& reactor);
   // [that reactor] Whether a stream of the account stores this message of a NATS client.
   bool is_in_stream(Reactor& reactor, const proto::Message& message);
   // [the reactor of the port] Takes the will that waits out of the session, if there is one, and publishes it.
   void publish_will(StreamPort& port, Session& session);
-  // As Device::save_anew(), for all that are connected.
+  // As MqttConnection::save_anew(), for all that are connected.
   void have_devices_save(const std::shared_ptr<void>& until_saved);
 
  private:
@@ -66,7 +66,7 @@ class Realm {
   Retained retained_;
   Queues queues_;
   Records records_;
-  Upkeep upkeep_;
+  SessionMaintenance upkeep_;
   std::mutex mutex_;  // of what follows
   Loaded loaded_ = Loaded::failed;
   std::vector<std::pair<Reactor*, std::function<void(bool)>>> waiting_;  // for the load
@@ -78,14 +78,14 @@ class Service {
   Service(Broker& broker, int port);
 
   // Made when it is first asked for.
-  Realm& realm(const Account& account);
+  MqttAccount& realm(const Account& account);
   Figures figures() const;
 
  private:
   Broker& broker_;
   const int port_;
   mutable std::mutex mutex_;
-  std::map<uint32_t, std::unique_ptr<Realm>> realms_;  // by Account::index
+  std::map<uint32_t, std::unique_ptr<MqttAccount>> realms_;  // by Account::index
 };
 
 }  // namespace pipit::mqtt

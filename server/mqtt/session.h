@@ -30,14 +30,14 @@ struct SessionSubscription {
 };
 
 // A subject pattern whose messages a session wants in its queue.
-struct Wish {
+struct QueueFilter {
   std::string pattern;
   std::string group;  // the queue group of a shared subscription; empty: it is not shared
-  bool operator==(const Wish&) const = default;
+  bool operator==(const QueueFilter&) const = default;
 };
 
 // A message that was sent with QoS 1 or 2, and that the client has not acknowledged completely.
-struct Flight {
+struct InflightMessage {
   uint64_t stream_seq = 0;  // in the queue; 0: the message is not from there
   uint16_t packet_id = 0;
   uint8_t qos = 1;
@@ -46,7 +46,7 @@ struct Flight {
 
 // A message with QoS 2 for which the client has sent PUBREC. Its packet id is not used again as long as this exists.
 struct Release {
-  uint64_t stream_seq = 0;  // as in Flight
+  uint64_t stream_seq = 0;  // as in InflightMessage
   uint16_t packet_id = 0;
   bool is_saved = false;      // on the disk, so PUBREL may be sent
   bool is_settling = false;   // the queue was asked to forget the message,
@@ -58,7 +58,7 @@ struct Release {
 struct DueMessage {
   HeldMessage held;
   std::vector<uint32_t> subscription_ids;
-  uint64_t stream_seq = 0;  // as in Flight
+  uint64_t stream_seq = 0;  // as in InflightMessage
   uint16_t packet_id = 0;   // under which it was sent before; 0: none
   uint8_t qos = 0;
   bool retain = false, duplicate = false;
@@ -90,7 +90,7 @@ using ReceivedPublishes = std::map<uint16_t, ReceivedPublish>;  // by packet id
 // What a session has only with QoS 2, with messages that are not from its queue, with a will that waits, or after an import.
 struct Unfinished {
   std::vector<Release> releases;
-  std::vector<Flight> unanswered;  // from the queue with QoS 2, by an earlier connection
+  std::vector<InflightMessage> unanswered;  // from the queue with QoS 2, by an earlier connection
   // Unacknowledged messages that are not from the queue, such as retained ones, the oldest first. In memory only.
   std::vector<DueMessage> due;
   ReceivedPublishes received;
@@ -106,7 +106,7 @@ struct Session {
 
   std::string client_id;
   std::vector<SessionSubscription> subscriptions;
-  std::vector<Wish> collected;             // what the Collector listens to for it
+  std::vector<QueueFilter> collected;      // what the SessionCopier listens to for it
   std::unique_ptr<Unfinished> unfinished;  // null: all of it is empty
   std::string consumer;                    // the name of its queue; empty: it has none
   size_t record_hash = 0;                  // of the record on the disk; 0: there is none

@@ -12,7 +12,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/crypto/identity.h"
-#include "server/mqtt/stream_look.h"
+#include "server/mqtt/stream_queries.h"
 
 namespace pipit::mqtt {
 namespace {

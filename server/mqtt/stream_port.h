@@ -39,7 +39,7 @@ class StreamPort final : public Endpoint {
   Origin origin() const;
   // How long an answer is waited for that needs the disk. Whoever gives up earlier cannot know what is stored.
   int64_t patience_ns() const;
-  // True if a write failed because its stream is missing. Upkeep recreates the stream, so the caller should retry.
+  // True if a write failed because its stream is missing. SessionMaintenance recreates the stream, so the caller should retry.
   bool awaits_stream(std::string_view error) const;
   size_t calls() const { return calls_.size(); }  // of call_api() that wait for their turn
 

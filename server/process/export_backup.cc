@@ -31,7 +31,7 @@ std::vector<TheirQueue> their_queues(const Session& session) {
   const MqttOptions defaults;
   std::vector<TheirQueue> queues;
   for (const mqtt::SessionSubscription& sub : session.subscriptions) {
-    const std::vector<mqtt::Wish> wishes = mqtt::wishes_of(sub.filter);
+    const std::vector<mqtt::QueueFilter> wishes = mqtt::wishes_of(sub.filter);
     for (size_t i = 0; i < wishes.size() && sub.qos > 0 && wishes[i].group.empty(); ++i) {
       const std::string name = wishes[i].pattern + (i == 0 ? "" : " fwc");
       const std::string unique = proto::short_hash(session.consumer + name) +

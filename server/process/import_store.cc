@@ -16,9 +16,9 @@
 #include "pipit/jetstream.h"
 #include "pipit/server.h"
 #include "server/process/earlier_copy.h"
+#include "server/process/encrypted_files.h"
 #include "server/process/import_accounts.h"
 #include "server/process/nats_store.h"
-#include "server/process/sealed_files.h"
 #include "server/process/store_secrets.h"
 
 namespace pipit {
@@ -189,7 +189,7 @@ class Import {
     if (!connected) return connected.error();
     Client& client = *connected.value();
     NatsStreamFolder files(stream.path, [this](uint64_t bytes) { progress_.add(bytes); });
-    SealedFiles opened(files, stream.account, stream.name, secrets_);
+    EncryptedFiles opened(files, stream.account, stream.name, secrets_);
     js::FileFolder& folder = stream.encrypted ? static_cast<js::FileFolder&>(opened) : files;
     const auto definition = folder.read("meta.inf");
     if (!definition) return definition.error();

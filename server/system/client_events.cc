@@ -9,7 +9,7 @@
 #include "server/broker/reactor.h"
 #include "server/leaf/link_id.h"
 #include "server/monitor/monitor_page.h"
-#include "server/system/account_door.h"
+#include "server/system/account_service.h"
 
 namespace pipit {
 namespace {
@@ -50,10 +50,10 @@ ClientEvents::~ClientEvents() {
   if (!broker_.reactors.empty()) broker_.reactors[0]->timers().cancel(timer_);
 }
 
-void ClientEvents::use(AccountDoor& door) { door_ = &door; }
+void ClientEvents::use(AccountService& door) { door_ = &door; }
 
 bool ClientEvents::wanted() const {
-  const AccountDoor* const door = door_.load(std::memory_order_relaxed);
+  const AccountService* const door = door_.load(std::memory_order_relaxed);
   return door != nullptr && door->account().interest.stats().subscriptions > door->subscriptions();
 }
 
@@ -64,7 +64,7 @@ void ClientEvents::client_changed(Kind kind, ConnectionSnapshot client) {
 }
 
 void ClientEvents::account_changed(const Account& account) {
-  const AccountDoor* const door = door_.load(std::memory_order_relaxed);
+  const AccountService* const door = door_.load(std::memory_order_relaxed);
   const bool listener = door != nullptr && &account == &door->account();
   if (!listener && (&account == &broker_.accounts.global() || !wanted())) return;
   broker_.reactors[0]->mailbox().post([this, &account, listener] {
@@ -85,7 +85,7 @@ void ClientEvents::tell_client(Kind kind, const ConnectionSnapshot& client) {
       kind == Kind::auth_failed
           ? "$SYS.SERVER." + broker_.server_id + ".CLIENT.AUTH.ERR"
           : "$SYS.ACCOUNT." + std::string(client.account) + (ended ? ".DISCONNECT" : ".CONNECT");
-  AccountDoor& door = *door_;
+  AccountService& door = *door_;
   if (!door.has_interest(subject)) return;
   std::string text;
   proto::JsonWriter json(text);
@@ -107,7 +107,7 @@ void ClientEvents::tell_accounts() {
   for (const Account* const account : std::exchange(changed_, {})) {
     const std::string subject = "$SYS.ACCOUNT." + account->name + ".SERVER.CONNS";
     const std::string former = "$SYS.SERVER.ACCOUNT." + account->name + ".CONNS";
-    AccountDoor& door = *door_;
+    AccountService& door = *door_;
     if (!door.has_interest(subject) && !door.has_interest(former)) continue;
     MonitorQuery query;
     query.account = account->name;
@@ -134,7 +134,7 @@ void ClientEvents::tell_stats() {
 // Runs while the system account has clients.
 void ClientEvents::on_timer() {
   Reactor& home = *broker_.reactors[0];
-  const AccountDoor& door = *door_;
+  const AccountService& door = *door_;
   if (door.account().connections.load(std::memory_order_relaxed) <= 0) {
     interval_ns_ = 0;
     return;
@@ -155,7 +155,7 @@ void ClientEvents::on_timer() {
 
 void ClientEvents::tell_end(std::string_view what) {
   const std::string subject = "$SYS.SERVER." + broker_.server_id + "." + std::string(what);
-  AccountDoor& door = *door_;
+  AccountService& door = *door_;
   if (!door.has_interest(subject)) return;
   std::string text;
   proto::JsonWriter json(text);

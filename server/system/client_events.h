@@ -13,7 +13,7 @@
 
 namespace pipit {
 
-class AccountDoor;
+class AccountService;
 
 class ClientEvents final : public SystemEvents {
  public:
@@ -21,7 +21,7 @@ class ClientEvents final : public SystemEvents {
   ~ClientEvents() override;
 
   // [reactor 0, or before it runs] Where to tell of it.
-  void use(AccountDoor& door);
+  void use(AccountService& door);
   // [reactor 0] The server goes: "LAMEDUCK" or "SHUTDOWN".
   void tell_end(std::string_view what);
 
@@ -39,7 +39,7 @@ class ClientEvents final : public SystemEvents {
 
   Broker& broker_;
   ServerStamp& stamp_;
-  std::atomic<AccountDoor*> door_{nullptr};
+  std::atomic<AccountService*> door_{nullptr};
   std::set<const Account*> changed_;  // whose connections are to be told
   MemberTimer<ClientEvents> timer_;
   int64_t interval_ns_ = 0;  // of statistics; 0: nobody is there to listen

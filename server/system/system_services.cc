@@ -30,7 +30,7 @@ constexpr std::string_view kJetStreamApi = "$JS.API.";
 
 // A request that is being answered. Copied into what waits for the answer.
 struct SystemServices::Question {
-  AccountDoor* door;
+  AccountService* door;
   const Service* service;
   std::string reply;
   RequestOptions options;
@@ -105,10 +105,10 @@ void SystemServices::open_doors() {
       accounts_with_jetstream(settings->options, broker_.accounts);
   for (const Account* const account : broker_.accounts.all()) {
     if (doors_.size() <= account->index) doors_.resize(account->index + 1);
-    std::unique_ptr<AccountDoor>& door = doors_[account->index];
+    std::unique_ptr<AccountService>& door = doors_[account->index];
     if (door == nullptr) {
-      door = std::make_unique<AccountDoor>(*broker_.reactors[0], subscriber_,
-                                           broker_.accounts.get(account->name));
+      door = std::make_unique<AccountService>(*broker_.reactors[0], subscriber_,
+                                              broker_.accounts.get(account->name));
       door->listen("$SYS.REQ.>");
     }
     if (settings->options.jetstream.enabled && !with_jetstream.contains(account->name))
@@ -119,7 +119,7 @@ void SystemServices::open_doors() {
 
 // $SYS.REQ.SERVER.PING[.X], $SYS.REQ.SERVER.<id>.X, $SYS.REQ.ACCOUNT.<account>.X, $SYS.REQ.USER.INFO.
 // Clients of other accounts may ask some of it, about their own account.
-SystemServices::Route SystemServices::find(const AccountDoor& door, bool is_system,
+SystemServices::Route SystemServices::find(const AccountService& door, bool is_system,
                                            std::string_view server_id, std::string_view subject) {
   // A consumer may deliver here what has a name of its own.
   if (!subject.starts_with(kRequests)) return {};
@@ -149,7 +149,7 @@ SystemServices::Route SystemServices::find(const AccountDoor& door, bool is_syst
 }
 
 // Inside the delivery.
-bool SystemServices::take(AccountDoor& door, const js::HostMessage& message) {
+bool SystemServices::take(AccountService& door, const js::HostMessage& message) {
   Reactor& home = *broker_.reactors[0];
   if (message.subject.starts_with(kJetStreamApi)) {
     if (has_jetstream(broker_, door.account().name)) return false;  // since a reload
@@ -175,7 +175,8 @@ bool SystemServices::take(AccountDoor& door, const js::HostMessage& message) {
   return true;
 }
 
-void SystemServices::answer(AccountDoor& door, const Route& route, const SystemRequest& request) {
+void SystemServices::answer(AccountService& door, const Route& route,
+                            const SystemRequest& request) {
   Question question{&door, route.service, request.reply, {}, request.from};
   // Statistics without a reply go to all who listen to them.
   if (request.reply.empty()) {

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "server/monitor/monitor_query.h"
-#include "server/system/account_door.h"
+#include "server/system/account_service.h"
 #include "server/system/request_options.h"
 #include "server/system/server_stamp.h"
 
@@ -35,7 +35,7 @@ class SystemServices {
   // At first, before the reactors run; then whenever a reload may have brought accounts.
   void open_doors();
   // That of the system account.
-  AccountDoor& system() { return *system_; }
+  AccountService& system() { return *system_; }
 
  private:
   struct Question;
@@ -46,10 +46,10 @@ class SystemServices {
     std::string account;  // that it is about; empty: the server
   };
 
-  bool take(AccountDoor& door, const js::HostMessage& message);
-  static Route find(const AccountDoor& door, bool is_system, std::string_view server_id,
+  bool take(AccountService& door, const js::HostMessage& message);
+  static Route find(const AccountService& door, bool is_system, std::string_view server_id,
                     std::string_view subject);
-  void answer(AccountDoor& door, const Route& route, const SystemRequest& request);
+  void answer(AccountService& door, const Route& route, const SystemRequest& request);
 
   void page(const Question& question);
   void health(const Question& question);
@@ -69,9 +69,9 @@ class SystemServices {
 
   Broker& broker_;
   ServerStamp& stamp_;
-  ServerSubscriber* subscriber_;                     // null: the reactor closes
-  std::vector<std::unique_ptr<AccountDoor>> doors_;  // by Account::index
-  AccountDoor* system_ = nullptr;
+  ServerSubscriber* subscriber_;                        // null: the reactor closes
+  std::vector<std::unique_ptr<AccountService>> doors_;  // by Account::index
+  AccountService* system_ = nullptr;
   std::atomic<bool> reloads_{false};
   std::thread reload_thread_;
 };

@@ -56,10 +56,10 @@ struct MailItem {
     none,
     plain,
     queue,
-    run,  // several for the same: `message.payload` is a list of proto::Message, the oldest last
-    stall,     // to the publisher: pause; `tries` contains the reason, a Delivered
-    nobody,    // to the publisher: its request, which found nobody anywhere
-    interest,  // to leaf links: see InterestNews
+    run,     // several for the same: `message.payload` is a list of proto::Message, the oldest last
+    stall,   // to the publisher: pause; `tries` contains the reason, a Delivered
+    nobody,  // to the publisher: its request, which found nobody anywhere
+    interest,  // to leaf links: see InterestUpdates
   };
 
   proto::Message message;  // views into `slab`

@@ -6,7 +6,7 @@
 
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
-#include "server/connection/connection.h"
+#include "server/nats/connection.h"
 #include "transport/memory_stream.h"
 
 using namespace pipit;

@@ -6,9 +6,9 @@
 #include <string_view>
 
 #include "protocol/json_syntax.h"
-#include "server/accounts/jwt/account_claims.h"
-#include "server/accounts/jwt/operator_claims.h"
-#include "server/accounts/jwt/user_claims.h"
+#include "server/auth/jwt/account_claims.h"
+#include "server/auth/jwt/operator_claims.h"
+#include "server/auth/jwt/user_claims.h"
 #include "server/crypto/nkey.h"
 
 using namespace pipit;

@@ -9,9 +9,9 @@
 
 #include "pipit/options.h"
 #include "protocol/subject.h"
-#include "server/accounts/openid/claim_template.h"
-#include "server/accounts/openid/openid_token.h"
-#include "server/accounts/openid/token_keys.h"
+#include "server/auth/openid/claim_template.h"
+#include "server/auth/openid/openid_token.h"
+#include "server/auth/openid/token_keys.h"
 #include "transport/base64.h"
 
 using namespace pipit;

@@ -10,7 +10,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/config/config.h"
-#include "server/connection/connection.h"
+#include "server/nats/connection.h"
 #include "transport/loop.h"
 #include "transport/memory_stream.h"
 #include "transport/ws_stream.h"

@@ -177,7 +177,7 @@ TEST_CASE("a stream that cannot be opened is set aside, and the others are there
 // The answer to a request.
 std::string ask(Server& server, const std::string& endpoint, const std::string& body = "") {
   server.commits.written(UINT64_MAX);  // nobody has to wait for the disk
-  ConsumerDesk consumers(server.settings, server.commits, server.homes, server.clock);
+  ConsumerApi consumers(server.settings, server.commits, server.homes, server.clock);
   Api api(server.settings, *server.catalogue, consumers, server.commits, server.clock);
   ApiRequest request;
   request.subject = std::string(Api::kPrefix) + endpoint;

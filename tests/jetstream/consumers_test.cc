@@ -11,7 +11,7 @@
 #include <thread>
 #include <utility>
 
-#include "jetstream/consumer/consumer_notes.h"
+#include "jetstream/consumer/consumer_log.h"
 #include "jetstream/formats/ack_subject.h"
 #include "jetstream/store/file_store.h"
 #include "jetstream/stream/direct_reader.h"
@@ -110,7 +110,7 @@ struct Process : store::StoreListener {
     config.max_deliver = -1;
     config.max_waiting = 10;
     const ConsumerRef consumer =
-        setup->consumers->make(config, 0, ConsumerNotes::open(*setup).value());
+        setup->consumers->make(config, 0, ConsumerLog::open(*setup).value());
     REQUIRE(consumers().add(consumer, find_start(*setup, config).value()).ok());
   }
   template <class Change>
@@ -402,15 +402,15 @@ TEST_CASE("a stored list of messages that have left the stream shrinks when it i
   for (uint64_t seq = 1; seq <= kMessages; ++seq) values.redelivered[seq] = 1;
   state.set_values(values);
   const ConsumerRef setup = process->setup->consumers->find("c");
-  ConsumerNotes::Chain chain;
-  REQUIRE(ConsumerNotes(*process->files, setup->notes()).keep(*setup, state, chain).ok());
+  ConsumerLog::Chain chain;
+  REQUIRE(ConsumerLog(*process->files, setup->notes()).keep(*setup, state, chain).ok());
   // Two are left, with a gap between them.
   REQUIRE(process->files->skip(process->setup->id, kMessages - 3, 0).ok());
   for (int i = 0; i < 3; ++i) process->publish("a", "x");
   REQUIRE(process->files->remove(process->setup->id, {kMessages - 1, kMessages - 1}, false).ok());
   process->turns();
   const auto stored = [&] {
-    const auto found = ConsumerNotes(*process->files, setup->notes()).recover();
+    const auto found = ConsumerLog(*process->files, setup->notes()).recover();
     REQUIRE(found.size() == 1);
     return found.front().state.redelivered();
   };

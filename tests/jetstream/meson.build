@@ -69,7 +69,7 @@ if not only_threads
     'time_zone_test.cc',
     'time_zones_test.cc',
     'consumer_test.cc',
-    'crew_test.cc',
+    'worker_pool_test.cc',
     'worker_test.cc',
   )
 endif

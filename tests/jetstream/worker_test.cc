@@ -16,7 +16,7 @@ namespace {
 using namespace pipit::js;
 
 TEST_CASE("requests that come while another takes long are executed in between") {
-  Crew crew(1, [](const std::string&) {});
+  WorkerPool pool(1, [](const std::string&) {});
   std::string told;
   std::promise<void> done;
   Worker* behind = nullptr;
@@ -34,7 +34,7 @@ TEST_CASE("requests that come while another takes long are executed in between")
   });
   behind = &worker;
   worker.push({"long", {}, {}, {}});
-  worker.start(crew);
+  worker.start(pool);
   REQUIRE(done.get_future().wait_for(std::chrono::seconds(30)) == std::future_status::ready);
   worker.stop();
   CHECK(told == "longshortalso longlast.");
@@ -42,12 +42,12 @@ TEST_CASE("requests that come while another takes long are executed in between")
 
 TEST_CASE("all requests that wait are executed before a worker has finished") {
   int executed = 0;
-  Crew crew(1, [](const std::string&) {});
+  WorkerPool pool(1, [](const std::string&) {});
   Worker worker(10, [&](const ApiRequest&) { ++executed; });
   worker.push({"one", {}, {}, {}});
   worker.finish();  // no thread runs yet
   CHECK(executed == 0);
-  worker.start(crew);
+  worker.start(pool);
   worker.push({"two", {}, {}, {}});
   worker.push([&] { worker.push({"three", {}, {}, {}}); });
   worker.finish();
@@ -58,10 +58,10 @@ TEST_CASE("all requests that wait are executed before a worker has finished") {
 
 TEST_CASE("a request that is answered in place of the worker keeps its place in the order") {
   std::string told;
-  Crew crew(1, [](const std::string&) {});
+  WorkerPool pool(1, [](const std::string&) {});
   Worker worker(10, [&](const ApiRequest& request) { told += request.subject; });
   CHECK(!worker.claim());  // no thread runs yet
-  worker.start(crew);
+  worker.start(pool);
   REQUIRE(worker.claim());
   CHECK(!worker.claim());
   worker.push({"b", {}, {}, {}});

@@ -1,6 +1,6 @@
 // Proves how long a rate makes a publisher wait, whom failed logins keep out and for how long, and whose
 // word on an address counts.
-#include "server/accounts/abuse_guard.h"
+#include "server/auth/abuse_guard.h"
 
 #include <doctest/doctest.h>
 

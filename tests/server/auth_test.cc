@@ -11,7 +11,7 @@
 #include <thread>
 #include <vector>
 
-#include "server/accounts/auth_worker.h"
+#include "server/auth/auth_worker.h"
 
 #include "pipit_config.h"
 

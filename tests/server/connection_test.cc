@@ -2,7 +2,7 @@
 // reactor had slept, when output leaves in the middle of a turn, when the peer has hung up half,
 // and how long a publisher is held back. The broker is whole; its clock and its turns are the
 // test's.
-#include "server/connection/connection.h"
+#include "server/nats/connection.h"
 
 #include <doctest/doctest.h>
 

@@ -5,16 +5,16 @@
 #include <thread>
 #include <vector>
 
-#include "server/accounts/login.h"
+#include "server/auth/login.h"
 
 namespace pipit::login_test {
 
-using Kind = LoginVerdict::Kind;
+using Kind = AuthResult::Kind;
 
 struct Told {
-  std::vector<LoginVerdict> later;
-  LoginDecision decision{[this](const LoginVerdict& verdict) { later.push_back(verdict); }};
-  LoginVerdict now;
+  std::vector<AuthResult> later;
+  LoginDecision decision{[this](const AuthResult& verdict) { later.push_back(verdict); }};
+  AuthResult now;
 };
 
 TEST_CASE("login: an answer inside the call is there behind it") {

@@ -4,7 +4,7 @@ if not only_threads
   server_test_files += files(
     'abuse_guard_test.cc', 'aes256_test.cc', 'borders_test.cc', 'config_accounts_test.cc', 'config_mqtt_test.cc', 'config_encoding_test.cc', 'config_origins_test.cc', 'config_parser_test.cc', 'config_test.cc', 'connection_test.cc',
     'cpu_count_test.cc', 'cpu_meter_test.cc', 'domain_prefix_test.cc', 'flags_test.cc', 'gatherer_test.cc',
-    'handed_over_test.cc', 'identity_test.cc', 'inbound_test.cc', 'late_messages_test.cc', 'monitor_query_test.cc', 'nkey_test.cc',
+    'handed_over_test.cc', 'identity_test.cc', 'inbound_test.cc', 'conflation_queue_test.cc', 'monitor_query_test.cc', 'nkey_test.cc',
     'outbound_test.cc', 'permission_set_test.cc', 'read_file_test.cc', 'request_body_test.cc', 'shared_frames_test.cc', 'shared_text_test.cc', 'subscriptions_test.cc',
     'link_pacer_test.cc', 'read_receipts_test.cc', 'reader_pace_test.cc', 'system_time_zone_test.cc',
     'message_run_test.cc', 'message_trace_test.cc', 'trace_request_test.cc', 'trace_test.cc',
@@ -29,7 +29,7 @@ if tls_found
     '../transport/tls_signature_test.cc', '../transport/tls_stream_test.cc', include_directories: build_root,
     dependencies: [test_main, test_support, tls_client, server_without_tls, threads], override_options: light)
   foreach name, library : tls_libraries
-    test('tls by ' + name, executable('tls_tests_' + name, one_more, link_whole: tls_tests_lib, link_with: library,
+    test('tls by ' + name, executable('tls_tests_' + name, link_language: 'cpp', link_whole: tls_tests_lib, link_with: library,
         dependencies: [test_main, test_support, tls_client, server_without_tls, threads], override_options: light),
       suite: ['fast', 'unit'])
   endforeach

@@ -5,10 +5,10 @@
 #include <string>
 #include <vector>
 
-#include "server/accounts/openid/claim_template.h"
-#include "server/accounts/openid/fetched_keys.h"
-#include "server/accounts/openid/openid_token.h"
-#include "server/accounts/openid/token_keys.h"
+#include "server/auth/openid/claim_template.h"
+#include "server/auth/openid/fetched_keys.h"
+#include "server/auth/openid/openid_token.h"
+#include "server/auth/openid/token_keys.h"
 #include "server/crypto/nkey.h"
 #include "transport/base64.h"
 #include "transport/tls_signature.h"

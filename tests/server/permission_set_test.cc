@@ -11,7 +11,7 @@
 
 #include "protocol/subject.h"
 #include "server/accounts/access.h"
-#include "server/accounts/publish_verdicts.h"
+#include "server/accounts/permission_cache.h"
 
 namespace permission_set_test {
 
@@ -99,7 +99,7 @@ bool naive_publish(const Permissions& of, const std::string& subject) {
 
 TEST_CASE("rights agree with a naive reading of the rules") {
   Random random(7);
-  PublishVerdicts verdicts;
+  PermissionCache verdicts;
   for (int round = 0; round < 3000; ++round) {
     Permissions of;
     of.publish = {rules(random, false), rules(random, false)};
@@ -166,7 +166,7 @@ TEST_CASE("requests may be answered so often, so long, and not those that name J
   Permissions of;
   of.max_responses = 2;
   of.responses_expire_ns = 100;
-  PublishVerdicts verdicts;
+  PermissionCache verdicts;
   Access access(std::make_shared<PermissionSet>(of));
   const auto may = [&](const char* subject, int64_t now) {
     return access.may_publish(subject, verdicts, now);

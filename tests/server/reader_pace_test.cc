@@ -1,5 +1,5 @@
 // Proves which stalls make ReaderPace limit a reader, to what, and for how long.
-#include "server/connection/reader_pace.h"
+#include "server/nats/reader_pace.h"
 
 #include <doctest/doctest.h>
 

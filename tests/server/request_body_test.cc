@@ -1,5 +1,5 @@
 // Proves that the end of a request's body is found, however its bytes are cut.
-#include "server/http_api/request_body.h"
+#include "server/http/request_body.h"
 
 #include <doctest/doctest.h>
 

@@ -1,5 +1,5 @@
 // Proves how a trace quotes payloads, by what nats-server 2.14.5 wrote of the same bytes.
-#include "server/connection/trace.h"
+#include "server/nats/trace.h"
 
 #include <doctest/doctest.h>
 

@@ -13,8 +13,8 @@
 
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
-#include "server/connection/connection.h"
 #include "server/crypto/identity.h"
+#include "server/nats/connection.h"
 #include "tests/sim/oracle.h"
 #include "tests/sim/sim_client.h"
 

@@ -22,7 +22,7 @@
 #include <utility>
 #include <vector>
 
-#include "jetstream/consumer/consumer_notes.h"
+#include "jetstream/consumer/consumer_log.h"
 #include "jetstream/consumer/consumers.h"
 #include "jetstream/store/file_store.h"
 #include "jetstream/stream/direct_reader.h"
@@ -199,7 +199,7 @@ class Simulation {
     config.max_waiting = 512;
     config.max_ack_pending = static_cast<int64_t>(1 + below(20));
     config.filter_subject = filter;
-    const auto notes = ConsumerNotes::open(*life_->setup);
+    const auto notes = ConsumerLog::open(*life_->setup);
     if (!notes) return;  // the power is gone
     const ConsumerRef consumer = life_->setup->consumers->make(config, 0, notes.value());
     const auto start = find_start(*life_->setup, config);

@@ -24,7 +24,7 @@ NO_NOUN = {"utils", "util", "common", "helpers", "helper", "misc"}
 
 VOCABULARY = "server/include/pipit/"
 VOCABULARY_HEADERS = {VOCABULARY + name + ".h" for name in ("export", "result", "payload", "message", "options")}
-GENERATED = {"pipit_config.h", "live_page_data.h"}
+GENERATED = {"pipit_config.h", "server/monitor/live_page_data.h"}
 THIRD_PARTY = re.compile(
     r"(uv|simdjson|xxhash|lz4|snappy-c|zlib|crypt|sodium)\.h$|(uv|wslay|mbedtls|openssl|doctest|benchmark|nats)/")
 # Headers of the C standard library that a header for C needs.

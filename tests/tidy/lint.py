@@ -56,7 +56,7 @@ def tidy(root: Path, build: Path, tools: Path, paths: list[str]) -> str:
             # Tests do not have to be fast, and `whole` includes source files.
             "--checks=-bugprone-suspicious-include" + (",-performance-*" if paths[0].startswith("tests/") else ""),
             whole, "--", "-std=c++20", "-w",
-            "-DXXH_INLINE_ALL", "-DDOCTEST_CONFIG_SUPER_FAST_ASSERTS", f"-I{build}", f"-I{build}/server", f"-I{root}",
+            "-DXXH_INLINE_ALL", "-DDOCTEST_CONFIG_SUPER_FAST_ASSERTS", f"-I{build}", f"-I{root}",
             f"-I{root}/server/include", folder=root)
         return said if status else ""
 

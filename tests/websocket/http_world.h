@@ -9,8 +9,8 @@
 
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
-#include "server/connection/connection.h"
-#include "server/http_api/front.h"
+#include "server/http/http_api.h"
+#include "server/nats/connection.h"
 #include "transport/memory_stream.h"
 #include "transport/ws_stream.h"
 

@@ -1,0 +1,186 @@
+#include "jetstream/api/backup_api.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "jetstream/config/consumer_config_check.h"
+#include "jetstream/stream/stream.h"
+#include "jetstream/transfer/backup_advisory.h"
+#include "jetstream/transfer/backup_reader.h"
+#include "protocol/json_writer.h"
+
+namespace pipit::js {
+namespace {
+
+constexpr size_t kStatesAtOnce = 16;  // a reactor tells in one go
+
+Error too_many_transfers() {
+  return {Errc::exhausted, 0, "backup", "too many snapshots and restores are under way"};
+}
+
+std::string outcome_of(const Result<void>& outcome) {
+  return outcome ? std::string() : outcome.error().text;
+}
+
+}  // namespace
+
+// Each as it is now. Those that have gone meanwhile are left out.
+std::vector<ArchivedConsumer> BackupApi::consumers_of(const SetupRef& stream) {
+  std::vector<ArchivedConsumer> consumers;
+  const std::vector<ConsumerRef> all = stream->consumers->all();
+  for (size_t at = 0; at < all.size(); at += kStatesAtOnce) {
+    const auto from = all.begin() + static_cast<ptrdiff_t>(at);
+    const auto to = all.begin() + static_cast<ptrdiff_t>(std::min(at + kStatesAtOnce, all.size()));
+    using States = std::vector<std::pair<ConsumerRef, std::string>>;
+    const auto states = std::make_shared<States>();
+    homes_.run(homes_.of(stream->name()),
+               [states, stream, some = std::vector<ConsumerRef>(from, to)](Shard& shard) {
+                 Stream* const there = shard.find(stream->name());
+                 if (there == nullptr) return;
+                 for (const ConsumerRef& each : some)
+                   if (auto state = there->consumers().state_of(each->name()))
+                     states->emplace_back(each, std::move(*state));
+               });
+    for (const auto& [consumer, encoded] : *states) {
+      DeliveryState state(consumer->rules().ack_policy, 1);
+      if (!consumer->rules().direct && state.decode(encoded))
+        consumers.push_back({consumer->config(), consumer->created_ns(), state.values()});
+    }
+  }
+  return consumers;
+}
+
+std::optional<ApiError> BackupApi::snapshot(const SetupRef& stream, const ChunkSender::Wish& wish,
+                                            bool consumers, Snapshot& out) {
+  const auto failed = [](const Error& error) {
+    return stream_error(JsErr::snapshot_failed, error);
+  };
+  if (transfers_.is_full()) return failed(too_many_transfers());
+  const auto backup = std::make_shared<Backup>();
+  auto messages = stream->store->snapshot(stream->id);
+  if (!messages) return failed(messages.error());
+  backup->messages = std::move(messages).value();
+  const auto now = stream->store->state(stream->id);
+  if (!now) return failed(now.error());
+  auto state = state_of_snapshot(*backup->messages, now.value());
+  if (!state) return failed(state.error());
+  if (const auto subjects = stream->store->subject_count(stream->id))
+    state.value().subjects = subjects.value();
+  // Behind the messages: what was acknowledged until now need not be delivered again.
+  if (consumers) backup->consumers = consumers_of(stream);
+  state.value().consumers = backup->consumers.size();
+  backup->state = out.state = state.value();
+  backup->state.created_ns = stream->created_ns;
+  out.begin = [this, stream, backup, wish, state = out.state] {
+    settings_.log(Settings::Say::info, "Starting snapshot for stream '" + settings_.account +
+                                           " > " + stream->name() + "'");
+    advise_(snapshot_began(settings_, clock_.wall_ns(), stream->name(), state));
+    if (!transfers_.start([this, stream, backup, wish] { send(stream, *backup, wish); }))
+      settings_.log(Settings::Say::error, "Snapshot for stream '" + settings_.account + " > " +
+                                              stream->name() +
+                                              "' failed: there is no thread for it");
+  };
+  return {};
+}
+
+// On the transfer's thread.
+void BackupApi::send(const SetupRef& stream, Backup& backup, const ChunkSender::Wish& wish) {
+  const int64_t start = clock_.wall_ns();
+  const std::string answers = "$JS.SNAPSHOT.ACK." + stream->name() + '.' + settings_.new_id();
+  const auto sender = std::make_shared<ChunkSender>(transfers_, wish, answers);
+  const Host::Subscription subscription = transfers_.subscribe(answers + ".>", sender);
+  Result<void> outcome = sender->wait_for_listener();
+  if (outcome) outcome = write_backup(backup, start, *sender);
+  backup.messages.reset();  // it holds back space in the store
+  sender->end(outcome);
+  transfers_.unsubscribe(subscription, sender);
+  const std::string fault = outcome_of(outcome);
+  advise_(snapshot_ended(settings_, start, clock_.wall_ns(), stream->name(), fault));
+  const std::string name = "'" + settings_.account + " > " + stream->name() + "'";
+  if (outcome)
+    settings_.log(Settings::Say::info, "Completed snapshot for stream " + name);
+  else
+    settings_.log(Settings::Say::warning, "Snapshot for stream " + name + " failed: " + fault);
+}
+
+std::optional<ApiError> BackupApi::restore(const SetupRef& stream, std::string& deliver_subject) {
+  const auto failed = [&](const Error& error) {
+    catalogue_.abandon_restore(*stream);
+    return api_error(JsErr::restore_failed, error.text);
+  };
+  deliver_subject = "$JS.SNAPSHOT.RESTORE." + stream->name() + '.' + settings_.new_id();
+  const auto chunks = std::make_shared<ChunkReceiver>(transfers_);
+  const Host::Subscription subscription = transfers_.subscribe(deliver_subject, chunks);
+  if (subscription == 0) return failed({Errc::closed, 0, "restore", "the server stops"});
+  settings_.log(Settings::Say::info,
+                "Starting restore for stream '" + settings_.account + " > " + stream->name() + "'");
+  advise_(restore_began(settings_, clock_.wall_ns(), stream->name()));
+  if (transfers_.start(
+          [this, stream, chunks, subscription] { receive(stream, chunks, subscription); }))
+    return {};
+  transfers_.unsubscribe(subscription, chunks);
+  return failed(too_many_transfers());
+}
+
+// On the transfer's thread.
+void BackupApi::receive(const SetupRef& stream, const std::shared_ptr<ChunkReceiver>& chunks,
+                        Host::Subscription subscription) {
+  const int64_t start = clock_.wall_ns();
+  NewStream filled(stream, settings_.read_time_zone, start, [this] { return transfers_.rest(); });
+  Result<void> outcome = read_backup(*chunks, filled);
+  if (outcome) outcome = chunks->read_to_end();
+  std::string answer;
+  proto::JsonWriter json(answer);
+  json.begin_object().field("type", "io.nats.jetstream.api.v1.stream_create_response");
+  std::optional<ApiError> fault;
+  const bool ran = transfers_.run_on_worker([&] {
+    SetupRef made;
+    if (outcome)
+      fault = finish(stream, filled, made);
+    else
+      fault = api_error(JsErr::restore_failed, outcome.error().text);
+    if (fault) {
+      catalogue_.abandon_restore(*stream);
+      write_api_error(json.key("error"), *fault);
+      return;
+    }
+    write_config_and_state(json, settings_, *made, WithServer::yes);
+    json.field("ts", proto::format_unix_ns(clock_.wall_ns()));
+    catalogue_.start_followers(*made);
+  });
+  if (!ran) return;
+  json.end_object();
+  const std::string name = "'" + settings_.account + " > " + stream->name() + "'";
+  if (fault)
+    settings_.log(Settings::Say::warning,
+                  "Restore for stream " + name + " failed: " + fault->description);
+  else
+    settings_.log(Settings::Say::info, "Completed restore for stream " + name);
+  advise_(restore_ended(settings_, start, clock_.wall_ns(), stream->name(), chunks->bytes()));
+  if (std::string reply = chunks->last_reply(); !reply.empty())
+    transfers_.publish(std::move(reply), {}, std::move(answer));
+  transfers_.unsubscribe(subscription, chunks);
+}
+
+// [worker]
+std::optional<ApiError> BackupApi::finish(const SetupRef& stream, const NewStream& filled,
+                                          SetupRef& out) {
+  Catalogue::Restored restored{stream, filled.last_seq(), filled.created_ns(), {}};
+  const ConsumerContext context{stream->config, {}, settings_.consumer_limits(), false};
+  for (const ArchivedConsumer& each : filled.consumers()) {
+    ConsumerConfig config = each.config;
+    set_static_metadata(config);
+    if (const auto fault = check_consumer(context, config))
+      return api_error(JsErr::restore_failed,
+                       "consumer " + each.config.name + ": " + fault->description);
+    DeliveryState state(each.config.ack_policy, 1);
+    state.set_values(each.state);
+    state.roll_back(filled.last_seq());
+    const int64_t created_ns = each.created_ns != 0 ? each.created_ns : clock_.wall_ns();
+    restored.consumers.push_back(
+        {stream->consumers->make(config, created_ns, 0), std::move(state)});
+  }
+  return catalogue_.finish_restore(restored, out);
+}
+
+}  // namespace pipit::js

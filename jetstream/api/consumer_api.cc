@@ -1,0 +1,287 @@
+#include "jetstream/api/consumer_api.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "jetstream/consumer/consumer_log.h"
+#include "jetstream/consumer/message_search.h"
+#include "jetstream/stream/stream.h"
+#include "protocol/subject.h"
+
+namespace pipit::js {
+namespace {
+
+// How long an ephemeral consumer lives without use, if it does not say.
+constexpr int64_t kUnusedNs = 5'000'000'000;
+constexpr size_t kNameLetters = 8;
+
+// Does no other consumer of a work queue want one of the messages that `config` does?
+bool is_alone(const StreamSetup& stream, const ConsumerConfig& config) {
+  const std::vector<std::string> wanted = config.filters();
+  for (const ConsumerRef& other : stream.consumers->all()) {
+    if (!other->rules().is_counted() || other->name() == config.name) continue;
+    const std::vector<std::string> taken = other->filter().patterns();
+    for (const std::string& filter : wanted)
+      if (taken.empty() || std::any_of(taken.begin(), taken.end(), [&](const std::string& each) {
+            return proto::collide(filter, each);
+          }))
+        return false;
+  }
+  return true;
+}
+
+// A job has one consumer, which has to say that it is done.
+std::optional<ApiError> check_workqueue(const StreamSetup& stream, const ConsumerConfig& config) {
+  if (stream.config.retention != Retention::workqueue || !config.is_counted()) return {};
+  if (config.ack_policy != AckPolicy::explicitly && config.ack_policy != AckPolicy::flow_control)
+    return api_error(JsErr::consumer_wq_requires_explicit_ack);
+  if (config.deliver_policy != DeliverPolicy::all)
+    return api_error(JsErr::consumer_wq_not_deliver_all);
+  const std::vector<ConsumerRef> all = stream.consumers->all();
+  const bool others = std::any_of(
+      all.begin(), all.end(), [](const ConsumerRef& each) { return each->rules().is_counted(); });
+  if (!others) return {};
+  if (config.filters().empty()) return api_error(JsErr::consumer_wq_multiple_unfiltered);
+  if (!is_alone(stream, config)) return api_error(JsErr::consumer_wq_not_unique);
+  return {};
+}
+
+}  // namespace
+
+// Who is told of messages finds those that were published before.
+void ConsumerApi::settle(const StreamSetup& stream) {
+  homes_.catch_up(stream.name());
+  commits_.begin();
+  if (const auto state = stream.store->state(stream.id))
+    (void)commits_.wait(state.value().ticket, stream.ack_when);
+}
+
+std::string ConsumerApi::new_name(const StreamSetup& stream) const {
+  for (;;) {
+    const std::string id = settings_.new_id();
+    std::string name = id.substr(id.size() - std::min(id.size(), kNameLetters));
+    if (stream.consumers->find(name) == nullptr) return name;
+  }
+}
+
+// Runs `change` on the stream's reactor, and waits until its ticket is safe.
+template <class Change>
+std::optional<ApiError> ConsumerApi::change(const SetupRef& stream, const Change& change) {
+  const auto result = std::make_shared<Result<store::Ticket>>(
+      Error{Errc::closed, 0, "consumer", "the server stops"});
+  commits_.begin();
+  homes_.run(homes_.of(stream->name()), [result, stream, change](Shard& shard) {
+    if (Stream* const there = shard.find(stream->name())) *result = change(there->consumers());
+  });
+  if (!*result) return api_error(JsErr::consumer_store_failed, result->error().text);
+  const AckWhen when = result->value() == 0 ? AckWhen::at_once : stream->ack_when;
+  if (auto safe = commits_.wait(result->value(), when); !safe)
+    return api_error(JsErr::consumer_store_failed, safe.error().text);
+  return {};
+}
+
+std::optional<ApiError> ConsumerApi::check_room(const ConsumerContext& context,
+                                                const StreamSetup& stream,
+                                                const ConsumerConfig& config) const {
+  if (!config.is_counted()) return {};
+  const int64_t most = max_consumers(context);
+  if (most <= 0 || stream.consumers->count() < static_cast<size_t>(most)) return {};
+  int64_t counted = 0;
+  for (const ConsumerRef& each : stream.consumers->all()) counted += each->rules().is_counted();
+  if (counted >= most) return api_error(JsErr::maximum_consumers_limit);
+  return {};
+}
+
+std::optional<ApiError> ConsumerApi::create(const SetupRef& stream, ConsumerConfigRequest request,
+                                            ConsumerState& out) {
+  ConsumerConfig& config = request.config;
+  const ConsumerContext context{stream->config, settings_.account_limits(),
+                                settings_.consumer_limits(), request.pedantic};
+  const ConsumerRef old = config.name.empty() ? nullptr : stream->consumers->find(config.name);
+  // Of one that is there only PAUSE changes this.
+  if (old != nullptr) config.pause_until = old->rules().pause_until;
+  set_static_metadata(config);
+  if (auto fault = check_consumer(context, config)) return fault;
+  if (old != nullptr) {
+    if (request.action == ConsumerAction::create && !same_consumer(old->config(), config))
+      return api_error(JsErr::consumer_already_exists);
+    if (stream->config.retention == Retention::workqueue && !is_alone(*stream, config))
+      return api_error(JsErr::consumer_wq_not_unique);
+    if (auto fault = update(stream, old, std::move(config))) return fault;
+    const ConsumerRef now = stream->consumers->find(old->name());
+    if (now == nullptr || !look(stream, now, out)) return api_error(JsErr::consumer_does_not_exist);
+    return {};
+  }
+  if (request.action == ConsumerAction::update) return api_error(JsErr::consumer_does_not_exist);
+  if (auto full = check_room(context, *stream, config)) return full;
+  if (auto fault = check_workqueue(*stream, config)) return fault;
+  if (config.durable_name.size() > kNameBytesMax || config.name.size() > kNameBytesMax)
+    return api_error(JsErr::consumer_name_too_long, std::to_string(kNameBytesMax));
+  if (config.name.empty()) config.name = new_name(*stream);
+  return add(stream, std::move(config), out);
+}
+
+std::optional<ApiError> ConsumerApi::add(const SetupRef& stream, ConsumerConfig config,
+                                         ConsumerState& out) {
+  if (!config.is_durable() && config.inactive_threshold_ns <= 0)
+    config.inactive_threshold_ns = kUnusedNs;
+  const int64_t created_ns = clock_.wall_ns();
+  Result<store::StreamId> notes = store::StreamId{0};
+  if (!config.mem_storage && !config.direct) notes = ConsumerLog::open(*stream);
+  if (!notes) return api_error(JsErr::consumer_store_failed, notes.error().text);
+  const ConsumerRef consumer = stream->consumers->make(config, created_ns, notes.value());
+  settle(*stream);
+  const auto start = find_start(*stream, config);
+  if (!start) return api_error(JsErr::consumer_store_failed, start.error().text);
+  if (auto failed = change(stream, [consumer, start = start.value()](Consumers& consumers) {
+        return consumers.add(consumer, start);
+      }))
+    return failed;
+  // As it was when it was made: it may have delivered since.
+  out.consumer = consumer;
+  out.report.delivered.stream = out.report.ack_floor.stream = start.value().told_seq - 1;
+  out.report.push_bound = consumer->rules().is_push() && is_heard(stream, consumer);
+  out.pending = start.value().pending.messages;
+  return {};
+}
+
+void ConsumerApi::begin(const SetupRef& stream, const ConsumerRef& consumer) {
+  const size_t home = homes_.of(stream->name());
+  const auto deliver = [&homes = homes_, home, stream, consumer] {
+    homes.post(home, [&shard = homes.shard(home), stream, consumer] {
+      if (Stream* const there = shard.find(stream->name()))
+        there->consumers().begin(consumer->name());
+    });
+  };
+  // In the turn after the answer's, which has shown that to all reactors.
+  homes_.post(0, [&homes = homes_, deliver] { homes.post(0, deliver); });
+}
+
+// Does anybody listen where a push consumer delivers?
+bool ConsumerApi::is_heard(const SetupRef& stream, const ConsumerRef& consumer) {
+  const auto heard = std::make_shared<bool>(false);
+  homes_.run(homes_.of(stream->name()), [heard, stream, consumer](Shard& shard) {
+    if (Stream* const there = shard.find(stream->name()))
+      *heard = there->consumers().is_bound(consumer->rules());
+  });
+  return *heard;
+}
+
+std::optional<ApiError> ConsumerApi::update(const SetupRef& stream, const ConsumerRef& old,
+                                            ConsumerConfig config) {
+  if (!config.is_durable() && config.inactive_threshold_ns <= 0)
+    config.inactive_threshold_ns = kUnusedNs;
+  const bool moves =
+      old->rules().is_push() && old->rules().deliver_subject != config.deliver_subject;
+  const bool heard = moves && is_heard(stream, old);
+  if (auto fault = check_consumer_update(old->config(), config, heard)) return fault;
+  const ConsumerRef now = stream->consumers->make(config, old->created_ns(), old->notes());
+  return change(stream, [now](Consumers& consumers) { return consumers.update(now); });
+}
+
+std::optional<ApiError> ConsumerApi::pause(const SetupRef& stream, const ConsumerRef& consumer,
+                                           std::optional<proto::Timestamp> until) {
+  ConsumerConfig config = consumer->config();
+  config.pause_until = until;
+  set_static_metadata(config);
+  return update(stream, consumer, std::move(config));
+}
+
+std::optional<ApiError> ConsumerApi::remove(const SetupRef& stream, const ConsumerRef& consumer) {
+  return change(stream, [consumer](Consumers& consumers) {
+    const auto gone = consumers.remove(consumer->name());
+    return gone ? *gone : Result<store::Ticket>(0);
+  });
+}
+
+std::optional<ApiError> ConsumerApi::reset(const SetupRef& stream, const ConsumerRef& consumer,
+                                           uint64_t& seq, ConsumerState& out) {
+  const ConsumerConfig config = consumer->config();
+  ConsumerState before;
+  if (!look(stream, consumer, before)) return api_error(JsErr::consumer_invalid_reset, "closed");
+  if (seq == 0) {
+    seq = before.report.ack_floor.stream + 1;
+  } else if (config.deliver_policy == DeliverPolicy::by_start_sequence) {
+    if (seq < config.opt_start_seq)
+      return api_error(JsErr::consumer_invalid_reset, "below start seq");
+  } else if (config.deliver_policy == DeliverPolicy::by_start_time) {
+    const auto first = stream->store->first_since(stream->id, config.opt_start_time->unix_ns());
+    if (first && seq < first.value())
+      return api_error(JsErr::consumer_invalid_reset, "below start time");
+  } else if (config.deliver_policy != DeliverPolicy::all) {
+    return api_error(JsErr::consumer_invalid_reset, "not allowed");
+  }
+  const auto start = start_again(*stream, config, seq);
+  if (!start) return api_error(JsErr::consumer_invalid_reset, start.error().text);
+  if (auto failed = change(stream, [consumer, seq, start = start.value()](Consumers& consumers) {
+        return consumers.reset(consumer->name(), seq, start);
+      }))
+    return failed;
+  out.consumer = consumer;
+  out.report.delivered.stream = out.report.ack_floor.stream = seq - 1;
+  out.report.waiting = before.report.waiting;
+  out.report.push_bound = before.report.push_bound;
+  out.report.pinned = before.report.pinned;
+  out.report.pinned_ns = before.report.pinned_ns;
+  out.pending = start.value().pending.messages;
+  return {};
+}
+
+void ConsumerApi::messages_went(const SetupRef& stream, bool purged) {
+  if (stream->consumers->count() == 0) return;
+  const auto state = stream->store->state(stream->id);
+  const uint64_t below = purged && state ? state.value().first_seq : 0;
+  homes_.run(homes_.of(stream->name()), [stream, below](Shard& shard) {
+    Stream* const there = shard.find(stream->name());
+    if (there == nullptr) return;
+    if (below > 0)
+      there->consumers().purged(below);
+    else
+      there->consumers().messages_went();
+  });
+}
+
+std::optional<ApiError> ConsumerApi::unpin(const SetupRef& stream, const ConsumerRef& consumer,
+                                           const std::string& group) {
+  const auto& groups = consumer->rules().priority_groups;
+  if (std::find(groups.begin(), groups.end(), group) == groups.end())
+    return api_error(JsErr::consumer_invalid_group);
+  homes_.run(homes_.of(stream->name()), [stream, consumer, group](Shard& shard) {
+    if (Stream* const there = shard.find(stream->name()))
+      there->consumers().unpin(consumer->name(), group);
+  });
+  return {};
+}
+
+bool ConsumerApi::look(const SetupRef& stream, const ConsumerRef& consumer, ConsumerState& out) {
+  settle(*stream);
+  const auto report = std::make_shared<std::optional<ConsumerReport>>();
+  homes_.run(homes_.of(stream->name()), [report, stream, consumer](Shard& shard) {
+    if (Stream* const there = shard.find(stream->name()))
+      *report = there->consumers().report(consumer->name());
+  });
+  if (!*report) return false;
+  out.consumer = consumer;
+  out.report = **report;
+  out.pending = count_pending(*stream, out.report);
+  return true;
+}
+
+bool ConsumerApi::look_now(Stream& there, const StreamSetup& stream, const ConsumerRef& consumer,
+                           ConsumerState& out) const {
+  const auto state = stream.store->state(stream.id);
+  if (there.defers() || !state || !commits_.is_over(state.value().ticket, stream.ack_when))
+    return false;
+  auto report = there.consumers().report(consumer->name());
+  if (!report) return false;
+  const auto counted =
+      report->filter->count(*stream.store, stream.id, report->next_seq, store::Patience::now);
+  if (!counted) return false;
+  out.consumer = consumer;
+  out.pending = report->lasts + counted.value().messages;
+  out.report = std::move(*report);
+  return true;
+}
+
+}  // namespace pipit::js

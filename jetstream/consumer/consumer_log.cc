@@ -1,0 +1,137 @@
+#include "jetstream/consumer/consumer_log.h"
+
+#include <map>
+#include <optional>
+#include <utility>
+
+#include "jetstream/config/consumer_config_json.h"
+#include "jetstream/consumer/varint.h"
+
+namespace pipit::js {
+namespace {
+
+constexpr char kWhole = 'S', kChanges = 'N', kForgotten = 'X';
+// Changes without a number, as stores of 4d561ea have them: each follows the one before it.
+constexpr char kUnnumbered = 'D';
+
+std::optional<ConsumerLog::Remembered> read_all(std::string_view text) {
+  VarintReader reader(text);
+  const std::string_view definition = reader.bytes(reader.number());
+  const std::string_view state = text.substr(text.size() - reader.left());
+  auto stored = read_stored_consumer(definition);
+  if (!reader.ok() || !stored) return {};
+  ConsumerLog::Remembered found{{}, 0, DeliveryState(stored->config.ack_policy, 1)};
+  found.config = std::move(stored->config);
+  found.created_ns = stored->created.unix_ns();
+  if (!found.state.decode(state)) return {};
+  return found;
+}
+
+}  // namespace
+
+Result<store::StreamId> ConsumerLog::open(const StreamSetup& stream) {
+  if (stream.config.storage == StorageKind::memory || stream.internal == nullptr)
+    return store::StreamId{0};
+  store::StreamSettings settings;
+  settings.async = true;  // who waits for the disk says so
+  store::StreamId id = 0;
+  const auto made = stream.internal->open(stream.id, kKind, std::move(settings), id);
+  if (!made) return made.error();
+  return id;
+}
+
+Result<store::Ticket> ConsumerLog::keep(const ConsumerSetup& consumer, const DeliveryState& state,
+                                        Chain& chain) {
+  const std::string definition =
+      write_stored_consumer({proto::timestamp_utc(consumer.created_ns()), consumer.config()});
+  std::string text(1, kWhole);
+  put_varint(text, definition.size());
+  text += definition;
+  text += state.encode();
+  store::NewMessage message;
+  message.subject = consumer.name();
+  message.payload = text;
+  message.more_comes = true;
+  message.awaited = true;
+  const auto kept = store_.append(id_, message);
+  if (!kept) return kept.error();
+  store::SubjectFilter older;
+  older.literal = consumer.name();
+  if (chain.whole > 1) (void)store_.purge(id_, older, chain.whole, 0);
+  chain = {kept.value().seq, 0};
+  return kept.value().ticket;
+}
+
+Result<store::Ticket> ConsumerLog::add(std::string_view name, Chain& chain,
+                                       std::string_view changes, bool awaited) {
+  std::string text(1, kChanges);
+  put_varint(text, chain.whole);
+  put_varint(text, chain.changes + 1);
+  text += changes;
+  store::NewMessage message;
+  message.subject = name;
+  message.payload = text;
+  message.more_comes = true;
+  message.awaited = awaited;
+  const auto kept = store_.append(id_, message);
+  if (!kept) return kept.error();
+  ++chain.changes;
+  return kept.value().ticket;
+}
+
+Result<store::Ticket> ConsumerLog::forget(std::string_view name) {
+  // A deletion alone would reach the disk with the next message that somebody waits for.
+  store::NewMessage message;
+  message.subject = name;
+  message.payload = std::string_view(&kForgotten, 1);
+  message.more_comes = true;
+  message.awaited = true;
+  const auto kept = store_.append(id_, message);
+  if (!kept) return kept.error();
+  store::SubjectFilter all;
+  all.literal = name;
+  (void)store_.purge(id_, all, 0, 0);
+  return kept.value().ticket;
+}
+
+std::vector<ConsumerLog::Remembered> ConsumerLog::recover() {
+  struct Found {
+    Remembered all;
+    uint64_t whole = 0, next = 1;  // sequence of that, and number of changes
+  };
+  std::map<std::string, Found, std::less<>> found;
+  constexpr int kFaultsMost = 1000;
+  int faults = 0;
+  for (uint64_t seq = 0;;) {
+    const auto message = store_.next(id_, {}, seq);
+    // A damaged one is gone when it was found to be damaged.
+    if (!message && message.error().code == Errc::io && ++faults < kFaultsMost) continue;
+    if (!message) break;
+    seq = message.value().seq + 1;
+    const std::string_view text = message.value().payload;
+    const std::string& name = message.value().subject;
+    if (text.starts_with(kWhole)) {
+      if (auto all = read_all(text.substr(1)); all && all->config.name == name)
+        found.insert_or_assign(name, Found{std::move(*all), message.value().seq});
+    } else if (text.starts_with(kForgotten)) {
+      found.erase(name);
+    } else if (const auto one = found.find(name); one == found.end()) {
+      continue;
+    } else if (text.starts_with(kUnnumbered)) {
+      (void)one->second.all.state.apply(text.substr(1));
+    } else if (text.starts_with(kChanges)) {
+      VarintReader reader(text.substr(1));
+      if (reader.number() != one->second.whole || reader.number() != one->second.next) continue;
+      ++one->second.next;
+      (void)one->second.all.state.apply(text.substr(text.size() - reader.left()));
+    }
+  }
+  std::vector<Remembered> all;
+  for (auto& [name, one] : found) {
+    one.all.whole = one.whole;
+    all.push_back(std::move(one.all));
+  }
+  return all;
+}
+
+}  // namespace pipit::js

@@ -1,0 +1,59 @@
+// ConsumerLog: what the store remembers of a stream's consumers. Each has a subject of its own, its
+// name, in a internal stream of the stream: a message with all of it, and behind that small ones with
+// what changed since. They are written with everything else that a turn of the reactor writes, in the
+// same log as the stream's messages and behind them, so that after a power cut no consumer is ahead
+// of its stream.
+//
+// Calls do not wait for the disk; tickets are the store's. Any thread.
+#pragma once
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "jetstream/config/stream_setup.h"
+#include "jetstream/consumer/consumer_setup.h"
+#include "jetstream/consumer/delivery_state.h"
+
+namespace pipit::js {
+
+class ConsumerLog {
+ public:
+  // The kind of the internal stream that holds the notes.
+  static constexpr std::string_view kKind = "consumers";
+
+  ConsumerLog(store::Store& store, store::StreamId id) : store_(store), id_(id) {}
+
+  // [worker] Finds or makes the internal stream of `stream`; 0: its consumers end with the process.
+  static Result<store::StreamId> open(const StreamSetup& stream);
+
+  // Where the notes of one consumer are.
+  struct Chain {
+    uint64_t whole = 0;    // sequence of the latest message with all of it; 0: none
+    uint64_t changes = 0;  // notes behind it
+  };
+  // All of it. What stood before the last but one goes: a power cut may take a message that was not
+  // synced yet, and leave the removal behind it.
+  Result<store::Ticket> keep(const ConsumerSetup& consumer, const DeliveryState& state,
+                             Chain& chain);
+  // Adds a change of the state. A power cut may take one change and leave later ones, which mean
+  // nothing then. `awaited`: somebody waits until it is on the disk.
+  Result<store::Ticket> add(std::string_view name, Chain& chain, std::string_view changes,
+                            bool awaited);
+  // It has gone. Somebody waits until that is on the disk.
+  Result<store::Ticket> forget(std::string_view name);
+
+  struct Remembered {
+    ConsumerConfig config;
+    int64_t created_ns = 0;
+    DeliveryState state;
+    uint64_t whole = 0;  // as in Chain
+  };
+  // [start] By name. What cannot be read is left out.
+  std::vector<Remembered> recover();
+
+ private:
+  store::Store& store_;
+  const store::StreamId id_;
+};
+
+}  // namespace pipit::js

@@ -1,0 +1,48 @@
+// ConsumerStats: what monitoring looks at every few seconds. It is less than a ConsumerReport, and taking one does
+// not change the consumer.
+#pragma once
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "jetstream/consumer/consumer_setup.h"
+
+namespace pipit::js {
+
+// Messages that were delivered max_deliver times without success, since the start of the server.
+struct GivenUp {
+  static constexpr size_t kRemembered = 5;
+
+  uint64_t count = 0;
+  int64_t last_ns = 0;                // Unix time
+  std::vector<uint64_t> last_seqs{};  // of the latest ones in the stream, at most kRemembered
+  void add(uint64_t seq, int64_t now_ns) {
+    ++count;
+    last_ns = now_ns;
+    if (last_seqs.size() == kRemembered) last_seqs.erase(last_seqs.begin());
+    last_seqs.push_back(seq);
+  }
+};
+
+struct ConsumerStats {
+  // The number of clients whose inboxes are listed.
+  static constexpr size_t kReaders = 8;
+
+  ConsumerRef consumer;
+  std::shared_ptr<const ConsumerFilter> filter;
+  uint64_t delivered = 0;    // deliveries so far
+  uint64_t next_seq = 0;     // the messages that it has still to deliver begin there,
+  uint64_t lasts = 0;        // after this many messages of last_per_subject
+  uint64_t ack_pending = 0;  // delivered and not acknowledged
+  uint64_t redelivered = 0;  // of these, delivered more than once
+  uint64_t requests = 0;     // pull requests that wait
+  int64_t delivered_ns = 0;  // Unix time of the latest delivery; 0: none since the start
+  int64_t acked_ns = 0;      // and of the latest acknowledgement
+  bool paused = false;
+  GivenUp given_up{};
+  // The subjects at which its clients receive messages. Several may belong to one client.
+  std::vector<std::string> readers{};
+};
+
+}  // namespace pipit::js

@@ -1,1 +1,0 @@
-// Empty: see `one_more` in meson.build.

@@ -1,0 +1,66 @@
+#include "server/accounts/response_permissions.h"
+
+#include <algorithm>
+#include <iterator>
+
+#include "pipit/result.h"
+
+namespace pipit {
+namespace {
+
+// An answer to such a subject would be a request to JetStream with the rights of the client that answers.
+bool is_jetstream_request(std::string_view subject) {
+  constexpr std::string_view kPrefix = "$JS.";
+  if (!subject.starts_with(kPrefix)) return false;
+  const std::string_view rest = subject.substr(kPrefix.size());
+  const size_t dot = rest.find('.');
+  if (rest.substr(0, dot) == "API") return true;
+  if (dot == rest.npos) return false;
+  const std::string_view behind = rest.substr(dot + 1);  // $JS.<domain>.API
+  return behind.substr(0, behind.find('.')) == "API";
+}
+
+}  // namespace
+
+void ResponsePermissions::clear() {
+  by_reply_.clear();
+  requests_.clear();
+}
+
+void ResponsePermissions::forget(Requests::iterator request) {
+  by_reply_.erase(request->reply);
+  requests_.erase(request);
+}
+
+void ResponsePermissions::add(std::string_view reply, const PermissionSet& rights, int64_t now_ns) {
+  PIPIT_ASSERT(rights.max_responses() != 0);
+  if (is_jetstream_request(reply)) return;
+  while (!requests_.empty() &&
+         (requests_.front().until_ns < now_ns || requests_.size() >= kMaxRequests))
+    forget(requests_.begin());
+  int64_t left = std::max<int64_t>(rights.max_responses(), -1);
+  if (const auto before = by_reply_.find(reply); before != by_reply_.end()) {
+    if (left > 0) left += before->second->left;
+    forget(before->second);
+  }
+  const int64_t expire = rights.responses_expire_ns();
+  const int64_t until = expire < 0 || expire > INT64_MAX - now_ns ? INT64_MAX : now_ns + expire;
+  requests_.push_back({std::string(reply), left, until});
+  by_reply_.emplace(requests_.back().reply, std::prev(requests_.end()));
+}
+
+bool ResponsePermissions::has(std::string_view subject, int64_t now_ns) const {
+  const auto found = by_reply_.find(subject);
+  return found != by_reply_.end() && now_ns <= found->second->until_ns;
+}
+
+bool ResponsePermissions::take(std::string_view subject, int64_t now_ns) {
+  const auto found = by_reply_.find(subject);
+  if (found == by_reply_.end()) return false;
+  const Requests::iterator request = found->second;
+  const bool in_time = now_ns <= request->until_ns;
+  if (!in_time || (request->left > 0 && --request->left == 0)) forget(request);
+  return in_time;
+}
+
+}  // namespace pipit

@@ -1,0 +1,43 @@
+// ResponsePermissions: the requests that were delivered to a client, and to which its user may therefore reply
+// (Permissions::max_responses). One thread.
+#pragma once
+#include <cstdint>
+#include <list>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+
+#include "server/accounts/permission_set.h"
+
+namespace pipit {
+
+class ResponsePermissions {
+ public:
+  // The number of requests that are remembered. Beyond it, the oldest one may not be answered any more.
+  static constexpr size_t kMaxRequests = 65536;
+
+  bool empty() const { return requests_.empty(); }
+  void clear();
+  // Call this when a request with the reply subject `reply` was delivered. Requires: `rights` have
+  // max_responses, and do not allow publishing to `reply` anyway.
+  void add(std::string_view reply, const PermissionSet& rights, int64_t now_ns);
+  bool has(std::string_view subject, int64_t now_ns) const;
+  // Uses up one of the replies allowed to `subject`. False: none is allowed.
+  bool take(std::string_view subject, int64_t now_ns);
+
+ private:
+  struct Request {
+    std::string reply;
+    int64_t left;  // replies that are still allowed; negative: no limit
+    int64_t until_ns;
+  };
+  using Requests = std::list<Request>;  // the oldest first
+
+  void forget(Requests::iterator request);
+
+  Requests requests_;
+  std::unordered_map<std::string_view, Requests::iterator>
+      by_reply_;  // their texts lie in requests_
+};
+
+}  // namespace pipit

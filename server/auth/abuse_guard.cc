@@ -1,0 +1,167 @@
+#include "server/auth/abuse_guard.h"
+
+#include <algorithm>
+#include <cstring>
+
+namespace pipit {
+namespace {
+
+constexpr int64_t kMinuteNs = 60 * kNsPerSecond;
+constexpr int64_t kLineEveryNs = kNsPerSecond;
+
+}  // namespace
+
+RateLimits RateLimits::merged(const RateLimits& own, const Options& options, Wire wire) {
+  const auto choose = [wire](int64_t of_user, int64_t of_websocket, int64_t of_server) {
+    if (of_user >= 0) return of_user;
+    return wire == Wire::websocket && of_websocket >= 0 ? of_websocket : of_server;
+  };
+  const WebsocketOptions& pages = options.websocket;
+  return {choose(own.msgs, pages.max_msgs_per_second, options.max_msgs_per_second),
+          choose(own.bytes, pages.max_bytes_per_second, options.max_bytes_per_second)};
+}
+
+int64_t RateBucket::charge(std::atomic<int64_t>& full_at, int64_t cost_ns, int64_t now_ns) {
+  int64_t before = full_at.load(std::memory_order_relaxed), after = 0;
+  do {
+    after = std::max(before, now_ns) + cost_ns;
+  } while (!full_at.compare_exchange_weak(before, after, std::memory_order_relaxed));
+  return after - now_ns - kNsPerSecond;
+}
+
+int64_t RateBucket::take(const RateLimits& limits, size_t size, int64_t now_ns, size_t messages) {
+  int64_t wait = 0;
+  if (limits.msgs > 0)
+    wait =
+        charge(messages_ns_, static_cast<int64_t>(messages) * kNsPerSecond / limits.msgs, now_ns);
+  if (limits.bytes > 0) {
+    const double cost = static_cast<double>(size) / static_cast<double>(limits.bytes);
+    const double cost_ns =
+        std::min(cost * static_cast<double>(kNsPerSecond), static_cast<double>(kMaxDebtNs));
+    wait = std::max(wait, charge(bytes_ns_, static_cast<int64_t>(cost_ns), now_ns));
+  }
+  return std::max<int64_t>(wait, 0);
+}
+
+int64_t RateBucket::debt_ns(int64_t now_ns) const {
+  const int64_t full_at = std::max({messages_ns_.load(std::memory_order_relaxed),
+                                    bytes_ns_.load(std::memory_order_relaxed), now_ns});
+  return full_at - now_ns - kNsPerSecond;
+}
+
+size_t AbuseGuard::Hash::operator()(const IpAddress& address) const {
+  // Peers choose the lower half of an IPv6 address, but not what is left of it here; the multiplier
+  // spreads IPv4, which lies in the last bytes.
+  uint64_t high = 0, low = 0;
+  std::memcpy(&high, address.bytes.data(), sizeof high);
+  std::memcpy(&low, address.bytes.data() + sizeof high, sizeof low);
+  const uint64_t mixed = (high ^ (low * 0x9e3779b97f4a7c15U)) * 0xd6e8feb86659fd93U;
+  return static_cast<size_t>(mixed ^ (mixed >> 32));
+}
+
+int64_t AbuseGuard::enter(const IpAddress& network) {
+  const std::lock_guard lock(addresses_mutex_);
+  const auto entry = addresses_.try_emplace(network).first;
+  if (entry->second.is_idle) {
+    idle_.erase(entry->second.idle);
+    entry->second.is_idle = false;
+  }
+  return ++entry->second.connections;
+}
+
+void AbuseGuard::leave(const IpAddress& network) {
+  const std::lock_guard lock(addresses_mutex_);
+  const auto entry = addresses_.find(network);
+  if (entry == addresses_.end() || --entry->second.connections > 0) return;
+  settle(entry);
+}
+
+// Requires: it has no connection.
+void AbuseGuard::settle(Entries::iterator entry) {
+  if (entry->second.clear_at_ns == 0) {
+    addresses_.erase(entry);
+    return;
+  }
+  if (entry->second.is_idle) return;
+  entry->second.idle = idle_.insert(idle_.end(), entry->first);
+  entry->second.is_idle = true;
+}
+
+// Removes expired entries, and the oldest where there is no room.
+void AbuseGuard::forget(int64_t now_ns) {
+  while (!idle_.empty()) {
+    const auto oldest = addresses_.find(idle_.front());
+    if (oldest->second.clear_at_ns > now_ns && idle_.size() <= kMaxIdle) return;
+    idle_.pop_front();
+    addresses_.erase(oldest);
+  }
+}
+
+bool AbuseGuard::blocked(const IpAddress& network, int64_t max_per_minute, int64_t now_ns) {
+  const std::lock_guard lock(addresses_mutex_);
+  const auto entry = addresses_.find(network);
+  return entry != addresses_.end() &&
+         entry->second.clear_at_ns - now_ns > kMinuteNs - kMinuteNs / max_per_minute;
+}
+
+void AbuseGuard::login_failed(const IpAddress& network, int64_t max_per_minute, int64_t now_ns) {
+  const std::lock_guard lock(addresses_mutex_);
+  const auto entry = addresses_.try_emplace(network).first;
+  int64_t& clear_at = entry->second.clear_at_ns;
+  // Many may have been under way when the first of them failed: these count as one minute's.
+  clear_at = std::min(std::max(clear_at, now_ns) + kMinuteNs / max_per_minute, now_ns + kMinuteNs);
+  if (entry->second.connections == 0) settle(entry);
+  forget(now_ns);
+}
+
+std::shared_ptr<RateBucket> AbuseGuard::bucket_of(const std::string& user, int64_t now_ns) {
+  const std::lock_guard lock(users_mutex_);
+  if (users_.size() >= users_before_sweep_) forget_buckets(now_ns);
+  std::shared_ptr<RateBucket>& bucket = users_[user];
+  if (bucket == nullptr) bucket = std::make_shared<RateBucket>();
+  return bucket;
+}
+
+std::shared_ptr<RateBucket> AbuseGuard::bucket_of(const IpAddress& network, int64_t now_ns) {
+  // No name of an account begins with a line end.
+  return bucket_of("\n" + std::string(network.bytes.begin(), network.bytes.end()), now_ns);
+}
+
+// Those without a client that are full, or for which there is no room.
+void AbuseGuard::forget_buckets(int64_t now_ns) {
+  size_t idle = 0;
+  std::erase_if(users_, [&](const auto& entry) {
+    return entry.second.use_count() == 1 &&
+           (entry.second->debt_ns(now_ns) <= -kNsPerSecond || ++idle > kMaxIdle);
+  });
+  users_before_sweep_ = std::max<size_t>(1024, 2 * users_.size());
+}
+
+uint64_t AbuseGuard::count(Limit limit, int64_t now_ns) {
+  Met& met = met_[static_cast<size_t>(limit)];
+  const uint64_t total = met.total.fetch_add(1, std::memory_order_relaxed) + 1;
+  int64_t due = met.next_line_ns.load(std::memory_order_relaxed);
+  if (now_ns < due || !met.next_line_ns.compare_exchange_strong(due, now_ns + kLineEveryNs,
+                                                                std::memory_order_relaxed))
+    return 0;
+  return total - met.told.exchange(total, std::memory_order_relaxed);
+}
+
+void AbuseGuard::forwards(const IpAddress& network) {
+  const std::lock_guard lock(addresses_mutex_);
+  if (const auto entry = addresses_.find(network); entry != addresses_.end())
+    entry->second.forwards = true;
+}
+
+bool AbuseGuard::may_be_proxy(const IpAddress& network) const {
+  const std::lock_guard lock(addresses_mutex_);
+  const auto entry = addresses_.find(network);
+  return entry != addresses_.end() && entry->second.forwards;
+}
+
+size_t AbuseGuard::addresses() const {
+  const std::lock_guard lock(addresses_mutex_);
+  return addresses_.size();
+}
+
+}  // namespace pipit

@@ -1,0 +1,22 @@
+// The ways to log in that this server knows, in the order in which they are asked.
+#include "server/auth/authenticators.h"
+
+#include "server/auth/password_authenticator.h"
+#include "server/auth/program_authenticator.h"
+#include "server/auth/proxy_authenticator.h"
+#include "server/broker/broker.h"
+
+namespace pipit {
+
+Authenticators all_authenticators(Broker& broker) {
+  Authenticators authenticators;
+  authenticators.push_back(
+      std::make_unique<ProxyAuthenticator>());  // which has the others asked behind it
+  authenticators.push_back(std::make_unique<ProgramAuthenticator>(broker));
+  add_key_authenticators(broker, authenticators);
+  add_openid_authenticator(broker, authenticators);
+  authenticators.push_back(std::make_unique<PasswordAuthenticator>(broker.auth_worker));
+  return authenticators;
+}
+
+}  // namespace pipit

@@ -1,0 +1,64 @@
+// CalloutClient: the server's own end in an account, by which it asks the service that decides about logins
+// (`auth_callout`) and hears its answers. One for each reactor and account that needs it; opened with the
+// first question, owned by the reactor.
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "server/broker/endpoint.h"
+#include "server/buffers/outgoing.h"
+
+namespace pipit {
+
+class CalloutClient final : public Endpoint {
+ public:
+  static constexpr std::string_view kRequests = "$SYS.REQ.USER.AUTH";
+  static constexpr std::string_view kInboxes = "$SYS._INBOX.";
+  // The body of the answer; nothing: there was none in time. Called inside a delivery, where nothing
+  // can be published.
+  using Answered = std::function<void(const std::string* body)>;
+
+  // [the reactor] `closed` is called when the reactor closes it: it is gone soon.
+  static CalloutClient& open(Reactor& reactor, const std::string& account,
+                             std::function<void()> closed);
+  CalloutClient(Reactor& reactor, uint32_t slot, uint64_t cid, const std::string& account,
+                std::function<void()> closed);
+  ~CalloutClient() override;
+
+  // [the reactor] Not inside a delivery.
+  void ask(std::string_view headers, std::string_view payload, int64_t timeout_ns,
+           Answered answered);
+
+  // Endpoint
+  Delivered deliver(const router::SubRef& ref, const proto::Message& message,
+                    const net::SlabRef& slab, uint64_t origin_cid) override;
+  bool send_no_responders(const router::SubRef&, const proto::Message&) override { return false; }
+  void flush() override {}
+  bool send_lame_duck() override { return false; }
+
+ private:
+  struct Question {
+    Answered answered;
+    int64_t until_ns;
+  };
+
+  void on_held() override {}
+  void on_released() override {}
+  void on_close() override;
+  size_t pending_bytes() const override { return 0; }
+  const net::PeerAddress& peer() const override;
+  void on_late_timer();
+  void arm();
+
+  const std::string inbox_;  // and the number of the question behind it
+  std::map<uint64_t, Question> waiting_;
+  uint64_t next_ = 1;
+  std::function<void()> closed_;
+  ComposeArea area_;
+  MemberTimer<CalloutClient> late_timer_;
+};
+
+}  // namespace pipit

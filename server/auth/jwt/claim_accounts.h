@@ -1,0 +1,93 @@
+// ClaimAccounts: the accounts of operator mode, by their newest JWTs. Asks the resolver for one when a user
+// of it comes, or another account imports from it, and keeps it from then on. Authenticators what comes: only
+// accounts that a trusted operator has signed exist.
+//
+// The resolver is asked on a thread of its own, so a slow one holds up only those who need it.
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "pipit/operators.h"
+#include "pipit/result.h"
+#include "server/auth/jwt/account_claims.h"
+#include "server/auth/jwt/operator_claims.h"
+#include "server/auth/jwt/recent_refusals.h"
+#include "server/auth/jwt/resolver.h"
+#include "server/threads/task_thread.h"
+
+namespace pipit::jwt {
+
+class ClaimAccounts {
+ public:
+  using Account = std::shared_ptr<const AccountClaims>;
+  // [the resolver's thread] What an account may do from now on: the first time, after each change of it, and
+  // when an activation of it expires. An account that was deleted may do nothing.
+  using Changed = std::function<void(const AccountOptions& now)>;
+  using Warn = std::function<void(const std::string& line)>;
+
+  // `options`: as validate_operators() accepts them.
+  ClaimAccounts(const OperatorOptions& options, std::unique_ptr<Resolver> resolver, Changed changed,
+                Warn warn);
+  ~ClaimAccounts() { stop(); }
+  // [any thread but the resolver's] No callback comes after it.
+  void stop() {
+    resolver_->stop();
+    thread_.stop();
+  }
+
+  // [any thread] Other accounts to begin with, after a reload: account -> JWT.
+  void preload(const std::map<std::string, std::string>& tokens);
+
+  // [any thread] Null: not heard of yet, or deleted.
+  Account known(const std::string& account) const;
+  // [any thread] `done` is called with it, at once if it is known, else on the resolver's thread.
+  // Errc::not_found, and others with the reason. Never, if its turn comes when `over` says that nobody waits
+  // for it any more.
+  void find(const std::string& account, std::function<void(Result<Account>)> done,
+            std::function<bool()> over = nullptr);
+
+  // [any thread] Runs `task` on the resolver's thread, where the following may be called.
+  void post(std::function<void()> task) { thread_.post(std::move(task)); }
+  // A new JWT for an account: is kept, and holds from now on. Errc::invalid_argument, and what the
+  // resolver says.
+  Result<Account> store(const std::string& token);
+  Result<void> remove(const std::string& account);
+  Resolver& resolver() { return *resolver_; }
+
+  // [any thread] Empty, or why `token` does not let one account import `subject` of the other.
+  std::string activation_fault(const std::string& importer, const std::string& exporter,
+                               std::string_view subject, std::string_view token, bool stream) const;
+
+  const Trust& trust() const { return trust_; }
+  // Whether `key` may sign users of `account`. `terms`: those of all its users, if it has some.
+  bool may_sign(const AccountClaims& account, const std::string& key,
+                const std::optional<UserTerms>** terms = nullptr) const;
+
+ private:
+  void ask(const std::string& account, std::function<void(Result<Account>)> done,
+           std::function<bool()> over);
+  void store_newer(const std::map<std::string, std::string>& tokens);
+  Result<Account> judge(std::string_view token, const std::string& account) const;
+  Result<Account> fetch(const std::string& account);
+  Result<Account> take(const Result<std::string>& token, const std::string& account);
+  void install(const Account& account);
+  void apply(const Account& account);
+
+  const Trust trust_;
+  const std::unique_ptr<Resolver> resolver_;
+  const Changed changed_;
+  const Warn warn_;
+  RecentRefusals refused_;  // of a resolver that asks another machine
+  mutable std::mutex mutex_;
+  std::map<std::string, Account> known_;  // null: being fetched, or deleted
+  TaskThread thread_;                     // last: its task may use everything above
+};
+
+}  // namespace pipit::jwt

@@ -1,0 +1,162 @@
+#include "server/auth/jwt/claims_requests.h"
+
+#include <algorithm>
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <utility>
+#include <vector>
+
+#include "protocol/json_reader.h"
+#include "protocol/json_writer.h"
+#include "protocol/sha256.h"
+
+namespace pipit::jwt {
+namespace {
+
+using Reply = ClaimsRequests::Reply;
+
+Reply done(std::string_view account, std::string_view message) {
+  Reply reply{true, ",\"data\":"};
+  proto::JsonWriter w(reply.text);
+  w.begin_object();
+  if (!account.empty()) w.field("account", account);
+  w.field("code", 200).field("message", message).end_object();
+  reply.text += '}';
+  return reply;
+}
+
+Reply failed(std::string_view account, std::string_view message, std::string_view why) {
+  Reply reply{true, ",\"error\":"};
+  proto::JsonWriter w(reply.text);
+  w.begin_object();
+  if (!account.empty()) w.field("account", account);
+  w.field("code", 500)
+      .field("description", std::string(message).append(" - ").append(why))
+      .end_object();
+  reply.text += '}';
+  return reply;
+}
+
+struct Deletion {
+  std::vector<std::string> accounts;
+};
+constexpr proto::JsonField<Deletion> kDeletionFields[] = {
+    {"accounts", [](proto::JsonReader& json, Deletion& d) { json.read(d.accounts); }},
+};
+constexpr proto::JsonShape<Deletion> kDeletion{"GenericClaims", kDeletionFields};
+
+// The account in "$SYS.REQ.ACCOUNT.<id>.CLAIMS.UPDATE" and the like; empty: it is another subject.
+std::string_view account_in(std::string_view subject, std::string_view what) {
+  for (const std::string_view prefix : {"$SYS.REQ.ACCOUNT.", "$SYS.ACCOUNT."})
+    if (subject.starts_with(prefix) && subject.ends_with(what) &&
+        subject.size() > prefix.size() + what.size()) {
+      const std::string_view id =
+          subject.substr(prefix.size(), subject.size() - prefix.size() - what.size());
+      return id.find('.') == std::string_view::npos ? id : std::string_view();
+    }
+  return {};
+}
+
+constexpr std::string_view kUpdate = "$SYS.REQ.CLAIMS.UPDATE", kList = "$SYS.REQ.CLAIMS.LIST",
+                           kPack = "$SYS.REQ.CLAIMS.PACK", kDelete = "$SYS.REQ.CLAIMS.DELETE";
+constexpr std::string_view kUpdateOf = ".CLAIMS.UPDATE", kLookupOf = ".CLAIMS.LOOKUP";
+
+}  // namespace
+
+bool ClaimsRequests::takes(std::string_view subject) const {
+  if (!account_in(subject, kUpdateOf).empty()) return true;
+  return keeps() && (subject == kUpdate || subject == kList || subject == kPack ||
+                     subject == kDelete || !account_in(subject, kLookupOf).empty());
+}
+
+void ClaimsRequests::answer(std::string_view subject, const std::string& body, const Send& send) {
+  if (subject == kUpdate) return send(update({}, body));
+  if (subject == kDelete) return send(remove(body));
+  if (subject == kPack) return pack(body, send);
+  if (const std::string_view account = account_in(subject, kUpdateOf); !account.empty())
+    return send(update(account, body));
+  if (const std::string account(account_in(subject, kLookupOf)); !account.empty()) {
+    Result<std::string> token = std::string();
+    if (nkey::is_public(account, nkey::Kind::account)) token = accounts_.resolver().fetch(account);
+    return send({false, token ? token.value() : std::string()});
+  }
+  Reply list{true, ",\"data\":"};
+  proto::JsonWriter w(list.text);
+  w.begin_array();
+  for (const std::string& account : accounts_.resolver().list()) w.value(account);
+  w.end_array();
+  list.text += '}';
+  send(std::move(list));
+}
+
+Reply ClaimsRequests::update(std::string_view account, const std::string& token) {
+  const bool cache = options_.resolver.type == ResolverOptions::Type::cache;
+  const std::string_view wrong =
+      cache ? "jwt update cache resulted in error" : "jwt update resulted in error";
+  const Result<Claims> claims = decode(token, kAccount);
+  if (!claims) return failed(account.empty() ? "n/a" : account, wrong, claims.error().text);
+  const std::string& subject = claims.value().subject;
+  if (!account.empty() && subject != account)
+    return failed(account, wrong, "subject does not match jwt content");
+  // Only a full directory keeps what nobody has asked for.
+  if (options_.resolver.type != ResolverOptions::Type::full && accounts_.known(subject) == nullptr)
+    return done(subject, cache ? "jwt update cache skipped" : "jwt update skipped");
+  const Result<ClaimAccounts::Account> stored = accounts_.store(token);
+  if (!stored) return failed(subject, wrong, stored.error().text);
+  return done(subject, cache ? "jwt updated cache" : "jwt updated");
+}
+
+Reply ClaimsRequests::remove(const std::string& token) {
+  const Result<Claims> claims = decode(token, kGeneric);
+  const std::string asker = claims ? claims.value().subject : std::string();
+  const std::string wrong = "delete accounts request by " + asker + " failed";
+  if (!claims) return failed({}, wrong, claims.error().text);
+  if (!options_.resolver.allow_delete)
+    return failed({}, wrong, "delete must be enabled in server config");
+  if (claims.value().issuer != asker) return failed({}, wrong, "not self signed");
+  if (!accounts_.trust().trusts(asker)) return failed({}, wrong, "not trusted");
+  Deletion deletion;
+  proto::JsonReader json(claims.value().nats, false);
+  json.read(deletion, kDeletion);
+  if (!json.fault().empty() || deletion.accounts.empty())
+    return failed({}, wrong, "malformed request");
+  for (const std::string& account : deletion.accounts) {
+    if (!nkey::is_public(account, nkey::Kind::account))
+      return failed({}, wrong, "malformed request");
+    if (account == system_account_)
+      return failed({}, wrong, "not allowed to delete system account");
+  }
+  size_t count = 0;
+  std::string faults;
+  for (const std::string& account : deletion.accounts) {
+    const Result<void> removed = accounts_.remove(account);
+    if (removed)
+      ++count;
+    else
+      faults.append(faults.empty() ? "" : "\n").append(removed.error().text);
+  }
+  const std::string told = "deleted " + std::to_string(count) + " accounts";
+  if (faults.empty()) return done({}, told);
+  return failed({}, told + ", failed for " + std::to_string(deletion.accounts.size() - count),
+                faults);
+}
+
+// An empty message is the end. Who has the same already, by the digests of all JWTs xored, gets that alone.
+void ClaimsRequests::pack(const std::string& their_hash, const Send& send) {
+  std::array<uint8_t, 32> hash{};
+  std::vector<std::string> lines;
+  for (const std::string& account : accounts_.resolver().list()) {
+    const Result<std::string> token = accounts_.resolver().fetch(account);
+    if (!token) continue;
+    const std::array<uint8_t, 32> one = proto::sha256(token.value());
+    for (size_t i = 0; i < hash.size(); ++i) hash[i] ^= one[i];
+    lines.push_back(account + '|' + token.value());
+  }
+  if (!std::equal(hash.begin(), hash.end(), their_hash.begin(), their_hash.end(),
+                  [](uint8_t a, char b) { return a == static_cast<uint8_t>(b); }))
+    for (std::string& line : lines) send({false, std::move(line)});
+  send({false, {}});
+}
+
+}  // namespace pipit::jwt

@@ -1,0 +1,52 @@
+// ClaimsRequests: by messages in the system account, tools such as `nsc push` and `nsc pull` bring, list, fetch
+// and delete the JWTs of accounts. Subjects and answers are those of nats-server.
+//
+//   $SYS.REQ.CLAIMS.UPDATE            body: a JWT           resolvers with a directory
+//   $SYS.REQ.CLAIMS.LIST              all accounts          the same
+//   $SYS.REQ.CLAIMS.PACK              all JWTs, one each    the same; body: what the asker has, as a hash
+//   $SYS.REQ.CLAIMS.DELETE            body: a JWT of the operator, about himself, with "accounts"
+//   $SYS.REQ.ACCOUNT.<id>.CLAIMS.LOOKUP
+//   $SYS.REQ.ACCOUNT.<id>.CLAIMS.UPDATE, $SYS.ACCOUNT.<id>.CLAIMS.UPDATE      every resolver
+#pragma once
+#include <functional>
+#include <string>
+#include <string_view>
+
+#include "pipit/operators.h"
+#include "server/auth/jwt/claim_accounts.h"
+
+namespace pipit::jwt {
+
+class ClaimsRequests {
+ public:
+  struct Reply {
+    // True: `text` is what follows {"server":{...} in an answer. False: it is all.
+    bool with_server = false;
+    std::string text;
+  };
+  using Send = std::function<void(Reply)>;
+
+  ClaimsRequests(ClaimAccounts& accounts, const OperatorOptions& options,
+                 std::string_view system_account)
+      : accounts_(accounts), options_(options), system_account_(system_account) {}
+
+  // [any thread] Is this one of the above?
+  bool takes(std::string_view subject) const;
+  // [the resolver's thread] Any number of answers.
+  void answer(std::string_view subject, const std::string& body, const Send& send);
+
+ private:
+  bool keeps() const {
+    return options_.resolver.type == ResolverOptions::Type::full ||
+           options_.resolver.type == ResolverOptions::Type::cache;
+  }
+  Reply update(std::string_view account, const std::string& token);
+  Reply remove(const std::string& token);
+  void pack(const std::string& their_hash, const Send& send);
+
+  ClaimAccounts& accounts_;
+  const OperatorOptions options_;
+  const std::string system_account_;
+};
+
+}  // namespace pipit::jwt

@@ -1,0 +1,60 @@
+#include "server/auth/jwt/claims_service.h"
+
+#include <memory>
+#include <utility>
+
+#include "protocol/json_writer.h"
+#include "protocol/rfc3339.h"
+#include "server/broker/broker.h"
+#include "server/broker/reactor.h"
+#include "server/jetstream_host/js_host.h"
+
+namespace pipit {
+
+ClaimsService::ClaimsService(Broker& broker)
+    : broker_(broker),
+      requests_(*broker.claims, broker.options.operators, broker.settings()->system_account()) {
+  PIPIT_ASSERT(broker.claims != nullptr);
+  JsHost& host = JsHost::open(*broker.reactors[0], broker.settings()->system_account());
+  host.take_in(*this);
+  host_ = &host;
+  for (const char* subject :
+       {"$SYS.REQ.CLAIMS.*", "$SYS.REQ.ACCOUNT.*.CLAIMS.*", "$SYS.ACCOUNT.*.CLAIMS.UPDATE"})
+    host.subscribe(subject, "", *this);
+}
+
+bool ClaimsService::receive(const js::HostMessage& message) {
+  if (!requests_.takes(message.subject)) return false;
+  broker_.claims->post([this, subject = std::string(message.subject),
+                        reply = std::string(message.reply), body = std::string(message.payload)] {
+    requests_.answer(subject, body, [this, &reply](jwt::ClaimsRequests::Reply answer) {
+      if (reply.empty()) return;
+      broker_.login_answers->post(
+          broker_.reactors[0]->mailbox(),
+          [this, reply, answer = std::move(answer)] { publish(reply, answer); });
+    });
+  });
+  return true;
+}
+
+void ClaimsService::publish(std::string_view reply, const jwt::ClaimsRequests::Reply& answer) {
+  if (host_ == nullptr) return;
+  const std::string text =
+      answer.with_server ? "{\"server\":" + stamp() + answer.text : answer.text;
+  host_->publish({reply, {}, {}, text});
+}
+
+std::string ClaimsService::stamp() {
+  const std::shared_ptr<const Settings> settings = broker_.settings();
+  std::string text;
+  proto::JsonWriter w(text);
+  w.begin_object().field("name", settings->tcp_info.server_name);
+  w.field("host", settings->tcp_info.host).field("id", broker_.server_id);
+  w.field("ver", settings->tcp_info.version).field("jetstream", broker_.jetstream != nullptr);
+  w.field("flags", 0).field("seq", ++seq_);
+  w.field("time", proto::format_unix_ns(broker_.wall_ns(broker_.reactors[0]->now_ns())));
+  w.end_object();
+  return text;
+}
+
+}  // namespace pipit

@@ -1,0 +1,35 @@
+// ClaimsService: where ClaimsRequests hear and answer: in the system account. One for a server, on reactor 0.
+#pragma once
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "jetstream/host.h"
+#include "server/auth/jwt/claims_requests.h"
+
+namespace pipit {
+
+struct Broker;
+
+class ClaimsService final : js::Guest, js::Receiver {
+ public:
+  // Requires: Broker::claims. Before the reactors run.
+  explicit ClaimsService(Broker& broker);
+  ClaimsService(const ClaimsService&) = delete;
+
+ private:
+  // Inside the delivery.
+  bool receive(const js::HostMessage& message) override;
+  void turn() override {}
+  void closed() override { host_ = nullptr; }
+  void publish(std::string_view reply, const jwt::ClaimsRequests::Reply& answer);
+  // Which server answers.
+  std::string stamp();
+
+  Broker& broker_;
+  jwt::ClaimsRequests requests_;
+  js::Host* host_;
+  uint64_t seq_ = 0;
+};
+
+}  // namespace pipit

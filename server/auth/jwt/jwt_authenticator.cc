@@ -1,0 +1,229 @@
+#include "server/auth/jwt/jwt_authenticator.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "pipit/options.h"
+#include "protocol/quote.h"
+#include "server/auth/jwt/admission.h"
+#include "server/auth/jwt/claim_accounts.h"
+#include "server/auth/jwt/nkey_authenticator.h"
+#include "server/broker/broker.h"
+
+namespace pipit {
+namespace {
+
+bool is_listed(const std::vector<std::string>& list, const std::string& text) {
+  return std::ranges::find(list, text) != list.end();
+}
+
+// Whether the service of the account has to be asked about a user; not about the service itself.
+bool left_to_service(const jwt::AccountClaims& account, const std::string& user) {
+  return account.external.enabled() && !is_listed(account.external.auth_users, user);
+}
+
+// A user's JWT is accepted for as long as his account says so.
+class JwtProof final : public LoginProof {
+ public:
+  JwtProof(const jwt::ClaimAccounts& accounts, const jwt::ClaimAccounts::Account& account,
+           const jwt::UserClaims& user, int64_t ends_ns)
+      : accounts_(accounts),
+        account_(account->claims.subject),
+        user_(user.claims.subject),
+        name_(user.claims.name),
+        signer_(user.claims.issuer),
+        issued_at_(user.claims.issued_at),
+        ends_ns_(ends_ns),
+        bearer_(user.terms.bearer),
+        asked_(left_to_service(*account, user_)) {
+    if (const auto key = account->signing_keys.find(signer_); key != account->signing_keys.end())
+      terms_ = key->second;
+  }
+
+  State now(int64_t unix_ns) const override {
+    using proto::CloseReason;
+    const jwt::ClaimAccounts::Account account = accounts_.known(account_);
+    if (account == nullptr || !jwt::holds_at(account->claims, unix_ns / kNsPerSecond))
+      return {false, proto::err::kAccountExpired, CloseReason::auth_expired, 0};
+    if (jwt::is_revoked(account->revocations, user_, issued_at_))
+      return {false, proto::err::kAuthRevoked, CloseReason::auth_revoked, 0};
+    const std::optional<jwt::UserTerms>* terms = nullptr;
+    if (!accounts_.may_sign(*account, signer_, &terms) ||
+        (terms == nullptr ? std::nullopt : *terms) != terms_)
+      return {false, {}, CloseReason::auth_violation, 0};
+    // The service has not been asked yet. The client comes back, and is judged anew.
+    if (!asked_ && left_to_service(*account, user_))
+      return {false, {}, CloseReason::client_closed, 0};
+    if (bearer_ && account->disallow_bearer)
+      return {false, proto::err::kAuthorization, CloseReason::auth_violation, 0};
+    const int64_t of_account = jwt::end_ns(account->claims.expires);
+    const int64_t ends_ns = jwt::earlier_end(ends_ns_, of_account);
+    return {true,
+            {},
+            CloseReason::client_closed,
+            ends_ns,
+            ends_ns == of_account ? proto::err::kAccountExpired : proto::err::kAuthExpired};
+  }
+  std::string_view user_name() const override { return name_; }
+
+ private:
+  const jwt::ClaimAccounts& accounts_;
+  const std::string account_, user_, name_, signer_;
+  std::optional<jwt::UserTerms> terms_;  // of all users of the signer
+  const int64_t issued_at_, ends_ns_;
+  const bool bearer_, asked_;
+};
+
+}  // namespace
+
+bool JwtAuthenticator::authenticate(const Settings& now,
+                                    const std::shared_ptr<const LoginRequest>& request,
+                                    const LoginDecision& decision) {
+  if (!now.options.operators.enabled()) return false;
+  thread_.post([this, request, decision] {
+    if (!decision.over()) check(request, decision);
+  });
+  return true;
+}
+
+void JwtAuthenticator::stop() {
+  thread_.stop();
+  callout_.stop();
+  if (broker_.claims != nullptr) broker_.claims->stop();
+}
+
+void JwtAuthenticator::check(const RequestRef& request, const LoginDecision& decision) {
+  const std::shared_ptr<const Settings> settings = broker_.settings();
+  std::string token = request->connect.jwt;
+  Result<jwt::UserClaims> decoded = jwt::decode_user(token);
+  if (const std::string& other = settings->options.operators.default_sentinel;
+      !decoded && !other.empty()) {
+    token = other;
+    decoded = jwt::decode_user(token);
+  }
+  if (!decoded)
+    return decision.deny(request->connect.jwt.empty() ? "a JWT is due" : decoded.error().text);
+  if (!jwt::holds_at(decoded.value().claims, jwt::unix_seconds()))
+    return decision.deny("the JWT of the user has expired, or is not valid yet", false);
+  find_account(decoded.value(), decision,
+               [this, user = decoded.value(), token, request, settings,
+                decision](const AccountRef& account) {
+                 LoginGrant grant;
+                 std::string fault = signature_of(*account, user, *request);
+                 if (fault.empty()) fault = admit(account, user, *request, grant);
+                 if (!fault.empty()) return decision.deny(std::move(fault));
+                 if (!left_to_service(*account, user.claims.subject))
+                   return decision.accept(std::move(grant));
+                 decision.keep_time();  // the question has a limit of its own
+                 callout_.ask({request, settings, account->claims.subject, account->claims.subject,
+                               account->external.xkey, token, user.claims.subject, user.claims.name,
+                               user.claims.tags},
+                              decision,
+                              [this, account, request, decision,
+                               by_proxy = grant.proxy_required](const Callout::Answer& answer) {
+                                weigh(account, answer, by_proxy, request, decision);
+                              });
+               });
+}
+
+// [any thread] `found` is called with the account of a user, unless there is none for him.
+void JwtAuthenticator::find_account(const jwt::UserClaims& user, const LoginDecision& decision,
+                                    std::function<void(const AccountRef&)> found) {
+  const std::shared_ptr<const Settings> settings = broker_.settings();
+  const std::vector<std::string>& pinned = settings->options.operators.pinned_accounts;
+  const std::string& name = user.account();
+  if (!pinned.empty() && name != settings->system_account() && !is_listed(pinned, name))
+    return decision.deny("the account is none of resolver_pinned_accounts");
+  broker_.claims->find(
+      name,
+      [decision, found = std::move(found)](const Result<AccountRef>& account) {
+        if (account) return found(account.value());
+        const Error& why = account.error();
+        const bool away =
+            why.code == Errc::io || why.code == Errc::timeout || why.code == Errc::slow_consumer;
+        if (away)
+          decision.give_up(why.text);
+        else
+          decision.deny(why.text);
+      },
+      [decision] { return decision.over(); });
+}
+
+// Empty: the client has the user's key, or needs none.
+std::string JwtAuthenticator::signature_of(const jwt::AccountClaims& account,
+                                           const jwt::UserClaims& user,
+                                           const LoginRequest& request) const {
+  const std::optional<jwt::UserTerms>* scope = nullptr;
+  (void)broker_.claims->may_sign(account, user.claims.issuer, &scope);
+  if (scope != nullptr && *scope ? (*scope)->bearer : user.terms.bearer)
+    return account.disallow_bearer ? "the account allows no bearer tokens" : "";
+  const std::optional<nkey::PublicKey> key = nkey::parse_public(user.claims.subject);
+  if (!key || key->kind != nkey::Kind::user) return "the JWT is of no user";
+  return signature_fault(*key, request.nonce, request.connect.signature);
+}
+
+// Whom the JWT of a user makes a client, whoever showed it: the client, or the service of its account.
+std::string JwtAuthenticator::admit(const AccountRef& account, jwt::UserClaims user,
+                                    const LoginRequest& request, LoginGrant& grant) {
+  const std::optional<jwt::UserTerms>* scope = nullptr;
+  if (!broker_.claims->may_sign(*account, user.claims.issuer, &scope))
+    return "the JWT of the user is signed by no key of the account";
+  if (scope != nullptr && *scope) {
+    if (user.terms != jwt::UserTerms()) return "a user of a scoped key has terms of his own";
+    Result<jwt::UserTerms> terms =
+        jwt::filled_in(**scope, {user.claims.name, user.claims.subject, account->claims.name,
+                                 account->claims.subject, user.claims.tags, account->claims.tags});
+    if (!terms) return terms.error().text;
+    user.terms = std::move(terms).value();
+  }
+  if (std::string fault = jwt::admit_by_terms(user, request, grant); !fault.empty()) return fault;
+  if (jwt::is_revoked(account->revocations, user.claims.subject, user.claims.issued_at))
+    return "the user is revoked";
+
+  std::optional<Permissions> permissions = user.terms.permissions();
+  if (!permissions) permissions = account->default_permissions;
+  if (account->external.enabled()) {
+    if (!permissions) permissions.emplace();
+    Callout::keep_out(*permissions, !left_to_service(*account, user.claims.subject));
+  }
+  grant.user = user.claims.subject;
+  grant.account = account->claims.subject;
+  if (permissions) grant.rights = sets_.get(*permissions);
+  grant.proof = std::make_shared<JwtProof>(*broker_.claims, account, user, grant.expires_ns);
+  grant.expires_ns = jwt::earlier_end(grant.expires_ns, jwt::end_ns(account->claims.expires));
+  return {};
+}
+
+// [the callout's thread] What the service of `asker` says of a client: whose user it is may be up to it.
+void JwtAuthenticator::weigh(const AccountRef& asker, const Callout::Answer& answer, bool by_proxy,
+                             const RequestRef& request, const LoginDecision& decision) {
+  const std::string& own = asker->claims.subject;
+  const std::string& target = answer.user.account();
+  const std::vector<std::string>& others = asker->external.allowed_accounts;
+  if (!answer.issuer_account.empty() && answer.issuer_account != own)
+    return decision.deny("auth callout: the answer is from another account");
+  if (!answer.signer.empty() && answer.signer != own &&
+      !broker_.claims->may_sign(*asker, answer.signer))
+    return decision.deny("auth callout: the answer is signed by no key of the account");
+  if (target != own && !is_listed(others, target) && !is_listed(others, "*"))
+    return decision.deny("auth callout: " + proto::quoted(target) +
+                         " is none of the allowed accounts");
+  find_account(answer.user, decision,
+               [this, user = answer.user, by_proxy, request, decision](const AccountRef& account) {
+                 LoginGrant grant;
+                 if (std::string fault = admit(account, user, *request, grant); !fault.empty())
+                   return decision.deny("auth callout: " + fault);
+                 // The service cannot waive what the client's own JWT says.
+                 grant.proxy_required |= by_proxy;
+                 if (!user.claims.name.empty())
+                   grant.user = user.claims.name;
+                 else if (!request->connect.user.empty())
+                   grant.user = request->connect.user;
+                 decision.accept(std::move(grant));
+               });
+}
+
+}  // namespace pipit

@@ -1,0 +1,53 @@
+// JwtAuthenticator: logins in operator mode. A user shows a JWT that his account has signed, whose own JWT an operator
+// has signed, and signs the nonce of the INFO with his key. All of it runs on a thread of its own, or on that
+// of the resolver if the account is not known yet.
+//
+//   operator --signs--> account --signs, or its signing key--> user --signs--> nonce
+//
+// An account can leave its users to a service: then this is who they are at first, and the service says who they
+// are in the end.
+#pragma once
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "server/accounts/permission_sets.h"
+#include "server/auth/callout/callout.h"
+#include "server/auth/jwt/account_claims.h"
+#include "server/auth/jwt/user_claims.h"
+#include "server/auth/login.h"
+#include "server/threads/task_thread.h"
+
+namespace pipit {
+
+class JwtAuthenticator final : public Authenticator {
+ public:
+  // `broker.claims` outlives this; without it no login is decided here.
+  explicit JwtAuthenticator(Broker& broker) : broker_(broker), callout_(broker) {}
+
+  bool authenticate(const Settings& now, const std::shared_ptr<const LoginRequest>& request,
+                    const LoginDecision& decision) override;
+  void stop() override;
+
+ private:
+  using AccountRef = std::shared_ptr<const jwt::AccountClaims>;
+  using RequestRef = std::shared_ptr<const LoginRequest>;
+
+  void check(const RequestRef& request, const LoginDecision& decision);
+  void find_account(const jwt::UserClaims& user, const LoginDecision& decision,
+                    std::function<void(const AccountRef&)> found);
+  // Both: empty, or why not.
+  std::string signature_of(const jwt::AccountClaims& account, const jwt::UserClaims& user,
+                           const LoginRequest& request) const;
+  std::string admit(const AccountRef& account, jwt::UserClaims user, const LoginRequest& request,
+                    LoginGrant& grant);
+  void weigh(const AccountRef& asker, const Callout::Answer& answer, bool by_proxy,
+             const RequestRef& request, const LoginDecision& decision);
+
+  Broker& broker_;
+  PermissionSets sets_;
+  Callout callout_;
+  TaskThread thread_;
+};
+
+}  // namespace pipit

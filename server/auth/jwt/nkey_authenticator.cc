@@ -1,0 +1,48 @@
+#include "server/auth/jwt/nkey_authenticator.h"
+
+#include <utility>
+
+#include "server/broker/settings.h"
+#include "transport/base64.h"
+
+namespace pipit {
+
+std::string signature_fault(const nkey::PublicKey& key, std::string_view nonce,
+                            std::string_view signature) {
+  if (signature.empty()) return "no signature";
+  std::optional<std::string> bytes = net::base64url_decode(signature);
+  if (!bytes) bytes = net::base64_decode(signature);
+  if (!bytes) return "the signature is no base64";
+  // Without a nonce anybody could have recorded it elsewhere.
+  if (nonce.empty() || !nkey::verify(key, nonce, *bytes)) return "the signature is wrong";
+  return {};
+}
+
+bool NkeyAuthenticator::authenticate(const Settings& now,
+                                     const std::shared_ptr<const LoginRequest>& request,
+                                     const LoginDecision& decision) {
+  if (request->connect.nkey.empty() || !(now.users.has_keys() || now.has_leaf_users(request->wire)))
+    return false;
+  Login login = now.login(request->wire, {{}, {}, {}, request->connect.nkey});
+  if (!login.known) {
+    decision.deny();
+    return true;
+  }
+  LoginGrant grant{std::move(login.user), std::move(login.account), std::move(login.rights)};
+  grant.by_settings = true;
+  grant.proxy_required = login.proxy_required;
+  if (!login.key) {
+    decision.accept(std::move(grant));
+    return true;
+  }
+  thread_.post([request, decision, grant = std::move(grant), key = *login.key] {
+    if (decision.over()) return;
+    if (std::string fault = signature_fault(key, request->nonce, request->connect.signature);
+        !fault.empty())
+      return decision.deny(std::move(fault));
+    decision.accept(grant);
+  });
+  return true;
+}
+
+}  // namespace pipit

@@ -1,0 +1,61 @@
+#include "server/auth/jwt/operator_mode.h"
+
+#include <chrono>
+#include <future>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "server/accounts/import_rules.h"
+#include "server/auth/jwt/claim_accounts.h"
+#include "server/auth/jwt/claims_service.h"
+#include "server/auth/jwt/resolver.h"
+#include "server/broker/broker.h"
+
+namespace pipit {
+
+Result<void> begin_operator_mode(Broker& broker) {
+  const OperatorOptions& options = broker.options.operators;
+  if (!options.enabled()) return {};
+  Result<std::unique_ptr<jwt::Resolver>> resolver = jwt::make_resolver(options.resolver);
+  if (!resolver) return resolver.take_error();
+  broker.claims = std::make_shared<jwt::ClaimAccounts>(
+      options, std::move(resolver).value(),
+      [&broker](const AccountOptions& now) {
+        // Nobody is logged in to one that is new: there is nobody to ask.
+        const bool known = broker.accounts.options(now.name) != nullptr;
+        for (const std::string& line : broker.accounts.configure({now}))
+          broker.log.line(LogLevel::warning, line);
+        if (broker.on_accounts) broker.on_accounts();
+        if (known) broker.check_logins();
+      },
+      [&broker](const std::string& line) { broker.log.line(LogLevel::warning, line); });
+  broker.accounts.check_tokens_by([&broker](const ImportRules::Activation& a) {
+    return broker.claims
+        ->activation_fault(std::string(a.importer), std::string(a.exporter), a.subject, a.token,
+                           !a.service)
+        .empty();
+  });
+  // An outbox has its stream before the first client comes. A resolver that is away holds up the start once, and not for long.
+  std::vector<std::future<void>> answers;
+  for (const LeafRemote& remote : broker.options.leafnodes.remotes) {
+    if (remote.outbox.subjects.empty()) continue;
+    const auto found = std::make_shared<std::promise<void>>();
+    answers.push_back(found->get_future());
+    broker.claims->find(remote.account, [found](const auto&) { found->set_value(); });
+  }
+  const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(5);
+  for (const std::future<void>& answer : answers) answer.wait_until(end);
+  return {};
+}
+
+void fetch_account(Broker& broker, const std::string& account) {
+  if (broker.claims != nullptr) broker.claims->find(account, [](const auto&) {});
+}
+
+std::shared_ptr<ClaimsService> open_claims_service(Broker& broker) {
+  return broker.claims == nullptr ? nullptr : std::make_shared<ClaimsService>(broker);
+}
+
+}  // namespace pipit

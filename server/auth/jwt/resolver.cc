@@ -1,0 +1,165 @@
+#include "server/auth/jwt/resolver.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <chrono>
+#include <filesystem>
+#include <map>
+#include <string_view>
+#include <system_error>
+#include <utility>
+
+#include "server/auth/jwt/jwt.h"
+#include "server/auth/jwt/url_resolver.h"
+#include "server/config/read_file.h"
+#include "server/crypto/nkey.h"
+
+namespace pipit::jwt {
+namespace {
+
+namespace fs = std::filesystem;
+
+Error no_account() { return {Errc::not_found, 0, "jwt::Resolver", "there is no such account"}; }
+
+class MemoryResolver final : public Resolver {
+ public:
+  Result<std::string> fetch(const std::string& account) override {
+    const auto found = tokens_.find(account);
+    if (found == tokens_.end()) return no_account();
+    return found->second;
+  }
+  Result<void> store(const std::string& account, const std::string& token) override {
+    tokens_[account] = token;
+    return {};
+  }
+  Result<void> remove(const std::string& account) override {
+    tokens_.erase(account);
+    return {};
+  }
+  std::vector<std::string> list() const override {
+    std::vector<std::string> names;
+    names.reserve(tokens_.size());
+    for (const auto& [name, token] : tokens_) names.push_back(name);
+    return names;
+  }
+
+ private:
+  std::map<std::string, std::string> tokens_;
+};
+
+// For type cache the time of a file is that of its last use.
+class DirectoryResolver final : public Resolver {
+ public:
+  explicit DirectoryResolver(const ResolverOptions& options) : options_(options) {
+    if (options_.type != ResolverOptions::Type::cache) return;
+    if (options_.limit == 0) options_.limit = 1000;
+    if (options_.ttl_ns == 0) options_.ttl_ns = 3600 * int64_t{1'000'000'000};
+  }
+
+  Result<std::string> fetch(const std::string& account) override {
+    const fs::path path = path_of(account);
+    std::error_code fault;
+    if (options_.type == ResolverOptions::Type::cache) {
+      const auto used = fs::last_write_time(path, fault);
+      const auto now = fs::file_time_type::clock::now();
+      if (!fault && now - used > std::chrono::nanoseconds(options_.ttl_ns))
+        fs::remove(path, fault);
+      else if (!fault)
+        fs::last_write_time(path, now, fault);
+    }
+    Result<std::string> token = read_file(path, kMaxTokenSize);
+    if (!token && token.error().sys_errno == ENOENT) return no_account();
+    return token;
+  }
+
+  // A crash leaves the old file or the new one.
+  Result<void> store(const std::string& account, const std::string& token) override {
+    PIPIT_TRY(make_room(account));
+    const fs::path path = path_of(account), fresh = path.string() + ".new";
+    const auto failed = [&fresh](const char* where) {
+      const int cause = errno;
+      unlink(fresh.c_str());
+      return Error{Errc::io, cause, where, "the JWT of an account cannot be written"};
+    };
+    const int fd = open(fresh.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640);
+    if (fd < 0) return failed("open");
+    std::string_view rest = token;
+    while (!rest.empty()) {
+      const ssize_t done = write(fd, rest.data(), rest.size());
+      if (done < 0 && errno == EINTR) continue;
+      if (done < 0) break;
+      rest.remove_prefix(static_cast<size_t>(done));
+    }
+    const bool whole = rest.empty() && fsync(fd) == 0;
+    if (close(fd) != 0 || !whole) return failed("write");
+    if (rename(fresh.c_str(), path.c_str()) != 0) return failed("rename");
+    return {};
+  }
+
+  Result<void> remove(const std::string& account) override {
+    const fs::path path = path_of(account);
+    std::error_code fault;
+    if (options_.hard_delete)
+      fs::remove(path, fault);
+    else
+      fs::rename(path, path.string() + ".deleted", fault);
+    if (fault && fault != std::errc::no_such_file_or_directory)
+      return Error{Errc::io, fault.value(), "remove", "the JWT of an account cannot be deleted"};
+    return {};
+  }
+
+  std::vector<std::string> list() const override {
+    std::vector<std::string> names;
+    std::error_code fault;
+    for (fs::directory_iterator at(options_.dir, fault), end; !fault && at != end;
+         at.increment(fault))
+      if (std::string name = at->path().stem();
+          at->path().extension() == ".jwt" && nkey::is_public(name, nkey::Kind::account))
+        names.push_back(std::move(name));
+    std::ranges::sort(names);
+    return names;
+  }
+
+ private:
+  fs::path path_of(const std::string& account) const {
+    PIPIT_ASSERT(nkey::is_public(account, nkey::Kind::account));
+    return fs::path(options_.dir) / (account + ".jwt");
+  }
+
+  Result<void> make_room(const std::string& account) {
+    std::error_code fault;
+    if (options_.limit == 0 || fs::exists(path_of(account), fault)) return {};
+    const std::vector<std::string> names = list();
+    if (names.size() < static_cast<size_t>(options_.limit)) return {};
+    if (options_.type != ResolverOptions::Type::cache)
+      return Error{Errc::exhausted, 0, "jwt::Resolver", "jwt store is full"};
+    const auto age = [&](const std::string& name) {
+      return fs::last_write_time(path_of(name), fault);
+    };
+    fs::remove(path_of(*std::ranges::min_element(names, {}, age)), fault);
+    return {};
+  }
+
+  ResolverOptions options_;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<Resolver>> make_resolver(const ResolverOptions& options) {
+  using Type = ResolverOptions::Type;
+  if (options.type == Type::url)
+    return std::unique_ptr<Resolver>(std::make_unique<UrlResolver>(options));
+  if (options.type != Type::full && options.type != Type::cache)
+    return std::unique_ptr<Resolver>(std::make_unique<MemoryResolver>());
+  std::error_code fault;
+  fs::create_directories(options.dir, fault);
+  if (fault || access(options.dir.c_str(), R_OK | W_OK | X_OK) != 0)
+    return Error{Errc::io, fault ? fault.value() : errno, "jwt::make_resolver",
+                 "the directory of the resolver cannot be used: " + options.dir};
+  return std::unique_ptr<Resolver>(std::make_unique<DirectoryResolver>(options));
+}
+
+}  // namespace pipit::jwt

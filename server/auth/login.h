@@ -1,0 +1,210 @@
+// Login: whether a client on a wire may come in, and as whom. One path for every way to log in.
+//
+//   CONNECT -> LoginRequest -> Broker::authenticators, in their order -> LoginDecision::accept() or deny()
+//
+// A Authenticator is one way: passwords, keys, tokens, a service, the program that embeds the server. The
+// first whose kind of credentials the client showed decides, and may take its time: it keeps the
+// LoginDecision and answers from any thread. Until then the client's bytes wait unread.
+//
+// Whoever answers needs to know nothing of what became of the client. An answer is dropped when there
+// was one before, when the client has left or its time is over, and after the server has stopped. A
+// client that nobody answers is closed once Settings::auth_timeout_ns() has passed.
+//
+// Official clients stop reconnecting after two login errors in a row. So the server sends a login
+// error only to a client that has no right to log in. If an authenticator cannot decide now, the client is
+// disconnected without an error text: see LoginDecision::give_up().
+//
+// To add a way: derive from Authenticator, and give it its place in all_authenticators().
+#pragma once
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "pipit/accounts.h"
+#include "protocol/connect_info.h"
+#include "protocol/errors.h"
+#include "server/accounts/auth.h"
+#include "server/accounts/permission_set.h"
+#include "server/auth/abuse_guard.h"
+#include "server/broker/stats.h"
+
+namespace pipit {
+
+struct Broker;
+class Mailbox;
+struct Settings;
+
+// The credentials of a client, and its address. Immutable once it is judged. It contains secrets, so it
+// is kept no longer than the decision takes, and never logged.
+struct LoginRequest {
+  // As CONNECT says, and what that left out from the cookies of a WebSocket.
+  proto::Connect connect;
+  bool connected = true;  // false: no CONNECT came, which Authorization::no_auth_user allows
+  std::string nonce;      // of the INFO, which `connect.signature` signs; empty: none was sent
+  uint64_t cid = 0;
+  uint16_t reactor = 0;  // where it lives: its index in Broker::reactors
+  Wire wire = Wire::tcp;
+  std::string host;
+  uint16_t port = 0;
+  // Headers of the request that began a WebSocket: those that Options::login_headers names, and cookies.
+  std::vector<std::pair<std::string, std::string>> headers;
+  // The one of Options::proxy_keys that has signed; empty: it comes by no proxy.
+  std::string proxy;
+  std::string certificate;  // its own, as DER; empty: it showed none, or Settings wants none
+
+  Credentials credentials() const { return {connect.user, connect.password, connect.auth_token}; }
+  // Showed nothing at all that could say who it is.
+  bool unnamed() const {
+    return nobody(credentials()) && connect.nkey.empty() && connect.jwt.empty();
+  }
+};
+
+// The part of a login that others can revoke while the client is connected.
+class LoginProof {
+ public:
+  struct State {
+    bool holds = true;
+    std::string_view error;  // told to the client if it is over, a static text; empty: nothing
+    proto::CloseReason reason = proto::CloseReason::client_closed;
+    int64_t expires_ns = 0;                               // as in LoginGrant
+    std::string_view expired = proto::err::kAuthExpired;  // told to the client at that time
+  };
+  LoginProof() = default;
+  virtual ~LoginProof() = default;
+  LoginProof(const LoginProof&) = delete;
+  // [any reactor] At this Unix time. Asked again after Broker::check_logins().
+  virtual State now(int64_t unix_ns) const = 0;
+  // The name of a user who logs in by a key; empty: the key is all there is.
+  virtual std::string_view user_name() const { return {}; }
+  // [any reactor] After a reload: whether the new settings would accept the client with the same
+  // rights.
+  virtual bool holds_with(const Settings&) const { return true; }
+};
+
+// The identity and rights of an accepted client.
+struct LoginGrant {
+  std::string user;                                       // for monitoring and the log, no secret
+  std::string account;                                    // empty: the global one
+  std::shared_ptr<const PermissionSet> rights = nullptr;  // null: it may do everything
+  int64_t expires_ns = 0;  // Unix time at which it is disconnected; 0: never
+  // True if Settings::login() gives the same result; then it is called again after a reload. If
+  // false, `proof` is checked. A client whose login is not valid any more is disconnected, and
+  // judged again when it reconnects.
+  bool by_settings = false;
+  // It comes in by one of Options::proxy_keys only, whatever an authenticator says.
+  bool proxy_required = false;
+  std::shared_ptr<const LoginProof> proof = nullptr;  // null: nobody takes it back
+  // Limits of this client, beside those of its account: max_subscriptions and max_payload.
+  AccountLimits limits = {};
+  // Limits for publishing. Not used with `by_settings`, because the settings contain them.
+  RateLimits rates = {};
+  // With `by_settings` and a bcrypt hash: the credentials that the client sent, because a reload may
+  // change the hash of the same password.
+  std::shared_ptr<const Credentials> given = nullptr;
+};
+
+struct AuthResult {
+  enum class Kind : uint8_t {
+    denied,
+    accepted,
+    undecided,      // see LoginDecision::give_up()
+    proxy_trusted,  // of ProxyAuthenticator: the others have to be asked about the client
+    proxy_not_trusted,
+  };
+  Kind kind = Kind::denied;
+  // Rights of an accepted login; a denied one has only the user, if he exists, and whether he needs a proxy.
+  LoginGrant grant = {};
+  std::string reason = {};  // of denied and undecided; only for the log
+  std::string proxy = {};   // of proxy_trusted: its key
+  // Of denied: the client may have guessed, which counts towards max_failed_logins_per_minute. A
+  // token that has expired is no guess.
+  bool guess = true;
+};
+
+// Posts late answers to the client's reactor. One for each server, which it outlives.
+class LoginAnswers {
+ public:
+  // [any thread] Runs `task` on the reactor, unless the server has stopped.
+  void post(Mailbox& reactor, std::function<void()> task);
+  // [any thread] Nothing is posted after it.
+  void close();
+
+ private:
+  std::mutex mutex_;
+  bool closed_ = false;
+};
+
+// The right to answer one login. Copies answer for the same client; the first answer counts. Any
+// thread, at any time.
+class LoginDecision {
+ public:
+  using Answer = std::function<void(AuthResult)>;
+  // `later` is called at most once, on the thread that answers, unless that happens before settle().
+  explicit LoginDecision(Answer later) : state_(std::make_shared<State>(std::move(later))) {}
+
+  void accept(LoginGrant grant) const { answer({AuthResult::Kind::accepted, std::move(grant)}); }
+  // `reason` is for the log: a few words without secrets, or nothing.
+  void deny(std::string reason = {}, bool guess = true) const {
+    answer({AuthResult::Kind::denied, {}, std::move(reason), {}, guess});
+  }
+  // The authenticator cannot decide now; `reason` is for the log. The client is disconnected without an
+  // error text, so that it reconnects.
+  void give_up(std::string reason) const {
+    answer({AuthResult::Kind::undecided, {}, std::move(reason)});
+  }
+  // False: there was an answer before, or nobody waits for one.
+  bool answer(AuthResult verdict) const;
+  // Nobody waits for an answer any more: an authenticator may save itself the work.
+  bool over() const;
+  // The authenticator sees to it that the answer comes in time: no timer closes the client from now on.
+  void keep_time() const { state_->timed = false; }
+
+  // For who asked, once the authenticators have returned. True: `verdict` is there; false: it comes by `later`.
+  bool settle(AuthResult& verdict) const;
+  // For who asked: the client is gone. No answer comes.
+  void abandon() const;
+  bool timed() const { return state_->timed; }
+
+ private:
+  struct State {
+    explicit State(Answer call) : later(std::move(call)) {}
+    std::mutex mutex;
+    Answer later;  // null: answered, or abandoned
+    AuthResult verdict;
+    bool early = true;  // settle() was not called yet
+    std::atomic<bool> timed = true;
+  };
+  std::shared_ptr<State> state_;
+};
+
+// One way to log in. Lives as long as the server, over reloads.
+class Authenticator {
+ public:
+  Authenticator() = default;
+  virtual ~Authenticator() = default;
+  Authenticator(const Authenticator&) = delete;
+
+  // [any reactor, several at a time] Whether it decides about this client. Then it answers `decision`,
+  // now or later; it does not block. False: it did nothing, the next one is asked.
+  virtual bool authenticate(const Settings& now, const std::shared_ptr<const LoginRequest>& request,
+                            const LoginDecision& decision) = 0;
+  // True if clients in the process can log in this way, too. Then authenticate() may be called on any
+  // thread.
+  virtual bool is_for_program() const { return false; }
+  // [any thread] These settings hold from now on, at the start or after a reload: what logins will need may be
+  // fetched. It does not block.
+  virtual void prepare(const Settings&) {}
+  // [any thread] The server stops: ends its threads. Idempotent. Reactors still run.
+  virtual void stop() {}
+};
+
+// All authenticators in the order in which they are asked. The last one decides about everybody.
+std::vector<std::unique_ptr<Authenticator>> all_authenticators(Broker& broker);
+
+}  // namespace pipit

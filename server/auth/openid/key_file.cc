@@ -1,0 +1,54 @@
+#include "server/auth/openid/key_file.h"
+
+#include <algorithm>
+#include <cstring>
+#include <utility>
+
+#include "server/config/read_file.h"
+
+namespace pipit::openid {
+namespace {
+
+constexpr size_t kMaxSize = 1024 * 1024;
+
+bool same(const struct stat& a, const struct stat& b) {
+  return a.st_ino == b.st_ino && a.st_dev == b.st_dev && a.st_size == b.st_size &&
+         a.st_mtim.tv_sec == b.st_mtim.tv_sec && a.st_mtim.tv_nsec == b.st_mtim.tv_nsec;
+}
+
+}  // namespace
+
+Result<std::vector<TokenKey>> read_keys(const std::string& path) {
+  auto text = read_text(path, kMaxSize);
+  if (!text.ok()) {
+    Error error = text.take_error();
+    error.text = path + ": " + (error.sys_errno != 0 ? std::strerror(error.sys_errno) : error.text);
+    return error;
+  }
+  auto keys = parse_keys(text.value());
+  if (keys.ok()) return keys;
+  Error error = keys.take_error();
+  error.text = path + ": " + error.text;
+  return error;
+}
+
+bool KeyFile::refresh(std::string_view key_id, int64_t now_ns, std::string& fault) {
+  struct stat now {};
+  // A file that is gone is about to be replaced.
+  if (stat(path_.c_str(), &now) != 0 && !keys_.empty()) return false;
+  const bool known =
+      key_id.empty() || std::ranges::find(keys_, key_id, &TokenKey::id) != keys_.end();
+  if (same(now, seen_) && (known || now_ns - read_ns_ < kAgainNs)) return false;
+  seen_ = now;
+  read_ns_ = now_ns;
+  auto keys = read_keys(path_);
+  if (!keys.ok()) {
+    fault = keys.take_error().text;
+    return true;
+  }
+  keys_ = std::move(keys).value();
+  ++version_;
+  return false;
+}
+
+}  // namespace pipit::openid

@@ -1,0 +1,267 @@
+#include "server/auth/openid/openid_authenticator.h"
+
+#include <algorithm>
+#include <chrono>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "protocol/quote.h"
+#include "protocol/sha256.h"
+#include "server/auth/authenticators.h"
+#include "server/auth/openid/claim_template.h"
+#include "server/broker/broker.h"
+#include "transport/loop.h"
+
+namespace pipit {
+namespace {
+
+constexpr size_t kMaxRight = 100'000;
+constexpr int64_t kLongestWaitNs = 3600 * kNsPerSecond;  // of a login, whatever the timeout
+
+// With templates for claims still in them.
+const Permissions& permissions_for(const OpenIdProvider& provider, std::string_view account,
+                                   const Settings& settings) {
+  if (provider.permissions != Permissions()) return provider.permissions;
+  const AccountOptions* const found =
+      settings.options_of_account(account.empty() ? Accounts::kGlobal : account);
+  return found == nullptr ? provider.permissions : found->default_permissions;
+}
+
+// Holds until the provider's settings change.
+class OpenIdProof final : public LoginProof {
+ public:
+  OpenIdProof(std::shared_ptr<const OpenIdAuthenticator::Terms> terms, int64_t expires_ns)
+      : terms_(std::move(terms)), expires_ns_(expires_ns) {}
+  State now(int64_t) const override {
+    return {true, {}, proto::CloseReason::client_closed, expires_ns_};
+  }
+  bool holds_with(const Settings& now) const override {
+    const std::vector<OpenIdProvider>& providers = now.options.authorization.openid;
+    return std::ranges::find(providers, terms_->provider) != providers.end() &&
+           permissions_for(terms_->provider, terms_->account, now) == terms_->permissions;
+  }
+
+ private:
+  const std::shared_ptr<const OpenIdAuthenticator::Terms> terms_;
+  const int64_t expires_ns_;
+};
+
+AuthResult turned_away(std::string reason) {
+  return {AuthResult::Kind::denied, {}, std::move(reason)};
+}
+
+double token_time_s() {
+  return std::chrono::duration<double>(std::chrono::system_clock::now().time_since_epoch()).count();
+}
+
+// NATS's own tokens are for others.
+std::string_view token_in(const proto::Connect& connect) {
+  for (const std::string* text : {&connect.auth_token, &connect.jwt, &connect.password})
+    if (openid::looks_like_token(*text)) return *text;
+  return {};
+}
+
+}  // namespace
+
+bool OpenIdAuthenticator::authenticate(const Settings& now,
+                                       const std::shared_ptr<const LoginRequest>& request,
+                                       const LoginDecision& decision) {
+  if (now.options.authorization.openid.empty()) return false;
+  const std::string_view token = token_in(request->connect);
+  if (token.empty()) return false;
+  const std::chrono::nanoseconds time(std::min(now.auth_timeout_ns(request->wire), kLongestWaitNs));
+  const LoginRef login = std::make_shared<Login>(
+      Login{std::string(token), decision, std::chrono::steady_clock::now() + time});
+  thread_.post([this, login] { check(login); });
+  return true;
+}
+
+// So that a wrong address shows at once, not with the first login.
+void OpenIdAuthenticator::prepare(const Settings& now) {
+  for (const OpenIdProvider& provider : now.options.authorization.openid)
+    if (!provider.keys_url.empty())
+      thread_.post([this, provider] {
+        source_of(provider).keys.wait_for({}, net::Loop::now_ns(), nullptr);
+      });
+}
+
+// Fetchers call the thread, and the thread calls them: it ends first.
+void OpenIdAuthenticator::halt() {
+  thread_.stop();
+  for (const auto& [name, source] : sources_) source->fetcher.stop();
+}
+
+OpenIdAuthenticator::Source::Source(OpenIdAuthenticator& owner, const OpenIdProvider& provider,
+                                    const web::WebAddress& at)
+    : authenticator(owner),
+      address(at),
+      keys(
+          at.shown(),
+          [this, url = provider.keys_url](int64_t delay_ns) {
+            if (delay_ns == 0) return fetch();
+            const auto due = std::chrono::steady_clock::now() + std::chrono::nanoseconds(delay_ns);
+            authenticator.thread_.post_at(due, [this, url] {
+              if (authenticator.uses(url))
+                fetch();
+              else
+                keys.cancel();
+            });
+          },
+          [&owner](bool fault, const std::string& line) {
+            owner.broker_.log.line(fault ? LogLevel::error : LogLevel::info, "openid: " + line);
+          }),
+      fetcher({provider.keys_ca_file, provider.keys_timeout_ns}, 1, 1) {}
+
+void OpenIdAuthenticator::Source::fetch() {
+  const auto done = [this](const Result<std::string>& text) {
+    authenticator.thread_.post([this, text] { take(text, address); });
+  };
+  if (!fetcher.get(address, done))
+    done(Error{Errc::io, 0, "OpenIdAuthenticator",
+               address.shown() + ": there is no thread to fetch it"});
+}
+
+void OpenIdAuthenticator::Source::take(const Result<std::string>& text,
+                                       const web::WebAddress& from) {
+  const std::string next = text.ok() ? openid::keys_address(text.value()) : std::string();
+  if (next.empty() || from != address) return keys.take(text, net::Loop::now_ns());
+  const Result<web::WebAddress> at = web::parse_web_address(next);
+  const bool safe = at.ok() && (at.value().secure || !address.secure);
+  if (!safe)
+    return keys.take(Error{Errc::io, 0, "OpenIdAuthenticator",
+                           address.shown() + ": its jwks_uri is no address of https"},
+                     net::Loop::now_ns());
+  fetcher.get(at.value(), [this, at = at.value()](const Result<std::string>& found) {
+    authenticator.thread_.post([this, found, at] { take(found, at); });
+  });
+}
+
+// Whether a provider of the settings has its keys there.
+bool OpenIdAuthenticator::uses(const std::string& keys_url) const {
+  return std::ranges::any_of(
+      broker_.settings()->options.authorization.openid,
+      [&](const OpenIdProvider& provider) { return provider.keys_url == keys_url; });
+}
+
+OpenIdAuthenticator::Source& OpenIdAuthenticator::source_of(const OpenIdProvider& provider) {
+  std::unique_ptr<Source>& source = sources_[provider.keys_url + '\n' + provider.keys_ca_file];
+  // validate_openid() has seen to it that it is an address.
+  if (source == nullptr)
+    source = std::make_unique<Source>(*this, provider,
+                                      web::parse_web_address(provider.keys_url).value());
+  return *source;
+}
+
+void OpenIdAuthenticator::check(const LoginRef& login) {
+  const LoginDecision& decision = login->decision;
+  if (decision.over()) return;
+  const auto token = openid::parse_token(login->token);
+  if (!token.ok()) return decision.deny(token.error().text);
+  const std::shared_ptr<const Settings> now = broker_.settings();
+  const auto provider =
+      openid::provider_of(token.value().claims, now->options.authorization.openid);
+  if (!provider.ok()) return decision.deny(provider.error().text);
+  if (has_keys(*provider.value(), token.value().key_id, login))
+    decision.answer(weigh(login->token, token.value(), *provider.value(), *now));
+}
+
+bool OpenIdAuthenticator::has_keys(const OpenIdProvider& provider, const std::string& key_id,
+                                   const LoginRef& login) {
+  if (provider.keys_url.empty()) return true;
+  Source& source = source_of(provider);
+  const std::string away = "the keys of " + source.address.shown() + " cannot be fetched now";
+  if (source.keys.wait_for(key_id, net::Loop::now_ns(), [this, login] { check(login); })) {
+    if (std::exchange(login->timed, true)) return false;
+    login->decision.keep_time();
+    thread_.post_at(login->until, [decision = login->decision, away] { decision.give_up(away); });
+    return false;
+  }
+  if (source.keys.has(key_id) || !source.keys.away()) return true;
+  login->decision.give_up(away);
+  return false;
+}
+
+// Clients come back again and again with the same claims.
+void OpenIdAuthenticator::warn_once(const std::string& line) {
+  constexpr size_t kMaxLines = 1000;
+  if (warned_.size() >= kMaxLines) warned_.clear();
+  if (warned_.insert(line).second) broker_.log.line(LogLevel::warning, "openid: " + line);
+}
+
+std::shared_ptr<const OpenIdAuthenticator::Terms> OpenIdAuthenticator::shared(Terms terms) {
+  for (const auto& one : shared_)
+    if (*one == terms) return one;
+  std::erase_if(shared_, [](const auto& one) { return one.use_count() == 1; });
+  return shared_.emplace_back(std::make_shared<const Terms>(std::move(terms)));
+}
+
+AuthResult OpenIdAuthenticator::weigh(std::string_view text, const openid::OpenIdToken& token,
+                                      const OpenIdProvider& provider, const Settings& now) {
+  const openid::TokenClaims& claims = token.claims;
+  if (!is_signed(text, token, provider))
+    return turned_away("the signature of the token is not right, or its key is unknown");
+  if (std::string fault = openid::fault_of_claims(claims, provider, token_time_s()); !fault.empty())
+    return {AuthResult::Kind::denied, {}, std::move(fault), {}, false};
+
+  AuthResult verdict{AuthResult::Kind::accepted};
+  auto user = openid::expand_name(provider.user, claims);
+  if (!user.ok()) return turned_away(user.take_error().text);
+  auto account = openid::expand_name(provider.account, claims);
+  if (!account.ok()) return turned_away(account.take_error().text);
+  // No claim opens the account of those who run the server.
+  const bool chosen = account.value() != provider.account;
+  if (!account.value().empty() &&
+      (!now.has_account(account.value()) || (chosen && account.value() == now.system_account())))
+    return turned_away("there is no account " + proto::quoted(account.value()) + " for the token");
+  std::vector<std::string> left_out;
+  const Permissions& templates = permissions_for(provider, account.value(), now);
+  auto permissions = openid::expand_permissions(templates, claims, left_out);
+  if (!permissions.ok()) return turned_away(permissions.take_error().text);
+  for (const std::string& what : left_out)
+    warn_once("the token of " + proto::quoted(user.value()) + ": " + what);
+  verdict.grant.user = std::move(user).value();
+  verdict.grant.account = std::move(account).value();
+  if (!(permissions.value() == Permissions()))
+    verdict.grant.rights = std::make_shared<const PermissionSet>(permissions.value());
+  verdict.grant.expires_ns = openid::end_of_login_ns(claims, provider);
+  verdict.grant.proof = std::make_shared<const OpenIdProof>(
+      shared({verdict.grant.account, provider, templates}), verdict.grant.expires_ns);
+  return verdict;
+}
+
+bool OpenIdAuthenticator::is_signed(std::string_view text, const openid::OpenIdToken& token,
+                                    const OpenIdProvider& provider) {
+  const std::vector<openid::TokenKey>* keys = nullptr;
+  std::string source;  // and which keys of it
+  if (!provider.keys_url.empty()) {
+    const openid::FetchedKeys& fetched = source_of(provider).keys;
+    keys = &fetched.keys();
+    // One address may be trusted by one authority and not by another.
+    source =
+        provider.keys_url + '\n' + provider.keys_ca_file + '\n' + std::to_string(fetched.version());
+  } else {
+    openid::KeyFile& file = keys_.try_emplace(provider.keys_file, provider.keys_file).first->second;
+    std::string fault;
+    if (file.refresh(token.key_id, net::Loop::now_ns(), fault))
+      broker_.log.line(LogLevel::error, "openid: " + fault + "; the keys stay as they were");
+    keys = &file.keys();
+    source = provider.keys_file + '\n' + std::to_string(file.version());
+  }
+  if (right_.size() >= kMaxRight) right_.clear();
+  const std::string digest = proto::sha256_hex(source + '\n' + std::string(text));
+  if (right_.contains(digest)) return true;
+  const bool right = std::ranges::any_of(*keys, [&](const openid::TokenKey& key) {
+    return key.algorithm == token.algorithm &&
+           (token.key_id.empty() || key.id.empty() || key.id == token.key_id) &&
+           openid::verify(key, token.signed_part, token.signature);
+  });
+  if (right) right_.insert(digest);
+  return right;
+}
+
+void add_openid_authenticator(const Broker& broker, Authenticators& authenticators) {
+  authenticators.push_back(std::make_unique<OpenIdAuthenticator>(broker));
+}
+
+}  // namespace pipit

@@ -1,0 +1,94 @@
+#include "server/auth/openid/token_claims.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+
+namespace pipit::openid {
+namespace {
+
+using proto::JsonReader;
+using proto::JsonText;
+
+std::string unquoted(const std::string& value) {
+  std::string text;
+  JsonReader(value, false).read(text);
+  return text;
+}
+
+// Nothing for null and for what has parts.
+std::optional<std::string> as_text(const std::string& value) {
+  switch (value.front()) {
+    case '"':
+      return unquoted(value);
+    case 'n':
+    case '{':
+    case '[':
+      return std::nullopt;
+    default:
+      return value;
+  }
+}
+
+}  // namespace
+
+std::optional<TokenClaims> TokenClaims::parse(std::string_view json) {
+  const proto::JsonScan scan = proto::scan_json(json);
+  if (scan.end != proto::JsonScan::End::value ||
+      !std::all_of(json.begin() + static_cast<std::ptrdiff_t>(scan.size), json.end(),
+                   proto::is_json_blank))
+    return std::nullopt;
+  JsonReader reader(json.substr(0, scan.size), false);
+  TokenClaims claims;
+  if (reader.is_null()) return std::nullopt;
+  reader.read(claims.members_);
+  if (!reader.fault().empty()) return std::nullopt;
+  return claims;
+}
+
+TokenClaims::Values TokenClaims::find(std::string_view name) const {
+  const auto found = members_.find(name);
+  if (found == members_.end()) {
+    for (size_t dot = name.find('.'); dot != std::string_view::npos;
+         dot = name.find('.', dot + 1)) {
+      const auto outer = members_.find(name.substr(0, dot));
+      if (outer == members_.end()) continue;
+      const std::optional<TokenClaims> inner = parse(outer->second.text);
+      if (!inner) continue;
+      if (Values values = inner->find(name.substr(dot + 1)); !values.texts.empty()) return values;
+    }
+    return {};
+  }
+  const std::string& value = found->second.text;
+  Values values;
+  if (value.front() != '[') {
+    if (std::optional<std::string> one = as_text(value)) values.texts.push_back(std::move(*one));
+    return values;
+  }
+  values.is_list = true;
+  std::vector<JsonText> items;
+  JsonReader(value, false).read(items);
+  for (const JsonText& item : items)
+    if (std::optional<std::string> one = as_text(item.text))
+      values.texts.push_back(std::move(*one));
+  return values;
+}
+
+std::optional<std::string> TokenClaims::text(std::string_view name) const {
+  const auto found = members_.find(name);
+  if (found == members_.end() || found->second.text.front() != '"') return std::nullopt;
+  return unquoted(found->second.text);
+}
+
+std::optional<double> TokenClaims::time(std::string_view name) const {
+  const auto found = members_.find(name);
+  if (found == members_.end()) return std::nullopt;
+  const std::string& digits = found->second.text;
+  double seconds = 0;
+  const auto [end, fault] = std::from_chars(digits.data(), digits.data() + digits.size(), seconds);
+  if (fault != std::errc() || end != digits.data() + digits.size() || !std::isfinite(seconds))
+    return std::nullopt;
+  return seconds;
+}
+
+}  // namespace pipit::openid

@@ -1,0 +1,57 @@
+#include "server/auth/password_authenticator.h"
+
+#include <utility>
+
+#include "server/broker/settings.h"
+
+namespace pipit {
+
+bool PasswordAuthenticator::authenticate(const Settings& now,
+                                         const std::shared_ptr<const LoginRequest>& request,
+                                         const LoginDecision& decision) {
+  Credentials given = request->credentials();
+  Login login = now.login(request->wire, given, request->certificate);
+  if (now.mapped(request->wire)) given.user = login.user;
+  if (!login.known || (!request->connected && login.secret)) {
+    decision.deny();
+    return true;
+  }
+  LoginGrant grant{std::move(login.user), std::move(login.account), std::move(login.rights)};
+  grant.by_settings = true;
+  grant.proxy_required = login.proxy_required;
+  if (!login.secret) {
+    decision.accept(std::move(grant));
+    return true;
+  }
+  LoginGrant denied{grant.user};
+  denied.proxy_required = grant.proxy_required;
+  const Secret& secret = *login.secret;
+  if (!needs_bcrypt(secret)) {
+    if (credentials_match(secret, given))
+      decision.accept(std::move(grant));
+    else
+      decision.answer({AuthResult::Kind::denied, std::move(denied)});
+    return true;
+  }
+  const auto answer = [this, decision, grant = std::move(grant), denied = std::move(denied),
+                       given](AuthVerdict verdict) {
+    if (verdict == AuthVerdict::late)
+      return decision.give_up("too many passwords wait for a check");
+    if (verdict == AuthVerdict::denied) {
+      decision.answer({AuthResult::Kind::denied, denied});
+      return;
+    }
+    LoginGrant accepted = grant;
+    accepted.given = worker_.shared(given);
+    decision.accept(std::move(accepted));
+  };
+  if (worker_.accepted_before(secret, given)) {
+    answer(AuthVerdict::accepted);
+    return true;
+  }
+  decision.keep_time();  // a client is not late because others wait for the worker, too
+  worker_.post(secret, given, request->host, {answer, [decision] { return decision.over(); }});
+  return true;
+}
+
+}  // namespace pipit

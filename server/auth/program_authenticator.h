@@ -1,0 +1,21 @@
+// ProgramAuthenticator: logins that the program decides which embeds the server, by Options::on_login. It takes
+// every client on a wire.
+#pragma once
+#include <memory>
+
+#include "server/auth/login.h"
+
+namespace pipit {
+
+class ProgramAuthenticator final : public Authenticator {
+ public:
+  explicit ProgramAuthenticator(Broker& broker) : broker_(broker) {}
+
+  bool authenticate(const Settings& now, const std::shared_ptr<const LoginRequest>& request,
+                    const LoginDecision& decision) override;
+
+ private:
+  Broker& broker_;
+};
+
+}  // namespace pipit

@@ -1,0 +1,22 @@
+// ProxyAuthenticator: whether a proxy that speaks for a client is one of Options::proxy_keys. The proxy signs the
+// nonce of the INFO; that is checked on a thread of its own. Then the other authenticators are asked about the
+// client, who know by LoginRequest::proxy that it came this way.
+#pragma once
+#include <memory>
+
+#include "server/auth/login.h"
+#include "server/threads/task_thread.h"
+
+namespace pipit {
+
+class ProxyAuthenticator final : public Authenticator {
+ public:
+  bool authenticate(const Settings& now, const std::shared_ptr<const LoginRequest>& request,
+                    const LoginDecision& decision) override;
+  void stop() override { thread_.stop(); }
+
+ private:
+  TaskThread thread_;
+};
+
+}  // namespace pipit

@@ -1,0 +1,40 @@
+// Delivery::AccountHop: one message in one of the accounts that it reaches.
+#pragma once
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "server/broker/delivery.h"
+#include "server/broker/service_latency.h"
+
+namespace pipit {
+
+struct Delivery::AccountHop {
+  Account* account;
+  std::string to;
+  Named named;
+  size_t parent = 0;  // the first leg is its own
+  uint32_t depth = 0;
+  std::shared_ptr<const ServiceRoute> route;  // that it came by; null: as it was published
+  std::string reply;                          // made for its service
+  ClientInfo asker;
+  router::MatchRef match;
+  std::vector<Picked> picked;
+  const router::ReactorSlice* here = nullptr;
+  bool answers = false;  // to a reply subject that somebody else chose
+  bool taken = false;
+  bool traced = false;  // see delivery_trace.cc
+  bool ends = false;    // it is not delivered here, nor further
+
+  // Somebody on another reactor has it, as far as is known here.
+  bool goes_elsewhere() const {
+    return std::ranges::any_of(match->slices,
+                               [this](const router::ReactorSlice& slice) {
+                                 return &slice != here && slice.reactor != router::kBorder;
+                               }) ||
+           picked.size() < match->groups.size();
+  }
+};
+
+}  // namespace pipit

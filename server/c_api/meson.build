@@ -1,0 +1,8 @@
+sources = files('c_api_client.cc', 'c_api_login.cc', 'c_api_server.cc')
+if get_option('jetstream')
+  sources += files('c_api_key_value.cc', 'c_api_streams.cc')
+else
+  sources += files('c_api_streams_absent.cc')
+endif
+server_libs += static_library('pipit_c_api', sources, kwargs: for_size,
+  dependencies: server_needs)

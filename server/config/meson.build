@@ -1,0 +1,22 @@
+sources = files('config.cc', 'config_abuse.cc', 'config_accounts.cc', 'config_authorization.cc',
+  'config_callout.cc', 'config_cluster.cc', 'config_digest.cc', 'config_encoding.cc', 'config_leafnodes.cc',
+  'config_mqtt.cc', 'config_origins.cc', 'config_parser.cc', 'config_proxies.cc', 'config_reader.cc',
+  'config_slow_consumer.cc', 'config_tls.cc', 'config_value.cc', 'host_port.cc', 'left_out.cc', 'own_routes.cc',
+  'read_file.cc', 'system_time_zone.cc')
+if get_option('jetstream')
+  sources += files('config_jetstream.cc')
+else
+  sources += files('config_jetstream_absent.cc')
+endif
+if sodium.found()
+  sources += files('config_operator.cc')
+else
+  sources += files('config_operator_absent.cc')
+endif
+if sodium.found() or tls_found
+  sources += files('config_openid.cc')
+else
+  sources += files('config_openid_absent.cc')
+endif
+server_libs += static_library('pipit_config', sources, kwargs: for_size,
+  dependencies: server_needs)

@@ -1,0 +1,228 @@
+#include "server/http/answer.h"
+
+#include <algorithm>
+#include <charconv>
+#include <map>
+#include <vector>
+
+#include "protocol/errors.h"
+#include "protocol/headers.h"
+#include "protocol/json_writer.h"
+#include "protocol/utf8.h"
+
+namespace pipit::http_api {
+namespace {
+
+constexpr std::string_view kHeaderPrefix = "Header-";
+
+std::string_view status_text(int status) {
+  switch (status) {
+    case 200:
+      return "200 OK";
+    case 204:
+      return "204 No Content";
+    case 400:
+      return "400 Bad Request";
+    case 401:
+      return "401 Unauthorized";
+    case 403:
+      return "403 Forbidden";
+    case 404:
+      return "404 Not Found";
+    case 405:
+      return "405 Method Not Allowed";
+    case 408:
+      return "408 Request Timeout";
+    case 413:
+      return "413 Content Too Large";
+    case 414:
+      return "414 URI Too Long";
+    case 429:
+      return "429 Too Many Requests";
+    case 431:
+      return "431 Request Header Fields Too Large";
+    case 503:
+      return "503 Service Unavailable";
+    case 504:
+      return "504 Gateway Timeout";
+    default:
+      return "500 Internal Server Error";
+  }
+}
+
+bool is_utf8(std::string_view text) {
+  while (!text.empty()) {
+    const auto* const odd =
+        std::ranges::find_if(text, [](char c) { return static_cast<unsigned char>(c) >= 0x80; });
+    text.remove_prefix(static_cast<size_t>(odd - text.begin()));
+    if (text.empty()) return true;
+    const size_t size = proto::utf8_sequence_size(text);
+    if (size == 0) return false;
+    text.remove_prefix(size);
+  }
+  return true;
+}
+
+// Calls `visit` with the name and value of each header of a NATS message.
+template <class Visit>
+void for_each_header(std::string_view block, Visit&& visit) {
+  size_t begin = block.find("\r\n");
+  while (begin != block.npos && begin + 2 < block.size()) {
+    const size_t end = block.find("\r\n", begin + 2);
+    const std::string_view line = block.substr(begin + 2, end - begin - 2);
+    const size_t colon = line.find(':');
+    if (colon != line.npos && colon > 0)
+      visit(line.substr(0, colon), net::trim(line.substr(colon + 1)));
+    begin = end;
+  }
+}
+
+bool fits_http(std::string_view name, std::string_view value) {
+  constexpr std::string_view kSpecial = "!#$%&'*+-.^_`|~";
+  return std::ranges::all_of(name,
+                             [&](char c) {
+                               return (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') ||
+                                      (c >= 'a' && c <= 'z') || kSpecial.find(c) != kSpecial.npos;
+                             }) &&
+         std::ranges::all_of(value, [](char c) {
+           return c == '\t' || (static_cast<unsigned char>(c) >= 0x20 && c != 0x7f);
+         });
+}
+
+// The headers and payload of an event, and its end.
+void write_content(proto::JsonWriter& json, std::string& out, std::string_view block,
+                   std::string_view body) {
+  std::map<std::string_view, std::vector<std::string_view>> headers;
+  for_each_header(block, [&](std::string_view name, std::string_view value) {
+    headers[name].push_back(value);
+  });
+  if (!headers.empty()) {
+    json.key("headers").begin_object();
+    for (const auto& [name, values] : headers) {
+      json.key(name).begin_array();
+      for (const std::string_view value : values) json.value(value);
+      json.end_array();
+    }
+    json.end_object();
+  }
+  if (is_utf8(body))
+    json.field("data", body);
+  else
+    json.key("base64").base64(body);
+  json.end_object();
+  out += "\n\n";
+}
+
+std::string head_of(int status, std::string_view extra, bool close) {
+  std::string head = "HTTP/1.1 ";
+  head.append(status_text(status)).append("\r\n").append(extra);
+  if (close) head += "Connection: close\r\n";
+  return head;
+}
+
+std::string with_body(std::string head, std::string_view type, std::string_view body) {
+  head.append("Content-Type: ").append(type);
+  head.append("\r\nX-Content-Type-Options: nosniff\r\nContent-Length: ");
+  return head.append(std::to_string(body.size())).append("\r\n\r\n").append(body);
+}
+
+}  // namespace
+
+int status_of_error(std::string_view error) {
+  namespace err = proto::err;
+  if (error.starts_with("Permissions Violation")) return 403;
+  if (error == err::kMaxPayload) return 413;
+  if (error == err::kControlLine) return 414;
+  for (const std::string_view busy :
+       {err::kMaxFailedLogins, err::kMaxAddressConnections, err::kMaxSubscriptions})
+    if (error == busy) return 429;
+  for (const std::string_view login : {err::kAuthorization, err::kAuthTimeout, err::kAuthExpired,
+                                       err::kAccountExpired, err::kAuthRevoked})
+    if (error == login) return 401;
+  for (const std::string_view full : {err::kMaxConnections, err::kMaxAccountConnections})
+    if (error == full) return 503;
+  return error.starts_with("Invalid") ? 400 : 503;
+}
+
+std::string cors_headers(const net::HttpHead& head) {
+  const std::string_view origin = head.field("Origin").value_or("");
+  if (origin.empty()) return {};
+  std::string out = "Access-Control-Allow-Origin: ";
+  out.append(origin);
+  return out.append("\r\nAccess-Control-Allow-Credentials: true\r\nVary: Origin\r\n");
+}
+
+std::string preflight_answer(const net::HttpHead& head, bool close) {
+  std::string extra = cors_headers(head);
+  extra += "Access-Control-Allow-Methods: GET, POST\r\nAccess-Control-Max-Age: 600\r\n";
+  if (const auto wanted = head.field("Access-Control-Request-Headers"))
+    extra.append("Access-Control-Allow-Headers: ").append(*wanted).append("\r\n");
+  return text_answer(204, "", extra, close);
+}
+
+std::string text_answer(int status, std::string_view text, std::string_view extra, bool close) {
+  std::string head = head_of(status, extra, close);
+  if (status == 204) return head += "\r\n";
+  // A challenge for Basic would open the browser's own dialog in the midst of a page.
+  if (status == 401) head += "WWW-Authenticate: Bearer\r\n";
+  return with_body(std::move(head), "text/plain; charset=utf-8", std::string(text) + "\n");
+}
+
+std::string token_answer(std::string_view token, int64_t life_s, std::string_view extra,
+                         bool close) {
+  std::string body;
+  proto::JsonWriter(body)
+      .begin_object()
+      .field("token", token)
+      .field("expires_in", life_s)
+      .end_object();
+  std::string more(extra);
+  return with_body(head_of(200, more += "Cache-Control: no-store\r\n", close), "application/json",
+                   body);
+}
+
+std::string reply_answer(const proto::ServerText& reply, std::string_view extra, bool close) {
+  int status = 200;
+  if (const std::string_view digits = proto::header_status(reply.headers()); digits.size() == 3) {
+    std::from_chars(digits.data(), digits.data() + digits.size(), status);
+    if (status == 503 && reply.body().empty())
+      return text_answer(503, "no responders: no service subscribes to this subject", extra, close);
+  }
+  std::string more(extra), names;
+  for_each_header(reply.headers(), [&](std::string_view name, std::string_view value) {
+    if (!fits_http(name, value)) return;
+    std::string own = name.starts_with("Nats-") ? "" : std::string(kHeaderPrefix);
+    own.append(name);
+    more.append(own).append(": ").append(value).append("\r\n");
+    names.append(names.empty() ? "" : ", ").append(own);
+  });
+  if (!extra.empty() && !names.empty())
+    more.append("Access-Control-Expose-Headers: ").append(names).append("\r\n");
+  if (status != 200) more.append("Nats-Status: ").append(std::to_string(status)).append("\r\n");
+  return with_body(head_of(200, more, close), "application/octet-stream", reply.body());
+}
+
+std::string events_head(std::string_view extra) {
+  // nginx passes on events at once where the last line says so.
+  return head_of(200, extra, true) +
+         "Content-Type: text/event-stream\r\nCache-Control: no-cache, no-transform\r\n"
+         "X-Accel-Buffering: no\r\n\r\n";
+}
+
+void append_event(std::string& out, const proto::ServerText& message) {
+  out += "data: ";
+  proto::JsonWriter json(out);
+  json.begin_object().field("subject", message.subject());
+  if (!message.reply().empty()) json.field("reply", message.reply());
+  write_content(json, out, message.headers(), message.body());
+}
+
+void append_stored_event(std::string& out, const proto::StoredHeaders& headers,
+                         std::string_view body) {
+  out += "data: ";
+  proto::JsonWriter json(out);
+  json.begin_object().field("subject", headers.subject).field("time", headers.time);
+  write_content(json, out, headers.own, body);
+}
+
+}  // namespace pipit::http_api

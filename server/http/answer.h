@@ -1,0 +1,37 @@
+// The text of HTTP answers and of server-sent events.
+#pragma once
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "protocol/server_text.h"
+#include "protocol/stored_headers.h"
+#include "transport/http_head.h"
+
+namespace pipit::http_api {
+
+// The HTTP status for an -ERR of the server, or for the reason of a close.
+int status_of_error(std::string_view error);
+
+// Headers that let a page of another origin read the answer; empty: no such page has asked.
+std::string cors_headers(const net::HttpHead& head);
+// To a browser that asks whether a page may send its request.
+std::string preflight_answer(const net::HttpHead& head, bool close);
+
+// `extra`: more headers, each with its line end. `close`: no request may follow on this connection.
+std::string text_answer(int status, std::string_view text, std::string_view extra, bool close);
+std::string token_answer(std::string_view token, int64_t life_s, std::string_view extra,
+                         bool close);
+// The reply to a request, with its headers.
+std::string reply_answer(const proto::ServerText& reply, std::string_view extra, bool close);
+
+// What an event stream begins with.
+std::string events_head(std::string_view extra);
+// Appends a message as one event: {"subject":"...","reply":"...","headers":{"Name":["value"]},"data":"..."}. A payload
+// that is no UTF-8 is "base64" instead of "data".
+void append_event(std::string& out, const proto::ServerText& message);
+// The same for a message that a stream has sent as the answer to a direct get. It has "time", and no "reply".
+void append_stored_event(std::string& out, const proto::StoredHeaders& headers,
+                         std::string_view body);
+
+}  // namespace pipit::http_api

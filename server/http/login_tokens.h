@@ -1,0 +1,55 @@
+// LoginTokens: short names for credentials, which pages put into the address of an event stream, because EventSource
+// sends no header of their choice.
+//
+// A token is valid for kLifeNs after it was issued, and after each stream that it has opened has ended: so the browser
+// can connect again by itself. The server checks the credentials for each connection. Tokens are lost when it ends. Any
+// thread.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "server/accounts/auth.h"
+
+namespace pipit::http_api {
+
+// What a client has shown.
+struct PresentedCredentials {
+  Credentials credentials;
+  std::vector<std::pair<std::string, std::string>> headers;  // as WsUpgrade::headers
+
+  size_t size() const;
+};
+
+class LoginTokens {
+ public:
+  static constexpr int64_t kLifeNs = 60'000'000'000;
+  static constexpr size_t kMaxTokens = 100'000, kMaxBytes = 64 * 1024 * 1024;
+
+  // Times are those of the reactors' clock. Returns the token; empty: there are too many.
+  std::string issue(PresentedCredentials shown, int64_t now_ns);
+  // Nothing: the token is not valid. Otherwise release() follows.
+  std::optional<PresentedCredentials> use(const std::string& token, int64_t now_ns);
+  void release(const std::string& token, int64_t now_ns);
+
+ private:
+  struct Entry {
+    PresentedCredentials shown;
+    int64_t expires_ns = 0;
+    uint32_t uses = 0;
+  };
+  void drop_expired(int64_t now_ns);
+
+  std::mutex mutex_;  // of what follows
+  std::map<std::string, Entry> entries_;
+  size_t bytes_ = 0;
+  int64_t looked_ns_ = 0;  // when expired ones were dropped last
+};
+
+}  // namespace pipit::http_api

@@ -1,0 +1,182 @@
+#include "server/http/request.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "protocol/go_duration.h"
+#include "protocol/headers.h"
+#include "protocol/quote.h"
+#include "protocol/subject.h"
+#include "server/http/stream_feed.h"
+#include "transport/base64.h"
+
+namespace pipit::http_api {
+namespace {
+
+constexpr int64_t kDefaultTimeoutNs = 5 * proto::kSecondNs, kMaxTimeoutNs = 120 * proto::kSecondNs;
+constexpr size_t kMaxSubjects = 100;  // of one event stream
+
+struct Route {
+  std::string_view name, method;
+  Request::Kind kind;
+};
+constexpr Route kRoutes[] = {{"/pub", "POST", Request::Kind::publish},
+                             {"/req", "POST", Request::Kind::request},
+                             {"/sub", "GET", Request::Kind::subscribe},
+                             {"/token", "POST", Request::Kind::token}};
+
+constexpr std::pair<std::string_view, SlowConsumer> kSlowConsumers[] = {
+    {"disconnect", SlowConsumer::disconnect},
+    {"drop_oldest", SlowConsumer::drop_oldest},
+    {"keep_newest", SlowConsumer::keep_newest}};
+
+// In a path '+' stands for itself.
+std::optional<std::string> decode_path(std::string_view path) {
+  std::string text;
+  for (const char c : path) text.append(c == '+' ? "%2B" : std::string_view(&c, 1));
+  return net::percent_decode(text);
+}
+
+std::string subject_fault(const std::string& subject, Request::Kind kind) {
+  if (subject.empty()) return "the path needs a subject, as in /pub/greet.joe";
+  const std::string name = "the subject " + proto::quoted(subject);
+  if (subject.find_first_of(" \t\r\n") != subject.npos || subject.find('\0') != subject.npos)
+    return name + " has a blank or a control character";
+  if (!proto::is_valid_subject(subject)) return name + " has an empty part, or something after '>'";
+  if (kind != Request::Kind::subscribe && proto::has_wildcard(subject))
+    return name + " has a wildcard, which only subscriptions may have";
+  return {};
+}
+
+// NATS names distinguish upper and lower case, HTTP names do not, and proxies change them. So each word begins with a
+// capital letter, as in "Nats-Msg-Id".
+std::string nats_name(std::string_view name) {
+  for (const std::string_view known : {"Nats-TTL", "Nats-Schedule-TTL", "KV-Operation"})
+    if (net::equals_ignoring_case(name, known)) return std::string(known);
+  std::string out = net::lowered(name);
+  for (size_t i = 0; i < out.size(); ++i)
+    if ((i == 0 || out[i - 1] == '-') && out[i] >= 'a' && out[i] <= 'z')
+      out[i] = static_cast<char>(out[i] - 32);
+  return out;
+}
+
+std::string header_block(const net::HttpHead& head) {
+  constexpr std::string_view kPrefix = "Header-";
+  std::string block;
+  for (const auto& [name, value] : head.fields) {
+    std::string own;
+    if (name.size() > 5 && net::equals_ignoring_case(name.substr(0, 5), "Nats-"))
+      own = nats_name(name);
+    else if (name.size() > kPrefix.size() &&
+             net::equals_ignoring_case(name.substr(0, kPrefix.size()), kPrefix))
+      own = nats_name(name.substr(kPrefix.size()));
+    else
+      continue;
+    if (block.empty()) block = "NATS/1.0\r\n";
+    block.append(own).append(": ").append(value).append("\r\n");
+  }
+  return block.empty() ? block : block + "\r\n";
+}
+
+Refusal read_query(const net::HttpHead& head, Request& request) {
+  using Kind = Request::Kind;
+  for (const auto& [name, value] : net::parse_query(head.query())) {
+    if (name == "subject" && request.kind == Kind::subscribe) {
+      request.subjects.push_back(value);
+    } else if (name == "queue" && request.kind == Kind::subscribe) {
+      if (!proto::is_valid_literal(value))
+        return {400, "queue=" + proto::quoted(value) + " is no name of a queue group"};
+      request.queue = value;
+    } else if (name == "stream" && request.kind == Kind::subscribe) {
+      if (!proto::is_valid_literal(value) || value.find('.') != value.npos)
+        return {400, "stream=" + proto::quoted(value) + " is no name of a stream"};
+      request.stream = value;
+    } else if (name == "slow_consumer" && request.kind == Kind::subscribe) {
+      const auto* const found =
+          std::ranges::find(kSlowConsumers, std::string_view(value),
+                            &std::pair<std::string_view, SlowConsumer>::first);
+      if (found == std::end(kSlowConsumers))
+        return {400, "slow_consumer is disconnect, drop_oldest or keep_newest"};
+      request.slow_consumer = found->second;
+    } else if (name == "token" && request.kind == Kind::subscribe) {
+      request.token = value;
+    } else if (name == "last_event_id" && request.kind == Kind::subscribe) {
+      request.last_id = value;
+    } else if (name == "timeout" && request.kind == Kind::request) {
+      const std::optional<int64_t> timeout = proto::parse_go_duration(value);
+      if (!timeout || *timeout <= 0 || *timeout > kMaxTimeoutNs)
+        return {400,
+                "timeout=" + proto::quoted(value) + " is no time up to 2m, such as 500ms or 5s"};
+      request.timeout_ns = *timeout;
+    } else if (name == "inbox" && request.kind != Kind::publish) {
+      if (!proto::is_valid_literal(value))
+        return {400, "inbox=" + proto::quoted(value) + " is no subject without wildcards"};
+      request.inbox = value + ".";
+    } else {
+      return {400, "unknown parameter " + proto::quoted(name)};
+    }
+  }
+  return {};
+}
+
+std::string stream_fault(const Request& request) {
+  if (request.stream.empty())
+    return request.last_id.empty() ? "" : "an id of the last event needs stream=NAME";
+  if (!request.last_id.empty() && !StreamFeed::is_id(request.last_id))
+    return proto::quoted(request.last_id) + " is no id of an event";
+  if (request.subjects.size() > 1 || !request.queue.empty())
+    return "with stream=NAME there is one subject, which may have wildcards, and no queue";
+  return {};
+}
+
+}  // namespace
+
+Refusal read_request(const net::HttpHead& head, Request& request) {
+  const std::string_view path = head.path();
+  const std::string_view first = path.substr(0, path.find('/', 1));
+  const auto* const route =
+      std::ranges::find_if(kRoutes, [first](const Route& each) { return each.name == first; });
+  if (route == std::end(kRoutes))
+    return {404,
+            "there are POST /pub/SUBJECT, POST /req/SUBJECT, GET /sub/SUBJECT and POST /token"};
+  if (head.method != route->method)
+    return {405, std::string(route->name) + " takes " + std::string(route->method),
+            std::string(route->method)};
+  request.kind = route->kind;
+  request.timeout_ns = kDefaultTimeoutNs;
+  if (request.kind == Request::Kind::token) return read_query(head, request);
+  if (path.size() > first.size() + 1) {
+    const std::optional<std::string> subject = decode_path(path.substr(first.size() + 1));
+    if (!subject) return {400, "the path has a '%' without two hexadecimal digits"};
+    request.subjects.push_back(*subject);
+  }
+  if (Refusal refusal = read_query(head, request); refusal.status != 0) return refusal;
+  if (request.subjects.empty()) request.subjects.emplace_back();
+  if (const auto id = head.field("Last-Event-ID"); id && !id->empty()) request.last_id = *id;
+  if (std::string fault = stream_fault(request); !fault.empty()) return {400, std::move(fault)};
+  if (request.subjects.size() > kMaxSubjects)
+    return {400, "more than " + std::to_string(kMaxSubjects) + " subjects"};
+  for (const std::string& subject : request.subjects)
+    if (std::string fault = subject_fault(subject, request.kind); !fault.empty())
+      return {400, std::move(fault)};
+  request.headers = header_block(head);
+  return {};
+}
+
+Credentials credentials_of(const net::HttpHead& head) {
+  Credentials given;
+  const std::string_view shown = head.field("Authorization").value_or("");
+  const std::string_view scheme = shown.substr(0, shown.find(' '));
+  const std::string_view rest = net::trim(shown.substr(scheme.size()));
+  if (net::equals_ignoring_case(scheme, "Bearer")) {
+    given.token = rest;
+  } else if (net::equals_ignoring_case(scheme, "Basic")) {
+    const std::string both = net::base64_decode(rest).value_or("");
+    given.user = both.substr(0, both.find(':'));
+    if (given.user.size() < both.size()) given.password = both.substr(given.user.size() + 1);
+  }
+  return given;
+}
+
+}  // namespace pipit::http_api

@@ -1,0 +1,183 @@
+#include "server/http/stream_feed.h"
+
+#include <algorithm>
+#include <charconv>
+#include <functional>
+#include <optional>
+#include <utility>
+
+#include "protocol/headers.h"
+#include "protocol/json_writer.h"
+#include "protocol/rfc3339.h"
+#include "server/http/answer.h"
+
+namespace pipit::http_api {
+namespace {
+
+std::optional<uint64_t> sequence_in(std::string_view text) {
+  uint64_t seq = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), seq);
+  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
+  return seq;
+}
+
+std::optional<int64_t> time_in(std::string_view text) {
+  std::string fault;
+  const std::optional<proto::Timestamp> time = proto::parse_rfc3339(text, fault);
+  if (!time) return std::nullopt;
+  return std::clamp<int64_t>(time->unix_ns(), 0, INT64_MAX - 1);
+}
+
+std::string text_of_time(int64_t time_ns) {
+  return proto::format_rfc3339(proto::timestamp_utc(time_ns));
+}
+
+std::string id_line(uint64_t seq, std::string_view time) {
+  return "id: " + std::to_string(seq) + " " + std::string(time) + "\n";
+}
+
+}  // namespace
+
+StreamFeed::StreamFeed(const std::string& stream, std::string subject, std::string_view last_id)
+    : api_("$JS.API.DIRECT.GET." + stream), subject_(std::move(subject)) {
+  if (last_id.empty()) return;
+  const size_t blank = last_id.find(' ');
+  const uint64_t seq = sequence_in(last_id.substr(0, blank)).value_or(0);
+  if (blank == last_id.npos)
+    first_seq_ = seq + 1;
+  else
+    read_ = sent_ = {seq, time_in(last_id.substr(blank + 1)).value_or(0)};
+}
+
+bool StreamFeed::is_id(std::string_view last_id) {
+  const size_t blank = last_id.find(' ');
+  return sequence_in(last_id.substr(0, blank)).has_value() &&
+         (blank == last_id.npos || time_in(last_id.substr(blank + 1)).has_value());
+}
+
+bool StreamFeed::poll() {
+  if (asked_ != Asked::nothing || wants_ || failures_ > 0) return false;
+  return polls_ = true;
+}
+
+std::string StreamFeed::next_request() {
+  if (asked_ != Asked::nothing || (!wants_ && !polls_)) return {};
+  const bool reads = std::exchange(wants_, false);
+  polls_ = silent_ = checks_ = false;
+  std::string body;
+  proto::JsonWriter json(body);
+  json.begin_object();
+  if (!read_ && first_seq_ == 0) {
+    asked_ = Asked::last;
+    json.field("last_by_subj", subject_).end_object();
+    return body;
+  }
+  json.field("next_by_subj", subject_);
+  if (!reads) {
+    asked_ = Asked::for_newer;
+    if (read_)
+      json.field("start_time", text_of_time(read_->time_ns + 1));
+    else
+      json.field("seq", first_seq_);
+    json.end_object();
+    return body;
+  }
+  if (!read_) {
+    asked_ = Asked::from_sequence;
+    json.field("seq", first_seq_);
+  } else if (std::exchange(lost_, false) || read_->seq == 0) {
+    asked_ = Asked::from_time;
+    json.field("start_time", text_of_time(read_->time_ns));
+  } else {
+    asked_ = Asked::from_sequence;
+    checks_ = true;
+    json.field("seq", read_->seq);
+  }
+  json.field("batch", kBatch).field("max_bytes", uint64_t{kMaxBytes + read_size_}).end_object();
+  return body;
+}
+
+std::string StreamFeed::take(const proto::ServerText& answer, std::string& out) {
+  silent_ = false;
+  if (asked_ == Asked::nothing) return {};
+  if (asked_ == Asked::for_newer) found_ns_ = 0;
+  const std::optional<proto::StoredHeaders> headers = proto::StoredHeaders::read(answer.headers());
+  if (!headers) return take_status(answer.headers(), out);
+  has_read_ = true;
+  failures_ = 0;
+  take_message(*headers, answer, out);
+  return {};
+}
+
+void StreamFeed::take_message(const proto::StoredHeaders& headers, const proto::ServerText& answer,
+                              std::string& out) {
+  const Place place{headers.seq, time_in(headers.time).value_or(0)};
+  if (asked_ == Asked::for_newer) {
+    asked_ = Asked::nothing;
+    found_ns_ = place.time_ns;
+    wants_ = true;
+    return;
+  }
+  // An earlier time at a later sequence means that the clock was set back: by time that message would not be found.
+  if (std::exchange(checks_, false) && read_)
+    lost_ = place != *read_ && (place.seq <= read_->seq || place.time_ns >= read_->time_ns);
+  if (lost_) return;
+  read_ = place;
+  read_size_ = answer.headers().size() + answer.body().size();
+  if (asked_ == Asked::last) {
+    asked_ = Asked::nothing;
+    begin_at(place, out);
+  } else if (place.seq > sent_.seq || place.time_ns > sent_.time_ns) {
+    sent_ = place;
+    out += id_line(place.seq, headers.time);
+    append_stored_event(out, headers, answer.body());
+  } else {
+    return;
+  }
+  const auto found = std::ranges::find(announced_, std::hash<std::string_view>()(answer.body()));
+  if (found != announced_.end()) announced_.erase(found);
+  tries_ = 0;
+}
+
+std::string StreamFeed::take_status(std::string_view headers, std::string& out) {
+  const Asked asked = std::exchange(asked_, Asked::nothing);
+  const std::string_view status = proto::header_status(headers);
+  if (status != "204" && status != "404") {
+    if (has_read_ && ++failures_ < kFailuresMax) return {};
+    if (status == "503") return "there is no such stream, or it has no allow_direct";
+    const std::string_view line = headers.substr(0, headers.find('\r'));
+    return "the stream cannot be read: " + std::string(line.substr(line.find(' ') + 1));
+  }
+  has_read_ = true;
+  failures_ = 0;
+  if (asked == Asked::last) begin_at({}, out);
+  lost_ |= checks_;
+  wants_ |= lost_ || proto::header_value(headers, "Nats-Num-Pending").value_or("0") != "0";
+  return {};
+}
+
+// A page that connects again by itself needs an id before the first message. Browsers pass only events
+// with data to the page.
+void StreamFeed::begin_at(Place place, std::string& out) {
+  read_ = sent_ = place;
+  out.append("event: start\n").append(id_line(place.seq, text_of_time(place.time_ns)));
+  out.append("data: {}\n\n");
+}
+
+void StreamFeed::announce(std::string_view payload) {
+  if (announced_.size() == kMaxAnnounced) announced_.erase(announced_.begin());
+  announced_.push_back(std::hash<std::string_view>()(payload));
+  tries_ = 0;
+}
+
+int64_t StreamFeed::retry_delay_ns() const {
+  if (failures_ > 0) return kSlowRetryNs;
+  return announced_.empty() ? 0 : std::min<int64_t>(int64_t{1'000'000} << tries_, kSlowRetryNs);
+}
+
+void StreamFeed::ask_again() {
+  wants_ = true;
+  if (tries_ < kTries && ++tries_ == kTries) announced_.clear();
+}
+
+}  // namespace pipit::http_api

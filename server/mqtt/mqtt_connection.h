@@ -1,0 +1,364 @@
+// MqttConnection: a client that speaks MQTT, as an Endpoint of its account, from CONNECT to its close.
+//
+// What it publishes takes the same way as messages of NATS clients (publishing.h), under the subject that its topic
+// means (protocol/mqtt/topics.h). Its subscriptions are those of the endpoint; their ids are the topic filters.
+//
+//   mqtt_connection.cc            the connection: bytes, packets, keep-alive, close
+//   mqtt_connection_login.cc      CONNECT, login, the session
+//   mqtt_connection_publish.cc    what it publishes, its will
+//   mqtt_connection_subscribe.cc  filters, retained messages
+//   mqtt_connection_deliver.cc    what it is sent
+//   mqtt_connection_queue.cc      the queue of its session
+#pragma once
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <unordered_set>
+#include <vector>
+
+#include "protocol/mqtt/packets.h"
+#include "protocol/mqtt/writer.h"
+#include "server/auth/login.h"
+#include "server/broker/endpoint.h"
+#include "server/buffers/inbound.h"
+#include "server/buffers/outbound.h"
+#include "server/mqtt/device_guard.h"
+#include "server/mqtt/open_session.h"
+#include "server/mqtt/session.h"
+#include "server/mqtt/wills.h"
+#include "transport/byte_stream.h"
+#include "transport/tls_stream.h"
+
+namespace pipit::mqtt {
+
+class MqttAccount;
+struct StoredPublish;
+
+class MqttConnection final : public Endpoint, private net::StreamHandler {
+ public:
+  // As Connection::adopt().
+  using MakeStream = std::function<std::unique_ptr<net::ByteStream>(MqttConnection&)>;
+  static void adopt(Reactor& reactor, Wire wire, const MakeStream& make);
+
+  MqttConnection(Reactor& reactor, uint32_t slot, uint64_t cid, Wire wire);
+  ~MqttConnection() override;
+
+  // It came by WebSocket, which another endpoint has accepted.
+  void know(Endpoint& former) { take_details(former); }
+  // The stream does TLS and the handshake is over; null: the client goes on without TLS.
+  void tls_open(const net::TlsPeer* peer);
+
+  // A PROXY header may name the client first; then know_proxied() follows. `fault`: why the header makes no sense.
+  void await_proxy() { proxied_ = true; }
+  void know_proxied(std::string_view fault);
+
+  // [Sessions] Another connection has the same client id.
+  void yield_session();
+  // [Sessions] The session that this device waited for is there.
+  void collect_session();
+  // [MqttAccount] Writes the session again after a deleted stream was recreated. Holds `until_saved` until the write ends.
+  void save_anew(const std::shared_ptr<void>& until_saved);
+  // [OpenSession] PUBREL may be sent for these packet ids, and others may be free again.
+  void on_releases(const std::vector<uint16_t>& saved);
+
+  // Endpoint
+  Delivered deliver(const router::SubRef& ref, const proto::Message& message,
+                    const net::SlabRef& slab, uint64_t origin_cid) override;
+  bool send_no_responders(const router::SubRef&, const proto::Message&) override { return false; }
+  void flush() override;
+  bool send_lame_duck() override { return false; }
+  void on_settings(const Settings& before) override;
+  void check_login() override;
+  void turn_away() override;
+  bool close_as_surplus() override;
+
+ private:
+  enum class State : uint8_t { expects_connect, logs_in, joins, open };
+  using Reason = proto::mqtt::Reason;
+  using Version = proto::mqtt::Version;
+
+  // Messages of the queue have packet ids up to this one, which follow from their sequences: a message has the same id
+  // after a restart of the server, and a client that had it with QoS 2 knows it by that. Others have the ids above.
+  static constexpr uint16_t kLastQueuedId = 32768;
+  static uint16_t packet_id_of(uint64_t stream_seq) {
+    return static_cast<uint16_t>(stream_seq % kLastQueuedId + 1);
+  }
+
+  // How a subscription gets messages with QoS 1 and 2.
+  enum class Way : uint8_t {
+    live,   // from their publisher
+    joins,  // it is new, and the queue is being told of it
+    moves,  // the same for one that had QoS 0: it gets them live with QoS 0 meanwhile
+    queue,
+  };
+  // What was granted for a subscription, by the slot of its record.
+  struct Granted {
+    uint32_t id = 0;  // the subscription identifier; 0: none
+    uint8_t qos = 0;
+    Way way = Way::live;
+    bool no_local : 1 = false, retain_as_published : 1 = false;
+    bool leading_wildcard : 1 = false;  // topics that begin with '$' do not match
+    bool parent : 1 = false;  // the record for "a" that a filter "a/#" has beside that for "a.>"
+    bool shared : 1 = false;
+  };
+  // A message on its way to the client; see DueMessage.
+  struct Sending {
+    const proto::Message& message;
+    const net::SlabRef& slab;
+    uint8_t qos = 0;
+    bool retain = false;
+    std::span<const uint32_t> subscription_ids = {};
+    uint64_t stream_seq = 0;
+    uint16_t packet_id = 0;
+    bool duplicate = false, is_state = false;
+    bool is_imported = false;  // its subject is not in `slab`, and ends with the delivery
+  };
+  struct Waiting {
+    std::deque<DueMessage> messages;
+    size_t bytes = 0, states = 0;
+  };
+  // Messages that were sent live while the queue was told of a subscription. It may have them, too.
+  struct Moved {
+    std::unordered_multiset<size_t> keys;  // as content_key()
+    uint64_t until_seq = UINT64_MAX;       // later ones of the queue are not among them
+    bool is_open = true;                   // more may come
+  };
+  // What a device has whose session outlives the connection, or has done so before.
+  struct Kept {
+    enum class Queue : uint8_t { closed, opens, open };
+    std::shared_ptr<OpenSession> open;
+    std::vector<uint64_t> settled;  // messages that the queue may forget; for flush()
+    std::unique_ptr<Moved> moved;
+    uint64_t last_seq = 0;    // that the queue has sent on this connection
+    size_t asked_bytes = 0;   // that are left of the one request
+    uint32_t asked = 0;       // messages that it was asked for and has not sent
+    uint32_t generation = 0;  // of the SubRef by which it sends; 0: there is none
+    Queue queue = Queue::closed;
+    bool has_work = false;     // for flush()
+    bool repeats = false;      // the queue has sent a message again since it was asked
+    bool is_ahead = false;     // too many bytes are pending to ask for more
+    bool saves_again = false;  // in a second
+  };
+
+  // Endpoint
+  void on_held() override { stream_->pause_reading(); }
+  void on_released() override;
+  void on_close() override;
+  size_t pending_bytes() const override;
+  const net::PeerAddress& peer() const override { return stream_->peer(); }
+
+  // StreamHandler
+  std::span<std::byte> on_alloc() override;
+  void on_read(size_t n) override;
+  void on_writable() override;
+  void on_end(int sys_errno, uint16_t code, std::string_view why) override;
+
+  // mqtt_connection.cc
+  void open(std::unique_ptr<net::ByteStream> stream);
+  void greet();
+  void process(std::string_view bytes);
+  size_t parse(std::string_view& bytes);
+  bool fits(const proto::mqtt::Frame& frame);
+  void handle(const proto::mqtt::Frame& frame, std::string_view body);
+  void on_acknowledgement(proto::mqtt::Packet type, std::string_view body);
+  void on_disconnect(std::string_view body);
+  void send(std::string_view packet);
+  // Tells a client of version 5 why, and closes the connection. `what` is for the log.
+  void fail(Reason why, std::string_view what,
+            proto::CloseReason reason = proto::CloseReason::protocol_violation);
+  void watch_write();
+  void hang_up();
+  void end_session();
+  Origin origin() const;
+  void take_window();
+  void arm_idle_timer(int64_t delay_ns);
+  void on_idle_timer();
+  void on_write_timer();
+
+  // mqtt_connection_login.cc
+  void on_connect(std::string_view body);
+  bool take_will(const proto::mqtt::Will& will);
+  bool name_client(const proto::mqtt::ConnectPacket& packet);
+  void log_in(const proto::mqtt::ConnectPacket& packet);
+  void ask_judges(const std::shared_ptr<const LoginRequest>& request);
+  void finish_login(AuthResult verdict);
+  bool join_account();
+  void take_limits(const AccountLimits& limits);
+  // Limits for addresses and users.
+  DeviceGuard& guard();
+  bool is_one_too_many();
+  bool is_guesser() const;
+  void take_rates(const RateLimits& granted);
+  void pace(size_t size);
+  void on_pace_timer() { release(kHoldPace); }
+  void join();
+  void claim_session();
+  void take_session(const std::shared_ptr<Session>& former, bool is_over);
+  void begin(bool resumes);
+  void refuse(Reason why, std::string_view what, proto::CloseReason reason);
+  void expire_at(int64_t unix_ns);
+
+  // mqtt_connection_publish.cc
+  void on_publish(uint8_t flags, std::string_view body);
+  bool resolve_topic(proto::mqtt::PublishPacket& packet);
+  // Is the topic one of the server's own?
+  bool is_reserved(std::string_view topic, bool to_read = false) const;
+  void publish_packet(const proto::mqtt::PublishPacket& packet);
+  ReceivedPublishes& received();
+  bool has_room_to_receive(const ReceivedPublish& publish);
+  void receive(uint16_t packet_id, ReceivedPublish&& publish);
+  void save_received(uint16_t packet_id);
+  void on_release(uint16_t packet_id);
+  void finish_release(uint16_t packet_id, const std::string& error);
+  // `shares`: as for SharedSubscriptions::Choosing.
+  void publish_one(const proto::Message& message, const net::SlabRef& slab, uint8_t qos,
+                   bool retain, std::vector<Share>& shares);
+  // The subject of the message under way, if a mapping has changed it; else empty.
+  std::string_view mapped_subject() const { return mapped_ ? *mapped_ : std::string_view(); }
+  void set_mapped(std::string_view subject);
+  void keep_retained(std::string_view subject);
+  void publish_will();
+  // For a message that publish_one() has routed. Null: nothing of it is to be stored, and no PUBACK is due before its own.
+  std::shared_ptr<StoredPublish> to_store(const proto::Message& message, const net::SlabRef& slab,
+                                          uint8_t qos, std::vector<Share> shares);
+  // The latest message with QoS 1, if its PUBACK is still due.
+  std::shared_ptr<StoredPublish> unanswered() const;
+  // True: it is sent now. False: it waits for PUBACK packets, and kHoldSession is held until it is sent.
+  bool send_after_pubacks(const std::string& answer);
+  // Returns what count_stored() takes back.
+  uint32_t count_unstored(const proto::Message& message);
+  void count_stored(uint32_t units, const std::string& error);
+  friend class pipit::Endpoint;
+  static constexpr bool kByWire = true;
+  void accept_publish() override;
+  void refuse_publish(const proto::Message& message, bool by_rights) override;
+  void on_mapped(std::string_view from, std::string_view to) override;
+
+  // mqtt_connection_subscribe.cc
+  struct Subscribing;
+  void on_subscribe(std::string_view body);
+  void finish_subscribe(const Subscribing& subscribing);
+  void on_unsubscribe(std::string_view body);
+  void end_moves(Subscribing& subscribing, const std::string& error);
+  void bound_moved();
+  Reason add_filter(const proto::mqtt::RequestedFilter& requested, uint32_t id, Way way);
+  Way way_of(const proto::mqtt::RequestedFilter& requested);
+  void remember_filter(std::string_view filter, Way before);
+  bool listen_to(std::string_view pattern, std::string_view queue, const std::string& sid,
+                 const Granted& granted);
+  bool remove_filter(std::string_view filter);
+  // True: the session has changed.
+  bool leave_denied_groups();
+  void send_retained(std::string_view filter, const Granted& granted);
+  void look_for_overlaps(std::string_view pattern);
+
+  // mqtt_connection_deliver.cc
+  bool is_for(const Granted& granted, std::string_view subject, bool is_own) const {
+    return !(granted.no_local && is_own) && !(granted.leading_wildcard && subject.front() == '$');
+  }
+  // Calls `visit` for its subscriptions that match `subject`, and perhaps for others.
+  template <class Visit>
+  void for_candidates(std::string_view subject, const Visit& visit) {
+    constexpr size_t kScanned = 256;  // the trie also finds the subscriptions of all other clients
+    if (subscriptions_.size() <= kScanned) return subscriptions_.for_each(visit);
+    for (SubscriptionRecord* const sub : look_up(subject)) visit(*sub);
+  }
+  std::vector<SubscriptionRecord*> look_up(std::string_view subject);
+  // Sends it now, or keeps it until the client has acknowledged enough others.
+  void send_or_keep(const Sending& sending);
+  bool may_send(uint8_t qos, uint64_t stream_seq) const;
+  void transmit(const Sending& sending);
+  // False: nothing was written, because the message has expired or is too large for the client.
+  bool write_publish(const Sending& sending, uint16_t packet_id);
+  void send_waiting();
+  bool may_send_waiting() const;
+  uint16_t next_packet_id();
+  static DueMessage due_of(const Sending& sending, HeldMessage held);
+  static Sending sending_of(const DueMessage& due);
+
+  // mqtt_connection_queue.cc
+  Session& session() const { return kept_->open->session(); }
+  StreamPort& port();
+  std::function<void()> on_me(std::function<void(MqttConnection&)> then);
+  void resume();
+  bool may_inherit(std::string_view subject) const;
+  // Saves the session, opens its queue, and calls `then` unless the device has closed. `then` may be null.
+  void save_session(std::function<void(MqttConnection&, const std::string& queue_error)> then);
+  void save_later();
+  void open_queue();
+  void rewind_queue(const QueueState* queue);
+  void close_queue();
+  std::string inbox() const;
+  void ask_for_more();
+  void tend_soon();
+  Delivered deliver_stored(const proto::Message& message, const net::SlabRef& slab);
+  void take_queued(const proto::Message& message, const net::SlabRef& slab, uint64_t seq,
+                   bool duplicate);
+  void release_unsent(uint64_t seq);
+  bool match_queued(Sending& sending, bool shared, std::vector<uint32_t>& ids);
+  bool was_sent_live(const Sending& sending);
+  void settle(uint64_t seq);
+  void tend_queue();
+  void on_received(uint16_t packet_id);
+  void end_flight(uint16_t packet_id);
+  void leave_session();
+
+  static constexpr uint8_t kHoldSession = 64, kHoldStore = 128;
+  static constexpr uint8_t kRefusalsLogged = 16;
+
+  std::unique_ptr<net::ByteStream> stream_;
+  std::unique_ptr<LoginDecision> login_;  // while it is being decided
+  std::unique_ptr<DeviceGuard> guard_;    // null: no limit for addresses and users is set
+  MqttAccount* realm_ = nullptr;          // null: not logged in
+  Inbound inbound_;
+  Outbound outbound_;
+  MemberTimer<MqttConnection> idle_timer_, write_timer_;
+  int64_t last_read_ns_;
+  int64_t max_payload_;
+
+  std::vector<Granted> granted_;
+  std::unique_ptr<Kept> kept_;            // null: its session began and ends with the connection
+  std::vector<InflightMessage> flights_;  // the oldest first
+  std::unique_ptr<Waiting> waiting_;      // null: nothing waits
+  std::unique_ptr<WillMessage> will_;
+  std::unique_ptr<ReceivedPublishes> received_;  // if there is no `kept_`
+  std::unique_ptr<std::map<uint16_t, std::string>> aliases_;
+  net::SlabRef last_slab_;  // of the message that overlapping filters have matched last
+  const char* last_body_ = nullptr;
+  std::unique_ptr<std::string> mapped_;  // see mapped_subject(); null: no mapping has ever applied
+  const Sending* publishing_ = nullptr;  // the message under way
+  std::weak_ptr<StoredPublish> last_stored_;  // with QoS 1, while any waits for the disk
+  uint32_t unstored_ = 0;                     // what waits for the disk
+  uint32_t receive_room_ = 0;                 // at least so many bytes may be added to received()
+  uint32_t session_expiry_s_ = 0;
+  uint32_t max_packet_ = 0;                // that the client takes; 0: any
+  uint16_t receive_maximum_ = UINT16_MAX;  // as the client has said
+  uint16_t window_ = 1;                    // messages with QoS 1 and 2 that may be unacknowledged
+  uint16_t keep_alive_s_ = 0;
+  uint16_t last_packet_id_ = kLastQueuedId;
+  State state_ = State::expects_connect;
+  Version version_ = Version::v311;
+  uint8_t refusals_ = 0;  // that are in the log
+  bool clean_start_ : 1 = true;
+  bool holds_session_ : 1 = false;  // as Sessions knows it, or waits for it
+  bool by_settings_ : 1 = true;
+  bool unnamed_ : 1 = false;        // it gave no credentials
+  bool is_named_here_ : 1 = false;  // its client id is the server's choice
+  bool has_spoken_ : 1 = false;     // it has sent a byte
+  bool blocked_ : 1 = false;
+  bool overlaps_ : 1 = false;      // two filters may match one message
+  bool sends_will_ : 1 = false;    // it closes, and the will is due
+  bool awaits_end_ : 1 = false;    // it has left, and closes the connection itself
+  bool refused_ : 1 = false;       // the message under way
+  bool is_retained_ : 1 = false;   // the message under way has changed Retained
+  bool has_no_local_ : 1 = false;  // one of its subscriptions
+  bool proxied_ : 1 = false;       // the known address may be that of a proxy
+};
+
+}  // namespace pipit::mqtt

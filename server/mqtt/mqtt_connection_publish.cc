@@ -1,0 +1,450 @@
+// What a device publishes: each PUBLISH becomes a message of the account, with the header Nmqtt-Pub. A retained one is
+// remembered before subscribers get it, so that a new subscriber finds it in one place or the other.
+#include <algorithm>
+#include <cstring>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "protocol/mqtt/topics.h"
+#include "protocol/quote.h"
+#include "protocol/short_hash.h"
+#include "server/broker/broker.h"
+#include "server/broker/publishing.h"
+#include "server/broker/reactor.h"
+#include "server/mqtt/message_headers.h"
+#include "server/mqtt/mqtt_connection.h"
+#include "server/mqtt/service.h"
+
+namespace pipit::mqtt {
+
+using proto::CloseReason;
+using proto::mqtt::Packet;
+using proto::mqtt::Property;
+using proto::mqtt::PublishPacket;
+
+namespace {
+
+constexpr std::string_view kSystemTopics[] = {"$JS", "$MQTT", "$SYS"};
+constexpr uint16_t kMaxAlias = 32;
+constexpr size_t kMaxAliasBytes = 64 * 1024;
+// A message that waits for the disk counts once, and once more for each unit of its bytes.
+constexpr uint32_t kMaxUnstored = 1024, kUnstoredUnit = 16 * 1024;
+constexpr std::string_view kNoRight = "not authorized";  // as StoredPublish::refusal
+
+proto::mqtt::Reason reason_of(const std::string& store_error) {
+  using proto::mqtt::Reason;
+  if (store_error.empty()) return Reason::success;
+  if (store_error == kNoRight) return Reason::not_authorized;
+  return may_pass(store_error) ? Reason::quota_exceeded : Reason::unspecified_error;
+}
+
+// A large payload stays in the slab that it was read into, which `context` keeps alive.
+void release_payload(void* context) { net::SlabRef(static_cast<net::Slab*>(context)).reset(); }
+
+}  // namespace
+
+bool MqttConnection::is_reserved(std::string_view topic, bool to_read) const {
+  if (to_read && topic.starts_with("$SYS/broker/")) return false;
+  if (topic.front() != '$' || reactor_.settings().options.mqtt.allow_system_topics) return false;
+  const std::string_view first = topic.substr(0, topic.find('/'));
+  return std::ranges::find(kSystemTopics, first) != std::end(kSystemTopics);
+}
+
+void MqttConnection::on_publish(uint8_t flags, std::string_view body) {
+  PublishPacket packet;
+  if (const Reason why = read_publish(flags, body, version_, packet); why != Reason::success)
+    return fail(why, "a PUBLISH that is not valid");
+  if (!resolve_topic(packet)) return;
+  if (max_payload_ >= 0 && packet.payload.size() > static_cast<size_t>(max_payload_))
+    return fail(Reason::packet_too_large,
+                "a payload of " + std::to_string(packet.payload.size()) + " bytes on " +
+                    proto::quoted(packet.topic) + ": max_payload is " +
+                    std::to_string(max_payload_),
+                CloseReason::max_payload);
+  if (packet.qos == 2 && reactor_.settings().options.mqtt.reject_qos2_publish)
+    return fail(Reason::unsupported_qos, "a PUBLISH with QoS 2, which reject_qos2_publish forbids");
+  count_in(packet.payload.size(), account_traffic());
+  if (guard_ != nullptr && guard_->bucket != nullptr) [[unlikely]]
+    pace(packet.payload.size());
+  publish_packet(packet);
+}
+
+// A topic may be named once and then by a number, its alias.
+bool MqttConnection::resolve_topic(PublishPacket& packet) {
+  const uint16_t alias = packet.properties.topic_alias;
+  if (packet.properties.has(Property::topic_alias)) {
+    if (alias == 0 || alias > kMaxAlias) {
+      fail(Reason::invalid_topic_alias, "a topic alias beyond topic_alias_maximum");
+      return false;
+    }
+    if (aliases_ == nullptr) aliases_ = std::make_unique<std::map<uint16_t, std::string>>();
+    if (!packet.topic.empty() && packet.topic.size() <= kMaxAliasBytes) {
+      (*aliases_)[alias] = packet.topic;
+    } else if (const auto known = aliases_->find(alias); known != aliases_->end()) {
+      packet.topic = known->second;
+    }
+  }
+  if (proto::mqtt::is_valid_topic(packet.topic)) return true;
+  fail(packet.topic.empty() ? Reason::protocol_error : Reason::invalid_topic_name,
+       packet.topic.empty() ? "a PUBLISH without a topic" : "wildcards in the topic of a PUBLISH");
+  return false;
+}
+
+void MqttConnection::publish_packet(const PublishPacket& packet) {
+  // Who answers, a stream for example, would publish there in place of the device.
+  const std::string_view response = packet.properties.response_topic;
+  if (const bool own = is_reserved(packet.topic);
+      own || (!response.empty() && is_reserved(response))) {
+    refuse_publish({own ? packet.topic : response, {}, {}, {}, {}}, true);
+    if (packet.qos == 1)
+      (void)send_after_pubacks(
+          acknowledgement(Packet::puback, version_, packet.packet_id, Reason::not_authorized));
+    if (packet.qos == 2)
+      send(acknowledgement(Packet::pubrec, version_, packet.packet_id,
+                           version_ == Version::v5 ? Reason::not_authorized : Reason::success));
+    return;
+  }
+  std::string reply;
+  if (!response.empty()) {
+    if (!proto::mqtt::is_valid_topic(response))
+      return fail(Reason::protocol_error, "wildcards in a response topic");
+    reply = proto::mqtt::subject_of_topic(response);
+  }
+  const std::string subject = proto::mqtt::subject_of_topic(packet.topic);
+  std::string made;
+  std::string_view headers = plain_headers(packet.qos);
+  if (packet.properties.seen != 0 || packet.retain) {
+    made = headers_of(packet.qos, packet.properties, unix_time_s());
+    if (packet.retain) mark_retained(made);
+    headers = made;
+  }
+
+  const Outgoing out{
+      .subject = subject, .reply = reply, .headers = headers, .bytes = packet.payload};
+  net::SlabRef own;
+  proto::Message message;
+  if (packet.payload.size() > kInlinePayloadMax) {
+    own = net::make_slab(static_cast<uint32_t>(out.room(true)),
+                         {&release_payload, inbound_.slab().share().detach()});
+    TextCursor at{reinterpret_cast<char*>(own.bytes())};
+    message = out.write(at, true);
+  } else {
+    const Composed composed = compose(out, reactor_.inproc().area(), packet.qos == 2);
+    message = composed.message;
+    own = composed.own ? composed.own.share() : reactor_.inproc().area().slab().share();
+  }
+  // Only PUBREC can carry the refusal. With allow_responses the check would use up a reply, so it runs at PUBREL then.
+  if (packet.qos == 2 && version_ == Version::v5 && access_ != nullptr &&
+      access_->rights().max_responses() == 0 && !received().contains(packet.packet_id)) {
+    const HeldMessage* const other = mapped(message, own);
+    const proto::Message& named = other == nullptr ? message : other->message;
+    if (judge(named, kByWire) != Refusal::none) {
+      refuse_publish(named, true);
+      return send(
+          acknowledgement(Packet::pubrec, version_, packet.packet_id, Reason::not_authorized));
+    }
+  }
+  if (packet.qos == 2) return receive(packet.packet_id, {{message, std::move(own)}, packet.retain});
+  std::vector<Share> shares;
+  publish_one(message, own, packet.qos, packet.retain, shares);
+  const uint16_t packet_id = packet.qos == 1 ? packet.packet_id : uint16_t{0};
+  const std::shared_ptr<StoredPublish> publish =
+      to_store(message, own, packet.qos, std::move(shares));
+  if (publish == nullptr) {
+    if (packet_id != 0)
+      send(acknowledgement(Packet::puback, version_, packet_id, Reason::not_authorized));
+    return;
+  }
+  // Only version 5 can refuse a message.
+  publish->insists = packet_id != 0 && version_ != Version::v5;
+  publish->done = [home = &reactor_, self = origin(), packet_id,
+                   units = count_unstored(message)](const std::string& error) {
+    auto* const device = static_cast<MqttConnection*>(home->find(self));
+    if (device == nullptr) return;
+    device->count_stored(units, error);
+    if (packet_id != 0 && (error.empty() || device->version_ == Version::v5))
+      device->send(acknowledgement(Packet::puback, device->version_, packet_id, reason_of(error)));
+  };
+  realm_->records().store(port(), publish);
+}
+
+std::shared_ptr<StoredPublish> MqttConnection::to_store(const proto::Message& message,
+                                                        const net::SlabRef& slab, uint8_t qos,
+                                                        std::vector<Share> shares) {
+  // PUBACK packets have the order of the PUBLISH packets, however long each write takes. A will gets none.
+  const bool gets_puback = qos == 1 && !closing_;
+  const std::shared_ptr<StoredPublish> before = gets_puback ? unanswered() : nullptr;
+  const bool has_to_wait = before != nullptr;
+  if (refused_ ? !has_to_wait : qos == 0 && !is_retained_) return nullptr;
+  auto publish = std::make_shared<StoredPublish>();
+  publish->has_to_wait = has_to_wait;
+  if (has_to_wait) before->next = publish;
+  if (gets_puback) last_stored_ = publish;
+  if (refused_) {
+    if (version_ == Version::v5) publish->refusal = kNoRight;
+    return publish;
+  }
+  publish->held = {message, slab.share()};
+  publish->subject = mapped_subject().empty() ? message.subject : mapped_subject();
+  if (is_retained_) publish->user = details().user;
+  if (has_no_local_ && qos > 0) publish->from = proto::short_hash(details().name);
+  publish->qos = qos;
+  publish->to_queues = qos > 0;
+  publish->shares = std::move(shares);
+  publish->to_retained = is_retained_;
+  publish->insists = true;
+  return publish;
+}
+
+std::shared_ptr<StoredPublish> MqttConnection::unanswered() const {
+  std::shared_ptr<StoredPublish> last = last_stored_.lock();
+  if (last != nullptr && last->is_answered()) last.reset();
+  return last;
+}
+
+bool MqttConnection::send_after_pubacks(const std::string& answer) {
+  const std::shared_ptr<StoredPublish> before = unanswered();
+  if (before == nullptr) {
+    send(answer);
+    return true;
+  }
+  hold(kHoldSession);
+  const auto then = on_me([answer](MqttConnection& device) {
+    device.send(answer);
+    device.release(kHoldSession);
+  });
+  before->next = std::make_shared<StoredPublish>();
+  before->next->is_over = true;
+  before->next->done = [home = &reactor_, then](const std::string&) { home->mailbox().post(then); };
+  return false;
+}
+
+// The port that writes for all devices is never paused, so each of them pauses itself.
+uint32_t MqttConnection::count_unstored(const proto::Message& message) {
+  const auto units = static_cast<uint32_t>(1 + message.payload.size() / kUnstoredUnit);
+  unstored_ += units;
+  if (unstored_ >= kMaxUnstored) hold(kHoldStore);
+  if (reactor_.disk_is_behind()) wait_for_disk();
+  return units;
+}
+
+// Perhaps inside a delivery.
+void MqttConnection::count_stored(uint32_t units, const std::string& error) {
+  unstored_ -= units;
+  if (unstored_ == 0) last_stored_.reset();  // frees its memory
+  if (unstored_ <= kMaxUnstored / 2 && unstored_ + units > kMaxUnstored / 2)
+    reactor_.mailbox().post(on_me([](MqttConnection& device) { device.release(kHoldStore); }));
+  if (!error.empty() && error != kNoRight && refusals_ < kRefusalsLogged) {
+    ++refusals_;
+    say(LogLevel::error, "a message could not be stored: " + error);
+  }
+}
+
+ReceivedPublishes& MqttConnection::received() {
+  if (kept_ != nullptr) return session().make_unfinished().received;
+  if (received_ == nullptr) received_ = std::make_unique<ReceivedPublishes>();
+  return *received_;
+}
+
+bool MqttConnection::has_room_to_receive(const ReceivedPublish& publish) {
+  const auto size_of = [](const ReceivedPublish& each) {
+    const proto::Message& message = each.held.message;
+    return static_cast<int64_t>(message.subject.size() + message.reply.size() +
+                                message.headers().size() + message.body().size());
+  };
+  int64_t room = receive_room_;
+  if (room < size_of(publish)) {
+    room = reactor_.settings().options.max_pending;
+    for (const auto& [packet_id, each] : received()) room -= size_of(each);
+  }
+  room -= size_of(publish);
+  receive_room_ = static_cast<uint32_t>(std::clamp<int64_t>(room, 0, UINT32_MAX));
+  return room >= 0 || received().empty();
+}
+
+// A message with QoS 2 is published with its PUBREL, so once, however often the PUBLISH comes.
+void MqttConnection::receive(uint16_t packet_id, ReceivedPublish&& publish) {
+  if (!received().contains(packet_id) && !has_room_to_receive(publish))
+    return fail(Reason::quota_exceeded,
+                "messages with QoS 2 that wait for their PUBREL have more bytes than max_pending",
+                CloseReason::kicked);
+  const auto [known, is_new] = received().try_emplace(packet_id, std::move(publish));
+  if (!is_new && !known->second.is_stored) return;  // its PUBREC follows
+  if (!is_new || session_expiry_s_ == 0 || !realm_->queues().is_kept())
+    return send(acknowledgement(Packet::pubrec, version_, packet_id, Reason::success));
+  known->second.is_stored = false;
+  if (session().record_hash != 0) return save_received(packet_id);
+  // Without a record of the session nobody would find the message after a restart.
+  hold(kHoldSession);
+  save_session([packet_id](MqttConnection& device, const std::string&) {
+    device.save_received(packet_id);
+    device.release(kHoldSession);
+  });
+}
+
+void MqttConnection::save_received(uint16_t packet_id) {
+  const uint32_t units = count_unstored(received()[packet_id].held.message);
+  const auto saved = [open = kept_->open, home = &reactor_, self = origin(), packet_id, units](
+                         const std::string& error, uint64_t seq) {
+    ReceivedPublishes& all = open->session().make_unfinished().received;
+    all[packet_id].is_stored = error.empty();
+    all[packet_id].stored_seq = error.empty() ? seq : 0;
+    if (auto* const device = static_cast<MqttConnection*>(home->find(self))) {
+      device->count_stored(units, error);
+      const bool is_v5 = device->version_ == Version::v5;
+      const bool insists = is_v5 ? device->port().awaits_stream(error) : may_pass(error);
+      if (error.empty() || (is_v5 && !insists))
+        device->send(
+            acknowledgement(Packet::pubrec, device->version_, packet_id, reason_of(error)));
+      if (insists)
+        device->port().in_a_second(
+            device->on_me([packet_id](MqttConnection& again) { again.save_received(packet_id); }));
+      else if (!error.empty())
+        all.erase(packet_id);
+    }
+    open->end_write();
+  };
+  session().has_side_records = true;
+  kept_->open->begin_write();
+  realm_->records().save_received(port(), details().name, packet_id,
+                                  received()[packet_id].held.message, saved);
+}
+
+// The message stays among the received ones until the queues have it and its copy on the disk is deleted. If the server is
+// killed in between, the next start notes which copies the queues have got (load.cc), and only the others are written.
+void MqttConnection::on_release(uint16_t packet_id) {
+  const auto found = received().find(packet_id);
+  if (found == received().end())
+    return send(acknowledgement(Packet::pubcomp, version_, packet_id, Reason::success));
+  ReceivedPublish& known = found->second;
+  if (!known.is_stored) return fail(Reason::protocol_error, "a PUBREL before its PUBREC");
+  if (++known.answers_due > 1) return;
+  const proto::Message& message = known.held.message;
+  if (!std::exchange(known.is_published, true)) {
+    publish_one(message, known.held.slab, 2, known.retain, known.shares);
+    known.mapped = mapped_subject();
+    known.is_refused = refused_;
+  }
+  set_mapped(known.mapped);
+  refused_ = known.is_refused;
+  is_retained_ = known.retain;
+  const std::shared_ptr<OpenSession> open = kept_ == nullptr ? nullptr : kept_->open;
+  const auto finish = [open, home = &reactor_, self = origin(), packet_id,
+                       units = count_unstored(message)](const std::string& error) {
+    if (auto* const device = static_cast<MqttConnection*>(home->find(self))) {
+      device->count_stored(units, error);
+      device->finish_release(packet_id, error);
+    }
+    if (open == nullptr) return;
+    if (error.empty()) open->session().make_unfinished().received.erase(packet_id);
+    open->end_write();
+  };
+  if (open != nullptr) open->begin_write();
+  std::shared_ptr<StoredPublish> publish = to_store(message, known.held.slab, 2, known.shares);
+  if (publish == nullptr) publish = std::make_shared<StoredPublish>();
+  if (known.is_queued) publish->to_queues = false;
+  publish->received_seq = known.stored_seq;
+  // The client sends PUBREL again when it is back.
+  if (open != nullptr) publish->gives_up = [open] { return open->has_ended(); };
+  publish->done = [finish, open, packet_id, to = &port(),
+                   stored = publish.get()](const std::string& error) {
+    if (open != nullptr && !error.empty()) {
+      ReceivedPublish& left = open->session().make_unfinished().received[packet_id];
+      left.is_queued = !stored->to_queues;
+      left.shares = stored->shares;
+    }
+    to->later([finish, error] { finish(error); });
+  };
+  realm_->records().store(port(), publish);
+}
+
+void MqttConnection::finish_release(uint16_t packet_id, const std::string& error) {
+  if (!error.empty())
+    return fail(Reason::quota_exceeded, "a message with QoS 2 could not be stored",
+                CloseReason::kicked);
+  const uint32_t answers = received()[packet_id].answers_due;
+  received().erase(packet_id);
+  for (uint32_t i = 0; i < answers; ++i)
+    send(acknowledgement(Packet::pubcomp, version_, packet_id, Reason::success));
+}
+
+void MqttConnection::publish_one(const proto::Message& message, const net::SlabRef& slab,
+                                 uint8_t qos, bool retain, std::vector<Share>& shares) {
+  const Sending sending{message, slab, qos, retain};
+  publishing_ = &sending;
+  refused_ = is_retained_ = false;
+  set_mapped({});
+  std::optional<SharedSubscriptions::Choosing> choosing;
+  if (SharedSubscriptions& seats = realm_->upkeep().seats();
+      qos > 0 && (!seats.empty() || !shares.empty()))
+    choosing.emplace(seats, reactor_, cid_, shares);
+  publish(*this, message, slab);
+  publishing_ = nullptr;
+}
+
+void MqttConnection::on_mapped(std::string_view, std::string_view to) { set_mapped(to); }
+
+void MqttConnection::set_mapped(std::string_view subject) {
+  if (mapped_ != nullptr)
+    *mapped_ = subject;
+  else if (!subject.empty())
+    mapped_ = std::make_unique<std::string>(subject);
+}
+
+void MqttConnection::accept_publish() {
+  if (publishing_ != nullptr && publishing_->retain)
+    keep_retained(mapped_subject().empty() ? publishing_->message.subject : mapped_subject());
+}
+
+void MqttConnection::keep_retained(std::string_view subject) {
+  const proto::Message& message = publishing_->message;
+  const MqttOptions& options = reactor_.settings().options.mqtt;
+  if (message.body().empty()) {
+    // Whoever gets an acknowledgement waits for the disk, also if another client has just removed the message.
+    is_retained_ = realm_->retained().remove(subject) || publishing_->qos > 0;
+    return;
+  }
+  is_retained_ = realm_->retained().set(
+      subject, message.reply, message.headers(), message.body(), publishing_->qos,
+      {options.max_retained_messages, options.max_retained_bytes});
+  if (is_retained_) return;
+  if (refusals_ < kRefusalsLogged) {
+    ++refusals_;
+    say(LogLevel::warning,
+        "a retained message on " + proto::quoted(subject) +
+            " is not kept: max_retained_messages or max_retained_bytes is reached");
+  }
+}
+
+void MqttConnection::refuse_publish(const proto::Message& message, bool) {
+  refused_ = true;
+  if (refusals_ == kRefusalsLogged) return;
+  ++refusals_;
+  say(LogLevel::error,
+      "Publish Violation - Subject " + proto::quoted(message.subject) +
+          (refusals_ == kRefusalsLogged ? "; more of this client are not logged" : ""));
+}
+
+void MqttConnection::publish_will() {
+  std::unique_ptr<WillMessage> will = std::move(will_);
+  const HeldMessage held = will->message(unix_time_s());
+  if (will->delay_s > 0 && session_expiry_s_ > 0) {
+    const HeldMessage* const other = mapped(held.message, held.slab);
+    const proto::Message& named = other == nullptr ? held.message : other->message;
+    if (judge(named, kByWire) != Refusal::none) return refuse_publish(named, true);
+    will->subject = named.subject;
+    const int64_t delay_ns = int64_t{std::min(will->delay_s, session_expiry_s_)} * kNsPerSecond;
+    will->due_ns = reactor_.now_ns() + delay_ns;
+    will->due_unix_ns = unix_time_ns() + delay_ns;
+    session().make_unfinished().will = std::move(will);
+    return;
+  }
+  std::vector<Share> shares;
+  publish_one(held.message, held.slab, will->qos, will->retain, shares);
+  if (const auto publish = to_store(held.message, held.slab, will->qos, std::move(shares)))
+    realm_->records().store(port(), publish);
+  reactor_.mailbox().publish();
+}
+
+}  // namespace pipit::mqtt

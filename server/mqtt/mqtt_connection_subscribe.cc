@@ -1,0 +1,257 @@
+// Topic filters of a device as subscriptions of its endpoint. "a/#" has two records, since it matches "a" as well.
+#include <algorithm>
+#include <utility>
+
+#include "protocol/mqtt/topics.h"
+#include "protocol/quote.h"
+#include "protocol/subject.h"
+#include "server/broker/broker.h"
+#include "server/broker/reactor.h"
+#include "server/mqtt/filters.h"
+#include "server/mqtt/message_headers.h"
+#include "server/mqtt/mqtt_connection.h"
+#include "server/mqtt/service.h"
+
+namespace pipit::mqtt {
+
+using proto::CloseReason;
+using proto::mqtt::Packet;
+using proto::mqtt::RequestedFilter;
+
+namespace {
+
+// Beyond this many subscriptions, each new one is taken to overlap with others.
+constexpr size_t kOverlapsLookedFor = 256;
+
+// The id of the second record of a filter that ends in "/#". No filter has a zero byte.
+std::string parent_id(std::string_view filter) { return std::string(filter) + '\0'; }
+
+// Dashboards ask for all below $SYS, and get the part that every client may read.
+constexpr std::string_view kAllOfSystem = "$SYS/#", kAllFigures = "$SYS/broker/#";
+
+}  // namespace
+
+// A SUBSCRIBE that is answered when the session is on the disk.
+struct MqttConnection::Subscribing {
+  struct One {
+    std::string filter;
+    Reason reason;
+    bool retained;  // messages are sent
+  };
+  uint16_t packet_id;
+  std::vector<One> filters;
+};
+
+void MqttConnection::on_subscribe(std::string_view body) {
+  proto::mqtt::SubscribePacket packet;
+  if (const Reason why = read_subscribe(body, version_, packet); why != Reason::success)
+    return fail(why, "a SUBSCRIBE that is not valid");
+  last_activity_ns_ = last_read_ns_;
+  Subscribing subscribing{packet.packet_id, {}};
+  for (const RequestedFilter& requested : packet.filters) {
+    const SubscriptionRecord* const known = subscriptions_.find(requested.filter);
+    const Way before = known == nullptr ? Way::live : granted_[known->slot].way;
+    const bool retained =
+        requested.retain_handling == 0 || (requested.retain_handling == 1 && known == nullptr);
+    const Reason reason =
+        add_filter(requested, packet.properties.subscription_id, way_of(requested));
+    if (kept_ != nullptr && !is_error(reason)) remember_filter(requested.filter, before);
+    subscribing.filters.push_back(
+        {std::string(requested.filter), reason, retained && !is_error(reason)});
+  }
+  if (kept_ == nullptr) return finish_subscribe(subscribing);
+  hold(kHoldSession);
+  save_session([subscribing](MqttConnection& device, const std::string& error) mutable {
+    device.end_moves(subscribing, error);
+    device.finish_subscribe(subscribing);
+    device.release(kHoldSession);
+  });
+}
+
+MqttConnection::Way MqttConnection::way_of(const RequestedFilter& requested) {
+  const SubscriptionRecord* const known = subscriptions_.find(requested.filter);
+  if (known != nullptr && granted_[known->slot].way != Way::live) return granted_[known->slot].way;
+  if (kept_ == nullptr || requested.qos == 0) return Way::live;
+  return known == nullptr ? Way::joins : Way::moves;
+}
+
+void MqttConnection::remember_filter(std::string_view filter, Way before) {
+  const Granted& granted = granted_[subscriptions_.find(filter)->slot];
+  std::vector<SessionSubscription>& all = session().subscriptions;
+  const auto found = std::ranges::find(all, filter, &SessionSubscription::filter);
+  SessionSubscription& sub = found != all.end() ? *found : all.emplace_back();
+  sub.filter = filter;
+  sub.id = granted.id;
+  sub.qos = granted.qos;
+  sub.no_local = granted.no_local;
+  sub.retain_as_published = granted.retain_as_published;
+  sub.by_queue = granted.way != Way::live;
+  if (before != Way::live || !sub.by_queue) return;
+  sub.after_seq = SessionSubscription::kNotBegun;
+  sub.since_ns = unix_time_ns();
+  if (kept_->moved == nullptr) kept_->moved = std::make_unique<Moved>();
+  kept_->moved->is_open = true;
+  kept_->moved->until_seq = UINT64_MAX;
+}
+
+// The queue has the new subscriptions, or could not take them.
+void MqttConnection::end_moves(Subscribing& subscribing, const std::string& error) {
+  bool is_changed = false;
+  for (Subscribing::One& one : subscribing.filters) {
+    const SubscriptionRecord* const sub = subscriptions_.find(one.filter);
+    if (error.empty() || (sub != nullptr && granted_[sub->slot].way != Way::joins &&
+                          granted_[sub->slot].way != Way::moves))
+      continue;
+    is_changed = remove_filter(one.filter) || is_changed;
+    if (!is_error(one.reason)) one = {one.filter, Reason::quota_exceeded, false};
+  }
+  if (is_changed) save_session(nullptr);
+  for (Granted& granted : granted_)
+    if (granted.way != Way::live) granted.way = Way::queue;
+  if (kept_->moved == nullptr || !std::exchange(kept_->moved->is_open, false)) return;
+  tend_soon();
+  if (kept_->moved->keys.empty()) return kept_->moved.reset();
+  // The publisher of a message that was sent live may not have queued it yet.
+  port().after_publishes(on_me([](MqttConnection& device) { device.bound_moved(); }));
+}
+
+void MqttConnection::bound_moved() {
+  realm_->queues().look(port(), {}, [home = &reactor_, self = origin()](const QueueStats& look) {
+    const auto* const device = static_cast<MqttConnection*>(home->find(self));
+    Moved* const moved = device == nullptr ? nullptr : device->kept_->moved.get();
+    if (moved != nullptr && !moved->is_open) moved->until_seq = look.last_seq;
+  });
+}
+
+void MqttConnection::finish_subscribe(const Subscribing& subscribing) {
+  std::vector<Reason> reasons;
+  reasons.reserve(subscribing.filters.size());
+  for (const Subscribing::One& one : subscribing.filters) reasons.push_back(one.reason);
+  send(suback(Packet::suback, version_, subscribing.packet_id, reasons));
+  for (const Subscribing::One& one : subscribing.filters) {
+    if (!one.retained || closing_) continue;
+    if (const SubscriptionRecord* const sub = subscriptions_.find(one.filter))
+      send_retained(one.filter, granted_[sub->slot]);
+  }
+}
+
+MqttConnection::Reason MqttConnection::add_filter(const RequestedFilter& requested, uint32_t id,
+                                                  Way way) {
+  const std::optional<SharedFilter> split = split_shared(requested.filter);
+  if (!split || !proto::mqtt::is_valid_filter(split->filter)) return Reason::invalid_topic_filter;
+  const bool is_narrowed = is_reserved(split->filter, true);
+  if (is_narrowed && requested.filter != kAllOfSystem) return Reason::not_authorized;
+  Granted granted;
+  granted.id = id;
+  granted.way = way;
+  granted.qos = requested.qos;
+  if (granted.qos == 2 && reactor_.settings().options.mqtt.downgrade_qos2_subscribe)
+    granted.qos = 1;
+  granted.no_local = requested.no_local;
+  granted.retain_as_published = requested.retain_as_published;
+  granted.leading_wildcard = split->filter.front() == '+' || split->filter.front() == '#';
+  granted.shared = !split->group.empty();
+  if (granted.shared && granted.no_local) return Reason::protocol_error;
+  const std::vector<QueueFilter> wishes = wishes_of(is_narrowed ? kAllFigures : requested.filter);
+  const std::string filter(requested.filter);
+  if (!listen_to(wishes[0].pattern, wishes[0].group, filter, granted))
+    return Reason::not_authorized;
+  // Whoever may not receive "a" still gets all below it.
+  granted.parent = true;
+  if (wishes.size() > 1)
+    (void)listen_to(wishes[1].pattern, wishes[1].group, parent_id(filter), granted);
+  has_no_local_ = has_no_local_ || granted.no_local;
+  return static_cast<Reason>(granted.qos);
+}
+
+// A filter that is there already gets the new options, and no message is lost meanwhile.
+bool MqttConnection::listen_to(std::string_view pattern, std::string_view queue,
+                               const std::string& sid, const Granted& granted) {
+  const SubscriptionRecord* sub = subscriptions_.find(sid);
+  if (sub == nullptr) {
+    if (!granted.shared && !overlaps_) look_for_overlaps(pattern);
+    if (const std::string why = subscribe(pattern, queue, sid); !why.empty()) {
+      if (refusals_ < kRefusalsLogged && !granted.parent) {
+        ++refusals_;
+        say(LogLevel::error, "Subscription Violation - " + why);
+      }
+      return false;
+    }
+    sub = subscriptions_.find(sid);
+  }
+  if (granted_.size() <= sub->slot) granted_.resize(sub->slot + 1);
+  granted_[sub->slot] = granted;
+  return true;
+}
+
+void MqttConnection::look_for_overlaps(std::string_view pattern) {
+  if (subscriptions_.size() > kOverlapsLookedFor) {
+    overlaps_ = true;
+    return;
+  }
+  subscriptions_.for_each([&](const SubscriptionRecord& sub) {
+    overlaps_ = overlaps_ || proto::collide(sub.subject(), pattern);
+  });
+}
+
+void MqttConnection::send_retained(std::string_view filter, const Granted& granted) {
+  if (granted.shared) return;
+  if (is_reserved(filter, true)) filter = kAllFigures;
+  // A client may subscribe again and again without reading.
+  const auto most = static_cast<size_t>(reactor_.settings().options.max_pending);
+  const auto send_all = [&](std::string_view topics) {
+    for (const RetainedRef& retained :
+         realm_->retained().find(proto::mqtt::pattern_of_filter(topics))) {
+      const proto::Message& message = retained->held.message;
+      if (granted.leading_wildcard && message.subject.front() == '$') continue;
+      if (access_ != nullptr && !access_->rights().may_receive(message.subject, {})) continue;
+      Sending sending{message, retained->held.slab, std::min(granted.qos, retained->qos), true};
+      if (granted.id != 0) sending.subscription_ids = {&granted.id, 1};
+      sending.is_state = true;
+      send_or_keep(sending);
+      if (pending_bytes() > most) return slow_consumer(CloseReason::slow_consumer_pending);
+    }
+  };
+  if (!parent_of(filter).empty()) send_all(parent_of(filter));
+  if (!closing_) send_all(filter);
+}
+
+void MqttConnection::on_unsubscribe(std::string_view body) {
+  proto::mqtt::UnsubscribePacket packet;
+  if (const Reason why = read_unsubscribe(body, version_, packet); why != Reason::success)
+    return fail(why, "an UNSUBSCRIBE that is not valid");
+  last_activity_ns_ = last_read_ns_;
+  std::vector<Reason> reasons;
+  reasons.reserve(packet.filters.size());
+  for (const std::string_view filter : packet.filters)
+    reasons.push_back(remove_filter(filter) ? Reason::success : Reason::no_subscription_existed);
+  const std::string answer = suback(Packet::unsuback, version_, packet.packet_id, reasons);
+  if (kept_ == nullptr) return void(send_after_pubacks(answer));
+  hold(kHoldSession);
+  save_session([answer](MqttConnection& device, const std::string&) {
+    if (device.send_after_pubacks(answer)) device.release(kHoldSession);
+  });
+}
+
+// A member of a group that may not subscribe any more would else take its share of the messages, and drop it.
+bool MqttConnection::leave_denied_groups() {
+  return std::erase_if(session().subscriptions, [this](const SessionSubscription& sub) {
+           const std::optional<SharedFilter> split = split_shared(sub.filter);
+           return split && !split->group.empty() && subscriptions_.find(sub.filter) == nullptr;
+         }) > 0;
+}
+
+// The session may have a filter that the user has no right to any more.
+bool MqttConnection::remove_filter(std::string_view filter) {
+  const bool was_kept = kept_ != nullptr && std::erase_if(session().subscriptions,
+                                                          [&](const SessionSubscription& kept) {
+                                                            return kept.filter == filter;
+                                                          }) > 0;
+  if (SubscriptionRecord* const parent = subscriptions_.find(parent_id(filter)))
+    remove_subscription(*parent);
+  SubscriptionRecord* const sub = subscriptions_.find(filter);
+  if (sub != nullptr) remove_subscription(*sub);
+  return sub != nullptr || was_kept;
+}
+
+}  // namespace pipit::mqtt

@@ -1,0 +1,134 @@
+#include "server/mqtt/session_copier.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "protocol/short_hash.h"
+#include "server/broker/broker.h"
+#include "server/broker/reactor.h"
+#include "server/mqtt/catch_up.h"
+#include "server/mqtt/message_headers.h"
+#include "server/mqtt/service.h"
+
+namespace pipit::mqtt {
+
+SessionCopier& SessionCopier::open(Reactor& reactor, MqttAccount& realm, SharedSubscriptions& seats,
+                                   std::function<void()> closed) {
+  const uint32_t slot = reactor.take_slot();
+  const uint64_t cid = reactor.broker().next_cid.fetch_add(1, std::memory_order_relaxed);
+  auto collector =
+      std::make_unique<SessionCopier>(reactor, slot, cid, realm, seats, std::move(closed));
+  SessionCopier& opened = *collector;
+  reactor.add(std::move(collector));
+  const std::string subjects = std::string(Records::kRetained) + ">";
+  (void)opened.subscribe(subjects, {}, subjects);
+  return opened;
+}
+
+SessionCopier::SessionCopier(Reactor& reactor, uint32_t slot, uint64_t cid, MqttAccount& realm,
+                             SharedSubscriptions& seats, std::function<void()> closed)
+    : Endpoint(reactor, slot, cid, Wire::internal),
+      realm_(realm),
+      seats_(seats),
+      closed_(std::move(closed)),
+      heard_since_(reactor.next_generation()) {
+  wants_.headers = wants_.echo = true;
+  never_stall();
+  enter(realm.account().name);
+  seats_.begin(account(), {slot_, 0, heard_since_, reactor_.index()});
+}
+
+const net::PeerAddress& SessionCopier::peer() const { return reactor_.inproc().address(); }
+
+// A client may publish as soon as it has its SUBACK, so this cannot wait for the reactor. What stays is not interrupted.
+void SessionCopier::change(std::string_view client_id, const std::vector<QueueFilter>& before,
+                           const std::vector<QueueFilter>& now, const Origin* device) {
+  const std::string hash = proto::short_hash(client_id);
+  const std::lock_guard lock(mutex_);
+  for (const QueueFilter& wish : now) add(wish, hash, device);
+  for (const QueueFilter& wish : before)
+    if (wish.group.empty() || std::ranges::find(now, wish) == now.end()) remove(wish, hash);
+}
+
+void SessionCopier::add(const QueueFilter& wish, const std::string& hash, const Origin* device) {
+  if (!wish.group.empty()) return seats_.add(wish, hash, device);
+  if (wanted_by_[wish.pattern]++ > 0) return;
+  account().interest.insert(wish.pattern, {}, {slot_, 0, heard_since_, reactor_.index()});
+}
+
+void SessionCopier::remove(const QueueFilter& wish, const std::string& hash) {
+  if (!wish.group.empty()) return seats_.remove(wish, hash);
+  const auto found = wanted_by_.find(wish.pattern);
+  if (found == wanted_by_.end() || --found->second > 0) return;
+  wanted_by_.erase(found);
+  account().interest.remove(wish.pattern, {}, {slot_, 0, heard_since_, reactor_.index()});
+}
+
+// Returns no for a message that it copies for all sessions: the stream answers requests, not the collector.
+Delivered SessionCopier::deliver(const router::SubRef& ref, const proto::Message& message,
+                                 const net::SlabRef& slab, uint64_t origin_cid) {
+  if (closing_) return Delivered::no;
+  const bool by_device = (origin_cid & kDeviceBit) != 0;
+  if (ref.generation != heard_since_) {
+    if (!by_device)
+      (void)realm_.records().take_retained(message.subject, message.headers(), message.body());
+    return Delivered::no;
+  }
+  if (!by_device && !realm_.is_in_stream(reactor_, message)) return Delivered::no;
+  if (ref.sub != 0) return deliver_shared(ref.sub, message, slab, by_device);
+  if (by_device) return Delivered::no;
+  // Several patterns may match it.
+  const HeldMessage* const last = collected_.empty() ? nullptr : &collected_.back().held;
+  if (last == nullptr || last->slab.get() != slab.get() ||
+      last->message.subject.data() != message.subject.data() ||
+      last->message.payload.data() != message.payload.data())
+    collected_.push_back({{message, slab.share()}, {}});
+  reactor_.mark_dirty(*this);
+  return Delivered::no;
+}
+
+Delivered SessionCopier::deliver_shared(uint32_t number, const proto::Message& message,
+                                        const net::SlabRef& slab, bool by_device) {
+  if (by_device && qos_in(message.headers()).value_or(0) == 0) return Delivered::no;
+  Share share = seats_.taker(number, message.subject);
+  if (share.hash.empty()) return Delivered::no;
+  collected_.push_back({{message, slab.share()}, std::move(share), by_device});
+  reactor_.mark_dirty(*this);
+  return Delivered::yes;
+}
+
+void SessionCopier::flush() {
+  if (closing_ || reactor_.delivery().busy() || collected_.empty()) return;
+  for (Collected& each : std::exchange(collected_, {})) {
+    const proto::Message& message = each.held.message;
+    std::shared_ptr<StoredPublish> copy;
+    if (!each.by_device) {
+      copy = copy_of_missed(message.subject, message.headers(), message.body(), 0,
+                            std::move(each.share));
+      has_copied_ = true;
+    } else {
+      copy = std::make_shared<StoredPublish>();
+      copy->subject = message.subject;
+      copy->shares.push_back(std::move(each.share));
+      copy->qos = qos_in(message.headers()).value_or(1);
+      copy->insists = true;
+      copy->held = std::move(each.held);
+    }
+    ++copying_;
+    copy->done = [home = &reactor_,
+                  self = Origin{cid_, slot_, reactor_.index()}](const std::string&) {
+      if (Endpoint* const found = home->find(self)) --static_cast<SessionCopier*>(found)->copying_;
+    };
+    realm_.records().store(realm_.port(reactor_), copy);
+  }
+  reactor_.mailbox().publish();
+}
+
+void SessionCopier::on_close() {
+  collected_.clear();
+  closed_();
+  finish();
+}
+
+}  // namespace pipit::mqtt

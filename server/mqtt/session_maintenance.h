@@ -1,0 +1,86 @@
+// SessionMaintenance: what the MQTT part of an account does by itself, once a second, on the first reactor: it publishes wills that had
+// to wait, deletes sessions whose time is over, keeps the queues of absent clients within their limit, recreates deleted
+// streams, and publishes the $SYS/broker/... topics that Mosquitto has.
+#pragma once
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "server/broker/stats.h"
+#include "server/mqtt/session_copier.h"
+#include "server/mqtt/shared_subscriptions.h"
+#include "server/mqtt/stream_port.h"
+
+namespace pipit::mqtt {
+
+class MqttAccount;
+
+class SessionMaintenance {
+ public:
+  SessionMaintenance(Broker& broker, const Account& account, MqttAccount& realm)
+      : broker_(broker), account_(account), realm_(realm) {}
+
+  // [the first reactor] Once.
+  void begin(Reactor& reactor);
+  // [any thread, after begin()] As SessionCopier::change().
+  void collect(std::string_view client_id, const std::vector<QueueFilter>& before,
+               const std::vector<QueueFilter>& now, const Origin* device);
+  SharedSubscriptions& seats() { return seats_; }
+  // [any thread] A queue in memory has begun to drop messages.
+  void overflows(const std::string& queue);
+  // [any thread] Messages that were dropped, because a client had too many.
+  uint64_t dropped() const;
+
+ private:
+  struct LongQueue {
+    std::string name;
+    uint64_t messages = 0;
+    bool is_stuck = false;  // nothing of it was acknowledged for ack_wait
+  };
+
+  void tend();
+  void remake_streams();
+  void finish_remake(std::string_view stream, const std::string& error);
+  void tend_sessions();
+  // Remembers up to when messages of streams were copied.
+  void note_progress();
+  // `full`: there was no room for a message.
+  void look_at_queues(bool full);
+  void shorten_all(const std::vector<LongQueue>& queues, bool full, int64_t began_ns);
+  void shorten(const std::string& queue, uint64_t count);
+  void drop_next(const std::string& queue, uint64_t count);
+  void tell_dropped(const std::string& queue, std::string_view client_id, std::string_view why);
+  void tell_figures();
+  void tell(std::string_view topic, const std::string& value);
+
+  Broker& broker_;
+  const Account& account_;
+  MqttAccount& realm_;
+  SharedSubscriptions seats_;
+  Reactor* reactor_ = nullptr;
+  StreamPort* port_ = nullptr;          // null: the reactor closes
+  std::mutex mutex_;                    // of what follows
+  SessionCopier* collector_ = nullptr;  // null: the reactor closes, or has not begun
+  // Of the reactor:
+  int64_t look_ns_ = 0;                                   // when the queues are looked at next
+  int64_t figures_ns_ = 0;                                // when the figures are told next
+  bool looks_ = false;                                    // at the queues
+  std::map<std::string, std::string, std::less<>> told_;  // the latest value of each topic
+  std::set<std::string> shortened_;                       // queues that the log has named
+  size_t shortening_ = 0;                                 // requests for messages to be dropped
+  int progress_writes_ = 0;                               // that are due, one a second
+  bool has_long_queues_ = false;                          // at the latest look
+  bool had_surplus_ = false;
+  bool is_remaking_ = false, remake_failed_ = false;
+  std::weak_ptr<void> saves_;  // expires when all sessions are saved after a stream was recreated
+  std::atomic<uint64_t> dropped_{0};
+};
+
+}  // namespace pipit::mqtt

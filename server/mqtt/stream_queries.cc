@@ -1,0 +1,216 @@
+#include "server/mqtt/stream_queries.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "pipit_config.h"
+#include "protocol/subject.h"
+#include "server/broker/broker.h"
+#include "server/broker/reactor.h"
+#if PIPIT_JETSTREAM
+#include "jetstream/formats/ack_subject.h"
+#include "jetstream/jetstream.h"
+#include "jetstream/stream/stream.h"
+#endif
+
+namespace pipit::mqtt {
+
+const QueueState* QueueStats::find(std::string_view name) const {
+  const auto found = std::ranges::find(queues, name, &QueueState::name);
+  return found == queues.end() ? nullptr : &*found;
+}
+
+#if PIPIT_JETSTREAM
+namespace {
+
+js::Manager* manager_of(const Broker& broker, const Account& account) {
+  return broker.jetstream == nullptr ? nullptr : broker.jetstream->find(account.name);
+}
+
+QueueState state_of(const js::ConsumerConfig& config, const js::DeliveryState& delivery) {
+  QueueState state;
+  state.name = config.name;
+  for (const std::string& filter : config.filters())
+    state.patterns.push_back(filter.substr(std::min(kQueueSubjects.size(), filter.size())));
+  std::ranges::sort(state.patterns);
+  state.delivered_seq = delivery.delivered().stream;
+  for (const auto& [seq, pending] : delivery.pending())
+    state.unacknowledged.push_back({seq, pending.consumer_seq});
+  state.start_seq = config.opt_start_seq;
+  state.ack_wait_ns = config.ack_wait_ns;
+  state.max_ack_pending = config.max_ack_pending;
+  state.in_memory = config.mem_storage;
+  return state;
+}
+
+// False: the stream does not live on this reactor.
+bool look_here(Reactor& here, const Account& account, const std::vector<std::string>& names,
+               QueueStats& look) {
+  js::Manager* const manager = manager_of(here.broker(), account);
+  if (manager == nullptr) return false;
+  js::Stream* const stream =
+      static_cast<js::Shard&>(manager->guest(here.index())).find(std::string(kQueueStream));
+  if (stream == nullptr) return false;
+  const js::StreamSetup& setup = stream->setup();
+  if (const auto state = setup.store->state(setup.id)) look.last_seq = state.value().last_seq;
+  for (const std::string& name : names) {
+    const js::ConsumerRef consumer = setup.consumers->find(name);
+    const auto encoded = stream->consumers().state_of(name);
+    if (consumer == nullptr || !encoded) continue;
+    js::DeliveryState delivery(consumer->rules().ack_policy, 1);
+    if (delivery.decode(*encoded)) look.queues.push_back(state_of(consumer->config(), delivery));
+  }
+  return true;
+}
+
+}  // namespace
+
+StoredPlace place_of(std::string_view reply) {
+  const js::AckPlace place = js::parse_ack_subject(reply).value_or(js::AckPlace());
+  return {place.deliveries, place.stream_seq, place.ts_ns};
+}
+
+// JetStream looks at the two sequences alone.
+std::string ack_subject(std::string_view queue, uint64_t stream_seq, uint64_t consumer_seq) {
+  std::string subject;
+  js::write_ack_subject(subject, kQueueStream, queue, {1, stream_seq, consumer_seq});
+  return subject;
+}
+
+bool has_jetstream(const Broker& broker, const Account& account) {
+  return manager_of(broker, account) != nullptr;
+}
+
+bool has_stream(const Broker& broker, const Account& account, std::string_view name) {
+  const js::Manager* const manager = manager_of(broker, account);
+  return manager != nullptr && manager->catalogue().find(name) != nullptr;
+}
+
+std::vector<std::string> queue_names(const Broker& broker, const Account& account) {
+  std::vector<std::string> names;
+  const js::Manager* const manager = manager_of(broker, account);
+  if (const js::SetupRef stream = manager ? manager->catalogue().find(kQueueStream) : nullptr)
+    for (const js::ConsumerRef& each : stream->consumers->all()) names.push_back(each->name());
+  return names;
+}
+
+void look_at_queued_ids(const Broker& broker, const Account& account,
+                        std::function<void(const HasQueuedId&)> look, std::function<void()> then) {
+  js::Manager* const manager = manager_of(broker, account);
+  Reactor* const first = broker.reactors[0];
+  if (manager == nullptr) return void(first->mailbox().post(std::move(then)));
+  manager->run_on_worker([manager, first, look = std::move(look), then = std::move(then)] {
+    if (const js::SetupRef stream = manager->catalogue().find(kQueueStream))
+      look([&stream](std::string_view id, int64_t since_unix_ns) {
+        const auto seq = stream->store->find_id(stream->id, id, since_unix_ns);
+        return seq && seq.value() != 0;
+      });
+    first->mailbox().post(then);
+  });
+}
+
+void if_any_session_record(const Broker& broker, const Account& account,
+                           bool (*test)(std::string_view record), std::function<void()> then) {
+  js::Manager* const manager = manager_of(broker, account);
+  const js::SetupRef stream = manager ? manager->catalogue().find(kSessionStream) : nullptr;
+  if (stream == nullptr) return;
+  manager->run_on_worker([stream, first = broker.reactors[0], test, then = std::move(then)] {
+    for (uint64_t seq = 1;;) {
+      const auto message = stream->store->next(stream->id, {}, seq);
+      if (!message) return;
+      if (test(message.value().payload)) return void(first->mailbox().post(then));
+      seq = message.value().seq + 1;
+    }
+  });
+}
+
+std::vector<UserStream> user_streams(const Broker& broker, const Account& account) {
+  std::vector<UserStream> found;
+  const js::Manager* const manager = manager_of(broker, account);
+  if (manager == nullptr) return found;
+  for (const js::SetupRef& stream : manager->catalogue().all()) {
+    UserStream one{stream->name(), {}};
+    for (const std::string& subject : stream->config.subjects)
+      if (!subject.starts_with('$')) one.subjects.push_back(subject);
+    if (!one.subjects.empty()) found.push_back(std::move(one));
+  }
+  return found;
+}
+
+bool StreamSubjects::take(const Broker& broker, const Account& account,
+                          const proto::Message& message, int64_t now_ns) {
+  // A consumer delivers under the subject of the stored message, and no stream gets that again.
+  if (message.subject.front() == '$' || message.reply.starts_with("$JS.ACK.")) return false;
+  if (now_ns >= next_look_ns_) {
+    // Once a turn, but more seldom where there are many streams to compare.
+    constexpr int64_t kRestForEachNs = 1000;
+    const js::Manager* const manager = manager_of(broker, account);
+    const auto all = manager ? manager->catalogue().all() : std::vector<js::SetupRef>();
+    next_look_ns_ = now_ns + 1 + kRestForEachNs * static_cast<int64_t>(all.size());
+    if (!std::equal(all.begin(), all.end(), setups_.begin(), setups_.end())) {
+      setups_.assign(all.begin(), all.end());
+      subjects_.clear();
+      for (const UserStream& stream : user_streams(broker, account))
+        subjects_.insert(subjects_.end(), stream.subjects.begin(), stream.subjects.end());
+    }
+  }
+  return std::ranges::any_of(subjects_, [&](const std::string& pattern) {
+    return proto::matches(pattern, message.subject);
+  });
+}
+#else
+namespace {
+bool look_here(Reactor&, const Account&, const std::vector<std::string>&, QueueStats&) {
+  return false;
+}
+}  // namespace
+
+StoredPlace place_of(std::string_view) { return {}; }
+std::string ack_subject(std::string_view, uint64_t, uint64_t) { return {}; }
+bool has_jetstream(const Broker&, const Account&) { return false; }
+bool has_stream(const Broker&, const Account&, std::string_view) { return false; }
+std::vector<std::string> queue_names(const Broker&, const Account&) { return {}; }
+void look_at_queued_ids(const Broker&, const Account&, std::function<void(const HasQueuedId&)>,
+                        std::function<void()>) {}
+void if_any_session_record(const Broker&, const Account&, bool (*)(std::string_view),
+                           std::function<void()>) {}
+std::vector<UserStream> user_streams(const Broker&, const Account&) { return {}; }
+bool StreamSubjects::take(const Broker&, const Account&, const proto::Message&, int64_t) {
+  return false;
+}
+#endif
+
+namespace {
+
+struct Looking {
+  Reactor& asker;
+  const Account& account;
+  std::vector<std::string> names;
+  std::function<void(const QueueStats&)> then;
+  QueueStats look = {};
+};
+
+// The reactors are asked in turn, until one has the stream.
+void look_from(const std::shared_ptr<Looking>& looking, size_t index) {
+  const std::vector<Reactor*>& reactors = looking->asker.broker().reactors;
+  if (index == reactors.size()) {
+    looking->asker.mailbox().post([looking] { std::exchange(looking->then, {})(looking->look); });
+    return;
+  }
+  reactors[index]->mailbox().post([looking, index, here = reactors[index], end = reactors.size()] {
+    const bool found = look_here(*here, looking->account, looking->names, looking->look);
+    here->mailbox().publish();
+    look_from(looking, found ? end : index + 1);
+  });
+}
+
+}  // namespace
+
+void look_at_consumers(Reactor& reactor, const Account& account, std::vector<std::string> names,
+                       std::function<void(const QueueStats&)> then) {
+  reactor.mailbox().publish();
+  look_from(std::make_shared<Looking>(Looking{reactor, account, std::move(names), std::move(then)}),
+            0);
+}
+
+}  // namespace pipit::mqtt

@@ -1,0 +1,96 @@
+// What MQTT reads of JetStream directly, because the API does not tell it, or only after a wait for the disk. Nothing here
+// changes anything. In a build without JetStream there are no streams.
+//
+// [a reactor] All of it.
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "protocol/message.h"
+
+namespace pipit {
+struct Account;
+struct Broker;
+class Reactor;
+}  // namespace pipit
+
+namespace pipit::mqtt {
+
+inline constexpr std::string_view kQueueStream = "$MQTT_msgs", kQueueSubjects = "$MQTT.msgs.";
+inline constexpr std::string_view kSessionStream = "$MQTT_sess";
+
+// Where a message stands that a consumer has delivered.
+struct StoredPlace {
+  uint64_t deliveries = 0, stream_seq = 0;  // 0: no consumer has delivered it
+  int64_t ts_ns = 0;                        // when it was stored, Unix time
+};
+// `reply`: of the message.
+StoredPlace place_of(std::string_view reply);
+// For a message of $MQTT_msgs.
+std::string ack_subject(std::string_view queue, uint64_t stream_seq, uint64_t consumer_seq);
+
+bool has_jetstream(const Broker& broker, const Account& account);
+bool has_stream(const Broker& broker, const Account& account, std::string_view name);
+// The names of the consumers of $MQTT_msgs, sorted.
+std::vector<std::string> queue_names(const Broker& broker, const Account& account);
+
+// The two that follow read the disk. So they call `look` and `test` on the thread of JetStream's API, and `then` on the first
+// reactor, unless the server stops. They may be called before the reactors run.
+
+// Whether $MQTT_msgs has a message with this id that it has got at `since_unix_ns` or later. Of messages that it has deleted
+// it knows only the latest.
+using HasQueuedId = std::function<bool(std::string_view id, int64_t since_unix_ns)>;
+void look_at_queued_ids(const Broker& broker, const Account& account,
+                        std::function<void(const HasQueuedId&)> look, std::function<void()> then);
+// `then` is called only if a message of $MQTT_sess passes the test.
+void if_any_session_record(const Broker& broker, const Account& account,
+                           bool (*test)(std::string_view record), std::function<void()> then);
+
+struct UserStream {
+  std::string name;
+  std::vector<std::string> subjects;
+};
+// The streams of an account, without the server's own.
+std::vector<UserStream> user_streams(const Broker& broker, const Account& account);
+
+// The subjects of user_streams(), for one reactor.
+class StreamSubjects {
+ public:
+  // Whether one of the streams takes this message. Inside a delivery, too.
+  bool take(const Broker& broker, const Account& account, const proto::Message& message,
+            int64_t now_ns);
+
+ private:
+  int64_t next_look_ns_ = 0;
+  std::vector<std::shared_ptr<const void>> setups_;  // of which `subjects_` was made
+  std::vector<std::string> subjects_;
+};
+
+struct QueueState {
+  struct Sent {
+    uint64_t stream_seq = 0, consumer_seq = 0;
+  };
+  std::string name;
+  std::vector<std::string> patterns;  // sorted, without kQueueSubjects
+  uint64_t delivered_seq = 0;         // it has sent no later message
+  std::vector<Sent> unacknowledged;   // the oldest first
+  // Settings of its consumer.
+  uint64_t start_seq = 0;  // 0: it began with what was new then
+  int64_t ack_wait_ns = 0, max_ack_pending = 0;
+  bool in_memory = false;
+};
+struct QueueStats {
+  uint64_t last_seq = 0;           // of all queued messages
+  std::vector<QueueState> queues;  // those that exist
+  const QueueState* find(std::string_view name) const;
+};
+// [not inside a delivery] Calls `then` on `reactor`, unless the server stops. What it sees includes everything that
+// `reactor` has published or received before.
+void look_at_consumers(Reactor& reactor, const Account& account, std::vector<std::string> names,
+                       std::function<void(const QueueStats&)> then);
+
+}  // namespace pipit::mqtt

@@ -1,0 +1,159 @@
+// Messages for a client that reads too slowly, where `slow_consumer` allows that some are dropped: they wait in
+// ConflationQueue instead of Outbound, until the socket has room, no PONG is overdue and ReaderPace allows more.
+#include "server/nats/connection_slow.h"
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "server/broker/broker.h"
+#include "server/broker/reactor.h"
+#include "server/nats/connection.h"
+
+namespace pipit {
+namespace {
+
+// What one client is sent before others get their turn.
+constexpr size_t kCaughtUpAtOnce = 1024 * 1024;
+
+}  // namespace
+
+void Connection::choose_slow_rule(SlowConsumer action, const std::vector<std::string>& subjects) {
+  chosen_slow_rules_ = std::make_unique<std::vector<SlowConsumerRule>>(1);
+  chosen_slow_rules_->front().action = action;
+  // The first rule is for ">", which leaves these out.
+  for (const std::string& subject : subjects)
+    if (subject.starts_with('$')) chosen_slow_rules_->push_back({subject, action});
+  take_slow_rules();
+}
+
+void Connection::take_slow_rules() {
+  const Settings& now = reactor_.settings();
+  const std::shared_ptr<const AccountOptions> account = broker_.accounts.options(account_->name);
+  const std::vector<SlowConsumerRule>* rules = &now.options.slow_consumer;
+  if (account != nullptr && !account->slow_consumer.empty()) rules = &account->slow_consumer;
+  if (by_settings_ && details_ != nullptr)
+    if (const User* const user = now.users.find_login(details_->user);
+        user != nullptr && !user->slow_consumer.empty())
+      rules = &user->slow_consumer;
+  if (chosen_slow_rules_ != nullptr) rules = chosen_slow_rules_.get();
+  if (late_ == nullptr) {
+    if (rules->empty()) return;
+    late_ = std::make_unique<SlowReader>(*this, &Connection::catch_up);
+    watched_ = true;
+  }
+  late_->messages.change_rules(*rules, static_cast<size_t>(now.options.max_pending));
+  stream_->keep_unsent_below(rules->empty() ? 0 : ConflationQueue::kUnsentMax);
+  renew_unjudged();
+}
+
+// While the server does not read from the client, its PONG may wait unread.
+bool Connection::reads_too_slowly() const {
+  const int64_t now_ns = reactor_.now_ns();
+  return blocked_ || (!held() && late_->receipts.is_behind(now_ns)) ||
+         (!late_->pace.allows(now_ns) && !late_->messages.has_drop_oldest());
+}
+
+void Connection::measure_reader() {
+  ReaderPace& pace = late_->pace;
+  const int64_t now_ns = reactor_.now_ns();
+  if (late_->messages.empty() ||
+      !pace.resumed({late_->messages.replaced(), stream_->window_full_ns()}, now_ns))
+    return;
+  say(LogLevel::debug, "slow event stream: it reads " + std::to_string(pace.speed()) +
+                           " bytes a second, and gets at most half of that for " +
+                           std::to_string((pace.limited_until_ns() - now_ns) / kNsPerSecond) +
+                           " s");
+}
+
+// Over HTTP the server answers the PING itself.
+void Connection::ask_for_receipt() {
+  if (!translated_ && traffic_.out_msgs > 0 && late_->messages.has_rules() &&
+      late_->receipts.wants_ping(outbound_.pending(), reactor_.now_ns()))
+    append_ping();
+}
+
+void Connection::take_receipt() {
+  if (late_->receipts.ponged(reactor_.now_ns())) {
+    append_ping();
+    queued();
+  }
+  if (!late_->messages.empty()) reactor_.timers().arm(late_->timer, reactor_.after(0));
+}
+
+// No PONG may come, and ReaderPace allows more as time passes. So a timer checks whether messages still have to wait.
+void Connection::await_receipt() {
+  if (!blocked_ && !late_->timer.armed())
+    reactor_.timers().arm(late_->timer, reactor_.after(ReadReceipts::kPatienceNs));
+}
+
+void Connection::renew_unjudged() {
+  const bool may_keep = late_ != nullptr && (reads_too_slowly() || !late_->messages.empty() ||
+                                             late_->pace.is_limited(reactor_.now_ns()));
+  unjudged_max_ =
+      may_keep ? 0 : static_cast<size_t>(reactor_.settings().options.max_pending) / 4 * 3;
+}
+
+bool Connection::keep_late(const router::SubRef& ref, const SubscriptionRecord& sub,
+                           const proto::Message& message, size_t bytes) {
+  ConflationQueue& late = late_->messages;
+  if (late_->catching_up || (late.empty() && !reads_too_slowly())) {
+    late_->pace.charge(bytes, reactor_.now_ns());
+    if (!late_->catching_up) renew_unjudged();
+    return false;
+  }
+  // The limit does not apply to drop_oldest, whose readers want as many messages as they can take.
+  if (late_->pace.is_limited(reactor_.now_ns()) && !blocked_ && !late.has_drop_oldest() &&
+      late.action_for(sub, message) == SlowConsumer::drop_oldest)
+    return false;
+  if (!late.keep(ref, sub, message, reactor_.now_ns())) {
+    late_->owes = true;
+    return false;
+  }
+  if (const uint64_t dropped = late.take_dropped(); dropped > 0) count_dropped(dropped);
+  await_receipt();
+  return true;
+}
+
+void Connection::send_late() {
+  const ConflationQueue::Late& next = late_->messages.front();
+  if (deliver(next.ref, next.held.message, next.held.slab, 0) == Delivered::no) count_dropped(1);
+  late_->messages.pop();
+}
+
+// Messages of other subscriptions that wait before them are sent, too, so that none has to be searched for.
+void Connection::send_late_of(const SubscriptionRecord& sub) {
+  const uint32_t slot = sub.slot;
+  late_->catching_up = true;
+  while (late_->messages.has_any_of(slot) && !closing_) send_late();
+  late_->catching_up = false;
+}
+
+void Connection::catch_up() { send_late_until(&Connection::reads_too_slowly); }
+
+// Clients take a PONG as a sign that they have received all earlier messages.
+void Connection::send_late_before_pong() {
+  if (!late_->messages.empty()) send_late_until(&Connection::is_blocked);
+}
+
+void Connection::send_late_until(bool (Connection::*has_enough)() const) {
+  if (blocked_ || closing_) return;
+  ConflationQueue& late = late_->messages;
+  late_->owes = false;
+  late_->catching_up = true;
+  for (size_t sent = 0; !late.empty() && !(this->*has_enough)() && !closing_;) {
+    if (sent >= kCaughtUpAtOnce) {
+      reactor_.timers().arm(late_->timer, reactor_.after(0));
+      break;
+    }
+    send_late();
+    if (outbound_.pending() < ConflationQueue::kPortion && !late.empty()) continue;
+    sent += outbound_.pending();
+    flush();
+  }
+  late_->catching_up = false;
+  if (!late.empty()) await_receipt();
+  renew_unjudged();
+}
+
+}  // namespace pipit

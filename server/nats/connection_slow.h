@@ -1,0 +1,24 @@
+// SlowReader: what a connection needs to drop messages for a client that reads too slowly. It has one only if
+// `slow_consumer` is configured for the client.
+#pragma once
+#include "server/broker/endpoint.h"
+#include "server/buffers/conflation_queue.h"
+#include "server/nats/read_receipts.h"
+#include "server/nats/reader_pace.h"
+
+namespace pipit {
+
+class Connection;
+
+struct SlowReader {
+  SlowReader(Connection& owner, void (Connection::*catch_up)()) : timer(owner, catch_up) {}
+
+  ConflationQueue messages;
+  ReadReceipts receipts;          // for NATS clients
+  ReaderPace pace;                // for event streams, which answer no PING
+  MemberTimer<Connection> timer;  // the client is sent more
+  bool catching_up = false;       // what is delivered now has waited in `messages`
+  bool owes = false;  // a message that must not be dropped waits in Outbound: write_deadline holds
+};
+
+}  // namespace pipit

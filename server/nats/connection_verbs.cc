@@ -1,0 +1,240 @@
+// What each verb of the client protocol does. Source of behaviour: nats-server's client protocol
+// reference; the texts and reasons are protocol/errors.h.
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "protocol/quote.h"
+#include "protocol/subject.h"
+#include "protocol/writer.h"
+#include "server/broker/broker.h"
+#include "server/broker/publishing.h"
+#include "server/broker/reactor.h"
+#include "server/nats/connection.h"
+#include "server/nats/connection_guard.h"
+#include "server/nats/connection_slow.h"
+
+namespace pipit {
+
+using proto::CloseReason;
+
+void Connection::handle(proto::Event event) {
+  using proto::Event;
+  const proto::Args& args = parser_.args();
+  switch (event) {
+    case Event::pub:
+      return on_publish(false);
+    case Event::hpub:
+      return on_publish(true);
+    case Event::sub:
+      return on_subscribe();
+    case Event::unsub:
+      return on_unsubscribe();
+    case Event::ping:
+      return on_ping();
+    case Event::pong:
+      return on_pong();
+    case Event::connect:
+      return on_connect();
+    case Event::info:
+      if (!reactor_.connect_parser().is_json(args.json)) close(CloseReason::protocol_violation);
+      return;
+    case Event::ok:
+      return;
+    case Event::err:
+      say(LogLevel::error, "Client Error " + std::string(args.text.substr(0, 400)));
+      return close(CloseReason::parse_error);
+    case Event::fault:
+      return on_fault();
+    case Event::need_more:
+    case Event::payload_pending:
+      return;
+  }
+}
+
+void Connection::on_fault() {
+  // A payload that is too large is refused for that, wherever its end was looked for.
+  if (parser_.args().size > 0 && !check_publish()) return;
+  switch (parser_.fault()) {
+    case proto::Fault::unknown_operation:
+      return close_with(proto::err::kUnknownOperation, CloseReason::protocol_violation);
+    case proto::Fault::control_line_exceeded:
+      return close_with(proto::err::kControlLine, CloseReason::max_control_line);
+    case proto::Fault::bad_arguments:
+    case proto::Fault::none:
+      return close(CloseReason::protocol_violation);
+  }
+}
+
+// As the last CONNECT said it, but for the secrets: they are not kept.
+proto::Connect Connection::said_before() const {
+  proto::Connect c;
+  c.verbose = verbose_;
+  c.pedantic = pedantic_;
+  c.echo = wants_.echo;
+  c.headers = wants_.headers;
+  c.no_responders = wants_.no_responders;
+  c.protocol = protocol_;
+  if (details_ == nullptr) return c;
+  c.name = details_->name;
+  c.lang = details_->lang;
+  c.version = details_->version;
+  c.user = details_->user;
+  return c;
+}
+
+void Connection::on_connect() {
+  std::optional<proto::Connect> parsed =
+      reactor_.connect_parser().parse(parser_.args().json, said_before());
+  if (!parsed) return close(CloseReason::protocol_violation);
+  if (reactor_.tracing()) trace("<<-", {"CONNECT {...}"});  // credentials stay out of the log
+  proto::Connect& c = *parsed;
+  if (const std::unique_ptr<Credentials> shown = std::move(shown_)) {
+    c.user = std::move(shown->user);
+    c.password = std::move(shown->password);
+    c.jwt = c.auth_token = std::move(shown->token);
+  }
+  if (has_arrival() && !details_->arrival->headers.empty()) add_cookies(c);
+  if (accepted_) drop_subscriptions();
+  verbose_ = c.verbose;
+  pedantic_ = c.pedantic;
+  wants_.echo = c.echo;
+  wants_.headers = c.headers && !reactor_.settings().options.no_header_support;
+  wants_.no_responders = c.no_responders;
+  protocol_ = static_cast<uint8_t>(c.protocol < 0 || c.protocol > 1 ? 0xff : c.protocol);
+  Details& given_details = details();
+  const bool by_token = !reactor_.settings().authorization(wire_).token.empty();
+  const bool same_user = c.user == given_details.user && c.password.empty() && c.nkey.empty() &&
+                         (by_settings_ || (c.auth_token.empty() && c.jwt.empty()));
+  const bool same_login =
+      accepted_ && c.proxy_signature.empty() && (by_token ? c.auth_token.empty() : same_user);
+  given_details.name = c.name;
+  given_details.lang = c.lang;
+  given_details.version = c.version;
+  given_details.user = c.user;
+  if (!same_login) {
+    given_details.token = !c.auth_token.empty();
+    accepted_ = false;    // nobody is who it says yet
+    set_rights(nullptr);  // nor answers the requests that reached another
+  }
+
+  // A first estimate, as nats-server makes it; PINGs give better ones.
+  if (rtt_ns_ == 0) rtt_ns_ = std::max<int64_t>(reactor_.now_ns() - start_ns_, 1);
+  reactor_.timers().cancel(liveness_timer_);
+  if (!c.account.empty() || c.new_account) {
+    say_denied();
+    return close_with(proto::err::kAuthorization, CloseReason::auth_violation);
+  }
+  if (same_login) return after_connect();
+  log_in(std::move(c), true);
+}
+
+// From the control line alone, before any payload is kept.
+bool Connection::check_publish() {
+  if (max_payload_ >= 0 && parser_.args().size > max_payload_) {
+    close_with(proto::err::kMaxPayload, CloseReason::max_payload);
+    return false;
+  }
+  if (!parser_.args().header_size_text.empty() && !wants_.headers) {
+    close(CloseReason::protocol_violation);
+    return false;
+  }
+  return true;
+}
+
+void Connection::trace_surplus(std::string_view operation) {
+  const proto::Args& args = parser_.args();
+  const size_t line_end = operation.find("\r\n");
+  if (args.header_size == 0 || line_end == operation.npos) return;
+  trace_too_large(args.subject, operation.substr(line_end + 2, args.header_size), args.size);
+}
+
+void Connection::on_publish(bool with_headers) {
+  const proto::Args& args = parser_.args();
+  if (!check_publish()) {
+    if (with_headers) trace_too_large(args.subject, args.headers(), args.size);
+    return;
+  }
+  if (reactor_.tracing()) [[unlikely]] {
+    trace("<<-", {with_headers ? "HPUB" : "PUB", args.subject, args.reply, args.header_size_text,
+                  args.size_text});
+    trace_payload("<<-", args.headers(), args.body());
+  }
+  count_in(args.size, account_traffic());
+  if (watched_) [[unlikely]]
+    watch_publish(args);
+  if (pedantic_ && !proto::is_valid_literal(args.subject))
+    send_error(proto::err::kInvalidPublishSubject);
+  publish(*this, args, inbound_.slab());
+}
+
+void Connection::watch_publish(const proto::Args& args) {
+  if (guard_ != nullptr) pace(args.size);
+  if (late_ != nullptr) late_->messages.expect_reply(args.reply);
+}
+
+void Connection::on_mapped(std::string_view from, std::string_view to) {
+  if (reactor_.tracing()) trace("<<-", {"MAPPING", from, "->", to});
+}
+
+void Connection::refuse_publish(const proto::Message& message, bool by_rights) {
+  if (by_rights)
+    return refuse(proto::err::publish_violation(message.subject),
+                  "Publish Violation - Subject " + proto::quoted(message.subject));
+  const std::string why = refusal(message.subject, message.reply);
+  refuse(why, why);
+}
+
+void Connection::on_subscribe() {
+  last_activity_ns_ = last_read_ns_;
+  const proto::Args& args = parser_.args();
+  if (reactor_.tracing()) [[unlikely]]
+    trace("<<-", {"SUB", args.subject, args.queue, args.sid});
+  if (guard_ != nullptr) [[unlikely]]
+    pace(0);
+  if (const std::string why = subscribe(args.subject, args.queue, args.sid); !why.empty()) {
+    std::string line = "Subscription Violation - Subject " + proto::quoted(args.subject);
+    if (!args.queue.empty()) line += ", Queue: " + proto::quoted(args.queue);
+    line.append(", SID ").append(args.sid);
+    return refuse(why, why.starts_with("Permissions Violation") ? line : why);
+  }
+  send_ok();
+}
+
+void Connection::on_unsubscribe() {
+  last_activity_ns_ = last_read_ns_;
+  const proto::Args& args = parser_.args();
+  if (reactor_.tracing()) [[unlikely]]
+    trace("<<-", {"UNSUB", args.sid, args.has_max ? std::to_string(args.max) : std::string()});
+  if (late_ != nullptr)
+    if (const SubscriptionRecord* sub = subscriptions_.find(args.sid)) send_late_of(*sub);
+  if (SubscriptionRecord* sub = subscriptions_.find(args.sid); sub != nullptr)
+    unsubscribe(*sub, args.has_max, args.max);
+  send_ok();
+}
+
+void Connection::on_ping() {
+  if (reactor_.tracing()) [[unlikely]]
+    trace("<<-", {"PING"});
+  if (late_ != nullptr) send_late_before_pong();
+  if (reactor_.tracing()) [[unlikely]]
+    trace("->>", {"PONG"});
+  send(proto::kPong);
+  if (!first_pong_sent_ && accepted_) {
+    first_pong_sent_ = true;
+    if (protocol_ >= 1) send_connect_info();
+  }
+}
+
+void Connection::on_pong() {
+  if (reactor_.tracing()) [[unlikely]]
+    trace("<<-", {"PONG"});
+  if (pings_out_ > 0) rtt_ns_ = std::max<int64_t>(reactor_.now_ns() - last_ping_ns_, 1);
+  pings_out_ = 0;
+  if (late_ != nullptr) take_receipt();
+}
+
+}  // namespace pipit

@@ -1,0 +1,147 @@
+#include "server/process/encrypted_files.h"
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <optional>
+#include <string_view>
+
+#include "jetstream/archive/highway_hash.h"
+#include "pipit_config.h"
+#include "protocol/sha256.h"
+#include "server/crypto/aes256.h"
+#if PIPIT_NKEYS
+#include <sodium.h>
+#endif
+
+namespace pipit {
+namespace {
+
+using Key = std::array<unsigned char, 32>;
+
+constexpr size_t kKeyBytes = 32, kTagBytes = 16, kHashBytes = 8;
+constexpr size_t kAesNonce = Aes256::kBlock, kChachaNonce = 24;
+
+// HMAC (RFC 2104) with SHA-256.
+Key authenticate(std::string_view secret, std::string_view text) {
+  constexpr size_t kHashedAtOnce = 64;
+  const auto as_text = [](const Key& key) { return std::string(key.begin(), key.end()); };
+  std::string padded =
+      secret.size() > kHashedAtOnce ? as_text(proto::sha256(secret)) : std::string(secret);
+  padded.resize(kHashedAtOnce);
+  std::string inner = padded, outer = padded;
+  for (char& c : inner) c = static_cast<char>(c ^ 0x36);
+  for (char& c : outer) c = static_cast<char>(c ^ 0x5c);
+  return proto::sha256(outer + as_text(proto::sha256(inner.append(text))));
+}
+
+// One of the ciphers of nats-server, told apart by their nonces.
+struct StoreCipher {
+  Key key;
+  bool aes;
+
+  size_t nonce_bytes() const { return aes ? kAesNonce : kChachaNonce; }
+
+  std::optional<std::string> open(std::string_view nonce, std::string_view sealed) const {
+    if (sealed.size() < kTagBytes) return {};
+    if (aes) return Aes256(key).open(nonce, sealed);
+#if PIPIT_NKEYS
+    std::string text(sealed.size() - kTagBytes, '\0');
+    const auto bytes = [](auto* from) { return reinterpret_cast<const unsigned char*>(from); };
+    if (crypto_aead_xchacha20poly1305_ietf_decrypt(
+            reinterpret_cast<unsigned char*>(text.data()), nullptr, nullptr, bytes(sealed.data()),
+            sealed.size(), nullptr, 0, bytes(nonce.data()), key.data()) == 0)
+      return text;
+#endif
+    return {};
+  }
+  // Most files begin with their nonce.
+  std::optional<std::string> open(std::string_view file) const {
+    if (file.size() < nonce_bytes()) return {};
+    return open(file.substr(0, nonce_bytes()), file.substr(nonce_bytes()));
+  }
+  void apply_stream(std::string_view nonce, std::string& text) const {
+    if (aes) return Aes256(key).apply_counter(nonce, text);
+#if PIPIT_NKEYS
+    auto* const bytes = reinterpret_cast<unsigned char*>(text.data());
+    crypto_stream_xchacha20_xor(bytes, bytes, text.size(),
+                                reinterpret_cast<const unsigned char*>(nonce.data()), key.data());
+#endif
+  }
+};
+
+// The key file beside sealed files: a nonce, and their key, itself sealed.
+struct FileKey {
+  StoreCipher cipher;
+  std::string nonce;
+};
+
+std::optional<FileKey> open_key(std::string_view file, const std::vector<std::string>& secrets,
+                                const std::string& whose) {
+  const bool aes = file.size() == kAesNonce + kKeyBytes + kTagBytes;
+  for (const std::string& secret : secrets) {
+    const StoreCipher outer{authenticate(secret, whose), aes};
+    const auto key = outer.open(file);
+    if (!key || key->size() != kKeyBytes) continue;
+    FileKey found{{{}, aes}, std::string(file.substr(0, outer.nonce_bytes()))};
+    std::copy(key->begin(), key->end(), found.cipher.key.begin());
+    return found;
+  }
+  return {};
+}
+
+// The path of the key of a file, and the name that it is sealed with.
+struct KeyPlace {
+  std::string file, name;
+};
+
+KeyPlace key_of(const std::string& name, const std::string& stream) {
+  constexpr std::string_view kBlocks = "msgs/", kConsumers = "obs/";
+  const size_t end = name.rfind('.');
+  if (name.starts_with(kBlocks) && (name.ends_with(".blk") || name.ends_with(".idx")))
+    return {name.substr(0, end) + ".key",
+            stream + ':' + name.substr(kBlocks.size(), end - kBlocks.size())};
+  if (!name.starts_with(kConsumers)) return {"meta.key", stream};
+  const std::string folder = name.substr(0, name.find('/', kConsumers.size()));
+  return {folder + "/meta.key", stream + '.' + folder.substr(kConsumers.size())};
+}
+
+}  // namespace
+
+Result<std::string> EncryptedFiles::read(const std::string& name) {
+  auto content = files_.read(name);
+  const bool sealed = name.ends_with(".inf") || name.ends_with(".dat") || name.ends_with(".blk") ||
+                      name.ends_with(".idx") || name == "msgs/index.db";
+  if (!content || !sealed) return content;
+  std::string& file = content.value();
+  const KeyPlace place = key_of(name, stream_);
+  const auto key_file = files_.read(place.file);
+  // Without one it was written before there was a secret.
+  if (!key_file) return key_file.error().sys_errno == ENOENT ? content : key_file;
+  const auto key = open_key(key_file.value(), secrets_, account_ + place.name);
+  if (!key) return Error{Errc::denied, 0, "import", "no key that was given opens it"};
+  if (name.ends_with(".blk")) {
+    key->cipher.apply_stream(key->nonce, file);
+    return content;
+  }
+  std::optional<std::string> text;
+  if (name.ends_with(".idx")) {
+    text = key->cipher.open(key->nonce, file);
+  } else if (name.ends_with(".db")) {
+    // The hash behind it is of what was sealed.
+    text = key->cipher.open(
+        std::string_view(file).substr(0, file.size() - std::min(file.size(), kHashBytes)));
+    js::archive::HighwayHash hash(proto::sha256(stream_));
+    if (text) hash.add(*text);
+    const uint64_t sum = hash.finish();
+    for (size_t i = 0; text && i < kHashBytes; ++i)
+      *text += static_cast<char>(sum >> (8 * i) & 0xffU);
+  } else {
+    text = key->cipher.open(file);
+  }
+  // A file that cannot be opened is damaged, or was written before there was a secret: its reader finds out.
+  if (text) file = std::move(*text);
+  return content;
+}
+
+}  // namespace pipit

@@ -1,0 +1,27 @@
+#include "server/system/account_service.h"
+
+#include <algorithm>
+
+#include "server/broker/reactor.h"
+#include "server/system/server_subscriber.h"
+
+namespace pipit {
+
+void AccountService::listen(std::string_view subject) {
+  if (subscriber_ == nullptr || std::ranges::find(heard_, subject) != heard_.end()) return;
+  subscriber_->listen(account_, subject);
+  heard_.push_back(subject);
+  ++subscriptions_;
+}
+
+void AccountService::publish(std::string_view subject, std::string_view payload) {
+  // The name of an account may have a blank, which no subject has.
+  if (subscriber_ != nullptr && subject.find_first_of(" \t\r\n") == subject.npos)
+    reactor_.delivery().publish_in(account_, subject, payload);
+}
+
+bool AccountService::has_interest(std::string_view subject) {
+  return subscriber_ != nullptr && reactor_.delivery().has_interest(account_, subject);
+}
+
+}  // namespace pipit
