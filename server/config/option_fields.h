@@ -284,7 +284,9 @@ template <>
 inline constexpr auto kTableFor<LeafUser> =
     all<LeafUser>(taken("name", &LeafUser::name), taken("password", &LeafUser::password),
                   taken("nkey", &LeafUser::nkey), taken("account", &LeafUser::account),
-                  taken("proxy_required", &LeafUser::proxy_required));
+                  taken("proxy_required", &LeafUser::proxy_required),
+                  taken("max_msgs_per_second", &LeafUser::max_msgs_per_second),
+                  taken("max_bytes_per_second", &LeafUser::max_bytes_per_second));
 
 template <>
 inline constexpr auto kTableFor<LeafnodeOptions> = all<LeafnodeOptions>(
@@ -298,7 +300,8 @@ inline constexpr auto kTableFor<LeafnodeOptions> = all<LeafnodeOptions>(
     taken("login_timeout", &LeafnodeOptions::login_timeout_ns),
     taken("min_version", &LeafnodeOptions::min_version),
     taken("isolate", &LeafnodeOptions::isolate),
-    taken("write_deadline", &LeafnodeOptions::write_deadline_ns));
+    taken("write_deadline", &LeafnodeOptions::write_deadline_ns),
+    taken("account", &LeafnodeOptions::account));
 
 template <>
 inline constexpr auto kTableFor<MqttOptions> = all<MqttOptions>(
@@ -365,7 +368,8 @@ inline constexpr auto kTableFor<Options> = all<Options>(
     refused("leafnodes", &Options::leafnodes), refused("mqtt", &Options::mqtt),
     taken("cluster_name", &Options::cluster_name), taken("monitor_page", &Options::monitor_page),
     taken("slow_consumer", &Options::slow_consumer),
-    taken("monitor_hosts", &Options::monitor_hosts));
+    taken("monitor_hosts", &Options::monitor_hosts), refused("listeners", &Options::listeners),
+    taken("max_connect_line", &Options::max_connect_line));
 
 template <>
 inline constexpr auto kTableFor<ProcessOptions> = all<ProcessOptions>(

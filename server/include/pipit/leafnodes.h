@@ -91,6 +91,10 @@ struct LeafUser {
   std::string nkey = {};        // instead of name and password: the public key of a user
   std::string account = {};     // the account that the leaf node joins; empty: the global one
   bool proxy_required = false;  // see User::proxy_required
+  // The server reads more slowly from a leaf node that sends more. 0: no limit. The limits of the
+  // same name in Options do not apply.
+  int64_t max_msgs_per_second = 0;
+  int64_t max_bytes_per_second = 0;
   bool operator==(const LeafUser&) const = default;
 };
 
@@ -118,6 +122,8 @@ struct LeafnodeOptions {
   bool isolate = false;
   // Time in which the other side has to take some waiting bytes; 0: Options::write_deadline_ns
   int64_t write_deadline_ns = 0;
+  // Without `users`: the account that leaf nodes join. Empty: the account of their login.
+  std::string account = {};
   bool operator==(const LeafnodeOptions&) const = default;
 };
 

@@ -91,6 +91,22 @@ struct WebsocketOptions {
   bool operator==(const WebsocketOptions&) const = default;
 };
 
+// A further port or Unix socket: an entry of `listeners` in a configuration. All other settings of
+// its clients are those of their protocol: Options, WebsocketOptions, MqttOptions, LeafnodeOptions.
+struct ListenerOptions {
+  enum class Protocol : uint8_t { nats, websocket, mqtt, leaf };
+  Protocol protocol = Protocol::nats;
+  std::string host = "0.0.0.0";
+  int port = 0;                // -1: any free port
+  std::string unix_path = {};  // instead of a port: the file of a Unix socket
+  uint32_t mode = 0;           // permission bits of that file, such as 0660; 0: as the umask says
+  TlsOptions tls = {};         // of this listener alone; the default is no TLS
+  // Clients without credentials log in as this one of Authorization::users. Empty: they are
+  // treated as on the usual port of the protocol.
+  std::string no_auth_user = {};
+  bool operator==(const ListenerOptions&) const = default;
+};
+
 // JetStream: stored messages. The names are those of a `jetstream` block.
 struct JetStreamOptions {
   bool enabled = false;
@@ -225,6 +241,9 @@ struct Options {
   // Public DNS names by which browsers may see the monitoring page without https, such as
   // "nats.example.com", "*.example.com" or "*". Addresses and private names need no entry.
   std::vector<std::string> monitor_hosts = {};
+  std::vector<ListenerOptions> listeners = {};  // in addition to the ports above
+  // The longest CONNECT. 0: max_control_line, but at least 64 KiB with operators or an auth callout.
+  uint32_t max_connect_line = 0;
 };
 
 // Reads the text of a nats-server configuration. Errc::invalid_config: the text of the error has
