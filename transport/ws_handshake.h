@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "transport/http_head.h"
+#include "transport/http/head.h"
 
 namespace pipit::net {
 

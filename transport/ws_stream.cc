@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "transport/free_text.h"
-#include "transport/http_head.h"
+#include "transport/http/head.h"
 #include "transport/ws_frame.h"
 #include "transport/ws_reader.h"
 #include "transport/ws_scratch.h"

@@ -12,7 +12,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/threads/callback_scope.h"
-#include "transport/http_head.h"
+#include "transport/http/head.h"
 
 namespace pipit {
 

@@ -6,7 +6,7 @@
 
 #include "protocol/server_text.h"
 #include "protocol/stored_headers.h"
-#include "transport/http_head.h"
+#include "transport/http/head.h"
 
 namespace pipit::http_api {
 

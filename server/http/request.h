@@ -14,7 +14,7 @@
 
 #include "pipit/slow_consumer.h"
 #include "server/accounts/auth.h"
-#include "transport/http_head.h"
+#include "transport/http/head.h"
 
 namespace pipit::http_api {
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "transport/http_head.h"
+#include "transport/http/head.h"
 
 namespace pipit::http_api {
 

@@ -33,7 +33,7 @@
 #include "server/http/stream_feed.h"
 #include "server/http/stream_polls.h"
 #include "transport/byte_stream.h"
-#include "transport/http_head.h"
+#include "transport/http/head.h"
 #include "transport/ws_handshake.h"
 
 namespace pipit {

@@ -6,7 +6,7 @@
 
 #include "protocol/quote.h"
 #include "server/config/host_port.h"
-#include "transport/http_head.h"
+#include "transport/http/head.h"
 
 namespace pipit::web {
 namespace {

@@ -4,7 +4,7 @@
 #include <charconv>
 #include <system_error>
 
-#include "transport/http_head.h"
+#include "transport/http/head.h"
 
 namespace pipit::web {
 namespace {

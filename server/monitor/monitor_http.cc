@@ -26,7 +26,7 @@
 #include "server/monitor/overview.h"
 #include "server/monitor/page_access.h"
 #include "transport/handover_stream.h"
-#include "transport/http_head.h"
+#include "transport/http/head.h"
 #include "transport/tcp_listener.h"
 #include "transport/tcp_stream.h"
 
@@ -496,7 +496,8 @@ void MonitorHttp::Impl::gather_lost() {
 
 void MonitorHttp::Impl::serve_overview(uint64_t id, const net::HttpHead& head) {
   const bool head_only = head.method == "HEAD";
-  if (const std::string fault = fault_of_host_name(broker.settings()->options, head); !fault.empty())
+  if (const std::string fault = fault_of_host_name(broker.settings()->options, head);
+      !fault.empty())
     return reply(id, response("403 Forbidden", kText, fault + '\n',
                               "X-Content-Type-Options: nosniff\r\n", head_only));
   ++broker.monitor_requests["/overviewz"];

@@ -7,7 +7,7 @@
 #include "protocol/ascii.h"
 #include "protocol/errors.h"
 #include "protocol/quote.h"
-#include "transport/http_head.h"
+#include "transport/http/head.h"
 
 namespace pipit {
 namespace {

@@ -14,7 +14,7 @@
 #include "server/monitor/process_usage.h"
 #include "server/monitor/reader_names.h"
 #include "server/monitor/stream_survey.h"
-#include "transport/http_head.h"
+#include "transport/http/head.h"
 
 namespace pipit {
 namespace {

@@ -8,7 +8,7 @@
 #include <string>
 
 #include "transport/byte_stream.h"
-#include "transport/http_head.h"
+#include "transport/http/head.h"
 #include "transport/ws_handshake.h"
 
 namespace pipit {

@@ -11,7 +11,7 @@
 #include "server/broker/reactor.h"
 #include "server/nats/connection.h"
 #include "server/nats/connection_guard.h"
-#include "transport/http_head.h"
+#include "transport/http/head.h"
 
 namespace pipit {
 

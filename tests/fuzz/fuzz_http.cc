@@ -3,7 +3,7 @@
 #include <string_view>
 
 #include "tests/fuzz/require.h"
-#include "transport/http_head.h"
+#include "transport/http/head.h"
 
 using namespace pipit::net;
 

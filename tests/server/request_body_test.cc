@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "transport/http_head.h"
+#include "transport/http/head.h"
 
 namespace request_body_test {
 

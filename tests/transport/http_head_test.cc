@@ -1,6 +1,6 @@
 // Proves the request-head parser: what browsers and clients send is understood, every smuggling
 // trick is refused, any prefix of a good head asks for more, and nothing grows past its limit.
-#include "transport/http_head.h"
+#include "transport/http/head.h"
 
 #include <doctest/doctest.h>
 

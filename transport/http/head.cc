@@ -1,4 +1,4 @@
-#include "transport/http_head.h"
+#include "transport/http/head.h"
 
 #include <algorithm>
 
