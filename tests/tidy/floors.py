@@ -5,7 +5,8 @@ wrong with it, a line a fault. Exit status 1 if there is any.
     floors.py [ROOT]
 
 The floors are drawn in docs/ARCHITECTURE.md. Each is one Floor below: the folders of the tree that
-it may include, the third-party headers, and whether it may call the operating system.
+it may include, the third-party headers, and whether it may call the operating system. ROWS orders the folders
+inside a floor.
 """
 import re
 import sys
@@ -65,6 +66,31 @@ FLOORS = (
     Floor("tests/", all=True),
 )
 
+# For a folder, the rows of its subfolders, the highest first. "." stands for the files directly in the folder.
+# A subfolder may include only itself and the rows below it, so the subfolders of one row do not include each other.
+ROWS = {}
+
+
+def part_of(folder, path):
+    """The subfolder of `folder` that contains `path`, as ROWS names it."""
+    name, slash, _ = path.removeprefix(folder).partition("/")
+    return name if slash else "."
+
+
+def row_fault(rows, source, target):
+    """Why `source` must not include `target` by the order in `rows`; None if it may."""
+    for folder, order in rows.items():
+        if not (source.startswith(folder) and target.startswith(folder)):
+            continue
+        depth = {part: index for index, row in enumerate(order) for part in row.split()}
+        own, other = part_of(folder, source), part_of(folder, target)
+        for part in (own, other):
+            if part not in depth:
+                return f"{folder}{part} is in no row"
+        if own != other and depth[other] <= depth[own]:
+            return f"{folder}{other} is not in a row below {folder}{own}"
+    return None
+
 
 def floor_of(path):
     return max((floor for floor in FLOORS if path.startswith(floor.folder)),
@@ -80,7 +106,7 @@ def allows(floor, source, target):
     return floor_of(target) is floor or target.startswith(floor.ours or ("\0",))
 
 
-def include_fault(root, path, quote, name):
+def include_fault(root, rows, path, quote, name):
     floor = floor_of(path)
     if floor is None:
         return "is in no floor"
@@ -92,7 +118,8 @@ def include_fault(root, path, quote, name):
             return f"includes {name}, which is no path from the root"
         if not allows(floor, path, ours):
             return f"includes {name}: {floor.folder} must not know it"
-        return None
+        fault = row_fault(rows, path, ours)
+        return fault and f"includes {name}: {fault}"
     if floor.all:
         return None
     if THIRD_PARTY.match(name):
@@ -122,7 +149,7 @@ def lacks_assertions(file):
 INCLUDE = re.compile(r'^[ \t]*#[ \t]*include[ \t]*([<"])([^>"]+)[>"]', re.MULTILINE)
 
 
-def faults_of_file(root, path):
+def faults_of_file(root, rows, path):
     file = root / path
     if NO_NOUN & set(re.split(r"[._]", file.name)):
         yield "has a name that says nothing of what is in it"
@@ -134,7 +161,7 @@ def faults_of_file(root, path):
         yield f"has {lines} lines, more than {MAX_LINES}"
     if file.suffix in (".h", ".cc", ".c"):
         for quote, name in INCLUDE.findall(text):
-            fault = include_fault(root, path, quote, name)
+            fault = include_fault(root, rows, path, quote, name)
             if fault:
                 yield fault
     if not path.startswith("tests/") and lacks_assertions(file):
@@ -152,12 +179,12 @@ def files(root, folder=""):
             yield path
 
 
-def faults(root):
+def faults(root, rows):
     for entry in sorted(root.iterdir()):
         if entry.name[0] != "." and entry.name not in TOP_LEVEL | NOT_OURS:
             yield f"{entry.name}: does not belong at the top"
     for path in files(root):
-        for fault in faults_of_file(root, path):
+        for fault in faults_of_file(root, rows, path):
             yield f"{path}: {fault}"
 
 
@@ -173,7 +200,7 @@ def main():
     root = Path(sys.argv[1] if len(sys.argv) > 1 else Path(__file__).parents[2]).resolve()
     for line in long_files(root):
         print(line)
-    found = list(faults(root))
+    found = list(faults(root, ROWS))
     for line in found:
         print(line)
     return 1 if found else 0

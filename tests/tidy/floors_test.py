@@ -27,14 +27,14 @@ CLEAN = {
 }
 
 
-def house(planted):
+def house(planted, rows=None):
     """The faults of CLEAN with the files of `planted` added to it."""
     with tempfile.TemporaryDirectory() as folder:
         for path, text in {**CLEAN, **planted}.items():
             file = Path(folder, path)
             file.parent.mkdir(parents=True, exist_ok=True)
             file.write_text(text)
-        return list(faults(Path(folder)))
+        return list(faults(Path(folder), rows or {}))
 
 
 class Floors(unittest.TestCase):
@@ -48,6 +48,37 @@ class Floors(unittest.TestCase):
     def test_an_assertion_may_stand_in_either_file(self):
         header = {"server/x.h": "// Requires: not empty.\nint first();\n"}
         self.assertEqual(house({**header, "server/x.cc": "int first() { PIPIT_ASSERT(true); }\n"}), [])
+
+
+class Rows(unittest.TestCase):
+    ROWS = {"bench/": (". tool", "left right", "base")}
+
+    def include(self, source, target):
+        """The faults of a tree in which one file of bench/ includes another."""
+        return house({f"bench/{target}": "", f"bench/{source}": f'#include "bench/{target}"\n'}, self.ROWS)
+
+    def test_a_folder_includes_itself_and_every_lower_row(self):
+        for source, target in (("left/a.h", "left/b.h"), ("left/a.h", "left/deep/b.h"), ("a.h", "b.h"),
+                               ("left/a.h", "base/b.h"), ("a.h", "base/b.h"), ("tool/deep/a.h", "right/b.h")):
+            self.assertEqual(self.include(source, target), [], (source, target))
+
+    def test_a_higher_row_is_a_fault(self):
+        self.assertEqual(self.include("base/a.h", "left/b.h"),
+                         ["bench/base/a.h: includes bench/left/b.h: bench/left is not in a row below bench/base"])
+        self.assertEqual(len(self.include("left/deep/a.h", "b.h")), 1)
+
+    def test_the_same_row_is_a_fault(self):
+        for source, target in (("left/a.h", "right/b.h"), ("right/a.h", "left/b.h"), ("tool/a.h", "b.h")):
+            self.assertEqual(len(self.include(source, target)), 1, (source, target))
+
+    def test_a_folder_without_a_row_is_a_fault(self):
+        for source, target in (("new/a.h", "base/b.h"), ("a.h", "new/b.h"), ("new/a.h", "new/b.h")):
+            self.assertEqual(self.include(source, target),
+                             [f"bench/{source}: includes bench/{target}: bench/new is in no row"])
+
+    def test_rows_apply_only_inside_their_folder(self):
+        planted = {"bench/base/a.h": '#include "transport/loop.h"\n', "tests/a.cc": '#include "bench/base/a.h"\n'}
+        self.assertEqual(house(planted, self.ROWS), [])
 
 
 PLANTED = {
