@@ -117,10 +117,7 @@ Result<std::vector<LeafnodeInfo>> Server::leafnodes(std::chrono::milliseconds ti
   return wait_for_list<LeafnodeInfo>(impl_->here(), "Server::leafnodes", timeout,
                                      [this](auto done) { leafnodes(std::move(done)); });
 }
-std::vector<OutboxInfo> Server::outboxes() noexcept {
-  const Broker& broker = impl_->broker();
-  return broker.outboxes ? broker.outboxes() : std::vector<OutboxInfo>();
-}
+std::vector<OutboxInfo> Server::outboxes() noexcept { return impl_->outboxes(); }
 void Server::disconnect(uint64_t cid) noexcept { disconnect_client(impl_->broker(), cid); }
 int Server::fd() const noexcept { return impl_->drive().fd(); }
 std::chrono::milliseconds Server::timeout() const noexcept { return impl_->drive().timeout(); }

@@ -66,7 +66,7 @@ Result<void> Server::Impl::bind() {
   }
   broker_.mqtt = mqtt::open_service(broker_, devices_.port());
   claims_service_ = open_claims_service(broker_);
-  system_ = std::make_unique<SystemAccount>(broker_);
+  system_ = std::make_unique<SystemAccount>(status_);
   broker_.on_accounts = [this] {
     with_jetstream(
         [this](js::JetStream& jetstream) { take_jetstream_options(broker_, jetstream); });
@@ -75,14 +75,11 @@ Result<void> Server::Impl::bind() {
   remotes_ = std::make_unique<HubRemotes>(broker_, [this](uint16_t reactor, DialedHub& dialed) {
     return loops_[reactor]->join(dialed);
   });
-  broker_.lost_remotes = [this] { return remotes_->lost(); };
-  broker_.outboxes = [this] { return remotes_->outboxes(); };
+  status_.lost_remotes = [this] { return remotes_->lost(); };
+  status_.outboxes = [this] { return remotes_->outboxes(); };
   if (options.monitor_port() != 0 || options.log) {
     overview_ = std::make_unique<Overview>(broker_);
-    broker_.overview = overview_.get();
-    broker_.serve_page = [this](std::unique_ptr<net::ByteStream> stream) {
-      loops_[0]->serve_page(std::move(stream), page_rules_);
-    };
+    status_.overview = overview_.get();
   }
   broker_.on_last_gone = [this] {
     if (broker_.lame_duck.load(std::memory_order_acquire)) last_gone();
@@ -127,7 +124,10 @@ Result<void> Server::Impl::start() {
   if (started.ok()) started = accept_on(websockets_, Wire::websocket);
   if (started.ok()) started = accept_on(leaves_, Wire::leaf);
   if (started.ok()) started = accept_on(devices_, Wire::mqtt);
-  if (started.ok() && monitor_.port() != 0) started = monitor_.start(loops_[0]->loop());
+  if (started.ok() && monitor_.port() != 0)
+    started = monitor_.start(loops_[0]->loop(), [this](std::unique_ptr<net::ByteStream> stream) {
+      loops_[0]->serve_page(std::move(stream), page_rules_);
+    });
   if (started.ok()) started = drive_->start();
   all_run_ = started.ok();
   if (started.ok())

@@ -24,6 +24,7 @@
 #include "server/monitor/monitor_http.h"
 #include "server/monitor/overview.h"
 #include "server/monitor/page_access.h"
+#include "server/monitor/status_sources.h"
 #include "server/reactor_loop.h"
 #include "server/system/system_account.h"
 #include "transport/tcp_listener.h"
@@ -53,6 +54,7 @@ class Server::Impl {
   const net::TcpListener& leaves() const { return leaves_; }
   const net::TcpListener& devices() const { return devices_; }
   std::vector<LeafnodeInfo> unconnected_remotes() { return remotes_->unconnected(); }
+  std::vector<OutboxInfo> outboxes() { return remotes_->outboxes(); }
   const Broker& broker() const { return broker_; }
   Broker& broker() { return broker_; }
   // A reactor lives on the calling thread.
@@ -90,7 +92,8 @@ class Server::Impl {
   const net::WsHandshakeRules page_rules_ = page_handshake_rules(broker_.options);
   ReactorLoops loops_;
   net::TcpListener clients_, websockets_, leaves_, devices_;
-  MonitorHttp monitor_{broker_};
+  StatusSources status_{broker_};
+  MonitorHttp monitor_{status_};
   std::unique_ptr<Drive> drive_;
   std::atomic<size_t> next_{0};  // where equal loads go
   std::atomic<size_t> reactors_left_{0};

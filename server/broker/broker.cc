@@ -43,7 +43,6 @@ Broker::Broker(Options given)
       authenticators(all_authenticators(*this)),
       login_answers(std::make_shared<LoginAnswers>()),
       permission_sets(std::make_shared<PermissionSets>()),
-      cpu(start_wall_ns, used_cpu_ns()),
       settings_(std::make_shared<Settings>(std::move(given), start_wall_ns, permission_sets)) {
   accounts.on_streams_changed([this](const Account& account) {
     for (Reactor* const reactor : reactors)

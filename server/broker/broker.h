@@ -18,7 +18,6 @@
 #include "server/auth/abuse_guard.h"
 #include "server/auth/auth_worker.h"
 #include "server/auth/login.h"
-#include "server/broker/cpu_meter.h"
 #include "server/broker/incidents.h"
 #include "server/broker/log.h"
 #include "server/broker/settings.h"
@@ -34,7 +33,6 @@
 
 namespace pipit {
 
-class Overview;
 class Reactor;
 namespace js {
 class JetStream;
@@ -97,20 +95,9 @@ struct Broker {
   std::shared_ptr<mqtt::Service> mqtt;  // null: not enabled
   // [any thread] Called when accounts were configured while the server runs, but by a reload.
   std::function<void()> on_accounts;
-  // [any thread] A sentence for each remote of `leafnodes` that has no connection.
-  std::function<std::vector<std::string>()> lost_remotes;
   LeafDirectory leaves;
-  // [any thread] How the outboxes of these remotes are doing.
-  std::function<std::vector<OutboxInfo>()> outboxes;
   SystemEvents* system = nullptr;  // null: nobody is told of clients by messages
-  // [reactor 0] Of monitoring: where it listens, and what it was asked for, by path.
-  int monitor_port = 0;
-  std::map<std::string, uint64_t> monitor_requests;
-  mutable CpuMeter cpu;
   Incidents incidents;
-  Overview* overview = nullptr;  // null: the server does not watch itself
-  // [reactor 0] Makes a client of a stream that begins with a request for the WebSocket of the monitoring port.
-  std::function<void(std::unique_ptr<net::ByteStream>)> serve_page;
 
   std::atomic<uint64_t> next_cid{1};
   std::atomic<uint64_t> total_connections{0};

@@ -9,6 +9,7 @@
 #include "server/broker/broker.h"
 #include "server/monitor/health_reasons.h"
 #include "server/monitor/monitor_jetstream.h"
+#include "server/monitor/status_sources.h"
 
 namespace pipit {
 namespace {
@@ -63,7 +64,8 @@ bool is_healthy(const Broker& broker) {
   return !broker.lame_duck.load(std::memory_order_relaxed) && judge_health(broker).empty();
 }
 
-Health health_of(const Broker& broker, const MonitorQuery& query) {
+Health health_of(const StatusSources& sources, const MonitorQuery& query) {
+  const Broker& broker = sources.broker;
   const auto answer_all = [&broker, &query](const char* status,
                                             const std::vector<Trouble>& troubles) {
     std::string line = "Healthcheck failed: ";
@@ -89,9 +91,9 @@ Health health_of(const Broker& broker, const MonitorQuery& query) {
         {"CONNECTION", std::string("failed to be ready for connections after 1ms: server") +
                            (websocket ? ", websocket" : "")});
   }
-  if (query.leaf_remotes && broker.lost_remotes) {
+  if (query.leaf_remotes && sources.lost_remotes) {
     std::vector<Trouble> troubles;
-    for (const std::string& lost : broker.lost_remotes())
+    for (const std::string& lost : sources.lost_remotes())
       troubles.push_back({.kind = "CONNECTION", .text = lost, .unavailable = true});
     if (!troubles.empty()) return answer_all("503 Service Unavailable", troubles);
   }

@@ -12,13 +12,14 @@
 namespace pipit {
 
 struct Broker;
+struct StatusSources;
 
 struct Health {
   std::string status;  // of HTTP
   std::string json;
 };
 // [the reactor that serves monitoring]
-Health health_of(const Broker& broker, const MonitorQuery& query);
+Health health_of(const StatusSources& sources, const MonitorQuery& query);
 // Whether /healthz without parameters answers ok. [any thread]
 bool is_healthy(const Broker& broker);
 

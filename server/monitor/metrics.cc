@@ -14,6 +14,7 @@
 #include "server/monitor/health_reasons.h"
 #include "server/monitor/monitor_accounts.h"
 #include "server/monitor/overview.h"
+#include "server/monitor/status_sources.h"
 
 namespace pipit {
 namespace {
@@ -248,7 +249,8 @@ void write_process_metrics(MetricWriter& out, std::string_view labels,
 }
 
 void write_health_metrics(MetricWriter& out, std::string_view system, std::string_view labels,
-                          const Broker& broker) {
+                          const StatusSources& status) {
+  const Broker& broker = status.broker;
   const bool well = is_healthy(broker);
   out.begin(system, "healthz", "status", "0 if /healthz answers ok, else 1");
   out.sample(labels, uint64_t{well ? 0U : 1U});
@@ -257,8 +259,8 @@ void write_health_metrics(MetricWriter& out, std::string_view system, std::strin
              uint64_t{well ? 1U : 0U});
   // Those that the server finds out by and by are as of the latest look; the others are as of now.
   std::vector<HealthReason> reasons = judge_health(broker);
-  if (broker.overview != nullptr)
-    for (const HealthReason& each : broker.overview->latest().reasons)
+  if (status.overview != nullptr)
+    for (const HealthReason& each : status.overview->latest().reasons)
       if (each.kind > HealthReason::Kind::stream) reasons.push_back(each);
   const bool trouble = std::ranges::any_of(reasons, &HealthReason::is_trouble);
   out.begin("pipit", "health", "state", "0: healthy, 1: needs attention, 2: in trouble");
@@ -285,9 +287,9 @@ std::string metrics_text(MonitorInput& in, const MonitorQuery& query) {
   PageMetrics(out, system, "subsz", labels).write(subsz_json(in, {}));
   write_connection_metrics(out, system, labels, in, query);
   write_account_metrics(out, system, labels, in);
-  write_health_metrics(out, system, labels, in.broker);
-  if (in.broker.overview != nullptr)
-    write_process_metrics(out, labels, in.broker.overview->latest());
+  write_health_metrics(out, system, labels, in.status);
+  if (in.status.overview != nullptr)
+    write_process_metrics(out, labels, in.status.overview->latest());
   write_jetstream_metrics(out, in, query);
   return out.text();
 }

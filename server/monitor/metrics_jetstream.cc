@@ -14,6 +14,7 @@
 #include "server/monitor/consumer_details.h"
 #include "server/monitor/metrics.h"
 #include "server/monitor/overview.h"
+#include "server/monitor/status_sources.h"
 
 namespace pipit {
 namespace {
@@ -250,8 +251,8 @@ void write_store(MetricWriter& out, const MonitorInput& in, const std::string& l
     waits += reactor.disk_waits.ended + reactor.disk_waits.waiting;
   write("paused_publishers", "Times that a client was read no further until the disk had caught up",
         waits);
-  if (in.broker.overview == nullptr) return;
-  const Overview::Picture& seen = in.broker.overview->latest();
+  if (in.status.overview == nullptr) return;
+  const Overview::Picture& seen = in.status.overview->latest();
   if (seen.store.disk_size == 0) return;  // nothing was looked at yet
   write("disk_size_bytes", "Size of the disk of the store", seen.store.disk_size);
   write("disk_free_bytes", "Room on that disk", seen.store.disk_free);

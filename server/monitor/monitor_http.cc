@@ -25,6 +25,7 @@
 #include "server/monitor/monitor_page.h"
 #include "server/monitor/overview.h"
 #include "server/monitor/page_access.h"
+#include "server/monitor/status_sources.h"
 #include "transport/handover_stream.h"
 #include "transport/http/head.h"
 #include "transport/tcp_listener.h"
@@ -276,7 +277,7 @@ struct MonitorHttp::Impl {
   };
   using Gatherings = std::map<std::string, Gathering>;  // by path and query
 
-  explicit Impl(Broker& shared) : broker(shared) {}
+  explicit Impl(StatusSources& sources) : status(sources), broker(sources.broker) {}
 
   Reactor& home() { return *broker.reactors[0]; }
   int64_t now_ns() { return home().after(0); }
@@ -351,7 +352,9 @@ struct MonitorHttp::Impl {
   void serve_overview(uint64_t id, const net::HttpHead& head);
   void serve_socket(uint64_t id, const net::HttpHead& head);
 
+  StatusSources& status;
   Broker& broker;
+  ServePage serve_page;
   net::TcpListener listener;
   net::TlsScratch tls_scratch;
   std::map<uint64_t, std::unique_ptr<Peer>> peers;  // oldest first
@@ -384,7 +387,7 @@ std::string MonitorHttp::Impl::index_page() const {
 
 // The page for people. Programs without gzip, and servers that have it switched off, get index_page().
 bool MonitorHttp::Impl::shows_page(const net::HttpHead& head) const {
-  return broker.overview != nullptr && broker.settings()->options.monitor_page &&
+  return status.overview != nullptr && broker.settings()->options.monitor_page &&
          head.has_token("Accept-Encoding", "gzip");
 }
 
@@ -416,7 +419,7 @@ void MonitorHttp::Impl::serve(uint64_t id, const net::HttpHead& head) {
     return reply(id, response("404 Not Found", kText, "No Raft nodes registered", "", head_only));
   const auto* const found = std::find_if(kPages.begin(), kPages.end(),
                                          [&](const auto& one) { return one.first == path; });
-  const bool has_page = broker.overview != nullptr && broker.settings()->options.monitor_page;
+  const bool has_page = status.overview != nullptr && broker.settings()->options.monitor_page;
   // The pages that nats-server has are open to every site, as they are there.
   const bool is_own =
       path == "/metrics" || (has_page && path == "/overviewz") || (path == "/" && shows_page(head));
@@ -428,7 +431,7 @@ void MonitorHttp::Impl::serve(uint64_t id, const net::HttpHead& head) {
     if (path == "/nats") return serve_socket(id, head);
   }
   if (path != "/" && found == kPages.end()) return not_found();
-  ++broker.monitor_requests[std::string(path)];
+  ++status.monitor_requests[std::string(path)];
   if (path == "/")
     return reply(id, shows_page(head)
                          ? response("200 OK", kHtml, live_page(), live_page_headers(), head_only)
@@ -440,7 +443,7 @@ void MonitorHttp::Impl::serve(uint64_t id, const net::HttpHead& head) {
   if (!error.empty()) return reply(id, response("400 Bad Request", kText, error, "", head_only));
   const MonitorQuery& query = *parsed;
   if (page == MonitorPage::healthz) {
-    const Health health = health_of(broker, query);
+    const Health health = health_of(status, query);
     return reply(id, response(health.status, "application/json", health.json,
                               "Access-Control-Allow-Origin: *\r\n", head_only));
   }
@@ -471,7 +474,7 @@ void MonitorHttp::Impl::gather(Gatherings::iterator entry) {
   one.work = target;
   if (!lost_timer.armed()) home().timers().arm(lost_timer, home().after(kLostLookNs));
   answer_page(
-      broker, one.page, one.query,
+      status, one.page, one.query,
       [this, target](std::string text) { on_gathered(*target, std::move(text)); }, true);
 }
 
@@ -500,18 +503,18 @@ void MonitorHttp::Impl::serve_overview(uint64_t id, const net::HttpHead& head) {
       !fault.empty())
     return reply(id, response("403 Forbidden", kText, fault + '\n',
                               "X-Content-Type-Options: nosniff\r\n", head_only));
-  ++broker.monitor_requests["/overviewz"];
+  ++status.monitor_requests["/overviewz"];
   std::string error;
   const std::optional<OverviewQuery> query = parse_overview_query(head.query(), error);
   if (!query) return reply(id, response("400 Bad Request", kText, error, "", head_only));
-  broker.overview->ask(*query, [this, id, head_only](const std::string& json) {
+  status.overview->ask(*query, [this, id, head_only](const std::string& json) {
     reply(id,
           response("200 OK", "application/json", json, "Cache-Control: no-store\r\n", head_only));
   });
 }
 
 void MonitorHttp::Impl::serve_socket(uint64_t id, const net::HttpHead& head) {
-  ++broker.monitor_requests["/nats"];
+  ++status.monitor_requests["/nats"];
   const auto found = peers.find(id);
   if (found == peers.end()) return;
   if (const std::string fault = fault_of_page_client(broker, head, found->second->address());
@@ -523,20 +526,21 @@ void MonitorHttp::Impl::serve_socket(uint64_t id, const net::HttpHead& head) {
     std::unique_ptr<net::ByteStream> stream = there->second->give_up();
     peers.erase(there);
     keep_room();
-    if (broker.serve_page) broker.serve_page(std::move(stream));
+    serve_page(std::move(stream));
   });
 }
 
-MonitorHttp::MonitorHttp(Broker& broker) : impl_(std::make_unique<Impl>(broker)) {}
+MonitorHttp::MonitorHttp(StatusSources& status) : impl_(std::make_unique<Impl>(status)) {}
 MonitorHttp::~MonitorHttp() = default;
 
 Result<void> MonitorHttp::bind(const std::string& host, int port) {
   PIPIT_TRY(impl_->listener.bind(host, port));
-  impl_->broker.monitor_port = impl_->listener.port();
+  impl_->status.monitor_port = impl_->listener.port();
   return {};
 }
 
-Result<void> MonitorHttp::start(net::Loop& loop) {
+Result<void> MonitorHttp::start(net::Loop& loop, ServePage serve_page) {
+  impl_->serve_page = std::move(serve_page);
   return impl_->listener.start(loop, [this, &loop](int fd, net::PeerAddress peer) {
     impl_->accept(loop, fd, std::move(peer));
   });

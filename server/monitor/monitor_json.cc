@@ -13,8 +13,10 @@
 #include "server/config/host_port.h"
 #include "server/leaf/leaf_url.h"
 #include "server/leaf/link_id.h"
+#include "server/monitor/cpu_meter.h"
 #include "server/monitor/monitor_jetstream.h"
 #include "server/monitor/process_usage.h"
+#include "server/monitor/status_sources.h"
 #include "server/mqtt/mqtt.h"
 
 namespace pipit {
@@ -290,9 +292,9 @@ std::string varz_json(const MonitorInput& in) {
   optional_field(w, "max_subscriptions", o.max_subscriptions);
   w.field("ping_interval", o.ping_interval_ns).field("ping_max", o.ping_max);
   w.field("http_host", o.monitor_host())
-      .field("http_port", o.http_port != 0 ? broker.monitor_port : 0);
+      .field("http_port", o.http_port != 0 ? in.status.monitor_port : 0);
   w.field("http_base_path", o.http_base_path);
-  w.field("https_port", o.https_port != 0 ? broker.monitor_port : 0);
+  w.field("https_port", o.https_port != 0 ? in.status.monitor_port : 0);
   w.field("auth_timeout", seconds(Wire::tcp)).field("max_control_line", o.max_control_line);
   w.field("max_payload", o.max_payload).field("max_pending", o.max_pending);
   w.key("cluster").begin_object();
@@ -326,7 +328,8 @@ std::string varz_json(const MonitorInput& in) {
       .field("now", proto::format_unix_ns(in.now_ns));
   w.field("uptime", uptime_text(uptime)).field("mem", resident_bytes());
   w.field("cores", std::thread::hardware_concurrency()).field("gomaxprocs", broker.reactors.size());
-  w.field("cpu", broker.cpu.percent(in.now_ns, used_cpu_ns())).field("connections", t.connections);
+  w.field("cpu", in.status.cpu.percent(in.now_ns, used_cpu_ns()))
+      .field("connections", t.connections);
   w.field("total_connections", broker.total_connections.load(std::memory_order_relaxed));
   w.field("routes", 0).field("remotes", 0).field("leafnodes", leaf_links);
   w.field("in_msgs", t.traffic.in_msgs).field("in_bytes", t.traffic.in_bytes);
@@ -337,7 +340,7 @@ std::string varz_json(const MonitorInput& in) {
   w.field("stalled_clients", t.stalled);
   w.field("subscriptions", broker.accounts.subscriptions());
   w.key("http_req_stats").begin_object();
-  for (const auto& [path, count] : broker.monitor_requests) w.field(path, count);
+  for (const auto& [path, count] : in.status.monitor_requests) w.field(path, count);
   w.end_object();
   w.field("config_load_time", proto::format_unix_ns(settings->since_wall_ns));
   w.field("config_digest", o.config_digest);

@@ -13,10 +13,12 @@
 namespace pipit {
 
 struct Broker;
+struct StatusSources;
 struct ConsumerDetails;  // monitor_jetstream.h
 
 struct MonitorInput {
   const Broker& broker;
+  StatusSources& status;
   std::vector<ReactorSnapshot> reactors;
   int64_t now_ns = 0;                                          // since the Unix epoch
   std::shared_ptr<const ConsumerDetails> consumers = nullptr;  // of jsz, if it asks for them

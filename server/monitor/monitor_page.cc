@@ -17,6 +17,7 @@
 #include "server/monitor/monitor_json.h"
 #include "server/monitor/monitor_peers.h"
 #include "server/monitor/monitor_statsz.h"
+#include "server/monitor/status_sources.h"
 
 namespace pipit {
 namespace {
@@ -88,19 +89,25 @@ std::string fault_of_query(const Broker& broker, MonitorPage page, const Monitor
   return {};
 }
 
-void answer_page(Broker& broker, MonitorPage page, const MonitorQuery& query,
+void answer_page(StatusSources& status, MonitorPage page, const MonitorQuery& query,
                  std::function<void(std::string json)> then, bool indented) {
-  const auto answer = [&broker, page, query, indented,
+  Broker& broker = status.broker;
+  const auto answer = [&broker, &status, page, query, indented,
                        then = std::move(then)](const ConsumerDetailsRef& consumers) {
-    collect_snapshots(
-        broker, snapshots_for(page, query),
-        [&broker, page, query, then, consumers, indented](std::vector<ReactorSnapshot> snapshots) {
-          MonitorInput in{broker, std::move(snapshots),
-                          broker.wall_ns(broker.reactors[0]->now_ns()), consumers, indented};
-          std::string text = render_page(page, in, query);
-          if (page != MonitorPage::metrics) return then(std::move(text));
-          add_stream_metrics(broker, query, consumers, in.now_ns, std::move(text), then);
-        });
+    collect_snapshots(broker, snapshots_for(page, query),
+                      [&broker, &status, page, query, then, consumers,
+                       indented](std::vector<ReactorSnapshot> snapshots) {
+                        MonitorInput in{broker,
+                                        status,
+                                        std::move(snapshots),
+                                        broker.wall_ns(broker.reactors[0]->now_ns()),
+                                        consumers,
+                                        indented};
+                        std::string text = render_page(page, in, query);
+                        if (page != MonitorPage::metrics) return then(std::move(text));
+                        add_stream_metrics(broker, query, consumers, in.now_ns, std::move(text),
+                                           then);
+                      });
   };
   if (page != MonitorPage::jsz && page != MonitorPage::account_jsz && page != MonitorPage::metrics)
     return answer(nullptr);

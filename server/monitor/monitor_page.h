@@ -8,13 +8,14 @@
 namespace pipit {
 
 struct Broker;
+struct StatusSources;
 
 // Empty, or why there is no such answer.
 std::string fault_of_query(const Broker& broker, MonitorPage page, const MonitorQuery& query);
 
 // [reactor 0] Gathers what all reactors know, and calls `then` there with the JSON; nobody does if the
 // server stops first. Not for MonitorPage::healthz, which health.h answers at once.
-void answer_page(Broker& broker, MonitorPage page, const MonitorQuery& query,
+void answer_page(StatusSources& status, MonitorPage page, const MonitorQuery& query,
                  std::function<void(std::string json)> then, bool indented = false);
 
 }  // namespace pipit

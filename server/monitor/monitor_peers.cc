@@ -7,7 +7,7 @@
 #include "protocol/rfc3339.h"
 #include "server/broker/broker.h"
 #include "server/leaf/link_id.h"
-#include "server/leaf/outbox.h"
+#include "server/monitor/status_sources.h"
 
 namespace pipit {
 
@@ -50,14 +50,16 @@ void write_leaf(proto::JsonWriter& w, const ConnectionSnapshot& link, bool with_
   w.field("compression", "off").end_object();
 }
 
-void write_outboxes(proto::JsonWriter& w, const Broker& broker) {
+void write_outboxes(proto::JsonWriter& w, const StatusSources& status) {
   const std::vector<OutboxInfo> outboxes =
-      broker.outboxes ? broker.outboxes() : std::vector<OutboxInfo>();
+      status.outboxes ? status.outboxes() : std::vector<OutboxInfo>();
   if (outboxes.empty()) return;
   w.key("outboxes").begin_array();
   for (const OutboxInfo& outbox : outboxes) {
     w.begin_object().field("stream", outbox.stream).field("account", outbox.account);
-    w.field("messages", outbox.waiting).field("bytes", outbox.waiting_bytes).field("sent", outbox.sent);
+    w.field("messages", outbox.waiting)
+        .field("bytes", outbox.waiting_bytes)
+        .field("sent", outbox.sent);
     w.field("repeated", outbox.repeated).field("refused", outbox.refused);
     w.field("deleted", outbox.deleted);
     if (!outbox.fault.empty()) w.field("error", outbox.fault);
@@ -80,7 +82,7 @@ std::string leafz_json(const MonitorInput& in, const MonitorQuery& query) {
   w.key("leafs").begin_array();
   for (const ConnectionSnapshot* const link : links) write_leaf(w, *link, query.subs);
   w.end_array();
-  write_outboxes(w, in.broker);
+  write_outboxes(w, in.status);
   w.end_object();
   return out;
 }

@@ -7,10 +7,12 @@
 #include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
 #include "server/broker/broker.h"
+#include "server/monitor/cpu_meter.h"
 #include "server/monitor/monitor_accounts.h"
 #include "server/monitor/monitor_jetstream.h"
 #include "server/monitor/monitor_json.h"
 #include "server/monitor/process_usage.h"
+#include "server/monitor/status_sources.h"
 
 namespace pipit {
 
@@ -36,7 +38,7 @@ std::string statsz_json(const MonitorInput& in) {
   };
   w.begin_object().field("start", proto::format_unix_ns(broker.start_wall_ns));
   w.field("mem", resident_bytes()).field("cores", std::thread::hardware_concurrency());
-  w.field("cpu", broker.cpu.percent(in.now_ns, used_cpu_ns())).field("connections", connections);
+  w.field("cpu", in.status.cpu.percent(in.now_ns, used_cpu_ns())).field("connections", connections);
   w.field("total_connections", broker.total_connections.load(std::memory_order_relaxed));
   w.field("active_accounts", count_active_accounts(broker));
   w.field("subscriptions", broker.accounts.subscriptions());

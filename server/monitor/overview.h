@@ -15,10 +15,10 @@
 #include <string_view>
 #include <vector>
 
-#include "server/broker/cpu_meter.h"
 #include "server/broker/endpoint.h"
 #include "server/broker/incidents.h"
 #include "server/monitor/client_scan.h"
+#include "server/monitor/cpu_meter.h"
 #include "server/monitor/health_reasons.h"
 #include "server/monitor/history.h"
 #include "server/monitor/process_usage.h"

@@ -9,6 +9,7 @@
 #include "server/broker/reactor.h"
 #include "server/leaf/link_id.h"
 #include "server/monitor/monitor_page.h"
+#include "server/monitor/status_sources.h"
 #include "server/system/account_service.h"
 
 namespace pipit {
@@ -43,8 +44,11 @@ void write_client(proto::JsonWriter& json, const Broker& broker, const Connectio
 
 }  // namespace
 
-ClientEvents::ClientEvents(Broker& broker, ServerStamp& stamp)
-    : broker_(broker), stamp_(stamp), timer_(*this, &ClientEvents::on_timer) {}
+ClientEvents::ClientEvents(StatusSources& status, ServerStamp& stamp)
+    : status_(status),
+      broker_(status.broker),
+      stamp_(stamp),
+      timer_(*this, &ClientEvents::on_timer) {}
 
 ClientEvents::~ClientEvents() {
   if (!broker_.reactors.empty()) broker_.reactors[0]->timers().cancel(timer_);
@@ -111,7 +115,7 @@ void ClientEvents::tell_accounts() {
     if (!door.has_interest(subject) && !door.has_interest(former)) continue;
     MonitorQuery query;
     query.account = account->name;
-    answer_page(broker_, MonitorPage::account_conns, query,
+    answer_page(status_, MonitorPage::account_conns, query,
                 [this, subject, former](const std::string& json) {
                   const std::string text =
                       stamp_.begin_event("account_connections") + json.substr(1);
@@ -123,7 +127,7 @@ void ClientEvents::tell_accounts() {
 void ClientEvents::tell_stats() {
   const std::string subject = "$SYS.SERVER." + broker_.server_id + ".STATSZ";
   if (!(*door_).has_interest(subject)) return;
-  answer_page(broker_, MonitorPage::statsz, {}, [this, subject](const std::string& json) {
+  answer_page(status_, MonitorPage::statsz, {}, [this, subject](const std::string& json) {
     std::string text = "{\"server\":";
     proto::JsonWriter stamp(text);
     stamp_.write(stamp);

@@ -14,10 +14,11 @@
 namespace pipit {
 
 class AccountService;
+struct StatusSources;
 
 class ClientEvents final : public SystemEvents {
  public:
-  ClientEvents(Broker& broker, ServerStamp& stamp);
+  ClientEvents(StatusSources& status, ServerStamp& stamp);
   ~ClientEvents() override;
 
   // [reactor 0, or before it runs] Where to tell of it.
@@ -37,6 +38,7 @@ class ClientEvents final : public SystemEvents {
   void tell_stats();
   void on_timer();
 
+  StatusSources& status_;
   Broker& broker_;
   ServerStamp& stamp_;
   std::atomic<AccountService*> door_{nullptr};

@@ -1,13 +1,14 @@
 #include "server/system/system_account.h"
 
 #include "server/broker/broker.h"
+#include "server/monitor/status_sources.h"
 
 namespace pipit {
 
-SystemAccount::SystemAccount(Broker& broker)
-    : broker_(broker), stamp_(broker), events_(broker, stamp_), services_(broker, stamp_) {
+SystemAccount::SystemAccount(StatusSources& status)
+    : broker_(status.broker), stamp_(broker_), events_(status, stamp_), services_(status, stamp_) {
   take_settings();
-  broker.system = &events_;
+  broker_.system = &events_;
 }
 
 SystemAccount::~SystemAccount() { broker_.system = nullptr; }

@@ -11,7 +11,7 @@ namespace pipit {
 
 class SystemAccount {
  public:
-  explicit SystemAccount(Broker& broker);
+  explicit SystemAccount(StatusSources& status);
   ~SystemAccount();
   SystemAccount(const SystemAccount&) = delete;
 

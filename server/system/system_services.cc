@@ -16,6 +16,7 @@
 #include "server/monitor/monitor_accounts.h"
 #include "server/monitor/monitor_jetstream.h"
 #include "server/monitor/monitor_page.h"
+#include "server/monitor/status_sources.h"
 #include "server/system/client_lookup.h"
 #include "server/system/server_subscriber.h"
 #include "transport/start_thread.h"
@@ -84,11 +85,12 @@ struct SystemServices::Table {
   }
 };
 
-SystemServices::SystemServices(Broker& broker, ServerStamp& stamp)
-    : broker_(broker),
+SystemServices::SystemServices(StatusSources& status, ServerStamp& stamp)
+    : status_(status),
+      broker_(status.broker),
       stamp_(stamp),
       subscriber_(&ServerSubscriber::open(
-          *broker.reactors[0],
+          *broker_.reactors[0],
           [this](uint32_t account, const js::HostMessage& message) {
             return take(*doors_[account], message);
           },
@@ -224,12 +226,12 @@ void SystemServices::page(const Question& question) {
     return refuse(question, 500, fault);
   // A server without data about the account leaves the answer to others.
   if (page == MonitorPage::accstatz && !has_account_stats(broker_, query)) return;
-  answer_page(broker_, page, query,
+  answer_page(status_, page, query,
               [this, question](const std::string& json) { reply(question, json); });
 }
 
 void SystemServices::health(const Question& question) {
-  Health health = health_of(broker_, question.options.query);
+  Health health = health_of(status_, question.options.query);
   health.json.erase(health.json.find_last_of('}'));
   reply(question,
         health.json + ",\"status_code\":" + std::string(health.status.substr(0, 3)) + "}");
@@ -250,14 +252,14 @@ void SystemServices::identity(const Question& question) {
 }
 
 void SystemServices::statsz(const Question& question) {
-  answer_page(broker_, MonitorPage::statsz, {},
+  answer_page(status_, MonitorPage::statsz, {},
               [this, question](const std::string& json) { reply(question, json); });
 }
 
 void SystemServices::connections(const Question& question) {
   const MonitorQuery& query = question.options.query;
   if (!has_account_stats(broker_, query)) return;
-  answer_page(broker_, MonitorPage::account_conns, query,
+  answer_page(status_, MonitorPage::account_conns, query,
               [this, question](const std::string& json) {
                 question.door->publish(question.reply,
                                        stamp_.begin_event("account_connections") + json.substr(1));

@@ -20,6 +20,7 @@
 namespace pipit {
 
 struct Broker;
+struct StatusSources;
 class ServerSubscriber;
 namespace js {
 struct HostMessage;
@@ -27,7 +28,7 @@ struct HostMessage;
 
 class SystemServices {
  public:
-  SystemServices(Broker& broker, ServerStamp& stamp);
+  SystemServices(StatusSources& status, ServerStamp& stamp);
   // Waits for a reload under way.
   ~SystemServices();
   SystemServices(const SystemServices&) = delete;
@@ -67,6 +68,7 @@ class SystemServices {
   void reply(const Question& question, std::string_view data);
   void refuse(const Question& question, int code, std::string_view why);
 
+  StatusSources& status_;
   Broker& broker_;
   ServerStamp& stamp_;
   ServerSubscriber* subscriber_;                        // null: the reactor closes

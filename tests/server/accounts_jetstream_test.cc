@@ -13,6 +13,7 @@
 #include "pipit/jetstream.h"
 #include "server/broker/broker.h"
 #include "server/jetstream_host/js_host.h"
+#include "server/monitor/status_sources.h"
 #include "server/reactor_loop.h"
 #include "server/system/system_account.h"
 #include "tests/server/client_world.h"
@@ -311,7 +312,8 @@ TEST_CASE("accounts that nobody uses cost the reactor nothing") {
   ReactorLoop loop(broker, 0, 1, nullptr);
   broker.reactors = {&loop.reactor()};
   loop.reactor().mailbox().connect({&loop.reactor().mailbox()});
-  const SystemAccount system(broker);
+  StatusSources status{broker};
+  const SystemAccount system(status);
   CHECK(loop.reactor().connection_count() == 1);  // which hears for all of them
   CHECK(broker.accounts.subscriptions() == 102);  // and for the global and the system account
   bool ended = false;

@@ -1,4 +1,4 @@
-#include "server/broker/cpu_meter.h"
+#include "server/monitor/cpu_meter.h"
 
 #include <sys/resource.h>
 

@@ -1,0 +1,29 @@
+// StatusSources: everything that the monitoring pages and the system account report on. The server owns one, and fills it
+// before the reactors run. After that it is used on reactor 0 only.
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "pipit/leafnodes.h"
+#include "server/broker/broker.h"
+#include "server/monitor/cpu_meter.h"
+
+namespace pipit {
+
+class Overview;
+
+struct StatusSources {
+  Broker& broker;
+  Overview* overview = nullptr;  // null if the server has neither a monitoring port nor a log
+  // Returns a sentence for each remote of `leafnodes` that has no connection.
+  std::function<std::vector<std::string>()> lost_remotes = nullptr;
+  std::function<std::vector<OutboxInfo>()> outboxes = nullptr;
+  int monitor_port = 0;                                   // 0: there is none
+  std::map<std::string, uint64_t> monitor_requests = {};  // the number of requests for each path
+  CpuMeter cpu{broker.start_wall_ns, used_cpu_ns()};
+};
+
+}  // namespace pipit
