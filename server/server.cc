@@ -35,6 +35,10 @@ Result<std::vector<T>> wait_for_list(bool here, const char* where,
 }  // namespace
 
 Result<std::unique_ptr<Server>> Server::create(Options options) noexcept {
+  return Impl::create(std::move(options), kHealthMinuteNs);
+}
+
+Result<std::unique_ptr<Server>> Server::Impl::create(Options options, int64_t health_minute_ns) {
   ConfigFaults faults;
   validate(options, faults);
   if (auto faulty = faults.result("Server::create"); !faulty.ok()) {
@@ -43,7 +47,7 @@ Result<std::unique_ptr<Server>> Server::create(Options options) noexcept {
     return error;
   }
   const net::SignalsBlocked blocked;
-  auto impl = std::make_unique<Impl>(std::move(options));
+  auto impl = std::make_unique<Impl>(std::move(options), health_minute_ns);
   PIPIT_TRY(impl->bind());
   return std::unique_ptr<Server>(new Server(std::move(impl)));
 }

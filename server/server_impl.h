@@ -33,7 +33,9 @@ namespace pipit {
 
 class Server::Impl {
  public:
-  explicit Impl(Options options) : broker_(std::move(options)) {}
+  // Like Server::create(), with a value for Broker::health_minute_ns.
+  static Result<std::unique_ptr<Server>> create(Options options, int64_t health_minute_ns);
+  Impl(Options options, int64_t health_minute_ns) : broker_(std::move(options), health_minute_ns) {}
   ~Impl();
 
   Result<void> bind();

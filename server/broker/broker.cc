@@ -31,7 +31,7 @@ std::optional<nkey::KeyPair> new_key(nkey::Kind kind) {
 
 }  // namespace
 
-Broker::Broker(Options given)
+Broker::Broker(Options given, int64_t minute_ns)
     : options(without_users(given)),
       server_key(new_key(nkey::Kind::server)),
       curve_key(new_key(nkey::Kind::curve)),
@@ -43,6 +43,7 @@ Broker::Broker(Options given)
       authenticators(all_authenticators(*this)),
       login_answers(std::make_shared<LoginAnswers>()),
       permission_sets(std::make_shared<PermissionSets>()),
+      health_minute_ns(minute_ns),
       settings_(std::make_shared<Settings>(std::move(given), start_wall_ns, permission_sets)) {
   accounts.on_streams_changed([this](const Account& account) {
     for (Reactor* const reactor : reactors)

@@ -45,7 +45,7 @@ class Service;
 }
 
 struct Broker {
-  explicit Broker(Options given);
+  explicit Broker(Options given, int64_t minute_ns = kHealthMinuteNs);
 
   int64_t wall_ns(int64_t monotonic_ns) const { return monotonic_ns + wall_offset_ns; }
   // After the ports are known, before the threads run.
@@ -97,7 +97,9 @@ struct Broker {
   std::function<void()> on_accounts;
   LeafDirectory leaves;
   SystemEvents* system = nullptr;  // null: nobody is told of clients by messages
-  Incidents incidents;
+  // The minute in which the rules of health count, such as "has not read for five minutes". Tests shorten it.
+  const int64_t health_minute_ns;
+  Incidents incidents{health_minute_ns};
 
   std::atomic<uint64_t> next_cid{1};
   std::atomic<uint64_t> total_connections{0};

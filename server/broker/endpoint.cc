@@ -455,12 +455,13 @@ Endpoint::Identity Endpoint::identity() const {
 
 void Endpoint::note_pending_peak() {
   has_peak_ = true;
-  details().pending_peak.note(pending_bytes(), reactor_.now_ns());
+  details().pending_peak.note(pending_bytes(), reactor_.now_ns() / broker_.health_minute_ns);
 }
 
 uint64_t Endpoint::pending_peak(uint64_t pending) const {
   if (!has_peak_ || details_ == nullptr) return pending;
-  return std::max(pending, details_->pending_peak.bytes(reactor_.now_ns()));
+  return std::max(pending,
+                  details_->pending_peak.bytes(reactor_.now_ns() / broker_.health_minute_ns));
 }
 
 void Endpoint::add_to_sums(ReactorSnapshot& sums) const {

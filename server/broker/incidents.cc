@@ -3,23 +3,22 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/broker/health_minute.h"
-
 namespace pipit {
 
-uint64_t Incidents::Failures::recent(int64_t now_ns) const {
-  const int64_t now = now_ns / health_minute_ns(), span = static_cast<int64_t>(by_minute.size());
+uint64_t Incidents::Failures::recent(int64_t now_ns, int64_t minute_ns) const {
+  const int64_t now = now_ns / minute_ns, span = static_cast<int64_t>(by_minute.size());
   uint64_t sum = 0;
-  for (int64_t each = std::max({minute - span + 1, now - span + 1, int64_t{0}}); each <= minute; ++each)
+  for (int64_t each = std::max({minute - span + 1, now - span + 1, int64_t{0}}); each <= minute;
+       ++each)
     sum += by_minute[static_cast<size_t>(each % span)];
   return sum;
 }
 
 void Incidents::cut_off(const ConnectionSnapshot& client) {
   using Name = Text<kNameBytes>;
-  const KeptCutOff one{client.stop_ns,    client.reason,     client.pending_bytes,
-                       Name(client.name), Name(client.user), Name(client.account),
-                       Text<kAddressBytes>(client.ip)};
+  const KeptCutOff one{
+      client.stop_ns,    client.reason,        client.pending_bytes,          Name(client.name),
+      Name(client.user), Name(client.account), Text<kAddressBytes>(client.ip)};
   const std::lock_guard lock(mutex_);
   ++cut_off_count_;
   cut_off_.reserve(kCutOff);
@@ -28,7 +27,7 @@ void Incidents::cut_off(const ConnectionSnapshot& client) {
 }
 
 void Incidents::login_failed(std::string_view ip, std::string_view user, int64_t now_ns) {
-  const int64_t minute = now_ns / health_minute_ns();
+  const int64_t minute = now_ns / minute_ns_;
   const Text<kAddressBytes> address(ip);
   const Text<kTriedNameBytes> name(user);
   const std::lock_guard lock(mutex_);
@@ -38,7 +37,7 @@ void Incidents::login_failed(std::string_view ip, std::string_view user, int64_t
     // Whoever guesses from very many addresses must not hide who guesses very often from one.
     if (guessers_.size() == kAddresses)
       guessers_.erase(std::ranges::min_element(guessers_, {}, [&](const KeptGuesser& each) {
-        return std::pair(each.recent(now_ns), each.last_ns);
+        return std::pair(each.recent(now_ns, minute_ns_), each.last_ns);
       }));
     found = guessers_.emplace(guessers_.end());
     found->ip = address;

@@ -18,7 +18,8 @@ namespace pipit {
 class Incidents {
  public:
   static constexpr size_t kCutOff = 50, kAddresses = 50, kUsers = 3;
-  static constexpr size_t kNameBytes = 64, kTriedNameBytes = 48, kAddressBytes = 45;  // longer ones are shortened
+  static constexpr size_t kNameBytes = 64, kTriedNameBytes = 48,
+                          kAddressBytes = 45;  // longer ones are shortened
 
   // A client that was disconnected because it did not read fast enough.
   struct CutOff {
@@ -34,7 +35,7 @@ class Incidents {
     std::array<uint32_t, 10> by_minute{};
     int64_t minute = 0;  // of the newest entry in by_minute
     // In the last ten minutes.
-    uint64_t recent(int64_t now_ns) const;
+    uint64_t recent(int64_t now_ns, int64_t minute_ns) const;
   };
   // An address whose logins failed.
   struct Guesser : Failures {
@@ -46,6 +47,8 @@ class Incidents {
   static constexpr size_t kept_bytes() {
     return kCutOff * sizeof(KeptCutOff) + kAddresses * sizeof(KeptGuesser);
   }
+
+  explicit Incidents(int64_t minute_ns) : minute_ns_(minute_ns) {}
 
   void cut_off(const ConnectionSnapshot& client);
   void login_failed(std::string_view ip, std::string_view user, int64_t now_ns);
@@ -91,7 +94,8 @@ class Incidents {
     std::array<Text<kTriedNameBytes>, kUsers> users;  // empty ones last
   };
 
-  mutable std::mutex mutex_;  // of what follows
+  const int64_t minute_ns_;
+  mutable std::mutex mutex_;         // of what follows
   std::vector<KeptCutOff> cut_off_;  // oldest first
   uint64_t cut_off_count_ = 0;
   std::vector<KeptGuesser> guessers_;

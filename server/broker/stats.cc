@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "server/broker/health_minute.h"
-
 namespace pipit {
 
 std::string shortened(std::string_view text, size_t most) {
@@ -28,8 +26,8 @@ SubjectTally& SubjectTally::operator+=(const SubjectTally& other) {
   return *this;
 }
 
-void PendingPeak::note(uint64_t bytes, int64_t now_ns) {
-  if (const auto minute = static_cast<uint32_t>(now_ns / health_minute_ns()); minute != minute_) {
+void PendingPeak::note(uint64_t bytes, int64_t this_minute) {
+  if (const auto minute = static_cast<uint32_t>(this_minute); minute != minute_) {
     before_ = minute - minute_ == 1 ? latest_ : 0;
     latest_ = 0;
     minute_ = minute;
@@ -37,9 +35,9 @@ void PendingPeak::note(uint64_t bytes, int64_t now_ns) {
   latest_ = static_cast<uint32_t>(std::clamp<uint64_t>(bytes, latest_, UINT32_MAX));
 }
 
-uint64_t PendingPeak::bytes(int64_t now_ns) const {
+uint64_t PendingPeak::bytes(int64_t this_minute) const {
   PendingPeak now = *this;
-  now.note(0, now_ns);
+  now.note(0, this_minute);
   return std::max(now.latest_, now.before_);
 }
 

@@ -85,11 +85,13 @@ struct SubjectTally {
   SubjectTally& operator+=(const SubjectTally& other);
 };
 
-// The most bytes that have waited for a client in this minute and the one before.
+inline constexpr int64_t kHealthMinuteNs = 60'000'000'000;
+
+// The most bytes that have waited for a client in this minute and the one before. Minutes are passed as their numbers.
 class PendingPeak {
  public:
-  void note(uint64_t bytes, int64_t now_ns);
-  uint64_t bytes(int64_t now_ns) const;
+  void note(uint64_t bytes, int64_t this_minute);
+  uint64_t bytes(int64_t this_minute) const;
 
  private:
   uint32_t minute_ = 0;  // the one that latest_ is of

@@ -46,7 +46,7 @@ void ask_consumers(const Broker&, const MonitorQuery&,
   then(nullptr);
 }
 
-std::shared_ptr<StreamWatch> make_stream_watch() { return nullptr; }
+std::shared_ptr<StreamWatch> make_stream_watch(int64_t) { return nullptr; }
 void look_at_streams(Broker&, const std::shared_ptr<StreamWatch>&, StreamsWanted,
                      std::function<void(StoreFigures)> then) {
   then({});

@@ -4,8 +4,6 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "server/broker/health_minute.h"
-
 namespace pipit {
 
 // How long `left` lasts if `change` of it is used up in `span_ns`.
@@ -18,9 +16,9 @@ inline int64_t lasts_ns(double left, double change, int64_t span_ns) {
 // The time until a stream with `max_age_ns` removes a message that a consumer has not read. The oldest of these is
 // `lag_ns` old; `span_ns` ago the oldest was `lag_before_ns` old.
 inline int64_t expires_unread_in_ns(int64_t max_age_ns, int64_t lag_before_ns, int64_t lag_ns,
-                                    int64_t span_ns) {
+                                    int64_t span_ns, int64_t minute_ns) {
   // Once unread messages expire, the lag grows no more.
-  const int64_t margin_ns = std::min(health_minute_ns(), max_age_ns / 10);
+  const int64_t margin_ns = std::min(minute_ns, max_age_ns / 10);
   if (max_age_ns - std::min(lag_before_ns, lag_ns) < margin_ns)
     return std::max<int64_t>(max_age_ns - lag_ns, 0);
   return lasts_ns(static_cast<double>(max_age_ns - lag_ns),

@@ -9,7 +9,6 @@
 #include <utility>
 
 #include "server/broker/broker.h"
-#include "server/broker/health_minute.h"
 #include "server/monitor/figure_text.h"
 #include "server/monitor/monitor_jetstream.h"
 
@@ -44,7 +43,7 @@ const StreamFigures* largest(const HealthFigures& now) {
 }
 
 void judge_disk(const HealthFigures& now, std::vector<HealthReason>& reasons) {
-  const int64_t hour = 60 * health_minute_ns();
+  const int64_t hour = 60 * now.minute_ns;
   if (now.disk_full_in_ns < 0 || now.disk_full_in_ns >= 24 * hour) return;
   const bool soon = now.disk_full_in_ns < hour;
   HealthReason reason{soon ? HealthKind::disk_full_soon : HealthKind::disk_full_later,
@@ -79,7 +78,7 @@ void judge_storage_limit(const HealthFigures& now, std::vector<HealthReason>& re
   const bool files_full = reaches(store.storage, store.max_storage);
   const bool full = files_full || reaches(store.memory, store.max_memory);
   const StorageRefusal& refusal = store.storage_refusal;
-  const bool refused = now.now_ns - refusal.at_ns < health_minute_ns();
+  const bool refused = now.now_ns - refusal.at_ns < now.minute_ns;
   if (!full && !refused) return;
   HealthReason reason{HealthKind::storage_limit, "Streams hold all they may", {}, {}};
   reason.what = reason.text;
@@ -124,7 +123,7 @@ void judge_streams(const HealthFigures& now, std::vector<HealthReason>& reasons)
       reason.show = Show::stream;
       reasons.push_back(std::move(reason));
     };
-    if (stream.discard_new && now.now_ns - stream.refused_full_ns < health_minute_ns())
+    if (stream.discard_new && now.now_ns - stream.refused_full_ns < now.minute_ns)
       say(HealthKind::stream_full, name_text(stream.name) + " is full and refuses messages",
           count_text(stream.refused[2], "message was", "messages were") + " refused so far.",
           "Raise its limits, or let it remove the oldest (discard: old).");
@@ -168,7 +167,7 @@ void judge_consumer(const ConsumerFigures& consumer, const HealthFigures& now,
                          "All " + count_text(static_cast<uint64_t>(consumer.max_ack_pending)) +
                          " that it may hold are unacknowledged, so it gets no more.";
       // A client that subscribes for each fetch may have no subscription now, but it gets messages again.
-      if (!consumer.has_listener && now.now_ns - consumer.delivered_ns >= 5 * health_minute_ns())
+      if (!consumer.has_listener && now.now_ns - consumer.delivered_ns >= 5 * now.minute_ns)
         return say_unread(std::move(more));
       return say_always(
           HealthKind::stopped, name + " has stopped reading " + stream, std::move(more),
@@ -204,7 +203,7 @@ void judge_consumer(const ConsumerFigures& consumer, const HealthFigures& now,
 
 void judge_clients(const Broker& broker, const HealthFigures& now,
                    std::vector<HealthReason>& reasons) {
-  const int64_t minute = health_minute_ns();
+  const int64_t minute = now.minute_ns;
   const int64_t most = broker.settings()->options.max_connections;
   const bool refused = now.now_ns - now.refusal.at_ns < minute;
   if ((most > 0 && now.clients >= static_cast<uint64_t>(most)) || refused) {
@@ -243,7 +242,7 @@ void judge_clients(const Broker& broker, const HealthFigures& now,
     reasons.push_back(std::move(reason));
   }
   for (const Incidents::Guesser& each : now.guessers) {
-    const uint64_t times = each.recent(now.now_ns);
+    const uint64_t times = each.recent(now.now_ns, now.minute_ns);
     if (times < kFailedLogins) continue;
     HealthReason reason{HealthKind::failed_logins, "Logins from " + each.ip + " fail", {}, {}};
     reason.what = count_text(times) + " failed logins from " + each.ip + " in 10 minutes";

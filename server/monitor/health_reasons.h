@@ -62,7 +62,8 @@ std::vector<HealthReason> judge_health(const Broker& broker);
 
 // What the server knows about itself at one moment.
 struct HealthFigures {
-  int64_t now_ns = 0;  // Unix time, as all times here
+  int64_t now_ns = 0;     // Unix time, as all times here
+  int64_t minute_ns = 0;  // Broker::health_minute_ns
   StoreFigures store;
   int64_t disk_full_in_ns = -1;  // at the pace of the last minutes; -1: it does not fill up
   uint64_t disk_growth = 0;      // bytes a second

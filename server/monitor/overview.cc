@@ -6,7 +6,6 @@
 
 #include "protocol/quote.h"
 #include "server/broker/broker.h"
-#include "server/broker/health_minute.h"
 #include "server/broker/reactor.h"
 #include "server/monitor/control_groups.h"
 #include "server/monitor/figure_text.h"
@@ -28,8 +27,6 @@ constexpr size_t kMaxText = 256;         // of a filter
 constexpr int64_t kRestFactor = 600;
 constexpr int64_t kRestMostNs = 60 * kNsPerSecond;
 constexpr uint64_t kSegmentBytes = 32 << 20;  // the usual size of a file of the store
-
-int64_t step_ns() { return health_minute_ns() / 6; }
 
 float rate(uint64_t before, uint64_t now, int64_t span_ns) {
   return span_ns <= 0 || now < before ? 0.0F
@@ -105,12 +102,14 @@ Overview::Overview(Broker& broker)
       timer_(*this, &Overview::on_timer),
       patience_timer_(*this, &Overview::answer_all),
       cpu_(broker.start_wall_ns, used_cpu_ns()),
-      streams_(make_stream_watch()),
+      streams_(make_stream_watch(broker.health_minute_ns)),
       settings_since_ns_(broker.settings()->since_wall_ns) {}
 
 Overview::~Overview() { stop(); }
 
 int64_t Overview::now_ns() const { return broker_.wall_ns(broker_.reactors[0]->now_ns()); }
+
+int64_t Overview::step_ns() const { return broker_.health_minute_ns / 6; }
 
 void Overview::start() {
   if (!stopped_) on_timer();
@@ -186,6 +185,7 @@ void Overview::take(ClientsSeen clients, StoreFigures store) {
 
   HealthFigures figures;
   figures.now_ns = now.at_ns;
+  figures.minute_ns = broker_.health_minute_ns;
   figures.store = now.store;
   figures.clients = static_cast<uint64_t>(
       std::max<int64_t>(broker_.connections.load(std::memory_order_relaxed), 0));
@@ -308,7 +308,7 @@ void Overview::note_events(const HealthFigures& figures) {
         (bad ? "Health: in trouble: " : "Health: needs attention: ") + logged_text(reason));
   }
   for (HealthReason& reason : before) {
-    if (is_unsteady(reason.kind) && now - reason.seen_ns < health_minute_ns()) {
+    if (is_unsteady(reason.kind) && now - reason.seen_ns < broker_.health_minute_ns) {
       reasons.push_back(std::move(reason));
       continue;
     }

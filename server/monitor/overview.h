@@ -71,6 +71,7 @@ class Overview {
   void ask(const OverviewQuery& query, std::function<void(std::string json)> then);
   const Picture& latest() const { return picture_; }
   const History& history() const { return history_; }
+  int64_t step_ns() const;  // the time between two points of the history
   const RecentEvents& events() const { return events_; }
 
  private:

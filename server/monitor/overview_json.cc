@@ -8,7 +8,6 @@
 #include "pipit_config.h"
 #include "protocol/json_writer.h"
 #include "server/broker/broker.h"
-#include "server/broker/health_minute.h"
 #include "server/monitor/monitor_accounts.h"
 
 namespace pipit {
@@ -101,7 +100,7 @@ void write_history(JsonWriter& w, const Overview& overview, uint64_t since) {
   }
   w.end_object();
   w.key("history").begin_object();
-  w.field("step", ms(health_minute_ns() / 6)).field("points", uint64_t{History::kPoints});
+  w.field("step", ms(overview.step_ns())).field("points", uint64_t{History::kPoints});
   w.field("most_bytes", uint64_t{Overview::kKeptBytes});
   if (history.count() > 0) {
     const uint64_t from = std::max(history.first(), std::min(since, history.last()) + 1);

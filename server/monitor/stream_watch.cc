@@ -13,7 +13,6 @@
 
 #include "protocol/ascii.h"
 #include "server/broker/broker.h"
-#include "server/broker/health_minute.h"
 #include "server/broker/reactor.h"
 #include "server/monitor/forecast.h"
 
@@ -182,7 +181,7 @@ int64_t StreamWatch::oldest_of(const Candidate& candidate, Note& note) const {
 
 // A stream that keeps its messages for less than a minute leaves no time for a forecast, so this finds the loss
 // afterwards. It has to happen twice in a row: a purge or a reset of the consumer looks the same once.
-bool StreamWatch::keeps_missing(const Candidate& candidate, Note& note, int64_t now_ns) {
+bool StreamWatch::keeps_missing(const Candidate& candidate, Note& note, int64_t now_ns) const {
   const ConsumerFigures& consumer = candidate.figures;
   const StreamFigures& stream = *candidate.of;
   const js::StreamConfig& config = candidate.stream->config;
@@ -206,13 +205,12 @@ bool StreamWatch::keeps_missing(const Candidate& candidate, Note& note, int64_t 
   }
   if (backlog.waiting == 0)
     backlog = {consumer.waiting, candidate.counted_through, consumer.delivered, consumer.oldest_ns};
-  return note.misses >= 2 && now_ns - note.missed_ns < health_minute_ns();
+  return note.misses >= 2 && now_ns - note.missed_ns < minute_ns_;
 }
 
 void StreamWatch::judge(Candidate& candidate, Note& note, int64_t now_ns) const {
   ConsumerFigures& consumer = candidate.figures;
   const StreamFigures& stream = *candidate.of;
-  const int64_t minute = health_minute_ns();
   const int64_t lag = consumer.oldest_ns == 0 ? 0 : now_ns - consumer.oldest_ns;
 
   const bool full = holds_all_it_may(consumer);
@@ -221,21 +219,21 @@ void StreamWatch::judge(Candidate& candidate, Note& note, int64_t now_ns) const 
   else if (note.full_since_ns == 0 || note.full_acked_ns != consumer.acked_ns)
     note.full_since_ns = now_ns, note.full_acked_ns = consumer.acked_ns;
 
-  if (full && !consumer.paused && now_ns - note.full_since_ns >= 5 * minute)
+  if (full && !consumer.paused && now_ns - note.full_since_ns >= 5 * minute_ns_)
     consumer.trouble = ConsumerTrouble::stopped;
   if (consumer.waiting == 0) return;
 
   const Sample now{now_ns, consumer.waiting, candidate.glance.next_seq, stream.first_seq,
                    consumer.oldest_ns};
-  if (note.latest.at_ns == 0 || now_ns - note.latest.at_ns >= minute) {
+  if (note.latest.at_ns == 0 || now_ns - note.latest.at_ns >= minute_ns_) {
     note.before = note.latest;
     note.latest = now;
   }
   const Sample& before = note.before;
 
   if (consumer.paused) return;
-  if (consumer.trouble != ConsumerTrouble::stopped && lag >= 5 * minute) {
-    if (!consumer.is_read && now_ns - candidate.active_ns >= 5 * minute)
+  if (consumer.trouble != ConsumerTrouble::stopped && lag >= 5 * minute_ns_) {
+    if (!consumer.is_read && now_ns - candidate.active_ns >= 5 * minute_ns_)
       consumer.trouble = ConsumerTrouble::unread;
     else if (before.at_ns != 0 && consumer.waiting > before.waiting)
       consumer.trouble = ConsumerTrouble::slower;
@@ -244,14 +242,15 @@ void StreamWatch::judge(Candidate& candidate, Note& note, int64_t now_ns) const 
     consumer.trouble = ConsumerTrouble::will_miss;
     return;
   }
-  if (before.at_ns == 0 || lag < minute) return;
+  if (before.at_ns == 0 || lag < minute_ns_) return;
   const int64_t span = now_ns - before.at_ns;
   int64_t left = -1;
   const auto at_most = [&left](int64_t ns) {
     if (ns >= 0 && (left < 0 || ns < left)) left = ns;
   };
   if (stream.max_age_ns > 0)
-    at_most(expires_unread_in_ns(stream.max_age_ns, before.at_ns - before.oldest_ns, lag, span));
+    at_most(expires_unread_in_ns(stream.max_age_ns, before.at_ns - before.oldest_ns, lag, span,
+                                 minute_ns_));
   if (is_nearly_full(stream)) {
     const auto distance = [](uint64_t from, uint64_t to) {
       return static_cast<double>(to) - static_cast<double>(from);
@@ -260,7 +259,7 @@ void StreamWatch::judge(Candidate& candidate, Note& note, int64_t now_ns) const 
         distance(now.first_seq, now.next_seq),
         distance(before.first_seq, now.first_seq) - distance(before.next_seq, now.next_seq), span));
   }
-  if (left < 0 || left >= 60 * minute) return;
+  if (left < 0 || left >= 60 * minute_ns_) return;
   consumer.trouble = ConsumerTrouble::will_miss;
   consumer.misses_in_ns = left;
 }
@@ -292,7 +291,6 @@ ConsumerFigures StreamWatch::take(const js::ConsumerStats& glance, const StreamF
 
 void StreamWatch::look_at(js::Manager::StreamGlance& seen, StreamFigures& stream,
                           std::vector<Candidate>& candidates, const Now& now) const {
-  const int64_t minute = health_minute_ns();
   const size_t first = candidates.size();
   for (js::ConsumerStats& glance : seen.consumers) {
     if (glance.consumer->rules().direct) continue;
@@ -308,13 +306,14 @@ void StreamWatch::look_at(js::Manager::StreamGlance& seen, StreamFigures& stream
     f = take(candidate.glance, stream, waiting);
     candidate.active_ns = std::max(
         {now.start_ns, f.delivered_ns, f.acked_ns, candidate.glance.consumer->created_ns()});
-    if (f.given_up > 0 && now.ns - candidate.glance.given_up.last_ns < 10 * minute)
+    if (f.given_up > 0 && now.ns - candidate.glance.given_up.last_ns < 10 * minute_ns_)
       f.trouble = ConsumerTrouble::gave_up;
     stream.waiting += waiting;
     if (waiting > 0 && (stream.furthest.empty() || f.oldest_ns < stream.furthest_ns))
       stream.furthest = f.name, stream.furthest_ns = f.oldest_ns;
-    const bool is_due = holds_all_it_may(f) || (waiting > 0 && now.ns - f.oldest_ns >= 5 * minute);
-    candidate.is_unread = is_due && !f.is_read && now.ns - candidate.active_ns >= 5 * minute;
+    const bool is_due =
+        holds_all_it_may(f) || (waiting > 0 && now.ns - f.oldest_ns >= 5 * minute_ns_);
+    candidate.is_unread = is_due && !f.is_read && now.ns - candidate.active_ns >= 5 * minute_ns_;
     if (candidate.is_unread) ++stream.unread_consumers;
     if (waiting > 0 && !f.is_read) ++stream.without_reader;
     candidates.push_back(std::move(candidate));
@@ -330,7 +329,6 @@ void StreamWatch::look_at(js::Manager::StreamGlance& seen, StreamFigures& stream
 
 StoreFigures StreamWatch::look(const js::JetStream& jetstream, const StreamsWanted& wanted,
                                int64_t start_ns, int64_t now_ns) {
-  const int64_t minute = health_minute_ns();
   const std::string text = proto::lowered(wanted.text);
   const Now now{now_ns, start_ns, !wanted.stream.empty()};
   StoreFigures all;
@@ -379,7 +377,7 @@ StoreFigures StreamWatch::look(const js::JetStream& jetstream, const StreamsWant
     judge(each, note, now_ns);
   }
   std::erase_if(notes_,
-                [&](const auto& each) { return now_ns - each.second.seen_ns > 2 * minute; });
+                [&](const auto& each) { return now_ns - each.second.seen_ns > 2 * minute_ns_; });
   std::ranges::stable_sort(candidates, furthest_first);
   for (size_t i = 0; i < candidates.size(); ++i)
     if (i < wanted.consumers || candidates[i].figures.trouble != ConsumerTrouble::none)
@@ -388,7 +386,7 @@ StoreFigures StreamWatch::look(const js::JetStream& jetstream, const StreamsWant
   let_reactors_run();
   for (const auto& each : streams) {
     all.add(*each);
-    if (each->lost > 0 || (each->discard_new && now_ns - each->refused_full_ns < minute))
+    if (each->lost > 0 || (each->discard_new && now_ns - each->refused_full_ns < minute_ns_))
       all.troubled.push_back(*each);
   }
   keep_first(streams, wanted.streams, [](const auto& a, const auto& b) { return by_size(*a, *b); });
@@ -399,7 +397,9 @@ StoreFigures StreamWatch::look(const js::JetStream& jetstream, const StreamsWant
   return all;
 }
 
-std::shared_ptr<StreamWatch> make_stream_watch() { return std::make_shared<StreamWatch>(); }
+std::shared_ptr<StreamWatch> make_stream_watch(int64_t minute_ns) {
+  return std::make_shared<StreamWatch>(minute_ns);
+}
 
 void look_at_streams(Broker& broker, const std::shared_ptr<StreamWatch>& watch,
                      StreamsWanted wanted, std::function<void(StoreFigures)> then) {

@@ -18,6 +18,8 @@ namespace pipit {
 
 class StreamWatch {
  public:
+  explicit StreamWatch(int64_t minute_ns) : minute_ns_(minute_ns) {}
+
   // `start_ns`: when the server began. `now_ns`: Unix time.
   StoreFigures look(const js::JetStream& jetstream, const StreamsWanted& wanted, int64_t start_ns,
                     int64_t now_ns);
@@ -53,9 +55,10 @@ class StreamWatch {
   void look_at(js::Manager::StreamGlance& seen, StreamFigures& stream,
                std::vector<Candidate>& candidates, const Now& now) const;
   int64_t oldest_of(const Candidate& candidate, Note& note) const;
-  static bool keeps_missing(const Candidate& candidate, Note& note, int64_t now_ns);
+  bool keeps_missing(const Candidate& candidate, Note& note, int64_t now_ns) const;
   void judge(Candidate& candidate, Note& note, int64_t now_ns) const;
 
+  const int64_t minute_ns_;                   // Broker::health_minute_ns
   std::unordered_map<uint64_t, Note> notes_;  // by a hash of the names
 };
 

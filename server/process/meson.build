@@ -1,6 +1,6 @@
 # What only a process of its own needs: flags, signals, log files. It is not part of libpipit.
 sources = files('cpu_count.cc', 'flags.cc', 'log_file.cc', 'log_output.cc', 'ports_file.cc', 'reload.cc',
-  'reload_answer.cc', 'service_notify.cc', 'start_signals.cc', 'syslog.cc')
+  'reload_answer.cc', 'run.cc', 'service_notify.cc', 'start_signals.cc', 'syslog.cc')
 if get_option('jetstream')
   sources += files('check_store.cc', 'earlier_copy.cc', 'encrypted_files.cc', 'import_accounts.cc',
     'import_store.cc', 'nats_store.cc', 'store_secrets.cc')

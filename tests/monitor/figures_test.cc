@@ -1,6 +1,6 @@
 // What monitoring keeps of the past, and how it words figures.
-#include <doctest/doctest.h>
 #include <dlfcn.h>
+#include <doctest/doctest.h>
 #include <fcntl.h>
 #include <malloc.h>
 #include <unistd.h>
@@ -12,7 +12,6 @@
 #include <vector>
 
 #include "pipit/options.h"
-#include "server/broker/health_minute.h"
 #include "server/broker/incidents.h"
 #include "server/broker/stats.h"
 #include "server/monitor/figure_text.h"
@@ -53,7 +52,7 @@ TEST_CASE("a consumer misses messages also while its lag stays at max_age") {
   const auto expires_in_s = [](int64_t lag_before_s, int64_t lag_s) {
     constexpr int64_t kSecond = 1'000'000'000;
     const int64_t ns = pipit::expires_unread_in_ns(3600 * kSecond, lag_before_s * kSecond,
-                                                   lag_s * kSecond, 60 * kSecond);
+                                                   lag_s * kSecond, 60 * kSecond, kHealthMinuteNs);
     return ns < 0 ? ns : ns / kSecond;
   };
   CHECK(expires_in_s(2970, 3000) == 1200);
@@ -91,14 +90,14 @@ TEST_CASE("figures are worded as people read them") {
 }
 
 TEST_CASE("the peak of what waits for a client stays for a minute at least, and two at most") {
-  const int64_t minute = health_minute_ns(), start = 1000 * minute;
+  const int64_t minute = 1000;
   PendingPeak peak;
-  peak.note(900, start + minute - 1);
-  peak.note(100, start + minute - 1);
-  peak.note(500, start + minute);
-  CHECK(peak.bytes(start + 2 * minute - 1) == 900);
-  CHECK(peak.bytes(start + 2 * minute) == 500);
-  CHECK(peak.bytes(start + 3 * minute) == 0);
+  peak.note(900, minute);
+  peak.note(100, minute);
+  peak.note(500, minute + 1);
+  CHECK(peak.bytes(minute + 1) == 900);
+  CHECK(peak.bytes(minute + 2) == 500);
+  CHECK(peak.bytes(minute + 3) == 0);
 }
 
 TEST_CASE("the tallies of reactors are added, and the latest example is kept") {
@@ -145,8 +144,8 @@ TEST_CASE("open files are counted in steps where the kernel does not tell") {
 }
 
 TEST_CASE("failed logins count for ten minutes, and the busiest addresses are remembered") {
-  const int64_t minute = health_minute_ns(), start = 1000 * minute;
-  Incidents incidents;
+  const int64_t minute = kHealthMinuteNs, start = 1000 * minute;
+  Incidents incidents{kHealthMinuteNs};
   for (int i = 0; i < 40; ++i) incidents.login_failed("203.0.113.7", "root", start);
   // Others fail once each, from more addresses than are kept.
   for (int i = 0; i < 200; ++i)
@@ -156,16 +155,17 @@ TEST_CASE("failed logins count for ten minutes, and the busiest addresses are re
   const Incidents::Guesser& worst = guessers.front();
   CHECK(worst.ip == "203.0.113.7");
   CHECK(worst.users == std::vector<std::string>{"root"});
-  CHECK(worst.recent(start + 9 * minute) == 40);
-  CHECK(worst.recent(start + 10 * minute) == 0);
+  CHECK(worst.recent(start + 9 * minute, minute) == 40);
+  CHECK(worst.recent(start + 10 * minute, minute) == 0);
   CHECK(worst.total == 40);
 }
 
-TEST_CASE("history, events, cut clients and failed logins take 64 KB at most, with the longest names") {
+TEST_CASE(
+    "history, events, cut clients and failed logins take 64 KB at most, with the longest names") {
   struct Kept {
     History history;
     RecentEvents events;
-    Incidents incidents;
+    Incidents incidents{kHealthMinuteNs};
   };
   const std::string longest(5000, 'n');
   const auto fill = [&longest](Kept& kept) {

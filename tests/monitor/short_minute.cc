@@ -1,13 +1,10 @@
 // Health in accelerated time: "for five minutes" is two seconds, unless PIPIT_MINUTE_NS gives another minute.
 #include <cstdlib>
 
-#include "server/broker/health_minute.h"
+#include "server/process/run.h"
 
-namespace pipit {
-
-int64_t health_minute_ns() {
-  static const char* const given = std::getenv("PIPIT_MINUTE_NS");
-  return given == nullptr ? 400'000'000 : std::strtoll(given, nullptr, 10);
+int main(int argc, char** argv) {
+  const char* const given = std::getenv("PIPIT_MINUTE_NS");
+  return pipit::run_program(argc, argv,
+                            given == nullptr ? 400'000'000 : std::strtoll(given, nullptr, 10));
 }
-
-}  // namespace pipit

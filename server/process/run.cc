@@ -1,4 +1,5 @@
-// pipit: the broker as a process. The only file that touches argv, signals, stdout and exit.
+#include "server/process/run.h"
+
 #include <fcntl.h>
 #include <malloc.h>
 #include <pthread.h>
@@ -40,6 +41,7 @@
 #include "server/process/reload_answer.h"
 #include "server/process/service_notify.h"
 #include "server/process/start_signals.h"
+#include "server/server_impl.h"
 
 namespace pipit {
 namespace {
@@ -293,7 +295,8 @@ void change_files(const ProcessOptions& was, const ProcessOptions& now, LogFile&
 
 // Runs until a signal ends it.
 int serve(Options options, ProcessOptions process, const Flags& flags,
-          const std::vector<std::string>& notices, const std::string& program, sigset_t signals) {
+          const std::vector<std::string>& notices, const std::string& program, sigset_t signals,
+          int64_t health_minute_ns) {
   LogFile log(log_settings(process));
   const Say say = [&log](LogLevel level, const std::string& text) { log.write(level, text); };
   std::optional<StartSignals> start_signals(std::in_place, [&](const char* name) {
@@ -337,7 +340,7 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
   say(LogLevel::info, "  Version:  " PIPIT_NATS_VERSION " (pipit " PIPIT_VERSION ")");
   say(LogLevel::info, "  Git:      [not set]");
   for (const std::string& text : notices) say(LogLevel::warning, text);
-  auto created = Server::create(std::move(options));
+  auto created = Server::Impl::create(std::move(options), health_minute_ns);
   if (!created.ok()) {
     say(LogLevel::fatal, created.error().text);
     return kExitFailed;
@@ -438,7 +441,9 @@ bool take_source(std::vector<std::string>& args, ImportSource& source) {
   return true;
 }
 
-int run(int argc, char** argv) {
+}  // namespace
+
+int run_program(int argc, char** argv, int64_t health_minute_ns) {
   open_standard_streams();
   const std::string program = program_name(argc > 0 ? argv[0] : nullptr);
   if (argc > 1 && std::string_view(argv[1]) == "check")
@@ -518,10 +523,8 @@ int run(int argc, char** argv) {
   if (imports) return import_store(program, source, std::move(options));
   // Before any thread starts, so that only this one takes them, by sigwait.
   const sigset_t signals = block_signals({SIGINT, SIGTERM, SIGHUP, SIGUSR1, SIGUSR2});
-  return serve(std::move(options), process, flags, faults.notices, program, signals);
+  return serve(std::move(options), process, flags, faults.notices, program, signals,
+               health_minute_ns);
 }
 
-}  // namespace
 }  // namespace pipit
-
-int main(int argc, char** argv) { return pipit::run(argc, argv); }
