@@ -194,13 +194,6 @@ int choose_by_name(void* context, mbedtls_ssl_context* ssl, const unsigned char*
   return 0;
 }
 
-// Of a client's own certificate Go looks at the extended usage only, and authorities issue such that
-// name no signatures.
-int overlook_key_usage(void*, mbedtls_x509_crt* certificate, int depth, uint32_t*) {
-  if (depth == 0) mbed::forget_key_usage(*certificate);
-  return 0;
-}
-
 int write_ticket(void* context, const mbedtls_ssl_session* session, unsigned char* begin,
                  const unsigned char* end, size_t* size, uint32_t* lifetime) {
   const auto& impl = *static_cast<const TlsContext::Impl*>(context);
@@ -303,7 +296,6 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::load(const TlsOptions& opt
   if (options.verify || options.verify_optional) {
     if (options.ca_file.empty()) return wrong("TLS 'verify' needs a 'ca_file'");
     mbedtls_ssl_conf_ca_chain(config, impl->authorities.get(), nullptr);
-    mbedtls_ssl_conf_verify(config, &overlook_key_usage, nullptr);
     impl->verify = true;
     impl->verify_optional = !options.verify;
   }

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <cstring>
+#include <string>
+#include <vector>
 
 #include "transport/tls_mbedtls.h"
 #include "transport/tls_names.h"
@@ -40,6 +42,16 @@ int accept_address(void* context, mbedtls_x509_crt* certificate, int depth, uint
   return 0;
 }
 
+// Called for each certificate of a client's chain, its own last.
+int record_chain(void* context, mbedtls_x509_crt* certificate, int depth, uint32_t*) {
+  auto& chain = *static_cast<std::vector<std::string>*>(context);
+  chain.emplace(chain.begin(), reinterpret_cast<const char*>(certificate->raw.p),
+                certificate->raw.len);
+  // Go checks only the extended usage of a client's certificate, so some authorities omit "digital signature".
+  if (depth == 0) mbed::forget_key_usage(*certificate);
+  return 0;
+}
+
 }  // namespace
 
 struct TlsSession::Impl {
@@ -51,6 +63,7 @@ struct TlsSession::Impl {
   std::string fault;
   bool client = false;
   std::string address;  // of the server that the client asks for, as bytes; empty: it has a name
+  std::vector<std::string> chain;  // see TlsPeer
 
   static int send(void* self, const unsigned char* bytes, size_t size) {
     static_cast<Impl*>(self)->out->append(reinterpret_cast<const char*>(bytes), size);
@@ -69,6 +82,7 @@ struct TlsSession::Impl {
   bool wrong_certificate();
   std::string pin() const;  // of the client's key, 32 bytes; empty: it showed no certificate
   bool pinned() const;
+  void find_resumed_chain();
 };
 
 TlsSession::Status TlsSession::Impl::status(int code) {
@@ -122,6 +136,18 @@ bool TlsSession::Impl::pinned() const {
   return pins.empty() || std::find(pins.begin(), pins.end(), pin()) != pins.end();
 }
 
+// A ticket contains only the client's own certificate, and is accepted only if an authority has issued that directly.
+void TlsSession::Impl::find_resumed_chain() {
+  const TlsContext::Impl& policy = context->impl();
+  const mbedtls_x509_crt* const shown = mbedtls_ssl_get_peer_cert(ssl.get());
+  if (!policy.verify || shown == nullptr || !chain.empty()) return;
+  uint32_t errors = 0;
+  if (mbedtls_x509_crt_verify_with_profile(const_cast<mbedtls_x509_crt*>(shown),
+                                           policy.authorities.get(), nullptr, &policy.profile,
+                                           nullptr, &errors, &record_chain, &chain) != 0)
+    chain.clear();
+}
+
 TlsSession::TlsSession(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 TlsSession::~TlsSession() = default;
 
@@ -131,6 +157,7 @@ std::unique_ptr<TlsSession> TlsSession::make(std::shared_ptr<const TlsContext> c
   mbedtls_ssl_context* ssl = impl->ssl.get();
   if (mbedtls_ssl_setup(ssl, impl->context->impl().config.get()) != 0) return nullptr;
   mbedtls_ssl_set_bio(ssl, impl.get(), &Impl::send, &Impl::receive, nullptr);
+  if (impl->context->impl().verify) mbedtls_ssl_set_verify(ssl, &record_chain, &impl->chain);
   return std::unique_ptr<TlsSession>(new TlsSession(std::move(impl)));
 }
 
@@ -169,6 +196,7 @@ TlsSession::Status TlsSession::handshake(std::string_view& in, std::string& out)
                                      MBEDTLS_SSL_ALERT_MSG_HANDSHAKE_FAILURE);
     return impl_->status(code);
   }
+  impl_->find_resumed_chain();
   if (impl_->pinned()) return Status::done;
   impl_->fault = std::string(impl_->client ? "the server's" : "the client's") +
                  " certificate is none of pinned_certs";
@@ -220,6 +248,7 @@ TlsPeer TlsSession::peer() const {
   if (const mbedtls_x509_crt* shown = mbedtls_ssl_get_peer_cert(impl_->ssl.get()))
     peer.certificate.assign(reinterpret_cast<const char*>(shown->raw.p), shown->raw.len);
   peer.pin = pin_text(impl_->pin());
+  peer.chain = impl_->chain;
   return peer;
 }
 

@@ -3,6 +3,10 @@
 #include <dlfcn.h>
 #include <time.h>
 
+#include <algorithm>
+#include <cstring>
+#include <limits>
+
 namespace pipit::net::ossl {
 namespace {
 
@@ -63,6 +67,56 @@ std::string pin_of(const X509* certificate) {
   lib.SHA256(der, static_cast<size_t>(size), digest);
   lib.CRYPTO_free(der, __FILE__, __LINE__);
   return {reinterpret_cast<const char*>(digest), sizeof digest};
+}
+
+std::string der_of(const X509* certificate) {
+  std::string der(static_cast<size_t>(std::max(lib.i2d_X509(certificate, nullptr), 0)), '\0');
+  auto* out = reinterpret_cast<unsigned char*>(der.data());
+  return !der.empty() && lib.i2d_X509(certificate, &out) > 0 ? der : "";
+}
+
+Verification Verification::of(const SSL* ssl) {
+  if (lib.SSL_session_reused(ssl) == 1) return from_ticket(lib.SSL_get_session(ssl));
+  const X509* const own = lib.SSL_get_certificate(ssl);
+  Verification result{own != nullptr ? end_of(own) : std::numeric_limits<int64_t>::max(), {}};
+  const auto* chain = reinterpret_cast<const OPENSSL_STACK*>(lib.SSL_get0_verified_chain(ssl));
+  for (int i = 0; i < lib.OPENSSL_sk_num(chain); ++i) {
+    const auto* const certificate = static_cast<const X509*>(lib.OPENSSL_sk_value(chain, i));
+    result.end = std::min(result.end, end_of(certificate));
+    if (i > 0) result.issuers.push_back(der_of(certificate));
+  }
+  return result;
+}
+
+// In a ticket: `end`, then the size and the bytes of each issuer. Only this process can make or read a ticket.
+Verification Verification::from_ticket(SSL_SESSION* session) {
+  void* data = nullptr;
+  size_t size = 0;
+  lib.SSL_SESSION_get0_ticket_appdata(session, &data, &size);
+  std::string_view rest(static_cast<const char*>(data), size);
+  const auto pop = [&rest](auto& number) {
+    if (rest.size() < sizeof number) return false;
+    std::memcpy(&number, rest.data(), sizeof number);
+    rest.remove_prefix(sizeof number);
+    return true;
+  };
+  Verification result;
+  pop(result.end);
+  for (; pop(size) && size <= rest.size(); rest.remove_prefix(size))
+    result.issuers.emplace_back(rest.substr(0, size));
+  return result;
+}
+
+bool Verification::add_to_ticket(SSL_SESSION* session) const {
+  // A ticket that is too large would fail the handshake. Without data it only resumes nothing.
+  constexpr size_t kMaxData = size_t{16} * 1024;
+  std::string data(reinterpret_cast<const char*>(&end), sizeof end);
+  for (const std::string& issuer : issuers) {
+    const size_t size = issuer.size();
+    data.append(reinterpret_cast<const char*>(&size), sizeof size).append(issuer);
+  }
+  return data.size() > kMaxData ||
+         lib.SSL_SESSION_set1_ticket_appdata(session, data.data(), data.size()) == 1;
 }
 
 }  // namespace pipit::net::ossl

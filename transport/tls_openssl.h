@@ -102,6 +102,7 @@
   X(SSL_get_verify_result) \
   X(SSL_new) \
   X(SSL_read) \
+  X(SSL_session_reused) \
   X(SSL_set1_host) \
   X(SSL_set_accept_state) \
   X(SSL_set_bio) \
@@ -169,6 +170,22 @@ using Ptr = std::unique_ptr<T, Free>;
 int64_t end_of(const X509* certificate);
 // SHA-256 of its SubjectPublicKeyInfo, 32 bytes.
 std::string pin_of(const X509* certificate);
+// Empty if there is no memory.
+std::string der_of(const X509* certificate);
+
+// The result of verifying the certificates of a handshake. A resumed session shows no certificates, so its ticket
+// carries this.
+struct Verification {
+  int64_t end = 0;  // when the first certificate of either side expires
+  std::vector<std::string>
+      issuers;  // the client's verified chain without its own certificate, as DER
+
+  // Of the full handshake, or from the ticket of a resumed one.
+  static Verification of(const SSL* ssl);
+  // `end` is 0 if the session has no ticket.
+  static Verification from_ticket(SSL_SESSION* session);
+  bool add_to_ticket(SSL_SESSION* session) const;
+};
 
 // A certificate, what stands between it and its authority, and its key.
 struct Pair {

@@ -6,7 +6,6 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
-#include <limits>
 
 #include "transport/tls_names.h"
 #include "transport/tls_openssl.h"
@@ -240,8 +239,8 @@ int choose_own_certificate(SSL* ssl, void*) {
   auto chosen = std::find_if(impl.pairs.begin(), impl.pairs.end(), fits);
   if (chosen == impl.pairs.end()) chosen = impl.pairs.begin();
   lib.SSL_certs_clear(ssl);
-  const int result = lib.SSL_use_cert_and_key(ssl, chosen->own(), chosen->key.get(),
-                                              chosen->between.get(), 1);
+  const int result =
+      lib.SSL_use_cert_and_key(ssl, chosen->own(), chosen->key.get(), chosen->between.get(), 1);
   lib.ERR_clear_error();
   return result;
 }
@@ -272,21 +271,8 @@ int judge_certificate(int good, X509_STORE_CTX* judged) {
   return fault == X509_V_OK ? 1 : 0;
 }
 
-// A resumed session shows no certificate of either side, so each ticket notes
-// until when all of them hold. One that resumes a session has its end.
-int note_end(SSL* ssl, void*) {
-  SSL_SESSION* const session = lib.SSL_get_session(ssl);
-  void* noted = nullptr;
-  size_t size = 0;
-  if (lib.SSL_SESSION_get0_ticket_appdata(session, &noted, &size) == 1 && size == sizeof(int64_t))
-    return 1;
-  int64_t end = std::numeric_limits<int64_t>::max();
-  if (const X509* own = lib.SSL_get_certificate(ssl); own != nullptr) end = ossl::end_of(own);
-  if (const auto* chain = reinterpret_cast<const OPENSSL_STACK*>(lib.SSL_get0_verified_chain(ssl));
-      chain != nullptr)
-    for (int i = 0; i < lib.OPENSSL_sk_num(chain); ++i)
-      end = std::min(end, ossl::end_of(static_cast<const X509*>(lib.OPENSSL_sk_value(chain, i))));
-  return lib.SSL_SESSION_set1_ticket_appdata(session, &end, sizeof end);
+int fill_ticket(SSL* ssl, void*) {
+  return ossl::Verification::of(ssl).add_to_ticket(lib.SSL_get_session(ssl)) ? 1 : 0;
 }
 
 int seal_ticket(SSL* ssl, unsigned char* name, unsigned char* iv, EVP_CIPHER_CTX* cipher,
@@ -298,12 +284,8 @@ SSL_TICKET_RETURN take_ticket(SSL* ssl, SSL_SESSION* session, const unsigned cha
                               SSL_TICKET_STATUS status, void*) {
   if (status != SSL_TICKET_SUCCESS && status != SSL_TICKET_SUCCESS_RENEW)
     return SSL_TICKET_RETURN_IGNORE_RENEW;
-  void* noted = nullptr;
-  size_t size = 0;
-  int64_t end = 0;
-  if (lib.SSL_SESSION_get0_ticket_appdata(session, &noted, &size) == 1 && size == sizeof end)
-    std::memcpy(&end, noted, sizeof end);
-  if (end < time(nullptr)) return SSL_TICKET_RETURN_IGNORE_RENEW;
+  if (ossl::Verification::from_ticket(session).end < time(nullptr))
+    return SSL_TICKET_RETURN_IGNORE_RENEW;
   // Clients use a ticket of TLS 1.3 once.
   const bool renew = status == SSL_TICKET_SUCCESS_RENEW || lib.SSL_version(ssl) == TLS1_3_VERSION;
   return renew ? SSL_TICKET_RETURN_USE_RENEW : SSL_TICKET_RETURN_USE;
@@ -407,7 +389,7 @@ void set_policy(const TlsOptions& options, TlsContext::Impl& impl) {
                                      kName.size());
   lib.SSL_CTX_set_num_tickets(context, 1);
   lib.SSL_CTX_set_timeout(context, kTicketLifetimeS);
-  lib.SSL_CTX_set_session_ticket_cb(context, &note_end, &take_ticket, nullptr);
+  lib.SSL_CTX_set_session_ticket_cb(context, &fill_ticket, &take_ticket, nullptr);
   lib.SSL_CTX_set_tlsext_ticket_key_evp_cb(context, &seal_ticket);
 }
 

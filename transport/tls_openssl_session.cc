@@ -191,11 +191,11 @@ TlsPeer TlsSession::peer() const {
   const X509* const shown = lib.SSL_get0_peer_certificate(ssl);
   if (shown == nullptr) return peer;
   peer.pin = pin_text(ossl::pin_of(shown));
-  unsigned char* der = nullptr;
-  const int size = lib.i2d_X509(shown, &der);
-  if (size <= 0) return peer;
-  peer.certificate.assign(reinterpret_cast<const char*>(der), static_cast<size_t>(size));
-  lib.CRYPTO_free(der, __FILE__, __LINE__);
+  peer.certificate = ossl::der_of(shown);
+  // A server asks for a certificate only if it verifies it.
+  if (impl_->client) return peer;
+  peer.chain = ossl::Verification::of(ssl).issuers;
+  peer.chain.insert(peer.chain.begin(), peer.certificate);
   return peer;
 }
 

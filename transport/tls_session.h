@@ -10,6 +10,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "transport/tls_context.h"
 
@@ -23,6 +24,9 @@ struct TlsPeer {
   // showed none.
   std::string pin;
   std::string certificate;  // its own alone, as DER; empty: it showed none
+  // At the server's end: the verified chain of the client as DER, from its own certificate up to the one of `ca_file`.
+  // Empty if no certificate was verified. A resumed session has its chain, too.
+  std::vector<std::string> chain;
 };
 
 class TlsSession {

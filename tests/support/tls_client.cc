@@ -50,6 +50,13 @@ std::string Issued::key_pem() const {
   return text_of(bio);
 }
 
+std::string Issued::certificate_der() const {
+  std::string der(static_cast<size_t>(i2d_X509(certificate.get(), nullptr)), '\0');
+  auto* out = reinterpret_cast<unsigned char*>(der.data());
+  i2d_X509(certificate.get(), &out);
+  return der;
+}
+
 std::string Issued::pin() const {
   unsigned char* der = nullptr;
   const int size = i2d_PUBKEY(key.get(), &der);
@@ -107,6 +114,8 @@ TlsClient::TlsClient(const Settings& settings) : context_(SSL_CTX_new(TLS_client
     SSL_CTX_use_certificate(context_, settings.own->certificate.get());
     SSL_CTX_use_PrivateKey(context_, settings.own->key.get());
   }
+  if (settings.intermediate != nullptr)
+    SSL_CTX_add1_chain_cert(context_, settings.intermediate->certificate.get());
   if (settings.small_records)
     SSL_CTX_set_tlsext_max_fragment_length(context_, TLSEXT_max_fragment_length_512);
   ssl_ = SSL_new(context_);

@@ -24,6 +24,7 @@ struct Issued {
   X509Ptr certificate;
 
   std::string certificate_pem() const;
+  std::string certificate_der() const;
   std::string key_pem() const;
   // Hex SHA-256 of the SubjectPublicKeyInfo: what pinned_certs lists.
   std::string pin() const;
@@ -44,13 +45,14 @@ class TlsClient {
  public:
   struct Settings {
     int max_version = TLS1_3_VERSION, min_version = TLS1_VERSION;
-    std::string suites;                 // OpenSSL's list, of TLS 1.2; empty: its default
-    std::string groups;                 // "P-521:P-256"; empty: its default
-    const Issued* own = nullptr;        // to show
-    const Issued* authority = nullptr;  // to trust; null: anybody
-    std::string server_name;            // SNI, and checked where there is an authority
-    SSL_SESSION* session = nullptr;     // to resume
-    bool small_records = false;         // asks for records of at most 512 bytes
+    std::string suites;                    // OpenSSL's list, of TLS 1.2; empty: its default
+    std::string groups;                    // "P-521:P-256"; empty: its default
+    const Issued* own = nullptr;           // to show
+    const Issued* intermediate = nullptr;  // to show after `own`
+    const Issued* authority = nullptr;     // to trust; null: anybody
+    std::string server_name;               // SNI, and checked where there is an authority
+    SSL_SESSION* session = nullptr;        // to resume
+    bool small_records = false;            // asks for records of at most 512 bytes
   };
   TlsClient() : TlsClient(Settings{}) {}
   explicit TlsClient(const Settings& settings);

@@ -7,7 +7,9 @@
 
 #include <chrono>
 #include <ctime>
+#include <list>
 #include <thread>
+#include <utility>
 
 #include "tests/transport/tls_pair.h"
 
@@ -110,6 +112,45 @@ TEST_CASE("with verify_optional a client shows a good certificate or none, also 
     refused.exchange();
     CHECK(refused.client.failed());  // it got an alert
   }
+}
+
+TEST_CASE("the peer has the verified chain, also in a resumed session") {
+  TlsLoop loop;
+  TlsFiles files;
+  TlsOptions options = files.options();
+  options.verify_optional = true;
+  options.ca_file = files.authority_file();
+  const auto context = load(options);
+  const Issued middle = issue({.name = "middle", .issuer = &files.authority, .authority = true});
+  const Issued direct = issue({.name = "direct", .issuer = &files.authority});
+  const Issued indirect = issue({.name = "indirect", .issuer = &middle});
+  const std::string root = files.authority.certificate_der();
+  const std::pair<const Issued*, std::vector<std::string>> cases[] = {
+      {nullptr, {}},
+      {&direct, {direct.certificate_der(), root}},  // without `middle`, which the client sends, too
+      {&indirect, {indirect.certificate_der(), middle.certificate_der(), root}}};
+  for (const int version : versions()) {
+    for (const auto& [own, chain] : cases) {
+      SSL_SESSION* ticket = nullptr;
+      std::list<TlsPair> pairs;  // a ticket ends with its client
+      for (int round = 0; round < 3; ++round) {
+        TlsPair& pair =
+            pairs.emplace_back(loop, context,
+                               Settings{.max_version = version,
+                                        .own = own,
+                                        .intermediate = own != nullptr ? &middle : nullptr,
+                                        .session = ticket});
+        REQUIRE(succeeds(pair));
+        CHECK(pair.client.resumed() == (round > 0 && (by_openssl() || own != &indirect)));
+        CHECK(pair.tls.chain == chain);
+        SSL_SESSION_free(std::exchange(ticket, pair.client.session()));
+      }
+      SSL_SESSION_free(ticket);
+    }
+  }
+  TlsPair unverified(loop, load(files.options()), {.own = &direct});
+  REQUIRE(succeeds(unverified));
+  CHECK(unverified.tls.chain.empty());
 }
 
 TEST_CASE("client certificates of other kinds of keys are taken, as Go takes them") {
