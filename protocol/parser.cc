@@ -223,15 +223,16 @@ Event Parser::read_line(std::string_view& bytes) {
   if (scanned_ == 0) {
     while (!bytes.empty() && is_blank(bytes.front())) bytes.remove_prefix(1);
   }
+  const size_t limit = verb_ == Event::connect ? max_connect_line_ : max_control_line_;
   // A line that keeps the limit has its '\n' within `reach`, after a '\r' perhaps.
-  const size_t reach = size_t{max_control_line_} + 2;
+  const size_t reach = limit + 2;
   const std::string_view seen = bytes.substr(0, reach);
   const size_t line_end = seen.find('\n', scanned_);
   const bool complete = line_end != seen.npos;
   std::string_view text = seen.substr(0, line_end);
   const bool cr_may_end_it = complete || seen.size() < reach;
   if (cr_may_end_it && !text.empty() && text.back() == '\r') text.remove_suffix(1);
-  if (text.size() > max_control_line_) return fail(Fault::control_line_exceeded);
+  if (text.size() > limit) return fail(Fault::control_line_exceeded);
   if (!complete) {
     scanned_ = seen.size();
     return Event::need_more;

@@ -54,7 +54,11 @@ struct Args : Message {
 
 class Parser {
  public:
-  explicit Parser(uint32_t max_control_line = 4096) : max_control_line_(max_control_line) {}
+  // The limits are bytes of the arguments of a line. `max_connect_line` is for CONNECT alone; 0: the
+  // same as for other lines.
+  explicit Parser(uint32_t max_control_line = 4096, uint32_t max_connect_line = 0) {
+    set_max_control_line(max_control_line, max_connect_line);
+  }
 
   // Takes the next event from the front of `bytes` and drops what it used up. After `fault` every
   // call says `fault`. On need_more and payload_pending the caller keeps what is left of `bytes`
@@ -75,7 +79,10 @@ class Parser {
   // The next byte to show begins an operation: nothing of one was used up.
   bool between_operations() const { return verb_ == Event::need_more && operation_size_ == 0; }
 
-  void set_max_control_line(uint32_t n) { max_control_line_ = n; }
+  void set_max_control_line(uint32_t max_control_line, uint32_t max_connect_line = 0) {
+    max_control_line_ = max_control_line;
+    max_connect_line_ = max_connect_line != 0 ? max_connect_line : max_control_line;
+  }
 
  private:
   size_t read_publish(std::string_view bytes);
@@ -93,7 +100,7 @@ class Parser {
   size_t missing_ = 0;
   size_t operation_size_ = 0;   // not 0: the line is in args_, we wait for the payload
   const char* base_ = nullptr;  // where the bytes began then
-  uint32_t max_control_line_;
+  uint32_t max_control_line_ = 0, max_connect_line_ = 0;
   Event verb_ = Event::need_more;  // of the line begun; need_more: between two operations
   Fault fault_ = Fault::none;
 };

@@ -8,6 +8,7 @@
 #include "pipit_config.h"
 #include "protocol/limits.h"
 #include "server/broker/broker.h"
+#include "server/config/config.h"
 #include "server/leaf/inbound_leaf_link.h"
 #include "server/mqtt/mqtt.h"
 #include "transport/proxy_stream.h"
@@ -170,7 +171,7 @@ std::unique_ptr<net::ByteStream> ReactorLoop::begin_websocket(
       net::WsStream::Settings{.rules = &rules,
                               .scratch = &ws_scratch_,
                               .max_message = &ws_max_message_,
-                              .untrusted_max = reactor_.settings().options.max_control_line},
+                              .untrusted_max = connect_line_limit(reactor_.settings().options)},
       [this, &connection, &rules](const net::WsUpgrade& upgrade) {
         if (PIPIT_WEBSOCKET && upgrade.accepted && upgrade.http)
           http_api::serve(reactor_, connection, upgrade, rules, http_shared_,

@@ -8,6 +8,7 @@
 
 #include "pipit_config.h"
 #include "server/config/config_origins.h"
+#include "server/config/reload_check.h"
 #include "server/leaf/leaf_address.h"
 #include "server/mqtt/mqtt.h"
 #include "server/threads/callback_scope.h"

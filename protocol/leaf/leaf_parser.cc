@@ -58,9 +58,10 @@ bool takes_verb(std::string_view& line, std::string_view verb) {
 LeafEvent LeafParser::next(std::string_view& bytes) {
   if (failed_) return LeafEvent::fault;
   const size_t line_end = bytes.find('\n', scanned_);
-  if (std::min(line_end, bytes.size()) > max_line_) {
-    args_.too_long = true;
-    return fail();
+  if (const size_t size = std::min(line_end, bytes.size()); size > max_line_) {
+    std::string_view line = bytes;
+    args_.too_long = size > max_connect_line_ || !takes_verb(line, "connect");
+    if (args_.too_long) return fail();
   }
   if (line_end == bytes.npos) {
     scanned_ = bytes.size();

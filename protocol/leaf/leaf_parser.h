@@ -47,8 +47,9 @@ struct LeafArgs {
 
 class LeafParser {
  public:
-  // `max_line`: bytes of the longest line.
-  explicit LeafParser(size_t max_line) : max_line_(max_line) {}
+  // `max_line`: bytes of the longest line. A CONNECT may have `max_connect_line` if that is more.
+  explicit LeafParser(size_t max_line, size_t max_connect_line = 0)
+      : max_line_(max_line), max_connect_line_(max_connect_line) {}
 
   // Takes the next operation from the front of `bytes`. need_more and payload_pending take nothing: call again
   // with the same bytes and more behind them. After a fault it stays at that.
@@ -63,7 +64,7 @@ class LeafParser {
   bool read_message(std::string_view rest, bool with_headers);
   LeafEvent fail() { return failed_ = true, LeafEvent::fault; }
 
-  const size_t max_line_;
+  const size_t max_line_, max_connect_line_;
   LeafArgs args_;
   size_t scanned_ = 0;  // bytes at the front that have no line end
   size_t operation_size_ = 0;

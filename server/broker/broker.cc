@@ -12,6 +12,7 @@
 #include "server/auth/jwt/claim_accounts.h"
 #include "server/broker/reactor.h"
 #include "server/config/host_port.h"
+#include "server/config/reload_check.h"
 #include "server/crypto/identity.h"
 #include "transport/loop.h"
 

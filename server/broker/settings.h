@@ -97,8 +97,4 @@ struct Settings {
 // before.
 Options without_users(Options& all);
 
-// An error that names the fields of `now` that differ from `was` and that a running server cannot
-// change, as Options calls them, and where a configuration says them; empty: there are none.
-std::string unreloadable(const Options& was, const Options& now);
-
 }  // namespace pipit

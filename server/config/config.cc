@@ -1,6 +1,7 @@
 #include "server/config/config.h"
 
 #include <algorithm>
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <type_traits>
@@ -14,6 +15,7 @@
 #include "server/config/config_digest.h"
 #include "server/config/config_jetstream.h"
 #include "server/config/config_leafnodes.h"
+#include "server/config/config_listeners.h"
 #include "server/config/config_mqtt.h"
 #include "server/config/config_openid.h"
 #include "server/config/config_operator.h"
@@ -238,6 +240,7 @@ void OptionsReader::top(ConfigValue& root) {
       {"monitor_page", boolean(o_.monitor_page)},
       {"monitor_hosts", [this](const ConfigValue& v) { strings(v, o_.monitor_hosts); }},
       {"max_control_line", integer(o_.max_control_line, 0, kMaxInt)},
+      {"max_connect_line", integer(o_.max_connect_line, 0, kMaxInt)},
       {"max_payload", integer(o_.max_payload, -1, 999'999'999)},
       {"max_connections", integer(o_.max_connections, -kMaxInt, kMaxInt)},
       {"max_conn", integer(o_.max_connections, -kMaxInt, kMaxInt)},
@@ -282,6 +285,7 @@ void OptionsReader::top(ConfigValue& root) {
       {"websocket", ws},
       {"ws", ws},
       {"mqtt", mqtt},
+      {"listeners", [this](const ConfigValue& v) { read_listeners(v, origins_, faults_); }},
       {"server_tags", tags},
       {"server_metadata", metadata},
       {"connect_error_reports", reports},
@@ -296,6 +300,7 @@ void OptionsReader::top(ConfigValue& root) {
   for (const std::string_view key : kOperatorKeys)
     all[key] = [this, key](const ConfigValue& v) { read_operator_key(key, v, origins_, faults_); };
   walk(root, all, kTopNotBuilt, "");
+  warn_of_repeated_blocks(root, faults_);
   complete_operators(o_);
   open_global_account(root, o_);
   default_for_zero(o_);
@@ -355,6 +360,15 @@ void parse_config_text(std::string_view text, const std::string& name, Options& 
     read_tree(root, std::move(origins), options, process, faults);
 }
 
+uint32_t connect_line_limit(const Options& options) {
+  constexpr uint32_t kDefaultControlLine = 4096, kRoomForJwt = 64 * 1024;
+  if (options.max_connect_line != 0) return options.max_connect_line;
+  const bool has_jwts = options.operators.enabled() || options.auth_callout.enabled();
+  // A max_control_line that was lowered is meant for CONNECT, too.
+  if (!has_jwts || options.max_control_line < kDefaultControlLine) return options.max_control_line;
+  return std::max(options.max_control_line, kRoomForJwt);
+}
+
 void validate(const Options& options, ConfigFaults& faults) {
   const auto fault = [&](const ConfigPosition* at, std::string_view text) {
     faults.errors.push_back(error_at(at, text));
@@ -394,6 +408,7 @@ void validate(const Options& options, ConfigFaults& faults) {
   validate_jetstream(options, faults);
   validate_leafnodes(options, faults);
   validate_mqtt(options, faults);
+  validate_listeners(options, faults);
   for (const std::string* address : {&options.client_advertise, &options.websocket.advertise})
     if (!parse_host_port(*address))
       fault(at(*address), "cannot advertise \"" + *address + "\": no host:port");

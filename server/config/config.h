@@ -4,6 +4,7 @@
 // All faults are collected, none stops the reading of the rest. What Pipit has not built yet
 // (accounts, leafnodes, ...) is an error that says so, never ignored.
 #pragma once
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -48,6 +49,8 @@ void parse_config_file(const std::string& path, Options& options, ProcessOptions
 // The same from memory; `name` stands in errors, includes are relative to the working directory.
 void parse_config_text(std::string_view text, const std::string& name, Options& options,
                        ProcessOptions& process, ConfigFaults& faults);
+// The limit for the arguments of CONNECT, in bytes: Options::max_connect_line or its default.
+uint32_t connect_line_limit(const Options& options);
 // Contradictions that no single field shows: max_payload above max_pending, token beside user, ...
 // Each is told where a configuration said it, or by the fields where none did.
 void validate(const Options& options, ConfigFaults& faults);

@@ -313,14 +313,26 @@ void validate_authorization(const Options& options, ConfigFaults& faults) {
   const auto fault = [&](const ConfigPosition* place, std::string_view text) {
     faults.errors.push_back(error_at(place, text));
   };
+  const auto check_no_auth_user = [&](const std::string& name) {
+    if (name.empty() || users.find_login(name) != nullptr) return;
+    fault(at(name), "no_auth_user " + proto::quoted(name) +
+                        (options.operators.enabled() ? " cannot be used in operator mode"
+                                                     : " is none of the users"));
+  };
   for (const Authorization* a : {&all, &websocket, &options.mqtt.authorization}) {
     if (!a->token.empty() && (!a->user.empty() || !a->password.empty()))
       fault(at(a->token, a->user, a->password), kTokenAndUser);
     if (!all.users.empty() && !a->user.empty()) fault(at(a->user), kUserAndUsers);
     if (!all.users.empty() && !a->token.empty()) fault(at(a->token), kTokenAndUsers);
-    const std::string& nobody = a->no_auth_user;
-    if (!nobody.empty() && users.find_login(nobody) == nullptr)
-      fault(at(nobody), "no_auth_user " + proto::quoted(nobody) + " is none of the users");
+    check_no_auth_user(a->no_auth_user);
+  }
+  for (const ListenerOptions& listener : options.listeners) {
+    if (listener.protocol == ListenerOptions::Protocol::leaf && !listener.no_auth_user.empty() &&
+        !options.leafnodes.users.empty())
+      fault(at(listener.no_auth_user),
+            "a leaf listener cannot have a no_auth_user: only the users of `leafnodes` may log in");
+    else
+      check_no_auth_user(listener.no_auth_user);
   }
   if (!options.websocket.jwt_cookie.empty() && options.on_login == nullptr &&
       !options.operators.enabled())

@@ -10,6 +10,7 @@
 #include "protocol/quote.h"
 #include "protocol/subject.h"
 #include "server/accounts/account.h"
+#include "server/config/config_listeners.h"
 #include "server/config/config_reader.h"
 #include "server/config/config_tls.h"
 #include "server/config/host_port.h"
@@ -58,9 +59,10 @@ class LeafnodesReader : private ConfigReader {
   // The connection stays open as long as the other side takes something.
   void write_timeout(const ConfigValue& v) {
     if (!expect(v, Type::string) || v.text == "default" || v.text == "retry") return;
-    error(v.at, v.text == "close"
-                    ? "write_timeout \"close\" is not implemented: connections to leaf nodes \"retry\""
-                    : "write_timeout must be \"default\" or \"retry\"");
+    error(v.at,
+          v.text == "close"
+              ? "write_timeout \"close\" is not implemented: connections to leaf nodes \"retry\""
+              : "write_timeout must be \"default\" or \"retry\"");
   }
   // One user, or a list of them.
   void authorization(const ConfigValue& v) {
@@ -81,6 +83,13 @@ class LeafnodesReader : private ConfigReader {
     walk(v, table, {}, "authorization of leafnodes");
     if (one.name.empty() && one.nkey.empty()) {
       for (LeafUser& user : o_.users) user.proxy_required |= one.proxy_required;
+      if (one.max_msgs_per_second != 0 || one.max_bytes_per_second != 0)
+        error(v.at, "max_msgs_per_second and max_bytes_per_second belong to a user of leafnodes");
+      if (one.account.empty()) return;
+      set(o_.account, one.account, v.at);
+      if (!o_.users.empty())
+        faults_.notices.push_back(
+            v.at.error("`account` has no effect beside `users`: each user names its own"));
       return;
     }
     if (!o_.users.empty())
@@ -89,9 +98,14 @@ class LeafnodesReader : private ConfigReader {
     note(&o_.users, v.at);
   }
   Table table_of(LeafUser& user) {
-    return {{"user", text(user.name)},       {"username", text(user.name)},
-            {"pass", text(user.password)},   {"password", text(user.password)},
-            {"account", text(user.account)}, {"proxy_required", boolean(user.proxy_required)}};
+    return {{"user", text(user.name)},
+            {"username", text(user.name)},
+            {"pass", text(user.password)},
+            {"password", text(user.password)},
+            {"account", text(user.account)},
+            {"proxy_required", boolean(user.proxy_required)},
+            {"max_msgs_per_second", integer(user.max_msgs_per_second, 0, kNsPerSecond)},
+            {"max_bytes_per_second", integer(user.max_bytes_per_second, 0, int64_t{1} << 40)}};
   }
   // Links are not compressed, which every hub accepts.
   Handler compression() {
@@ -125,9 +139,8 @@ class LeafnodesReader : private ConfigReader {
         {"credentials", text(out.credentials)},
         {"nkey", seed(out.nkey)},
         {"seed", seed(out.nkey)},
-        {"tls", [this, &out](const ConfigValue& value) {
-           read_hub_tls(value, out.tls, origins_, faults_);
-         }},
+        {"tls", [this, &out](
+                    const ConfigValue& value) { read_hub_tls(value, out.tls, origins_, faults_); }},
         {"deny_imports", imports},
         {"deny_import", imports},
         {"deny_exports", exports},
@@ -224,15 +237,25 @@ void validate_hub(const Options& options, ConfigFaults& faults) {
   if (options.operators.enabled() && !hub.users.empty())
     fault(position_of(options, hub.users),
           "operator mode does not allow specifying users in leafnode config");
+  const auto check_account = [&](const ConfigPosition* at, const std::string& name) {
+    if (!options.operators.enabled() && !has_local_account(options, name))
+      fault(at, "cannot find local account " + proto::quoted(name) +
+                    " specified in leafnode authorization");
+  };
+  check_account(position_of(options, hub.account), hub.account);
+  if (options.operators.enabled() && serves(options, ListenerOptions::Protocol::leaf) &&
+      !hub.account.empty() && !nkey::is_public(hub.account, nkey::Kind::account))
+    fault(position_of(options, hub.account),
+          "in operator mode the account of leafnodes has to be a public key");
   for (const LeafUser& user : hub.users) {
     const ConfigPosition* const at = position_of(options, user.name, user.nkey, hub.users);
     if (user.name.empty() == user.nkey.empty())
       fault(at, "a user of leafnodes needs either a name or an nkey");
     if (!user.nkey.empty() && !nkey::is_public(user.nkey, nkey::Kind::user))
       fault(at, "Not a valid public nkey for leafnode authorization");
-    if (!options.operators.enabled() && !has_local_account(options, user.account))
-      fault(at, "cannot find local account " + proto::quoted(user.account) +
-                    " specified in leafnode authorization");
+    if (user.max_msgs_per_second < 0 || user.max_bytes_per_second < 0)
+      fault(at, "a limit cannot be negative; 0: there is none");
+    check_account(at, user.account);
   }
 }
 

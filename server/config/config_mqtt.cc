@@ -4,6 +4,7 @@
 
 #include "protocol/quote.h"
 #include "server/config/config_authorization.h"
+#include "server/config/config_listeners.h"
 #include "server/config/config_reader.h"
 #include "server/config/config_tls.h"
 
@@ -77,7 +78,7 @@ void read_mqtt(const ConfigValue& v, ConfigOrigins& origins, ConfigFaults& fault
 
 void validate_mqtt(const Options& options, ConfigFaults& faults) {
   const MqttOptions& mqtt = options.mqtt;
-  if (!mqtt.enabled()) return;
+  if (!serves(options, ListenerOptions::Protocol::mqtt)) return;
   const auto fault = [&](const ConfigPosition* at, const std::string& text) {
     faults.errors.push_back(error_at(at, text));
   };
@@ -88,7 +89,8 @@ void validate_mqtt(const Options& options, ConfigFaults& faults) {
   if (mqtt.max_ack_pending > kMaxPacketIds)
     fault(position_of(options, mqtt.max_ack_pending), "mqtt: max_ack_pending is at most 65535");
   if (options.no_header_support)
-    fault(position_of(options, mqtt.port), "mqtt needs headers: remove no_header_support");
+    fault(position_of(options, mqtt.port, options.no_header_support),
+          "mqtt needs headers: remove no_header_support");
 }
 
 }  // namespace pipit

@@ -14,12 +14,8 @@ namespace pipit {
 namespace {
 
 using option_fields::has_table;
+using option_fields::is_list_of_structs;
 using option_fields::kTableFor;
-
-template <class T>
-constexpr bool is_list_of_structs = false;
-template <class T>
-constexpr bool is_list_of_structs<std::vector<T>> = has_table<T>;
 
 // Paths of fields as hashes: that of a struct or list, and one step more.
 inline uint64_t go_down(uint64_t path, uint64_t step) {

@@ -267,6 +267,12 @@ void validate_tls(const Options& options, ConfigFaults& faults) {
   validate_block(options, websocket.tls, "websocket tls", faults);
   validate_block(options, options.leafnodes.tls, "leafnodes tls", faults);
   validate_block(options, options.mqtt.tls, "mqtt tls", faults);
+  for (const ListenerOptions& listener : options.listeners) {
+    validate_block(options, listener.tls, "tls of a listener", faults);
+    if (listener.tls.ended_by_proxy && !listener.tls.enabled())
+      fault(place_of(options, listener.tls.ended_by_proxy) +
+            "missing 'cert_file' in TLS configuration");
+  }
   if (websocket.enabled() && !websocket.no_tls && !websocket.tls.enabled())
     fault(error_at(position_of(options, websocket.port),
                    "websocket requires TLS configuration, or no_tls: true"));

@@ -4,6 +4,7 @@
 
 #include "pipit_config.h"
 #include "server/accounts/auth.h"
+#include "server/config/config_listeners.h"
 #include "server/config/config_origins.h"
 
 namespace pipit {
@@ -18,13 +19,19 @@ std::vector<std::string> left_out(const Options& options) {
   };
   const WebsocketOptions& websocket = options.websocket;
   want(websocket.enabled(), PIPIT_WEBSOCKET, "websocket", websocket.port);
-  want(websocket.enabled() && websocket.compression, PIPIT_DEFLATE, "websocket compression",
-       websocket.compression);
+  want(serves(options, ListenerOptions::Protocol::websocket) && websocket.compression,
+       PIPIT_DEFLATE, "websocket compression", websocket.compression);
   want(options.tls.enabled() || websocket.tls.enabled() || options.leafnodes.tls.enabled() ||
            options.mqtt.tls.enabled(),
        PIPIT_TLS, "tls", options.tls.certificates, websocket.tls.certificates,
        options.leafnodes.tls.certificates, options.mqtt.tls.certificates);
   want(options.mqtt.enabled(), PIPIT_MQTT, "mqtt", options.mqtt.port);
+  for (const ListenerOptions& listener : options.listeners) {
+    using Protocol = ListenerOptions::Protocol;
+    want(listener.protocol == Protocol::websocket, PIPIT_WEBSOCKET, "websocket", listener.protocol);
+    want(listener.protocol == Protocol::mqtt, PIPIT_MQTT, "mqtt", listener.protocol);
+    want(listener.tls.enabled(), PIPIT_TLS, "tls", listener.tls.certificates);
+  }
   want(options.jetstream.enabled, PIPIT_JETSTREAM, "jetstream", options.jetstream.enabled);
   for (const Authorization* a :
        {&options.authorization, &websocket.authorization, &options.mqtt.authorization}) {

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 #include "pipit/options.h"
 #include "server/config/config.h"
@@ -245,16 +246,14 @@ inline constexpr auto kTableFor<OperatorOptions> = all<OperatorOptions>(
     taken("default_sentinel", &OperatorOptions::default_sentinel));
 
 template <>
-inline constexpr auto kTableFor<LeafTls> =
-    all<LeafTls>(taken("enabled", &LeafTls::enabled), taken("ca_file", &LeafTls::ca_file),
-                 taken("cert_file", &LeafTls::cert_file), taken("key_file", &LeafTls::key_file),
-                 taken("handshake_first", &LeafTls::handshake_first),
-                 taken("insecure", &LeafTls::insecure), taken("timeout", &LeafTls::timeout_ns),
-                 taken("certificates", &LeafTls::certificates),
-                 taken("min_version", &LeafTls::min_version),
-                 taken("cipher_suites", &LeafTls::cipher_suites),
-                 taken("curve_preferences", &LeafTls::curve_preferences),
-                 taken("pinned_certs", &LeafTls::pinned_certs));
+inline constexpr auto kTableFor<LeafTls> = all<LeafTls>(
+    taken("enabled", &LeafTls::enabled), taken("ca_file", &LeafTls::ca_file),
+    taken("cert_file", &LeafTls::cert_file), taken("key_file", &LeafTls::key_file),
+    taken("handshake_first", &LeafTls::handshake_first), taken("insecure", &LeafTls::insecure),
+    taken("timeout", &LeafTls::timeout_ns), taken("certificates", &LeafTls::certificates),
+    taken("min_version", &LeafTls::min_version), taken("cipher_suites", &LeafTls::cipher_suites),
+    taken("curve_preferences", &LeafTls::curve_preferences),
+    taken("pinned_certs", &LeafTls::pinned_certs));
 
 template <>
 inline constexpr auto kTableFor<LeafOutbox> = all<LeafOutbox>(
@@ -323,6 +322,13 @@ inline constexpr auto kTableFor<MqttOptions> = all<MqttOptions>(
     taken("max_absent_sessions", &MqttOptions::max_absent_sessions));
 
 template <>
+inline constexpr auto kTableFor<ListenerOptions> = all<ListenerOptions>(
+    refused("protocol", &ListenerOptions::protocol), refused("host", &ListenerOptions::host),
+    refused("port", &ListenerOptions::port), refused("unix", &ListenerOptions::unix_path),
+    refused("mode", &ListenerOptions::mode), switched("tls", &ListenerOptions::tls),
+    taken("no_auth_user", &ListenerOptions::no_auth_user));
+
+template <>
 inline constexpr auto kTableFor<Options> = all<Options>(
     refused("host", &Options::host), refused("port", &Options::port),
     refused("dont_listen", &Options::dont_listen),
@@ -387,6 +393,10 @@ inline constexpr auto kTableFor<ProcessOptions> = all<ProcessOptions>(
 template <class T>
 constexpr bool has_table =
     !std::is_same_v<std::remove_cvref_t<decltype(kTableFor<T>)>, std::nullptr_t>;
+template <class T>
+constexpr bool is_list_of_structs = false;
+template <class T>
+constexpr bool is_list_of_structs<std::vector<T>> = has_table<T>;
 
 }  // namespace option_fields
 }  // namespace pipit

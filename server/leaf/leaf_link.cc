@@ -11,6 +11,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/publishing.h"
 #include "server/broker/reactor.h"
+#include "server/config/config.h"
 #include "server/leaf/account_interest.h"
 #include "server/leaf/link_id.h"
 #include "server/leaf/request_info.h"
@@ -49,7 +50,7 @@ void restore_delivered(proto::Message& message) {
 
 LeafLink::LeafLink(Reactor& reactor, uint32_t slot, uint64_t cid)
     : Endpoint(reactor, slot, cid, Wire::leaf),
-      parser_(kMaxLeafLine),
+      parser_(kMaxLeafLine, connect_line_limit(reactor.settings().options)),
       ping_timer_(*this, &LeafLink::on_ping_timer),
       write_timer_(*this, &LeafLink::on_write_timer),
       announce_timer_(*this, &LeafLink::announce_more),

@@ -10,6 +10,7 @@
 #include "server/auth/callout/callout_client.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/config/config.h"
 #include "server/nats/connection_guard.h"
 #include "server/nats/connection_slow.h"
 #include "server/nats/trace.h"
@@ -46,7 +47,8 @@ void Connection::adopt(Reactor& reactor, Wire wire, const MakeStream& make) {
 
 Connection::Connection(Reactor& reactor, uint32_t slot, uint64_t cid, Wire wire)
     : Endpoint(reactor, slot, cid, wire),
-      parser_(reactor.settings().options.max_control_line),
+      parser_(reactor.settings().options.max_control_line,
+              connect_line_limit(reactor.settings().options)),
       liveness_timer_(*this, &Connection::on_liveness_timer),
       write_timer_(*this, &Connection::on_write_timer),
       last_read_ns_(reactor.now_ns()) {

@@ -5,6 +5,7 @@
 #include "protocol/ascii.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/config/config.h"
 #include "server/nats/connection.h"
 
 namespace pipit {
@@ -46,7 +47,8 @@ bool Connection::pinned() const {
 }
 
 void Connection::on_settings(const Settings& before) {
-  parser_.set_max_control_line(reactor_.settings().options.max_control_line);
+  parser_.set_max_control_line(reactor_.settings().options.max_control_line,
+                               connect_line_limit(reactor_.settings().options));
   on_new_limits();
   on_account_limits();
   if (details_ != nullptr &&

@@ -6,10 +6,10 @@
 #include <string>
 #include <utility>
 
-#include "server/broker/settings.h"
 #include "server/config/config.h"
 #include "server/config/config_origins.h"
 #include "server/config/option_fields.h"
+#include "server/config/reload_check.h"
 
 namespace pipit {
 

@@ -84,6 +84,19 @@ TEST_CASE("the writer's lines are read back") {
         std::vector<std::string>{"+|a|q|12|", "-|a|q|1|", "+|b||", "a|r|q1 q2|||"});
 }
 
+TEST_CASE("the CONNECT of a leaf node may be longer than other lines") {
+  const auto event_of = [](const std::string& verb, size_t size, const char* end) {
+    LeafParser parser(20, 100);
+    const std::string line = verb + std::string(size, 'a') + end;
+    std::string_view bytes = line;
+    return parser.next(bytes);
+  };
+  CHECK(event_of("CONNECT ", 80, "\r\n") == LeafEvent::connect);
+  CHECK(event_of("CONNECT ", 80, "") == LeafEvent::need_more);
+  CHECK(event_of("CONNECT ", 100, "") == LeafEvent::fault);
+  CHECK(event_of("INFO ", 80, "\r\n") == LeafEvent::fault);
+}
+
 TEST_CASE("an INFO with permissions, and one that is none") {
   const auto info = read_leaf_info(
       R"({"client_id":7,"leafnode_urls":["h:1"],"import":{"allow":["a.>"]},"export":{"deny":["b"]},"port":1})");

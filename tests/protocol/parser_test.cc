@@ -124,6 +124,19 @@ TEST_CASE("a raised limit holds from the next line on") {
   CHECK(parser.next(bytes) == Event::sub);
 }
 
+TEST_CASE("CONNECT has a limit of its own") {
+  const auto event_of = [](const std::string& verb, size_t size) {
+    Parser parser(10, 100);
+    const std::string line = verb + std::string(size, 'a') + "\r\n";
+    std::string_view bytes = line;
+    return parser.next(bytes);
+  };
+  CHECK(event_of("CONNECT ", 100) == Event::connect);
+  CHECK(event_of("CONNECT ", 101) == Event::fault);
+  CHECK(event_of("INFO ", 10) == Event::info);
+  CHECK(event_of("INFO ", 11) == Event::fault);
+}
+
 TEST_CASE("blanks and ignored text are dropped as they come, however many") {
   Parser parser(64);
   const std::string blanks(1000, ' ');

@@ -6,7 +6,7 @@
 #include <doctest/doctest.h>
 
 #include "pipit/server.h"
-#include "server/broker/settings.h"
+#include "server/config/reload_check.h"
 #include "server/process/flags.h"
 #include "tests/support/temp_dir.h"
 #include "transport/tcp_listener.h"

@@ -413,9 +413,10 @@ TEST_CASE("a cluster without routes is a single server, one with routes is refus
     REQUIRE(r.faults.notices.size() == 1);
     CHECK(r.faults.notices[0] == "f:2:1" + alone);
   }
-  CHECK(error_of("cluster { port: 6222, routes: [ \"nats://a:6222\" ] }") ==
-        "f:1:1: \"cluster\" is not built in this version of pipit; the route a:6222 leads to another "
-        "server");
+  CHECK(
+      error_of("cluster { port: 6222, routes: [ \"nats://a:6222\" ] }") ==
+      "f:1:1: \"cluster\" is not built in this version of pipit; the route a:6222 leads to another "
+      "server");
   CHECK(error_of("cluster { name: \"a b\" }") == "f:1:11: cluster name cannot contain spaces");
   CHECK(error_of("cluster { port: 6222, rutes: [ a ] }") == "f:1:23: unknown field \"rutes\"");
   CHECK(error_of("cluster: yes") == "f:1:1: expected a map, found a boolean");
@@ -424,16 +425,19 @@ TEST_CASE("a cluster without routes is a single server, one with routes is refus
 
 TEST_CASE("a cluster whose routes all lead to the server itself is a single server") {
   for (const char* where : {"port: 6222", "listen: \"0.0.0.0:6222\"", "listen: 6222"}) {
-    const Read r = read("cluster { name: birds, " + std::string(where) +
-                        ", routes: [ \"nats://a:b@127.0.0.1:6222\", \"nats-route://localhost:6222\" ] }");
+    const Read r =
+        read("cluster { name: birds, " + std::string(where) +
+             ", routes: [ \"nats://a:b@127.0.0.1:6222\", \"nats-route://localhost:6222\" ] }");
     CHECK(r.faults.errors.empty());
     CHECK(r.options.cluster_name == "birds");
     REQUIRE(r.faults.notices.size() == 1);
-    CHECK(r.faults.notices[0] ==
-          "f:1:1: all routes of the cluster lead to this server itself: it runs as a single server, "
-          "which does not listen for routes");
+    CHECK(
+        r.faults.notices[0] ==
+        "f:1:1: all routes of the cluster lead to this server itself: it runs as a single server, "
+        "which does not listen for routes");
   }
-  const std::string other = "routes: [ \"nats://127.0.0.1:6222\", \"nats://x:secret@127.0.0.1:6223\" ] }";
+  const std::string other =
+      "routes: [ \"nats://127.0.0.1:6222\", \"nats://x:secret@127.0.0.1:6223\" ] }";
   const std::string said = error_of("cluster { port: 6222, " + other);
   CHECK(said.find("the route 127.0.0.1:6223 leads to another server") != std::string::npos);
 }
@@ -610,7 +614,8 @@ TEST_CASE("users with nkeys, and operators" * doctest::skip(!nkey::built())) {
     for (const std::string& line : wrong.faults.errors) all += line + "\n";
     CHECK(all.find(wrong_one.second) != std::string::npos);
   }
-  Read keys = read("trusted_keys: " + std::string("OCW3KIZTXEROFKTOLVYUGAUZNORQGQGCQMA76NFC4LLZR2IFO4WZRDEN"));
+  Read keys = read("trusted_keys: " +
+                   std::string("OCW3KIZTXEROFKTOLVYUGAUZNORQGQGCQMA76NFC4LLZR2IFO4WZRDEN"));
   REQUIRE(keys.faults.errors.empty());
   validate(keys.options, keys.faults);
   CHECK(keys.faults.errors.empty());
@@ -619,6 +624,40 @@ TEST_CASE("users with nkeys, and operators" * doctest::skip(!nkey::built())) {
         "f:1:1: trusted_keys without a resolver: no account is known, so nobody can log in");
   CHECK(error_of("operator: /no/such.jwt").find("cannot be read") != std::string::npos);
   CHECK(error_of("default_sentinel: x").find("requires operators") != std::string::npos);
+}
+
+TEST_CASE("CONNECT may be longer than other lines where logins carry JWTs") {
+  CHECK(connect_line_limit(good("max_control_line: 5000").options) == 5000);
+  CHECK(connect_line_limit(good("max_connect_line: 100").options) == 100);
+  CHECK(error_of("max_connect_line: -1") == "f:1:1: must be between 0 and 2147483647");
+  Options callout, operators;
+  callout.auth_callout.issuer = "key";
+  operators.operators.trusted_keys = {"key"};
+  for (Options o : {callout, operators}) {
+    CHECK(connect_line_limit(o) == 65536);
+    for (const uint32_t limit : {100'000U, 1000U}) {
+      o.max_control_line = limit;
+      CHECK(connect_line_limit(o) == limit);
+    }
+  }
+}
+
+TEST_CASE("the authorization of leafnodes has an account without a user, and rates of users") {
+  const std::string start = "accounts { A {} }, leafnodes { authorization {\n";
+  CHECK(good(start + "account: A } }").options.leafnodes.account == "A");
+  CHECK(error_of(start + "account: B } }") ==
+        "f:1:32: cannot find local account \"B\" specified in leafnode authorization");
+  const std::string user = "user: u, account: A, max_msgs_per_second: 5, max_bytes_per_second: 1kb";
+  for (const std::string& block : {user, "users: [ { " + user + " } ]"}) {
+    const LeafnodeOptions hub = good(start + block + " } }").options.leafnodes;
+    CHECK(hub.account.empty());
+    CHECK(hub.users == std::vector<LeafUser>{{"u", "", "", "A", false, 5, 1024}});
+  }
+  CHECK(error_of(start + "max_msgs_per_second: 5 } }").ends_with("belong to a user of leafnodes"));
+}
+
+TEST_CASE("trusted_proxies can name the peers of Unix sockets") {
+  CHECK(good("trusted_proxies: [unix, \"::1\"]").options.trusted_proxies == Strings{"unix", "::1"});
 }
 
 }  // namespace config_test

@@ -2,7 +2,8 @@
 server_test_files = files('auth_test.cc', 'login_test.cc', 'mailbox_test.cc', 'task_thread_test.cc')
 if not only_threads
   server_test_files += files(
-    'abuse_guard_test.cc', 'aes256_test.cc', 'borders_test.cc', 'config_accounts_test.cc', 'config_mqtt_test.cc', 'config_encoding_test.cc', 'config_origins_test.cc', 'config_parser_test.cc', 'config_test.cc', 'connection_test.cc',
+    'abuse_guard_test.cc', 'aes256_test.cc', 'borders_test.cc', 'config_accounts_test.cc', 'config_listeners_test.cc',
+    'config_mqtt_test.cc', 'config_encoding_test.cc', 'config_origins_test.cc', 'config_parser_test.cc', 'config_test.cc', 'connection_test.cc',
     'cpu_count_test.cc', 'cpu_meter_test.cc', 'domain_prefix_test.cc', 'flags_test.cc', 'gatherer_test.cc',
     'handed_over_test.cc', 'identity_test.cc', 'inbound_test.cc', 'conflation_queue_test.cc', 'monitor_query_test.cc', 'nkey_test.cc',
     'outbound_test.cc', 'permission_set_test.cc', 'read_file_test.cc', 'request_body_test.cc', 'shared_frames_test.cc', 'shared_text_test.cc', 'subscriptions_test.cc',

@@ -1,0 +1,26 @@
+// The key `listeners` of a configuration: further ports and Unix sockets.
+#pragma once
+#include <cstddef>
+#include <string_view>
+
+#include "pipit/options.h"
+
+namespace pipit {
+
+struct ConfigFaults;
+struct ConfigValue;
+
+inline constexpr size_t kMaxListeners = 128;
+
+// True if clients of this protocol can connect: its usual port is on, or a listener names it.
+bool serves(const Options& options, ListenerOptions::Protocol protocol);
+// The word that a configuration uses for it, such as "mqtt".
+std::string_view protocol_name(ListenerOptions::Protocol protocol);
+
+void read_listeners(const ConfigValue& v, ConfigOrigins& origins, ConfigFaults& faults);
+// Adds a notice for each `mqtt` or `websocket` block of `root` that follows another one.
+void warn_of_repeated_blocks(const ConfigValue& root, ConfigFaults& faults);
+// Checks addresses. Their TLS and no_auth_user are checked together with those of the other ports.
+void validate_listeners(const Options& options, ConfigFaults& faults);
+
+}  // namespace pipit
