@@ -59,9 +59,6 @@ class ByteStream {
   // From now on write() takes less than all once the kernel holds this many bytes that it has not sent yet. 0: as many
   // as the kernel likes, which is the default.
   virtual void keep_unsent_below(size_t) {}
-  // The total time for which bytes could not be sent because the peer's receive window was full. Time lost to network
-  // congestion does not count. 0: none, or not known.
-  virtual int64_t window_full_ns() const { return 0; }
   // Reading is on after start(). Pausing is counted by the caller: both are idempotent.
   virtual void pause_reading() = 0;
   virtual void resume_reading() = 0;

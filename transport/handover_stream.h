@@ -22,7 +22,6 @@ class HandoverStream final : public ByteStream, private StreamHandler {
   size_t held_bytes() const override { return below_->held_bytes(); }
   size_t unsent_bytes() const override { return below_->unsent_bytes(); }
   void keep_unsent_below(size_t bytes) override { below_->keep_unsent_below(bytes); }
-  int64_t window_full_ns() const override { return below_->window_full_ns(); }
   void pause_reading() override;
   void resume_reading() override;
   void trust() override { below_->trust(); }

@@ -109,18 +109,6 @@ void TcpStream::keep_unsent_below(size_t bytes) {
   if (fd_ >= 0) setsockopt(fd_, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &limit, sizeof limit);
 }
 
-int64_t TcpStream::window_full_ns() const {
-  // The kernel's tcp_info up to tcpi_rwnd_limited (Linux 4.10). The struct of libc ends earlier, and <linux/tcp.h>
-  // conflicts with it.
-  struct {
-    char earlier_fields[176];
-    uint64_t rwnd_limited_us;
-  } info{};
-  socklen_t size = sizeof info;
-  if (fd_ < 0 || getsockopt(fd_, IPPROTO_TCP, TCP_INFO, &info, &size) != 0) return 0;
-  return static_cast<int64_t>(info.rwnd_limited_us) * 1000;
-}
-
 void TcpStream::close(uint16_t, std::string_view) {
   if (fd_ < 0) return;
   handler_ = nullptr;

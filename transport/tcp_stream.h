@@ -24,7 +24,6 @@ class TcpStream final : public ByteStream {
   size_t write(std::span<const iovec> parts) override;
   size_t unsent_bytes() const override;
   void keep_unsent_below(size_t bytes) override;
-  int64_t window_full_ns() const override;
   void pause_reading() override;
   void resume_reading() override;
   void start(StreamHandler* handler) override;

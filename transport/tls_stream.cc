@@ -109,7 +109,6 @@ class TlsStream::Impl final : public StreamHandler {
   size_t held_bytes() const { return held_.size() - held_sent_; }
   size_t unsent_bytes() const { return below_->unsent_bytes(); }
   void keep_unsent_below(size_t bytes) { below_->keep_unsent_below(bytes); }
-  int64_t window_full_ns() const { return below_->window_full_ns(); }
   void pause();
   void resume();
   void start(StreamHandler* handler) {
@@ -469,7 +468,6 @@ size_t TlsStream::write(std::span<const iovec> parts) { return impl_->write(part
 size_t TlsStream::held_bytes() const { return impl_->held_bytes(); }
 size_t TlsStream::unsent_bytes() const { return impl_->unsent_bytes(); }
 void TlsStream::keep_unsent_below(size_t bytes) { impl_->keep_unsent_below(bytes); }
-int64_t TlsStream::window_full_ns() const { return impl_->window_full_ns(); }
 void TlsStream::pause_reading() { impl_->pause(); }
 void TlsStream::resume_reading() { impl_->resume(); }
 void TlsStream::start(StreamHandler* handler) { impl_->start(handler); }

@@ -39,7 +39,6 @@ size_t WsStream::write(std::span<const iovec> parts) {
 size_t WsStream::held_bytes() const { return 0; }
 size_t WsStream::unsent_bytes() const { return 0; }
 void WsStream::keep_unsent_below(size_t) {}
-int64_t WsStream::window_full_ns() const { return 0; }
 void WsStream::pause_reading() {}
 void WsStream::resume_reading() {}
 void WsStream::trust() {}

@@ -61,7 +61,6 @@ class WsClientStream final : public ByteStream, private StreamHandler {
   size_t held_bytes() const override { return held_.size() - sent_; }
   size_t unsent_bytes() const override { return below_->unsent_bytes(); }
   void keep_unsent_below(size_t bytes) override { below_->keep_unsent_below(bytes); }
-  int64_t window_full_ns() const override { return below_->window_full_ns(); }
   void pause_reading() override { below_->pause_reading(); }
   void resume_reading() override { below_->resume_reading(); }
   void start(StreamHandler* handler) override;

@@ -63,7 +63,6 @@ class WsStream::Impl final : public StreamHandler {
   size_t held_bytes() const { return writer_.held_bytes(); }
   size_t unsent_bytes() const { return below_->unsent_bytes(); }
   void keep_unsent_below(size_t bytes) { below_->keep_unsent_below(bytes); }
-  int64_t window_full_ns() const { return below_->window_full_ns(); }
   const PeerAddress& peer() const { return below_->peer(); }
 
  private:
@@ -300,7 +299,6 @@ size_t WsStream::write(std::span<const iovec> parts) { return impl_->write(parts
 size_t WsStream::held_bytes() const { return impl_->held_bytes(); }
 size_t WsStream::unsent_bytes() const { return impl_->unsent_bytes(); }
 void WsStream::keep_unsent_below(size_t bytes) { impl_->keep_unsent_below(bytes); }
-int64_t WsStream::window_full_ns() const { return impl_->window_full_ns(); }
 void WsStream::pause_reading() { impl_->pause(); }
 void WsStream::resume_reading() { impl_->resume(); }
 void WsStream::trust() { impl_->trust(); }

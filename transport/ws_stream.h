@@ -67,7 +67,6 @@ class WsStream final : public ByteStream {
   size_t held_bytes() const override;
   size_t unsent_bytes() const override;
   void keep_unsent_below(size_t bytes) override;
-  int64_t window_full_ns() const override;
   void pause_reading() override;
   void resume_reading() override;
   void trust() override;

@@ -106,7 +106,6 @@ bool ConflationQueue::keep(const router::SubRef& ref, const SubscriptionRecord& 
         copy_late(message, late.held);
         newest_.bytes += bytes_of(late);
         ++dropped_;
-        ++replaced_;
         return true;
       }
   }
@@ -163,7 +162,6 @@ void ConflationQueue::thin_out() {
     newest_.bytes += bytes_of(late) - bytes_of(older);
     older.held = std::move(late.held);
     ++dropped_;
-    ++replaced_;
   }
 }
 

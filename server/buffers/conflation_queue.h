@@ -14,8 +14,7 @@
 //   UNSUB     Before it, write front() and pop() it while has_any_of() the subscription.
 //   figures   Endpoint::count_dropped(take_dropped()).
 //
-// Connection also treats a client like a full stream while its PONG is overdue (ReadReceipts), or while it has used up
-// its limit (ReaderPace).
+// Connection also treats a client like a full stream while its PONG is overdue (ReadReceipts).
 //
 // Messages of one subject stay in order. With SlowConsumer::keep_newest, a new message takes the place of the one that
 // waits, so subjects that change often do not delay others. Memory: at most `max_bytes` for kMaxSubjects subjects, and
@@ -60,8 +59,6 @@ class ConflationQueue {
   }
   bool has_rules() const { return !rules_.empty(); }
 
-  // The rule for this message. SlowConsumer::disconnect: it must arrive.
-  SlowConsumer action_for(const SubscriptionRecord& sub, const proto::Message& message) const;
   // See above. `sub` is the subscription in `ref`.
   bool keep(const router::SubRef& ref, const SubscriptionRecord& sub, const proto::Message& message,
             int64_t now_ns);
@@ -73,7 +70,6 @@ class ConflationQueue {
   uint64_t last_number() const { return last_number_; }
   bool has_any_until(uint64_t number) const { return !empty() && front().number <= number; }
   bool empty() const { return newest_.empty() && oldest_.empty(); }
-  bool has_drop_oldest() const { return !oldest_.empty(); }
   // Requires: not empty().
   const Late& front() const {
     PIPIT_ASSERT(!empty());
@@ -84,10 +80,10 @@ class ConflationQueue {
   size_t bytes() const { return newest_.bytes + oldest_.bytes; }
   // How many were dropped since the last call.
   uint64_t take_dropped() { return std::exchange(dropped_, 0); }
-  // How many were replaced by a newer message of their subject, in total.
-  uint64_t replaced() const { return replaced_; }
 
  private:
+  // The rule for this message. SlowConsumer::disconnect: it must arrive.
+  SlowConsumer action_for(const SubscriptionRecord& sub, const proto::Message& message) const;
   // An empty one owns no memory: most readers keep up.
   class Queue {
    public:
@@ -145,7 +141,7 @@ class ConflationQueue {
   std::vector<uint32_t> replies_;                   // hashes of subjects, as a ring
   size_t last_reply_ = 0;                           // index in replies_
   uint64_t popped_ = 0;                             // from newest_
-  uint64_t last_number_ = 0, dropped_ = 0, replaced_ = 0;
+  uint64_t last_number_ = 0, dropped_ = 0;
   bool thinned_ = false;  // newest_ has each subject once, and places_ has them all
   bool cut_ = false;      // oldest_ is limited to kOldestMax, until it is empty
 };

@@ -61,9 +61,6 @@ class Session final : public net::ByteStream,
   void keep_unsent_below(size_t bytes) override {
     if (below_ != nullptr) below_->keep_unsent_below(bytes);
   }
-  int64_t window_full_ns() const override {
-    return below_ == nullptr ? 0 : below_->window_full_ns();
-  }
   void pause_reading() override { paused_ = true; }
   void resume_reading() override;
   void trust() override { below_->trust(); }

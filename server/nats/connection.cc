@@ -237,7 +237,7 @@ Delivered Connection::deliver(const router::SubRef& ref, const proto::Message& m
 
   Delivered result = Delivered::yes;
   if (outbound_.pending() + line_bound + size + 2 > unjudged_max_) [[unlikely]] {
-    if (late_ != nullptr && keep_late(ref, *sub, message, line_bound + size + 2)) return result;
+    if (late_ != nullptr && keep_late(ref, *sub, message)) return result;
     result = judge_with(line_bound + size + 2);
     if (result == Delivered::no) return result;
   }
@@ -458,7 +458,6 @@ void Connection::flush() {
   blocked_ = !all;
   if (late_ != nullptr) {
     late_->receipts.wrote(had - outbound_.pending());
-    late_->pace.wrote(had - outbound_.pending());
     if (reads_too_slowly()) unjudged_max_ = 0;
   }
   watch_write();
@@ -481,7 +480,6 @@ void Connection::on_writable() {
   reactor_.awake();
   note_pending_peak();
   blocked_ = false;
-  if (late_ != nullptr && translated_) measure_reader();
   flush();
   if (closing_ && outbound_.empty()) return hang_up();
   if (late_ != nullptr) catch_up();

@@ -184,10 +184,9 @@ class Connection final : public Endpoint, private net::StreamHandler {
   // connection_slow.cc
   // Applies the rules of Options::slow_consumer, or those of its account or user.
   void take_slow_rules();
-  // Called while the client is behind or messages wait in late_. True: a copy waits there. `bytes`: what the message
-  // takes in outbound_.
+  // Called while the client is behind or messages wait in late_. True: a copy waits there.
   bool keep_late(const router::SubRef& ref, const SubscriptionRecord& sub,
-                 const proto::Message& message, size_t bytes);
+                 const proto::Message& message);
   // Sends what waits in late_ until the client is behind.
   void catch_up();
   void send_late_before_pong();
@@ -198,14 +197,12 @@ class Connection final : public Endpoint, private net::StreamHandler {
   // The first message that waits in late_.
   void send_late();
   void renew_unjudged();
-  // The stream takes no more, a PONG is overdue (ReadReceipts), or the limit is used up (ReaderPace). Requires late_.
+  // The stream takes no more, or a PONG is overdue (ReadReceipts). Requires late_.
   bool reads_too_slowly() const;
   // Before a write: appends a PING if one is due.
   void ask_for_receipt();
   void await_receipt();
   void take_receipt();  // a PONG has come
-  // Called when the stream has room again: limits an event stream that stays slow.
-  void measure_reader();
 
   // connection_tls.cc
   void begin_tls();

@@ -1,5 +1,5 @@
 // Messages for a client that reads too slowly, where `slow_consumer` allows that some are dropped: they wait in
-// ConflationQueue instead of Outbound, until the socket has room, no PONG is overdue and ReaderPace allows more.
+// ConflationQueue instead of Outbound, until the socket has room and no PONG is overdue.
 #include "server/nats/connection_slow.h"
 
 #include <memory>
@@ -49,21 +49,7 @@ void Connection::take_slow_rules() {
 
 // While the server does not read from the client, its PONG may wait unread.
 bool Connection::reads_too_slowly() const {
-  const int64_t now_ns = reactor_.now_ns();
-  return blocked_ || (!held() && late_->receipts.is_behind(now_ns)) ||
-         (!late_->pace.allows(now_ns) && !late_->messages.has_drop_oldest());
-}
-
-void Connection::measure_reader() {
-  ReaderPace& pace = late_->pace;
-  const int64_t now_ns = reactor_.now_ns();
-  if (late_->messages.empty() ||
-      !pace.resumed({late_->messages.replaced(), stream_->window_full_ns()}, now_ns))
-    return;
-  say(LogLevel::debug, "slow event stream: it reads " + std::to_string(pace.speed()) +
-                           " bytes a second, and gets at most half of that for " +
-                           std::to_string((pace.limited_until_ns() - now_ns) / kNsPerSecond) +
-                           " s");
+  return blocked_ || (!held() && late_->receipts.is_behind(reactor_.now_ns()));
 }
 
 // Over HTTP the server answers the PING itself.
@@ -81,31 +67,26 @@ void Connection::take_receipt() {
   if (!late_->messages.empty()) reactor_.timers().arm(late_->timer, reactor_.after(0));
 }
 
-// No PONG may come, and ReaderPace allows more as time passes. So a timer checks whether messages still have to wait.
+// No PONG may come, so a timer checks whether messages still have to wait.
 void Connection::await_receipt() {
   if (!blocked_ && !late_->timer.armed())
     reactor_.timers().arm(late_->timer, reactor_.after(ReadReceipts::kPatienceNs));
 }
 
 void Connection::renew_unjudged() {
-  const bool may_keep = late_ != nullptr && (reads_too_slowly() || !late_->messages.empty() ||
-                                             late_->pace.is_limited(reactor_.now_ns()));
+  const bool may_keep = late_ != nullptr && (reads_too_slowly() || !late_->messages.empty());
   unjudged_max_ =
       may_keep ? 0 : static_cast<size_t>(reactor_.settings().options.max_pending) / 4 * 3;
 }
 
 bool Connection::keep_late(const router::SubRef& ref, const SubscriptionRecord& sub,
-                           const proto::Message& message, size_t bytes) {
+                           const proto::Message& message) {
   ConflationQueue& late = late_->messages;
-  if (late_->catching_up || (late.empty() && !reads_too_slowly())) {
-    late_->pace.charge(bytes, reactor_.now_ns());
-    if (!late_->catching_up) renew_unjudged();
+  if (late_->catching_up) return false;
+  if (late.empty() && !reads_too_slowly()) {
+    renew_unjudged();
     return false;
   }
-  // The limit does not apply to drop_oldest, whose readers want as many messages as they can take.
-  if (late_->pace.is_limited(reactor_.now_ns()) && !blocked_ && !late.has_drop_oldest() &&
-      late.action_for(sub, message) == SlowConsumer::drop_oldest)
-    return false;
   if (!late.keep(ref, sub, message, reactor_.now_ns())) {
     late_->owes = true;
     return false;

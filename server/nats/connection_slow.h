@@ -4,7 +4,6 @@
 #include "server/broker/endpoint.h"
 #include "server/buffers/conflation_queue.h"
 #include "server/nats/read_receipts.h"
-#include "server/nats/reader_pace.h"
 
 namespace pipit {
 
@@ -15,7 +14,6 @@ struct SlowReader {
 
   ConflationQueue messages;
   ReadReceipts receipts;          // for NATS clients
-  ReaderPace pace;                // for event streams, which answer no PING
   MemberTimer<Connection> timer;  // the client is sent more
   bool catching_up = false;       // what is delivered now has waited in `messages`
   bool owes = false;  // a message that must not be dropped waits in Outbound: write_deadline holds

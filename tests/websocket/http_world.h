@@ -23,32 +23,28 @@ class HttpLine {
 
   explicit HttpLine(std::string host) : pipe({std::move(host), 1}) {}
 
-  // From now on the client gets only what it asks for by take(), and the line buffers `buffered` bytes.
-  void stop_reading(size_t buffered = kKernelBytes) {
+  // From now on the client gets only what it asks for by take().
+  void stop_reading() {
     taken_ = pipe.written().size();
-    buffered_ = buffered;
-    pipe.allow(buffered_);
+    pipe.allow(kKernelBytes);
   }
   void take(size_t bytes) {
     taken_ += std::min(bytes, unsent());
-    pipe.allow(buffered_ - unsent());
+    pipe.allow(kKernelBytes - unsent());
   }
   size_t unsent() { return pipe.written().size() - std::min(taken_, pipe.written().size()); }
   bool has(std::string_view text) { return pipe.written().find(text) != std::string::npos; }
 
   net::MemoryStream pipe;
-  int64_t window_full_ns = 0;  // for ByteStream
 
  private:
-  size_t taken_ = SIZE_MAX, buffered_ = kKernelBytes;
+  size_t taken_ = SIZE_MAX;
 };
 
 class HttpWorld {
  public:
   explicit HttpWorld(Options options)
-      : broker(with_api(std::move(options))),
-        reactor(
-            broker, 0, 1, [] {}, &clock, Random(1)) {
+      : broker(with_api(std::move(options))), reactor(broker, 0, 1, [] {}, &clock, Random(1)) {
     reactor.mailbox().connect({&reactor.mailbox()});
     broker.reactors = {&reactor};
     broker.build_infos(4222, 0);
@@ -92,7 +88,6 @@ class HttpWorld {
     ~ServerEnd() override { line_->pipe.close(0, ""); }
     size_t write(std::span<const iovec> parts) override { return line_->pipe.write(parts); }
     size_t unsent_bytes() const override { return line_->unsent(); }
-    int64_t window_full_ns() const override { return line_->window_full_ns; }
     void pause_reading() override { line_->pipe.pause_reading(); }
     void resume_reading() override { line_->pipe.resume_reading(); }
     void start(net::StreamHandler* handler) override { line_->pipe.start(handler); }

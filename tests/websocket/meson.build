@@ -41,14 +41,9 @@ test('http for clients without nats', find_program('python3'), args: [files('htt
 test('streams by http', python, args: [files('http_streams_test.py'), pipit],
   env: {'PYTHONPATH': meson.project_source_root(), 'PYTHONDONTWRITEBYTECODE': '1'},
   suite: ['process', 'websocket', 'threads'], protocol: 'tap', timeout: 180)
-if tls_found
-  test('a slow event stream', python, args: [files('http_slow_test.py'), pipit],
-    env: {'PYTHONPATH': meson.project_source_root(), 'PYTHONDONTWRITEBYTECODE': '1'},
-    suite: ['process', 'websocket'], protocol: 'tap', timeout: 120)
-endif
 
 if not only_threads
-  test('http as time passes', executable('http_time_tests', 'http_time_test.cc', 'http_slow_test.cc',
-      include_directories: build_root, dependencies: [server, test_main, threads], override_options: light),
+  test('http as time passes', executable('http_time_tests', 'http_time_test.cc', include_directories: build_root,
+      dependencies: [server, test_main, threads], override_options: light),
     suite: ['fast', 'unit', 'websocket'], timeout: 120)
 endif
