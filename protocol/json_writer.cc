@@ -4,6 +4,7 @@
 #include <charconv>
 #include <cmath>
 
+#include "protocol/base64.h"
 #include "protocol/utf8.h"
 
 namespace pipit::proto {
@@ -206,17 +207,9 @@ JsonWriter& JsonWriter::null() {
 }
 
 JsonWriter& JsonWriter::base64(std::string_view bytes) {
-  static constexpr char kDigits[] =
-      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
   separate();
   out_ += '"';
-  for (size_t at = 0; at < bytes.size(); at += 3) {
-    const size_t have = std::min<size_t>(3, bytes.size() - at);
-    uint32_t bits = 0;
-    for (size_t i = 0; i < 3; ++i)
-      bits = bits << 8 | (i < have ? static_cast<unsigned char>(bytes[at + i]) : 0u);
-    for (size_t i = 0; i < 4; ++i) out_ += i <= have ? kDigits[bits >> (18 - 6 * i) & 63] : '=';
-  }
+  append_base64(out_, bytes);
   out_ += '"';
   return *this;
 }

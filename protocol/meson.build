@@ -1,5 +1,5 @@
 protocol_sources = files(
-  'connect_info.cc', 'errors.cc', 'go_duration.cc', 'header_edit.cc', 'headers.cc', 'json_reader.cc',
+  'base64.cc', 'connect_info.cc', 'errors.cc', 'go_duration.cc', 'header_edit.cc', 'headers.cc', 'json_reader.cc',
   'json_syntax.cc', 'json_writer.cc',
   'leaf/leaf_hello.cc', 'leaf/leaf_parser.cc', 'leaf/leaf_writer.cc', 'mqtt/packet.cc', 'mqtt/packets.cc', 'mqtt/properties.cc',
   'mqtt/topics.cc', 'mqtt/writer.cc', 'parser.cc', 'pub_ack_text.cc', 'quote.cc', 'rfc3339.cc', 'server_text.cc', 'sha256.cc', 'short_hash.cc',

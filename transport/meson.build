@@ -10,13 +10,13 @@ if get_option('websocket')
   ws_lane_lib = static_library('pipit_ws_lane', 'ws_lane.cc', kwargs: for_speed)
 endif
 transport_sources = files(ws_files) + files(
-  'base64.cc', 'handover_stream.cc', 'http/head.cc', 'loop.cc', 'memory_stream.cc', 'proxy_header.cc',
+  'handover_stream.cc', 'http/head.cc', 'loop.cc', 'memory_stream.cc', 'proxy_header.cc',
   'proxy_stream.cc', 'sha1.cc', 'slab.cc', 'start_thread.cc', 'tcp_listener.cc', 'tcp_stream.cc', 'timer_heap.cc',
   'tls_handshakes.cc', 'tls_names.cc', 'tls_pem.cc', 'tls_stream.cc', 'ws_client.cc', 'ws_handshake.cc')
 transport_lib = static_library('pipit_transport', transport_sources, kwargs: for_speed,
   dependencies: [libuv, wslay, zlib, threads])
 transport_without_tls = declare_dependency(link_with: [transport_lib, ws_lane_lib],
-  include_directories: [build_root, public_headers], dependencies: [libuv])
+  include_directories: [build_root, public_headers], dependencies: [libuv, protocol])
 
 # The seam to the TLS library, or its absence: one of these is linked into each program, and into the
 # library. Built for size, as nearly all of their work is done by the TLS library.

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cctype>
 
-#include "transport/base64.h"
+#include "protocol/base64.h"
 
 namespace pipit::net {
 namespace {
@@ -21,7 +21,7 @@ PemBlock pem_block(std::string_view name, std::string_view body) {
   if (block.encrypted) return block;
   std::string digits(body);
   std::erase_if(digits, [](unsigned char c) { return std::isspace(c) != 0; });
-  block.der = base64_decode(digits).value_or("");
+  block.der = proto::base64_decode(digits).value_or("");
   return block;
 }
 

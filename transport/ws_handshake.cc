@@ -7,7 +7,7 @@
 #include <charconv>
 #include <optional>
 
-#include "transport/base64.h"
+#include "protocol/base64.h"
 #include "transport/sha1.h"
 #include "transport/ws_deflate.h"
 
@@ -215,7 +215,7 @@ WsUpgrade ws_refusal(std::string_view status, std::string reason) {
 }
 
 std::string ws_accept_key(std::string_view key) {
-  return base64_encode(sha1(std::string(key).append(kGuid)));
+  return proto::base64_encode(sha1(std::string(key).append(kGuid)));
 }
 
 bool ws_reserved_header(std::string_view name) {
@@ -251,7 +251,7 @@ WsUpgrade ws_handshake(const HttpHead& head, std::string_view more, const WsHand
   if (!head.has_token("Connection", "Upgrade")) return bad("invalid value for header 'Connection'");
   std::string_view key = head.field("Sec-WebSocket-Key").value_or("");
   if (key.empty()) return bad("key missing");
-  auto nonce = base64_decode(key);
+  auto nonce = proto::base64_decode(key);
   if (!nonce || nonce->size() != 16) return bad("invalid websocket key");
   if (!head.has_token("Sec-WebSocket-Version", "13")) return bad("invalid version");
   if (auto fault = origin_fault(head, rules))

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "protocol/ascii.h"
-#include "transport/base64.h"
+#include "protocol/base64.h"
 
 namespace pipit {
 namespace {
@@ -298,8 +298,7 @@ std::optional<CertificateNames> CertificateNames::read(std::string_view der) {
 }
 
 std::string pem_certificate(std::string_view der) {
-  const std::string text =
-      net::base64_encode({reinterpret_cast<const uint8_t*>(der.data()), der.size()});
+  const std::string text = proto::base64_encode(der);
   std::string pem = "-----BEGIN CERTIFICATE-----\n";
   for (size_t at = 0; at < text.size(); at += 64) pem.append(text, at, 64).append("\n");
   return pem + "-----END CERTIFICATE-----\n";

@@ -5,9 +5,9 @@
 #include <utility>
 #include <vector>
 
+#include "protocol/base64.h"
 #include "server/broker/settings.h"
 #include "server/crypto/nkey.h"
-#include "transport/base64.h"
 
 namespace pipit {
 namespace {
@@ -15,7 +15,7 @@ namespace {
 // Returns the key that signed the nonce; empty: none of them.
 std::string signer_of(const std::vector<std::string>& keys, const LoginRequest& request) {
   const std::optional<std::string> signature =
-      net::base64url_decode(request.connect.proxy_signature);
+      proto::base64url_decode(request.connect.proxy_signature);
   // Without a nonce anybody could have recorded it elsewhere.
   if (!signature || request.nonce.empty()) return {};
   for (const std::string& text : keys)

@@ -6,11 +6,11 @@
 #include <optional>
 #include <utility>
 
+#include "protocol/base64.h"
 #include "protocol/json_reader.h"
 #include "protocol/json_syntax.h"
 #include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
-#include "transport/base64.h"
 
 namespace pipit {
 namespace {
@@ -444,8 +444,8 @@ Result<StoredMessage> read_stored_message(std::string_view body, const char* whe
   std::string headers, payload;
   members.take("hdrs", headers);
   members.take("data", payload);
-  message.headers = net::base64_decode(headers).value_or("");
-  message.payload = net::base64_decode(payload).value_or("");
+  message.headers = proto::base64_decode(headers).value_or("");
+  message.payload = proto::base64_decode(payload).value_or("");
   return message;
 }
 

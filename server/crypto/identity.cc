@@ -7,8 +7,8 @@
 #include <cstddef>
 #include <cstdlib>
 
+#include "protocol/base64.h"
 #include "server/crypto/nkey.h"
-#include "transport/base64.h"
 
 namespace pipit {
 
@@ -39,7 +39,7 @@ void fill_random(void* out, size_t size) {
 std::string make_nonce() {
   std::string bytes(11, '\0');
   fill_random(bytes.data(), bytes.size());
-  return net::base64url_encode(bytes);
+  return proto::base64url_encode(bytes);
 }
 
 std::string make_server_id() {

@@ -4,12 +4,12 @@
 #include <optional>
 #include <utility>
 
+#include "protocol/base64.h"
 #include "protocol/go_duration.h"
 #include "protocol/headers.h"
 #include "protocol/quote.h"
 #include "protocol/subject.h"
 #include "server/http/stream_feed.h"
-#include "transport/base64.h"
 
 namespace pipit::http_api {
 namespace {
@@ -172,7 +172,7 @@ Credentials credentials_of(const net::HttpHead& head) {
   if (net::equals_ignoring_case(scheme, "Bearer")) {
     given.token = rest;
   } else if (net::equals_ignoring_case(scheme, "Basic")) {
-    const std::string both = net::base64_decode(rest).value_or("");
+    const std::string both = proto::base64_decode(rest).value_or("");
     given.user = both.substr(0, both.find(':'));
     if (given.user.size() < both.size()) given.password = both.substr(given.user.size() + 1);
   }

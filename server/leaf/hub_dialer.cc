@@ -11,11 +11,11 @@
 #include <utility>
 
 #include "protocol/ascii.h"
+#include "protocol/base64.h"
 #include "server/config/config_tls.h"
 #include "server/config/host_port.h"
 #include "server/crypto/identity.h"
 #include "server/https/secure_socket.h"
-#include "transport/base64.h"
 #include "transport/tcp_listener.h"
 #include "transport/tls_context.h"
 #include "transport/ws_handshake.h"
@@ -70,7 +70,7 @@ std::string pass_proxy(SecureSocket& socket, const LeafProxy& proxy, DialedHub& 
     const std::string who = proxy.user + ":" + proxy.password;
     request +=
         "Proxy-Authorization: Basic " +
-        net::base64_encode(std::span(reinterpret_cast<const uint8_t*>(who.data()), who.size())) +
+        proto::base64_encode(std::span(reinterpret_cast<const uint8_t*>(who.data()), who.size())) +
         "\r\n";
   }
   std::string fault = socket.send_all(request + "\r\n");
@@ -93,7 +93,7 @@ std::string upgrade(SecureSocket& socket, bool compresses, DialedHub& dialed) {
   const LeafUrl& url = dialed.url;
   std::array<uint8_t, 16> random;
   fill_random(random.data(), random.size());
-  const std::string key = net::base64_encode(random);
+  const std::string key = proto::base64_encode(random);
   std::string path = url.path;
   if (!path.ends_with('/')) path += '/';
   std::string fault = socket.send_all(
@@ -167,7 +167,8 @@ std::string greet(SecureSocket& socket, const LeafRemote& remote, DialedHub& dia
   if (!early.empty())
     if (std::string fault = socket.send_all(early); !fault.empty()) return fault;
   if (url.websocket)
-    if (std::string fault = upgrade(socket, remote.ws_compression, dialed); !fault.empty()) return fault;
+    if (std::string fault = upgrade(socket, remote.ws_compression, dialed); !fault.empty())
+      return fault;
   std::string line;
   if (std::string fault = read_first_line(socket, dialed, line); !fault.empty()) return fault;
   dialed.connect_ns = std::chrono::nanoseconds(TimedSocket::Clock::now() - begin).count();

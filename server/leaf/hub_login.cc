@@ -5,11 +5,11 @@
 
 #include "pipit_config.h"
 #include "protocol/ascii.h"
+#include "protocol/base64.h"
 #include "server/accounts/account.h"
 #include "server/broker/broker.h"
 #include "server/config/read_file.h"
 #include "server/crypto/nkey.h"
-#include "transport/base64.h"
 
 namespace pipit {
 namespace {
@@ -37,7 +37,7 @@ std::string sign_nonce(const std::string& seed, const std::string& nonce, std::s
   const std::optional<nkey::KeyPair> pair = nkey::KeyPair::from_seed(seed);
   if (!pair || pair->kind() == nkey::Kind::curve) return "there is no valid seed of an nkey";
   key = pair->public_text();
-  signature = net::base64url_encode(pair->sign(nonce));
+  signature = proto::base64url_encode(pair->sign(nonce));
   return {};
 }
 

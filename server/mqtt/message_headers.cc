@@ -8,10 +8,10 @@
 #include <span>
 
 #include "protocol/ascii.h"
+#include "protocol/base64.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
 #include "protocol/mqtt/topics.h"
-#include "transport/base64.h"
 
 namespace pipit::mqtt {
 namespace {
@@ -95,7 +95,7 @@ void append_line(std::string_view line, int64_t now_s, proto::mqtt::PropertyWrit
   if (name == kContentType) {
     if (proto::mqtt::is_text(value)) out.text(Property::content_type, value);
   } else if (name == kCorrelation) {
-    if (const auto data = net::base64_decode(value)) out.text(Property::correlation_data, *data);
+    if (const auto data = proto::base64_decode(value)) out.text(Property::correlation_data, *data);
   } else if (name == kExpires) {
     const int64_t left_s = number_in(value) - now_s;
     out.four_bytes(Property::message_expiry,
@@ -135,9 +135,7 @@ std::string headers_of(uint8_t qos, const proto::mqtt::Properties& properties, i
     proto::append_header(block, kContentType, properties.content_type);
   if (properties.has(Property::correlation_data)) {
     const std::string_view data = properties.correlation_data;
-    proto::append_header(
-        block, kCorrelation,
-        net::base64_encode({reinterpret_cast<const uint8_t*>(data.data()), data.size()}));
+    proto::append_header(block, kCorrelation, proto::base64_encode(data));
   }
   if (properties.has(Property::message_expiry))
     mark_expiry(block, now_s + properties.message_expiry);

@@ -5,11 +5,11 @@
 #include <map>
 #include <memory>
 
+#include "protocol/base64.h"
 #include "protocol/json_reader.h"
 #include "protocol/json_writer.h"
 #include "protocol/mqtt/topics.h"
 #include "protocol/subject.h"
-#include "transport/base64.h"
 
 namespace pipit::mqtt {
 namespace {
@@ -54,7 +54,7 @@ constexpr proto::JsonShape<SessionSubscription> kSubscription{"subscription", kS
 
 void read_bytes(JsonReader& json, std::string& out) {
   json.read(out);
-  out = net::base64_decode(out).value_or("");
+  out = proto::base64_decode(out).value_or("");
 }
 
 constexpr proto::JsonField<WillMessage> kWillFields[] = {

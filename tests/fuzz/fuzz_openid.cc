@@ -8,11 +8,11 @@
 #include <string_view>
 
 #include "pipit/options.h"
+#include "protocol/base64.h"
 #include "protocol/subject.h"
 #include "server/auth/openid/claim_template.h"
 #include "server/auth/openid/openid_token.h"
 #include "server/auth/openid/token_keys.h"
-#include "transport/base64.h"
 
 using namespace pipit;
 
@@ -50,7 +50,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (const std::optional<openid::TokenClaims> claims = openid::TokenClaims::parse(text))
     try_claims(*claims);
   for (const std::string& token :
-       {std::string(text), "eyJhbGciOiJFUzI1NiJ9." + net::base64url_encode(text) + ".AA"})
+       {std::string(text), "eyJhbGciOiJFUzI1NiJ9." + proto::base64url_encode(text) + ".AA"})
     if (const auto parsed = openid::parse_token(token); parsed.ok()) {
       OpenIdProvider provider;
       provider.issuer = "us";

@@ -1,6 +1,6 @@
 # Unit tests of this floor; one executable.
 protocol_tests = executable('protocol_tests',
-  'connect_info_test.cc', 'errors_headers_test.cc', 'go_duration_test.cc', 'header_edit_test.cc',
+  'base64_test.cc', 'connect_info_test.cc', 'errors_headers_test.cc', 'go_duration_test.cc', 'header_edit_test.cc',
   'json_reader_test.cc', 'json_writer_test.cc', 'leaf_parser_test.cc', 'mqtt_test.cc', 'parser_split_test.cc', 'parser_test.cc',
   'pub_ack_text_test.cc',
   'quote_test.cc', 'rfc3339_test.cc', 'sha256_test.cc', 'subject_test.cc', 'subject_transform_test.cc', 'writer_test.cc',

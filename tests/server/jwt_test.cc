@@ -6,8 +6,8 @@
 
 #include <string>
 
+#include "protocol/base64.h"
 #include "tests/server/jwt_samples.h"
-#include "transport/base64.h"
 
 namespace jwt_test {
 
@@ -90,11 +90,11 @@ TEST_CASE("what is signed here is read again" * doctest::skip(!nkey::built())) {
 
 TEST_CASE("the first version signs its claims alone" * doctest::skip(!nkey::built())) {
   const nkey::KeyPair account = pair(kAccountSeed);
-  const std::string body = net::base64url_encode(R"({"type":"user","tags":["old"],"iss":")" +
-                                                 account.public_text() + R"(","nats":{}})");
-  const std::string head = net::base64url_encode(R"({"typ":"jwt","alg":"ed25519"})");
+  const std::string body = proto::base64url_encode(R"({"type":"user","tags":["old"],"iss":")" +
+                                                   account.public_text() + R"(","nats":{}})");
+  const std::string head = proto::base64url_encode(R"({"typ":"jwt","alg":"ed25519"})");
   const auto token = [&](std::string_view what) {
-    return head + "." + body + "." + net::base64url_encode(account.sign(what));
+    return head + "." + body + "." + proto::base64url_encode(account.sign(what));
   };
   const Result<jwt::Claims> claims = jwt::decode(token(body));
   REQUIRE(claims);

@@ -5,12 +5,12 @@
 #include <string>
 #include <vector>
 
+#include "protocol/base64.h"
 #include "server/auth/openid/claim_template.h"
 #include "server/auth/openid/fetched_keys.h"
 #include "server/auth/openid/openid_token.h"
 #include "server/auth/openid/token_keys.h"
 #include "server/crypto/nkey.h"
-#include "transport/base64.h"
 #include "transport/tls_signature.h"
 
 namespace openid_test {
@@ -36,7 +36,7 @@ const std::string kToken =
     "DtEhU3ljbEg8L38VWAfUAqOyKAM6-Xx-F4GawxaepmXFCgfTjDxw5djxLa8ISlSApmWQxfKTUJqPP3-Kg6NU1Q";
 
 std::string token(std::string_view header, std::string_view claims = "{}") {
-  return net::base64url_encode(header) + "." + net::base64url_encode(claims) + ".AA";
+  return proto::base64url_encode(header) + "." + proto::base64url_encode(claims) + ".AA";
 }
 
 std::string fault_of(std::string_view claims, double now = 1000) {
@@ -67,7 +67,7 @@ TEST_CASE("the signatures of the RFCs are right with their keys and with no othe
   CHECK(parsed.claims.values("http://example.com/is_root") == Subjects{"true"});
 
   const std::string signature =
-      net::base64url_decode(
+      proto::base64url_decode(
           "hgyY0il_MGCjP0JzlnLWG1PPOt7-09PGcvMg3AIbQR6dWbhijcNR4ki4iylGjg5BhVsPt9g7sVvpAr_MuM0KAg")
           .value();
   const std::string data = "eyJhbGciOiJFZERTQSJ9.RXhhbXBsZSBvZiBFZDI1NTE5IHNpZ25pbmc";

@@ -51,8 +51,8 @@ THREADS = ("atomic", "condition_variable", "mutex", "thread")
 FLOORS = (
     Floor(VOCABULARY, world=("chrono",)),
     Floor("protocol/", third_party=("simdjson.h",)),
-    Floor("transport/", third_party=("uv.h", "wslay/", "zlib.h", "mbedtls/", "openssl/"), system=True,
-          world=THREADS + ("chrono",)),
+    Floor("transport/", ours=("protocol/base64.h",),
+          third_party=("uv.h", "wslay/", "zlib.h", "mbedtls/", "openssl/"), system=True, world=THREADS + ("chrono",)),
     Floor("server/router/", ours=("protocol/subject.h",), third_party=("xxhash.h",), world=THREADS,
           headers=("sys/mman.h",)),
     Floor("jetstream/store/", third_party=("lz4.h", "xxhash.h"), system=True, world=THREADS),

@@ -6,7 +6,7 @@
 
 #include <string>
 
-#include "transport/base64.h"
+#include "protocol/base64.h"
 
 namespace tls_signature_test {
 
@@ -14,7 +14,7 @@ using namespace pipit::net;
 
 namespace {
 
-std::string decoded(std::string_view text) { return base64url_decode(text).value(); }
+std::string decoded(std::string_view text) { return pipit::proto::base64url_decode(text).value(); }
 
 const std::string kClaims =
     "eyJpc3MiOiJqb2UiLA0KICJleHAiOjEzMDA4MTkzODAsDQogImh0dHA6Ly9leGFtcGxlLmNvbS9pc19yb290Ijp0cnVlf"

@@ -7,11 +7,11 @@
 #include <utility>
 
 #include "protocol/ascii.h"
+#include "protocol/base64.h"
 #include "protocol/json_reader.h"
 #include "protocol/json_writer.h"
 #include "protocol/quote.h"
 #include "server/crypto/identity.h"
-#include "transport/base64.h"
 
 namespace pipit::jwt {
 namespace {
@@ -119,10 +119,10 @@ Result<Claims> decode(std::string_view token) {
   if (second == std::string_view::npos || token.find('.', second + 1) != std::string_view::npos)
     return bad_token("a JWT has three parts with points between them");
   const std::string_view signed_part = token.substr(0, second);
-  const std::optional<std::string> head = net::base64url_decode(token.substr(0, first));
+  const std::optional<std::string> head = proto::base64url_decode(token.substr(0, first));
   const std::optional<std::string> body =
-      net::base64url_decode(token.substr(first + 1, second - first - 1));
-  const std::optional<std::string> signature = net::base64url_decode(token.substr(second + 1));
+      proto::base64url_decode(token.substr(first + 1, second - first - 1));
+  const std::optional<std::string> signature = proto::base64url_decode(token.substr(second + 1));
   if (!head || !body || !signature) return bad_token("a part of the JWT is no base64url");
 
   Header header;
@@ -195,8 +195,8 @@ std::string encode(const Claims& claims, const nkey::KeyPair& issuer, int64_t no
   if (claims.nats.find_first_not_of(" \t\r\n", 1) != claims.nats.size() - 1) body += ',';
   body.append(common, 1).append("}");
 
-  std::string token = net::base64url_encode(kHeader) + '.' + net::base64url_encode(body);
-  const std::string signature = net::base64url_encode(issuer.sign(token));
+  std::string token = proto::base64url_encode(kHeader) + '.' + proto::base64url_encode(body);
+  const std::string signature = proto::base64url_encode(issuer.sign(token));
   return token.append(".").append(signature);
 }
 

@@ -2,16 +2,16 @@
 
 #include <utility>
 
+#include "protocol/base64.h"
 #include "server/broker/settings.h"
-#include "transport/base64.h"
 
 namespace pipit {
 
 std::string signature_fault(const nkey::PublicKey& key, std::string_view nonce,
                             std::string_view signature) {
   if (signature.empty()) return "no signature";
-  std::optional<std::string> bytes = net::base64url_decode(signature);
-  if (!bytes) bytes = net::base64_decode(signature);
+  std::optional<std::string> bytes = proto::base64url_decode(signature);
+  if (!bytes) bytes = proto::base64_decode(signature);
   if (!bytes) return "the signature is no base64";
   // Without a nonce anybody could have recorded it elsewhere.
   if (nonce.empty() || !nkey::verify(key, nonce, *bytes)) return "the signature is wrong";

@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "protocol/base64.h"
 #include "protocol/quote.h"
-#include "transport/base64.h"
 
 namespace pipit::openid {
 namespace {
@@ -47,7 +47,7 @@ bool looks_like_token(std::string_view text) {
   if (std::ranges::count(text, '.') != 2) return false;
   if (text.starts_with("eyJ")) return true;  // {"
   // A password may have points, too.
-  const auto head = net::base64url_decode(text.substr(0, text.find('.')));
+  const auto head = proto::base64url_decode(text.substr(0, text.find('.')));
   const std::optional<TokenClaims> header = head ? TokenClaims::parse(*head) : std::nullopt;
   return header && header->has("alg");
 }
@@ -56,9 +56,9 @@ Result<OpenIdToken> parse_token(std::string_view text) {
   const size_t first = text.find('.');
   const size_t second = first == std::string_view::npos ? first : text.find('.', first + 1);
   if (second == std::string_view::npos) return no_token("a token has three parts");
-  const auto head = net::base64url_decode(text.substr(0, first));
-  const auto body = net::base64url_decode(text.substr(first + 1, second - first - 1));
-  auto signature = net::base64url_decode(text.substr(second + 1));
+  const auto head = proto::base64url_decode(text.substr(0, first));
+  const auto body = proto::base64url_decode(text.substr(first + 1, second - first - 1));
+  auto signature = proto::base64url_decode(text.substr(second + 1));
   if (!head || !body || !signature) return no_token("a part of the token is no base64url");
   const std::optional<TokenClaims> header = TokenClaims::parse(*head);
   std::optional<TokenClaims> claims = TokenClaims::parse(*body);

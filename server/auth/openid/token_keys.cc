@@ -5,9 +5,9 @@
 #include <optional>
 #include <utility>
 
+#include "protocol/base64.h"
 #include "protocol/json_reader.h"
 #include "server/crypto/nkey.h"
-#include "transport/base64.h"
 #include "transport/tls_signature.h"
 
 namespace pipit::openid {
@@ -55,7 +55,8 @@ std::optional<TokenKey> usable(const KeyText& text) {
   const auto made = [&text](Algorithm algorithm, std::string_view name, const std::string& first,
                             const std::string& second) -> std::optional<TokenKey> {
     if (!text.algorithm.empty() && text.algorithm != name) return std::nullopt;
-    std::optional<std::string> a = net::base64url_decode(first), b = net::base64url_decode(second);
+    std::optional<std::string> a = proto::base64url_decode(first),
+                               b = proto::base64url_decode(second);
     if (!a || !b || a->empty()) return std::nullopt;
     return TokenKey{algorithm, text.id, std::move(*a), std::move(*b)};
   };

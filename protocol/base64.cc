@@ -1,8 +1,8 @@
-#include "transport/base64.h"
+#include "protocol/base64.h"
 
 #include <algorithm>
 
-namespace pipit::net {
+namespace pipit::proto {
 namespace {
 
 constexpr std::string_view kAlphabet =
@@ -17,16 +17,24 @@ int value_of(char c) {
 
 }  // namespace
 
-std::string base64_encode(std::span<const uint8_t> bytes) {
-  std::string text;
-  text.reserve((bytes.size() + 2) / 3 * 4);
+void append_base64(std::string& out, std::string_view bytes) {
   for (size_t at = 0; at < bytes.size(); at += 3) {
-    size_t count = std::min<size_t>(3, bytes.size() - at);
+    const size_t count = std::min<size_t>(3, bytes.size() - at);
     uint32_t group = 0;
-    for (size_t i = 0; i < 3; ++i) group = group << 8 | (i < count ? bytes[at + i] : 0u);
-    for (size_t i = 0; i < 4; ++i) text += i <= count ? kAlphabet[group >> (18 - 6 * i) & 63] : '=';
+    for (size_t i = 0; i < 3; ++i)
+      group = group << 8 | (i < count ? static_cast<unsigned char>(bytes[at + i]) : 0U);
+    for (size_t i = 0; i < 4; ++i) out += i <= count ? kAlphabet[group >> (18 - 6 * i) & 63] : '=';
   }
+}
+
+std::string base64_encode(std::string_view bytes) {
+  std::string text;
+  append_base64(text, bytes);
   return text;
+}
+
+std::string base64_encode(std::span<const uint8_t> bytes) {
+  return base64_encode(std::string_view(reinterpret_cast<const char*>(bytes.data()), bytes.size()));
 }
 
 std::optional<std::string> base64_decode(std::string_view text) {
@@ -48,7 +56,7 @@ std::optional<std::string> base64_decode(std::string_view text) {
 }
 
 std::string base64url_encode(std::string_view bytes) {
-  std::string text = base64_encode({reinterpret_cast<const uint8_t*>(bytes.data()), bytes.size()});
+  std::string text = base64_encode(bytes);
   while (text.ends_with('=')) text.pop_back();
   std::ranges::replace(text, '+', '-');
   std::ranges::replace(text, '/', '_');
@@ -65,4 +73,4 @@ std::optional<std::string> base64url_decode(std::string_view text) {
   return base64_decode(padded);
 }
 
-}  // namespace pipit::net
+}  // namespace pipit::proto

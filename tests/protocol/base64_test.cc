@@ -1,33 +1,25 @@
 // Proves base64 against the vectors of RFC 4648, the way back for all bytes, and what is refused.
-#include "transport/base64.h"
+#include "protocol/base64.h"
 
 #include <doctest/doctest.h>
 
 namespace base64_test {
 
-using namespace pipit::net;
-
-namespace {
-
-std::string encode(std::string_view text) {
-  return base64_encode({reinterpret_cast<const uint8_t*>(text.data()), text.size()});
-}
-
-}  // namespace
+using namespace pipit::proto;
 
 TEST_CASE("the vectors of RFC 4648") {
-  CHECK(encode("") == "");
-  CHECK(encode("f") == "Zg==");
-  CHECK(encode("fo") == "Zm8=");
-  CHECK(encode("foo") == "Zm9v");
-  CHECK(encode("foobar") == "Zm9vYmFy");
-  CHECK(encode("\xfb\xff") == "+/8=");
+  CHECK(base64_encode("") == "");
+  CHECK(base64_encode("f") == "Zg==");
+  CHECK(base64_encode("fo") == "Zm8=");
+  CHECK(base64_encode("foo") == "Zm9v");
+  CHECK(base64_encode("foobar") == "Zm9vYmFy");
+  CHECK(base64_encode("\xfb\xff") == "+/8=");
 }
 
 TEST_CASE("what was encoded is decoded to the same bytes") {
   std::string bytes;
   for (int i = 0; i < 256; ++i) {
-    CHECK(base64_decode(encode(bytes)) == bytes);
+    CHECK(base64_decode(base64_encode(bytes)) == bytes);
     bytes += static_cast<char>(i * 7);
   }
 }

@@ -1,4 +1,4 @@
-// Base64 with padding (RFC 4648, 4), and the one for addresses.
+// Base64 with padding (RFC 4648, 4), and its form for URLs.
 #pragma once
 #include <cstdint>
 #include <optional>
@@ -6,8 +6,10 @@
 #include <string>
 #include <string_view>
 
-namespace pipit::net {
+namespace pipit::proto {
 
+void append_base64(std::string& out, std::string_view bytes);
+std::string base64_encode(std::string_view bytes);
 std::string base64_encode(std::span<const uint8_t> bytes);
 // Nothing for a character outside the alphabet or wrong padding. Unused bits of the last character
 // may be anything, as in nats-server.
@@ -17,4 +19,4 @@ std::optional<std::string> base64_decode(std::string_view text);
 std::string base64url_encode(std::string_view bytes);
 std::optional<std::string> base64url_decode(std::string_view text);
 
-}  // namespace pipit::net
+}  // namespace pipit::proto
