@@ -6,6 +6,6 @@ protocol_sources = files(
   'stored_headers.cc', 'subject.cc', 'subject_transform.cc',
   'time_zone.cc', 'utf8.cc', 'writer.cc')
 protocol_lib = static_library('pipit_protocol', protocol_sources, kwargs: for_speed,
-  cpp_args: cxx.get_supported_arguments('-Wconversion'), dependencies: simdjson)
+  cpp_args: cxx.get_supported_arguments('-Wconversion'), dependencies: [simdjson, libmd])
 protocol = declare_dependency(link_with: protocol_lib,
   include_directories: [build_root, public_headers])

@@ -1,4 +1,4 @@
-// SHA-1, for the WebSocket handshake and nothing else: it is no longer a safe hash.
+// SHA-1 by libmd, for the WebSocket handshake and nothing else: it is no longer a safe hash.
 #pragma once
 #include <array>
 #include <cstdint>

@@ -3,7 +3,7 @@
 pkgconfig = import('pkgconfig')
 
 library_parts = [protocol_lib, transport_lib, ws_lane_lib, router_lib, server_libs, tls_of_library_lib]
-library_needs = [libuv, simdjson, lz4, snappy, wslay, zlib, libcrypt, sodium, threads] + mbedtls
+library_needs = [libuv, simdjson, libmd, lz4, snappy, wslay, zlib, libcrypt, sodium, threads] + mbedtls
 if get_option('default_library') != 'shared'
   pipit_static = static_library('pipit', link_whole: library_parts, dependencies: library_needs,
     install: true)
@@ -27,7 +27,7 @@ install_headers('pipit/accounts.h', 'pipit/client.h', 'pipit/connections.h', 'pi
 # What a program needs that links the static library, as flags: .pc files of these libraries are in their
 # development packages, which nobody needs who takes the shared one.
 private_libraries = ['-pthread']
-foreach dependency : mbedtls + [wslay, zlib, lz4, snappy, simdjson, libuv, libcrypt, sodium]
+foreach dependency : mbedtls + [wslay, zlib, lz4, snappy, simdjson, libmd, libuv, libcrypt, sodium]
   if dependency.found() and dependency.type_name() == 'pkgconfig'
     folder = dependency.get_variable(pkgconfig: 'libdir', default_value: '')
     if folder != '' and not folder.startswith('/usr/lib') and '-L' + folder not in private_libraries
@@ -38,8 +38,8 @@ endforeach
 foreach name, found : {'mbedtls': mbedtls_found, 'mbedx509': mbedtls_found, 'mbedcrypto': mbedtls_found,
                        'wslay': wslay.found(), 'z': zlib.found(), 'lz4': get_option('jetstream'),
                        'snappy': get_option('jetstream'),
-                       'simdjson': true, 'uv': true, 'crypt': libcrypt.found(), 'sodium': sodium.found(),
-                       'stdc++': true, 'm': true}
+                       'simdjson': true, 'md': true, 'uv': true, 'crypt': libcrypt.found(),
+                       'sodium': sodium.found(), 'stdc++': true, 'm': true}
   if found
     private_libraries += '-l' + name
   endif

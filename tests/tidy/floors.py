@@ -27,7 +27,7 @@ VOCABULARY = "server/include/pipit/"
 VOCABULARY_HEADERS = {VOCABULARY + name + ".h" for name in ("export", "result", "payload", "message", "options")}
 GENERATED = {"pipit_config.h", "server/monitor/live_page_data.h"}
 THIRD_PARTY = re.compile(
-    r"(uv|simdjson|xxhash|lz4|snappy-c|zlib|crypt|sodium)\.h$|(uv|wslay|mbedtls|openssl|doctest|benchmark|nats)/")
+    r"(uv|simdjson|xxhash|lz4|snappy-c|zlib|crypt|sodium|sha1|sha2)\.h$|(uv|wslay|mbedtls|openssl|doctest|benchmark|nats)/")
 # Headers of the C standard library that a header for C needs.
 C_STANDARD = {"stddef.h", "stdint.h"}
 # Headers of the standard library by which a floor would wait, read a clock or touch a file.
@@ -50,9 +50,9 @@ class Floor:
 THREADS = ("atomic", "condition_variable", "mutex", "thread")
 FLOORS = (
     Floor(VOCABULARY, world=("chrono",)),
-    Floor("protocol/", third_party=("simdjson.h",)),
+    Floor("protocol/", third_party=("simdjson.h", "sha2.h")),
     Floor("transport/", ours=("protocol/base64.h",),
-          third_party=("uv.h", "wslay/", "zlib.h", "mbedtls/", "openssl/"), system=True, world=THREADS + ("chrono",)),
+          third_party=("uv.h", "sha1.h", "wslay/", "zlib.h", "mbedtls/", "openssl/"), system=True, world=THREADS + ("chrono",)),
     Floor("server/router/", ours=("protocol/subject.h",), third_party=("xxhash.h",), world=THREADS,
           headers=("sys/mman.h",)),
     Floor("jetstream/store/", third_party=("lz4.h", "xxhash.h"), system=True, world=THREADS),
