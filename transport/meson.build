@@ -23,11 +23,12 @@ transport_without_tls = declare_dependency(link_with: [transport_lib, ws_lane_li
 tls_libraries = {}
 foreach name, needs : {
     'mbedtls': mbedtls_found ? [mbedtls,
-      ['tls_mbedtls_context.cc', 'tls_mbedtls_session.cc', 'tls_mbedtls_signature.cc']] : [],
+      ['tls_mbedtls_certificate.cc', 'tls_mbedtls_context.cc', 'tls_mbedtls_crypto.cc', 'tls_mbedtls_session.cc',
+       'tls_mbedtls_signature.cc']] : [],
     'openssl': openssl.found() ? [
       [openssl.partial_dependency(compile_args: true, includes: true), dependency('dl')],
-      ['tls_openssl.cc', 'tls_openssl_context.cc', 'tls_openssl_session.cc', 'tls_openssl_signature.cc',
-       'tls_openssl_tickets.cc']] : [],
+      ['tls_openssl.cc', 'tls_openssl_certificate.cc', 'tls_openssl_context.cc', 'tls_openssl_crypto.cc',
+       'tls_openssl_session.cc', 'tls_openssl_signature.cc', 'tls_openssl_tickets.cc']] : [],
     'absent': tls_found ? [] : [[], ['tls_absent.cc']],
   }
   if needs.length() > 0

@@ -1,5 +1,7 @@
-// TlsContext and TlsSession of a build without a TLS library: no context can be loaded, so there is
-// never a session. And no signature is right.
+// A build without a TLS library: no context can be loaded, so there is never a session. Signatures, ciphers and
+// certificates fail.
+#include "transport/tls_certificate.h"
+#include "transport/tls_crypto.h"
 #include "transport/tls_session.h"
 #include "transport/tls_signature.h"
 
@@ -60,5 +62,17 @@ bool verify_rs256(std::string_view, std::string_view, std::string_view, std::str
 bool verify_es256(std::string_view, std::string_view, std::string_view, std::string_view) {
   return false;
 }
+
+std::string crypto_library_error() { return "this pipit is built without TLS"; }
+std::optional<Key256> hmac_sha256(std::string_view, std::string_view) { return std::nullopt; }
+std::optional<std::string> pbkdf2_sha512(std::string_view, std::string_view, uint32_t) {
+  return std::nullopt;
+}
+bool aes256_ctr(const Key256&, std::string_view, std::string&) { return false; }
+std::optional<std::string> aes256_gcm_decrypt(const Key256&, std::string_view, std::string_view) {
+  return std::nullopt;
+}
+
+std::optional<CertificateFields> parse_certificate_fields(std::string_view) { return std::nullopt; }
 
 }  // namespace pipit::net

@@ -1,5 +1,5 @@
-// What the two files that know mbedTLS share: its headers, the differences between 2.28 and 3.x,
-// and owners for its structures. Included by tls_mbedtls_context.cc and tls_mbedtls_session.cc only.
+// Shared by the files that use mbed TLS: its headers, the differences between 2.28 and 3.x, and owners for its
+// structures. Included by tls_mbedtls*.cc only.
 #pragma once
 #include <mbedtls/version.h>
 
@@ -17,6 +17,7 @@
 
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "transport/tls_context.h"
@@ -33,6 +34,10 @@ inline constexpr bool kTls13 =
 // The kernel's random numbers: any thread, no state to share.
 int random(void*, unsigned char* out, size_t size);
 std::string error_text(int code);
+
+inline const unsigned char* bytes_of(std::string_view text) {
+  return reinterpret_cast<const unsigned char*>(text.data());
+}
 
 // An mbedTLS structure between its init and its free call.
 template <class T, void (*init)(T*), void (*release)(T*)>

@@ -9,6 +9,7 @@
 #include <array>
 #include <string>
 
+#include "transport/tls_mbedtls.h"
 #include "transport/tls_signature.h"
 
 namespace pipit::net {
@@ -19,27 +20,16 @@ constexpr size_t kRsaMinBits = 2048, kRsaMaxBits = 8192;
 
 using Digest = std::array<unsigned char, kSha256Size>;
 
-const unsigned char* bytes_of(std::string_view text) {
-  return reinterpret_cast<const unsigned char*>(text.data());
-}
+using mbed::bytes_of;
 
 bool hash(std::string_view data, Digest& digest) {
   const mbedtls_md_info_t* const sha256 = mbedtls_md_info_from_type(MBEDTLS_MD_SHA256);
   return sha256 != nullptr && mbedtls_md(sha256, bytes_of(data), data.size(), digest.data()) == 0;
 }
 
-// An mbed TLS structure between its init and its free call.
-template <class T, void (*init)(T*), void (*release)(T*)>
-struct Held {
-  Held() { init(&value); }
-  ~Held() { release(&value); }
-  Held(const Held&) = delete;
-  T value;
-};
-using PublicKey = Held<mbedtls_pk_context, mbedtls_pk_init, mbedtls_pk_free>;
-using Curve = Held<mbedtls_ecp_group, mbedtls_ecp_group_init, mbedtls_ecp_group_free>;
-using Point = Held<mbedtls_ecp_point, mbedtls_ecp_point_init, mbedtls_ecp_point_free>;
-using Number = Held<mbedtls_mpi, mbedtls_mpi_init, mbedtls_mpi_free>;
+using Curve = mbed::Owned<mbedtls_ecp_group, mbedtls_ecp_group_init, mbedtls_ecp_group_free>;
+using Point = mbed::Owned<mbedtls_ecp_point, mbedtls_ecp_point_init, mbedtls_ecp_point_free>;
+using Number = mbed::Owned<mbedtls_mpi, mbedtls_mpi_init, mbedtls_mpi_free>;
 
 }  // namespace
 
@@ -47,19 +37,19 @@ bool signatures_built() { return true; }
 
 bool verify_rs256(std::string_view modulus, std::string_view exponent, std::string_view data,
                   std::string_view signature) {
-  PublicKey key;
+  mbed::Key key;
   Digest digest;
   if (!hash(data, digest) ||
-      mbedtls_pk_setup(&key.value, mbedtls_pk_info_from_type(MBEDTLS_PK_RSA)) != 0)
+      mbedtls_pk_setup(key.get(), mbedtls_pk_info_from_type(MBEDTLS_PK_RSA)) != 0)
     return false;
-  mbedtls_rsa_context* const rsa = mbedtls_pk_rsa(key.value);
+  mbedtls_rsa_context* const rsa = mbedtls_pk_rsa(*key.get());
   if (mbedtls_rsa_import_raw(rsa, bytes_of(modulus), modulus.size(), nullptr, 0, nullptr, 0,
                              nullptr, 0, bytes_of(exponent), exponent.size()) != 0 ||
       mbedtls_rsa_complete(rsa) != 0 || mbedtls_rsa_check_pubkey(rsa) != 0)
     return false;
-  const size_t bits = mbedtls_pk_get_bitlen(&key.value);
+  const size_t bits = mbedtls_pk_get_bitlen(key.get());
   return bits >= kRsaMinBits && bits <= kRsaMaxBits &&
-         mbedtls_pk_verify(&key.value, MBEDTLS_MD_SHA256, digest.data(), digest.size(),
+         mbedtls_pk_verify(key.get(), MBEDTLS_MD_SHA256, digest.data(), digest.size(),
                            bytes_of(signature), signature.size()) == 0;
 }
 
@@ -72,15 +62,14 @@ bool verify_es256(std::string_view x, std::string_view y, std::string_view data,
   Point point;
   Number r, s;
   Digest digest;
-  return hash(data, digest) &&
-         mbedtls_ecp_group_load(&curve.value, MBEDTLS_ECP_DP_SECP256R1) == 0 &&
-         mbedtls_ecp_point_read_binary(&curve.value, &point.value, bytes_of(uncompressed),
+  return hash(data, digest) && mbedtls_ecp_group_load(curve.get(), MBEDTLS_ECP_DP_SECP256R1) == 0 &&
+         mbedtls_ecp_point_read_binary(curve.get(), point.get(), bytes_of(uncompressed),
                                        uncompressed.size()) == 0 &&
-         mbedtls_ecp_check_pubkey(&curve.value, &point.value) == 0 &&
-         mbedtls_mpi_read_binary(&r.value, bytes_of(signature), kP256Size) == 0 &&
-         mbedtls_mpi_read_binary(&s.value, bytes_of(signature) + kP256Size, kP256Size) == 0 &&
-         mbedtls_ecdsa_verify(&curve.value, digest.data(), digest.size(), &point.value, &r.value,
-                              &s.value) == 0;
+         mbedtls_ecp_check_pubkey(curve.get(), point.get()) == 0 &&
+         mbedtls_mpi_read_binary(r.get(), bytes_of(signature), kP256Size) == 0 &&
+         mbedtls_mpi_read_binary(s.get(), bytes_of(signature) + kP256Size, kP256Size) == 0 &&
+         mbedtls_ecdsa_verify(curve.get(), digest.data(), digest.size(), point.get(), r.get(),
+                              s.get()) == 0;
 }
 
 }  // namespace pipit::net

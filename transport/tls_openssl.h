@@ -8,6 +8,8 @@
 #pragma once
 #include <openssl/bio.h>
 #include <openssl/err.h>
+#include <openssl/hmac.h>
+#include <openssl/provider.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
@@ -21,6 +23,9 @@
 
 // clang-format off
 #define PIPIT_OPENSSL_FUNCTIONS(X) \
+  X(ASN1_STRING_get0_data) \
+  X(ASN1_STRING_length) \
+  X(ASN1_STRING_type) \
   X(ASN1_TIME_to_tm) \
   X(BIO_clear_flags) \
   X(BIO_get_data) \
@@ -37,7 +42,12 @@
   X(ERR_error_string_n) \
   X(ERR_get_error) \
   X(ERR_reason_error_string) \
+  X(EVP_CIPHER_CTX_ctrl) \
+  X(EVP_CIPHER_CTX_free) \
+  X(EVP_CIPHER_CTX_new) \
+  X(EVP_DecryptFinal_ex) \
   X(EVP_DecryptInit_ex) \
+  X(EVP_DecryptUpdate) \
   X(EVP_DigestVerify) \
   X(EVP_DigestVerifyInit) \
   X(EVP_EncryptInit_ex) \
@@ -49,17 +59,27 @@
   X(EVP_PKEY_get_bits) \
   X(EVP_PKEY_get_group_name) \
   X(EVP_aes_256_cbc) \
+  X(EVP_aes_256_ctr) \
+  X(EVP_aes_256_gcm) \
   X(EVP_sha256) \
+  X(EVP_sha512) \
+  X(GENERAL_NAMES_free) \
+  X(HMAC) \
+  X(OBJ_get0_data) \
+  X(OBJ_length) \
   X(OPENSSL_init_crypto) \
   X(OPENSSL_sk_free) \
   X(OPENSSL_sk_new_null) \
   X(OPENSSL_sk_num) \
   X(OPENSSL_sk_push) \
   X(OPENSSL_sk_value) \
+  X(OSSL_LIB_CTX_new) \
   X(OSSL_PARAM_construct_end) \
   X(OSSL_PARAM_construct_octet_string) \
   X(OSSL_PARAM_construct_utf8_string) \
+  X(OSSL_PROVIDER_load) \
   X(OpenSSL_version) \
+  X(PKCS5_PBKDF2_HMAC) \
   X(SHA256) \
   X(SSL_CIPHER_standard_name) \
   X(SSL_CTX_add_client_CA) \
@@ -113,6 +133,11 @@
   X(SSL_write) \
   X(TLS_client_method) \
   X(TLS_server_method) \
+  X(X509_NAME_ENTRY_get_data) \
+  X(X509_NAME_ENTRY_get_object) \
+  X(X509_NAME_ENTRY_set) \
+  X(X509_NAME_entry_count) \
+  X(X509_NAME_get_entry) \
   X(X509_STORE_CTX_get_current_cert) \
   X(X509_STORE_CTX_get_error) \
   X(X509_STORE_CTX_get_error_depth) \
@@ -128,7 +153,10 @@
   X(X509_get0_notAfter) \
   X(X509_get0_pubkey) \
   X(X509_get_X509_PUBKEY) \
+  X(X509_get_ext_d2i) \
   X(X509_get_extended_key_usage) \
+  X(X509_get_subject_name) \
+  X(X509_new_ex) \
   X(X509_verify_cert_error_string) \
   X(d2i_AutoPrivateKey) \
   X(d2i_PUBKEY) \
@@ -158,6 +186,8 @@ struct Free {
   void operator()(SSL* ssl) const { lib.SSL_free(ssl); }
   void operator()(X509* certificate) const { lib.X509_free(certificate); }
   void operator()(EVP_MD_CTX* hash) const { lib.EVP_MD_CTX_free(hash); }
+  void operator()(EVP_CIPHER_CTX* cipher) const { lib.EVP_CIPHER_CTX_free(cipher); }
+  void operator()(GENERAL_NAMES* names) const { lib.GENERAL_NAMES_free(names); }
   void operator()(EVP_PKEY* key) const { lib.EVP_PKEY_free(key); }
   void operator()(STACK_OF(X509) * chain) const {
     lib.OPENSSL_sk_free(reinterpret_cast<OPENSSL_STACK*>(chain));
@@ -165,6 +195,10 @@ struct Free {
 };
 template <class T>
 using Ptr = std::unique_ptr<T, Free>;
+
+inline const unsigned char* bytes_of(std::string_view text) {
+  return reinterpret_cast<const unsigned char*>(text.data());
+}
 
 // Seconds since the Unix epoch.
 int64_t end_of(const X509* certificate);

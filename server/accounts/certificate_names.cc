@@ -6,114 +6,46 @@
 #include <tuple>
 #include <utility>
 
-#include "protocol/ascii.h"
 #include "protocol/base64.h"
+#include "protocol/utf8.h"
+#include "transport/tls_certificate.h"
 
 namespace pipit {
 namespace {
 
-// One element of DER: its tag, and what is in it.
-struct DerElement {
-  uint8_t tag = 0;
-  std::string_view body;
-};
+using RawAttribute = net::CertificateFields::Attribute;
 
-constexpr uint8_t kInteger = 0x02, kObjectId = 0x06, kUtf8 = 0x0c, kNumeric = 0x12,
-                  kPrintable = 0x13, kT61 = 0x14, kIa5 = 0x16, kBmp = 0x1e, kSequence = 0x30,
-                  kSet = 0x31, kVersion = 0xa0, kExtensions = 0xa3, kOctets = 0x04;
-
-// Takes the first element off `der`. False: there is none that is whole.
-bool take(std::string_view& der, DerElement& out) {
-  if (der.size() < 2) return false;
-  const auto at = [&](size_t i) { return static_cast<uint8_t>(der[i]); };
-  size_t size = at(1), head = 2;
-  if ((at(0) & 0x1f) == 0x1f) return false;  // no certificate has such tags
-  if (size > 0x80) {
-    const size_t digits = size & 0x7f;
-    if (digits > 4 || der.size() < 2 + digits) return false;
-    size = 0;
-    for (size_t i = 0; i < digits; ++i) size = size << 8 | at(2 + i);
-    head += digits;
-  } else if (size == 0x80) {
-    return false;  // of unknown length, which DER forbids
-  }
-  if (der.size() - head < size) return false;
-  out = {at(0), der.substr(head, size)};
-  der.remove_prefix(head + size);
-  return true;
-}
-
-bool take(std::string_view& der, uint8_t tag, std::string_view& body) {
-  DerElement element;
-  if (!take(der, element) || element.tag != tag) return false;
-  body = element.body;
-  return true;
-}
-
-std::string numbers_of(std::string_view id) {
-  std::string text;
-  uint64_t number = 0;
-  for (const char c : id) {
-    const auto byte = static_cast<uint8_t>(c);
-    number = number << 7 | (byte & 0x7f);
-    if ((byte & 0x80) != 0) continue;
-    if (text.empty()) {
-      const uint64_t first = std::min<uint64_t>(number / 40, 2);
-      text = std::to_string(first) + "." + std::to_string(number - first * 40);
-    } else {
-      text += "." + std::to_string(number);
-    }
-    number = 0;
-  }
-  return text;
-}
-
-constexpr std::string_view kDomainComponent = "0.9.2342.19200300.100.1.25";
+// By the DER content of their OIDs.
 constexpr std::array<std::pair<std::string_view, std::string_view>, 10> kShortNames = {{
-    {"2.5.4.3", "CN"},
-    {"2.5.4.5", "SERIALNUMBER"},
-    {"2.5.4.6", "C"},
-    {"2.5.4.7", "L"},
-    {"2.5.4.8", "ST"},
-    {"2.5.4.9", "STREET"},
-    {"2.5.4.10", "O"},
-    {"2.5.4.11", "OU"},
-    {"2.5.4.17", "POSTALCODE"},
-    {kDomainComponent, "DC"},
+    {"\x55\x04\x03", "CN"},
+    {"\x55\x04\x05", "SERIALNUMBER"},
+    {"\x55\x04\x06", "C"},
+    {"\x55\x04\x07", "L"},
+    {"\x55\x04\x08", "ST"},
+    {"\x55\x04\x09", "STREET"},
+    {"\x55\x04\x0a", "O"},
+    {"\x55\x04\x0b", "OU"},
+    {"\x55\x04\x11", "POSTALCODE"},
+    {"\x09\x92\x26\x89\x93\xf2\x2c\x64\x01\x19", "DC"},
 }};
 // The attributes that a subject's text contains, in this order, one of each kind.
 constexpr std::array<std::string_view, 9> kTextOrder = {
     "SERIALNUMBER", "CN", "POSTALCODE", "STREET", "ST", "L", "OU", "O", "C"};
 
 // Nothing: it is no text. UTF-16, as old authorities write it, becomes UTF-8.
-std::optional<std::string> text_of(const DerElement& value) {
-  switch (value.tag) {
-    case kUtf8:
-    case kNumeric:
-    case kPrintable:
-    case kT61:
-    case kIa5:
-      return std::string(value.body);
-    case kBmp:
-      break;
-    default:
-      return std::nullopt;
-  }
+std::optional<std::string> text_of(const RawAttribute& attribute) {
+  constexpr int kUtf8 = 0x0c, kNumeric = 0x12, kPrintable = 0x13, kT61 = 0x14, kIa5 = 0x16,
+                kBmp = 0x1e;
+  const std::string& bytes = attribute.value;
+  for (const int tag : {kUtf8, kNumeric, kPrintable, kT61, kIa5})
+    if (attribute.tag == tag) return bytes;
+  if (attribute.tag != kBmp) return std::nullopt;
   std::string text;
-  for (size_t i = 0; i + 1 < value.body.size(); i += 2) {
-    const unsigned unit = static_cast<unsigned>(static_cast<uint8_t>(value.body[i])) << 8 |
-                          static_cast<uint8_t>(value.body[i + 1]);
+  for (size_t i = 0; i + 1 < bytes.size(); i += 2) {
+    const uint32_t unit =
+        uint32_t{static_cast<uint8_t>(bytes[i])} << 8 | static_cast<uint8_t>(bytes[i + 1]);
     if (unit >= 0xd800 && unit < 0xe000) return std::nullopt;
-    if (unit < 0x80) {
-      text += static_cast<char>(unit);
-    } else if (unit < 0x800) {
-      text += static_cast<char>(0xc0 | unit >> 6);
-      text += static_cast<char>(0x80 | (unit & 0x3f));
-    } else {
-      text += static_cast<char>(0xe0 | unit >> 12);
-      text += static_cast<char>(0x80 | (unit >> 6 & 0x3f));
-      text += static_cast<char>(0x80 | (unit & 0x3f));
-    }
+    proto::append_utf8(text, unit);
   }
   return text;
 }
@@ -132,32 +64,18 @@ struct SubjectReader {
   std::vector<DistinguishedName::Part> parts;  // as in the certificate: the least specific first
   bool exact = true;                           // DistinguishedName can say all of it
 
-  bool read(std::string_view name) {
-    std::string_view set;
-    while (!name.empty()) {
-      if (!take(name, kSet, set)) return false;
-      DistinguishedName::Part part;
-      while (!set.empty())
-        if (!attribute(set, part)) return false;
-      if (!part.empty()) parts.push_back(std::move(part));
+  void add(const std::vector<RawAttribute>& set) {
+    DistinguishedName::Part part;
+    for (const RawAttribute& attribute : set) {
+      const auto* const known =
+          std::ranges::find(kShortNames, attribute.oid, &decltype(kShortNames)::value_type::first);
+      std::optional<std::string> text = text_of(attribute);
+      if (known != kShortNames.end() && text)
+        part.push_back({std::string(known->second), std::move(*text)});
+      else
+        exact = false;
     }
-    return true;
-  }
-
-  bool attribute(std::string_view& set, DistinguishedName::Part& part) {
-    std::string_view pair, id;
-    DerElement value;
-    if (!take(set, kSequence, pair) || !take(pair, kObjectId, id) || !take(pair, value))
-      return false;
-    std::string type = numbers_of(id);
-    const auto* const known =
-        std::ranges::find(kShortNames, type, &decltype(kShortNames)::value_type::first);
-    const std::optional<std::string> text = text_of(value);
-    exact &= known != kShortNames.end() && text.has_value();
-    if (!text) return true;
-    if (known != kShortNames.end()) type = known->second;
-    part.push_back({std::move(type), *text});
-    return true;
+    parts.push_back(std::move(part));
   }
 
   std::vector<std::string> values(std::string_view type) const {
@@ -183,29 +101,6 @@ struct SubjectReader {
     return out;
   }
 };
-
-// The names of a subjectAltName: mail addresses, DNS names and URIs, by the tags of their kinds.
-void read_other_names(std::string_view extension, CertificateNames& names) {
-  std::string_view list;
-  if (!take(extension, kSequence, list)) return;
-  DerElement name;
-  while (take(list, name)) {
-    if (name.tag == 0x81) names.emails.emplace_back(name.body);
-    if (name.tag == 0x82) names.dns_names.emplace_back(name.body);
-    if (name.tag == 0x86) names.uris.emplace_back(name.body);
-  }
-}
-
-void read_extensions(std::string_view extensions, CertificateNames& names) {
-  std::string_view list, extension, id;
-  if (!take(extensions, kSequence, list)) return;
-  while (take(list, kSequence, extension)) {
-    if (!take(extension, kObjectId, id) || numbers_of(id) != "2.5.29.17") continue;
-    DerElement value;
-    while (take(extension, value))  // perhaps "critical" stands before it
-      if (value.tag == kOctets) read_other_names(value.body, names);
-  }
-}
 
 std::optional<DistinguishedName> finished(std::vector<DistinguishedName::Part> parts) {
   for (DistinguishedName::Part& part : parts)
@@ -272,21 +167,14 @@ std::optional<DistinguishedName> DistinguishedName::parse(std::string_view text)
 }
 
 std::optional<CertificateNames> CertificateNames::read(std::string_view der) {
-  std::string_view certificate, body, ignored, subject;
-  DerElement element;
-  if (!take(der, kSequence, certificate) || !take(certificate, kSequence, body))
-    return std::nullopt;
-  if (body.starts_with(static_cast<char>(kVersion)) && !take(body, element)) return std::nullopt;
-  // Serial number, signature algorithm, issuer, validity; the subject; its key.
-  if (!take(body, kInteger, ignored) || !take(body, kSequence, ignored) ||
-      !take(body, kSequence, ignored) || !take(body, kSequence, ignored) ||
-      !take(body, kSequence, subject) || !take(body, kSequence, ignored))
-    return std::nullopt;
+  std::optional<net::CertificateFields> fields = net::parse_certificate_fields(der);
+  if (!fields) return std::nullopt;
   CertificateNames names;
+  names.emails = std::move(fields->emails);
+  names.dns_names = std::move(fields->dns_names);
+  names.uris = std::move(fields->uris);
   SubjectReader reader;
-  if (!reader.read(subject)) return std::nullopt;
-  while (take(body, element))
-    if (element.tag == kExtensions) read_extensions(element.body, names);
+  for (const std::vector<RawAttribute>& set : fields->subject) reader.add(set);
   const std::string text = reader.text();
   std::string domain;
   for (const std::string& component : reader.values("DC")) domain += ",DC=" + component;

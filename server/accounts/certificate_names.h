@@ -1,5 +1,5 @@
 // CertificateNames: whom a client's certificate names, as `verify_and_map` of a `tls` block asks for it.
-// Read from the certificate's own bytes, whatever library did TLS. Distinguished names are compared as
+// The TLS library parses the certificate. Distinguished names are compared as
 // parsed (RFC 4517, 4.2.15), never as text, in which escapes and joined parts could pass for others.
 #pragma once
 #include <optional>

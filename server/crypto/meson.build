@@ -1,3 +1,3 @@
-sources = files('aes256.cc', 'identity.cc', 'nkey.cc')
+sources = files('identity.cc', 'nkey.cc')
 server_libs += static_library('pipit_crypto', sources, kwargs: for_speed,
   dependencies: [server_needs, sodium])

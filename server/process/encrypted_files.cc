@@ -1,7 +1,6 @@
 #include "server/process/encrypted_files.h"
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 #include <optional>
 #include <string_view>
@@ -9,7 +8,7 @@
 #include "jetstream/archive/highway_hash.h"
 #include "pipit_config.h"
 #include "protocol/sha256.h"
-#include "server/crypto/aes256.h"
+#include "transport/tls_crypto.h"
 #if PIPIT_NKEYS
 #include <sodium.h>
 #endif
@@ -17,34 +16,19 @@
 namespace pipit {
 namespace {
 
-using Key = std::array<unsigned char, 32>;
-
 constexpr size_t kKeyBytes = 32, kTagBytes = 16, kHashBytes = 8;
-constexpr size_t kAesNonce = Aes256::kBlock, kChachaNonce = 24;
-
-// HMAC (RFC 2104) with SHA-256.
-Key authenticate(std::string_view secret, std::string_view text) {
-  constexpr size_t kHashedAtOnce = 64;
-  const auto as_text = [](const Key& key) { return std::string(key.begin(), key.end()); };
-  std::string padded =
-      secret.size() > kHashedAtOnce ? as_text(proto::sha256(secret)) : std::string(secret);
-  padded.resize(kHashedAtOnce);
-  std::string inner = padded, outer = padded;
-  for (char& c : inner) c = static_cast<char>(c ^ 0x36);
-  for (char& c : outer) c = static_cast<char>(c ^ 0x5c);
-  return proto::sha256(outer + as_text(proto::sha256(inner.append(text))));
-}
+constexpr size_t kAesNonce = net::kAesBlockSize, kChachaNonce = 24;
 
 // One of the ciphers of nats-server, told apart by their nonces.
 struct StoreCipher {
-  Key key;
+  net::Key256 key;
   bool aes;
 
   size_t nonce_bytes() const { return aes ? kAesNonce : kChachaNonce; }
 
   std::optional<std::string> open(std::string_view nonce, std::string_view sealed) const {
     if (sealed.size() < kTagBytes) return {};
-    if (aes) return Aes256(key).open(nonce, sealed);
+    if (aes) return net::aes256_gcm_decrypt(key, nonce, sealed);
 #if PIPIT_NKEYS
     std::string text(sealed.size() - kTagBytes, '\0');
     const auto bytes = [](auto* from) { return reinterpret_cast<const unsigned char*>(from); };
@@ -60,12 +44,15 @@ struct StoreCipher {
     if (file.size() < nonce_bytes()) return {};
     return open(file.substr(0, nonce_bytes()), file.substr(nonce_bytes()));
   }
-  void apply_stream(std::string_view nonce, std::string& text) const {
-    if (aes) return Aes256(key).apply_counter(nonce, text);
+  bool apply_stream(std::string_view nonce, std::string& text) const {
+    if (aes) return net::aes256_ctr(key, nonce, text);
 #if PIPIT_NKEYS
     auto* const bytes = reinterpret_cast<unsigned char*>(text.data());
-    crypto_stream_xchacha20_xor(bytes, bytes, text.size(),
-                                reinterpret_cast<const unsigned char*>(nonce.data()), key.data());
+    return crypto_stream_xchacha20_xor(bytes, bytes, text.size(),
+                                       reinterpret_cast<const unsigned char*>(nonce.data()),
+                                       key.data()) == 0;
+#else
+    return false;
 #endif
   }
 };
@@ -80,7 +67,9 @@ std::optional<FileKey> open_key(std::string_view file, const std::vector<std::st
                                 const std::string& whose) {
   const bool aes = file.size() == kAesNonce + kKeyBytes + kTagBytes;
   for (const std::string& secret : secrets) {
-    const StoreCipher outer{authenticate(secret, whose), aes};
+    const std::optional<net::Key256> derived = net::hmac_sha256(secret, whose);
+    if (!derived) continue;
+    const StoreCipher outer{*derived, aes};
     const auto key = outer.open(file);
     if (!key || key->size() != kKeyBytes) continue;
     FileKey found{{{}, aes}, std::string(file.substr(0, outer.nonce_bytes()))};
@@ -118,11 +107,13 @@ Result<std::string> EncryptedFiles::read(const std::string& name) {
   const auto key_file = files_.read(place.file);
   // Without one it was written before there was a secret.
   if (!key_file) return key_file.error().sys_errno == ENOENT ? content : key_file;
+  if (const std::string error = net::crypto_library_error(); !error.empty())
+    return Error{Errc::not_built, 0, "import", "it is encrypted, and " + error};
   const auto key = open_key(key_file.value(), secrets_, account_ + place.name);
   if (!key) return Error{Errc::denied, 0, "import", "no key that was given opens it"};
   if (name.ends_with(".blk")) {
-    key->cipher.apply_stream(key->nonce, file);
-    return content;
+    if (key->cipher.apply_stream(key->nonce, file)) return content;
+    return Error{Errc::denied, 0, "import", name + " cannot be decrypted"};
   }
   std::optional<std::string> text;
   if (name.ends_with(".idx")) {

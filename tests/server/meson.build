@@ -2,7 +2,7 @@
 server_test_files = files('auth_test.cc', 'login_test.cc', 'mailbox_test.cc', 'task_thread_test.cc')
 if not only_threads
   server_test_files += files(
-    'abuse_guard_test.cc', 'aes256_test.cc', 'borders_test.cc', 'config_accounts_test.cc', 'config_listeners_test.cc',
+    'abuse_guard_test.cc', 'borders_test.cc', 'config_accounts_test.cc', 'config_listeners_test.cc',
     'config_mqtt_test.cc', 'config_encoding_test.cc', 'config_origins_test.cc', 'config_parser_test.cc', 'config_test.cc', 'connection_test.cc',
     'cpu_count_test.cc', 'cpu_meter_test.cc', 'domain_prefix_test.cc', 'flags_test.cc', 'gatherer_test.cc',
     'handed_over_test.cc', 'identity_test.cc', 'inbound_test.cc', 'conflation_queue_test.cc', 'monitor_query_test.cc', 'nkey_test.cc',
@@ -26,6 +26,7 @@ test('server', server_tests, suite: ['fast', 'unit', 'threads'])
 # TLS, with each library that can lie behind it: the same tests, compiled once.
 if tls_found
   tls_tests_lib = static_library('tls_tests', 'config_tls_test.cc', '../transport/tls_files_test.cc',
+    '../transport/tls_certificate_test.cc', '../transport/tls_crypto_test.cc',
     '../transport/tls_policy_test.cc', '../transport/tls_session_client_test.cc',
     '../transport/tls_signature_test.cc', '../transport/tls_stream_test.cc', include_directories: build_root,
     dependencies: [test_main, test_support, tls_client, server_without_tls, threads], override_options: light)
