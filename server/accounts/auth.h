@@ -1,7 +1,7 @@
 // Auth: may this CONNECT in? It brings a user and password, or a token, which are compared with those
-// of one Secret; plain or bcrypt. Settings::login() says with which.
+// of one Secret; plain or hashed. Settings::login() says with which.
 //
-// A bcrypt check takes tens of milliseconds by design, so it never runs on a reactor: see
+// The check of a hash may be slow by design, so it never runs on a reactor: see
 // AuthWorker.
 #pragma once
 #include <memory>
@@ -14,15 +14,12 @@
 
 namespace pipit {
 
-// Is this a bcrypt hash ("$2a$", "$2b$", "$2x$", "$2y$")?
-bool is_bcrypt(std::string_view text);
-
 // A configured login: a user and his password, or a token.
 struct Secret {
   std::string user, password, token;
   bool operator==(const Secret&) const = default;
 };
-// Does checking anything against `secret` need bcrypt?
+// True if `secret` has a hash of any supported kind: see password_hash.h.
 bool needs_bcrypt(const Secret& secret);
 
 struct Credentials {

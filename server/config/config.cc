@@ -21,6 +21,7 @@
 #include "server/config/config_operator.h"
 #include "server/config/config_origins.h"
 #include "server/config/config_parser.h"
+#include "server/config/config_passwords.h"
 #include "server/config/config_proxies.h"
 #include "server/config/config_reader.h"
 #include "server/config/config_slow_consumer.h"
@@ -393,6 +394,7 @@ void validate(const Options& options, ConfigFaults& faults) {
           "on a host's loop there is one reactor, not " + std::to_string(options.reactors));
   for (std::string& text : left_out(options)) faults.errors.push_back(std::move(text));
   validate_authorization(options, faults);
+  validate_passwords(options, faults);
   validate_accounts(options, faults);
   validate_openid(options, faults);
   validate_proxies(options, faults);

@@ -3,9 +3,10 @@
 #include <algorithm>
 
 #include "pipit_config.h"
-#include "server/accounts/auth.h"
+#include "server/accounts/password_hash.h"
 #include "server/config/config_listeners.h"
 #include "server/config/config_origins.h"
+#include "server/config/config_passwords.h"
 
 namespace pipit {
 
@@ -35,8 +36,6 @@ std::vector<std::string> left_out(const Options& options) {
   want(options.jetstream.enabled, PIPIT_JETSTREAM, "jetstream", options.jetstream.enabled);
   for (const Authorization* a :
        {&options.authorization, &websocket.authorization, &options.mqtt.authorization}) {
-    want(is_bcrypt(a->password) || is_bcrypt(a->token), PIPIT_BCRYPT, "bcrypt", a->password,
-         a->token);
     want(!a->openid.empty(), PIPIT_NKEYS || PIPIT_TLS, "openid", a->openid);
   }
   want(options.operators.enabled(), PIPIT_NKEYS, "operator mode", options.operators.jwts,
@@ -55,7 +54,12 @@ std::vector<std::string> left_out(const Options& options) {
   }
   for (const User& user : options.authorization.users) {
     want(!user.nkey.empty(), PIPIT_NKEYS, "nkeys", user.nkey);
-    want(!PIPIT_BCRYPT && is_bcrypt(user.password), PIPIT_BCRYPT, "bcrypt", user.password);
+  }
+  for (const std::string* password : configured_passwords(options)) {
+    const PasswordForm form = password_form(*password);
+    want(form == PasswordForm::bcrypt, PIPIT_BCRYPT, "bcrypt", *password);
+    want(form == PasswordForm::mosquitto_pbkdf2, PIPIT_TLS, "tls, which a $7$ hash needs,",
+         *password);
   }
   return missing;
 }

@@ -1,4 +1,5 @@
 #include "server/process/run.h"
+#include "server/accounts/password_hash.h"
 
 #include <fcntl.h>
 #include <malloc.h>
@@ -150,8 +151,8 @@ int send_signal(const std::string& program, const std::string& command) {
 using Say = std::function<void(LogLevel, const std::string&)>;
 
 bool has_plain_passwords(const Authorization& rules) {
-  const auto plain = [](const User& user) { return !user.password.starts_with("$2"); };
-  return (!rules.password.empty() && !rules.password.starts_with("$2")) ||
+  const auto plain = [](const User& user) { return !is_password_hash(user.password); };
+  return (!rules.password.empty() && !is_password_hash(rules.password)) ||
          std::any_of(rules.users.begin(), rules.users.end(), plain);
 }
 

@@ -14,6 +14,7 @@
 #include "server/auth/auth_worker.h"
 
 #include "pipit_config.h"
+#include "server/accounts/password_hash.h"
 
 namespace auth_test {
 
@@ -77,10 +78,10 @@ TEST_CASE("secrets with any byte in them are compared to their end") {
 
 TEST_CASE("what looks like a bcrypt hash") {
   for (std::string_view hash : {"$2a$04$x", "$2b$11$x", "$2x$10$x", "$2y$10$x"})
-    CHECK(is_bcrypt(hash));
+    CHECK(password_form(hash) == PasswordForm::bcrypt);
   for (std::string_view other :
        {"", "$", "$2", "$2a", "$2a$", "$2c$04$x", "2a$04$x", "$1$x", "secret"})
-    CHECK_FALSE(is_bcrypt(other));
+    CHECK(password_form(other) != PasswordForm::bcrypt);
   CHECK(needs_bcrypt(user_rules("joe", kHashA)));
   CHECK(needs_bcrypt(token_rules(kHashB)));
   CHECK_FALSE(needs_bcrypt(user_rules(kHashA, "plain")));

@@ -26,7 +26,7 @@ test('server', server_tests, suite: ['fast', 'unit', 'threads'])
 # TLS, with each library that can lie behind it: the same tests, compiled once.
 if tls_found
   tls_tests_lib = static_library('tls_tests', 'config_tls_test.cc', '../transport/tls_files_test.cc',
-    '../transport/tls_certificate_test.cc', '../transport/tls_crypto_test.cc',
+    '../transport/tls_certificate_test.cc', '../transport/tls_crypto_test.cc', 'password_hash_test.cc',
     '../transport/tls_policy_test.cc', '../transport/tls_session_client_test.cc',
     '../transport/tls_signature_test.cc', '../transport/tls_stream_test.cc', include_directories: build_root,
     dependencies: [test_main, test_support, tls_client, server_without_tls, threads], override_options: light)
@@ -76,6 +76,7 @@ foreach name, kind : {
     'message traces': ['message_trace_test.py', 'genuine'],
     'keys': ['keys_test.py', 'genuine'],
     'logins': ['logins_test.py', 'genuine'],
+    'password hashes': ['password_hashes_test.py', 'process'],
     'proxies': ['proxies_test.py', 'genuine'],
     'callout': ['callout_test.py', 'genuine'],
     'advisories': ['advisories_test.py', 'genuine'],
@@ -85,7 +86,7 @@ foreach name, kind : {
     'config samples': ['config_samples_test.py', 'genuine'],
     'monitoring': ['monitor_genuine_test.py', 'genuine'],
   }
-  if (name not in ['openid', 'tls'] or tls_found) and (name not in ['advisories', 'callout', 'keys', 'openid', 'proxies'] or sodium.found())
+  if (name not in ['openid', 'password hashes', 'tls'] or tls_found) and (name not in ['advisories', 'callout', 'keys', 'openid', 'proxies'] or sodium.found())
     test(name, python, args: [files(kind[0]), pipit], env: python_env, suite: kind[1],
       protocol: 'tap', timeout: 120)
   endif

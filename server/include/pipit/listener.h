@@ -38,7 +38,7 @@ struct Permissions {
 
 struct User {
   std::string name = {};
-  std::string password = {};  // in plain text, or as a bcrypt hash
+  std::string password = {};  // in plain text, or as a hash: see Authorization
   Permissions permissions = {};
   // How the user may connect: "STANDARD" (TCP), "WEBSOCKET", "MQTT", "MQTT_WS", "LEAFNODE",
   // "LEAFNODE_WS", "IN_PROCESS". Empty: in all ways.
@@ -68,7 +68,7 @@ struct OpenIdProvider {
   std::string keys_file = {};
   int64_t leeway_ns = 30 * kNsPerSecond;  // accepted difference between the two clocks
   std::string user = "{{claim(sub)}}";
-  std::string account = {};  // one of Options::accounts; empty: the global account
+  std::string account = {};      // one of Options::accounts; empty: the global account
   Permissions permissions = {};  // empty: AccountOptions::default_permissions
   // Instead of `keys_file`: the https address of the public keys. They are fetched again when they
   // are old, or lack a key.
@@ -79,7 +79,7 @@ struct OpenIdProvider {
 };
 
 // Who may log in: any number of users, or a single user with a password, or everybody with a token.
-// A password or token of the form $2a$NN$... is a bcrypt hash.
+// A password or token of the form $2a$NN$... is a bcrypt hash; $6$... and $7$... are hashes of mosquitto_passwd.
 struct Authorization {
   std::string user = {};
   std::string password = {};
