@@ -12,7 +12,7 @@ class Manager::Inlet final : public Receiver {
   explicit Inlet(Manager& manager) : manager_(manager) {}
 
   bool receive(const HostMessage& message) override {
-    const std::string_view endpoint = message.subject.substr(Api::kPrefix.size());
+    const std::string_view endpoint = message.subject.substr(api::kPrefix.size());
     if (!Api::answers(endpoint) || !is_there(endpoint)) return false;
     ApiRequest request;
     request.subject = message.subject;
@@ -73,7 +73,7 @@ Result<void> Manager::bring_back(bool running) {
   inlet_ = std::make_unique<Inlet>(*this);
   homes_.run(0, [this](Shard& shard) {
     if (shard.host() != nullptr)
-      inlet_subscription_ = shard.host()->subscribe(std::string(Api::kPrefix) + ">", "", *inlet_);
+      inlet_subscription_ = shard.host()->subscribe(std::string(api::kPrefix) + ">", "", *inlet_);
   });
   if (running) started();
   return {};
@@ -164,9 +164,8 @@ void Manager::begin_stop() {
 
 void Manager::forget_streams() { catalogue_->forget(); }
 
-std::string Manager::execute_here(const std::string& endpoint, std::string body) {
-  std::string response =
-      api_->execute({std::string(Api::kPrefix) + endpoint, {}, {}, std::move(body)});
+std::string Manager::execute_here(const api::Request& request) {
+  std::string response = api_->execute({request.subject(), {}, {}, request.body});
   (void)api_->take_headers();
   (void)api_->take_follow_up();
   if (started_)

@@ -30,6 +30,7 @@
 #include "jetstream/stream/js_clock.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/transfer/transfers.h"
+#include "protocol/jetstream/api_requests.h"
 
 namespace pipit::js {
 
@@ -73,8 +74,8 @@ class Manager final : public StorageUser {
   // [any thread] Runs `task` on the worker, which may read files; never if the server stops first.
   void run_on_worker(std::function<void()> task);
   // [the worker, or the start before the reactors run] Executes a request of the server itself, and returns the response.
-  // `endpoint` is its subject behind Api::kPrefix. The response must complete the request, so backups are not allowed.
-  std::string execute_here(const std::string& endpoint, std::string body);
+  // The response must complete the request, so backups are not allowed.
+  std::string execute_here(const api::Request& request);
   // All streams, or the one that is named, and a glance at each of their consumers. It asks the store for nothing. Streams are looked at a few
   // hundred consumers at a time, so that reactors are not held up. [a thread that may wait for reactors]
   struct StreamGlance {

@@ -17,7 +17,7 @@ subdir('consumer')
 subdir('follow')
 subdir('transfer')
 subdir('api')
-sources = files('api_errors.cc', 'jetstream.cc', 'manager.cc', 'storage.cc', 'worker_pool.cc')
+sources = files('jetstream.cc', 'manager.cc', 'storage.cc', 'worker_pool.cc')
 jetstream_libs += static_library('pipit_jetstream', sources, cpp_args: '-Wconversion', kwargs: for_size,
   dependencies: jetstream_needs)
 jetstream = declare_dependency(link_with: jetstream_libs, include_directories: [build_root, public_headers],

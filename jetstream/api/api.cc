@@ -103,7 +103,7 @@ std::string Api::refuse(std::string_view endpoint, const ApiError& error) {
 }
 
 std::string Api::execute(const ApiRequest& request) {
-  const std::string_view endpoint = std::string_view(request.subject).substr(kPrefix.size());
+  const std::string_view endpoint = std::string_view(request.subject).substr(api::kPrefix.size());
   const Endpoint* const found = &ApiEndpoints::find(endpoint);
   total_.fetch_add(1, std::memory_order_relaxed);
   std::string text;

@@ -11,9 +11,10 @@
 #include "jetstream/api/catalogue.h"
 #include "jetstream/api/consumer_api.h"
 #include "jetstream/api/worker.h"
-#include "jetstream/api_errors.h"
 #include "jetstream/config/stream_config_json.h"
 #include "jetstream/settings.h"
+#include "protocol/jetstream/api_errors.h"
+#include "protocol/jetstream/api_requests.h"
 #include "protocol/json_writer.h"
 
 namespace pipit::js {
@@ -25,7 +26,7 @@ struct ApiCall {
   std::string_view stream, consumer;  // as the subject names them
   std::string_view body, headers;
   proto::JsonWriter& json;    // inside the response's object, behind its type
-  std::string_view endpoint;  // the subject behind Api::kPrefix
+  std::string_view endpoint;  // the subject behind api::kPrefix
 };
 
 // Nothing: it went well and the response is written.
@@ -33,8 +34,6 @@ using ApiOutcome = std::optional<ApiError>;
 
 class Api {
  public:
-  static constexpr std::string_view kPrefix = "$JS.API.";
-
   Api(const Settings& settings, Catalogue& catalogue, ConsumerApi& consumers, CommitWait& commits,
       store::Clock& clock)
       : settings_(settings),
@@ -43,7 +42,7 @@ class Api {
         commits_(commits),
         clock_(clock) {}
 
-  // [any thread] Is this subject, as from behind kPrefix, one that the worker answers? Others
+  // [any thread] Is this subject, as from behind api::kPrefix, one that the worker answers? Others
   // belong to streams and consumers, which listen themselves.
   static bool answers(std::string_view endpoint);
   // [any thread] The response of `endpoint` with nothing but this error.

@@ -12,7 +12,6 @@
 
 #include "jetstream/api/commit_wait.h"
 #include "jetstream/api/stream_report.h"
-#include "jetstream/api_errors.h"
 #include "jetstream/config/account_room.h"
 #include "jetstream/config/standing_streams.h"
 #include "jetstream/config/stores.h"
@@ -21,6 +20,7 @@
 #include "jetstream/follow/followers.h"
 #include "jetstream/settings.h"
 #include "jetstream/stream/homes.h"
+#include "protocol/jetstream/api_errors.h"
 
 namespace pipit::js {
 

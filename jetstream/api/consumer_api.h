@@ -12,13 +12,13 @@
 #include <vector>
 
 #include "jetstream/api/commit_wait.h"
-#include "jetstream/api_errors.h"
 #include "jetstream/config/consumer_config_check.h"
 #include "jetstream/config/consumer_config_json.h"
 #include "jetstream/config/stream_setup.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/settings.h"
 #include "jetstream/stream/homes.h"
+#include "protocol/jetstream/api_errors.h"
 
 namespace pipit::js {
 

@@ -9,11 +9,11 @@
 #include <optional>
 #include <string_view>
 
-#include "jetstream/api_errors.h"
 #include "jetstream/config/consumer_config.h"
 #include "jetstream/config/stream_config.h"
 #include "jetstream/config/stream_config_check.h"
 #include "jetstream/settings.h"
+#include "protocol/jetstream/api_errors.h"
 
 namespace pipit::js {
 

@@ -11,10 +11,10 @@
 #include <string_view>
 #include <vector>
 
-#include "jetstream/api_errors.h"
 #include "jetstream/config/account_limits.h"
 #include "jetstream/config/standing_streams.h"
 #include "jetstream/config/stream_config.h"
+#include "protocol/jetstream/api_errors.h"
 
 namespace pipit::js {
 

@@ -23,10 +23,10 @@
 #include "jetstream/consumer/pace.h"
 #include "jetstream/consumer/pull_queue.h"
 #include "jetstream/consumer/push_window.h"
-#include "jetstream/formats/ack_subject.h"
 #include "jetstream/formats/consumer_advisory.h"
 #include "jetstream/host.h"
 #include "jetstream/interest/interest.h"
+#include "protocol/jetstream/ack_subject.h"
 
 namespace pipit::js {
 

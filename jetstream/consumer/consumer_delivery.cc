@@ -4,8 +4,8 @@
 
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/later.h"
-#include "jetstream/formats/ack_subject.h"
 #include "protocol/header_edit.h"
+#include "protocol/jetstream/ack_subject.h"
 
 namespace pipit::js {
 namespace {

@@ -8,9 +8,9 @@
 
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/later.h"
-#include "jetstream/formats/ack_subject.h"
 #include "protocol/go_duration.h"
 #include "protocol/headers.h"
+#include "protocol/jetstream/ack_subject.h"
 
 namespace pipit::js {
 

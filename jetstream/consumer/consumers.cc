@@ -4,10 +4,10 @@
 #include <span>
 
 #include "jetstream/consumer/consumer_log.h"
-#include "jetstream/formats/ack_subject.h"
 #include "jetstream/stream/direct_reader.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"
+#include "protocol/jetstream/ack_subject.h"
 
 namespace pipit::js {
 namespace {

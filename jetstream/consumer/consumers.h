@@ -15,7 +15,6 @@
 #include <utility>
 #include <vector>
 
-#include "jetstream/api_errors.h"
 #include "jetstream/config/stream_setup.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/filter_index.h"
@@ -23,6 +22,7 @@
 #include "jetstream/consumer/restored_consumer.h"
 #include "jetstream/host.h"
 #include "jetstream/interest/interest.h"
+#include "protocol/jetstream/api_errors.h"
 
 namespace pipit::js {
 

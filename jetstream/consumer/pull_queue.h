@@ -13,8 +13,8 @@
 
 #include "jetstream/consumer/delivery_state.h"
 #include "jetstream/consumer/lazy.h"
-#include "jetstream/formats/pull_request.h"
 #include "jetstream/store/store.h"
+#include "protocol/jetstream/pull_request.h"
 
 namespace pipit::js {
 

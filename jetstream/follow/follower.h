@@ -13,7 +13,6 @@
 #include <optional>
 #include <string>
 
-#include "jetstream/api_errors.h"
 #include "jetstream/config/stream_setup.h"
 #include "jetstream/follow/origin.h"
 #include "jetstream/follow/remote_origin.h"
@@ -23,6 +22,7 @@
 #include "jetstream/stream/copies.h"
 #include "jetstream/stream/homes.h"
 #include "jetstream/stream/progress.h"
+#include "protocol/jetstream/api_errors.h"
 
 namespace pipit::js {
 

@@ -20,17 +20,6 @@ using proto::JsonShape;
 
 constexpr int64_t kNsASecond = 1'000'000'000;
 
-struct AnsweredError {
-  int64_t code = 0, number = 0;
-  std::string text;
-};
-constexpr JsonField<AnsweredError> kErrorFields[] = {
-    {"code", [](JsonReader& json, AnsweredError& e) { json.read(e.code); }},
-    {"err_code", [](JsonReader& json, AnsweredError& e) { json.read(e.number); }},
-    {"description", [](JsonReader& json, AnsweredError& e) { json.read(e.text); }},
-};
-constexpr JsonShape<AnsweredError> kError{"ApiError", kErrorFields};
-
 struct AnsweredConfig {
   std::string durable, deliver, acks, retention;
   bool sourcing = false;
@@ -65,7 +54,6 @@ constexpr int64_t kMostUnacknowledged = 8192;
 }  // namespace
 
 struct RemoteOrigin::Reply {
-  std::optional<AnsweredError> error;
   std::optional<AnsweredConfig> config;
   AnsweredPlace delivered;
   AnsweredState state;  // of a stream
@@ -74,7 +62,6 @@ struct RemoteOrigin::Reply {
   static const JsonField<Reply> kFields[];
 };
 constexpr JsonField<RemoteOrigin::Reply> RemoteOrigin::Reply::kFields[] = {
-    {"error", [](JsonReader& json, Reply& r) { json.read(r.error, kError); }},
     {"config", [](JsonReader& json, Reply& r) { json.read(r.config, kAnsweredConfig); }},
     {"delivered", [](JsonReader& json, Reply& r) { json.read(r.delivered, kPlace); }},
     {"state", [](JsonReader& json, Reply& r) { json.read(r.state, kAnsweredState); }},
@@ -91,10 +78,10 @@ RemoteOrigin::RemoteOrigin(FollowerWorld& world, const StreamSetup& stream,
       is_mirror_(stream.config.mirror.has_value()),
       wire_(std::make_shared<RemoteWire>(world.homes, world.homes.of(stream.name()), world.wake)) {}
 
-std::string RemoteOrigin::api(const std::string& rest) const {
-  std::string subject = source_.external ? source_.external->api_prefix : "$JS.API";
-  if (!subject.ends_with('.')) subject += '.';
-  return subject + rest;
+std::string RemoteOrigin::subject_of(const api::Request& request) const {
+  if (!source_.external) return request.subject();
+  const std::string& prefix = source_.external->api_prefix;
+  return request.subject(prefix.ends_with('.') ? prefix : prefix + '.');
 }
 
 void RemoteOrigin::begin(Start start) {
@@ -126,7 +113,7 @@ bool RemoteOrigin::is_lost() {
   deliveries_ = deliveries;
   if (now < look_at_ns_) return false;
   look_at_ns_ = now + kNsASecond;
-  const bool is_cut = !wire_->is_heard(api("CONSUMER.INFO." + source_.name + ".x"));
+  const bool is_cut = !wire_->is_heard(subject_of(api::consumer_info(source_.name, "x")));
   if (std::exchange(was_cut_, is_cut) && !is_cut) {
     simple_ = false;  // it may be another server now
     kept_ = Kept::unknown;
@@ -153,7 +140,7 @@ bool RemoteOrigin::tend(const std::function<void(const Opened&)>& opened,
   return state_ == State::open;
 }
 
-std::string RemoteOrigin::consumer_request(const std::string& name) const {
+std::string RemoteOrigin::consumer_config(const std::string& name) const {
   ConsumerConfig config;
   config.name = name;
   config.deliver_subject = deliver_to_;
@@ -196,14 +183,12 @@ std::string RemoteOrigin::consumer_request(const std::string& name) const {
   note("domain", world_.settings.domain);
   std::string body;
   proto::JsonWriter json(body);
-  json.begin_object().field("stream_name", source_.name);
-  write_consumer_config(json.key("config"), config);
-  json.end_object();
+  write_consumer_config(json, config);
   return body;
 }
 
 void RemoteOrigin::look_at_stream() {
-  looks_ = wire_->ask(api("STREAM.INFO." + source_.name),
+  looks_ = wire_->ask(subject_of(api::stream_info(source_.name)),
                       "$JSC.R." + world_.settings.new_id().substr(0, 8), {}, {});
   if (looks_)
     state_ = State::asked;
@@ -235,14 +220,15 @@ void RemoteOrigin::ask() {
   if (simple_ && kept_ == Kept::unknown) look_at_stream();
   if (looks_) return;
   const auto name = [this] { return world_.settings.new_id().substr(0, 8); };
-  std::string subject, body, headers;
+  api::Request request;
+  std::string headers;
   if (!simple_) {
     proto::append_header(headers, kRequiredLevelHeader, is_mirror_ ? "4" : "5");
     if (!start_.identity.empty() && !is_mirror_)
       proto::append_header(headers, kStreamIdentity, start_.identity);
   }
   if (source_.consumer) {
-    subject = api("CONSUMER.RESET." + source_.name + '.' + source_.consumer->name);
+    request = api::reset_consumer(source_.name, source_.consumer->name);
   } else {
     const std::string prefix = source_.external ? source_.external->deliver_prefix : "";
     deliver_to_ = prefix.empty()          ? "$JS"
@@ -251,25 +237,27 @@ void RemoteOrigin::ask() {
     deliver_to_ += (is_mirror_ ? ".M." : ".S.") + name();
     std::string consumer = (is_mirror_ ? "JS_MIRROR_" : "JS_SRC_") + id_;
     // A work queue has one consumer for a message, and the last one may still be there.
-    if (is_queue()) wire_->send(api("CONSUMER.DELETE." + source_.name + '.' + consumer), {});
+    if (is_queue()) wire_->send(subject_of(api::delete_consumer(source_.name, consumer)), {});
     if (simple_ && !is_queue()) consumer += '_' + name();
-    body = consumer_request(consumer);
-    subject = api("CONSUMER.CREATE." + source_.name);
     const std::string& only = source_.filter_subject;
     const auto& transforms = source_.subject_transforms;
     const std::string filter = !only.empty()            ? only
                                : transforms.size() == 1 ? transforms.front().source
                                                         : std::string();
-    if (!filter.empty()) subject += '.' + consumer + '.' + filter;
+    request = api::create_consumer({.stream = source_.name,
+                                    .name = filter.empty() ? std::string_view() : consumer,
+                                    .filter = filter,
+                                    .config = consumer_config(consumer)});
   }
-  if (wire_->ask(subject, "$JSC.R." + name(), headers, body)) {
+  const std::string subject = subject_of(request);
+  if (wire_->ask(subject, "$JSC.R." + name(), headers, request.body)) {
     state_ = State::asked;
     return;
   }
   if (std::exchange(said_, subject) != subject)
     world_.settings.log(Settings::Say::info, "JetStream stream '" + stream_ +
                                                  "' waits for its origin '" + source_.name +
-                                                 "': nobody answers on " + api("") + '>');
+                                                 "': nobody answers on " + subject_of({">"}));
 }
 
 void RemoteOrigin::hear(const std::function<void(const Opened&)>& opened,
@@ -280,11 +268,7 @@ void RemoteOrigin::hear(const std::function<void(const Opened&)>& opened,
   JsonReader json(answer->body, false);
   json.read(reply, JsonShape<Reply>{"JSApiConsumerCreateResponse", Reply::kFields});
   if (std::exchange(looks_, false)) return looked(reply, anew);
-  if (reply.error) {
-    const AnsweredError& error = *reply.error;
-    return refuse({static_cast<int>(error.code), static_cast<uint16_t>(error.number), error.text},
-                  anew);
-  }
+  if (const auto error = read_api_error(answer->body)) return refuse(*error, anew);
   if (!json.fault().empty() || !reply.config)
     return refuse(api_error(JsErr::invalid_json, "the origin's answer is no consumer"), anew);
   if (source_.consumer && reply.config->acks != "flow_control")
@@ -386,7 +370,7 @@ void RemoteOrigin::stored() {
 
 void RemoteOrigin::close() {
   const std::lock_guard lock(mutex_);
-  wire_->close(durable_.empty() ? "" : api("CONSUMER.DELETE." + source_.name + '.' + durable_));
+  wire_->close(durable_.empty() ? "" : subject_of(api::delete_consumer(source_.name, durable_)));
 }
 
 }  // namespace pipit::js

@@ -12,9 +12,10 @@
 #include <string>
 #include <vector>
 
-#include "jetstream/api_errors.h"
 #include "jetstream/config/stream_setup.h"
 #include "jetstream/follow/remote_wire.h"
+#include "protocol/jetstream/api_errors.h"
+#include "protocol/jetstream/api_requests.h"
 #include "protocol/rfc3339.h"
 
 namespace pipit::js {
@@ -68,7 +69,7 @@ class RemoteOrigin {
   enum class Kept : uint8_t { unknown, by_limits, as_queue, by_interest };
   struct Reply;  // the body of an answer
 
-  std::string api(const std::string& rest) const;
+  std::string subject_of(const api::Request& request) const;
   void ask();
   void hear(const std::function<void(const Opened&)>& opened, const std::function<Start()>& anew);
   bool is_queue() const { return simple_ && kept_ == Kept::as_queue; }
@@ -77,7 +78,7 @@ class RemoteOrigin {
   void refuse(const ApiError& error, const std::function<Start()>& anew);
   void reopen(const char* why);
   bool is_lost();
-  std::string consumer_request(const std::string& name) const;
+  std::string consumer_config(const std::string& name) const;
 
   FollowerWorld& world_;
   const StreamSource source_;

@@ -3,30 +3,12 @@
 #include <charconv>
 #include <utility>
 
-#include "jetstream/formats/ack_subject.h"
 #include "jetstream/stream/shard.h"
 #include "protocol/headers.h"
+#include "protocol/jetstream/ack_subject.h"
 
 namespace pipit::js {
 namespace {
-
-// The place in the reply subject of a delivered message. Some servers put their domain and a hash of the account in
-// front of the stream's name, and may add more at the end.
-std::optional<AckPlace> delivered_place(std::string_view reply) {
-  if (auto place = parse_ack_subject(reply)) return place;
-  if (!reply.starts_with(kAckPrefix)) return {};
-  std::string_view rest = reply.substr(kAckPrefix.size());
-  for (int tokens = 0; tokens < 2; ++tokens) {
-    const size_t dot = rest.find('.');
-    if (dot == rest.npos) return {};
-    rest.remove_prefix(dot + 1);
-  }
-  constexpr int kTokens = 7;
-  size_t end = 0;
-  for (int tokens = 0; tokens < kTokens && end != rest.npos; ++tokens)
-    end = rest.find('.', end == 0 ? 0 : end + 1);
-  return parse_ack_subject(std::string(kAckPrefix) + std::string(rest.substr(0, end)));
-}
 
 size_t size_of(const RemoteWire::Arrival& arrival) {
   const store::StoredMessage& message = arrival.message;
@@ -146,7 +128,7 @@ bool RemoteWire::Deliveries::receive(const HostMessage& message) {
       arrival.reply = *stalled;
     arrival.consumer_seq = number_in(message.headers, "Nats-Last-Consumer");
   } else {
-    const auto place = delivered_place(message.reply);
+    const auto place = parse_ack_subject(message.reply);
     if (!place) return true;  // of no consumer
     arrival.message = {place->stream_seq, place->ts_ns, std::string(message.subject),
                        std::string(message.headers), std::string(message.payload)};

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "protocol/jetstream/api_requests.h"
 #include "protocol/rfc3339.h"
 
 namespace pipit::js {
@@ -51,18 +52,6 @@ struct PurgeRequest {
   uint64_t seq = 0;
   std::string filter;
   uint64_t keep = 0;
-};
-
-// STREAM.MSG.GET and DIRECT.GET
-struct MessageGetRequest {
-  uint64_t seq = 0;
-  std::string last_by_subject, next_by_subject;
-  std::optional<proto::Timestamp> start_time;
-  bool no_headers = false;
-  int64_t batch = 0, max_bytes = 0;
-  std::vector<std::string> multi_last;
-  uint64_t up_to_seq = 0;
-  std::optional<proto::Timestamp> up_to_time;
 };
 
 struct MessageDeleteRequest {

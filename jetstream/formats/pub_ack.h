@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "jetstream/api_errors.h"
+#include "protocol/jetstream/api_errors.h"
 
 namespace pipit::js {
 

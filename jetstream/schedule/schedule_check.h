@@ -6,10 +6,10 @@
 #include <optional>
 #include <string_view>
 
-#include "jetstream/api_errors.h"
 #include "jetstream/config/stream_config.h"
 #include "jetstream/formats/publish_headers.h"
 #include "jetstream/schedule/schedule.h"
+#include "protocol/jetstream/api_errors.h"
 
 namespace pipit::js {
 

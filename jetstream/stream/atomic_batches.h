@@ -11,10 +11,10 @@
 #include <string_view>
 #include <vector>
 
-#include "jetstream/api_errors.h"
 #include "jetstream/config/stream_config.h"
 #include "jetstream/formats/publish_headers.h"
 #include "jetstream/stream/open_batches.h"
+#include "protocol/jetstream/api_errors.h"
 
 namespace pipit::js {
 

@@ -9,8 +9,8 @@
 #include <string>
 #include <string_view>
 
-#include "jetstream/api_errors.h"
 #include "jetstream/stream/ingest.h"
+#include "protocol/jetstream/api_errors.h"
 
 namespace pipit::js {
 

@@ -15,10 +15,10 @@
 #include <string_view>
 #include <unordered_map>
 
-#include "jetstream/api_errors.h"
 #include "jetstream/config/stream_config.h"
 #include "jetstream/formats/fast_reply.h"
 #include "jetstream/stream/open_batches.h"
+#include "protocol/jetstream/api_errors.h"
 
 namespace pipit::js {
 

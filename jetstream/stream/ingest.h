@@ -6,7 +6,6 @@
 #include <string>
 #include <string_view>
 
-#include "jetstream/api_errors.h"
 #include "jetstream/config/stream_setup.h"
 #include "jetstream/formats/counter.h"
 #include "jetstream/formats/publish_headers.h"
@@ -15,6 +14,7 @@
 #include "jetstream/stream/js_clock.h"
 #include "jetstream/stream/skipped_ids.h"
 #include "jetstream/stream/stream_counters.h"
+#include "protocol/jetstream/api_errors.h"
 
 namespace pipit::js {
 

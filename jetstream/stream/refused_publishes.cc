@@ -1,7 +1,7 @@
 #include "jetstream/stream/refused_publishes.h"
 
-#include "jetstream/api_errors.h"
 #include "jetstream/store/refusals.h"
+#include "protocol/jetstream/api_errors.h"
 
 namespace pipit::js {
 

@@ -4,8 +4,8 @@
 #include <optional>
 #include <string_view>
 
-#include "jetstream/api_errors.h"
 #include "jetstream/config/stream_setup.h"
+#include "protocol/jetstream/api_errors.h"
 
 namespace pipit::js {
 

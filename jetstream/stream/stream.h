@@ -11,7 +11,6 @@
 #include <string_view>
 #include <vector>
 
-#include "jetstream/api_errors.h"
 #include "jetstream/config/stream_setup.h"
 #include "jetstream/consumer/consumers.h"
 #include "jetstream/formats/pub_ack.h"
@@ -25,6 +24,7 @@
 #include "jetstream/stream/fast_batches.h"
 #include "jetstream/stream/ingest.h"
 #include "jetstream/stream/republish.h"
+#include "protocol/jetstream/api_errors.h"
 
 namespace pipit::js {
 

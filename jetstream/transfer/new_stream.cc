@@ -4,10 +4,10 @@
 #include <string>
 #include <utility>
 
-#include "jetstream/api_errors.h"
 #include "jetstream/archive/byte_stream.h"
 #include "jetstream/formats/message_ttl.h"
 #include "jetstream/stream/room.h"
+#include "protocol/jetstream/api_errors.h"
 #include "protocol/subject.h"
 
 namespace pipit::js {

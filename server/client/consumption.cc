@@ -5,9 +5,8 @@
 #include <iterator>
 #include <utility>
 
-#include "protocol/json_writer.h"
 #include "server/client/jetstream_calls.h"
-#include "server/client/stream_records.h"
+#include "server/js_client/stream_records.h"
 
 namespace pipit {
 namespace {
@@ -52,19 +51,6 @@ std::string_view status_text(const MessageView& message) {
   return words == std::string_view::npos ? std::string_view() : line.substr(words + 1);
 }
 
-std::string write_pull(const PullRequest& request) {
-  std::string body;
-  proto::JsonWriter json(body);
-  json.begin_object().field("batch", request.batch);
-  if (request.expires.count() > 0) json.field("expires", int64_t{request.expires.count()});
-  if (request.no_wait) json.field("no_wait", true);
-  if (request.bytes > 0) json.field("max_bytes", request.bytes);
-  if (request.heartbeat.count() > 0)
-    json.field("idle_heartbeat", int64_t{request.heartbeat.count()});
-  json.end_object();
-  return body;
-}
-
 int64_t pull_window(const ClientLimits& limits) {
   constexpr int64_t kLeast = 2;
   constexpr int64_t kMost = 256;
@@ -72,14 +58,6 @@ int64_t pull_window(const ClientLimits& limits) {
   const auto room = static_cast<int64_t>(limits.max_pending.load(std::memory_order_relaxed));
   const int64_t largest = std::max<int64_t>(limits.max_payload.load(std::memory_order_relaxed), 1);
   return std::clamp(room / kShare / largest, kLeast, kMost);
-}
-
-std::string pull_api(std::string_view stream, std::string_view consumer) {
-  return std::string("CONSUMER.MSG.NEXT.").append(stream).append(".").append(consumer);
-}
-
-std::string consumer_info_api(std::string_view stream, std::string_view consumer) {
-  return std::string("CONSUMER.INFO.").append(stream).append(".").append(consumer);
 }
 
 bool says_missing(const MessageView& answer) {
@@ -103,9 +81,9 @@ Result<Subscription> Consumption::begin(const std::shared_ptr<ClientLink>& link,
   if (!order.on_message) return Error{Errc::invalid_argument, 0, where, "no callback"};
   PIPIT_TRY(check_jetstream(*link, where));
   // Later requests are made at home, where no call could return that they are denied.
-  if (order.ordered) PIPIT_TRY(check_right(*link, "CONSUMER.CREATE." + order.stream, where));
+  if (order.ordered) PIPIT_TRY(check_right(*link, js::api::create_consumer({order.stream}), where));
   const std::string_view consumer = order.ordered ? std::string_view("any") : order.consumer;
-  PIPIT_TRY(check_right(*link, pull_api(order.stream, consumer), where));
+  PIPIT_TRY(check_right(*link, js::api::pull(order.stream, consumer, {}), where));
   const std::shared_ptr<Consumption> made(new Consumption(*link, std::move(order)));
   auto subscribed = link->subscribe(
       made->inbox_ + '*', "", [made](const MessageView& message) { made->receive(message); },
@@ -215,7 +193,7 @@ void Consumption::look_after() {
     if (unanswered) open_ = 0;
     ask_for_more();
     if (first || unanswered)
-      (void)send(consumer_info_api(order_.stream, consumer_), {},
+      (void)send(js::api::consumer_info(order_.stream, consumer_),
                  std::to_string(round_) + std::string(kAboutConsumer));
   }
   call_later(consumer_.empty()
@@ -224,10 +202,9 @@ void Consumption::look_after() {
              true);
 }
 
-Result<void> Consumption::send(const std::string& api, std::string_view body,
-                               const std::string& about) {
-  const std::string subject = std::string(kApiPrefix) + api, reply = inbox_ + about;
-  const Outgoing out{.subject = subject, .reply = reply, .bytes = body};
+Result<void> Consumption::send(const js::api::Request& request, const std::string& about) {
+  const std::string subject = request.subject(), reply = inbox_ + about;
+  const Outgoing out{.subject = subject, .reply = reply, .bytes = request.body};
   return link_.publish(out, kConsume);
 }
 
@@ -241,16 +218,16 @@ void Consumption::ask_for_more() {
   if (reading_ ? open_ > 0 : here * 2 > window_) return;
   if (ended_ || consumer_.empty() || !is_live()) return;
   const int64_t count = large_ ? 1 : reading_ ? window_ : std::max<int64_t>(window_ / 2, 1);
-  PullRequest request;
+  js::PullRequest request;
   request.batch = count;
   request.no_wait = reading_;
-  if (!reading_) request.expires = expires_;
-  request.bytes = large_ ? 0 : bytes_;
+  if (!reading_) request.expires_ns = expires_.count();
+  request.max_bytes = large_ ? 0 : bytes_;
   if (order_.ordered && !reading_)
-    request.heartbeat = std::min<std::chrono::nanoseconds>(kHeartbeat, expires_ / 2);
+    request.heartbeat_ns = std::min<std::chrono::nanoseconds>(kHeartbeat, expires_ / 2).count();
   // The subject carries the number asked for, because a refusal does not repeat it.
   const std::string about = std::to_string(round_) + '-' + std::to_string(count);
-  if (auto sent = send(pull_api(order_.stream, consumer_), write_pull(request), about); !sent.ok())
+  if (auto sent = send(js::api::pull(order_.stream, consumer_, request), about); !sent.ok())
     return not_sent(sent.error());
   large_ = false;
   open_ += count;
@@ -346,7 +323,7 @@ void Consumption::begin_anew() {
   consumer_seq_ = 0;
   open_ = 0;
   const auto sent =
-      send("STREAM.INFO." + order_.stream, {}, std::to_string(round_) + std::string(kAboutStream));
+      send(js::api::stream_info(order_.stream), std::to_string(round_) + std::string(kAboutStream));
   if (sent.ok()) return;
   if (sent.error().code == Errc::denied) return create_consumer();  // it may do without
   not_sent(sent.error());
@@ -373,9 +350,10 @@ void Consumption::create_consumer() {
     config.deliver = DeliverFrom::sequence;
     config.start_seq = stream_seq_ + 1;
   }
-  const auto sent =
-      send("CONSUMER.CREATE." + order_.stream,
-           write_consumer_request(order_.stream, config, "create"), std::to_string(round_));
+  const auto sent = send(
+      js::api::create_consumer(
+          {.stream = order_.stream, .config = write_consumer_config(config), .action = "create"}),
+      std::to_string(round_));
   if (!sent.ok()) not_sent(sent.error());
 }
 
@@ -393,7 +371,7 @@ void Consumption::consumer_created(const MessageView& message) {
 void Consumption::delete_consumer() {
   if (!order_.ordered || consumer_.empty()) return;
   (void)ask(
-      link_, "CONSUMER.DELETE." + order_.stream + '.' + consumer_, {}, kGrace,
+      link_, js::api::delete_consumer(order_.stream, consumer_), kGrace,
       [](const Result<MessageView>&) {}, kConsume);
 }
 

@@ -17,6 +17,7 @@
 #include <string_view>
 
 #include "pipit/jetstream.h"
+#include "protocol/jetstream/api_requests.h"
 #include "server/client/client_link.h"
 
 namespace pipit {
@@ -79,7 +80,7 @@ class Consumption {
   void call_later(std::chrono::milliseconds delay, bool again);
   void go_on();
   void look_after();
-  Result<void> send(const std::string& api, std::string_view body, const std::string& about);
+  Result<void> send(const js::api::Request& request, const std::string& about);
   // Handles a request that could not be sent: tries again later, or ends if the user has no right to it.
   void not_sent(const Error& error);
 
@@ -107,21 +108,9 @@ class Consumption {
 
 // The words behind the status of a header block's first line: "Consumer Deleted".
 std::string_view status_text(const MessageView& message);
-struct PullRequest {
-  int64_t batch = 1;
-  std::chrono::nanoseconds expires{0};    // 0: it stays until it is served
-  bool no_wait = false;                   // for more than there is
-  int64_t bytes = 0;                      // 0: of any size
-  std::chrono::nanoseconds heartbeat{0};  // 0: none
-};
-std::string write_pull(const PullRequest& request);
 // As many messages as a client has room for, however large each is.
 int64_t pull_window(const ClientLimits& limits);
-std::string pull_api(std::string_view stream, std::string_view consumer);
-// Nobody answers a pull request to a missing consumer, and if any client subscribes to ">", the server does not say
-// that either. This request of the API is always answered.
-std::string consumer_info_api(std::string_view stream, std::string_view consumer);
-// Whether `answer`, to that request, says that the consumer or its stream does not exist.
+// Whether `answer`, to js::api::consumer_info(), says that the consumer or its stream does not exist.
 bool says_missing(const MessageView& answer);
 
 }  // namespace pipit

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "pipit/jetstream.h"
-#include "protocol/json_writer.h"
-#include "protocol/subject.h"
+#include "protocol/jetstream/ack_subject.h"
+#include "protocol/jetstream/api_requests.h"
 #include "server/client/client_link.h"
 #include "server/client/consumption.h"
 #include "server/client/jetstream_calls.h"
@@ -32,8 +32,8 @@ class Fetch : public std::enable_shared_from_this<Fetch> {
   Fetch(ClientLink& link, std::string_view stream, std::string_view consumer, size_t most,
         std::chrono::milliseconds timeout)
       : link_(link),
-        api_(std::string(kApiPrefix) + pull_api(stream, consumer)),
-        info_api_(std::string(kApiPrefix) + consumer_info_api(stream, consumer)),
+        stream_(stream),
+        consumer_(consumer),
         inbox_(link.make_inbox()),
         most_(most),
         window_(static_cast<size_t>(pull_window(link.limits()))),
@@ -44,7 +44,8 @@ class Fetch : public std::enable_shared_from_this<Fetch> {
   Result<void> ask() { return ask(std::min(most_, window_), true); }
   // [any thread] For a server that is silent: ends the fetch if the consumer does not exist.
   void check_consumer() {
-    (void)link_.publish({.subject = info_api_, .reply = inbox_}, kFetch, time_left());
+    const std::string subject = js::api::consumer_info(stream_, consumer_).subject();
+    (void)link_.publish({.subject = subject, .reply = inbox_}, kFetch, time_left());
   }
   std::chrono::milliseconds time_left() const { return time_until(deadline_); }
   bool is_over() const { return over_; }  // as ClientLink::wait() asks
@@ -82,7 +83,7 @@ class Fetch : public std::enable_shared_from_this<Fetch> {
   }
 
   ClientLink& link_;
-  const std::string api_, info_api_, inbox_;
+  const std::string stream_, consumer_, inbox_;
   const size_t most_;
   size_t window_;
   const std::chrono::steady_clock::time_point deadline_;
@@ -98,12 +99,12 @@ Result<void> Fetch::ask(size_t count, bool no_wait) {
   const std::chrono::nanoseconds left = messages_.empty()
                                             ? deadline_ - std::chrono::steady_clock::now()
                                             : std::chrono::nanoseconds(0);
-  PullRequest request;
-  request.batch = static_cast<int64_t>(count);
-  request.expires = left;
-  request.no_wait = no_wait || left.count() <= 0;
-  const std::string body = write_pull(request);
-  const Outgoing out{.subject = api_, .reply = inbox_, .bytes = body};
+  const js::api::Request request = js::api::pull(stream_, consumer_,
+                                                 {.batch = static_cast<int64_t>(count),
+                                                  .expires_ns = std::max<int64_t>(left.count(), 0),
+                                                  .no_wait = no_wait || left.count() <= 0});
+  const std::string subject = request.subject();
+  const Outgoing out{.subject = subject, .reply = inbox_, .bytes = request.body};
   return link_.publish(out, kFetch, time_left());
 }
 
@@ -152,17 +153,9 @@ Result<void> check_fetch(const ClientLink& link, std::string_view stream, std::s
   return {};
 }
 
-uint64_t number_of(std::string_view digits) {
-  uint64_t number = 0;
-  std::from_chars(digits.data(), digits.data() + digits.size(), number);
-  return number;
-}
-
-constexpr std::string_view kAckPrefix = "$JS.ACK.";
-
 Result<void> answer_delivery(ClientLink& link, const MessageView& message, std::string_view word,
                              const char* where) {
-  if (!message.reply.starts_with(kAckPrefix))
+  if (!message.reply.starts_with(js::kAckPrefix))
     return Error{Errc::invalid_argument, 0, where, "no consumer has delivered this message"};
   const Outgoing out{.subject = message.reply, .bytes = word};
   return link.publish(out, where);
@@ -262,7 +255,7 @@ Result<void> JetStream::ack(const MessageView& message) noexcept {
 
 Result<void> JetStream::ack_and_wait(const MessageView& message) noexcept {
   constexpr const char* kWhere = "JetStream::ack_and_wait";
-  if (!message.reply.starts_with(kAckPrefix))
+  if (!message.reply.starts_with(js::kAckPrefix))
     return Error{Errc::invalid_argument, 0, kWhere, "no consumer has delivered this message"};
   PIPIT_TRY(link_->may_wait(kWhere));
   const Outgoing out{.subject = message.reply, .bytes = "+ACK"};
@@ -289,26 +282,19 @@ Result<void> JetStream::term(const MessageView& message, std::string_view reason
   return answer_delivery(*link_, message, word, "JetStream::term");
 }
 
-// $JS.ACK.<stream>.<consumer>.<attempt>.<stream seq>.<consumer seq>.<time>.<pending>; from servers
-// of a domain with it and an account behind "ACK", and more at the end.
 Result<DeliveryInfo> JetStream::delivery(const MessageView& message) noexcept {
-  constexpr size_t kShort = 9;
-  constexpr size_t kMore = 2;
-  proto::Tokens tokens;
-  if (!message.reply.starts_with(kAckPrefix) || !tokens.split(message.reply) ||
-      tokens.size() < kShort)
+  const auto ack = js::parse_ack_subject(message.reply);
+  if (!ack)
     return Error{Errc::invalid_argument, 0, "JetStream::delivery",
                  "no consumer has delivered this message"};
-  size_t at = tokens.size() >= kShort + kMore ? 2 + kMore : 2;
   DeliveryInfo delivery;
-  delivery.stream = tokens[at++];
-  delivery.consumer = tokens[at++];
-  delivery.attempt = number_of(tokens[at++]);
-  delivery.stream_seq = number_of(tokens[at++]);
-  delivery.consumer_seq = number_of(tokens[at++]);
-  delivery.time =
-      StoredTime(std::chrono::nanoseconds(static_cast<int64_t>(number_of(tokens[at++]))));
-  delivery.pending = number_of(tokens[at]);
+  delivery.stream = ack->stream;
+  delivery.consumer = ack->consumer;
+  delivery.attempt = ack->deliveries;
+  delivery.stream_seq = ack->stream_seq;
+  delivery.consumer_seq = ack->consumer_seq;
+  delivery.time = StoredTime(std::chrono::nanoseconds(ack->ts_ns));
+  delivery.pending = ack->pending;
   return delivery;
 }
 

@@ -7,6 +7,7 @@
 
 #include "pipit_config.h"
 #include "protocol/headers.h"
+#include "protocol/jetstream/ack_subject.h"
 #include "protocol/writer.h"
 #include "server/auth/login.h"
 #include "server/broker/broker.h"
@@ -276,11 +277,10 @@ Delivered InprocClient::deliver(const router::SubRef& ref, const proto::Message&
 }
 
 void InprocClient::give_back(std::string_view reply) {
-  constexpr std::string_view kOfConsumers = "$JS.ACK.", kUnseen = "-NAK {\"unseen\":true}";
-  if (finished_ || !reply.starts_with(kOfConsumers)) return;
+  if (finished_ || !reply.starts_with(js::kAckPrefix)) return;
   make_changes();  // as long as the subscription is there the consumer may deliver to it again
   if (!may_publish_to(reply)) return;
-  const Outgoing out{.subject = reply, .bytes = kUnseen};
+  const Outgoing out{.subject = reply, .bytes = js::kUnseenNak};
   ComposeArea& area = reactor_.inproc().area();
   const Composed composed = compose(out, area, false);
   reactor_.delivery().publish(*this, composed.message, composed.own ? composed.own : area.slab());

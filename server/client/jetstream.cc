@@ -5,49 +5,29 @@
 #include <string>
 #include <utility>
 
-#include "protocol/json_writer.h"
 #include "protocol/subject.h"
 #include "server/client/client_link.h"
-#include "server/client/consumption.h"
 #include "server/client/jetstream_calls.h"
-#include "server/client/stream_records.h"
+#include "server/js_client/stream_records.h"
 
 namespace pipit {
 namespace {
 
 // Asks for page after page.
 template <class T>
-Result<std::vector<T>> all_pages(ClientLink& link, const std::string& api, std::string_view subject,
-                                 std::chrono::milliseconds timeout,
+Result<std::vector<T>> all_pages(ClientLink& link,
+                                 js::api::Request (*list)(std::string_view, uint64_t),
+                                 std::string_view of, std::chrono::milliseconds timeout,
                                  Result<Page<T>> (*read)(std::string_view, const char*),
                                  const char* where) {
   std::vector<T> all;
   for (;;) {
-    std::string body;
-    proto::JsonWriter json(body);
-    json.begin_object().field("offset", uint64_t{all.size()});
-    if (!subject.empty()) json.field("subject", subject);
-    json.end_object();
-    auto page = ask_and_wait<Page<T>>(link, api, body, timeout, read, where);
+    auto page = ask_and_wait<Page<T>>(link, list(of, all.size()), timeout, read, where);
     if (!page.ok()) return page.take_error();
     std::vector<T>& records = page.value().records;
     std::ranges::move(records, std::back_inserter(all));
     if (records.empty() || all.size() >= static_cast<size_t>(page.value().total)) return all;
   }
-}
-
-// With the filter, as permissions may ask for it; of several it says nothing.
-std::string create_api(std::string_view stream, const ConsumerConfig& config) {
-  std::string api = "CONSUMER.CREATE." + std::string(stream);
-  if (config.name.empty()) return api;
-  api += '.' + config.name;
-  if (config.filter_subjects.size() == 1 && proto::is_valid_subject(config.filter_subjects.front()))
-    api += '.' + config.filter_subjects.front();
-  return api;
-}
-
-std::string with_names(std::string_view api, std::string_view stream, std::string_view consumer) {
-  return std::string(api).append(stream).append(".").append(consumer);
 }
 
 Result<void> start_create_consumer(ClientLink& link, std::string_view stream,
@@ -57,9 +37,14 @@ Result<void> start_create_consumer(ClientLink& link, std::string_view stream,
   PIPIT_TRY(check_name("stream", stream, where));
   if (!config.name.empty() || action == "update")
     PIPIT_TRY(check_name("consumer", config.name, where));
-  return ask<ConsumerInfo>(link, create_api(stream, config),
-                           write_consumer_request(stream, config, action), timeout,
-                           read_consumer_info, std::move(then), where);
+  // Permissions may require the filter in the subject, which has room for only one.
+  std::string_view filter;
+  if (config.filter_subjects.size() == 1 && proto::is_valid_subject(config.filter_subjects.front()))
+    filter = config.filter_subjects.front();
+  return ask<ConsumerInfo>(link,
+                           js::api::create_consumer({stream, config.name, filter,
+                                                     write_consumer_config(config), action}),
+                           timeout, read_consumer_info, std::move(then), where);
 }
 
 }  // namespace
@@ -122,8 +107,7 @@ Result<void> JetStream::delete_message(std::string_view stream, uint64_t seq,
                                        OnDone on_deleted) noexcept {
   constexpr const char* kWhere = "JetStream::delete_message";
   PIPIT_TRY(check_name("stream", stream, kWhere));
-  const std::string body = "{\"seq\":" + std::to_string(seq) + ",\"no_erase\":true}";
-  return ask<void>(*link_, "STREAM.MSG.DELETE." + std::string(stream), body, timeout_, read_success,
+  return ask<void>(*link_, js::api::delete_message(stream, seq), timeout_, read_success,
                    std::move(on_deleted), kWhere);
 }
 Result<void> JetStream::delete_message(std::string_view stream, uint64_t seq) noexcept {
@@ -136,19 +120,20 @@ Result<void> JetStream::delete_message(std::string_view stream, uint64_t seq) no
 Result<StreamInfo> JetStream::create_stream(const StreamConfig& config) noexcept {
   constexpr const char* kWhere = "JetStream::create_stream";
   PIPIT_TRY(check_name("stream", config.name, kWhere));
-  return ask_and_wait<StreamInfo>(*link_, "STREAM.CREATE." + config.name,
-                                  write_stream_config(config), timeout_, read_stream_info, kWhere);
+  return ask_and_wait<StreamInfo>(*link_,
+                                  js::api::create_stream(config.name, write_stream_config(config)),
+                                  timeout_, read_stream_info, kWhere);
 }
 Result<void> JetStream::create_stream(const StreamConfig& config, OnStream on_created) noexcept {
   constexpr const char* kWhere = "JetStream::create_stream";
   PIPIT_TRY(check_name("stream", config.name, kWhere));
-  return ask<StreamInfo>(*link_, "STREAM.CREATE." + config.name, write_stream_config(config),
+  return ask<StreamInfo>(*link_, js::api::create_stream(config.name, write_stream_config(config)),
                          timeout_, read_stream_info, std::move(on_created), kWhere);
 }
 Result<void> JetStream::update_stream(const StreamConfig& config, OnStream on_updated) noexcept {
   constexpr const char* kWhere = "JetStream::update_stream";
   PIPIT_TRY(check_name("stream", config.name, kWhere));
-  return ask<StreamInfo>(*link_, "STREAM.UPDATE." + config.name, write_stream_config(config),
+  return ask<StreamInfo>(*link_, js::api::update_stream(config.name, write_stream_config(config)),
                          timeout_, read_stream_info, std::move(on_updated), kWhere);
 }
 Result<StreamInfo> JetStream::update_stream(const StreamConfig& config) noexcept {
@@ -170,7 +155,7 @@ Result<StreamInfo> JetStream::create_or_update_stream(const StreamConfig& config
 Result<void> JetStream::stream(std::string_view name, OnStream on_info) noexcept {
   constexpr const char* kWhere = "JetStream::stream";
   PIPIT_TRY(check_name("stream", name, kWhere));
-  return ask<StreamInfo>(*link_, "STREAM.INFO." + std::string(name), {}, timeout_, read_stream_info,
+  return ask<StreamInfo>(*link_, js::api::stream_info(name), timeout_, read_stream_info,
                          std::move(on_info), kWhere);
 }
 Result<StreamInfo> JetStream::stream(std::string_view name) noexcept {
@@ -178,13 +163,13 @@ Result<StreamInfo> JetStream::stream(std::string_view name) noexcept {
                               [&](OnStream then) { return stream(name, std::move(then)); });
 }
 Result<std::vector<StreamInfo>> JetStream::streams(std::string_view subject) noexcept {
-  return all_pages<StreamInfo>(*link_, "STREAM.LIST", subject, timeout_, read_streams,
+  return all_pages<StreamInfo>(*link_, js::api::list_streams, subject, timeout_, read_streams,
                                "JetStream::streams");
 }
 Result<void> JetStream::delete_stream(std::string_view name, OnDone on_deleted) noexcept {
   constexpr const char* kWhere = "JetStream::delete_stream";
   PIPIT_TRY(check_name("stream", name, kWhere));
-  return ask<void>(*link_, "STREAM.DELETE." + std::string(name), {}, timeout_, read_success,
+  return ask<void>(*link_, js::api::delete_stream(name), timeout_, read_success,
                    std::move(on_deleted), kWhere);
 }
 Result<void> JetStream::delete_stream(std::string_view name) noexcept {
@@ -195,15 +180,9 @@ Result<void> JetStream::purge(std::string_view stream, const PurgeOptions& optio
                               OnCount on_purged) noexcept {
   constexpr const char* kWhere = "JetStream::purge";
   PIPIT_TRY(check_name("stream", stream, kWhere));
-  std::string body;
-  proto::JsonWriter json(body);
-  json.begin_object();
-  if (!options.subject.empty()) json.field("filter", options.subject);
-  if (options.before_seq > 0) json.field("seq", options.before_seq);
-  if (options.keep > 0) json.field("keep", options.keep);
-  json.end_object();
-  return ask<uint64_t>(*link_, "STREAM.PURGE." + std::string(stream), body, timeout_, read_purged,
-                       std::move(on_purged), kWhere);
+  return ask<uint64_t>(
+      *link_, js::api::purge_stream(stream, options.subject, options.before_seq, options.keep),
+      timeout_, read_purged, std::move(on_purged), kWhere);
 }
 Result<uint64_t> JetStream::purge(std::string_view stream, const PurgeOptions& options) noexcept {
   return wait_for<uint64_t>(*link_, timeout_, "JetStream::purge",
@@ -237,21 +216,21 @@ Result<ConsumerInfo> JetStream::consumer(std::string_view stream, std::string_vi
   constexpr const char* kWhere = "JetStream::consumer";
   PIPIT_TRY(check_name("stream", stream, kWhere));
   PIPIT_TRY(check_name("consumer", name, kWhere));
-  return ask_and_wait<ConsumerInfo>(*link_, consumer_info_api(stream, name), {}, timeout_,
+  return ask_and_wait<ConsumerInfo>(*link_, js::api::consumer_info(stream, name), timeout_,
                                     read_consumer_info, kWhere);
 }
 Result<std::vector<ConsumerInfo>> JetStream::consumers(std::string_view stream) noexcept {
   constexpr const char* kWhere = "JetStream::consumers";
   PIPIT_TRY(check_name("stream", stream, kWhere));
-  return all_pages<ConsumerInfo>(*link_, "CONSUMER.LIST." + std::string(stream), {}, timeout_,
-                                 read_consumers, kWhere);
+  return all_pages<ConsumerInfo>(*link_, js::api::list_consumers, stream, timeout_, read_consumers,
+                                 kWhere);
 }
 Result<void> JetStream::delete_consumer(std::string_view stream, std::string_view name,
                                         OnDone on_deleted) noexcept {
   constexpr const char* kWhere = "JetStream::delete_consumer";
   PIPIT_TRY(check_name("stream", stream, kWhere));
   PIPIT_TRY(check_name("consumer", name, kWhere));
-  return ask<void>(*link_, with_names("CONSUMER.DELETE.", stream, name), {}, timeout_, read_success,
+  return ask<void>(*link_, js::api::delete_consumer(stream, name), timeout_, read_success,
                    std::move(on_deleted), kWhere);
 }
 Result<void> JetStream::delete_consumer(std::string_view stream, std::string_view name) noexcept {

@@ -3,11 +3,10 @@
 #include "protocol/go_duration.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
-#include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
 #include "protocol/stored_headers.h"
 #include "protocol/subject.h"
-#include "server/client/stream_records.h"
+#include "server/js_client/stream_records.h"
 
 namespace pipit {
 namespace {
@@ -43,7 +42,7 @@ Result<StoredMessage> read_direct(const MessageView& reply, const char* where) {
   const auto headers = proto::StoredHeaders::read(reply.headers);
   if (!headers) {
     const std::string_view status = reply.status();
-    if (status == "404") return api_error(404, kNoMessageFound, "no message found", where);
+    if (status == "404") return to_error(js::api_error(js::JsErr::no_message_found), where);
     return Error{Errc::refused, 0, where, "status " + std::string(status)};
   }
   StoredMessage message;
@@ -78,25 +77,26 @@ Result<void> check_jetstream(const ClientLink& link, const char* where) {
                "this server runs without JetStream: see Options::jetstream.enabled"};
 }
 
-Result<void> check_right(const ClientLink& link, const std::string& api, const char* where) {
-  const std::string subject = std::string(kApiPrefix) + api;
+Result<void> check_right(const ClientLink& link, const js::api::Request& request,
+                         const char* where) {
+  const std::string subject = request.subject();
   if (link.may_publish(subject)) return {};
   return Error{Errc::denied, 0, where, proto::err::publish_violation(subject)};
 }
 
-Result<void> ask(ClientLink& link, const std::string& api, std::string_view body,
+Result<void> ask(ClientLink& link, const js::api::Request& request,
                  std::chrono::milliseconds timeout, Client::OnReply then, const char* where) {
   PIPIT_TRY(check_jetstream(link, where));
-  const std::string subject = std::string(kApiPrefix) + api;
+  const std::string subject = request.subject();
   return link.request(
-      {.subject = subject, .bytes = body}, timeout,
+      {.subject = subject, .bytes = request.body}, timeout,
       [then = std::move(then), where](Result<MessageView> reply) {
         if (reply.ok()) return then(std::move(reply));
         Error error = reply.take_error();
         error.where = where;
         then(std::move(error));
       },
-      where, !api.starts_with(kDirectGet));
+      where, !request.endpoint.starts_with(kDirectGet));
 }
 
 Result<void> publish_to_stream(ClientLink& link, std::string_view subject, std::string_view payload,
@@ -127,21 +127,20 @@ Result<void> update_or_create(ClientLink& link, const StreamConfig& config,
   if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
   ClientLink* const asks = &link;  // runs the callback, so it is there
   const auto send = [asks, name = config.name, body = write_stream_config(config), timeout, where](
-                        const char* api, JetStream::OnStream next) {
-    return ask<StreamInfo>(*asks, api + name, body, timeout, read_stream_info, std::move(next),
+                        auto make, JetStream::OnStream next) {
+    return ask<StreamInfo>(*asks, make(name, body), timeout, read_stream_info, std::move(next),
                            where);
   };
-  // A callback that passes on its result, or after the error `code` sends `api` and calls `next`.
-  const auto unless = [&](Errc code, const char* api, const JetStream::OnStream& next) {
-    return JetStream::OnStream([send, then, code, api, next](Result<StreamInfo> answer) {
+  // A callback that passes on its result, or after the error `code` sends the request of `make` and calls `next`.
+  const auto unless = [&](Errc code, auto make, const JetStream::OnStream& next) {
+    return JetStream::OnStream([send, then, code, make, next](Result<StreamInfo> answer) {
       if (answer.ok() || answer.error().code != code) return then(std::move(answer));
-      if (auto asked = send(api, next); !asked.ok()) then(asked.take_error());
+      if (auto asked = send(make, next); !asked.ok()) then(asked.take_error());
     });
   };
   // Another client may create the stream between the first two requests.
-  constexpr const char* kUpdate = "STREAM.UPDATE.";
-  return send(kUpdate,
-              unless(Errc::not_found, "STREAM.CREATE.", unless(Errc::conflict, kUpdate, then)));
+  return send(js::api::update_stream, unless(Errc::not_found, js::api::create_stream,
+                                             unless(Errc::conflict, js::api::update_stream, then)));
 }
 
 // Mirrors may answer direct gets as well. They can lack a message, so only the stream's own answer says that there is
@@ -151,25 +150,17 @@ Result<void> read_from_stream(ClientLink& link, std::string_view stream, uint64_
                               std::chrono::milliseconds timeout,
                               std::function<void(Result<StoredMessage>)> then, const char* where) {
   if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
-  std::string body;
-  proto::JsonWriter json(body);
-  json.begin_object();
-  if (seq > 0)
-    json.field("seq", seq);
-  else
-    json.field("last_by_subj", subject);
-  json.end_object();
-  const std::string name(stream);
+  js::MessageGetRequest query{.seq = seq};
+  if (seq == 0) query.last_by_subject = subject;
+  const js::api::Request get = js::api::get_message(stream, query);
   ClientLink* const asks = &link;  // runs the callback, so it is there
-  const auto ask_itself = [asks, name, body, timeout, then, where] {
-    return ask<StoredMessage>(*asks, "STREAM.MSG.GET." + name, body, timeout, read_stored_message,
-                              then, where);
+  const auto ask_itself = [asks, get, timeout, then, where] {
+    return ask<StoredMessage>(*asks, get, timeout, read_stored_message, then, where);
   };
   if (seq == 0 && !proto::is_valid_literal(subject)) return ask_itself();
-  if (first == FirstGet::api && check_right(link, "STREAM.MSG.GET." + name, where).ok())
-    return ask_itself();
+  if (first == FirstGet::api && check_right(link, get, where).ok()) return ask_itself();
   auto asked = ask(
-      link, std::string(kDirectGet) + name, body, timeout,
+      link, js::api::direct_get(stream, query), timeout,
       [ask_itself, then = std::move(then), where](Result<MessageView> reply) {
         const bool busy = reply.ok() && reply.value().status() == "429";
         auto read = reply.ok() ? read_direct(reply.value(), where)

@@ -11,12 +11,11 @@
 #include <utility>
 
 #include "pipit/jetstream.h"
+#include "protocol/jetstream/api_requests.h"
 #include "server/buffers/outgoing.h"
 #include "server/client/client_link.h"
 
 namespace pipit {
-
-inline constexpr std::string_view kApiPrefix = "$JS.API.";
 
 // A name that is one token of a subject and a file's: "a stream name cannot ..." or nothing.
 Result<void> check_name(std::string_view kind, std::string_view name, const char* where);
@@ -24,21 +23,22 @@ Result<void> check_name(std::string_view kind, std::string_view name, const char
 Result<void> check_jetstream(const ClientLink& link, const char* where);
 
 // Errc::denied: the user of this client has no right to this request of the API.
-Result<void> check_right(const ClientLink& link, const std::string& api, const char* where);
+Result<void> check_right(const ClientLink& link, const js::api::Request& request,
+                         const char* where);
 
-// Asks the API; `api` is "STREAM.INFO.orders" or so. No answer is an error.
-Result<void> ask(ClientLink& link, const std::string& api, std::string_view body,
+// Asks the API. No answer is an error.
+Result<void> ask(ClientLink& link, const js::api::Request& request,
                  std::chrono::milliseconds timeout, Client::OnReply then, const char* where);
 
 // The same, and what is in the answer.
 template <class T>
-Result<void> ask(ClientLink& link, const std::string& api, std::string_view body,
+Result<void> ask(ClientLink& link, const js::api::Request& request,
                  std::chrono::milliseconds timeout,
                  Result<T> (*read)(std::string_view, const char*),
                  std::function<void(Result<T>)> then, const char* where) {
   if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
   return ask(
-      link, api, body, timeout,
+      link, request, timeout,
       [read, then = std::move(then), where](Result<MessageView> reply) {
         if (!reply.ok()) return then(reply.take_error());
         then(read(reply.value().payload, where));
@@ -65,11 +65,11 @@ Result<T> wait_for(ClientLink& link, std::chrono::milliseconds timeout, const ch
 
 // Asks, waits and reads.
 template <class T>
-Result<T> ask_and_wait(ClientLink& link, const std::string& api, std::string_view body,
+Result<T> ask_and_wait(ClientLink& link, const js::api::Request& request,
                        std::chrono::milliseconds timeout,
                        Result<T> (*read)(std::string_view, const char*), const char* where) {
   return wait_for<T>(link, timeout, where, [&](std::function<void(Result<T>)> then) {
-    return ask<T>(link, api, body, timeout, read, std::move(then), where);
+    return ask<T>(link, request, timeout, read, std::move(then), where);
   });
 }
 

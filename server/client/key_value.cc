@@ -10,7 +10,7 @@
 #include "server/client/consumption.h"
 #include "server/client/jetstream_calls.h"
 #include "server/client/key_watch.h"
-#include "server/client/stream_records.h"
+#include "server/js_client/stream_records.h"
 
 namespace pipit {
 namespace {
@@ -170,7 +170,8 @@ Result<void> KeyValue::create_bucket(JetStream& js, const BucketConfig& config,
   PIPIT_TRY(check_bucket(config, kWhere));
   if (!on_created) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
   const StreamConfig stream = stream_config(config);
-  return ask<StreamInfo>(*js.link_, "STREAM.CREATE." + stream.name, write_stream_config(stream),
+  return ask<StreamInfo>(*js.link_,
+                         js::api::create_stream(stream.name, write_stream_config(stream)),
                          js.timeout_, read_stream_info, opening(js, std::move(on_created)), kWhere);
 }
 
@@ -199,7 +200,7 @@ Result<void> KeyValue::open(JetStream& js, std::string_view bucket, OnBucket on_
   constexpr const char* kWhere = "KeyValue::open";
   PIPIT_TRY(check_bucket(bucket, kWhere));
   if (!on_open) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
-  return ask<StreamInfo>(*js.link_, "STREAM.INFO." + stream_of(bucket), {}, js.timeout_,
+  return ask<StreamInfo>(*js.link_, js::api::stream_info(stream_of(bucket)), js.timeout_,
                          read_stream_info, opening(js, std::move(on_open)), kWhere);
 }
 

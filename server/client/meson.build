@@ -2,7 +2,7 @@ sources = files('api_window.cc', 'call_queue.cc', 'client.cc', 'client_link.cc',
   'inproc_clients.cc', 'inproc_slow.cc', 'message.cc', 'unseen_messages.cc')
 if get_option('jetstream')
   sources += files('consumption.cc', 'deliveries.cc', 'jetstream.cc', 'jetstream_calls.cc', 'key_value.cc',
-    'key_watch.cc', 'stream_records.cc')
+    'key_watch.cc')
 else
   sources += files('jetstream_absent.cc')
 endif

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "protocol/headers.h"
-#include "protocol/json_writer.h"
+#include "protocol/jetstream/api_requests.h"
 #include "protocol/rfc3339.h"
 #include "server/http/answer.h"
 
@@ -39,7 +39,7 @@ std::string id_line(uint64_t seq, std::string_view time) {
 }  // namespace
 
 StreamFeed::StreamFeed(const std::string& stream, std::string subject, std::string_view last_id)
-    : api_("$JS.API.DIRECT.GET." + stream), subject_(std::move(subject)) {
+    : api_(js::api::direct_get(stream, {}).subject()), subject_(std::move(subject)) {
   if (last_id.empty()) return;
   const size_t blank = last_id.find(' ');
   const uint64_t seq = sequence_in(last_id.substr(0, blank)).value_or(0);
@@ -64,37 +64,29 @@ std::string StreamFeed::next_request() {
   if (asked_ != Asked::nothing || (!wants_ && !polls_)) return {};
   const bool reads = std::exchange(wants_, false);
   polls_ = silent_ = checks_ = false;
-  std::string body;
-  proto::JsonWriter json(body);
-  json.begin_object();
+  js::MessageGetRequest query{.next_by_subject = subject_};
   if (!read_ && first_seq_ == 0) {
     asked_ = Asked::last;
-    json.field("last_by_subj", subject_).end_object();
-    return body;
-  }
-  json.field("next_by_subj", subject_);
-  if (!reads) {
+    query = {.last_by_subject = subject_};
+  } else if (!reads) {
     asked_ = Asked::for_newer;
     if (read_)
-      json.field("start_time", text_of_time(read_->time_ns + 1));
+      query.start_time = proto::timestamp_utc(read_->time_ns + 1);
     else
-      json.field("seq", first_seq_);
-    json.end_object();
-    return body;
-  }
-  if (!read_) {
-    asked_ = Asked::from_sequence;
-    json.field("seq", first_seq_);
-  } else if (std::exchange(lost_, false) || read_->seq == 0) {
-    asked_ = Asked::from_time;
-    json.field("start_time", text_of_time(read_->time_ns));
+      query.seq = first_seq_;
   } else {
-    asked_ = Asked::from_sequence;
-    checks_ = true;
-    json.field("seq", read_->seq);
+    query.batch = kBatch;
+    query.max_bytes = static_cast<int64_t>(kMaxBytes + read_size_);
+    if (read_ && (std::exchange(lost_, false) || read_->seq == 0)) {
+      asked_ = Asked::from_time;
+      query.start_time = proto::timestamp_utc(read_->time_ns);
+    } else {
+      asked_ = Asked::from_sequence;
+      checks_ = read_.has_value();
+      query.seq = read_ ? read_->seq : first_seq_;
+    }
   }
-  json.field("batch", kBatch).field("max_bytes", uint64_t{kMaxBytes + read_size_}).end_object();
-  return body;
+  return js::api::write_query(query);
 }
 
 std::string StreamFeed::take(const proto::ServerText& answer, std::string& out) {

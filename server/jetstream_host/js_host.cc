@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
-#include "jetstream/formats/ack_subject.h"
 #include "protocol/headers.h"
+#include "protocol/jetstream/ack_subject.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/broker/service_latency.h"

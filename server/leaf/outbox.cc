@@ -12,8 +12,8 @@
 #include "server/client/consumption.h"
 #include "server/client/inproc_clients.h"
 #include "server/client/jetstream_calls.h"
-#include "server/client/stream_records.h"
 #include "server/crypto/identity.h"
+#include "server/js_client/stream_records.h"
 #include "server/leaf/outbox_stream.h"
 
 namespace pipit {
@@ -110,9 +110,9 @@ std::shared_ptr<SubscriptionState> Outbox::listen(const std::string& inbox,
   return made.ok() ? std::move(made).value() : nullptr;
 }
 
-void Outbox::ask(const std::string& api, const std::string& body, const Then& then) {
+void Outbox::ask(const js::api::Request& request, const Then& then) {
   const auto asked = pipit::ask(
-      *client_, api, body, kTimeout,
+      *client_, request, kTimeout,
       [weak = weak_from_this(), then](Result<MessageView> answer) {
         const auto self = weak.lock();
         if (self && !self->stopped_) then(std::move(answer));
@@ -146,7 +146,7 @@ void Outbox::open_later(const std::string& why) {
 }
 
 void Outbox::make_stream() {
-  ask("STREAM.INFO." + options_.stream, {}, [this](Result<MessageView> answer) {
+  ask(js::api::stream_info(options_.stream), [this](Result<MessageView> answer) {
     if (!answer.ok()) return open_later(answer.error().text);
     const auto there = read_stream_info(answer.value().payload, kOutbox);
     if (!there.ok() && there.error().code != Errc::not_found) return open_later(there.error().text);
@@ -194,30 +194,31 @@ void Outbox::take_stream(const StreamInfo& stream) {
 }
 
 void Outbox::make_consumer() {
-  const std::string names = options_.stream + '.' + std::string(kConsumer);
   ConsumerConfig config;
   config.name = kConsumer;
   config.description = "passes messages to the hub";
   config.ack_wait = std::chrono::hours(24 * 365 * 10);  // outages may be long
   config.max_ack_pending = -1;
-  const std::string body = write_consumer_request(options_.stream, config, "");
-  ask("CONSUMER.CREATE." + names, body, [this, names](Result<MessageView> answer) {
+  const js::api::Request create = js::api::create_consumer(
+      {.stream = options_.stream, .name = kConsumer, .config = write_consumer_config(config)});
+  ask(create, [this](Result<MessageView> answer) {
     if (!answer.ok()) return open_later(answer.error().text);
     const auto consumer = read_consumer_info(answer.value().payload, kOutbox);
     if (!consumer.ok()) return open_later("its consumer cannot be made: " + consumer.error().text);
     // What was delivered before and not acknowledged comes again at once.
-    ask("CONSUMER.RESET." + names, {}, [this](const Result<MessageView>& reset) {
-      if (!reset.ok()) return open_later(reset.error().text);
-      const auto done = read_consumer_info(reset.value().payload, kOutbox);
-      if (!done.ok()) return open_later(done.error().text);
-      begin_counting();
-    });
+    ask(js::api::reset_consumer(options_.stream, kConsumer),
+        [this](const Result<MessageView>& reset) {
+          if (!reset.ok()) return open_later(reset.error().text);
+          const auto done = read_consumer_info(reset.value().payload, kOutbox);
+          if (!done.ok()) return open_later(done.error().text);
+          begin_counting();
+        });
   });
 }
 
 // Before the stream is changed, because lower limits delete messages.
 void Outbox::begin_counting() {
-  ask("STREAM.INFO." + options_.stream, {}, [this](const Result<MessageView>& answer) {
+  ask(js::api::stream_info(options_.stream), [this](const Result<MessageView>& answer) {
     if (!answer.ok()) return open_later(answer.error().text);
     const auto stream = read_stream_info(answer.value().payload, kOutbox);
     if (!stream.ok()) return open_later(stream.error().text);
@@ -252,17 +253,17 @@ void Outbox::pull() {
   const auto bytes = static_cast<int64_t>(kMostBytes - std::min(kMostBytes, window_.bytes()));
   constexpr int64_t kBatch = 1024, kLeastBytes = 1 << 20;
   if (asked_ > 0 || room < kBatch || bytes < kLeastBytes) return;
-  PullRequest request;
+  js::PullRequest request;
   request.batch = large_ ? 1 : kBatch;
-  request.bytes = large_ ? 0 : bytes;
-  request.expires = kPullExpires;
+  request.max_bytes = large_ ? 0 : bytes;
+  request.expires_ns = std::chrono::nanoseconds(kPullExpires).count();
   large_ = false;
   asked_ = request.batch;
   asked_ns_ = now;
-  const std::string subject = std::string(kApiPrefix) + pull_api(options_.stream, kConsumer);
+  const js::api::Request next = js::api::pull(options_.stream, kConsumer, request);
+  const std::string subject = next.subject();
   const std::string reply = pull_inbox_ + std::to_string(++pulls_);
-  (void)client_->publish({.subject = subject, .reply = reply, .bytes = write_pull(request)},
-                         kOutbox);
+  (void)client_->publish({.subject = subject, .reply = reply, .bytes = next.body}, kOutbox);
 }
 
 void Outbox::on_pull_status(const MessageView& message) {
@@ -343,7 +344,7 @@ void Outbox::tick() {
 
 void Outbox::look_at_stream() {
   looked_ns_ = home_.now_ns();
-  ask("STREAM.INFO." + options_.stream, {},
+  ask(js::api::stream_info(options_.stream),
       [this, pulled = pulled_](const Result<MessageView>& answer) {
         if (!answer.ok() || pulled != pulled_) return;
         const auto stream = read_stream_info(answer.value().payload, kOutbox);

@@ -29,6 +29,7 @@
 #include "pipit/message.h"
 #include "pipit/options.h"
 #include "pipit/result.h"
+#include "protocol/jetstream/api_requests.h"
 #include "server/accounts/permission_set.h"
 #include "server/client/client_link.h"
 #include "server/leaf/hub_streams.h"
@@ -75,7 +76,7 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   void make_consumer();
   void begin_counting();
   void begin_reading();
-  void ask(const std::string& api, const std::string& body, const Then& then);
+  void ask(const js::api::Request& request, const Then& then);
   void pull();
   void on_pulled(const MessageView& message);
   void on_pull_status(const MessageView& message);
@@ -127,7 +128,7 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   bool try_again(const Error& error);
   void found(const std::string& subject, bool keeps, const Result<MessageView>& answer);
   void settle(const std::string& subject, std::optional<std::string_view> newest, bool is_complete);
-  void ask_hub(const std::string& api, const std::string& body, Then then);
+  void ask_hub(const js::api::Request& request, Then then);
   void end_lookup();
 
   Broker& broker_;

@@ -5,10 +5,10 @@
 
 #include "jetstream/formats/publish_headers.h"
 #include "protocol/header_edit.h"
-#include "protocol/pub_ack_text.h"
+#include "protocol/jetstream/pub_ack_text.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
-#include "server/client/stream_records.h"
+#include "server/js_client/stream_records.h"
 #include "server/leaf/outbound_leaf_link.h"
 #include "server/leaf/outbox.h"
 
@@ -29,8 +29,8 @@ constexpr uint16_t kRollupFailed = 10111;
 constexpr uint16_t kNoRoom[] = {10002, 10023, 10028, 10047, 10077}, kNoLeader[] = {10008, 10118};
 
 // False: it is the reply of some subscriber.
-bool is_of_stream(const proto::PubAckText& ack) {
-  return !ack.stream.empty() && (!ack.error.empty() || ack.is_duplicate || ack.seq != 0);
+bool is_of_stream(const js::PubAckText& ack) {
+  return !ack.stream.empty() && (ack.error || ack.is_duplicate || ack.seq != 0);
 }
 
 // The publisher's, without those that were about `stream`, which is the outbox's own, or about an earlier outbox.
@@ -210,16 +210,16 @@ void Outbox::on_answer(const MessageView& message) {
   const auto first = std::from_chars(about.data(), end, answer.seq);
   if (first.ptr == end || *first.ptr != '-') return;
   std::from_chars(first.ptr + 1, end, answer.attempt);
-  const proto::PubAckText receipt = proto::scan_pub_ack(message.payload);
+  const js::PubAckText receipt = js::scan_pub_ack(message.payload);
   if (is_of_stream(receipt)) answer.stream = streams_.number_by_name(receipt.stream);
   if (!is_of_stream(receipt)) {
     if (message.status() != "503") return;
     on_refusal(answer, Error{Errc::no_responders, 0, kDelivery, "no stream answers"});
-  } else if (receipt.error.empty()) {
+  } else if (!receipt.error) {
     answer.hub_seq = receipt.is_duplicate ? 0 : receipt.seq;
     on_stored(answer);
-  } else if (const auto ack = read_pub_ack(message.payload, kDelivery); !ack.ok()) {
-    if (ack.error().api_code != 0) on_refusal(answer, ack.error());
+  } else if (receipt.error->code != 0) {
+    on_refusal(answer, to_error(*receipt.error, kDelivery));
   }
   pump_soon();
 }

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "protocol/json_writer.h"
+#include "protocol/jetstream/api_requests.h"
 #include "server/broker/reactor.h"
-#include "server/client/stream_records.h"
+#include "server/js_client/stream_records.h"
 #include "server/leaf/outbound_leaf_link.h"
 #include "server/leaf/outbox.h"
 
@@ -17,25 +17,20 @@ constexpr size_t kAskedAtOnce = 256;
 // For so long a hub may fail to answer, as while it elects leaders. Then it is not asked for a while.
 constexpr int64_t kFailingNs = 60 * kNsPerSecond, kMuteNs = 600 * kNsPerSecond;
 
-std::string one_field(std::string_view name, std::string_view value) {
-  std::string body;
-  proto::JsonWriter(body).begin_object().field(name, value).end_object();
-  return body;
-}
-
 }  // namespace
 
 // `then` is called once and not in here, unless the lookup ends before. Errc::denied: the hub will never tell.
-void Outbox::ask_hub(const std::string& api, const std::string& body, Then then) {
+void Outbox::ask_hub(const js::api::Request& request, Then then) {
   const std::string name = "?" + std::to_string(++question_);
   questions_[name] = std::move(then);
   const std::string& domain = link_->domain();
-  const std::string subject = (domain.empty() ? "$JS.API." : "$JS." + domain + ".API.") + api;
+  const std::string subject =
+      domain.empty() ? request.subject() : request.subject("$JS." + domain + ".API.");
   const LeafLink::Reach reach = link_->reach(subject);
   const bool is_mute = home_.now_ns() < mute_until_ns_;
   if (reach == LeafLink::Reach::somebody && !is_mute) {
     const std::string reply = answer_inbox_ + name;
-    const Outgoing out{.subject = subject, .reply = reply, .bytes = body};
+    const Outgoing out{.subject = subject, .reply = reply, .bytes = request.body};
     return link_->forward(out);
   }
   // A hub without a domain keeps its API to itself. That of another one may be about to start.
@@ -63,7 +58,7 @@ void Outbox::look_up() {
   looks_ = is_told_ = true;
   heard_ns_ = listed_ns_ = home_.now_ns();
   for (const std::string& subject : options_.subjects)
-    ask_hub("STREAM.LIST", one_field("subject", subject),
+    ask_hub(js::api::list_streams(subject),
             [this](const Result<MessageView>& answer) { take_streams(answer); });
 }
 
@@ -104,7 +99,7 @@ void Outbox::look_up_messages() {
       settle(subject, std::nullopt, false);
       continue;
     }
-    ask_hub("STREAM.MSG.GET." + stream->name, one_field("last_by_subj", subject),
+    ask_hub(js::api::get_message(stream->name, {.last_by_subject = subject}),
             [this, subject, keeps = stream->keeps](const Result<MessageView>& answer) {
               found(subject, keeps, answer);
             });

@@ -7,8 +7,9 @@
 
 #include "jetstream/config/stream_config.h"
 #include "jetstream/jetstream.h"
+#include "protocol/jetstream/api_requests.h"
 #include "server/broker/broker.h"
-#include "server/client/stream_records.h"
+#include "server/js_client/stream_records.h"
 
 namespace pipit {
 namespace {
@@ -19,20 +20,21 @@ void retire_outbox_stream(Broker& broker, js::Manager& manager, const std::strin
   const auto say = [&](const std::string& text) {
     broker.log.line(LogLevel::warning, "Outbox '" + name + "': " + text);
   };
-  auto stream = read_stream_info(manager.execute_here("STREAM.INFO." + name, {}), kWhere);
+  auto stream = read_stream_info(manager.execute_here(js::api::stream_info(name)), kWhere);
   if (stream.ok()) {
     // First, so that no message is acknowledged between the count and the deletion.
     StreamConfig config = stream.value().config;
     config.subjects = {"retired." + name};
     stream = read_stream_info(
-        manager.execute_here("STREAM.UPDATE." + name, write_stream_config(config)), kWhere);
+        manager.execute_here(js::api::update_stream(name, write_stream_config(config))), kWhere);
   }
-  if (stream.ok()) stream = read_stream_info(manager.execute_here("STREAM.INFO." + name, {}), kWhere);
+  if (stream.ok())
+    stream = read_stream_info(manager.execute_here(js::api::stream_info(name)), kWhere);
   if (!stream.ok()) return say("cannot be removed: " + stream.error().text);
   if (const uint64_t left = stream.value().messages; left > 0)
     return say("is not configured any more. " + std::to_string(left) +
                " messages stay in its stream");
-  const auto deleted = read_success(manager.execute_here("STREAM.DELETE." + name, {}), kWhere);
+  const auto deleted = read_success(manager.execute_here(js::api::delete_stream(name)), kWhere);
   if (!deleted.ok()) say("cannot be removed: " + deleted.error().text);
 }
 
@@ -80,8 +82,8 @@ void settle_outbox_streams(Broker& broker, js::Manager& manager) {
       config.max_bytes = there->config.max_bytes;
       config.max_age = std::chrono::nanoseconds(there->config.max_age_ns);
     }
-    manager.execute_here((there != nullptr ? "STREAM.UPDATE." : "STREAM.CREATE.") + outbox->stream,
-                         write_stream_config(config));
+    const auto request = there != nullptr ? js::api::update_stream : js::api::create_stream;
+    manager.execute_here(request(outbox->stream, write_stream_config(config)));
   }
 }
 

@@ -64,7 +64,7 @@ void add_copy(CatchingUp& work, const StreamPort::Answer& message, int64_t store
 void take_missed(CatchingUp& work, const StreamPort::Answer& message) {
   // Devices store what they publish before it is acknowledged.
   if (qos_in(message.headers)) return;
-  const int64_t stored_ns = place_of(message.reply).ts_ns;
+  const int64_t stored_ns = message.place().ts_ns;
   const size_t before = work.missed.size();
   if (is_wanted(work.what, message.subject)) add_copy(work, message, stored_ns, {});
   ++work.turn;

@@ -12,10 +12,11 @@
 
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
-#include "protocol/json_writer.h"
+#include "protocol/jetstream/api_requests.h"
 #include "protocol/short_hash.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/js_client/stream_records.h"
 #include "server/mqtt/catch_up.h"
 #include "server/mqtt/filters.h"
 #include "server/mqtt/message_headers.h"
@@ -45,17 +46,14 @@ constexpr std::string_view kQueuedCopies = "Nmqtt-Queued", kCommonCopy = "+";
 constexpr size_t kSessions = 0, kReceivedMessages = 2, kReadAtStart = 3;
 
 std::string stream_json(const StreamSettings& stream, uint64_t first_seq) {
-  std::string text;
-  proto::JsonWriter json(text);
-  json.begin_object().field("name", stream.name).key("subjects").begin_array();
-  json.value(stream.subjects).end_array();
-  json.field("retention", stream.by_interest ? "interest" : "limits").field("storage", "file");
-  json.field("max_msgs_per_subject", stream.one_a_subject ? 1 : -1);
-  json.field("max_consumers", stream.by_interest ? kMaxSessionConsumers : int64_t{-1});
-  json.field("max_msgs", -1).field("max_bytes", -1).field("max_msg_size", -1);
-  if (first_seq != 0) json.field("first_seq", first_seq);
-  json.field("num_replicas", 1).field("discard", "old").end_object();
-  return text;
+  StreamConfig config{.name = std::string(stream.name), .subjects = {std::string(stream.subjects)}};
+  if (stream.one_a_subject) config.max_msgs_per_subject = 1;
+  if (stream.by_interest) {
+    config.retention = Retention::interest;
+    config.max_consumers = kMaxSessionConsumers;
+  }
+  if (first_seq != 0) config.more = "\"first_seq\":" + std::to_string(first_seq);
+  return write_stream_config(config);
 }
 
 class Loader : public std::enable_shared_from_this<Loader> {
@@ -124,7 +122,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
     if (which == kSessions) return take_session(message);
     if (which == kReceivedMessages) return take_received(message);
     if (!realm_.records().take_retained(message.subject, message.headers, message.body))
-      markers_.push_back(place_of(message.reply).stream_seq);
+      markers_.push_back(message.place().stream_seq);
   }
 
   void take_session(const StreamPort::Answer& message) {
@@ -144,7 +142,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
                        std::clamp(will->due_unix_ns, now_ns, now_ns + will->delay_s * kNsPerSecond);
       }
       // Of a nats-server with a domain. The record is written under the hash alone from now on.
-      if (name != hash) aliens_.push_back(place_of(message.reply).stream_seq);
+      if (name != hash) aliens_.push_back(message.place().stream_seq);
       if (name != hash) session->record_hash = 0;
       if (name == hash || !sessions_.contains(hash))
         sessions_[hash] = std::make_shared<Session>(std::move(*session));
@@ -163,7 +161,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
     uint16_t packet_id = 0;
     if (dot != name.npos)
       std::from_chars(name.data() + dot + 1, name.data() + name.size(), packet_id);
-    const uint64_t seq = place_of(message.reply).stream_seq;
+    const uint64_t seq = message.place().stream_seq;
     const auto subject = proto::header_value(message.headers, "Nmqtt-Subject");
     if (session == sessions_.end() || packet_id == 0 || !subject) return unowned_.push_back(seq);
     std::string headers(message.headers);
@@ -178,7 +176,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
     session->second->make_unfinished().received.insert_or_assign(packet_id, std::move(received));
     session->second->has_side_records = true;
     unreleased_[&session->second->make_unfinished().received[packet_id]] = {
-        std::string(message.subject), place_of(message.reply).ts_ns};
+        std::string(message.subject), message.place().ts_ns};
   }
 
   static void take_copies(std::string_view names, ReceivedPublish& received) {
@@ -286,8 +284,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
   void copy_missed() {
     if (!has_unsaved_)
       for (const uint64_t seq : aliens_)
-        port_.call_api("STREAM.MSG.DELETE.$MQTT_sess", "{\"seq\":" + std::to_string(seq) + "}",
-                       nullptr);
+        port_.call(js::api::delete_message(kSessionStream, seq, /*erase=*/true), nullptr);
     std::set<std::string> patterns;
     CatchUp what;
     for (const auto& [hash, session] : sessions_)
@@ -352,9 +349,8 @@ std::string_view missing_stream(const Broker& broker, const Account& account) {
 
 void create_stream(StreamPort& port, std::string_view name, uint64_t first_seq,
                    StreamPort::Done done) {
-  port.call_api("STREAM.CREATE." + std::string(name),
-                stream_json(*std::ranges::find(kStreams, name, &StreamSettings::name), first_seq),
-                std::move(done));
+  const StreamSettings& stream = *std::ranges::find(kStreams, name, &StreamSettings::name);
+  port.call(js::api::create_stream(name, stream_json(stream, first_seq)), std::move(done));
 }
 
 void load_realm(MqttAccount& realm, Reactor& reactor, std::function<void(Loaded)> done) {

@@ -4,6 +4,7 @@
 #include <functional>
 #include <utility>
 
+#include "protocol/jetstream/ack_subject.h"
 #include "protocol/short_hash.h"
 #include "protocol/subject.h"
 #include "server/broker/broker.h"
@@ -205,7 +206,7 @@ void MqttConnection::ask_for_more() {
 
 Delivered MqttConnection::deliver_stored(const proto::Message& message, const net::SlabRef& slab) {
   if (closing_) return Delivered::no;
-  const StoredPlace place = place_of(message.reply);
+  const js::AckPlace place = js::parse_ack_subject(message.reply).value_or(js::AckSubject());
   if (place.stream_seq == 0 || !message.subject.starts_with(kQueueSubjects)) {
     const Queues::Status status = Queues::status_in(message.headers());
     if (status == Queues::Status::no_bytes_left) {

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "protocol/jetstream/ack_subject.h"
+#include "protocol/jetstream/api_requests.h"
 #include "protocol/json_writer.h"
 #include "protocol/short_hash.h"
 #include "server/broker/broker.h"
@@ -12,6 +14,13 @@ namespace pipit::mqtt {
 namespace {
 
 constexpr size_t kHashLetters = 8, kUniqueLetters = 22;
+
+// JetStream needs only the two sequences to find the delivery.
+std::string ack_subject(std::string_view queue, uint64_t stream_seq, uint64_t consumer_seq) {
+  std::string subject;
+  js::write_ack_subject(subject, kQueueStream, queue, {1, stream_seq, consumer_seq});
+  return subject;
+}
 
 }  // namespace
 
@@ -43,22 +52,25 @@ void Queues::set(StreamPort& port, const std::string& name, const QueueState* ol
                      old->ack_wait_ns == options.ack_wait_ns && old->max_ack_pending == kNoLimit))
     return port.later([done = std::move(done)] { done({}); });
   if (old != nullptr) start_seq = old->start_seq;
-  std::string body;
-  proto::JsonWriter json(body);
-  json.begin_object().field("stream_name", kQueueStream).key("config").begin_object();
-  json.field("durable_name", name).field("name", name).field("ack_policy", "explicit");
+  std::string config;
+  proto::JsonWriter json(config);
+  json.begin_object()
+      .field("durable_name", name)
+      .field("name", name)
+      .field("ack_policy", "explicit");
   json.field("deliver_policy", start_seq == 0 ? "new" : "by_start_sequence");
   if (start_seq != 0) json.field("opt_start_seq", start_seq);
   json.field("ack_wait", options.ack_wait_ns).field("max_ack_pending", kNoLimit);
   json.field("mem_storage", old != nullptr ? old->in_memory : options.consumer_memory_storage);
   json.key("filter_subjects").begin_array();
   for (const std::string& pattern : patterns) json.value(std::string(kQueueSubjects) + pattern);
-  json.end_array().end_object().end_object();
-  port.call_api("CONSUMER.CREATE.$MQTT_msgs." + name, std::move(body), std::move(done));
+  json.end_array().end_object();
+  port.call(js::api::create_consumer({.stream = kQueueStream, .name = name, .config = config}),
+            std::move(done));
 }
 
 void Queues::drop(StreamPort& port, const std::string& name, Done done) {
-  if (is_kept()) return port.call_api("CONSUMER.DELETE.$MQTT_msgs." + name, {}, std::move(done));
+  if (is_kept()) return port.call(js::api::delete_consumer(kQueueStream, name), std::move(done));
   memory_.drop(name);
   if (done) port.later([done = std::move(done)] { done({}); });
 }
@@ -75,10 +87,10 @@ void Queues::rewind(StreamPort& port, const QueueState& queue) const {
 
 void Queues::ask(StreamPort& port, const std::string& name, size_t count, size_t bytes,
                  std::string_view inbox) {
-  port.publish(
-      "$JS.API.CONSUMER.MSG.NEXT.$MQTT_msgs." + name, {},
-      "{\"batch\":" + std::to_string(count) + ",\"max_bytes\":" + std::to_string(bytes) + "}",
-      inbox);
+  const js::api::Request request = js::api::pull(
+      kQueueStream, name,
+      {.batch = static_cast<int64_t>(count), .max_bytes = static_cast<int64_t>(bytes)});
+  port.publish(request.subject(), {}, request.body, inbox);
 }
 
 Queues::Status Queues::status_in(std::string_view headers) {

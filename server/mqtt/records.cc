@@ -6,7 +6,7 @@
 
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
-#include "protocol/json_writer.h"
+#include "protocol/jetstream/api_requests.h"
 #include "protocol/mqtt/topics.h"
 #include "protocol/short_hash.h"
 #include "server/broker/broker.h"
@@ -14,6 +14,7 @@
 #include "server/mqtt/filters.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/session_record.h"
+#include "server/mqtt/stream_queries.h"
 
 namespace pipit::mqtt {
 namespace {
@@ -23,16 +24,6 @@ constexpr std::string_view kRetainedTopic = "Nmqtt-RTopic", kRetainedFlags = "Nm
 
 std::string received_subject(std::string_view client) {
   return std::string(Records::kReceived).append(client).append(".");
-}
-
-std::string purge_request(const std::string& filter) {
-  std::string body;
-  proto::JsonWriter(body).begin_object().field("filter", filter).end_object();
-  return body;
-}
-
-std::string delete_request(uint64_t seq) {
-  return "{\"seq\":" + std::to_string(seq) + ",\"no_erase\":true}";
 }
 
 // Whether the error of a deletion says that another attempt cannot change anything.
@@ -86,13 +77,13 @@ void Records::drop_session(StreamPort& port, const Session& session, Done done) 
   const std::string hash = proto::short_hash(session.client_id);
   const std::string subject = std::string(kSessionSubjects) + hash;
   if (!session.has_side_records)
-    return port.call_api("STREAM.PURGE.$MQTT_sess", purge_request(subject), std::move(done));
-  port.call_api("STREAM.PURGE.$MQTT_sess", purge_request(subject), nullptr);
+    return port.call(js::api::purge_stream(kSessionStream, subject), std::move(done));
+  port.call(js::api::purge_stream(kSessionStream, subject), nullptr);
   if (session.unfinished != nullptr)
     for (const auto& [packet_id, publish] : session.unfinished->received)
       if (publish.stored_seq != 0) drop_received(port, publish.stored_seq, nullptr);
-  port.call_api("STREAM.PURGE.$MQTT_sess", purge_request(subject + std::string(kReleasedToken)),
-                std::move(done));
+  port.call(js::api::purge_stream(kSessionStream, subject + std::string(kReleasedToken)),
+            std::move(done));
 }
 
 // "<packet id>:<sequence> " for each.
@@ -150,7 +141,7 @@ void Records::save_received(StreamPort& port, std::string_view client_id, uint16
 }
 
 void Records::drop_received(StreamPort& port, uint64_t seq, Done done) {
-  port.call_api("STREAM.MSG.DELETE.$MQTT_qos2in", delete_request(seq), std::move(done));
+  port.call(js::api::delete_message("$MQTT_qos2in", seq), std::move(done));
 }
 
 // It has no blank, so it never equals an id of copy_of_missed(), which has one.
@@ -254,19 +245,19 @@ void Records::remove_retained(StreamPort& port, const std::shared_ptr<StoredPubl
                if (error.empty()) drop_marker(port, seq);
                if (!is_lack_of_room(error)) return retained_done(port, publish, error);
                // A full store takes no marker. What comes during the purge is written again after it.
-               port.call_api("STREAM.PURGE.$MQTT_rmsgs", purge_request(subject),
-                             [this, &port, publish](const std::string& failed) {
-                               if (!retained_.find(publish->subject).empty())
-                                 return write_retained(port, publish);
-                               retained_done(port, publish, failed);
-                             });
+               port.call(js::api::purge_stream("$MQTT_rmsgs", subject),
+                         [this, &port, publish](const std::string& failed) {
+                           if (!retained_.find(publish->subject).empty())
+                             return write_retained(port, publish);
+                           retained_done(port, publish, failed);
+                         });
              });
 }
 
 void Records::drop_marker(StreamPort& port, uint64_t seq) {
   constexpr size_t kMostCalls = 10'000;
   if (port.calls() >= kMostCalls) return;  // the next start finds it
-  port.call_api("STREAM.MSG.DELETE.$MQTT_rmsgs", delete_request(seq), nullptr);
+  port.call(js::api::delete_message("$MQTT_rmsgs", seq), nullptr);
 }
 
 // Perhaps inside a delivery.

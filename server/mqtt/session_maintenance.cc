@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "pipit_config.h"
+#include "protocol/jetstream/api_requests.h"
 #include "protocol/mqtt/topics.h"
 #include "protocol/quote.h"
 #include "server/broker/broker.h"
@@ -25,7 +26,6 @@ namespace {
 constexpr int64_t kQueuesEveryNs = 2 * kNsPerSecond, kFiguresEveryNs = 10 * kNsPerSecond;
 // How many messages of a queue are dropped at a time.
 constexpr uint64_t kDroppedAtOnce = 50'000;
-constexpr std::string_view kNextOf = "$JS.API.CONSUMER.MSG.NEXT.$MQTT_msgs.";
 
 }  // namespace
 
@@ -244,8 +244,8 @@ void SessionMaintenance::drop_next(const std::string& queue, uint64_t count) {
   const auto question = std::make_shared<uint64_t>(0);
   const auto left = std::make_shared<uint64_t>(count);
   ++shortening_;
-  *question = port_->listen(
-      std::string(kNextOf) + queue, "{\"batch\":" + std::to_string(count) + ",\"no_wait\":true}",
+  *question = port_->pull(
+      js::api::pull(kQueueStream, queue, {.batch = static_cast<int64_t>(count), .no_wait = true}),
       10 * kNsPerSecond, [this, question, left](const StreamPort::Answer* answer) {
         if (*left == 0) return;
         const bool is_message = answer != nullptr && answer->subject.starts_with(kQueueSubjects);

@@ -8,7 +8,8 @@
 #include <utility>
 #include <vector>
 
-#include "protocol/pub_ack_text.h"
+#include "protocol/jetstream/api_errors.h"
+#include "protocol/jetstream/pub_ack_text.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/crypto/identity.h"
@@ -25,7 +26,9 @@ constexpr std::string_view kNoAnswer = "JetStream did not answer in time";
 std::string error_in(const StreamPort::Answer* answer) {
   if (answer == nullptr) return std::string(kNoAnswer);
   if (answer->headers.starts_with("NATS/1.0 503")) return std::string(kNoJetStream);
-  return std::string(proto::scan_api_error(answer->body));
+  const auto error = js::read_api_error(answer->body);
+  if (!error) return {};
+  return error->description.empty() ? "unknown error" : error->description;
 }
 
 bool is_lack_of_room(std::string_view error) {
@@ -107,13 +110,13 @@ void StreamPort::write(std::string_view subject, std::string_view headers, std::
                        Written done) {
   ask(subject, headers, payload, patience_ns(),
       [this, done = std::move(done)](const Answer* answer) {
-        const uint64_t seq = answer != nullptr ? proto::scan_pub_ack(answer->body).seq : 0;
+        const uint64_t seq = answer != nullptr ? js::scan_pub_ack(answer->body).seq : 0;
         later([done, error = error_in(answer), seq] { done(error, seq); });
       });
 }
 
-void StreamPort::call_api(std::string what, std::string body, Done done) {
-  calls_.push_back({std::move(what), std::move(body), std::move(done)});
+void StreamPort::call(js::api::Request request, Done done) {
+  calls_.push_back({std::move(request), std::move(done)});
   send_calls();
 }
 
@@ -123,7 +126,7 @@ void StreamPort::send_calls() {
     Call next = std::move(calls_.front());
     calls_.pop_front();
     ++calling_;
-    write("$JS.API." + next.what, {}, next.body,
+    write(next.request.subject(), {}, next.request.body,
           [this, done = std::move(next.done)](const std::string& error, uint64_t) {
             --calling_;
             send_calls();
@@ -132,12 +135,11 @@ void StreamPort::send_calls() {
   }
 }
 
-uint64_t StreamPort::listen(std::string_view subject, std::string_view payload, int64_t timeout_ns,
-                            Answered answered) {
+uint64_t StreamPort::pull(const js::api::Request& request, int64_t timeout_ns, Answered answered) {
   const uint64_t number = expect(timeout_ns, true, std::move(answered));
   const std::string id = std::to_string(number);
   (void)subscribe(many_inbox_ + id, {}, "many " + id);
-  publish(subject, {}, payload, many_inbox_ + id);
+  publish(request.subject(), {}, request.body, many_inbox_ + id);
   return number;
 }
 
@@ -191,11 +193,11 @@ Delivered StreamPort::deliver(const router::SubRef& ref, const proto::Message& m
                                                 : sub->sid().substr(std::strlen("many "));
   uint64_t number = 0;
   std::from_chars(id.data(), id.data() + id.size(), number);
-  call(number, {message.subject, message.reply, message.headers(), message.body()});
+  notify(number, {message.subject, message.reply, message.headers(), message.body()});
   return Delivered::yes;
 }
 
-void StreamPort::call(uint64_t number, const Answer& answer) {
+void StreamPort::notify(uint64_t number, const Answer& answer) {
   const auto found = waiting_.find(number);
   if (found == waiting_.end()) return;  // answered, or too late
   if (found->second.many) {
@@ -215,7 +217,7 @@ bool StreamPort::send_no_responders(const router::SubRef&, const proto::Message&
   if (dot != request.reply.npos)
     std::from_chars(request.reply.data() + dot + 1, request.reply.data() + request.reply.size(),
                     number);
-  call(number, {request.reply, {}, "NATS/1.0 503\r\n\r\n", {}});
+  notify(number, {request.reply, {}, "NATS/1.0 503\r\n\r\n", {}});
   return true;
 }
 

@@ -11,6 +11,8 @@
 #include <string_view>
 #include <vector>
 
+#include "protocol/jetstream/ack_subject.h"
+#include "protocol/jetstream/api_requests.h"
 #include "server/broker/endpoint.h"
 #include "server/buffers/outgoing.h"
 
@@ -20,6 +22,8 @@ class StreamPort final : public Endpoint {
  public:
   struct Answer {
     std::string_view subject, reply, headers, body;
+    // Of a message that a consumer has delivered; all 0 for other answers.
+    js::AckPlace place() const { return js::parse_ack_subject(reply).value_or(js::AckSubject()); }
   };
   // Null: there was no answer in time, or JetStream ends. `answer` ends with the call, which is made inside a delivery:
   // nothing can be published in it.
@@ -41,7 +45,7 @@ class StreamPort final : public Endpoint {
   int64_t patience_ns() const;
   // True if a write failed because its stream is missing. SessionMaintenance recreates the stream, so the caller should retry.
   bool awaits_stream(std::string_view error) const;
-  size_t calls() const { return calls_.size(); }  // of call_api() that wait for their turn
+  size_t calls() const { return calls_.size(); }  // of call() that wait for their turn
 
   // All that follows: [the reactor] not inside a delivery.
 
@@ -53,13 +57,12 @@ class StreamPort final : public Endpoint {
   // Publishes to a stream.
   void write(std::string_view subject, std::string_view headers, std::string_view payload,
              Written done);
-  // A request to "$JS.API." and `what`. They are executed in the order of the calls, and only some are sent at a time:
+  // Requests are executed in the order of the calls, and only some are sent at a time:
   // the API drops all if too many wait. `done` may be null.
-  void call_api(std::string what, std::string body, Done done);
+  void call(js::api::Request request, Done done);
   // Any number of messages, each within `timeout_ns` after the one before, until stop() is called with the number that
   // this returns. A null answer is the last one.
-  uint64_t listen(std::string_view subject, std::string_view payload, int64_t timeout_ns,
-                  Answered answered);
+  uint64_t pull(const js::api::Request& request, int64_t timeout_ns, Answered answered);
   void stop(uint64_t question);
   // Calls `tick` once a second, outside of deliveries, as long as the port is open.
   void each_second(std::function<void()> tick);
@@ -85,7 +88,7 @@ class StreamPort final : public Endpoint {
   };
 
   struct Call {
-    std::string what, body;
+    js::api::Request request;
     Done done;
   };
 
@@ -96,7 +99,7 @@ class StreamPort final : public Endpoint {
   const net::PeerAddress& peer() const override;
   void on_late_timer();
   void send_calls();
-  void call(uint64_t number, const Answer& answer);
+  void notify(uint64_t number, const Answer& answer);
   uint64_t expect(int64_t timeout_ns, bool many, Answered answered);
 
   const std::string inbox_;  // for one answer; the number of the question follows

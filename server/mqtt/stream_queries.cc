@@ -4,11 +4,11 @@
 #include <utility>
 
 #include "pipit_config.h"
+#include "protocol/jetstream/ack_subject.h"
 #include "protocol/subject.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #if PIPIT_JETSTREAM
-#include "jetstream/formats/ack_subject.h"
 #include "jetstream/jetstream.h"
 #include "jetstream/stream/stream.h"
 #endif
@@ -64,18 +64,6 @@ bool look_here(Reactor& here, const Account& account, const std::vector<std::str
 }
 
 }  // namespace
-
-StoredPlace place_of(std::string_view reply) {
-  const js::AckPlace place = js::parse_ack_subject(reply).value_or(js::AckPlace());
-  return {place.deliveries, place.stream_seq, place.ts_ns};
-}
-
-// JetStream looks at the two sequences alone.
-std::string ack_subject(std::string_view queue, uint64_t stream_seq, uint64_t consumer_seq) {
-  std::string subject;
-  js::write_ack_subject(subject, kQueueStream, queue, {1, stream_seq, consumer_seq});
-  return subject;
-}
 
 bool has_jetstream(const Broker& broker, const Account& account) {
   return manager_of(broker, account) != nullptr;
@@ -140,7 +128,7 @@ std::vector<UserStream> user_streams(const Broker& broker, const Account& accoun
 bool StreamSubjects::take(const Broker& broker, const Account& account,
                           const proto::Message& message, int64_t now_ns) {
   // A consumer delivers under the subject of the stored message, and no stream gets that again.
-  if (message.subject.front() == '$' || message.reply.starts_with("$JS.ACK.")) return false;
+  if (message.subject.front() == '$' || message.reply.starts_with(js::kAckPrefix)) return false;
   if (now_ns >= next_look_ns_) {
     // Once a turn, but more seldom where there are many streams to compare.
     constexpr int64_t kRestForEachNs = 1000;
@@ -165,8 +153,6 @@ bool look_here(Reactor&, const Account&, const std::vector<std::string>&, QueueS
 }
 }  // namespace
 
-StoredPlace place_of(std::string_view) { return {}; }
-std::string ack_subject(std::string_view, uint64_t, uint64_t) { return {}; }
 bool has_jetstream(const Broker&, const Account&) { return false; }
 bool has_stream(const Broker&, const Account&, std::string_view) { return false; }
 std::vector<std::string> queue_names(const Broker&, const Account&) { return {}; }

@@ -23,16 +23,6 @@ namespace pipit::mqtt {
 inline constexpr std::string_view kQueueStream = "$MQTT_msgs", kQueueSubjects = "$MQTT.msgs.";
 inline constexpr std::string_view kSessionStream = "$MQTT_sess";
 
-// Where a message stands that a consumer has delivered.
-struct StoredPlace {
-  uint64_t deliveries = 0, stream_seq = 0;  // 0: no consumer has delivered it
-  int64_t ts_ns = 0;                        // when it was stored, Unix time
-};
-// `reply`: of the message.
-StoredPlace place_of(std::string_view reply);
-// For a message of $MQTT_msgs.
-std::string ack_subject(std::string_view queue, uint64_t stream_seq, uint64_t consumer_seq);
-
 bool has_jetstream(const Broker& broker, const Account& account);
 bool has_stream(const Broker& broker, const Account& account, std::string_view name);
 // The names of the consumers of $MQTT_msgs, sorted.

@@ -1,22 +1,21 @@
 #include "server/mqtt/stream_reader.h"
 
+#include <chrono>
 #include <memory>
 #include <utility>
 
-#include "protocol/json_writer.h"
-#include "protocol/rfc3339.h"
+#include "protocol/jetstream/api_requests.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/crypto/identity.h"
+#include "server/js_client/stream_records.h"
 
 namespace pipit::mqtt {
 namespace {
 
-constexpr std::string_view kConsumerApi = "$JS.API.CONSUMER.";
-
 struct Reading {
   StreamPort& port;
-  std::string place;  // "<stream>.<consumer>"
+  std::string stream, consumer;
   int64_t timeout_ns;
   std::function<void(const StreamPort::Answer& message)> take;
   std::function<void(const std::string& error)> done;
@@ -38,13 +37,13 @@ void read_all(const std::shared_ptr<Reading>& reading) {
       error = message->headers.substr(0, message->headers.find('\r'));
     reading->port.later([reading, error] {
       reading->port.stop(reading->question);
-      reading->port.call_api("CONSUMER.DELETE." + reading->place, {}, nullptr);
+      reading->port.call(js::api::delete_consumer(reading->stream, reading->consumer), nullptr);
       reading->done(error);
     });
   };
-  reading->question =
-      reading->port.listen(std::string(kConsumerApi) + "MSG.NEXT." + reading->place,
-                           R"({"batch":1000000000,"no_wait":true})", reading->timeout_ns, take_one);
+  reading->question = reading->port.pull(
+      js::api::pull(reading->stream, reading->consumer, {.batch = 1'000'000'000, .no_wait = true}),
+      reading->timeout_ns, take_one);
 }
 
 }  // namespace
@@ -52,27 +51,27 @@ void read_all(const std::shared_ptr<Reading>& reading) {
 void read_stream(StreamPort& port, const StreamRead& what,
                  std::function<void(const StreamPort::Answer& message)> take,
                  std::function<void(const std::string& error)> done) {
-  const std::string consumer = "read_" + make_unique_id().substr(0, 22);
-  std::string body;
-  proto::JsonWriter json(body);
-  json.begin_object().field("stream_name", what.stream).key("config").begin_object();
-  json.field("name", consumer).field("ack_policy", "none");
-  json.field("deliver_policy", what.last_of_subject      ? "last_per_subject"
-                               : what.since_unix_ns != 0 ? "by_start_time"
-                                                         : "all");
-  if (what.since_unix_ns != 0)
-    json.field("opt_start_time", proto::format_unix_ns(what.since_unix_ns));
-  if (!what.filter.empty()) json.field("filter_subject", what.filter);
-  json.field("mem_storage", true).field("inactive_threshold", 60 * kNsPerSecond);
-  json.end_object().end_object();
+  ConsumerConfig config;
+  config.name = "read_" + make_unique_id().substr(0, 22);
+  config.durable = false;
+  config.ack = AckPolicy::none;
+  config.deliver = what.last_of_subject      ? DeliverFrom::last_per_subject
+                   : what.since_unix_ns != 0 ? DeliverFrom::time
+                                             : DeliverFrom::all;
+  config.start_time = StoredTime(std::chrono::nanoseconds(what.since_unix_ns));
+  if (!what.filter.empty()) config.filter_subjects = {what.filter};
+  config.inactive_threshold = std::chrono::minutes(1);
+  config.more = R"("mem_storage":true)";
   const int64_t timeout_ns = port.reactor().broker().options.mqtt.js_api_timeout_ns;
   const auto reading = std::make_shared<Reading>(
-      Reading{port, what.stream + "." + consumer, timeout_ns, std::move(take), std::move(done)});
-  port.call_api("CONSUMER.CREATE." + reading->place, std::move(body),
-                [reading](const std::string& error) {
-                  if (!error.empty()) return reading->done(error);
-                  read_all(reading);
-                });
+      Reading{port, what.stream, config.name, timeout_ns, std::move(take), std::move(done)});
+  port.call(
+      js::api::create_consumer(
+          {.stream = what.stream, .name = config.name, .config = write_consumer_config(config)}),
+      [reading](const std::string& error) {
+        if (!error.empty()) return reading->done(error);
+        read_all(reading);
+      });
 }
 
 }  // namespace pipit::mqtt

@@ -11,7 +11,8 @@
 #include "jetstream/config/consumer_config_json.h"
 #include "jetstream/config/stream_config_json.h"
 #include "pipit/jetstream.h"
-#include "server/client/stream_records.h"
+#include "protocol/jetstream/api_requests.h"
+#include "server/js_client/stream_records.h"
 
 namespace pipit {
 namespace {
@@ -54,7 +55,7 @@ Result<std::optional<EarlierCopy>> EarlierCopy::find(Client& client, const std::
   const auto consumers = jetstream.consumers(stream);
   if (!consumers) return consumers.error();
   for (const ConsumerInfo& consumer : consumers.value()) {
-    const auto answer = client.request("$JS.API.CONSUMER.INFO." + stream + '.' + consumer.name, "",
+    const auto answer = client.request(js::api::consumer_info(stream, consumer.name).subject(), "",
                                        kCopyAnswersWithin);
     if (!answer) return answer.error();
     simdjson::dom::parser parser;

@@ -15,6 +15,8 @@
 #include "pipit/client.h"
 #include "pipit/jetstream.h"
 #include "pipit/server.h"
+#include "protocol/jetstream/api_requests.h"
+#include "server/js_client/stream_records.h"
 #include "server/process/earlier_copy.h"
 #include "server/process/encrypted_files.h"
 #include "server/process/import_accounts.h"
@@ -66,18 +68,6 @@ class ProgressBar {
   std::string name_;
 };
 
-// The error text in a response of the API; empty: none.
-std::string fault_in(std::string_view response) {
-  dom::parser parser;
-  dom::object object, error;
-  if (parser.parse(response.data(), response.size()).get(object) != simdjson::SUCCESS)
-    return "no answer that can be read";
-  if (object.at_key("error").get(error) != simdjson::SUCCESS) return {};
-  std::string_view text;
-  if (error.at_key("description").get(text) != simdjson::SUCCESS) text = "an error without words";
-  return std::string(text);
-}
-
 std::string text_in(std::string_view response, const char* name) {
   dom::parser parser;
   dom::object object;
@@ -113,12 +103,11 @@ class Upload final : public js::archive::ByteSink {
 
  private:
   Result<void> begin() {
-    std::string request;
-    proto::JsonWriter json(request);
-    js::write_stream_config(json.begin_object().key("config"), config_);
-    json.end_object();
-    const auto answer =
-        client_.request("$JS.API.STREAM.RESTORE." + config_.name, request, kAnswerWithin);
+    std::string config;
+    proto::JsonWriter json(config);
+    js::write_stream_config(json, config_);
+    const js::api::Request request = js::api::restore_stream(config_.name, config);
+    const auto answer = client_.request(request.subject(), request.body, kAnswerWithin);
     if (!answer) return answer.error();
     PIPIT_TRY(outcome(answer.value()->payload));
     subject_ = text_in(answer.value()->payload, "deliver_subject");
@@ -132,9 +121,7 @@ class Upload final : public js::archive::ByteSink {
     return answer.value()->payload.empty() ? Result<void>() : outcome(answer.value()->payload);
   }
   static Result<void> outcome(std::string_view response) {
-    if (std::string fault = fault_in(response); !fault.empty())
-      return Error{Errc::denied, 0, "import", std::move(fault)};
-    return {};
+    return read_success(response, "import");
   }
 
   Client& client_;

@@ -1,5 +1,5 @@
 // The table of errors: placeholders, codes, and the JSON form that nats-server 2.14.5 prints.
-#include "jetstream/api_errors.h"
+#include "protocol/jetstream/api_errors.h"
 
 #include <doctest/doctest.h>
 

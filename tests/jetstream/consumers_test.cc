@@ -12,11 +12,11 @@
 #include <utility>
 
 #include "jetstream/consumer/consumer_log.h"
-#include "jetstream/formats/ack_subject.h"
 #include "jetstream/store/file_store.h"
 #include "jetstream/stream/direct_reader.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"
+#include "protocol/jetstream/ack_subject.h"
 #include "tests/sim/sim_vfs.h"
 
 namespace consumers_test {

@@ -1,5 +1,5 @@
 // Proves that the answers of a stream to a publish are read as nats-server writes them.
-#include "protocol/pub_ack_text.h"
+#include "protocol/jetstream/pub_ack_text.h"
 
 #include <doctest/doctest.h>
 
@@ -7,11 +7,11 @@
 
 namespace pub_ack_text_test {
 
-using namespace pipit::proto;
+using namespace pipit::js;
 
 TEST_CASE("an acknowledgement has a stream and a sequence") {
   const PubAckText ack = scan_pub_ack(R"({"stream":"S","domain":"hub","seq":18446744073709551615})");
-  CHECK((ack.stream == "S" && ack.seq == UINT64_MAX && ack.error.empty() && !ack.is_duplicate));
+  CHECK((ack.stream == "S" && ack.seq == UINT64_MAX && !ack.error && !ack.is_duplicate));
 }
 
 TEST_CASE("a duplicate is noticed with and without a space") {
@@ -24,16 +24,14 @@ TEST_CASE("a duplicate is noticed with and without a space") {
 TEST_CASE("an error has a description") {
   const PubAckText ack = scan_pub_ack(
       R"({"error":{"code":503,"err_code":10077,"description":"full"},"stream":"S","seq":0})");
-  CHECK((ack.stream == "S" && ack.seq == 0 && ack.error == "full"));
-  CHECK((scan_api_error(R"({"error":{"code":500}})") == "unknown error"));
-  CHECK(scan_api_error("{" + std::string(600, ' ') + R"("mirror":{"error":{"code":500}}})").empty());
+  CHECK((ack.stream == "S" && ack.seq == 0 && ack.error == ApiError{503, 10077, "full"}));
 }
 
 TEST_CASE("other texts are no acknowledgement") {
   for (const char* const text : {"", "ok", "{", R"(x{"stream":"S","seq":1})", R"({"stream":)",
                                  R"({"stream":1,"seq":"1"})", R"({"stream":")"}) {
     const PubAckText ack = scan_pub_ack(text);
-    CHECK((ack.stream.empty() && ack.seq == 0 && ack.error.empty()));
+    CHECK((ack.stream.empty() && ack.seq == 0 && !ack.error));
   }
 }
 

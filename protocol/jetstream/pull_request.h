@@ -15,7 +15,7 @@ struct PullRequest {
   int64_t heartbeat_ns = 0;
   // Of consumers with priority groups. `has_group`: the request is one that could say so.
   bool has_group = false;
-  std::string group, pin_id;
+  std::string group = {}, pin_id = {};
   int64_t min_pending = 0, min_ack_pending = 0, priority = 0;
 };
 

@@ -1,4 +1,4 @@
-#include "jetstream/formats/pull_request.h"
+#include "protocol/jetstream/pull_request.h"
 
 #include <charconv>
 

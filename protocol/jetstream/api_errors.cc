@@ -1,7 +1,11 @@
-#include "jetstream/api_errors.h"
+#include "protocol/jetstream/api_errors.h"
 
 #include <algorithm>
 #include <iterator>
+#include <utility>
+
+#include "protocol/json_reader.h"
+#include "protocol/json_syntax.h"
 
 namespace pipit::js {
 namespace {
@@ -236,6 +240,26 @@ constexpr Row kRows[] = {
 
 static_assert(std::ranges::is_sorted(kRows, {}, &Row::err));
 
+constexpr proto::JsonField<ApiError> kErrorFields[] = {
+    {"code", [](proto::JsonReader& json, ApiError& error) { json.read(error.code); }},
+    {"err_code",
+     [](proto::JsonReader& json, ApiError& error) {
+       uint64_t number = 0;
+       json.read(number);
+       error.err_code = static_cast<uint16_t>(number);
+     }},
+    {"description", [](proto::JsonReader& json, ApiError& error) { json.read(error.description); }},
+};
+struct Response {
+  std::optional<ApiError> error;
+};
+constexpr proto::JsonField<Response> kResponseFields[] = {
+    {"error",
+     [](proto::JsonReader& json, Response& response) {
+       json.read(response.error, proto::JsonShape<ApiError>{"ApiError", kErrorFields});
+     }},
+};
+
 }  // namespace
 
 ApiError api_error(JsErr e, std::initializer_list<std::string_view> values) {
@@ -261,6 +285,16 @@ void write_api_error(proto::JsonWriter& json, const ApiError& error) {
   if (error.err_code != 0) json.field("err_code", uint32_t{error.err_code});
   if (!error.description.empty()) json.field("description", error.description);
   json.end_object();
+}
+
+std::optional<ApiError> read_api_error(std::string_view response) {
+  if (response.find(R"("error")") == std::string_view::npos) return {};
+  const proto::JsonScan scan = proto::scan_json(response);
+  if (scan.end != proto::JsonScan::End::value) return {};
+  Response read;
+  proto::JsonReader(response.substr(0, scan.size), false)
+      .read(read, proto::JsonShape<Response>{"ApiResponse", kResponseFields});
+  return std::move(read.error);
 }
 
 }  // namespace pipit::js

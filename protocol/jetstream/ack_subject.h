@@ -25,8 +25,13 @@ inline constexpr std::string_view kAckPrefix = "$JS.ACK.";
 // Replaces what is in `out` by the prefix "$JS.ACK.<stream>.<consumer>." and the rest.
 void write_ack_subject(std::string& out, std::string_view stream, std::string_view consumer,
                        const AckPlace& place);
-// Nothing: it is not of that form.
-std::optional<AckPlace> parse_ack_subject(std::string_view subject);
+// The names are views into the subject.
+struct AckSubject : AckPlace {
+  std::string_view stream, consumer;
+};
+// Also accepts the longer form of other servers, which has a domain and the hash of an account before the stream, and may
+// have more tokens at the end. Nothing: the subject has neither form.
+std::optional<AckSubject> parse_ack_subject(std::string_view subject);
 // The consumer's name in such a subject; empty: it is none.
 std::string_view consumer_of_ack(std::string_view subject);
 

@@ -1,4 +1,4 @@
-#include "server/client/stream_records.h"
+#include "server/js_client/stream_records.h"
 
 #include <algorithm>
 #include <chrono>
@@ -15,6 +15,7 @@
 namespace pipit {
 namespace {
 
+using js::JsErr;
 using proto::JsonReader;
 using proto::JsonText;
 using proto::JsonWriter;
@@ -27,25 +28,24 @@ constexpr std::string_view kDelivers[] = {
 constexpr std::string_view kAcks[] = {"explicit", "none", "all"};
 
 constexpr uint16_t kNotFound = 404, kUnavailable = 503;
-// Error codes that answer a repetition, or a change by others.
-constexpr uint16_t kConflicts[] = {
-    10013,  // consumer name already in use
-    10058,  // stream name already in use
-    10060,  // expected stream does not match
-    10070,
-    kWrongLastSequence,  // wrong last message id, wrong last sequence
-    10105,
-    10148,  // consumer already exists
-    kWrongLastSequenceConstant,
+// Errors that answer a repeated request, or a change by another client.
+constexpr JsErr kConflicts[] = {
+    JsErr::consumer_name_exists,
+    JsErr::consumer_already_exists,
+    JsErr::stream_name_exists,
+    JsErr::stream_not_match,
+    JsErr::wrong_last_msg_id,
+    JsErr::wrong_last_sequence,
+    JsErr::wrong_last_sequence_constant,
+    JsErr{10105}  // nats-server: a consumer of this name exists and is active
 };
 
-constexpr uint16_t kDeleteFailed = 10057;
-
 // Not all errors about something that is not there have the code 404.
-bool is_missing(uint16_t api_code, uint16_t api_error, std::string_view text) {
-  constexpr uint16_t kNoSequence = 10043, kNoConsumer = 10149;
-  return api_code == kNotFound || api_error == kNoSequence || api_error == kNoConsumer ||
-         (api_error == kDeleteFailed && (text == "no message found" || text == "stream store EOF"));
+bool is_missing(const js::ApiError& error) {
+  return error.code == kNotFound || error.is(JsErr::sequence_not_found) ||
+         error.is(JsErr::consumer_does_not_exist) ||
+         (error.is(JsErr::msg_delete_failed) &&
+          (error.description == "no message found" || error.description == "stream store EOF"));
 }
 
 template <size_t N>
@@ -114,18 +114,8 @@ Result<Members> open_answer(std::string_view body, const char* where) {
   const proto::JsonScan scan = proto::scan_json(body);
   if (scan.end != proto::JsonScan::End::value || body.substr(0, scan.size).find('{') > 0)
     return Error{Errc::io, 0, where, "the answer is not JetStream's"};
-  Members members(body.substr(0, scan.size));
-  const auto error = members.text_of("error");
-  if (!error) return members;
-  Members details(error->text);
-  int32_t code = 0;
-  int32_t number = 0;
-  std::string text;
-  details.take("code", code);
-  details.take("err_code", number);
-  details.take("description", text);
-  return api_error(static_cast<uint16_t>(code), static_cast<uint16_t>(number), std::move(text),
-                   where);
+  if (auto error = js::read_api_error(body)) return to_error(std::move(*error), where);
+  return Members(body.substr(0, scan.size));
 }
 
 // A record among others: only fields that say something.
@@ -303,15 +293,16 @@ Result<Page<T>> read_page(std::string_view body, std::string_view list, T (*read
 
 }  // namespace
 
-Error api_error(uint16_t api_code, uint16_t api_error, std::string text, const char* where) {
+Error to_error(js::ApiError error, const char* where) {
   Errc code = Errc::refused;
-  if (std::ranges::find(kConflicts, api_error) != std::end(kConflicts))
+  if (std::ranges::any_of(kConflicts, [&](JsErr each) { return error.is(each); }))
     code = Errc::conflict;
-  else if (is_missing(api_code, api_error, text))
+  else if (is_missing(error))
     code = Errc::not_found;
-  else if (api_code == kUnavailable && text.find("not enabled") != std::string::npos)
+  else if (error.code == kUnavailable && error.description.find("not enabled") != std::string::npos)
     code = Errc::not_built;
-  return {code, 0, where, std::move(text), api_code, api_error};
+  return {code,          0, where, std::move(error.description), static_cast<uint16_t>(error.code),
+          error.err_code};
 }
 
 std::string write_stream_config(const StreamConfig& config) {
@@ -355,12 +346,8 @@ std::string write_stream_config(const StreamConfig& config) {
   return out;
 }
 
-std::string write_consumer_request(std::string_view stream, const ConsumerConfig& config,
-                                   std::string_view action) {
+std::string write_consumer_config(const ConsumerConfig& config) {
   std::string out;
-  RecordFields request(out);
-  request.json().field("stream_name", stream).field("action", action);
-  out.append(",\"config\":");
   RecordFields fields(out);
   JsonWriter& json = fields.json();
   json.field("ack_policy", word_of(config.ack, kAcks))
@@ -390,7 +377,6 @@ std::string write_consumer_request(std::string_view stream, const ConsumerConfig
   if (config.more.find("\"replay_policy\"") == std::string::npos)
     json.field("replay_policy", "instant");
   fields.end(config.more);
-  request.end({});
   return out;
 }
 

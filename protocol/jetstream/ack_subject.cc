@@ -1,4 +1,4 @@
-#include "jetstream/formats/ack_subject.h"
+#include "protocol/jetstream/ack_subject.h"
 
 #include <algorithm>
 #include <charconv>
@@ -12,9 +12,10 @@ namespace pipit::js {
 namespace {
 
 // Takes the token that `rest` begins with, and the dot behind it. False: it is the last one.
-bool skip_token(std::string_view& rest) {
+bool take_token(std::string_view& rest, std::string_view& token) {
   const size_t dot = rest.find('.');
   if (dot == std::string_view::npos) return false;
+  token = rest.substr(0, dot);
   rest.remove_prefix(dot + 1);
   return true;
 }
@@ -35,6 +36,22 @@ void read_number(std::string_view text, Number& out) {
   const char* const end = text.data() + text.size();
   const auto [behind, status] = std::from_chars(text.data(), end, number);
   if (status == std::errc() && behind == end) out = number;
+}
+
+// `rest` begins with the name of the stream. `allows_more`: further tokens may follow the last known one.
+std::optional<AckSubject> parse_from_stream(std::string_view rest, bool allows_more) {
+  AckSubject ack;
+  std::string_view time;
+  if (!take_token(rest, ack.stream) || !take_token(rest, ack.consumer) ||
+      !take_number(rest, ack.deliveries) || !take_number(rest, ack.stream_seq) ||
+      !take_number(rest, ack.consumer_seq) || !take_token(rest, time))
+    return {};
+  const size_t dot = rest.find('.');
+  if (dot != std::string_view::npos && !allows_more) return {};
+  // An acknowledgement is valid whatever these two tokens contain.
+  read_number(time, ack.ts_ns);
+  read_number(rest.substr(0, dot), ack.pending);
+  return ack;
 }
 
 struct NakOptions {
@@ -69,25 +86,20 @@ void write_ack_subject(std::string& out, std::string_view stream, std::string_vi
   out.resize(static_cast<size_t>(at - out.data()));
 }
 
-std::optional<AckPlace> parse_ack_subject(std::string_view subject) {
-  AckPlace place;
+std::optional<AckSubject> parse_ack_subject(std::string_view subject) {
   if (!subject.starts_with(kAckPrefix)) return {};
   std::string_view rest = subject.substr(kAckPrefix.size());
-  if (!skip_token(rest) || !skip_token(rest) || !take_number(rest, place.deliveries) ||
-      !take_number(rest, place.stream_seq) || !take_number(rest, place.consumer_seq))
-    return {};
-  const size_t dot = rest.find('.');
-  if (dot == std::string_view::npos || rest.find('.', dot + 1) != std::string_view::npos) return {};
-  // These two are told, not asked.
-  read_number(rest.substr(0, dot), place.ts_ns);
-  read_number(rest.substr(dot + 1), place.pending);
-  return place;
+  if (auto parsed = parse_from_stream(rest, false)) return parsed;
+  std::string_view domain, account;
+  if (!take_token(rest, domain) || !take_token(rest, account)) return {};
+  return parse_from_stream(rest, true);
 }
 
 std::string_view consumer_of_ack(std::string_view subject) {
   if (!subject.starts_with(kAckPrefix)) return {};
   std::string_view rest = subject.substr(kAckPrefix.size());
-  return skip_token(rest) ? rest.substr(0, rest.find('.')) : std::string_view();
+  std::string_view stream;
+  return take_token(rest, stream) ? rest.substr(0, rest.find('.')) : std::string_view();
 }
 
 AckWord read_ack(std::string_view payload) {

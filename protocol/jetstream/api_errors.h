@@ -5,6 +5,7 @@
 #pragma once
 #include <cstdint>
 #include <initializer_list>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -220,5 +221,8 @@ inline ApiError api_error(JsErr e, std::string_view value) { return api_error(e,
 
 // The object {"code":..,"err_code":..,"description":..}.
 void write_api_error(proto::JsonWriter& json, const ApiError& error);
+// The error in a response of the API, or in the answer to a publish. Nothing: it has none, or is no JSON. Fast if the text
+// does not contain the word.
+std::optional<ApiError> read_api_error(std::string_view response);
 
 }  // namespace pipit::js

@@ -1,9 +1,9 @@
-#include "protocol/pub_ack_text.h"
+#include "protocol/jetstream/pub_ack_text.h"
 
 #include <algorithm>
 #include <charconv>
 
-namespace pipit::proto {
+namespace pipit::js {
 namespace {
 
 // The text from the value of a member on; empty: there is none. nats-server writes a space behind some colons.
@@ -22,24 +22,15 @@ std::string_view string_behind_key(std::string_view text, std::string_view key) 
 
 }  // namespace
 
-std::string_view scan_api_error(std::string_view text) {
-  // The error is among the first members. Further on, a long answer may have errors of what it describes.
-  constexpr size_t kLookedAt = 512;
-  const size_t at = text.substr(0, kLookedAt).find(R"("error":{)");
-  if (at == text.npos) return {};
-  const std::string_view description = string_behind_key(text.substr(at), R"("description":)");
-  return description.empty() ? "unknown error" : description;
-}
-
 PubAckText scan_pub_ack(std::string_view text) {
   PubAckText ack;
   if (!text.starts_with('{')) return ack;
   ack.stream = string_behind_key(text, R"("stream":)");
-  ack.error = scan_api_error(text);
+  ack.error = read_api_error(text);
   const std::string_view seq = behind_key(text, R"("seq":)");
   std::from_chars(seq.data(), seq.data() + seq.size(), ack.seq);
   ack.is_duplicate = behind_key(text, R"("duplicate":)").starts_with("true");
   return ack;
 }
 
-}  // namespace pipit::proto
+}  // namespace pipit::js

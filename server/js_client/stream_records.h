@@ -10,20 +10,17 @@
 #include <vector>
 
 #include "pipit/jetstream.h"
+#include "protocol/jetstream/api_errors.h"
 
 namespace pipit {
 
-// Error codes of JetStream that calls look at.
-inline constexpr uint16_t kNoMessageFound = 10037, kWrongLastSequence = 10071,
-                          kWrongLastSequenceConstant = 10164;
+inline constexpr auto kNoMessageFound = static_cast<uint16_t>(js::JsErr::no_message_found);
 
 // An error that JetStream answered with, sorted into an Errc.
-Error api_error(uint16_t api_code, uint16_t api_error, std::string text, const char* where);
+Error to_error(js::ApiError error, const char* where);
 
 std::string write_stream_config(const StreamConfig& config);
-// The body of CONSUMER.CREATE; `action` is "create" or "update".
-std::string write_consumer_request(std::string_view stream, const ConsumerConfig& config,
-                                   std::string_view action);
+std::string write_consumer_config(const ConsumerConfig& config);
 
 Result<PubAck> read_pub_ack(std::string_view body, const char* where);
 Result<StreamInfo> read_stream_info(std::string_view body, const char* where);
