@@ -12,17 +12,17 @@
 #include "protocol/subject.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/js_client/stream_reader.h"
 #include "server/mqtt/filters.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/own_copy.h"
 #include "server/mqtt/stream_queries.h"
-#include "server/mqtt/stream_reader.h"
 
 namespace pipit::mqtt {
 namespace {
 
 struct CatchingUp {
-  StreamPort& port;
+  JsApiClient& api;
   Records& records;
   std::vector<UserStream> streams;  // that are still to be read
   CatchUp what;
@@ -54,14 +54,15 @@ size_t copy_key(std::string_view subject, std::string_view payload, std::string_
 }
 
 // Adds a copy to `missed`, unless the queues contain that copy already.
-void add_copy(CatchingUp& work, const StreamPort::Answer& message, int64_t stored_ns, Share share) {
+void add_copy(CatchingUp& work, const JsApiClient::Answer& message, int64_t stored_ns,
+              Share share) {
   const auto copy = work.copied.find(copy_key(message.subject, message.body, share.group));
   if (copy != work.copied.end()) return void(work.copied.erase(copy));
   work.missed.push_back(
       copy_of_missed(message.subject, message.headers, message.body, stored_ns, std::move(share)));
 }
 
-void take_missed(CatchingUp& work, const StreamPort::Answer& message) {
+void take_missed(CatchingUp& work, const JsApiClient::Answer& message) {
   // Devices store what they publish before it is acknowledged.
   if (qos_in(message.headers)) return;
   const int64_t stored_ns = message.place().ts_ns;
@@ -98,9 +99,9 @@ void store_missed(const CatchingUpRef& work) {
     work->missed.pop_front();
     copy->insists = false;  // nobody makes room before clients are served
     copy->done = [work](const std::string&) {
-      if (--work->storing == 0) work->port.later([work] { store_missed(work); });
+      if (--work->storing == 0) work->api.later([work] { store_missed(work); });
     };
-    work->records.store(work->port, copy);
+    work->records.store(work->api, copy);
   }
 }
 
@@ -111,9 +112,9 @@ void read_next(const CatchingUpRef& work) {
   read.since_unix_ns = work->what.since_unix_ns;
   work->streams.pop_back();
   work->copies_of_each.clear();
-  const auto take = [work](const StreamPort::Answer& message) { take_missed(*work, message); };
+  const auto take = [work](const JsApiClient::Answer& message) { take_missed(*work, message); };
   // A stream that cannot be read so, such as a work queue, is for others.
-  read_stream(work->port, read, take, [work](const std::string& error) {
+  read_stream(work->api, read, take, [work](const std::string& error) {
     if (is_cut_short(error)) return work->done(false);
     store_missed(work);
   });
@@ -142,27 +143,27 @@ std::shared_ptr<StoredPublish> copy_of_missed(std::string_view subject, std::str
   return copy;
 }
 
-void catch_up(StreamPort& port, Records& records, CatchUp what,
+void catch_up(JsApiClient& api, Records& records, CatchUp what,
               std::function<void(bool is_complete)> done) {
-  std::vector<UserStream> streams = user_streams(port.reactor().broker(), port.account());
+  std::vector<UserStream> streams = user_streams(api.reactor().broker(), api.account());
   std::erase_if(streams, [&](const UserStream& stream) {
     return std::ranges::none_of(
         stream.subjects, [&](const std::string& subjects) { return is_wanted_of(what, subjects); });
   });
   if (streams.empty() || what.since_unix_ns == 0) return done(true);
   const auto work = std::make_shared<CatchingUp>(
-      CatchingUp{port, records, std::move(streams), std::move(what), std::move(done)});
+      CatchingUp{api, records, std::move(streams), std::move(what), std::move(done)});
   StreamRead copies;
   copies.stream = kQueueStream;
   copies.since_unix_ns = work->what.since_unix_ns;
-  const auto take = [work](const StreamPort::Answer& message) {
+  const auto take = [work](const JsApiClient::Answer& message) {
     if (!missed_at(message.headers)) return;
     std::string_view subject = message.subject.substr(kQueueSubjects.size());
     if (subject.starts_with(kOwnSubjects))
       subject.remove_prefix(subject.find('.', kOwnSubjects.size()) + 1);
     work->copied.insert(copy_key(subject, message.body, group_in(message.headers)));
   };
-  read_stream(port, copies, take, [work](const std::string& error) {
+  read_stream(api, copies, take, [work](const std::string& error) {
     if (is_cut_short(error)) return work->done(false);
     read_next(work);
   });

@@ -9,8 +9,8 @@
 #include <string_view>
 #include <vector>
 
+#include "server/js_client/js_api_client.h"
 #include "server/mqtt/records.h"
-#include "server/mqtt/stream_port.h"
 
 namespace pipit::mqtt {
 
@@ -32,9 +32,9 @@ struct CatchUp {
   int64_t since_unix_ns = 0;  // up to then everything was copied
   size_t most = 0;            // messages of each stream that are copied; the latest ones
 };
-// [the reactor of the port, not inside a delivery] `done` is called there when the copies are on the disk, or with
+// [the reactor of `api`, not inside a delivery] `done` is called there when the copies are on the disk, or with
 // false when the server stops before it has read the streams.
-void catch_up(StreamPort& port, Records& records, CatchUp what,
+void catch_up(JsApiClient& api, Records& records, CatchUp what,
               std::function<void(bool is_complete)> done);
 
 }  // namespace pipit::mqtt

@@ -16,6 +16,7 @@
 #include "protocol/short_hash.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/js_client/stream_reader.h"
 #include "server/js_client/stream_records.h"
 #include "server/mqtt/catch_up.h"
 #include "server/mqtt/filters.h"
@@ -24,7 +25,6 @@
 #include "server/mqtt/own_copy.h"
 #include "server/mqtt/service.h"
 #include "server/mqtt/session_record.h"
-#include "server/mqtt/stream_reader.h"
 
 namespace pipit::mqtt {
 namespace {
@@ -62,16 +62,16 @@ class Loader : public std::enable_shared_from_this<Loader> {
       : realm_(realm),
         reactor_(reactor),
         broker_(reactor.broker()),
-        port_(realm.port(reactor)),
+        api_(realm.api(reactor)),
         done_(std::move(done)),
-        had_streams_(missing_stream(broker_, port_.account()).empty()) {}
+        had_streams_(missing_stream(broker_, api_.account()).empty()) {}
 
   // A stream that nats-server has made may have other settings: it is used as it is.
   void create(size_t which) {
     if (which == std::size(kStreams)) return read(0);
     const StreamSettings& stream = kStreams[which];
-    if (has_stream(broker_, port_.account(), stream.name)) return create(which + 1);
-    create_stream(port_, stream.name, 0,
+    if (has_stream(broker_, api_.account(), stream.name)) return create(which + 1);
+    create_stream(api_, stream.name, 0,
                   [self = shared_from_this(), which](const std::string& error) {
                     if (error.empty()) return self->create(which + 1);
                     self->not_created(kStreams[which].name, error);
@@ -87,17 +87,17 @@ class Loader : public std::enable_shared_from_this<Loader> {
   };
 
   void not_created(std::string_view stream, const std::string& error) {
-    const bool has_queues = has_stream(broker_, port_.account(), kQueueStream);
+    const bool has_queues = has_stream(broker_, api_.account(), kQueueStream);
     if (has_queues || (may_pass(error) && !is_lack_of_room(error)))
       return fail(std::string(stream) + " cannot be created: " + error);
-    broker_.log.line(LogLevel::warning, "MQTT sessions of account " + port_.account().name +
+    broker_.log.line(LogLevel::warning, "MQTT sessions of account " + api_.account().name +
                                             " are kept in memory only: " + error);
     done_(Loaded::in_memory);
   }
 
   void fail(const std::string& why) {
     if (!is_shutdown(why))
-      broker_.log.line(LogLevel::error, "MQTT clients of account " + port_.account().name +
+      broker_.log.line(LogLevel::error, "MQTT clients of account " + api_.account().name +
                                             " are refused for now: " + why);
     done_(Loaded::failed);
   }
@@ -110,22 +110,22 @@ class Loader : public std::enable_shared_from_this<Loader> {
     what.last_of_subject = true;
     const auto self = shared_from_this();
     read_stream(
-        port_, what,
-        [self, which](const StreamPort::Answer& message) { self->take(which, message); },
+        api_, what,
+        [self, which](const JsApiClient::Answer& message) { self->take(which, message); },
         [self, which, stream = what.stream](const std::string& error) {
           if (!error.empty()) return self->fail(stream + " cannot be read: " + error);
           self->read(which + 1);
         });
   }
 
-  void take(size_t which, const StreamPort::Answer& message) {
+  void take(size_t which, const JsApiClient::Answer& message) {
     if (which == kSessions) return take_session(message);
     if (which == kReceivedMessages) return take_received(message);
     if (!realm_.records().take_retained(message.subject, message.headers, message.body))
       markers_.push_back(message.place().stream_seq);
   }
 
-  void take_session(const StreamPort::Answer& message) {
+  void take_session(const JsApiClient::Answer& message) {
     std::string_view name = message.subject.substr(kSessionSubjects.size());
     if (name == Records::kProgressToken) {
       std::from_chars(message.body.data(), message.body.data() + message.body.size(),
@@ -152,7 +152,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
   }
 
   // $MQTT.qos2.in.<hash>.<packet id>; nats-server has the client id instead of the hash.
-  void take_received(const StreamPort::Answer& message) {
+  void take_received(const JsApiClient::Answer& message) {
     const std::string_view name = message.subject.substr(Records::kReceived.size());
     const size_t dot = name.rfind('.');
     auto session = sessions_.find(name.substr(0, dot));
@@ -196,9 +196,9 @@ class Loader : public std::enable_shared_from_this<Loader> {
     if (unreleased_.empty()) return mend();
     const auto self = shared_from_this();
     look_at_queued_ids(
-        broker_, port_.account(), [self](const HasQueuedId& has_id) { self->note_copies(has_id); },
-        [self, port = port_.origin()] {
-          if (self->reactor_.find(port) != nullptr) self->mend();
+        broker_, api_.account(), [self](const HasQueuedId& has_id) { self->note_copies(has_id); },
+        [self, api = api_.origin()] {
+          if (self->reactor_.find(api) != nullptr) self->mend();
         });
   }
 
@@ -229,17 +229,17 @@ class Loader : public std::enable_shared_from_this<Loader> {
     std::string headers = Records::received_headers(message);
     proto::append_header(headers, kQueuedCopies, names);
     ++saving_;
-    port_.write(subject, headers, message.body(),
-                [self = shared_from_this(), &received](const std::string& error, uint64_t seq) {
-                  if (error.empty()) received.stored_seq = seq;
-                  if (--self->saving_ == 0) self->copy_missed();
-                });
+    api_.write(subject, headers, message.body(),
+               [self = shared_from_this(), &received](const std::string& error, uint64_t seq) {
+                 if (error.empty()) received.stored_seq = seq;
+                 if (--self->saving_ == 0) self->copy_missed();
+               });
   }
 
   // Each session gets its queue back before a message can be published.
   void mend() {
     realm_.queues().be_kept();
-    const std::vector<std::string> queues = queue_names(broker_, port_.account());
+    const std::vector<std::string> queues = queue_names(broker_, api_.account());
     drop_leftovers(queues);
     for (const auto& [hash, session] : sessions_) {
       if (const auto text = releases_.find(hash); text != releases_.end()) {
@@ -266,10 +266,10 @@ class Loader : public std::enable_shared_from_this<Loader> {
   }
 
   void drop_leftovers(const std::vector<std::string>& queues) {
-    for (const uint64_t seq : markers_) Records::drop_marker(port_, seq);
+    for (const uint64_t seq : markers_) Records::drop_marker(api_, seq);
     // A record that is missing or cannot be read may name them.
     if (!had_streams_ || has_unknown_) return;
-    for (const uint64_t seq : unowned_) Records::drop_received(port_, seq, nullptr);
+    for (const uint64_t seq : unowned_) Records::drop_received(api_, seq, nullptr);
     std::set<std::string_view> named;
     for (const auto& [hash, session] : sessions_) {
       named.insert(session->consumer);
@@ -277,14 +277,14 @@ class Loader : public std::enable_shared_from_this<Loader> {
     }
     for (const std::string& queue : queues)
       if (Queues::is_name(queue) && !named.contains(queue))
-        realm_.queues().drop(port_, queue, nullptr);
+        realm_.queues().drop(api_, queue, nullptr);
   }
 
   // Before any client is served, so that what comes next comes after.
   void copy_missed() {
     if (!has_unsaved_)
       for (const uint64_t seq : aliens_)
-        port_.call(js::api::delete_message(kSessionStream, seq, /*erase=*/true), nullptr);
+        api_.call(js::api::delete_message(kSessionStream, seq, /*erase=*/true), nullptr);
     std::set<std::string> patterns;
     CatchUp what;
     for (const auto& [hash, session] : sessions_)
@@ -299,9 +299,9 @@ class Loader : public std::enable_shared_from_this<Loader> {
     what.patterns.assign(patterns.begin(), patterns.end());
     what.since_unix_ns = copied_until_ns_;
     what.most = static_cast<size_t>(broker_.options.mqtt.max_queued_messages);
-    catch_up(port_, realm_.records(), std::move(what),
+    catch_up(api_, realm_.records(), std::move(what),
              [self = shared_from_this(), now_ns = unix_time_ns()](bool is_complete) {
-               if (is_complete) Records::save_progress(self->port_, now_ns);
+               if (is_complete) Records::save_progress(self->api_, now_ns);
                for (const auto& [hash, session] : std::exchange(self->sessions_, {}))
                  self->realm_.sessions().park(session, self->reactor_.now_ns());
                self->done_(Loaded::kept);
@@ -311,7 +311,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
   MqttAccount& realm_;
   Reactor& reactor_;
   Broker& broker_;
-  StreamPort& port_;
+  JsApiClient& api_;
   const std::function<void(Loaded)> done_;
   const bool had_streams_;
   std::map<std::string, std::shared_ptr<Session>, std::less<>> sessions_;  // by hash
@@ -347,10 +347,10 @@ std::string_view missing_stream(const Broker& broker, const Account& account) {
   return {};
 }
 
-void create_stream(StreamPort& port, std::string_view name, uint64_t first_seq,
-                   StreamPort::Done done) {
+void create_stream(JsApiClient& api, std::string_view name, uint64_t first_seq,
+                   JsApiClient::Done done) {
   const StreamSettings& stream = *std::ranges::find(kStreams, name, &StreamSettings::name);
-  port.call(js::api::create_stream(name, stream_json(stream, first_seq)), std::move(done));
+  api.call(js::api::create_stream(name, stream_json(stream, first_seq)), std::move(done));
 }
 
 void load_realm(MqttAccount& realm, Reactor& reactor, std::function<void(Loaded)> done) {

@@ -5,7 +5,7 @@
 #include <functional>
 #include <string_view>
 
-#include "server/mqtt/stream_port.h"
+#include "server/js_client/js_api_client.h"
 
 namespace pipit::mqtt {
 
@@ -25,7 +25,7 @@ void if_load_is_urgent(const Broker& broker, const Account& account, std::functi
 // [a reactor] One of MQTT's streams that the account lacks, $MQTT_msgs before the others. Empty: none, or it has no JetStream.
 std::string_view missing_stream(const Broker& broker, const Account& account);
 // `name`: of one of these streams. `first_seq`: of its first message; 0: the usual one.
-void create_stream(StreamPort& port, std::string_view name, uint64_t first_seq,
-                   StreamPort::Done done);
+void create_stream(JsApiClient& api, std::string_view name, uint64_t first_seq,
+                   JsApiClient::Done done);
 
 }  // namespace pipit::mqtt

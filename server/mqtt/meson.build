@@ -4,8 +4,7 @@ if get_option('mqtt').allowed()
     'mqtt_connection.cc', 'mqtt_connection_deliver.cc', 'mqtt_connection_login.cc', 'mqtt_connection_publish.cc',
     'mqtt_connection_queue.cc', 'mqtt_connection_subscribe.cc', 'open_session.cc', 'open_session_releases.cc',
     'queues.cc', 'records.cc', 'retained.cc', 'service.cc', 'session_copier.cc', 'session_maintenance.cc',
-    'session_record.cc', 'sessions.cc', 'shared_subscriptions.cc', 'stream_port.cc', 'stream_queries.cc',
-    'stream_reader.cc', 'wills.cc')
+    'session_record.cc', 'sessions.cc', 'shared_subscriptions.cc', 'stream_queries.cc', 'wills.cc')
 else
   sources += files('mqtt_absent.cc')
 endif

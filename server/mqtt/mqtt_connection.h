@@ -284,7 +284,7 @@ class MqttConnection final : public Endpoint, private net::StreamHandler {
 
   // mqtt_connection_queue.cc
   Session& session() const { return kept_->open->session(); }
-  StreamPort& port();
+  JsApiClient& api();
   std::function<void()> on_me(std::function<void(MqttConnection&)> then);
   void resume();
   bool may_inherit(std::string_view subject) const;

@@ -319,7 +319,7 @@ void MqttConnection::take_session(const std::shared_ptr<Session>& former, bool i
   const WillMessage* const will = former->will();
   if (resumes && will == nullptr) return begin(true);
   hold(kHoldSession);
-  if (!resumes || will->due_ns <= reactor_.now_ns()) realm_->publish_will(port(), *former);
+  if (!resumes || will->due_ns <= reactor_.now_ns()) realm_->publish_will(api(), *former);
   if (resumes) {
     former->unfinished->will.reset();
     // If it fails, resume() tries again.

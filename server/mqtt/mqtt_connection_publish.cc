@@ -15,6 +15,7 @@
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/mqtt_connection.h"
 #include "server/mqtt/service.h"
+#include "server/mqtt/stream_queries.h"
 
 namespace pipit::mqtt {
 
@@ -166,7 +167,7 @@ void MqttConnection::publish_packet(const PublishPacket& packet) {
     if (packet_id != 0 && (error.empty() || device->version_ == Version::v5))
       device->send(acknowledgement(Packet::puback, device->version_, packet_id, reason_of(error)));
   };
-  realm_->records().store(port(), publish);
+  realm_->records().store(api(), publish);
 }
 
 std::shared_ptr<StoredPublish> MqttConnection::to_store(const proto::Message& message,
@@ -220,7 +221,7 @@ bool MqttConnection::send_after_pubacks(const std::string& answer) {
   return false;
 }
 
-// The port that writes for all devices is never paused, so each of them pauses itself.
+// The JsApiClient that writes for all devices is never paused, so each of them pauses itself.
 uint32_t MqttConnection::count_unstored(const proto::Message& message) {
   const auto units = static_cast<uint32_t>(1 + message.payload.size() / kUnstoredUnit);
   unstored_ += units;
@@ -293,12 +294,12 @@ void MqttConnection::save_received(uint16_t packet_id) {
     if (auto* const device = static_cast<MqttConnection*>(home->find(self))) {
       device->count_stored(units, error);
       const bool is_v5 = device->version_ == Version::v5;
-      const bool insists = is_v5 ? device->port().awaits_stream(error) : may_pass(error);
+      const bool insists = is_v5 ? awaits_stream(device->api(), error) : may_pass(error);
       if (error.empty() || (is_v5 && !insists))
         device->send(
             acknowledgement(Packet::pubrec, device->version_, packet_id, reason_of(error)));
       if (insists)
-        device->port().in_a_second(
+        device->api().in_a_second(
             device->on_me([packet_id](MqttConnection& again) { again.save_received(packet_id); }));
       else if (!error.empty())
         all.erase(packet_id);
@@ -307,7 +308,7 @@ void MqttConnection::save_received(uint16_t packet_id) {
   };
   session().has_side_records = true;
   kept_->open->begin_write();
-  realm_->records().save_received(port(), details().name, packet_id,
+  realm_->records().save_received(api(), details().name, packet_id,
                                   received()[packet_id].held.message, saved);
 }
 
@@ -347,7 +348,7 @@ void MqttConnection::on_release(uint16_t packet_id) {
   publish->received_seq = known.stored_seq;
   // The client sends PUBREL again when it is back.
   if (open != nullptr) publish->gives_up = [open] { return open->has_ended(); };
-  publish->done = [finish, open, packet_id, to = &port(),
+  publish->done = [finish, open, packet_id, to = &api(),
                    stored = publish.get()](const std::string& error) {
     if (open != nullptr && !error.empty()) {
       ReceivedPublish& left = open->session().make_unfinished().received[packet_id];
@@ -356,7 +357,7 @@ void MqttConnection::on_release(uint16_t packet_id) {
     }
     to->later([finish, error] { finish(error); });
   };
-  realm_->records().store(port(), publish);
+  realm_->records().store(api(), publish);
 }
 
 void MqttConnection::finish_release(uint16_t packet_id, const std::string& error) {
@@ -443,7 +444,7 @@ void MqttConnection::publish_will() {
   std::vector<Share> shares;
   publish_one(held.message, held.slab, will->qos, will->retain, shares);
   if (const auto publish = to_store(held.message, held.slab, will->qos, std::move(shares)))
-    realm_->records().store(port(), publish);
+    realm_->records().store(api(), publish);
   reactor_.mailbox().publish();
 }
 

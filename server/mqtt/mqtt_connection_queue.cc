@@ -19,7 +19,7 @@ namespace pipit::mqtt {
 
 using proto::mqtt::Packet;
 
-StreamPort& MqttConnection::port() { return realm_->port(reactor_); }
+JsApiClient& MqttConnection::api() { return realm_->api(reactor_); }
 
 // Calls `then` with this device, outside of deliveries, unless it has closed.
 std::function<void()> MqttConnection::on_me(std::function<void(MqttConnection&)> then) {
@@ -88,7 +88,7 @@ void MqttConnection::save_anew(const std::shared_ptr<void>& until_saved) {
 
 void MqttConnection::save_later() {
   if (std::exchange(kept_->saves_again, true)) return;
-  port().in_a_second(on_me([](MqttConnection& device) {
+  api().in_a_second(on_me([](MqttConnection& device) {
     device.kept_->saves_again = false;
     device.save_session(nullptr);
   }));
@@ -102,7 +102,7 @@ void MqttConnection::leave_session() {
   Session& own = session();
   if (state_ == State::open) own.expiry_s = session_expiry_s_;
   for (const uint64_t seq : std::exchange(kept_->settled, {}))
-    realm_->queues().acknowledge(port(), own.consumer, seq);
+    realm_->queues().acknowledge(api(), own.consumer, seq);
   for (const InflightMessage& flight : flights_)
     if (flight.stream_seq != 0 && flight.qos == 2 && !flight.received)
       own.make_unfinished().unanswered.push_back(flight);
@@ -131,7 +131,7 @@ void MqttConnection::open_queue() {
   if (kept_->queue != Kept::Queue::closed) return;
   if (session().consumer.empty()) return rewind_queue(nullptr);
   kept_->queue = Kept::Queue::opens;
-  realm_->queues().look(port(), {session().consumer},
+  realm_->queues().look(api(), {session().consumer},
                         [home = &reactor_, self = origin()](const QueueStats& look) {
                           auto* const device = static_cast<MqttConnection*>(home->find(self));
                           if (device == nullptr || device->kept_->queue != Kept::Queue::opens)
@@ -157,7 +157,7 @@ void MqttConnection::rewind_queue(const QueueState* queue) {
       return true;
     });
   if (queue == nullptr) return;
-  realm_->queues().rewind(port(), *queue);
+  realm_->queues().rewind(api(), *queue);
   kept_->queue = Kept::Queue::open;
   if (realm_->queues().is_kept()) {
     // It is no subscription of the client, so its rights and limits do not apply, and monitoring does not show it.
@@ -201,7 +201,7 @@ void MqttConnection::ask_for_more() {
   kept_->asked = std::exchange(kept_->repeats, false) ? window_ : static_cast<uint32_t>(free);
   kept_->asked_bytes =
       std::max(ahead, static_cast<size_t>(options.max_payload) + kMostBesidePayload);
-  Queues::ask(port(), session().consumer, kept_->asked, kept_->asked_bytes, inbox());
+  Queues::ask(api(), session().consumer, kept_->asked, kept_->asked_bytes, inbox());
 }
 
 Delivered MqttConnection::deliver_stored(const proto::Message& message, const net::SlabRef& slab) {
@@ -356,7 +356,7 @@ void MqttConnection::tend_soon() {
 void MqttConnection::tend_queue() {
   kept_->has_work = false;
   for (const uint64_t seq : std::exchange(kept_->settled, {}))
-    realm_->queues().acknowledge(port(), session().consumer, seq);
+    realm_->queues().acknowledge(api(), session().consumer, seq);
   kept_->open->settle_releases(kept_->last_seq);
   ask_for_more();
   reactor_.mailbox().publish();
@@ -398,7 +398,7 @@ void MqttConnection::end_flight(uint16_t packet_id) {
   if (kept_ != nullptr && flight.received)
     kept_->open->complete(packet_id);
   else if (flight.stream_seq != 0)
-    realm_->queues().acknowledge(port(), session().consumer, flight.stream_seq);
+    realm_->queues().acknowledge(api(), session().consumer, flight.stream_seq);
   else if (kept_ != nullptr)
     std::erase_if(session().make_unfinished().due,
                   [&](const DueMessage& due) { return due.packet_id == packet_id; });

@@ -112,11 +112,11 @@ void MqttConnection::end_moves(Subscribing& subscribing, const std::string& erro
   tend_soon();
   if (kept_->moved->keys.empty()) return kept_->moved.reset();
   // The publisher of a message that was sent live may not have queued it yet.
-  port().after_publishes(on_me([](MqttConnection& device) { device.bound_moved(); }));
+  api().after_publishes(on_me([](MqttConnection& device) { device.bound_moved(); }));
 }
 
 void MqttConnection::bound_moved() {
-  realm_->queues().look(port(), {}, [home = &reactor_, self = origin()](const QueueStats& look) {
+  realm_->queues().look(api(), {}, [home = &reactor_, self = origin()](const QueueStats& look) {
     const auto* const device = static_cast<MqttConnection*>(home->find(self));
     Moved* const moved = device == nullptr ? nullptr : device->kept_->moved.get();
     if (moved != nullptr && !moved->is_open) moved->until_seq = look.last_seq;

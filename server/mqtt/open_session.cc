@@ -11,7 +11,7 @@
 
 namespace pipit::mqtt {
 
-StreamPort& OpenSession::port() { return realm_.port(reactor_); }
+JsApiClient& OpenSession::api() { return realm_.api(reactor_); }
 
 void OpenSession::save(std::function<void(const Saved&)> done) {
   steps_.push_back({false, std::move(done)});
@@ -36,7 +36,7 @@ void OpenSession::run_next() {
 void OpenSession::run_save(int patience_s) {
   if (patience_s > 0 && realm_.is_loaded() &&
       missing_stream(reactor_.broker(), realm_.account()) == kQueueStream)
-    return port().in_a_second(
+    return api().in_a_second(
         [self = shared_from_this(), patience_s] { self->run_save(patience_s - 1); });
   const uint8_t remakes = realm_.queues().remakes();
   if (std::exchange(session_->remakes, remakes) != remakes && session_->record_hash != 0)
@@ -47,7 +47,7 @@ void OpenSession::run_save(int patience_s) {
   std::vector<std::string> names(session_->inherited().begin(), session_->inherited().end());
   if (!session_->consumer.empty()) names.push_back(session_->consumer);
   realm_.queues().look(
-      port(), std::move(names),
+      api(), std::move(names),
       [self = shared_from_this()](const QueueStats& look) { self->set_queue(look); });
 }
 
@@ -78,10 +78,10 @@ void OpenSession::set_queue(const QueueStats& look) {
     self->collect(wishes);
     if (!begins) return self->write_record();
     // A message that just missed the queue has to reach the device live, before the device relies on the queue.
-    self->port().after_publishes([self] { self->write_record(); });
+    self->api().after_publishes([self] { self->write_record(); });
   };
-  if (!patterns.empty()) return realm_.queues().set(port(), name, old, start_seq, patterns, then);
-  if (old != nullptr) return realm_.queues().drop(port(), old->name, then);
+  if (!patterns.empty()) return realm_.queues().set(api(), name, old, start_seq, patterns, then);
+  if (old != nullptr) return realm_.queues().drop(api(), old->name, then);
   then({});
 }
 
@@ -114,13 +114,13 @@ void OpenSession::write_record() {
   const size_t hash = hash_of_record(*session_);
   if (!realm_.queues().is_kept() || hash == session_->record_hash) return finish_step();
   realm_.records().save_session(
-      port(), *session_, [self = shared_from_this(), hash](const std::string& error) {
+      api(), *session_, [self = shared_from_this(), hash](const std::string& error) {
         self->saved_->record_error = error;
         if (error.empty()) {
           self->session_->record_hash = hash;
           if (Unfinished* const rest = self->session_->unfinished.get())
             for (const std::string& theirs : std::exchange(rest->inherited, {}))
-              self->realm_.queues().drop(self->port(), theirs, nullptr);
+              self->realm_.queues().drop(self->api(), theirs, nullptr);
         }
         self->finish_step();
       });
@@ -144,12 +144,12 @@ void OpenSession::run_drop() {
   drop_waits_ = writes_ > 0;
   if (drop_waits_) return;
   collect({});
-  realm_.records().drop_session(port(), *session_, [self = shared_from_this()](const std::string&) {
+  realm_.records().drop_session(api(), *session_, [self = shared_from_this()](const std::string&) {
     Session over = std::exchange(*self->session_, {});
     self->session_->client_id = std::move(over.client_id);
     for (const std::string& name : over.inherited())
-      self->realm_.queues().drop(self->port(), name, nullptr);
-    if (!over.consumer.empty()) self->realm_.queues().drop(self->port(), over.consumer, nullptr);
+      self->realm_.queues().drop(self->api(), name, nullptr);
+    if (!over.consumer.empty()) self->realm_.queues().drop(self->api(), over.consumer, nullptr);
     self->finish_step();
   });
 }

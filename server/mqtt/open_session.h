@@ -13,8 +13,8 @@
 #include <string>
 #include <vector>
 
+#include "server/js_client/js_api_client.h"
 #include "server/mqtt/session.h"
-#include "server/mqtt/stream_port.h"
 #include "server/mqtt/stream_queries.h"
 #include "server/threads/mailbox.h"
 
@@ -57,7 +57,7 @@ class OpenSession : public std::enable_shared_from_this<OpenSession> {
   void settle_releases(uint64_t seq);
 
  private:
-  StreamPort& port();
+  JsApiClient& api();
   void run_next();
   // `patience_s`: how long it may wait for a missing $MQTT_msgs.
   void run_save(int patience_s);

@@ -47,7 +47,7 @@ void OpenSession::save_releases() {
   session_->has_side_records = true;
   // An error changes nothing: a full store gets room only if clients can take their messages.
   realm_.records().save_releases(
-      port(), session_->client_id, kept,
+      api(), session_->client_id, kept,
       [self = shared_from_this(), written, left_out](const std::string&) {
         self->releases_saved(written, left_out);
         self->end_write();
@@ -87,8 +87,8 @@ void OpenSession::settle(Release& release) {
     self->save_releases();
   };
   realm_.records().after_handovers(
-      port(), [queues = &realm_.queues(), to = &port(), seq = release.stream_seq, settled,
-               queue = release.stream_seq == 0 ? std::string() : session_->consumer] {
+      api(), [queues = &realm_.queues(), to = &api(), seq = release.stream_seq, settled,
+              queue = release.stream_seq == 0 ? std::string() : session_->consumer] {
         queues->acknowledge(*to, queue, seq, settled);
       });
 }

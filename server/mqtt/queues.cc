@@ -32,25 +32,25 @@ bool Queues::is_name(std::string_view consumer) {
   return consumer.size() == kHashLetters + 1 + kUniqueLetters && consumer.find('_') == kHashLetters;
 }
 
-void Queues::look(StreamPort& port, std::vector<std::string> names,
+void Queues::look(JsApiClient& api, std::vector<std::string> names,
                   const std::function<void(const QueueStats&)>& then) {
   if (!is_kept())
-    return port.later([this, names = std::move(names), then] { then(memory_.look(names)); });
-  look_at_consumers(port.reactor(), port.account(), std::move(names),
-                    [home = &port.reactor(), self = port.origin(), then](const QueueStats& look) {
+    return api.later([this, names = std::move(names), then] { then(memory_.look(names)); });
+  look_at_consumers(api.reactor(), api.account(), std::move(names),
+                    [home = &api.reactor(), self = api.origin(), then](const QueueStats& look) {
                       if (home->find(self) != nullptr) then(look);
                     });
 }
 
-void Queues::set(StreamPort& port, const std::string& name, const QueueState* old,
+void Queues::set(JsApiClient& api, const std::string& name, const QueueState* old,
                  uint64_t start_seq, const std::vector<std::string>& patterns, Done done) {
   // A device asks for no more than it may have unacknowledged, so its consumer needs no limit.
   constexpr int64_t kNoLimit = -1;
-  const MqttOptions& options = port.reactor().settings().options.mqtt;
+  const MqttOptions& options = api.reactor().settings().options.mqtt;
   if (!is_kept()) memory_.set(name, patterns);
   if (!is_kept() || (old != nullptr && old->patterns == patterns &&
                      old->ack_wait_ns == options.ack_wait_ns && old->max_ack_pending == kNoLimit))
-    return port.later([done = std::move(done)] { done({}); });
+    return api.later([done = std::move(done)] { done({}); });
   if (old != nullptr) start_seq = old->start_seq;
   std::string config;
   proto::JsonWriter json(config);
@@ -65,32 +65,32 @@ void Queues::set(StreamPort& port, const std::string& name, const QueueState* ol
   json.key("filter_subjects").begin_array();
   for (const std::string& pattern : patterns) json.value(std::string(kQueueSubjects) + pattern);
   json.end_array().end_object();
-  port.call(js::api::create_consumer({.stream = kQueueStream, .name = name, .config = config}),
-            std::move(done));
+  api.call(js::api::create_consumer({.stream = kQueueStream, .name = name, .config = config}),
+           std::move(done));
 }
 
-void Queues::drop(StreamPort& port, const std::string& name, Done done) {
-  if (is_kept()) return port.call(js::api::delete_consumer(kQueueStream, name), std::move(done));
+void Queues::drop(JsApiClient& api, const std::string& name, Done done) {
+  if (is_kept()) return api.call(js::api::delete_consumer(kQueueStream, name), std::move(done));
   memory_.drop(name);
-  if (done) port.later([done = std::move(done)] { done({}); });
+  if (done) api.later([done = std::move(done)] { done({}); });
 }
 
-void Queues::rewind(StreamPort& port, const QueueState& queue) const {
+void Queues::rewind(JsApiClient& api, const QueueState& queue) const {
   if (!is_kept()) return;
   for (const QueueState::Sent& sent : queue.unacknowledged) {
     const std::string subject = ack_subject(queue.name, sent.stream_seq, sent.consumer_seq);
     // The message may wait for a redelivery already. A delay takes it out of that line, so that it joins the end.
-    port.publish(subject, {}, "-NAK 1h");
-    port.publish(subject, {}, "-NAK");
+    api.publish(subject, {}, "-NAK 1h");
+    api.publish(subject, {}, "-NAK");
   }
 }
 
-void Queues::ask(StreamPort& port, const std::string& name, size_t count, size_t bytes,
+void Queues::ask(JsApiClient& api, const std::string& name, size_t count, size_t bytes,
                  std::string_view inbox) {
   const js::api::Request request = js::api::pull(
       kQueueStream, name,
       {.batch = static_cast<int64_t>(count), .max_bytes = static_cast<int64_t>(bytes)});
-  port.publish(request.subject(), {}, request.body, inbox);
+  api.publish(request.subject(), {}, request.body, inbox);
 }
 
 Queues::Status Queues::status_in(std::string_view headers) {
@@ -103,15 +103,14 @@ size_t Queues::size_of(const proto::Message& sent) {
   return sent.subject.size() + sent.reply.size() + sent.headers().size() + sent.body().size();
 }
 
-void Queues::acknowledge(StreamPort& port, const std::string& name, uint64_t seq, Done done) {
+void Queues::acknowledge(JsApiClient& api, const std::string& name, uint64_t seq, Done done) {
   if (is_kept() && !name.empty()) {
-    if (!done) return port.publish(ack_subject(name, seq, 0), {}, {});
-    return port.write(
-        ack_subject(name, seq, 0), {}, {},
-        [done = std::move(done)](const std::string& error, uint64_t) { done(error); });
+    if (!done) return api.publish(ack_subject(name, seq, 0), {}, {});
+    return api.write(ack_subject(name, seq, 0), {}, {},
+                     [done = std::move(done)](const std::string& error, uint64_t) { done(error); });
   }
   memory_.acknowledge(name, seq);
-  if (done) port.later([done = std::move(done)] { done({}); });
+  if (done) api.later([done = std::move(done)] { done({}); });
 }
 
 }  // namespace pipit::mqtt

@@ -3,7 +3,7 @@
 //
 // A queue sends each message once, in the order of their sequences, and keeps it until it is acknowledged.
 //
-// [the reactor of the port, not inside a delivery] All functions that take a port. Callbacks are called there, later and
+// [the reactor of `api`, not inside a delivery] All functions that take a JsApiClient. Callbacks are called there, later and
 // outside of deliveries, unless the server stops.
 #pragma once
 #include <atomic>
@@ -13,15 +13,15 @@
 #include <string_view>
 #include <vector>
 
+#include "server/js_client/js_api_client.h"
 #include "server/mqtt/memory_queues.h"
-#include "server/mqtt/stream_port.h"
 #include "server/mqtt/stream_queries.h"
 
 namespace pipit::mqtt {
 
 class Queues {
  public:
-  using Done = StreamPort::Done;
+  using Done = JsApiClient::Done;
 
   // [any thread] Whether the account's sessions are in JetStream.
   bool is_kept() const { return kept_.load(std::memory_order_acquire); }
@@ -39,25 +39,25 @@ class Queues {
   static bool is_name(std::string_view consumer);
   static std::string_view hash_in(std::string_view name) { return name.substr(0, name.find('_')); }
 
-  void look(StreamPort& port, std::vector<std::string> names,
+  void look(JsApiClient& api, std::vector<std::string> names,
             const std::function<void(const QueueStats&)>& then);
   // The queue takes these patterns from now on, and has the settings of today. Nothing is written if that is so already.
   // `old`: null creates it; then it begins at `start_seq`, or for 0 with the next message.
-  void set(StreamPort& port, const std::string& name, const QueueState* old, uint64_t start_seq,
+  void set(JsApiClient& api, const std::string& name, const QueueState* old, uint64_t start_seq,
            const std::vector<std::string>& patterns, Done done);
-  void drop(StreamPort& port, const std::string& name, Done done);
+  void drop(JsApiClient& api, const std::string& name, Done done);
 
   // Its unacknowledged messages are sent again before all others, the oldest first.
-  void rewind(StreamPort& port, const QueueState& queue) const;
+  void rewind(JsApiClient& api, const QueueState& queue) const;
   // JetStream sends up to `count` messages and `bytes` to `inbox`. A status follows, unless it has sent exactly `bytes`.
-  static void ask(StreamPort& port, const std::string& name, size_t count, size_t bytes,
+  static void ask(JsApiClient& api, const std::string& name, size_t count, size_t bytes,
                   std::string_view inbox);
   enum class Status : uint8_t { all_sent, no_bytes_left, failed };
   static Status status_in(std::string_view headers);
   // What a message takes of these bytes.
   static size_t size_of(const proto::Message& sent);
   // `done`: when the acknowledgement is on the disk; it may be null.
-  void acknowledge(StreamPort& port, const std::string& name, uint64_t seq, Done done = nullptr);
+  void acknowledge(JsApiClient& api, const std::string& name, uint64_t seq, Done done = nullptr);
 
  private:
   std::atomic<bool> kept_{false}, paused_{false};

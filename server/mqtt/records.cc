@@ -58,44 +58,44 @@ void Records::note(const std::string& error) {
 
 // ---- Sessions.
 
-void Records::save_session(StreamPort& port, const Session& session, Done done) {
+void Records::save_session(JsApiClient& api, const Session& session, Done done) {
   const std::string subject = std::string(kSessionSubjects) + proto::short_hash(session.client_id);
-  port.reactor().delivery().expect_seldom(port.account(), subject);
+  api.reactor().delivery().expect_seldom(api.account(), subject);
   // Only the first refusal shortens a queue. If other streams fill the store, the retries would empty every queue in vain.
-  port.write(subject, {}, write_session_record(session, origin_),
-             [this, is_retry = session.is_unsaved, done = std::move(done)](const std::string& error,
-                                                                           uint64_t) {
-               if (!is_retry) note(error);
-               done(error);
-             });
+  api.write(subject, {}, write_session_record(session, origin_),
+            [this, is_retry = session.is_unsaved, done = std::move(done)](const std::string& error,
+                                                                          uint64_t) {
+              if (!is_retry) note(error);
+              done(error);
+            });
 }
 
 // The API executes them in this order, and only the record keeps the others in use.
-void Records::drop_session(StreamPort& port, const Session& session, Done done) {
+void Records::drop_session(JsApiClient& api, const Session& session, Done done) {
   if (!queues_.is_kept() || (session.record_hash == 0 && !session.has_side_records))
-    return port.later([done = std::move(done)] { done({}); });
+    return api.later([done = std::move(done)] { done({}); });
   const std::string hash = proto::short_hash(session.client_id);
   const std::string subject = std::string(kSessionSubjects) + hash;
   if (!session.has_side_records)
-    return port.call(js::api::purge_stream(kSessionStream, subject), std::move(done));
-  port.call(js::api::purge_stream(kSessionStream, subject), nullptr);
+    return api.call(js::api::purge_stream(kSessionStream, subject), std::move(done));
+  api.call(js::api::purge_stream(kSessionStream, subject), nullptr);
   if (session.unfinished != nullptr)
     for (const auto& [packet_id, publish] : session.unfinished->received)
-      if (publish.stored_seq != 0) drop_received(port, publish.stored_seq, nullptr);
-  port.call(js::api::purge_stream(kSessionStream, subject + std::string(kReleasedToken)),
-            std::move(done));
+      if (publish.stored_seq != 0) drop_received(api, publish.stored_seq, nullptr);
+  api.call(js::api::purge_stream(kSessionStream, subject + std::string(kReleasedToken)),
+           std::move(done));
 }
 
 // "<packet id>:<sequence> " for each.
-void Records::save_releases(StreamPort& port, std::string_view client_id,
+void Records::save_releases(JsApiClient& api, std::string_view client_id,
                             const std::vector<Release>& releases, Done done) {
-  if (!queues_.is_kept()) return port.later([done = std::move(done)] { done({}); });
+  if (!queues_.is_kept()) return api.later([done = std::move(done)] { done({}); });
   std::string text;
   for (const Release& release : releases) {
     text.append(std::to_string(release.packet_id)).append(":");
     text.append(std::to_string(release.stream_seq)).append(" ");
   }
-  port.write(
+  api.write(
       std::string(kSessionSubjects) + proto::short_hash(client_id) + std::string(kReleasedToken),
       {}, text, [done = std::move(done)](const std::string& error, uint64_t) { done(error); });
 }
@@ -117,9 +117,9 @@ std::vector<Release> Records::read_releases(std::string_view text) {
   return releases;
 }
 
-void Records::save_progress(StreamPort& port, int64_t unix_ns) {
-  port.publish(std::string(kSessionSubjects) + std::string(kProgressToken), {},
-               std::to_string(unix_ns));
+void Records::save_progress(JsApiClient& api, int64_t unix_ns) {
+  api.publish(std::string(kSessionSubjects) + std::string(kProgressToken), {},
+              std::to_string(unix_ns));
 }
 
 // ---- Messages that wait for their PUBREL.
@@ -130,18 +130,18 @@ std::string Records::received_headers(const proto::Message& message) {
   return headers;
 }
 
-void Records::save_received(StreamPort& port, std::string_view client_id, uint16_t packet_id,
-                            const proto::Message& message, StreamPort::Written done) {
-  port.write(received_subject(proto::short_hash(client_id)) + std::to_string(packet_id),
-             received_headers(message), message.body(),
-             [this, done = std::move(done)](const std::string& error, uint64_t seq) {
-               note(error);
-               done(error, seq);
-             });
+void Records::save_received(JsApiClient& api, std::string_view client_id, uint16_t packet_id,
+                            const proto::Message& message, JsApiClient::Written done) {
+  api.write(received_subject(proto::short_hash(client_id)) + std::to_string(packet_id),
+            received_headers(message), message.body(),
+            [this, done = std::move(done)](const std::string& error, uint64_t seq) {
+              note(error);
+              done(error, seq);
+            });
 }
 
-void Records::drop_received(StreamPort& port, uint64_t seq, Done done) {
-  port.call(js::api::delete_message("$MQTT_qos2in", seq), std::move(done));
+void Records::drop_received(JsApiClient& api, uint64_t seq, Done done) {
+  api.call(js::api::delete_message("$MQTT_qos2in", seq), std::move(done));
 }
 
 // It has no blank, so it never equals an id of copy_of_missed(), which has one.
@@ -149,9 +149,9 @@ std::string Records::id_of_copy(uint64_t received_seq, std::string_view group) {
   return ("q2-" + std::to_string(received_seq)).append(group.empty() ? "" : "-").append(group);
 }
 
-void Records::after_handovers(StreamPort& port, const std::function<void()>& task) {
+void Records::after_handovers(JsApiClient& api, const std::function<void()>& task) {
   const bool waits =
-      handovers_.wait([home = &port.reactor(), self = port.origin(), later = task]() mutable {
+      handovers_.wait([home = &api.reactor(), self = api.origin(), later = task]() mutable {
         home->mailbox().post([home, self, due = std::exchange(later, {})] {
           if (home->find(self) != nullptr) due();
         });
@@ -161,24 +161,24 @@ void Records::after_handovers(StreamPort& port, const std::function<void()>& tas
 
 // ---- Published messages.
 
-void Records::store(StreamPort& port, const std::shared_ptr<StoredPublish>& publish) {
+void Records::store(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
   publish->error.clear();
   if (!queues_.is_kept()) publish->to_retained = false;
   const bool to_queues = publish->to_queues, to_retained = publish->to_retained;
   publish->left = int{to_queues} + int{to_retained};
   for (const Share& share : publish->shares) publish->left += int{share.is_due};
   if (publish->received_seq != 0) publish->handover = handovers_.begin();
-  if (publish->left == 0) return parts_done(port, publish);
+  if (publish->left == 0) return parts_done(api, publish);
   if (to_retained) {
-    retained_writes_.begin(publish->subject, port.reactor().index());
-    write_retained(port, publish);
+    retained_writes_.begin(publish->subject, api.reactor().index());
+    write_retained(api, publish);
   }
-  if (to_queues) write_queued(port, publish, nullptr);
+  if (to_queues) write_queued(api, publish, nullptr);
   for (Share& share : publish->shares)
-    if (share.is_due) write_queued(port, publish, &share);
+    if (share.is_due) write_queued(api, publish, &share);
 }
 
-void Records::write_queued(StreamPort& port, const std::shared_ptr<StoredPublish>& publish,
+void Records::write_queued(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish,
                            Share* share) {
   const proto::Message& message = publish->held.message;
   std::string made;
@@ -198,26 +198,26 @@ void Records::write_queued(StreamPort& port, const std::shared_ptr<StoredPublish
   if (share != nullptr) subject += own_prefix(share->hash);
   subject += publish->subject;
   bool& part = share == nullptr ? publish->to_queues : share->is_due;
-  if (queues_.is_paused()) return part_done(port, publish, part, std::string(kNoJetStream));
+  if (queues_.is_paused()) return part_done(api, publish, part, std::string(kNoJetStream));
   if (queues_.is_kept())
-    return port.ask(subject, headers, message.body(), port.patience_ns(),
-                    [this, &port, publish, &part](const StreamPort::Answer* answer) {
-                      if (!has_queued_.load(std::memory_order_relaxed)) has_queued_ = true;
-                      part_done(port, publish, part, error_in(answer));
-                    });
-  const Options& options = port.reactor().settings().options;
+    return api.ask(subject, headers, message.body(), api.patience_ns(),
+                   [this, &api, publish, &part](const JsApiClient::Answer* answer) {
+                     if (!has_queued_.load(std::memory_order_relaxed)) has_queued_ = true;
+                     part_done(api, publish, part, error_in(answer));
+                   });
+  const Options& options = api.reactor().settings().options;
   for (const std::string& queue : queues_.memory().add(
            std::string_view(subject).substr(kQueueSubjects.size()), headers, message.body(),
            {static_cast<size_t>(options.mqtt.max_queued_messages),
             static_cast<size_t>(options.max_pending)}))
     overflows_(queue);
-  part_done(port, publish, part, {});
+  part_done(api, publish, part, {});
 }
 
 // It writes what the topic has now: a newer message may have come since an attempt before.
-void Records::write_retained(StreamPort& port, const std::shared_ptr<StoredPublish>& publish) {
+void Records::write_retained(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
   const std::vector<RetainedRef> now = retained_.find(publish->subject);
-  if (now.empty()) return remove_retained(port, publish);
+  if (now.empty()) return remove_retained(api, publish);
   const proto::Message& message = now.front()->held.message;
   std::string headers = stored_headers(message.headers(), message.reply);
   proto::append_header(headers, kRetainedTopic, proto::mqtt::topic_of_subject(publish->subject));
@@ -226,84 +226,84 @@ void Records::write_retained(StreamPort& port, const std::shared_ptr<StoredPubli
   proto::append_header(headers, kRetainedOrigin, origin_);
   if (!publish->user.empty() && proto::is_header_value(publish->user))
     proto::append_header(headers, kRetainedSource, publish->user);
-  port.ask(std::string(kRetained) + publish->subject, headers, message.body(), port.patience_ns(),
-           [this, &port, publish](const StreamPort::Answer* answer) {
-             retained_done(port, publish, error_in(answer));
-           });
+  api.ask(std::string(kRetained) + publish->subject, headers, message.body(), api.patience_ns(),
+          [this, &api, publish](const JsApiClient::Answer* answer) {
+            retained_done(api, publish, error_in(answer));
+          });
 }
 
 // A marker replaces the message, in the order of all other writes, and is then deleted by its sequence. A purge would be
 // executed later, and could take a newer message.
-void Records::remove_retained(StreamPort& port, const std::shared_ptr<StoredPublish>& publish) {
+void Records::remove_retained(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
   const std::string subject = std::string(kRetained) + publish->subject;
   std::string headers;
   proto::append_header(headers, kRetainedTopic, proto::mqtt::topic_of_subject(publish->subject));
   proto::append_header(headers, kRetainedFlags, "-1");
   proto::append_header(headers, kRetainedOrigin, origin_);
-  port.write(subject, headers, {},
-             [this, &port, publish, subject](const std::string& error, uint64_t seq) {
-               if (error.empty()) drop_marker(port, seq);
-               if (!is_lack_of_room(error)) return retained_done(port, publish, error);
-               // A full store takes no marker. What comes during the purge is written again after it.
-               port.call(js::api::purge_stream("$MQTT_rmsgs", subject),
-                         [this, &port, publish](const std::string& failed) {
-                           if (!retained_.find(publish->subject).empty())
-                             return write_retained(port, publish);
-                           retained_done(port, publish, failed);
-                         });
-             });
+  api.write(subject, headers, {},
+            [this, &api, publish, subject](const std::string& error, uint64_t seq) {
+              if (error.empty()) drop_marker(api, seq);
+              if (!is_lack_of_room(error)) return retained_done(api, publish, error);
+              // A full store takes no marker. What comes during the purge is written again after it.
+              api.call(js::api::purge_stream("$MQTT_rmsgs", subject),
+                       [this, &api, publish](const std::string& failed) {
+                         if (!retained_.find(publish->subject).empty())
+                           return write_retained(api, publish);
+                         retained_done(api, publish, failed);
+                       });
+            });
 }
 
-void Records::drop_marker(StreamPort& port, uint64_t seq) {
+void Records::drop_marker(JsApiClient& api, uint64_t seq) {
   constexpr size_t kMostCalls = 10'000;
-  if (port.calls() >= kMostCalls) return;  // the next start finds it
-  port.call(js::api::delete_message("$MQTT_rmsgs", seq), nullptr);
+  if (api.calls() >= kMostCalls) return;  // the next start finds it
+  api.call(js::api::delete_message("$MQTT_rmsgs", seq), nullptr);
 }
 
 // Perhaps inside a delivery.
-void Records::retained_done(StreamPort& port, const std::shared_ptr<StoredPublish>& publish,
+void Records::retained_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish,
                             const std::string& error) {
   if (retained_writes_.end(publish->subject)) {
     const auto again = std::make_shared<StoredPublish>();
     again->subject = publish->subject;
     again->to_retained = again->insists = true;
-    port.later([this, &port, again] { store(port, again); });
+    api.later([this, &api, again] { store(api, again); });
   }
-  part_done(port, publish, publish->to_retained, error);
+  part_done(api, publish, publish->to_retained, error);
 }
 
 // Perhaps inside a delivery.
-void Records::part_done(StreamPort& port, const std::shared_ptr<StoredPublish>& publish, bool& part,
+void Records::part_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish, bool& part,
                         const std::string& error) {
   part = !error.empty();
   if (part) {
     note(error);
     publish->error = error;
   }
-  if (--publish->left == 0) parts_done(port, publish);
+  if (--publish->left == 0) parts_done(api, publish);
 }
 
 // Perhaps inside a delivery.
-void Records::parts_done(StreamPort& port, const std::shared_ptr<StoredPublish>& publish) {
-  if (publish->received_seq == 0 || !publish->error.empty()) return end_attempt(port, publish);
-  port.later([this, &port, publish] {
-    drop_received(port, publish->received_seq, [this, &port, publish](const std::string& error) {
+void Records::parts_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
+  if (publish->received_seq == 0 || !publish->error.empty()) return end_attempt(api, publish);
+  api.later([this, &api, publish] {
+    drop_received(api, publish->received_seq, [this, &api, publish](const std::string& error) {
       if (!is_final_for_deletion(error)) publish->error = error;
-      end_attempt(port, publish);
+      end_attempt(api, publish);
     });
   });
 }
 
 // Perhaps inside a delivery.
-void Records::end_attempt(StreamPort& port, const std::shared_ptr<StoredPublish>& publish) {
+void Records::end_attempt(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
   constexpr int kMostAttempts = 60;  // one a second
   // Also after an error: a full store gets room only if queues may forget messages.
   if (publish->received_seq != 0) handovers_.end(publish->handover);
   if (!publish->error.empty() &&
-      (publish->insists ? may_pass(publish->error) : port.awaits_stream(publish->error)) &&
+      (publish->insists ? may_pass(publish->error) : awaits_stream(api, publish->error)) &&
       ++publish->attempts < kMostAttempts)
-    return port.in_a_second([this, &port, publish] {
-      if (!publish->gives_up || !publish->gives_up()) return store(port, publish);
+    return api.in_a_second([this, &api, publish] {
+      if (!publish->gives_up || !publish->gives_up()) return store(api, publish);
       answer_in_turn(publish);
     });
   answer_in_turn(publish);

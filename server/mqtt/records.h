@@ -9,7 +9,7 @@
 // All of it is read once, before the first client of the account is served (load.h); then Sessions and Retained have it. Without
 // JetStream nothing is written, and each write succeeds.
 //
-// [the reactor of the port, not inside a delivery] All functions that take a port. Callbacks are as StreamPort::Done.
+// [the reactor of `api`, not inside a delivery] All functions that take a JsApiClient. Callbacks are as JsApiClient::Done.
 #pragma once
 #include <atomic>
 #include <cstdint>
@@ -19,12 +19,12 @@
 #include <string_view>
 #include <vector>
 
+#include "server/js_client/js_api_client.h"
 #include "server/mqtt/handovers.h"
 #include "server/mqtt/queues.h"
 #include "server/mqtt/retained.h"
 #include "server/mqtt/retained_writes.h"
 #include "server/mqtt/session.h"
-#include "server/mqtt/stream_port.h"
 
 namespace pipit::mqtt {
 
@@ -62,7 +62,7 @@ struct StoredPublish {
 
 class Records {
  public:
-  using Done = StreamPort::Done;
+  using Done = JsApiClient::Done;
   static constexpr std::string_view kRetained = "$MQTT.rmsgs.", kReceived = "$MQTT.qos2.in.";
   // What $MQTT_sess has beside the records of sessions, whose subjects end with a hash.
   static constexpr std::string_view kReleasedToken = ".released", kProgressToken = "copied_until";
@@ -71,31 +71,31 @@ class Records {
   Records(const Broker& broker, Retained& retained, Queues& queues,
           std::function<void(const std::string& queue)> overflows);
 
-  void save_session(StreamPort& port, const Session& session, Done done);
+  void save_session(JsApiClient& api, const Session& session, Done done);
   // Its record, its releases and the messages that it has received.
-  void drop_session(StreamPort& port, const Session& session, Done done);
+  void drop_session(JsApiClient& api, const Session& session, Done done);
   // Remembers which messages a client has with QoS 2.
-  void save_releases(StreamPort& port, std::string_view client_id,
+  void save_releases(JsApiClient& api, std::string_view client_id,
                      const std::vector<Release>& releases, Done done);
   static std::vector<Release> read_releases(std::string_view text);
 
-  void store(StreamPort& port, const std::shared_ptr<StoredPublish>& publish);
+  void store(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
   // [any thread] A retained message as $MQTT_rmsgs has it. False: it says that there is none.
   bool take_retained(std::string_view subject, std::string_view headers, std::string_view payload);
   // A message of $MQTT_rmsgs that says that there is none.
-  static void drop_marker(StreamPort& port, uint64_t seq);
+  static void drop_marker(JsApiClient& api, uint64_t seq);
 
-  void save_received(StreamPort& port, std::string_view client_id, uint16_t packet_id,
-                     const proto::Message& message, StreamPort::Written done);
+  void save_received(JsApiClient& api, std::string_view client_id, uint16_t packet_id,
+                     const proto::Message& message, JsApiClient::Written done);
   static std::string received_headers(const proto::Message& message);  // of its record
-  static void drop_received(StreamPort& port, uint64_t seq, Done done);
+  static void drop_received(JsApiClient& api, uint64_t seq, Done done);
   // The message id of a copy of such a message. `group`: of a share; else empty.
   static std::string id_of_copy(uint64_t received_seq, std::string_view group);
   // Runs `task`, now or later, when a queue may forget the messages with QoS 2 that it has sent by now: see Handovers.
-  void after_handovers(StreamPort& port, const std::function<void()>& task);
+  void after_handovers(JsApiClient& api, const std::function<void()>& task);
 
   // Everything that streams had by then was copied for the sessions that want it. After a start, catch_up() begins there.
-  static void save_progress(StreamPort& port, int64_t unix_ns);
+  static void save_progress(JsApiClient& api, int64_t unix_ns);
   // [any thread] Whether a write has found no room since the last call.
   bool was_full() { return was_full_.exchange(false); }
   // [any thread] Whether a message was written to the queues since the last call.
@@ -104,15 +104,15 @@ class Records {
  private:
   void note(const std::string& error);
   // `share`: null for the copy that all other subscriptions have in common.
-  void write_queued(StreamPort& port, const std::shared_ptr<StoredPublish>& publish, Share* share);
-  void write_retained(StreamPort& port, const std::shared_ptr<StoredPublish>& publish);
-  void remove_retained(StreamPort& port, const std::shared_ptr<StoredPublish>& publish);
-  void retained_done(StreamPort& port, const std::shared_ptr<StoredPublish>& publish,
+  void write_queued(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish, Share* share);
+  void write_retained(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
+  void remove_retained(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
+  void retained_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish,
                      const std::string& error);
-  void part_done(StreamPort& port, const std::shared_ptr<StoredPublish>& publish, bool& part,
+  void part_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish, bool& part,
                  const std::string& error);
-  void parts_done(StreamPort& port, const std::shared_ptr<StoredPublish>& publish);
-  void end_attempt(StreamPort& port, const std::shared_ptr<StoredPublish>& publish);
+  void parts_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
+  void end_attempt(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
 
   Retained& retained_;
   RetainedWrites retained_writes_;

@@ -69,10 +69,17 @@ void MqttAccount::finish_load(Loaded loaded) {
     reactor->mailbox().post([tell = std::move(ready), loaded] { tell(loaded != Loaded::failed); });
 }
 
-StreamPort& MqttAccount::port(Reactor& reactor) {
-  StreamPort*& port = locals_[reactor.index()].port;
-  if (port == nullptr) port = &StreamPort::open(reactor, account_, [&port] { port = nullptr; });
-  return *port;
+JsApiClient& MqttAccount::api(Reactor& reactor) {
+  JsApiClient*& api = locals_[reactor.index()].api;
+  if (api == nullptr) api = &open_api(reactor, [&api] { api = nullptr; });
+  return *api;
+}
+
+JsApiClient& MqttAccount::open_api(Reactor& reactor, std::function<void()> closed) {
+  // It publishes for MQTT clients, so subscribers have to honour its header for the QoS.
+  return JsApiClient::open(reactor, account_,
+                           {"$MQTT.", broker_.options.mqtt.js_api_timeout_ns, kDeviceBit},
+                           std::move(closed));
 }
 
 bool MqttAccount::is_in_stream(Reactor& reactor, const proto::Message& message) {
@@ -86,14 +93,14 @@ void MqttAccount::have_devices_save(const std::shared_ptr<void>& until_saved) {
                 [until_saved](MqttConnection& device) { device.save_anew(until_saved); });
 }
 
-void MqttAccount::publish_will(StreamPort& port, Session& session) {
+void MqttAccount::publish_will(JsApiClient& api, Session& session) {
   if (session.will() == nullptr) return;
   const std::unique_ptr<WillMessage> taken = std::move(session.unfinished->will);
   const WillMessage& will = *taken;
   auto publish = std::make_shared<StoredPublish>();
   publish->held = will.message(unix_time_s());
   const proto::Message& message = publish->held.message;
-  const MqttOptions& options = port.reactor().settings().options.mqtt;
+  const MqttOptions& options = api.reactor().settings().options.mqtt;
   publish->to_retained = will.retain;
   if (will.retain && will.payload.empty())
     (void)retained_.remove(will.subject);
@@ -101,12 +108,12 @@ void MqttAccount::publish_will(StreamPort& port, Session& session) {
     publish->to_retained =
         retained_.set(will.subject, will.reply, message.headers(), will.payload, will.qos,
                       {options.max_retained_messages, options.max_retained_bytes});
-  port.publish(will.subject, message.headers(), will.payload, will.reply);
+  api.publish(will.subject, message.headers(), will.payload, will.reply);
   publish->subject = will.subject;
   publish->qos = will.qos;
   publish->to_queues = will.qos > 0;
   publish->insists = true;
-  records_.store(port, publish);
+  records_.store(api, publish);
 }
 
 Service::Service(Broker& broker, int port) : broker_(broker), port_(port) {

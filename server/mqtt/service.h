@@ -43,18 +43,20 @@ class MqttAccount {
   Records& records() { return records_; }
   SessionMaintenance& upkeep() { return upkeep_; }
   // [that reactor]
-  StreamPort& port(Reactor& reactor);
+  JsApiClient& api(Reactor& reactor);
+  // [that reactor] Another client, for a user that needs its own timer.
+  JsApiClient& open_api(Reactor& reactor, std::function<void()> closed);
   // [that reactor] Whether a stream of the account stores this message of a NATS client.
   bool is_in_stream(Reactor& reactor, const proto::Message& message);
-  // [the reactor of the port] Takes the will that waits out of the session, if there is one, and publishes it.
-  void publish_will(StreamPort& port, Session& session);
+  // [the reactor of `api`] Takes the will that waits out of the session, if there is one, and publishes it.
+  void publish_will(JsApiClient& api, Session& session);
   // As MqttConnection::save_anew(), for all that are connected.
   void have_devices_save(const std::shared_ptr<void>& until_saved);
 
  private:
   // What the thread of one reactor alone uses.
   struct Local {
-    StreamPort* port = nullptr;
+    JsApiClient* api = nullptr;
     StreamSubjects streams;
   };
   void finish_load(Loaded loaded);

@@ -120,7 +120,7 @@ void SessionCopier::flush() {
                   self = Origin{cid_, slot_, reactor_.index()}](const std::string&) {
       if (Endpoint* const found = home->find(self)) --static_cast<SessionCopier*>(found)->copying_;
     };
-    realm_.records().store(realm_.port(reactor_), copy);
+    realm_.records().store(realm_.api(reactor_), copy);
   }
   reactor_.mailbox().publish();
 }

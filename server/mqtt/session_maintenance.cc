@@ -31,8 +31,8 @@ constexpr uint64_t kDroppedAtOnce = 50'000;
 
 void SessionMaintenance::begin(Reactor& reactor) {
   reactor_ = &reactor;
-  port_ = &StreamPort::open(reactor, account_, [this] { port_ = nullptr; });
-  port_->each_second([this] { tend(); });
+  api_ = &realm_.open_api(reactor, [this] { api_ = nullptr; });
+  api_->each_second([this] { tend(); });
   const std::lock_guard lock(mutex_);
   collector_ = &SessionCopier::open(reactor, realm_, seats_, [this] {
     const std::lock_guard closing(mutex_);
@@ -74,7 +74,7 @@ void SessionMaintenance::remake_streams() {
   is_remaking_ = true;
   // Sessions and message ids still have sequences of the deleted stream, so the new one begins above all of them.
   constexpr int64_t kNsPerSequence = 1000;
-  create_stream(*port_, stream, static_cast<uint64_t>(unix_time_ns() / kNsPerSequence),
+  create_stream(*api_, stream, static_cast<uint64_t>(unix_time_ns() / kNsPerSequence),
                 [this, stream](const std::string& error) { finish_remake(stream, error); });
 }
 
@@ -115,16 +115,16 @@ void SessionMaintenance::tend_sessions() {
   for (const auto& session : due.to_drop) {
     session->expiry_s = 0;
     shortened_.erase(session->consumer);
-    realm_.publish_will(*port_, *session);
+    realm_.publish_will(*api_, *session);
   }
   for (const auto& session : due.to_save)
     if (session->will() != nullptr && session->will()->due_ns <= reactor_->now_ns())
-      realm_.publish_will(*port_, *session);
+      realm_.publish_will(*api_, *session);
   std::vector<std::shared_ptr<Session>>& all = due.to_drop;
   all.insert(all.end(), due.to_save.begin(), due.to_save.end());
   if (all.empty()) return;
   // A will leaves the record only after the streams have got it, so that no kill loses it.
-  port_->after_publishes([this, taken = std::move(all), until_saved = saves_.lock()] {
+  api_->after_publishes([this, taken = std::move(all), until_saved = saves_.lock()] {
     for (const auto& session : taken) {
       const auto open =
           std::make_shared<OpenSession>(realm_, *reactor_, Sessions::kServer, session);
@@ -143,7 +143,7 @@ void SessionMaintenance::note_progress() {
   if (progress_writes_ == 0 || collector_->is_copying()) return;
   --progress_writes_;
   const int64_t turn_began_ns = unix_time_ns() - (net::Loop::now_ns() - reactor_->now_ns());
-  Records::save_progress(*port_, turn_began_ns - kOnItsWayNs);
+  Records::save_progress(*api_, turn_began_ns - kOnItsWayNs);
 }
 
 void SessionMaintenance::look_at_queues([[maybe_unused]] bool full) {
@@ -181,7 +181,7 @@ void SessionMaintenance::look_at_queues([[maybe_unused]] bool full) {
 void SessionMaintenance::shorten_all(const std::vector<LongQueue>& queues, bool full,
                                      int64_t began_ns) {
   looks_ = false;
-  if (port_ == nullptr) return;
+  if (api_ == nullptr) return;
   // With very many sessions a look takes its time.
   look_ns_ = std::max(look_ns_, reactor_->now_ns() + 20 * (reactor_->now_ns() - began_ns));
   has_long_queues_ = !queues.empty();
@@ -229,12 +229,12 @@ void SessionMaintenance::tell_dropped(const std::string& queue, std::string_view
 
 // The oldest messages are acknowledged in place of the client: first those that it was sent.
 void SessionMaintenance::shorten(const std::string& queue, uint64_t count) {
-  realm_.queues().look(*port_, {queue}, [this, queue, count](const QueueStats& look) {
+  realm_.queues().look(*api_, {queue}, [this, queue, count](const QueueStats& look) {
     if (look.queues.empty()) return;
     const std::vector<QueueState::Sent>& sent = look.queues.front().unacknowledged;
     const uint64_t known = std::min<uint64_t>(count, sent.size());
     for (size_t i = 0; i < known; ++i)
-      realm_.queues().acknowledge(*port_, queue, sent[i].stream_seq);
+      realm_.queues().acknowledge(*api_, queue, sent[i].stream_seq);
     dropped_.fetch_add(known, std::memory_order_relaxed);
     if (count > known) drop_next(queue, std::min(count - known, kDroppedAtOnce));
   });
@@ -244,19 +244,19 @@ void SessionMaintenance::drop_next(const std::string& queue, uint64_t count) {
   const auto question = std::make_shared<uint64_t>(0);
   const auto left = std::make_shared<uint64_t>(count);
   ++shortening_;
-  *question = port_->pull(
+  *question = api_->pull(
       js::api::pull(kQueueStream, queue, {.batch = static_cast<int64_t>(count), .no_wait = true}),
-      10 * kNsPerSecond, [this, question, left](const StreamPort::Answer* answer) {
+      10 * kNsPerSecond, [this, question, left](const JsApiClient::Answer* answer) {
         if (*left == 0) return;
         const bool is_message = answer != nullptr && answer->subject.starts_with(kQueueSubjects);
         if (is_message) {
           dropped_.fetch_add(1, std::memory_order_relaxed);
-          port_->later([this, ack = std::string(answer->reply)] { port_->publish(ack, {}, {}); });
+          api_->later([this, ack = std::string(answer->reply)] { api_->publish(ack, {}, {}); });
         }
         *left = is_message ? *left - 1 : 0;
         if (*left > 0) return;
-        port_->later([this, question] {
-          port_->stop(*question);
+        api_->later([this, question] {
+          api_->stop(*question);
           --shortening_;
         });
       });
@@ -267,7 +267,7 @@ void SessionMaintenance::tell_figures() {
   SnapshotRequest request;
   request.sums = true;
   collect_snapshots(broker_, request, [this](const std::vector<ReactorSnapshot>& reactors) {
-    if (port_ == nullptr) return;
+    if (api_ == nullptr) return;
     Traffic traffic;
     uint64_t subscriptions = 0;
     for (const ReactorSnapshot& each : reactors) {
@@ -300,7 +300,7 @@ void SessionMaintenance::tell(std::string_view topic, const std::string& value) 
   before = value;
   const std::string subject = proto::mqtt::subject_of_topic("$SYS/broker/" + std::string(topic));
   (void)realm_.retained().set(subject, {}, plain_headers(0), value, 0, {INT64_MAX, INT64_MAX});
-  port_->publish(subject, plain_headers(0), value);
+  api_->publish(subject, plain_headers(0), value);
 }
 
 }  // namespace pipit::mqtt

@@ -14,9 +14,9 @@
 #include <vector>
 
 #include "server/broker/stats.h"
+#include "server/js_client/js_api_client.h"
 #include "server/mqtt/session_copier.h"
 #include "server/mqtt/shared_subscriptions.h"
-#include "server/mqtt/stream_port.h"
 
 namespace pipit::mqtt {
 
@@ -65,7 +65,7 @@ class SessionMaintenance {
   MqttAccount& realm_;
   SharedSubscriptions seats_;
   Reactor* reactor_ = nullptr;
-  StreamPort* port_ = nullptr;          // null: the reactor closes
+  JsApiClient* api_ = nullptr;          // null: the reactor closes
   std::mutex mutex_;                    // of what follows
   SessionCopier* collector_ = nullptr;  // null: the reactor closes, or has not begun
   // Of the reactor:

@@ -8,6 +8,7 @@
 #include "protocol/subject.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/js_client/js_api_client.h"
 #if PIPIT_JETSTREAM
 #include "jetstream/jetstream.h"
 #include "jetstream/stream/stream.h"
@@ -18,6 +19,10 @@ namespace pipit::mqtt {
 const QueueState* QueueStats::find(std::string_view name) const {
   const auto found = std::ranges::find(queues, name, &QueueState::name);
   return found == queues.end() ? nullptr : &*found;
+}
+
+bool awaits_stream(const JsApiClient& api, std::string_view error) {
+  return error == kNoJetStream && has_jetstream(api.reactor().broker(), api.account());
 }
 
 #if PIPIT_JETSTREAM

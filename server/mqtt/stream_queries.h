@@ -15,6 +15,7 @@
 namespace pipit {
 struct Account;
 struct Broker;
+class JsApiClient;
 class Reactor;
 }  // namespace pipit
 
@@ -25,6 +26,8 @@ inline constexpr std::string_view kSessionStream = "$MQTT_sess";
 
 bool has_jetstream(const Broker& broker, const Account& account);
 bool has_stream(const Broker& broker, const Account& account, std::string_view name);
+// True if a write failed because its stream is missing. SessionMaintenance recreates the stream, so the caller should retry.
+bool awaits_stream(const JsApiClient& api, std::string_view error);
 // The names of the consumers of $MQTT_msgs, sorted.
 std::vector<std::string> queue_names(const Broker& broker, const Account& account);
 

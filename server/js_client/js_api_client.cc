@@ -1,4 +1,4 @@
-#include "server/mqtt/stream_port.h"
+#include "server/js_client/js_api_client.h"
 
 #include <algorithm>
 #include <atomic>
@@ -13,9 +13,8 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/crypto/identity.h"
-#include "server/mqtt/stream_queries.h"
 
-namespace pipit::mqtt {
+namespace pipit {
 namespace {
 
 constexpr int64_t kLookForLateNs = kNsPerSecond;
@@ -23,7 +22,7 @@ constexpr std::string_view kNoAnswer = "JetStream did not answer in time";
 
 }  // namespace
 
-std::string error_in(const StreamPort::Answer* answer) {
+std::string error_in(const JsApiClient::Answer* answer) {
   if (answer == nullptr) return std::string(kNoAnswer);
   if (answer->headers.starts_with("NATS/1.0 503")) return std::string(kNoJetStream);
   const auto error = js::read_api_error(answer->body);
@@ -42,56 +41,52 @@ bool may_pass(std::string_view error) {
          error == "too many requests";
 }
 
-StreamPort& StreamPort::open(Reactor& reactor, const Account& account,
-                             std::function<void()> closed) {
+JsApiClient& JsApiClient::open(Reactor& reactor, const Account& account, const Setup& setup,
+                               std::function<void()> closed) {
   const uint32_t slot = reactor.take_slot();
-  // What it publishes in place of devices has their header for the QoS.
   const uint64_t cid =
-      reactor.broker().next_cid.fetch_add(1, std::memory_order_relaxed) | kDeviceBit;
-  auto port = std::make_unique<StreamPort>(reactor, slot, cid, account, std::move(closed));
-  StreamPort& opened = *port;
-  reactor.add(std::move(port));
+      reactor.broker().next_cid.fetch_add(1, std::memory_order_relaxed) | setup.cid_bits;
+  auto api = std::make_unique<JsApiClient>(reactor, slot, cid, account, setup, std::move(closed));
+  JsApiClient& opened = *api;
+  reactor.add(std::move(api));
   // Its subscription needs the reactor to know it.
   (void)opened.subscribe(opened.inbox_ + "*", {}, "1");
   return opened;
 }
 
-StreamPort::StreamPort(Reactor& reactor, uint32_t slot, uint64_t cid, const Account& account,
-                       std::function<void()> closed)
+JsApiClient::JsApiClient(Reactor& reactor, uint32_t slot, uint64_t cid, const Account& account,
+                         const Setup& setup, std::function<void()> closed)
     : Endpoint(reactor, slot, cid, Wire::internal),
-      inbox_("$MQTT.port." + make_unique_id() + "."),
-      many_inbox_("$MQTT.many." + make_unique_id() + "."),
+      timeout_ns_(setup.timeout_ns),
+      inbox_(setup.inbox_prefix + "port." + make_unique_id() + "."),
+      many_inbox_(setup.inbox_prefix + "many." + make_unique_id() + "."),
       closed_(std::move(closed)),
-      late_timer_(*this, &StreamPort::on_late_timer) {
+      late_timer_(*this, &JsApiClient::on_late_timer) {
   wants_.headers = wants_.echo = wants_.no_responders = true;
   never_stall();
   enter(account.name);
 }
 
-StreamPort::~StreamPort() { reactor_.timers().cancel(late_timer_); }
+JsApiClient::~JsApiClient() { reactor_.timers().cancel(late_timer_); }
 
-const net::PeerAddress& StreamPort::peer() const { return reactor_.inproc().address(); }
+const net::PeerAddress& JsApiClient::peer() const { return reactor_.inproc().address(); }
 
-Origin StreamPort::origin() const { return {cid_, slot_, reactor_.index()}; }
+Origin JsApiClient::origin() const { return {cid_, slot_, reactor_.index()}; }
 
-int64_t StreamPort::patience_ns() const {
+int64_t JsApiClient::patience_ns() const {
   constexpr int64_t kLeastNs = 60 * kNsPerSecond;
-  return std::max(broker_.options.mqtt.js_api_timeout_ns, kLeastNs);
+  return std::max(timeout_ns_, kLeastNs);
 }
 
-bool StreamPort::awaits_stream(std::string_view error) const {
-  return error == kNoJetStream && has_jetstream(broker_, *account_);
-}
-
-void StreamPort::publish(std::string_view subject, std::string_view headers,
-                         std::string_view payload, std::string_view reply) {
+void JsApiClient::publish(std::string_view subject, std::string_view headers,
+                          std::string_view payload, std::string_view reply) {
   if (closing_) return;
   const Outgoing out{.subject = subject, .reply = reply, .headers = headers, .bytes = payload};
   const Composed composed = compose(out, area_, false);
   reactor_.delivery().publish(*this, composed.message, composed.own ? composed.own : area_.slab());
 }
 
-uint64_t StreamPort::expect(int64_t timeout_ns, bool many, Answered answered) {
+uint64_t JsApiClient::expect(int64_t timeout_ns, bool many, Answered answered) {
   const uint64_t number = next_++;
   waiting_.emplace(number,
                    Question{std::move(answered), reactor_.now_ns() + timeout_ns, timeout_ns, many});
@@ -99,15 +94,15 @@ uint64_t StreamPort::expect(int64_t timeout_ns, bool many, Answered answered) {
   return number;
 }
 
-void StreamPort::ask(std::string_view subject, std::string_view headers, std::string_view payload,
-                     int64_t timeout_ns, Answered answered) {
+void JsApiClient::ask(std::string_view subject, std::string_view headers, std::string_view payload,
+                      int64_t timeout_ns, Answered answered) {
   if (closing_) return answered(nullptr);
   const uint64_t number = expect(timeout_ns, false, std::move(answered));
   publish(subject, headers, payload, inbox_ + std::to_string(number));
 }
 
-void StreamPort::write(std::string_view subject, std::string_view headers, std::string_view payload,
-                       Written done) {
+void JsApiClient::write(std::string_view subject, std::string_view headers,
+                        std::string_view payload, Written done) {
   ask(subject, headers, payload, patience_ns(),
       [this, done = std::move(done)](const Answer* answer) {
         const uint64_t seq = answer != nullptr ? js::scan_pub_ack(answer->body).seq : 0;
@@ -115,12 +110,12 @@ void StreamPort::write(std::string_view subject, std::string_view headers, std::
       });
 }
 
-void StreamPort::call(js::api::Request request, Done done) {
+void JsApiClient::call(js::api::Request request, Done done) {
   calls_.push_back({std::move(request), std::move(done)});
   send_calls();
 }
 
-void StreamPort::send_calls() {
+void JsApiClient::send_calls() {
   constexpr size_t kAtOnce = 16;
   while (calling_ < kAtOnce && !calls_.empty()) {
     Call next = std::move(calls_.front());
@@ -135,7 +130,7 @@ void StreamPort::send_calls() {
   }
 }
 
-uint64_t StreamPort::pull(const js::api::Request& request, int64_t timeout_ns, Answered answered) {
+uint64_t JsApiClient::pull(const js::api::Request& request, int64_t timeout_ns, Answered answered) {
   const uint64_t number = expect(timeout_ns, true, std::move(answered));
   const std::string id = std::to_string(number);
   (void)subscribe(many_inbox_ + id, {}, "many " + id);
@@ -143,29 +138,29 @@ uint64_t StreamPort::pull(const js::api::Request& request, int64_t timeout_ns, A
   return number;
 }
 
-void StreamPort::stop(uint64_t question) {
+void JsApiClient::stop(uint64_t question) {
   waiting_.erase(question);
   if (SubscriptionRecord* const sub = subscriptions_.find("many " + std::to_string(question)))
     remove_subscription(*sub);
 }
 
-void StreamPort::each_second(std::function<void()> tick) {
+void JsApiClient::each_second(std::function<void()> tick) {
   tick_ = std::move(tick);
   reactor_.timers().arm(late_timer_, reactor_.after(kLookForLateNs));
 }
 
-void StreamPort::in_a_second(std::function<void()> task) {
+void JsApiClient::in_a_second(std::function<void()> task) {
   soon_.push_back(std::move(task));
   if (!late_timer_.armed()) reactor_.timers().arm(late_timer_, reactor_.after(kLookForLateNs));
 }
 
-void StreamPort::later(std::function<void()> task) {
+void JsApiClient::later(std::function<void()> task) {
   reactor_.mailbox().post([home = &reactor_, self = origin(), task = std::move(task)] {
     if (home->find(self) != nullptr) task();
   });
 }
 
-void StreamPort::after_publishes(std::function<void()> task) {
+void JsApiClient::after_publishes(std::function<void()> task) {
   struct Round {
     std::atomic<size_t> left;
     std::function<void()> task;
@@ -185,8 +180,8 @@ void StreamPort::after_publishes(std::function<void()> task) {
     });
 }
 
-Delivered StreamPort::deliver(const router::SubRef& ref, const proto::Message& message,
-                              const net::SlabRef&, uint64_t origin_cid) {
+Delivered JsApiClient::deliver(const router::SubRef& ref, const proto::Message& message,
+                               const net::SlabRef&, uint64_t origin_cid) {
   const SubscriptionRecord* const sub = wanted(ref, message.subject, origin_cid);
   if (sub == nullptr) return Delivered::no;
   const std::string_view id = sub->sid() == "1" ? message.subject.substr(inbox_.size())
@@ -197,7 +192,7 @@ Delivered StreamPort::deliver(const router::SubRef& ref, const proto::Message& m
   return Delivered::yes;
 }
 
-void StreamPort::notify(uint64_t number, const Answer& answer) {
+void JsApiClient::notify(uint64_t number, const Answer& answer) {
   const auto found = waiting_.find(number);
   if (found == waiting_.end()) return;  // answered, or too late
   if (found->second.many) {
@@ -211,7 +206,7 @@ void StreamPort::notify(uint64_t number, const Answer& answer) {
   }
 }
 
-bool StreamPort::send_no_responders(const router::SubRef&, const proto::Message& request) {
+bool JsApiClient::send_no_responders(const router::SubRef&, const proto::Message& request) {
   const size_t dot = request.reply.rfind('.');
   uint64_t number = 0;
   if (dot != request.reply.npos)
@@ -221,7 +216,7 @@ bool StreamPort::send_no_responders(const router::SubRef&, const proto::Message&
   return true;
 }
 
-void StreamPort::on_late_timer() {
+void JsApiClient::on_late_timer() {
   std::vector<Answered> late;
   std::erase_if(waiting_, [&](auto& each) {
     if (each.second.until_ns > reactor_.now_ns()) return false;
@@ -235,11 +230,11 @@ void StreamPort::on_late_timer() {
     reactor_.timers().arm(late_timer_, reactor_.after(kLookForLateNs));
 }
 
-void StreamPort::on_close() {
+void JsApiClient::on_close() {
   for (const auto& [number, question] : std::exchange(waiting_, {})) question.answered(nullptr);
   reactor_.timers().cancel(late_timer_);
   closed_();
   finish();
 }
 
-}  // namespace pipit::mqtt
+}  // namespace pipit

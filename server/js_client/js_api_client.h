@@ -1,7 +1,7 @@
-// StreamPort: how MQTT uses JetStream in one account, from one reactor: it publishes to streams, asks JetStream's API,
-// and calls back with the answers. Opened when it is first needed, owned by the reactor.
+// JsApiClient: the server's own client of JetStream, for one account on one reactor. It publishes to streams, sends requests
+// of the API, pulls messages, and calls back with the answers. The reactor owns it.
 //
-// It is an internal endpoint without rights of its own to check: what devices may do is decided before.
+// It is an internal endpoint without permissions, so its user has to check the rights of the clients that it acts for.
 #pragma once
 #include <cstdint>
 #include <deque>
@@ -16,9 +16,9 @@
 #include "server/broker/endpoint.h"
 #include "server/buffers/outgoing.h"
 
-namespace pipit::mqtt {
+namespace pipit {
 
-class StreamPort final : public Endpoint {
+class JsApiClient final : public Endpoint {
  public:
   struct Answer {
     std::string_view subject, reply, headers, body;
@@ -29,22 +29,28 @@ class StreamPort final : public Endpoint {
   // nothing can be published in it.
   using Answered = std::function<void(const Answer* answer)>;
 
-  // Called later, outside of deliveries, unless the port closes. `error`: empty if JetStream has done it.
+  // Called later, outside of deliveries, unless the client closes. `error`: empty if JetStream has done it.
   using Done = std::function<void(const std::string& error)>;
   using Written = std::function<void(const std::string& error, uint64_t seq)>;
 
+  struct Setup {
+    std::string inbox_prefix;  // of its reply subjects; ends with a dot
+    int64_t timeout_ns = 0;    // for an answer that does not need the disk
+    uint64_t cid_bits = 0;     // set in its connection id, which subscribers see with each message
+  };
+
   // [the reactor] `closed` is called when the reactor closes it.
-  static StreamPort& open(Reactor& reactor, const Account& account, std::function<void()> closed);
-  StreamPort(Reactor& reactor, uint32_t slot, uint64_t cid, const Account& account,
-             std::function<void()> closed);
-  ~StreamPort() override;
+  static JsApiClient& open(Reactor& reactor, const Account& account, const Setup& setup,
+                           std::function<void()> closed);
+  JsApiClient(Reactor& reactor, uint32_t slot, uint64_t cid, const Account& account,
+              const Setup& setup, std::function<void()> closed);
+  ~JsApiClient() override;
 
   Reactor& reactor() const { return reactor_; }
   Origin origin() const;
+  int64_t timeout_ns() const { return timeout_ns_; }
   // How long an answer is waited for that needs the disk. Whoever gives up earlier cannot know what is stored.
   int64_t patience_ns() const;
-  // True if a write failed because its stream is missing. SessionMaintenance recreates the stream, so the caller should retry.
-  bool awaits_stream(std::string_view error) const;
   size_t calls() const { return calls_.size(); }  // of call() that wait for their turn
 
   // All that follows: [the reactor] not inside a delivery.
@@ -60,11 +66,11 @@ class StreamPort final : public Endpoint {
   // Requests are executed in the order of the calls, and only some are sent at a time:
   // the API drops all if too many wait. `done` may be null.
   void call(js::api::Request request, Done done);
-  // Any number of messages, each within `timeout_ns` after the one before, until stop() is called with the number that
+  // Sends a pull request. Passes on any number of messages, each within `timeout_ns` after the one before, until stop() is called with the number that
   // this returns. A null answer is the last one.
   uint64_t pull(const js::api::Request& request, int64_t timeout_ns, Answered answered);
   void stop(uint64_t question);
-  // Calls `tick` once a second, outside of deliveries, as long as the port is open.
+  // Calls `tick` once a second, outside of deliveries, as long as the client is open.
   void each_second(std::function<void()> tick);
   void in_a_second(std::function<void()> task);
   // Runs `task` later in this turn or in the next one, outside of deliveries.
@@ -102,6 +108,7 @@ class StreamPort final : public Endpoint {
   void notify(uint64_t number, const Answer& answer);
   uint64_t expect(int64_t timeout_ns, bool many, Answered answered);
 
+  const int64_t timeout_ns_;
   const std::string inbox_;  // for one answer; the number of the question follows
   const std::string
       many_inbox_;  // the same for many. They may have names of their own, so each has a subscription
@@ -112,16 +119,16 @@ class StreamPort final : public Endpoint {
   std::function<void()> closed_, tick_;
   std::vector<std::function<void()>> soon_;
   ComposeArea area_;
-  MemberTimer<StreamPort> late_timer_;
+  MemberTimer<JsApiClient> late_timer_;
 };
 
 // The error if no stream takes a subject.
 inline constexpr std::string_view kNoJetStream = "JetStream is not available";
 // What JetStream's API has answered. Empty: it has done what was asked; else its error.
-std::string error_in(const StreamPort::Answer* answer);
+std::string error_in(const JsApiClient::Answer* answer);
 // Whether such an error says that the disk, the store or the account is full.
 bool is_lack_of_room(std::string_view error);
 // Whether the same request may succeed later.
 bool may_pass(std::string_view error);
 
-}  // namespace pipit::mqtt
+}  // namespace pipit

@@ -4,9 +4,9 @@
 #include <functional>
 #include <string>
 
-#include "server/mqtt/stream_port.h"
+#include "server/js_client/js_api_client.h"
 
-namespace pipit::mqtt {
+namespace pipit {
 
 struct StreamRead {
   std::string stream;
@@ -15,12 +15,12 @@ struct StreamRead {
   int64_t since_unix_ns = 0;     // only messages that were stored then or later; 0: all
 };
 
-// [the reactor of the port, not inside a delivery] `take` is called inside a delivery with each message; then `done`,
+// [the reactor of `api`, not inside a delivery] `take` is called inside a delivery with each message; then `done`,
 // outside. `error`: why the stream cannot be read to its end, or nothing.
-void read_stream(StreamPort& port, const StreamRead& what,
-                 std::function<void(const StreamPort::Answer& message)> take,
+void read_stream(JsApiClient& api, const StreamRead& what,
+                 std::function<void(const JsApiClient::Answer& message)> take,
                  std::function<void(const std::string& error)> done);
 // Whether such an error says that the server stops.
 inline bool is_shutdown(const std::string& error) { return error.ends_with("409 Server Shutdown"); }
 
-}  // namespace pipit::mqtt
+}  // namespace pipit
