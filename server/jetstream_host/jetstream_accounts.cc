@@ -15,7 +15,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/jetstream_host/js_host.h"
-#include "server/leaf/outbox_stream.h"
+#include "server/jetstream_host/outbox_stream.h"
 
 namespace pipit {
 namespace {

@@ -4,7 +4,7 @@ sources = files('account_interest.cc', 'hub_dialer.cc', 'hub_login.cc', 'hub_rem
   'outbound_leaf_link.cc', 'request_info.cc', 'version.cc')
 if get_option('jetstream')
   sources += files('hub_streams.cc', 'outbox.cc', 'outbox_aside.cc', 'outbox_delivery.cc', 'outbox_lookup.cc',
-    'outbox_marks.cc', 'outbox_stream.cc', 'outbox_window.cc')
+    'outbox_marks.cc', 'outbox_window.cc')
 else
   sources += files('outbox_absent.cc')
 endif

@@ -13,8 +13,8 @@
 #include "server/client/inproc_clients.h"
 #include "server/client/jetstream_calls.h"
 #include "server/crypto/identity.h"
+#include "server/jetstream_host/outbox_stream.h"
 #include "server/js_client/stream_records.h"
-#include "server/leaf/outbox_stream.h"
 
 namespace pipit {
 namespace {

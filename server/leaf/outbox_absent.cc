@@ -1,6 +1,5 @@
 // A build without JetStream: left_out() has refused every outbox, so this one does nothing.
 #include "server/leaf/outbox.h"
-#include "server/leaf/outbox_stream.h"
 
 namespace pipit {
 
@@ -11,6 +10,5 @@ void Outbox::stop() {}
 OutboxInfo Outbox::status() const { return {}; }
 void Outbox::link_up(OutboundLeafLink&) {}
 void Outbox::link_down() {}
-void settle_outbox_streams(Broker&) {}
 
 }  // namespace pipit

@@ -9,6 +9,8 @@ sources = files('client_scan.cc', 'control_groups.cc', 'cpu_meter.cc', 'figure_t
   'overview_json.cc', 'page_access.cc', 'process_usage.cc', 'reader_names.cc')
 if get_option('jetstream')
   sources += files('metrics_jetstream.cc', 'monitor_jetstream.cc', 'stream_watch.cc')
+else
+  sources += files('monitor_jetstream_absent.cc')
 endif
 server_libs += static_library('pipit_monitor', sources, live_page, kwargs: for_size,
   dependencies: server_needs)

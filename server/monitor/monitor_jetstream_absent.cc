@@ -1,0 +1,52 @@
+// A build without JetStream: monitoring reports it as disabled, and finds no streams.
+#include "protocol/rfc3339.h"
+#include "server/broker/broker.h"
+#include "server/monitor/metrics.h"
+#include "server/monitor/monitor_jetstream.h"
+#include "server/monitor/stream_survey.h"
+
+namespace pipit {
+
+std::string jsz_json(const MonitorInput& in, const MonitorQuery&) {
+  std::string out;
+  proto::JsonWriter w(out, in.indented);
+  w.begin_object()
+      .field("server_id", in.broker.server_id)
+      .field("now", proto::format_unix_ns(in.now_ns));
+  w.field("disabled", true).end_object();
+  return out;
+}
+
+std::string account_jsz_json(const MonitorInput&, const MonitorQuery&) { return "{}"; }
+
+void write_jetstream_varz(proto::JsonWriter& json, const MonitorInput&) {
+  json.begin_object().end_object();
+}
+
+void write_jetstream_metrics(MetricWriter&, const MonitorInput&, const MonitorQuery&) {}
+void add_stream_metrics(Broker&, const MonitorQuery&, ConsumerDetailsRef, int64_t, std::string text,
+                        std::function<void(std::string text)> then) {
+  then(MetricWriter(std::move(text)).finish());
+}
+
+void ask_consumers(const Broker&, const MonitorQuery&,
+                   std::function<void(ConsumerDetailsRef)> then) {
+  then(nullptr);
+}
+
+std::shared_ptr<StreamWatch> make_stream_watch(int64_t) { return nullptr; }
+void look_at_streams(Broker&, const std::shared_ptr<StreamWatch>&, StreamsWanted,
+                     std::function<void(StoreFigures)> then) {
+  then({});
+}
+
+std::optional<Error> store_fault(const Broker&) { return {}; }
+std::vector<StreamOfAccount> unopened_streams(const Broker&) { return {}; }
+
+bool has_jetstream(const Broker&, std::string_view) { return false; }
+bool has_stream(const Broker&, std::string_view, std::string_view) { return false; }
+bool has_consumer(const Broker&, std::string_view, std::string_view, std::string_view) {
+  return false;
+}
+
+}  // namespace pipit
