@@ -5,7 +5,7 @@ import struct
 from collections import deque
 from typing import NamedTuple
 
-from tests.support.server_process import PATIENCE_S, equal
+from tests.support.server_process import connected, equal
 
 CONNACK, PUBLISH, PUBACK, PUBREC, PUBREL, PUBCOMP, SUBACK, UNSUBACK, PINGRESP, DISCONNECT = (
     2,
@@ -115,8 +115,7 @@ class Device:
     def __init__(self, port, client_id="", version=4, clean=True, keep_alive=0, will=None, user=None, password=None,
                  properties=(), will_properties=(), expect=0, wrap=None, raw=None):  # fmt: skip
         self.version = version
-        self.socket = socket.create_connection(("127.0.0.1", port), timeout=PATIENCE_S)
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.socket = connected(port)
         if wrap:
             self.socket = wrap(self.socket)
         self._bytes = b""

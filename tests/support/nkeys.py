@@ -1,6 +1,6 @@
 """nkeys and JWTs of NATS for tests: keys from fixed seeds, signatures, and tokens that say what a test wants.
 
-Ed25519 as RFC 8032 describes it, in plain Python: slow, and for tests alone. Sealed messages are libsodium's.
+libsodium signs and seals.
 """
 
 import base64
@@ -12,35 +12,12 @@ import time
 from functools import cache
 from typing import Any
 
-P = 2**255 - 19
-L = 2**252 + 27742317777372353535851937790883648493
-D = -121665 * pow(121666, P - 2, P) % P
 KINDS = {"O": 14 << 3, "A": 0, "U": 20 << 3, "N": 13 << 3, "X": 23 << 3}
 
-Point = tuple[int, int, int, int]
 
-
-def _add(p: Point, q: Point) -> Point:
-    a, b = (p[1] - p[0]) * (q[1] - q[0]) % P, (p[1] + p[0]) * (q[1] + q[0]) % P
-    c, d = 2 * p[3] * q[3] * D % P, 2 * p[2] * q[2] % P
-    e, f, g, h = b - a, d - c, d + c, b + a
-    return e * f % P, g * h % P, f * g % P, e * h % P
-
-
-def _times_base(scalar: int) -> bytes:
-    y = 4 * pow(5, P - 2, P) % P
-    x2 = (y * y - 1) * pow(D * y * y + 1, P - 2, P) % P
-    x = pow(x2, (P + 3) // 8, P)
-    if (x * x - x2) % P:
-        x = x * pow(2, (P - 1) // 4, P) % P
-    x = P - x if x & 1 else x
-    point, total = (x, y, 1, x * y % P), (0, 1, 1, 0)
-    while scalar:
-        if scalar & 1:
-            total = _add(total, point)
-        point, scalar = _add(point, point), scalar >> 1
-    inverse = pow(total[2], P - 2, P)
-    return ((total[1] * inverse % P) | ((total[0] * inverse % P & 1) << 255)).to_bytes(32, "little")
+@cache
+def _sodium() -> ctypes.CDLL:
+    return ctypes.CDLL("libsodium.so.23")
 
 
 def as_text(raw: bytes) -> str:
@@ -61,19 +38,17 @@ class Key:
 
     def __init__(self, kind: str, number: int) -> None:
         self.seed = hashlib.sha256(f"test {number}".encode()).digest()
-        hashed = hashlib.sha512(self.seed).digest()
-        self._scalar = int.from_bytes(hashed[:32], "little") & ((1 << 254) - 8) | 1 << 254
-        self._prefix = hashed[32:]
-        self._public = _times_base(self._scalar)
-        self.public = as_text(bytes([KINDS[kind]]) + self._public)
+        public, self._secret = ctypes.create_string_buffer(32), ctypes.create_string_buffer(64)
+        _sodium().crypto_sign_seed_keypair(public, self._secret, self.seed)
+        self.raw_public = public.raw
+        self.public = as_text(bytes([KINDS[kind]]) + self.raw_public)
         first = 18 << 3 | KINDS[kind] >> 5
         self.seed_text = as_text(bytes([first, (KINDS[kind] & 31) << 3]) + self.seed)
 
     def sign(self, message: bytes) -> bytes:
-        r = int.from_bytes(hashlib.sha512(self._prefix + message).digest(), "little") % L
-        point = _times_base(r)
-        k = int.from_bytes(hashlib.sha512(point + self._public + message).digest(), "little") % L
-        return point + ((r + k * self._scalar) % L).to_bytes(32, "little")
+        signature = ctypes.create_string_buffer(64)
+        _sodium().crypto_sign_detached(signature, None, message, ctypes.c_ulonglong(len(message)), self._secret)
+        return signature.raw
 
     def signed(self, nonce: str) -> str:
         """What CONNECT shows as `sig`."""
@@ -87,23 +62,22 @@ class CurveKey:
     """A key pair that seals messages for another one, and opens those of it."""
 
     def __init__(self, number: int) -> None:
-        self._sodium = ctypes.CDLL("libsodium.so.23")
         self._secret = hashlib.sha256(f"test {number}".encode()).digest()
         public = ctypes.create_string_buffer(32)
-        self._sodium.crypto_scalarmult_base(public, self._secret)
+        _sodium().crypto_scalarmult_base(public, self._secret)
         self.public = as_text(bytes([KINDS["X"]]) + public.raw)
 
     def seal(self, message: bytes, recipient: str) -> bytes:
         nonce, box = os.urandom(24), ctypes.create_string_buffer(len(message) + 16)
         size = ctypes.c_ulonglong(len(message))
-        self._sodium.crypto_box_easy(box, message, size, nonce, _raw_public(recipient), self._secret)
+        _sodium().crypto_box_easy(box, message, size, nonce, _raw_public(recipient), self._secret)
         return b"xkv1" + nonce + box.raw
 
     def open(self, sealed: bytes, sender: str) -> bytes:
         nonce, box = sealed[4:28], sealed[28:]
         message, size = ctypes.create_string_buffer(len(box) - 16), ctypes.c_ulonglong(len(box))
         key = _raw_public(sender)
-        if sealed[:4] != b"xkv1" or self._sodium.crypto_box_open_easy(message, box, size, nonce, key, self._secret):
+        if sealed[:4] != b"xkv1" or _sodium().crypto_box_open_easy(message, box, size, nonce, key, self._secret):
             raise ValueError("it is sealed by somebody else, or for somebody else")
         return message.raw
 

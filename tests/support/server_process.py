@@ -19,7 +19,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 # nats-server takes 20 s to notice some things, such as a stream that was made anew.
-PATIENCE_S = 60
+PATIENCE_S = int(os.environ.get("PATIENCE_S", "60"))
 
 
 class Missing(AssertionError):
@@ -143,9 +143,8 @@ class ServerProcess:
 
     def _launch(self):
         # pylint: disable-next=consider-using-with
-        self.process = subprocess.Popen(self._command, stdin=subprocess.DEVNULL, cwd=self.folder,
-                                        stdout=subprocess.DEVNULL, stderr=subprocess.PIPE,
-                                        **self._popen)
+        self.process = subprocess.Popen(self._command, cwd=self.folder, stderr=subprocess.PIPE,
+                                        **{"stdin": subprocess.DEVNULL, "stdout": subprocess.DEVNULL, **self._popen})
         os.set_blocking(self.process.stderr.fileno(), False)
         # A server that says much while nobody reads would stand still.
         fcntl.fcntl(self.process.stderr.fileno(), fcntl.F_SETPIPE_SZ, 1 << 20)
@@ -241,13 +240,21 @@ class ServerProcess:
         return json.loads(body)
 
 
+def connected(port):
+    """A socket that is connected to this port of 127.0.0.1. A connection in place of the port is returned as it is."""
+    if not isinstance(port, int):
+        return port
+    connection = socket.create_connection(("127.0.0.1", port), timeout=PATIENCE_S)
+    # As clients do: else each second small send waits 40 ms for an acknowledgement.
+    connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    return connection
+
+
 class Client:
     """One NATS connection, in lines."""
 
     def __init__(self, port, **connect):
-        self.socket = socket.create_connection(("127.0.0.1", port), timeout=PATIENCE_S)
-        # As clients do: else each second small send waits 40 ms for an acknowledgement.
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.socket = connected(port)
         self._bytes = b""
         line = self.line()
         self.info = json.loads(line[5:]) if line and line.startswith("INFO ") else None
@@ -313,8 +320,7 @@ class WebSocket:
     """The client's end of one, as far as NATS needs it: bytes in binary frames."""
 
     def __init__(self, port, headers=(), tls=None, path="/", host="localhost"):
-        self._below = socket.create_connection(("127.0.0.1", port), timeout=PATIENCE_S)
-        self._below.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self._below = connected(port)
         if tls:
             self._below = tls.wrap_socket(self._below, server_hostname="localhost")
         self._bytes = b""
