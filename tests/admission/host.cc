@@ -1,0 +1,176 @@
+// A program that hosts a server, so that a test can steer clients in its process.
+//
+//   admission_host [--on_login] -c FILE
+//
+// The log goes to stderr. Each line of stdin is a command, which gets one line on stdout: "ok" and
+// the results, or "error" and the reason. The end of stdin stops the server.
+//
+//   reload                          reads FILE again, and answers when the options are in effect
+//   connect USER PASSWORD TOKEN     "-" is an empty text; the result is the ID of the client
+//   publish ID SUBJECT SIZE
+//   subscribe ID SUBJECT
+//   flush ID                        the results are the subjects of all messages received so far
+//   close ID
+//
+// With --on_login this program decides about logins, for the users in FILE. A password may be
+// followed by "@" and the Unix time in seconds at which the login expires.
+#include <pipit/client.h>
+#include <pipit/server.h>
+
+#include <chrono>
+#include <cstdint>
+#include <cstdio>
+#include <fstream>
+#include <future>
+#include <iostream>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <sstream>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace {
+
+constexpr std::chrono::seconds kHostPatience(60);
+
+void decide_login(const std::vector<pipit::User>& users, const pipit::LoginAttempt& attempt,
+                  const pipit::LoginAnswer& answer) {
+  const size_t at = attempt.password.find('@');
+  const int64_t expires_s =
+      at == std::string_view::npos ? 0 : std::stoll(std::string(attempt.password.substr(at + 1)));
+  for (const pipit::User& user : users) {
+    if (user.name != attempt.user || user.password != attempt.password.substr(0, at)) continue;
+    if (!answer.accept(user, expires_s * pipit::kNsPerSecond).ok()) answer.refuse("invalid user");
+    return;
+  }
+  answer.refuse("unknown user or wrong password");
+}
+
+pipit::Result<pipit::Options> read_host_options(const std::string& path, bool decides_logins) {
+  std::ostringstream text;
+  text << std::ifstream(path).rdbuf();
+  auto parsed = pipit::parse_options(text.str());
+  if (!parsed) return parsed;
+  pipit::Options& options = parsed.value();
+  options.log = [](pipit::LogLevel, std::string_view line) {
+    (void)std::fprintf(stderr, "%.*s\n", static_cast<int>(line.size()), line.data());
+  };
+  if (decides_logins)
+    options.on_login = [users = std::exchange(options.authorization.users, {})](
+                           const pipit::LoginAttempt& attempt, const pipit::LoginAnswer& answer) {
+      decide_login(users, attempt, answer);
+    };
+  return parsed;
+}
+
+std::string error_line(const pipit::Error& error) { return "error " + error.text; }
+
+std::string next_word(std::istream& words) {
+  std::string word;
+  words >> word;
+  return word == "-" ? "" : word;
+}
+
+class SteeredClient {
+ public:
+  explicit SteeredClient(std::unique_ptr<pipit::Client> client) : client_(std::move(client)) {}
+
+  std::string run(const std::string& command, std::istream& words) {
+    const std::string subject = next_word(words);
+    if (command == "subscribe") return subscribe(subject);
+    const pipit::Result<void> done =
+        command == "publish"
+            ? client_->publish(subject, std::string(std::stoul(next_word(words)), 'x'))
+            : client_->flush(kHostPatience);
+    if (!done.ok()) return error_line(done.error());
+    const std::lock_guard lock(mutex_);
+    return "ok" + received_;
+  }
+
+ private:
+  std::string subscribe(const std::string& subject) {
+    auto subscription = client_->subscribe(subject, [this](const pipit::MessageView& message) {
+      const std::lock_guard lock(mutex_);
+      received_.append(" ").append(message.subject);
+    });
+    if (!subscription) return error_line(subscription.error());
+    subscriptions_.push_back(std::move(subscription.value()));
+    return "ok";
+  }
+
+  std::mutex mutex_;  // of received_
+  std::string received_;
+  std::unique_ptr<pipit::Client> client_;
+  std::vector<pipit::Subscription> subscriptions_;
+};
+
+std::string reload_host(pipit::Server& server, pipit::Result<pipit::Options> options) {
+  if (!options) return error_line(options.error());
+  const auto applied = std::make_shared<std::promise<void>>();
+  const auto begun = server.reload(std::move(options.value()), [applied] { applied->set_value(); });
+  if (!begun.ok()) return error_line(begun.error());
+  applied->get_future().wait();
+  return "ok";
+}
+
+std::string connect_client(pipit::Server& server, std::istream& words,
+                           std::map<std::string, SteeredClient>& clients) {
+  pipit::ClientOptions login;
+  login.user = next_word(words);
+  login.password = next_word(words);
+  login.token = next_word(words);
+  auto client = server.connect(login);
+  if (!client) return error_line(client.error());
+  const std::string id = std::to_string(client.value()->id());
+  clients.try_emplace(id, std::move(client.value()));
+  return "ok " + id;
+}
+
+// In the words of the binary, which the support code of the tests reads.
+void log_ports(const pipit::Server& server) {
+  std::ostringstream lines;
+  lines << "Listening for client connections on :" << server.client_port()
+        << "\nListening for websocket clients on :" << server.websocket_port()
+        << "\nListening for MQTT clients on :" << server.mqtt_port()
+        << "\nListening for leafnode connections on :" << server.leafnode_port()
+        << "\nStarting http monitor on :" << server.monitor_port() << "\nServer is ready\n";
+  std::cerr << lines.str();
+}
+
+int fail_host(const pipit::Error& error) {
+  std::cerr << error.text << '\n';
+  return 1;
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  const std::vector<std::string> arguments(argv, argv + argc);
+  const auto read = [&] { return read_host_options(arguments.back(), arguments.size() > 3); };
+  auto options = read();
+  if (!options) return fail_host(options.error());
+  auto server = pipit::Server::create(std::move(options.value()));
+  if (!server) return fail_host(server.error());
+  if (const auto started = server.value()->start(); !started.ok())
+    return fail_host(started.error());
+  log_ports(*server.value());
+
+  std::map<std::string, SteeredClient> clients;
+  for (std::string line; std::getline(std::cin, line);) {
+    std::istringstream words(line);
+    const std::string command = next_word(words);
+    if (command == "reload")
+      std::cout << reload_host(*server.value(), read());
+    else if (command == "connect")
+      std::cout << connect_client(*server.value(), words, clients);
+    else if (command == "close")
+      std::cout << (clients.erase(next_word(words)) == 1 ? "ok" : "error no such client");
+    else
+      std::cout << clients.at(next_word(words)).run(command, words);
+    std::cout << '\n' << std::flush;
+  }
+  return 0;
+}

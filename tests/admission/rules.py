@@ -1,0 +1,290 @@
+"""The rules that have to hold for every cell.
+
+A check is a generator that returns whether its rule has held. The cells of a rule share a server and run in step: when
+all have reached `yield`, the rule's next terms take effect, by a reload or a pushed JWT. An assertion in a check is for
+what has to be true also where the rule does not apply.
+"""
+
+import time
+from collections.abc import Callable, Generator
+from dataclasses import dataclass, replace
+
+from tests.admission.cell import HOME_NETWORKS, Cell
+from tests.admission.logins import Terms
+from tests.admission.ways import WAYS, Visitor
+from tests.support.server_process import check
+
+Steps = Generator[None, None, bool]
+Check = Callable[[Cell], Steps | bool]
+
+
+@dataclass(frozen=True)
+class Rule:
+    name: str
+    check: Check
+    terms: tuple[Terms, ...]  # at the start, and after each change
+    needs: str  # "publish" or "subscribe", if the client has to be able to
+
+
+RULES: list[Rule] = []
+
+
+def rule(name: str, *terms: Terms, needs: str = "") -> Callable[[Check], Check]:
+    def add(function: Check) -> Check:
+        RULES.append(Rule(name, function, terms or ({},), needs))
+        return function
+
+    return add
+
+
+# ---- Logins
+
+
+@rule("right_login")
+def is_admitted(cell: Cell) -> bool:
+    return cell.attempt().admitted
+
+
+@rule("wrong_login")
+@rule("wrong_login_beside_another_limit", {"server.max_connections_per_address": 9})
+def refuses_wrong_login(cell: Cell) -> bool:
+    return not cell.attempt(cell.login.wrong_credentials(cell.way)).admitted
+
+
+@rule("no_login")
+def refuses_no_login(cell: Cell) -> bool:
+    nothing = replace(cell.login.watcher, user="", password="", token="", jwt="", signer=None, certificate="")
+    return not cell.attempt(nothing).admitted
+
+
+@rule("proxy_required", {"user.proxy_required": True})
+def is_refused(cell: Cell) -> bool:
+    return not cell.attempt().admitted
+
+
+@rule("pinned_certs", {"tls.verify": True, "tls.pinned_certs": ["watcher"]})
+def refuses_other_certificate(cell: Cell) -> bool:
+    return not cell.attempt().admitted
+
+
+@rule("source_networks", {"user.src": HOME_NETWORKS})
+def refuses_other_networks(cell: Cell) -> bool:
+    cell.enter()
+    return not cell.attempt(elsewhere=True).admitted
+
+
+def _connection_types(*allowed: str) -> None:
+    @rule("connection_types_" + "_".join(allowed).lower(), {"user.connection_types": list(allowed)})
+    def admits_only_these(cell: Cell) -> bool:
+        return cell.attempt().admitted == (cell.way.connection_type in allowed)
+
+
+# Each type is allowed and forbidden, and no two types are always treated alike.
+_connection_types("STANDARD", "MQTT", "LEAFNODE")
+_connection_types("WEBSOCKET", "MQTT", "LEAFNODE_WS", "IN_PROCESS")
+_connection_types("MQTT_WS", "LEAFNODE", "IN_PROCESS")
+
+
+@rule("expiry", {"user.expires": True})
+def closes_at_expiry(cell: Cell) -> Steps:
+    life_s = 2
+    while True:
+        expires_s = int(time.time()) + life_s
+        visitor = cell.attempt(cell.login.credentials(cell.way, expires_s))
+        if visitor.admitted:
+            break
+        check(time.time() >= expires_s - 1, "the right login is refused")
+        life_s *= 2  # the machine is slow
+    yield
+    return cell.is_closed(visitor)
+
+
+# ---- Connections
+
+
+@rule("max_connections_per_address", {"server.max_connections_per_address": 2})
+def limits_address(cell: Cell) -> bool:
+    cell.enter()
+    cell.enter()
+    is_limited = not cell.attempt().admitted
+    cell.enter(elsewhere=True)
+    return is_limited
+
+
+@rule("max_failed_logins_per_minute", {"server.max_failed_logins_per_minute": 1})
+def limits_failed_logins(cell: Cell) -> bool:
+    for _ in range(2):
+        check(not cell.attempt(cell.login.wrong_credentials(cell.way)).admitted, "a wrong login is admitted")
+    is_limited = not cell.attempt().admitted
+    cell.enter(elsewhere=True)
+    return is_limited
+
+
+@rule("server_max_connections", {"server.max_connections": 2})
+@rule("account_max_connections", {"account.max_connections": 2})
+@rule("account_max_leafnodes", {"account.max_leafnodes": 2})
+def limits_connections(cell: Cell) -> bool:
+    visitors: list[Visitor] = []
+
+    def attempt() -> bool:
+        visitors.append(cell.attempt())
+        return visitors[-1].admitted
+
+    # The server may still count the clients of the cell before.
+    check(cell.eventually(attempt), "the right login is refused")
+    is_limited = not (attempt() and attempt())
+    for visitor in visitors:
+        visitor.close()
+    return is_limited
+
+
+# ---- Messages
+
+
+@rule("server_max_payload", {"server.max_payload": 3000}, needs="publish")
+@rule("account_max_payload", {"account.max_payload": 3000}, needs="publish")
+@rule("user_max_payload", {"user.max_payload": 3000}, needs="publish")
+@rule("reload_server_max_payload", {}, {"server.max_payload": 3000}, needs="publish")
+@rule("change_account_max_payload", {}, {"account.max_payload": 3000}, needs="publish")
+def limits_payload(cell: Cell) -> Steps:
+    visitor = cell.enter()
+    yield
+    check(cell.can_publish(visitor, "small", 2900), "a small message is not delivered")
+    names = (f"large{number}" for number in range(1 << 30))
+    return cell.takes_effect(lambda: not cell.can_publish(visitor, next(names), 3001))
+
+
+@rule("server_max_subscriptions", {"server.max_subscriptions": 2}, needs="subscribe")
+@rule("account_max_subscriptions", {"account.max_subscriptions": 2}, needs="subscribe")
+@rule("user_max_subscriptions", {"user.max_subscriptions": 2}, needs="subscribe")
+def limits_subscriptions(cell: Cell) -> bool:
+    check(cell.receives(cell.subscribe(cell.enter(), "a", "b"), "b"), "a subscription within the limit gets nothing")
+    return not cell.receives(cell.subscribe(cell.enter(), "c", "d", "e"), "e")
+
+
+@rule("max_sub_tokens", {"server.max_sub_tokens": 4}, needs="subscribe")
+def limits_tokens(cell: Cell) -> bool:
+    check(cell.receives(cell.subscribe(cell.enter(), "a.b"), "a.b"), "a subscription within the limit gets nothing")
+    return not cell.receives(cell.subscribe(cell.enter(), "a.b.c"), "a.b.c")
+
+
+SECRET = {"deny": ["cell.*.secret"]}
+
+
+@rule("publish_permissions", {"user.permissions": {"publish": SECRET}}, needs="publish")
+@rule("reload_publish_permissions", {}, {"user.permissions": {"publish": SECRET}}, needs="publish")
+def denies_publishing(cell: Cell) -> Steps:
+    visitor = cell.enter()
+    check(cell.can_publish(visitor, "open"), "an allowed message is not delivered")
+    yield
+    return not cell.can_publish(visitor, "secret")
+
+
+@rule("subscribe_permissions", {"user.permissions": {"subscribe": SECRET}}, needs="subscribe")
+@rule("reload_subscribe_permissions", {}, {"user.permissions": {"subscribe": SECRET}}, needs="subscribe")
+def denies_subscribing(cell: Cell) -> Steps:
+    check(cell.receives(cell.subscribe(cell.enter(), "open"), "open"), "an allowed subscription gets nothing")
+    visitor = cell.subscribe(cell.enter(), "secret")
+    yield
+    return not cell.receives(visitor, "secret")
+
+
+# ---- Rates
+
+MESSAGES_PER_S, MESSAGE_SIZE = 8, 4000
+BYTES_PER_S = MESSAGES_PER_S * MESSAGE_SIZE
+
+
+def is_slowed(cell: Cell, visitor: Visitor, operation: Callable[[int], None]) -> bool:
+    """Repeats the operation until the server counts the client as too fast, or it has had twice its allowance. One at
+    a time, so that nothing is left unread that the server could count during the next cell.
+    """
+    broker = cell.scene.broker
+    before, began, count = broker.times_slowed(), time.monotonic(), 0
+    while count < 2 * MESSAGES_PER_S * (1 + time.monotonic() - began):
+        operation(count)
+        count += 1
+        if not visitor.flush(lambda: broker.times_slowed() > before) or time.monotonic() > cell.scene.deadline:
+            break
+    return broker.times_slowed() > before
+
+
+@rule("server_max_msgs_per_second", {"server.max_msgs_per_second": MESSAGES_PER_S}, needs="publish")
+@rule("server_max_bytes_per_second", {"server.max_bytes_per_second": BYTES_PER_S}, needs="publish")
+@rule("websocket_max_msgs_per_second", {"websocket.max_msgs_per_second": MESSAGES_PER_S}, needs="publish")
+@rule("websocket_max_bytes_per_second", {"websocket.max_bytes_per_second": BYTES_PER_S}, needs="publish")
+@rule("user_max_msgs_per_second", {"user.max_msgs_per_second": MESSAGES_PER_S}, needs="publish")
+@rule("user_max_bytes_per_second", {"user.max_bytes_per_second": BYTES_PER_S}, needs="publish")
+@rule("reload_server_max_msgs_per_second", {}, {"server.max_msgs_per_second": MESSAGES_PER_S}, needs="publish")
+@rule("reload_user_max_msgs_per_second", {}, {"user.max_msgs_per_second": MESSAGES_PER_S}, needs="publish")
+def limits_publishing(cell: Cell) -> Steps:
+    visitor = cell.enter()
+    yield
+    return is_slowed(cell, visitor, lambda _: visitor.publish("fast", MESSAGE_SIZE))
+
+
+@rule("subscriptions_per_second", {"server.max_msgs_per_second": MESSAGES_PER_S}, needs="subscribe")
+def limits_subscribing(cell: Cell) -> Steps:
+    visitor = cell.enter()
+    yield
+    return is_slowed(cell, visitor, lambda number: visitor.subscribe(cell.subject(str(number))))
+
+
+# ---- Changes for open connections
+
+
+@rule("reload_keeps_others", {}, {"server.max_closed_clients": 5, "server.max_connections_per_address": 9})
+@rule("change_keeps_others", {}, {"account.max_connections": 100, "account.max_leafnodes": 100})
+def stays_open(cell: Cell) -> Steps:
+    visitor = cell.enter()
+    yield
+    return visitor.flush()
+
+
+@rule("change_revokes_user", {}, {"user.revoked": True})
+@rule("change_account_expiry", {}, {"account.expires": 2})
+@rule("change_account_max_connections", {}, {"account.max_connections": 0, "account.max_leafnodes": 0})
+@rule("reload_proxy_required", {}, {"user.proxy_required": True})
+@rule("reload_pinned_certs", {"tls.verify": True, "tls.pinned_certs": ["ann", "watcher"]},
+      {"tls.verify": True, "tls.pinned_certs": ["watcher"]})
+def closes(cell: Cell) -> Steps:
+    visitor = cell.enter()
+    yield
+    return cell.is_closed(visitor)
+
+
+@rule("change_lifts_account_expiry", {}, {"account.expires": 2}, {"account.expires": 0})
+def outlives_former_expiry(cell: Cell) -> Steps:
+    yield
+    visitor = cell.attempt()
+    yield
+    if cell.scene.step_began_s >= cell.login.account_expires_s:
+        return True  # the machine was too slow to push the JWT before the account expired
+    cell.eventually(lambda: time.time() > cell.login.account_expires_s + 1.2)
+    return visitor.flush()
+
+
+@rule("reload_connection_types", {}, {"user.connection_types": [WAYS["tcp"].connection_type]},
+      {"user.connection_types": [WAYS["mqtt"].connection_type]})
+def closes_in_two_steps(cell: Cell) -> Steps:
+    visitor = cell.enter()
+    yield
+    check(cell.way.name != "tcp" or visitor.flush(), "a client of an allowed type is closed")
+    yield
+    return cell.is_closed(visitor)
+
+
+@rule("reload_verify_and_map", {"tls.verify": True}, {"tls.verify_and_map": True})
+def closes_unmapped(cell: Cell) -> Steps:
+    visitor = cell.attempt(replace(cell.login.credentials(cell.way), certificate="stranger"))
+    check(visitor.admitted, "the right login is refused")
+    yield
+    return cell.is_closed(visitor)
+
+
+@rule("reload_server_max_subscriptions", {}, {"server.max_subscriptions": 2}, needs="subscribe")
+@rule("change_account_max_subscriptions", {}, {"account.max_subscriptions": 2}, needs="subscribe")
+def closes_subscriber(cell: Cell) -> Steps:
+    visitor = cell.subscribe(cell.enter(), "a", "b", "c")
+    yield
+    return cell.is_closed(visitor)
