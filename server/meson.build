@@ -4,9 +4,11 @@ server_needs = [protocol, transport_without_tls, router, jetstream, threads]
 server_libs = []
 subdir('buffers')
 subdir('threads')
+subdir('files')
 subdir('crypto')
 subdir('https')
 subdir('accounts')
+subdir('tokens')
 subdir('config')
 subdir('broker')
 subdir('auth')

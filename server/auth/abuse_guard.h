@@ -17,12 +17,9 @@
 #include "pipit/options.h"
 #include "server/accounts/abuse_address.h"
 #include "server/broker/stats.h"
+#include "server/config/config_abuse.h"
 
 namespace pipit {
-
-inline bool limits_addresses(const Options& options) {
-  return options.max_connections_per_address > 0 || options.max_failed_logins_per_minute > 0;
-}
 
 // Messages and bytes that may be published per second. 0: no limit; -1: the next more general limit applies.
 struct RateLimits {

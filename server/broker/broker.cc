@@ -11,9 +11,9 @@
 #include "pipit_config.h"
 #include "server/auth/jwt/claim_accounts.h"
 #include "server/broker/reactor.h"
-#include "server/config/host_port.h"
 #include "server/config/reload_check.h"
 #include "server/crypto/identity.h"
+#include "server/https/host_port.h"
 #include "transport/loop.h"
 
 namespace pipit {

@@ -7,7 +7,7 @@
 #include "protocol/subject.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
-#include "server/config/host_port.h"
+#include "server/https/host_port.h"
 #include "server/leaf/link_id.h"
 
 namespace pipit {

@@ -26,8 +26,8 @@
 #include "server/config/config_reader.h"
 #include "server/config/config_slow_consumer.h"
 #include "server/config/config_tls.h"
-#include "server/config/host_port.h"
 #include "server/config/left_out.h"
+#include "server/https/host_port.h"
 #include "server/threads/mailbox.h"
 #include "transport/ws_handshake.h"
 

@@ -4,7 +4,6 @@
 
 #include "protocol/quote.h"
 #include "server/accounts/abuse_address.h"
-#include "server/auth/abuse_guard.h"
 
 namespace pipit {
 

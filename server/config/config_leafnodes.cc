@@ -13,10 +13,10 @@
 #include "server/config/config_listeners.h"
 #include "server/config/config_reader.h"
 #include "server/config/config_tls.h"
-#include "server/config/host_port.h"
+#include "server/config/leaf_url.h"
+#include "server/config/version.h"
 #include "server/crypto/nkey.h"
-#include "server/leaf/leaf_url.h"
-#include "server/leaf/version.h"
+#include "server/https/host_port.h"
 
 namespace pipit {
 namespace {

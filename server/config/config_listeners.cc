@@ -21,7 +21,7 @@
 #include "server/config/config_reader.h"
 #include "server/config/config_tls.h"
 #include "server/config/config_value.h"
-#include "server/config/host_port.h"
+#include "server/https/host_port.h"
 
 namespace pipit {
 namespace {

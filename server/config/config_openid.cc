@@ -7,11 +7,11 @@
 #include "protocol/ascii.h"
 #include "protocol/quote.h"
 #include "server/accounts/permission_set.h"
-#include "server/auth/openid/claim_template.h"
-#include "server/auth/openid/key_file.h"
 #include "server/config/config_authorization.h"
 #include "server/config/config_reader.h"
 #include "server/https/web_address.h"
+#include "server/tokens/openid/claim_template.h"
+#include "server/tokens/openid/key_file.h"
 #include "transport/tls_context.h"
 #include "transport/tls_signature.h"
 

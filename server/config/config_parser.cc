@@ -10,8 +10,8 @@
 
 #include "protocol/ascii.h"
 #include "protocol/utf8.h"
-#include "server/config/config_encoding.h"
-#include "server/config/read_file.h"
+#include "server/files/config_encoding.h"
+#include "server/files/read_file.h"
 
 namespace pipit {
 namespace {

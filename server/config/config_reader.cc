@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "protocol/ascii.h"
-#include "server/config/host_port.h"
+#include "server/https/host_port.h"
 
 namespace pipit {
 namespace {

@@ -10,7 +10,7 @@
 #include <cstring>
 #include <memory>
 
-#include "server/config/host_port.h"
+#include "server/https/host_port.h"
 #include "server/https/name_lookup.h"
 
 namespace pipit {

@@ -1,4 +1,4 @@
-sources = files('name_lookup.cc', 'secure_socket.cc', 'timed_socket.cc')
+sources = files('host_port.cc', 'name_lookup.cc', 'secure_socket.cc', 'timed_socket.cc')
 if sodium.found() or tls_found
   sources += files('web_address.cc', 'web_answer.cc', 'web_client.cc', 'web_fetcher.cc')
 endif

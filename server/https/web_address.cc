@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "protocol/quote.h"
-#include "server/config/host_port.h"
+#include "server/https/host_port.h"
 #include "transport/http/head.h"
 
 namespace pipit::web {

@@ -7,7 +7,7 @@
 
 #include "pipit/leafnodes.h"
 #include "protocol/leaf/leaf_hello.h"
-#include "server/leaf/leaf_url.h"
+#include "server/config/leaf_url.h"
 #include "transport/byte_stream.h"
 #include "transport/tls_session.h"
 #include "transport/ws_client.h"

@@ -8,8 +8,8 @@
 #include "protocol/base64.h"
 #include "server/accounts/account.h"
 #include "server/broker/broker.h"
-#include "server/config/read_file.h"
 #include "server/crypto/nkey.h"
+#include "server/files/read_file.h"
 
 namespace pipit {
 namespace {

@@ -10,7 +10,7 @@
 #include "protocol/subject.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
-#include "server/config/host_port.h"
+#include "server/https/host_port.h"
 #include "server/leaf/hub_login.h"
 #include "server/leaf/outbound_leaf_link.h"
 

@@ -10,10 +10,10 @@
 #include "server/broker/ask_judges.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
-#include "server/config/host_port.h"
+#include "server/config/version.h"
+#include "server/https/host_port.h"
 #include "server/leaf/leaf_certificate.h"
 #include "server/leaf/link_id.h"
-#include "server/leaf/version.h"
 
 namespace pipit {
 

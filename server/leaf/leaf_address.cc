@@ -5,7 +5,7 @@
 #include <net/if.h>
 #include <netinet/in.h>
 
-#include "server/config/host_port.h"
+#include "server/https/host_port.h"
 
 namespace pipit {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
-#include "server/config/read_file.h"
+#include "server/files/read_file.h"
 
 namespace pipit {
 namespace {

@@ -13,7 +13,7 @@
 #include <cstdio>
 #include <cstdlib>
 
-#include "server/config/read_file.h"
+#include "server/files/read_file.h"
 #include "server/monitor/control_groups.h"
 
 namespace pipit {

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "protocol/json_writer.h"
-#include "server/config/host_port.h"
+#include "server/https/host_port.h"
 
 namespace pipit {
 namespace {

@@ -29,7 +29,7 @@
 #include "server/broker/settings.h"
 #include "server/broker/tls_listeners.h"
 #include "server/config/config_origins.h"
-#include "server/config/host_port.h"
+#include "server/https/host_port.h"
 #include "server/process/check_store.h"
 #include "server/process/cpu_count.h"
 #include "server/process/export_backup.h"

@@ -10,7 +10,7 @@
 #include <cstdio>
 #include <cstring>
 
-#include "server/config/host_port.h"
+#include "server/https/host_port.h"
 
 namespace pipit {
 namespace {

@@ -54,11 +54,12 @@ ClientEvents::~ClientEvents() {
   if (!broker_.reactors.empty()) broker_.reactors[0]->timers().cancel(timer_);
 }
 
-void ClientEvents::use(AccountService& door) { door_ = &door; }
+void ClientEvents::use(AccountService& responder) { system_ = &responder; }
 
 bool ClientEvents::wanted() const {
-  const AccountService* const door = door_.load(std::memory_order_relaxed);
-  return door != nullptr && door->account().interest.stats().subscriptions > door->subscriptions();
+  const AccountService* const responder = system_.load(std::memory_order_relaxed);
+  return responder != nullptr &&
+         responder->account().interest.stats().subscriptions > responder->subscriptions();
 }
 
 void ClientEvents::client_changed(Kind kind, ConnectionSnapshot client) {
@@ -68,8 +69,8 @@ void ClientEvents::client_changed(Kind kind, ConnectionSnapshot client) {
 }
 
 void ClientEvents::account_changed(const Account& account) {
-  const AccountService* const door = door_.load(std::memory_order_relaxed);
-  const bool listener = door != nullptr && &account == &door->account();
+  const AccountService* const responder = system_.load(std::memory_order_relaxed);
+  const bool listener = responder != nullptr && &account == &responder->account();
   if (!listener && (&account == &broker_.accounts.global() || !wanted())) return;
   broker_.reactors[0]->mailbox().post([this, &account, listener] {
     if (listener && interval_ns_ == 0) {
@@ -89,8 +90,8 @@ void ClientEvents::tell_client(Kind kind, const ConnectionSnapshot& client) {
       kind == Kind::auth_failed
           ? "$SYS.SERVER." + broker_.server_id + ".CLIENT.AUTH.ERR"
           : "$SYS.ACCOUNT." + std::string(client.account) + (ended ? ".DISCONNECT" : ".CONNECT");
-  AccountService& door = *door_;
-  if (!door.has_interest(subject)) return;
+  AccountService& responder = *system_;
+  if (!responder.has_interest(subject)) return;
   std::string text;
   proto::JsonWriter json(text);
   write_client(json.begin_object().key("client"), broker_, client);
@@ -104,42 +105,43 @@ void ClientEvents::tell_client(Kind kind, const ConnectionSnapshot& client) {
   }
   json.end_object();
   const std::string_view type = ended ? "client_disconnect" : "client_connect";
-  door.publish(subject, stamp_.begin_event(type) + text.substr(1));
+  responder.publish(subject, stamp_.begin_event(type) + text.substr(1));
 }
 
 void ClientEvents::tell_accounts() {
   for (const Account* const account : std::exchange(changed_, {})) {
     const std::string subject = "$SYS.ACCOUNT." + account->name + ".SERVER.CONNS";
     const std::string former = "$SYS.SERVER.ACCOUNT." + account->name + ".CONNS";
-    AccountService& door = *door_;
-    if (!door.has_interest(subject) && !door.has_interest(former)) continue;
+    AccountService& responder = *system_;
+    if (!responder.has_interest(subject) && !responder.has_interest(former)) continue;
     MonitorQuery query;
     query.account = account->name;
     answer_page(status_, MonitorPage::account_conns, query,
                 [this, subject, former](const std::string& json) {
                   const std::string text =
                       stamp_.begin_event("account_connections") + json.substr(1);
-                  for (const std::string& each : {former, subject}) (*door_).publish(each, text);
+                  for (const std::string& each : {former, subject})
+                    system_.load()->publish(each, text);
                 });
   }
 }
 
 void ClientEvents::tell_stats() {
   const std::string subject = "$SYS.SERVER." + broker_.server_id + ".STATSZ";
-  if (!(*door_).has_interest(subject)) return;
+  if (!system_.load()->has_interest(subject)) return;
   answer_page(status_, MonitorPage::statsz, {}, [this, subject](const std::string& json) {
     std::string text = "{\"server\":";
     proto::JsonWriter stamp(text);
     stamp_.write(stamp);
-    (*door_).publish(subject, text.append(",\"statsz\":").append(json).append("}"));
+    system_.load()->publish(subject, text.append(",\"statsz\":").append(json).append("}"));
   });
 }
 
 // Runs while the system account has clients.
 void ClientEvents::on_timer() {
   Reactor& home = *broker_.reactors[0];
-  const AccountService& door = *door_;
-  if (door.account().connections.load(std::memory_order_relaxed) <= 0) {
+  const AccountService& responder = *system_;
+  if (responder.account().connections.load(std::memory_order_relaxed) <= 0) {
     interval_ns_ = 0;
     return;
   }
@@ -159,12 +161,12 @@ void ClientEvents::on_timer() {
 
 void ClientEvents::tell_end(std::string_view what) {
   const std::string subject = "$SYS.SERVER." + broker_.server_id + "." + std::string(what);
-  AccountService& door = *door_;
-  if (!door.has_interest(subject)) return;
+  AccountService& responder = *system_;
+  if (!responder.has_interest(subject)) return;
   std::string text;
   proto::JsonWriter json(text);
   stamp_.write(json);
-  door.publish(subject, text);
+  responder.publish(subject, text);
 }
 
 }  // namespace pipit

@@ -22,7 +22,7 @@ class ClientEvents final : public SystemEvents {
   ~ClientEvents() override;
 
   // [reactor 0, or before it runs] Where to tell of it.
-  void use(AccountService& door);
+  void use(AccountService& responder);
   // [reactor 0] The server goes: "LAMEDUCK" or "SHUTDOWN".
   void tell_end(std::string_view what);
 
@@ -41,7 +41,7 @@ class ClientEvents final : public SystemEvents {
   StatusSources& status_;
   Broker& broker_;
   ServerStamp& stamp_;
-  std::atomic<AccountService*> door_{nullptr};
+  std::atomic<AccountService*> system_{nullptr};
   std::set<const Account*> changed_;  // whose connections are to be told
   MemberTimer<ClientEvents> timer_;
   int64_t interval_ns_ = 0;  // of statistics; 0: nobody is there to listen

@@ -31,7 +31,7 @@ constexpr std::string_view kJetStreamApi = "$JS.API.";
 
 // A request that is being answered. Copied into what waits for the answer.
 struct SystemServices::Question {
-  AccountService* door;
+  AccountService* responder;
   const Service* service;
   std::string reply;
   RequestOptions options;
@@ -92,7 +92,7 @@ SystemServices::SystemServices(StatusSources& status, ServerStamp& stamp)
       subscriber_(&ServerSubscriber::open(
           *broker_.reactors[0],
           [this](uint32_t account, const js::HostMessage& message) {
-            return take(*doors_[account], message);
+            return take(*by_account_[account], message);
           },
           [this] { subscriber_ = nullptr; })) {}
 
@@ -106,22 +106,22 @@ void SystemServices::open_doors() {
   const std::set<std::string> with_jetstream =
       accounts_with_jetstream(settings->options, broker_.accounts);
   for (const Account* const account : broker_.accounts.all()) {
-    if (doors_.size() <= account->index) doors_.resize(account->index + 1);
-    std::unique_ptr<AccountService>& door = doors_[account->index];
-    if (door == nullptr) {
-      door = std::make_unique<AccountService>(*broker_.reactors[0], subscriber_,
-                                              broker_.accounts.get(account->name));
-      door->listen("$SYS.REQ.>");
+    if (by_account_.size() <= account->index) by_account_.resize(account->index + 1);
+    std::unique_ptr<AccountService>& responder = by_account_[account->index];
+    if (responder == nullptr) {
+      responder = std::make_unique<AccountService>(*broker_.reactors[0], subscriber_,
+                                                   broker_.accounts.get(account->name));
+      responder->listen("$SYS.REQ.>");
     }
     if (settings->options.jetstream.enabled && !with_jetstream.contains(account->name))
-      door->listen("$JS.API.>");
+      responder->listen("$JS.API.>");
   }
-  system_ = doors_[system.index].get();
+  system_ = by_account_[system.index].get();
 }
 
 // $SYS.REQ.SERVER.PING[.X], $SYS.REQ.SERVER.<id>.X, $SYS.REQ.ACCOUNT.<account>.X, $SYS.REQ.USER.INFO.
 // Clients of other accounts may ask some of it, about their own account.
-SystemServices::Route SystemServices::find(const AccountService& door, bool is_system,
+SystemServices::Route SystemServices::find(const AccountService& responder, bool is_system,
                                            std::string_view server_id, std::string_view subject) {
   // A consumer may deliver here what has a name of its own.
   if (!subject.starts_with(kRequests)) return {};
@@ -134,7 +134,7 @@ SystemServices::Route SystemServices::find(const AccountService& door, bool is_s
   };
   const std::string_view kind = take_token(), whom = take_token();
   const bool all = whom == "PING";
-  const std::string& own = door.account().name;
+  const std::string& own = responder.account().name;
   if (kind == "SERVER") {
     if (!is_system)
       return {all && rest == "CONNZ" ? Table::find(Table::kOfAccount, rest) : nullptr, own};
@@ -151,35 +151,36 @@ SystemServices::Route SystemServices::find(const AccountService& door, bool is_s
 }
 
 // Inside the delivery.
-bool SystemServices::take(AccountService& door, const js::HostMessage& message) {
+bool SystemServices::take(AccountService& responder, const js::HostMessage& message) {
   Reactor& home = *broker_.reactors[0];
   if (message.subject.starts_with(kJetStreamApi)) {
-    if (has_jetstream(broker_, door.account().name)) return false;  // since a reload
+    if (has_jetstream(broker_, responder.account().name)) return false;  // since a reload
     // Another account's JetStream answers, to what it exports. Nobody answers the rest: clients take
     // that for missing rights, and go on.
-    if (door.account().imports_service(message.subject) ||
-        door.account().imports_service("$JS.API.INFO"))
+    if (responder.account().imports_service(message.subject) ||
+        responder.account().imports_service("$JS.API.INFO"))
       return false;
     const std::string response =
-        refuse_jetstream(message.subject.substr(kJetStreamApi.size()), &door == system_);
+        refuse_jetstream(message.subject.substr(kJetStreamApi.size()), &responder == system_);
     if (response.empty()) return false;
     if (!message.reply.empty())
-      home.mailbox().post(
-          [&door, reply = std::string(message.reply), response] { door.publish(reply, response); });
+      home.mailbox().post([&responder, reply = std::string(message.reply), response] {
+        responder.publish(reply, response);
+      });
     return true;
   }
-  Route route = find(door, &door == system_, broker_.server_id, message.subject);
+  Route route = find(responder, &responder == system_, broker_.server_id, message.subject);
   if (route.service == nullptr) return false;
   SystemRequest request{std::string(message.reply), std::string(message.payload), message.from};
-  home.mailbox().post([this, &door, route = std::move(route), request = std::move(request)] {
-    answer(door, route, request);
+  home.mailbox().post([this, &responder, route = std::move(route), request = std::move(request)] {
+    answer(responder, route, request);
   });
   return true;
 }
 
-void SystemServices::answer(AccountService& door, const Route& route,
+void SystemServices::answer(AccountService& responder, const Route& route,
                             const SystemRequest& request) {
-  Question question{&door, route.service, request.reply, {}, request.from};
+  Question question{&responder, route.service, request.reply, {}, request.from};
   // Statistics without a reply go to all who listen to them.
   if (request.reply.empty()) {
     if (route.service->answer != &SystemServices::statsz) return;
@@ -204,7 +205,7 @@ void SystemServices::reply(const Question& question, std::string_view data) {
   if (!data.empty())
     text.append(question.service->answer == &SystemServices::statsz ? ",\"statsz\":" : ",\"data\":")
         .append(data);
-  question.door->publish(question.reply, text += '}');
+  question.responder->publish(question.reply, text += '}');
 }
 
 void SystemServices::refuse(const Question& question, int code, std::string_view why) {
@@ -216,7 +217,7 @@ void SystemServices::refuse(const Question& question, int code, std::string_view
   text += ",\"error\":";
   proto::JsonWriter json(text);
   json.begin_object().field("code", code).field("description", why).end_object();
-  question.door->publish(question.reply, text += '}');
+  question.responder->publish(question.reply, text += '}');
 }
 
 void SystemServices::page(const Question& question) {
@@ -248,7 +249,7 @@ void SystemServices::identity(const Question& question) {
   std::string text;
   proto::JsonWriter json(text);
   stamp_.write_identity(json);
-  question.door->publish(question.reply, text);
+  question.responder->publish(question.reply, text);
 }
 
 void SystemServices::statsz(const Question& question) {
@@ -261,8 +262,8 @@ void SystemServices::connections(const Question& question) {
   if (!has_account_stats(broker_, query)) return;
   answer_page(status_, MonitorPage::account_conns, query,
               [this, question](const std::string& json) {
-                question.door->publish(question.reply,
-                                       stamp_.begin_event("account_connections") + json.substr(1));
+                question.responder->publish(
+                    question.reply, stamp_.begin_event("account_connections") + json.substr(1));
               });
 }
 

@@ -47,10 +47,10 @@ class SystemServices {
     std::string account;  // that it is about; empty: the server
   };
 
-  bool take(AccountService& door, const js::HostMessage& message);
-  static Route find(const AccountService& door, bool is_system, std::string_view server_id,
+  bool take(AccountService& responder, const js::HostMessage& message);
+  static Route find(const AccountService& responder, bool is_system, std::string_view server_id,
                     std::string_view subject);
-  void answer(AccountService& door, const Route& route, const SystemRequest& request);
+  void answer(AccountService& responder, const Route& route, const SystemRequest& request);
 
   void page(const Question& question);
   void health(const Question& question);
@@ -71,8 +71,8 @@ class SystemServices {
   StatusSources& status_;
   Broker& broker_;
   ServerStamp& stamp_;
-  ServerSubscriber* subscriber_;                        // null: the reactor closes
-  std::vector<std::unique_ptr<AccountService>> doors_;  // by Account::index
+  ServerSubscriber* subscriber_;                             // null: the reactor closes
+  std::vector<std::unique_ptr<AccountService>> by_account_;  // by Account::index
   AccountService* system_ = nullptr;
   std::atomic<bool> reloads_{false};
   std::thread reload_thread_;

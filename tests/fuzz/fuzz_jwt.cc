@@ -6,10 +6,10 @@
 #include <string_view>
 
 #include "protocol/json_syntax.h"
-#include "server/auth/jwt/account_claims.h"
-#include "server/auth/jwt/operator_claims.h"
-#include "server/auth/jwt/user_claims.h"
 #include "server/crypto/nkey.h"
+#include "server/tokens/account_claims.h"
+#include "server/tokens/operator_claims.h"
+#include "server/tokens/user_claims.h"
 
 using namespace pipit;
 

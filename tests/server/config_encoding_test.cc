@@ -1,6 +1,6 @@
 // Proves that a configuration is read alike however an editor has saved it, that what only looks like
 // a quote or a blank is not taken for text, and that what cannot be read is refused with its cause.
-#include "server/config/config_encoding.h"
+#include "server/files/config_encoding.h"
 
 #include <doctest/doctest.h>
 

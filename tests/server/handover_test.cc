@@ -30,8 +30,8 @@ Options no_listener() {
 }
 
 // The host program's own listener: accepts what it then gives away.
-struct Door {
-  Door() {
+struct TestListener {
+  TestListener() {
     fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     sockaddr_in address{};
     address.sin_family = AF_INET;
@@ -42,7 +42,7 @@ struct Door {
     ::getsockname(fd, reinterpret_cast<sockaddr*>(&address), &size);
     port = ntohs(address.sin_port);
   }
-  ~Door() { ::close(fd); }
+  ~TestListener() { ::close(fd); }
   int accept() const { return ::accept(fd, nullptr, nullptr); }
   // As the host would read them, and not one byte more.
   std::string read(int from, size_t bytes) const {
@@ -67,12 +67,12 @@ TEST_CASE_TEMPLATE("a plain client is served, however much of its words the host
   const std::string words = "CONNECT {\"verbose\":false}\r\nSUB a 1\r\nPUB a 2\r\nhi\r\nPING\r\n";
   Host host(no_listener());
   CHECK(host.server->client_port() == 0);
-  Door door;
+  TestListener listener;
   for (const size_t read : {size_t{0}, size_t{1}, size_t{20}, words.size() - 3, words.size()}) {
-    Talk client(door.port);
-    const int fd = door.accept();
+    Talk client(listener.port);
+    const int fd = listener.accept();
     client.say(words);
-    const std::string early = door.read(fd, read);
+    const std::string early = listener.read(fd, read);
     REQUIRE(host.server->adopt(fd, bytes_of(early), Handover::nats).ok());
     CHECK(client.hears(host, "INFO {"));
     CHECK(client.hears(host, "\"client_ip\":\"127.0.0.1\""));
@@ -88,12 +88,12 @@ TEST_CASE_TEMPLATE("an upgrade request is answered, however much of it the host 
   options.websocket.headers["X-Host"] = "mine";
   Host host(options);
   CHECK(host.server->websocket_port() == 0);
-  Door door;
+  TestListener listener;
   for (const size_t read : {size_t{0}, size_t{5}, request.size() - 1, request.size()}) {
-    Talk client(door.port);
-    const int fd = door.accept();
+    Talk client(listener.port);
+    const int fd = listener.accept();
     client.say(request);
-    const std::string early = door.read(fd, read);
+    const std::string early = listener.read(fd, read);
     REQUIRE(host.server->adopt(fd, bytes_of(early), Handover::websocket).ok());
     CHECK(client.hears(host, "101 Switching Protocols"));
     CHECK(client.hears(host, "X-Host: mine"));
@@ -111,22 +111,22 @@ TEST_CASE("limits, authorization and origins hold for what is handed over") {
   options.websocket.authorization.token = "secret";
   options.websocket.allowed_origins = {"http://page.example"};
   ThreadsHost host(options);
-  Door door;
+  TestListener listener;
   const auto hand_over = [&](Talk& client, std::string early, Handover kind) {
     client.say("");
-    REQUIRE(host.server->adopt(door.accept(), bytes_of(early), kind).ok());
+    REQUIRE(host.server->adopt(listener.accept(), bytes_of(early), kind).ok());
   };
-  Talk stranger(door.port);
+  Talk stranger(listener.port);
   hand_over(stranger, upgrade_request("/", "Origin: http://elsewhere.example\r\n"),
             Handover::websocket);
   CHECK(stranger.hears(host, "403 Forbidden"));
-  Talk no_http(door.port);
+  Talk no_http(listener.port);
   hand_over(no_http, "CONNECT {}\r\n", Handover::websocket);
   CHECK(no_http.hears(host, "400 Bad Request"));
-  Talk too_long(door.port);
+  Talk too_long(listener.port);
   hand_over(too_long, "GET / HTTP/1.1\r\n" + std::string(70'000, 'x'), Handover::websocket);
   CHECK(too_long.hears(host, "431 "));
-  Talk unknown(door.port);
+  Talk unknown(listener.port);
   hand_over(unknown, upgrade_request("/", "Origin: http://page.example\r\n"), Handover::websocket);
   CHECK(unknown.hears(host, "INFO {"));
   WsFrame connect;
@@ -134,7 +134,7 @@ TEST_CASE("limits, authorization and origins hold for what is handed over") {
   unknown.say(connect.bytes());
   CHECK(unknown.hears(host, "Authorization Violation"));
   CHECK(unknown.sees_the_end(host));
-  Talk first(door.port), second(door.port);
+  Talk first(listener.port), second(listener.port);
   hand_over(first, "CONNECT {\"verbose\":false}\r\nPING\r\n", Handover::nats);
   CHECK(first.hears(host, "PONG\r\n"));
   hand_over(second, "", Handover::nats);
@@ -144,22 +144,22 @@ TEST_CASE("limits, authorization and origins hold for what is handed over") {
 
 TEST_CASE("a client that is gone, or goes on while it is handed over, costs nothing") {
   ThreadsHost host(no_listener());
-  Door door;
+  TestListener listener;
   const std::string early = "CONNECT {}\r\n";
   {
-    auto gone = TcpClient::dial(static_cast<uint16_t>(door.port));
-    const int fd = door.accept();
+    auto gone = TcpClient::dial(static_cast<uint16_t>(listener.port));
+    const int fd = listener.accept();
     gone->close();
     CHECK(host.server->adopt(fd, bytes_of(early), Handover::nats).ok());
   }
-  Talk client(door.port);
-  REQUIRE(host.server->adopt(door.accept(), {}, Handover::nats).ok());
+  Talk client(listener.port);
+  REQUIRE(host.server->adopt(listener.accept(), {}, Handover::nats).ok());
   CHECK(client.hears(host, "INFO {"));
 }
 
 TEST_CASE("what is no connected stream socket is refused, by name, and stays the caller's") {
   ThreadsHost host(no_listener());
-  Door door;
+  TestListener listener;
   const auto refusal = [&](int fd) {
     const auto result = host.server->adopt(fd, {}, Handover::nats);
     REQUIRE_FALSE(result.ok());
@@ -169,7 +169,7 @@ TEST_CASE("what is no connected stream socket is refused, by name, and stays the
   };
   CHECK(refusal(-1) == EBADF);
   CHECK(refusal(1'000'000) == EBADF);
-  CHECK(refusal(door.fd) == 0);
+  CHECK(refusal(listener.fd) == 0);
   int pipe_ends[2];
   REQUIRE(::pipe2(pipe_ends, O_CLOEXEC) == 0);
   CHECK(refusal(pipe_ends[0]) == ENOTSOCK);
@@ -185,9 +185,9 @@ TEST_CASE("what is no connected stream socket is refused, by name, and stays the
 }
 
 TEST_CASE("a server that does not run refuses a socket, which stays as it was") {
-  Door door;
-  auto client = TcpClient::dial(static_cast<uint16_t>(door.port));
-  const int fd = door.accept();
+  TestListener listener;
+  auto client = TcpClient::dial(static_cast<uint16_t>(listener.port));
+  const int fd = listener.accept();
   auto server = made(no_listener());
   CHECK(server->adopt(fd, {}, Handover::nats).error().code == Errc::closed);
   REQUIRE(server->start().ok());
@@ -198,14 +198,14 @@ TEST_CASE("a server that does not run refuses a socket, which stays as it was") 
 }
 
 TEST_CASE("sockets that arrive while the server stops are closed or refused, never lost") {
-  Door door;
+  TestListener listener;
   for (int round = 0; round < 20; ++round) {
     auto server = started(no_listener());
     std::thread stopper([&] { server->stop(); });
     std::vector<TcpClient> clients;
     for (int i = 0; i < 5; ++i) {
-      clients.push_back(std::move(*TcpClient::dial(static_cast<uint16_t>(door.port))));
-      const int fd = door.accept();
+      clients.push_back(std::move(*TcpClient::dial(static_cast<uint16_t>(listener.port))));
+      const int fd = listener.accept();
       if (!server->adopt(fd, {}, Handover::nats).ok()) ::close(fd);
     }
     stopper.join();

@@ -1,5 +1,5 @@
 // Small files come whole, and what is no small file is refused before it fills the memory.
-#include "server/config/read_file.h"
+#include "server/files/read_file.h"
 
 #include <doctest/doctest.h>
 

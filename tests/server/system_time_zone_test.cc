@@ -1,5 +1,5 @@
 // The zone "Local" follows TZ in all the forms that the C library takes, and is UTC where nothing is known.
-#include "server/config/system_time_zone.h"
+#include "server/files/system_time_zone.h"
 
 #include <doctest/doctest.h>
 

@@ -8,11 +8,11 @@
 #include "protocol/json_writer.h"
 #include "protocol/quote.h"
 #include "server/accounts/certificate_names.h"
-#include "server/auth/jwt/admission.h"
-#include "server/auth/jwt/jwt.h"
+#include "server/auth/jwt/user_terms.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/crypto/nkey.h"
+#include "server/tokens/jwt.h"
 
 namespace pipit {
 namespace {

@@ -14,9 +14,9 @@
 #include "pipit/options.h"
 #include "pipit/result.h"
 #include "server/auth/callout/callout_client.h"
-#include "server/auth/jwt/user_claims.h"
 #include "server/auth/login.h"
 #include "server/threads/task_thread.h"
+#include "server/tokens/user_claims.h"
 
 namespace pipit {
 

@@ -7,7 +7,7 @@
 
 #include "protocol/quote.h"
 #include "server/accounts/account.h"
-#include "server/auth/jwt/admission.h"
+#include "server/auth/jwt/user_terms.h"
 #include "server/broker/broker.h"
 
 namespace pipit {
@@ -96,7 +96,7 @@ Result<LoginGrant> CalloutAuthenticator::weigh(const Case& waiting,
     return refusal("there is no account " + proto::quoted(account));
 
   LoginGrant grant;
-  if (std::string fault = jwt::admit_by_terms(user, *waiting.request, grant); !fault.empty())
+  if (std::string fault = jwt::apply_user_terms(user, *waiting.request, grant); !fault.empty())
     return refusal(std::move(fault));
   Permissions permissions = user.terms.permissions().value_or(Permissions());
   if (account == rules.account) Callout::keep_out(permissions, false);

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <utility>
 
-#include "server/auth/jwt/activation.h"
+#include "server/tokens/activation.h"
 
 namespace pipit::jwt {
 namespace {

@@ -16,11 +16,11 @@
 
 #include "pipit/operators.h"
 #include "pipit/result.h"
-#include "server/auth/jwt/account_claims.h"
-#include "server/auth/jwt/operator_claims.h"
 #include "server/auth/jwt/recent_refusals.h"
 #include "server/auth/jwt/resolver.h"
 #include "server/threads/task_thread.h"
+#include "server/tokens/account_claims.h"
+#include "server/tokens/operator_claims.h"
 
 namespace pipit::jwt {
 

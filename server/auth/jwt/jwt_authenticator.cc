@@ -8,9 +8,9 @@
 
 #include "pipit/options.h"
 #include "protocol/quote.h"
-#include "server/auth/jwt/admission.h"
 #include "server/auth/jwt/claim_accounts.h"
 #include "server/auth/jwt/nkey_authenticator.h"
+#include "server/auth/jwt/user_terms.h"
 #include "server/broker/broker.h"
 
 namespace pipit {
@@ -179,7 +179,7 @@ std::string JwtAuthenticator::admit(const AccountRef& account, jwt::UserClaims u
     if (!terms) return terms.error().text;
     user.terms = std::move(terms).value();
   }
-  if (std::string fault = jwt::admit_by_terms(user, request, grant); !fault.empty()) return fault;
+  if (std::string fault = jwt::apply_user_terms(user, request, grant); !fault.empty()) return fault;
   if (jwt::is_revoked(account->revocations, user.claims.subject, user.claims.issued_at))
     return "the user is revoked";
 

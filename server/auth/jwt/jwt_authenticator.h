@@ -13,10 +13,10 @@
 
 #include "server/accounts/permission_sets.h"
 #include "server/auth/callout/callout.h"
-#include "server/auth/jwt/account_claims.h"
-#include "server/auth/jwt/user_claims.h"
 #include "server/auth/login.h"
 #include "server/threads/task_thread.h"
+#include "server/tokens/account_claims.h"
+#include "server/tokens/user_claims.h"
 
 namespace pipit {
 

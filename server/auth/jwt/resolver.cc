@@ -12,10 +12,10 @@
 #include <system_error>
 #include <utility>
 
-#include "server/auth/jwt/jwt.h"
 #include "server/auth/jwt/url_resolver.h"
-#include "server/config/read_file.h"
 #include "server/crypto/nkey.h"
+#include "server/files/read_file.h"
+#include "server/tokens/jwt.h"
 
 namespace pipit::jwt {
 namespace {

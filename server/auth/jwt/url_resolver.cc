@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <utility>
 
-#include "server/auth/jwt/jwt.h"
+#include "server/tokens/jwt.h"
 
 namespace pipit::jwt {
 namespace {

@@ -9,8 +9,8 @@
 #include "protocol/quote.h"
 #include "protocol/sha256.h"
 #include "server/auth/authenticators.h"
-#include "server/auth/openid/claim_template.h"
 #include "server/broker/broker.h"
+#include "server/tokens/openid/claim_template.h"
 #include "transport/loop.h"
 
 namespace pipit {

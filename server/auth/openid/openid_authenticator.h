@@ -12,11 +12,11 @@
 
 #include "server/auth/login.h"
 #include "server/auth/openid/fetched_keys.h"
-#include "server/auth/openid/key_file.h"
-#include "server/auth/openid/openid_token.h"
 #include "server/https/web_address.h"
 #include "server/https/web_fetcher.h"
 #include "server/threads/task_thread.h"
+#include "server/tokens/openid/key_file.h"
+#include "server/tokens/openid/openid_token.h"
 
 namespace pipit {
 

@@ -1,17 +1,18 @@
-// Admission: what the terms of a user's JWT make of a login. Who signed the JWT, and whether the client is that
-// user, is for the caller.
+// Applies the terms of a user's JWT (connection types, source networks, times, limits) to a login. The caller
+// checks who signed the JWT, and whether the client is that user.
 #pragma once
 #include <cstdint>
 #include <string>
 
-#include "server/auth/jwt/user_claims.h"
 #include "server/auth/login.h"
+#include "server/tokens/user_claims.h"
 
 namespace pipit::jwt {
 
 // Empty, or why this user may not come now, from there or this way. Else `limits`, `expires_ns` and
 // `proxy_required` of `grant` are set.
-std::string admit_by_terms(const UserClaims& user, const LoginRequest& request, LoginGrant& grant);
+std::string apply_user_terms(const UserClaims& user, const LoginRequest& request,
+                             LoginGrant& grant);
 
 // Seconds -> nanoseconds, where 0 and INT64_MAX are never.
 int64_t end_ns(int64_t seconds);

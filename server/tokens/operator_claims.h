@@ -7,7 +7,7 @@
 
 #include "pipit/operators.h"
 #include "pipit/result.h"
-#include "server/auth/jwt/jwt.h"
+#include "server/tokens/jwt.h"
 
 namespace pipit::jwt {
 

@@ -1,4 +1,4 @@
-#include "server/leaf/version.h"
+#include "server/config/version.h"
 
 #include <charconv>
 

@@ -1,4 +1,4 @@
-#include "server/auth/jwt/jwt.h"
+#include "server/tokens/jwt.h"
 
 #include <algorithm>
 #include <chrono>

@@ -1,4 +1,4 @@
-#include "server/auth/openid/claim_template.h"
+#include "server/tokens/openid/claim_template.h"
 
 #include <algorithm>
 #include <utility>

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "pipit/result.h"
-#include "server/auth/openid/token_keys.h"
+#include "server/tokens/openid/token_keys.h"
 
 namespace pipit::openid {
 

@@ -1,4 +1,4 @@
-#include "server/auth/jwt/account_claims.h"
+#include "server/tokens/account_claims.h"
 
 #include <algorithm>
 #include <utility>

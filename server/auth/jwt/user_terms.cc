@@ -1,4 +1,4 @@
-#include "server/auth/jwt/admission.h"
+#include "server/auth/jwt/user_terms.h"
 
 #include <algorithm>
 #include <optional>
@@ -16,7 +16,8 @@ int64_t earlier_end(int64_t a, int64_t b) {
   return a == 0 || b == 0 ? std::max(a, b) : std::min(a, b);
 }
 
-std::string admit_by_terms(const UserClaims& user, const LoginRequest& request, LoginGrant& grant) {
+std::string apply_user_terms(const UserClaims& user, const LoginRequest& request,
+                             LoginGrant& grant) {
   const UserTerms& terms = user.terms;
   if (std::string fault = fault_of(terms); !fault.empty()) return fault;
   std::vector<std::string> types = terms.connection_types;

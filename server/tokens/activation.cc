@@ -1,4 +1,4 @@
-#include "server/auth/jwt/activation.h"
+#include "server/tokens/activation.h"
 
 #include <map>
 #include <vector>

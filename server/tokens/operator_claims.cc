@@ -1,4 +1,4 @@
-#include "server/auth/jwt/operator_claims.h"
+#include "server/tokens/operator_claims.h"
 
 #include <utility>
 

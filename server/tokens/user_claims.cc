@@ -1,4 +1,4 @@
-#include "server/auth/jwt/user_claims.h"
+#include "server/tokens/user_claims.h"
 
 #include <algorithm>
 #include <array>
@@ -13,7 +13,7 @@
 #include "protocol/time_zone.h"
 #include "server/accounts/abuse_address.h"
 #include "server/accounts/permission_set.h"
-#include "server/config/system_time_zone.h"
+#include "server/files/system_time_zone.h"
 
 namespace pipit::jwt {
 namespace {

@@ -1,10 +1,10 @@
-#include "server/auth/openid/key_file.h"
+#include "server/tokens/openid/key_file.h"
 
 #include <algorithm>
 #include <cstring>
 #include <utility>
 
-#include "server/config/read_file.h"
+#include "server/files/read_file.h"
 
 namespace pipit::openid {
 namespace {

@@ -1,4 +1,4 @@
-#include "server/config/host_port.h"
+#include "server/https/host_port.h"
 
 #include <charconv>
 

@@ -1,4 +1,4 @@
-#include "server/config/config_encoding.h"
+#include "server/files/config_encoding.h"
 
 #include <cstdint>
 #include <cstdio>

@@ -1,4 +1,4 @@
-#include "server/config/read_file.h"
+#include "server/files/read_file.h"
 
 #include <fcntl.h>
 #include <unistd.h>
@@ -7,7 +7,7 @@
 #include <cerrno>
 #include <utility>
 
-#include "server/config/config_encoding.h"
+#include "server/files/config_encoding.h"
 
 namespace pipit {
 

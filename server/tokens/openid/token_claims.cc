@@ -1,4 +1,4 @@
-#include "server/auth/openid/token_claims.h"
+#include "server/tokens/openid/token_claims.h"
 
 #include <algorithm>
 #include <charconv>

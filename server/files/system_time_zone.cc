@@ -1,9 +1,9 @@
-#include "server/config/system_time_zone.h"
+#include "server/files/system_time_zone.h"
 
 #include <cstdlib>
 #include <string>
 
-#include "server/config/read_file.h"
+#include "server/files/read_file.h"
 
 namespace pipit {
 namespace {

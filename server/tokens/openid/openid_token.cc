@@ -1,4 +1,4 @@
-#include "server/auth/openid/openid_token.h"
+#include "server/tokens/openid/openid_token.h"
 
 #include <algorithm>
 #include <cmath>

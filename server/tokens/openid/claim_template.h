@@ -12,7 +12,7 @@
 
 #include "pipit/options.h"
 #include "pipit/result.h"
-#include "server/auth/openid/token_claims.h"
+#include "server/tokens/openid/token_claims.h"
 
 namespace pipit::openid {
 

@@ -1,9 +1,9 @@
-#include "server/leaf/leaf_url.h"
+#include "server/config/leaf_url.h"
 
 #include <utility>
 
 #include "protocol/ascii.h"
-#include "server/config/host_port.h"
+#include "server/https/host_port.h"
 
 namespace pipit {
 namespace {
