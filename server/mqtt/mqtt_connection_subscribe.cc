@@ -196,6 +196,8 @@ void MqttConnection::look_for_overlaps(std::string_view pattern) {
 
 void MqttConnection::send_retained(std::string_view filter, const Granted& granted) {
   if (granted.shared) return;
+  // A user who may subscribe to "a.>" but not to "a" has no record for the parent of "a/#".
+  const bool has_parent = subscriptions_.find(parent_id(filter)) != nullptr;
   if (is_reserved(filter, true)) filter = kAllFigures;
   // A client may subscribe again and again without reading.
   const auto most = static_cast<size_t>(reactor_.settings().options.max_pending);
@@ -212,7 +214,7 @@ void MqttConnection::send_retained(std::string_view filter, const Granted& grant
       if (pending_bytes() > most) return slow_consumer(CloseReason::slow_consumer_pending);
     }
   };
-  if (!parent_of(filter).empty()) send_all(parent_of(filter));
+  if (has_parent) send_all(parent_of(filter));
   if (!closing_) send_all(filter);
 }
 

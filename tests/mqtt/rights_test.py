@@ -298,6 +298,30 @@ def case_other_programs_on_the_port():
         home.wait_log(re.escape("this port is for MQTT clients"), 2)
 
 
+def case_a_filter_brings_its_parent_only_to_users_who_may_read_it():
+    """The filter "home/#" also matches the topic "home"."""
+    users = """mqtt { listen: 127.0.0.1:-1 }, authorization { users: [ { user: all, password: x }
+        { user: below, password: x, permissions { subscribe: [ "home.>" ] } }
+        { user: denied, password: x, permissions { subscribe { deny: home } } } ] }"""
+    with server(users) as home:
+        writer = device(home, "writer", user="all", password="x")
+        for topic in ("home", "home/a"):
+            writer.publish(topic, "retained", qos=1, retain=True)
+        for user, topics in (("all", ["home", "home/a"]), ("below", ["home/a"]), ("denied", ["home/a"])):
+            reader = device(home, user, clean=False, user=user, password="x")
+            equal(reader.subscribe("home/#", qos=1), [1])
+            equal((user, [message.topic for message in reader.waiting()]), (user, topics))
+            for away in (False, True):
+                if away:
+                    reader.goodbye()
+                for topic in ("home", "home/a"):
+                    writer.publish(topic, "new", qos=1)
+                if away:
+                    reader = device(home, user, clean=False, user=user, password="x")
+                equal((user, [message.topic for message in reader.take(len(topics))]), (user, topics))
+                equal(reader.waiting(), [])
+
+
 def main():
     cases = [(name[5:].replace("_", " "), case) for name, case in globals().items() if name.startswith("case_")]
     tap([(name, case) for name, case in cases if len(sys.argv) < 3 or sys.argv[2] in name], at_once=2)
