@@ -27,9 +27,10 @@ struct ConsumerServerLimits {
   int64_t default_max_consumers = 1000;
 };
 
-// Bytes that all streams of the server may hold. A reload may raise them.
+// Limits in bytes that a reload may change.
 struct StoreLimits {
-  std::atomic<int64_t> memory{0}, file{0};
+  std::atomic<int64_t> memory{0}, file{0};  // of all streams of the server; never lowered
+  std::atomic<int64_t> batch{64 << 20};  // of a batch of messages that is asked for without a limit
 };
 
 // How many streams the store has for all accounts, and how many of them are open. The start changes them.
@@ -61,7 +62,6 @@ struct Settings {
   std::function<ConsumerServerLimits()> consumer_limits = [] { return ConsumerServerLimits{}; };
   int64_t request_queue_limit = 0;
   int64_t max_buffered_msgs = 0, max_buffered_bytes = 0;  // under way, of one stream
-  int64_t max_pending = 64 << 20;  // bytes of a batch of messages that is asked for without a limit
   // [any thread] A name that nobody else has: 22 letters and digits.
   std::function<std::string()> new_id;
   // [any thread] A line for the log.

@@ -270,6 +270,7 @@ Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
       return Error{Errc::closed, 0, kWhere, "the server was stopped"};
   }
   options.on_login = broker_.options.on_login;
+  options.login_headers = broker_.options.login_headers;
   ConfigFaults faults;
   validate(options, faults);
   PIPIT_TRY(faults.result(kWhere));

@@ -101,7 +101,7 @@ bool DirectGet::answer(const HostMessage& message, bool any_under_way) {
     }
   }
   const size_t weight = message.reply.size() + message.payload.size();
-  auto read = direct_read(setup_, std::move(request), shard_.settings().max_pending);
+  auto read = direct_read(setup_, std::move(request), shard_.settings().max->batch);
   if (!shard_.reader().push(shard_.home(), message.reply, std::move(read), weight))
     refuse(message.reply, kTooManyWait);
   return true;

@@ -97,7 +97,7 @@ void Broker::change_settings(Options now) {
   const std::shared_ptr<const Settings> before = settings();
   const bool same_logins =
       before->options.accounts == made->options.accounts &&
-      before->options.auth_callout == made->options.auth_callout &&
+      before->options.operators.pinned_accounts == made->options.operators.pinned_accounts &&
       before->options.tls.verify_and_map == made->options.tls.verify_and_map &&
       before->options.websocket.tls.verify_and_map == made->options.websocket.tls.verify_and_map &&
       before->options.authorization == made->options.authorization &&

@@ -8,6 +8,7 @@
 
 #include "protocol/ascii.h"
 #include "protocol/limits.h"
+#include "protocol/quote.h"
 #include "server/config/config_abuse.h"
 #include "server/config/config_accounts.h"
 #include "server/config/config_authorization.h"
@@ -188,6 +189,10 @@ void OptionsReader::top(ConfigValue& root) {
   const auto slow_consumer = [this](const ConfigValue& v) {
     read_slow_consumer(v, o_.slow_consumer, origins_, faults_);
   };
+  const auto algorithms = [this](const ConfigValue& v) {
+    if (v.type == Type::array && v.items.empty()) error(v.at, "allowed_algorithms cannot be empty");
+    strings(v, o_.allowed_algorithms);
+  };
   const auto ignored = [this](const ConfigValue& v) { expect(v, Type::boolean); };
   // Of connections to other servers, of which there are none.
   const auto reports = [this](const ConfigValue& v) { expect(v, Type::integer); };
@@ -242,6 +247,7 @@ void OptionsReader::top(ConfigValue& root) {
       {"monitor_hosts", [this](const ConfigValue& v) { strings(v, o_.monitor_hosts); }},
       {"max_control_line", integer(o_.max_control_line, 0, kMaxInt)},
       {"max_connect_line", integer(o_.max_connect_line, 0, kMaxInt)},
+      {"allowed_algorithms", algorithms},
       {"max_payload", integer(o_.max_payload, -1, 999'999'999)},
       {"max_connections", integer(o_.max_connections, -kMaxInt, kMaxInt)},
       {"max_conn", integer(o_.max_connections, -kMaxInt, kMaxInt)},
@@ -307,6 +313,23 @@ void OptionsReader::top(ConfigValue& root) {
   default_for_zero(o_);
   if (root.entries.empty())
     faults_.warnings.push_back(root.at.error("config has no values or is empty"));
+}
+
+// One list may serve several servers, so it may also name the algorithms that only nats-server has.
+void validate_algorithms(const Options& options, ConfigFaults& faults) {
+  if (options.allowed_algorithms.empty()) return;
+  const std::string place = place_of(options, options.allowed_algorithms);
+  bool has_ours = false;
+  for (const std::string& name : options.allowed_algorithms) {
+    if (const std::string word = proto::lowered(name); word == "ed25519" || word == "ed25519-nkey")
+      has_ours = true;
+    else if (name != "ML-DSA-44" && name != "ML-DSA-65" && name != "ML-DSA-87")
+      faults.errors.push_back(place + "unsupported algorithm " + proto::quoted(name) +
+                              " in allowed_algorithms");
+  }
+  if (!has_ours)
+    faults.errors.push_back(
+        place + "allowed_algorithms needs ed25519-nkey or ed25519: Pipit has no others");
 }
 
 // `origins` has the names of the files.
@@ -401,6 +424,7 @@ void validate(const Options& options, ConfigFaults& faults) {
   validate_abuse(options, faults);
   validate_slow_consumer(options, faults);
   validate_operators(options, faults);
+  validate_algorithms(options, faults);
   for (const std::string& origin : options.websocket.allowed_origins)
     if (const std::string text = fault_of_origin(origin); !text.empty())
       fault(at(options.websocket.allowed_origins), text);

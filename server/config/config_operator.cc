@@ -191,8 +191,14 @@ void validate_operators(const Options& options, ConfigFaults& faults) {
       fault(at(o.trusted_keys), proto::quoted(key) + " is no public key of an operator");
   if (!o.jwts.empty() && !o.trusted_keys.empty())
     fault(at(o.trusted_keys), "operators and trusted keys cannot both be used");
+  const auto check_algorithm = [&](const std::string& token, const auto& field) {
+    if (const auto allowed = jwt::check_algorithm(token, options.allowed_algorithms); !allowed)
+      fault(at(field), allowed.error().text);
+  };
+  check_algorithm(o.default_sentinel, o.default_sentinel);
   bool system_known = false, system_said = false;
   for (const std::string& token : o.jwts) {
+    check_algorithm(token, o.jwts);
     const Result<jwt::OperatorClaims> decoded = jwt::decode_operator(token);
     if (!decoded) {
       fault(at(o.jwts), decoded.error().text);

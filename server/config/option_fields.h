@@ -15,7 +15,7 @@ namespace pipit {
 
 enum class OnReload : uint8_t {
   taken,     // the new value holds
-  refused,   // a running server cannot change it
+  refused,   // a running server cannot change it; for a struct or a list of them, its fields decide
   switched,  // its values may change, but not whether it is enabled()
   raised,    // a running server takes a higher value; one that was left to the server stays so
   own,       // of the program or the reader: the first value stays, whatever comes
@@ -361,7 +361,7 @@ inline constexpr auto kTableFor<Options> = all<Options>(
     taken("authorization", &Options::authorization), taken("accounts", &Options::accounts),
     taken("account_options", &Options::account_options),
     taken("system_account", &Options::system_account),
-    refused("auth_callout", &Options::auth_callout), taken("operators", &Options::operators),
+    refused("auth_callout", &Options::auth_callout), refused("operators", &Options::operators),
     switched("tls", &Options::tls), taken("allow_non_tls", &Options::allow_non_tls),
     refused("websocket", &Options::websocket), refused("jetstream", &Options::jetstream),
     refused("http_host", &Options::http_host), refused("http_port", &Options::http_port),
@@ -375,7 +375,8 @@ inline constexpr auto kTableFor<Options> = all<Options>(
     taken("cluster_name", &Options::cluster_name), taken("monitor_page", &Options::monitor_page),
     taken("slow_consumer", &Options::slow_consumer),
     taken("monitor_hosts", &Options::monitor_hosts), refused("listeners", &Options::listeners),
-    taken("max_connect_line", &Options::max_connect_line));
+    taken("max_connect_line", &Options::max_connect_line),
+    refused("allowed_algorithms", &Options::allowed_algorithms));
 
 template <>
 inline constexpr auto kTableFor<ProcessOptions> = all<ProcessOptions>(

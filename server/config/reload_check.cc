@@ -44,6 +44,10 @@ const auto& spokesman(const TlsOptions& tls) { return tls.certificates; }
 const auto& spokesman(const WebsocketOptions& websocket) { return websocket.port; }
 const auto& spokesman(const MqttOptions& mqtt) { return mqtt.port; }
 const auto& spokesman(const AuthCalloutOptions& callout) { return callout.issuer; }
+const auto& spokesman(const LeafnodeOptions& leafnodes) { return leafnodes.port; }
+const auto& spokesman(const OperatorOptions& operators) {
+  return operators.trusted_keys.empty() ? operators.jwts : operators.trusted_keys;
+}
 const auto& spokesman(const JetStreamOptions& jetstream) { return jetstream.enabled; }
 
 }  // namespace
@@ -71,6 +75,9 @@ std::string unreloadable(const Options& was, const Options& now) {
           position_of(now, after));
   };
   option_fields::kTableFor<Options>([&](const auto&... field) { (compare(field), ...); });
+  // The service that accepts JWTs of accounts would stay in the former system account.
+  if (was.operators.enabled() && now.operators.enabled())
+    compare(option_fields::refused("system_account", &Options::system_account));
   if (names.empty()) return names;
   // What is only missing now is missing where it stood.
   return error_at(place != nullptr ? place : former, "a running server cannot change " + names);

@@ -75,14 +75,15 @@ js::Settings jetstream_settings(const Broker& broker) {
     return broker.settings()->options.jetstream.duplicate_window_max_ns;
   };
   s.consumer_limits = [&broker] {
-    const JetStreamOptions& now = broker.settings()->options.jetstream;
+    const auto settings = broker.settings();
+    const JetStreamOptions& now = settings->options.jetstream;
     return js::ConsumerServerLimits{now.max_ack_pending, now.max_request_batch,
                                     now.default_max_consumers};
   };
   s.request_queue_limit = o.request_queue_limit;
   s.max_buffered_msgs = o.max_buffered_msgs;
   s.max_buffered_bytes = o.max_buffered_size;
-  s.max_pending = static_cast<int64_t>(broker.options.max_pending);
+  s.max->batch = broker.options.max_pending;
   s.new_id = &make_unique_id;
   s.log = [&broker](js::Settings::Say say, const std::string& line) {
     using Say = js::Settings::Say;
@@ -151,8 +152,10 @@ std::string refuse_jetstream(std::string_view endpoint, bool in_system_account) 
 
 void take_jetstream_options(Broker& broker, js::JetStream& jetstream) {
   // Where the start left a limit to the server, a reload cannot set one.
-  const JetStreamOptions& now = broker.settings()->options.jetstream;
+  const auto settings = broker.settings();
+  const JetStreamOptions& now = settings->options.jetstream;
   js::StoreLimits& max = *jetstream.settings().max;
+  max.batch = settings->options.max_pending;
   if (now.max_memory_store >= 0) max.memory = now.max_memory_store;
   if (now.max_file_store >= 0) max.file = now.max_file_store;
   jetstream.take_limits();

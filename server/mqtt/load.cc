@@ -298,7 +298,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
       }
     what.patterns.assign(patterns.begin(), patterns.end());
     what.since_unix_ns = copied_until_ns_;
-    what.most = static_cast<size_t>(broker_.options.mqtt.max_queued_messages);
+    what.most = static_cast<size_t>(broker_.settings()->options.mqtt.max_queued_messages);
     catch_up(api_, realm_.records(), std::move(what),
              [self = shared_from_this(), now_ns = unix_time_ns()](bool is_complete) {
                if (is_complete) Records::save_progress(self->api_, now_ns);

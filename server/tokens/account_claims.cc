@@ -161,6 +161,7 @@ struct AccountFields {
   std::map<std::string, JsonText> mappings;
   ExternalAuthorization external;
   TraceClaim trace;
+  bool strict = false;
 };
 constexpr JsonField<AccountFields> kAccountFields[] = {
     {"imports", [](JsonReader& json, AccountFields& a) { json.read(a.imports, kImport, true); }},
@@ -173,6 +174,7 @@ constexpr JsonField<AccountFields> kAccountFields[] = {
     {"mappings", [](JsonReader& json, AccountFields& a) { json.read(a.mappings); }},
     {"authorization", [](JsonReader& json, AccountFields& a) { json.read(a.external, kExternal); }},
     {"trace", [](JsonReader& json, AccountFields& a) { json.read(a.trace, kTrace); }},
+    {"strict_signing_key_usage", [](JsonReader& json, AccountFields& a) { json.read(a.strict); }},
 };
 constexpr JsonShape<AccountFields> kAccountShape{"Account", kAccountFields};
 
@@ -193,6 +195,7 @@ class AccountBuilder {
   std::string build(const AccountFields& fields) {
     limits(fields);
     signing_keys(fields.signing_keys);
+    out_.strict = fields.strict;
     for (const ExportClaim& e : fields.exports) add(e);
     for (const ImportClaim& i : fields.imports) add(i);
     mappings(fields.mappings);

@@ -38,6 +38,7 @@ struct AccountClaims {
   Revocations revocations;                         // of users
   std::optional<Permissions> default_permissions;  // of users without any
   bool disallow_bearer = false;
+  bool strict = false;  // the account's own key signs nothing, only its signing keys do
   ExternalAuthorization external;
   // Revoked activation tokens, by the exported subject.
   std::map<std::string, Revocations> stream_revocations, service_revocations;

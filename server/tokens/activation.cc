@@ -57,6 +57,8 @@ std::string fault_of(const std::vector<Export>& exports,
           ? claims.issuer != account
           : claims.issuer_account != account || !source.signing_keys.contains(claims.issuer))
     return "its activation token is of another account";
+  if (source.strict && claims.issuer == account)
+    return "its activation token has to be signed by a signing key of the account";
   if (claims.subject != importer.claims.subject)
     return "its activation token is for another account";
   // In version 2 "type" is that of the token.

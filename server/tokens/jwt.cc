@@ -112,6 +112,16 @@ std::string_view decorated(std::string_view file, int index) {
 
 }  // namespace
 
+Result<void> check_algorithm(std::string_view token, const std::vector<std::string>& allowed) {
+  const auto is_first = [](const std::string& name) { return proto::lowered(name) == "ed25519"; };
+  if (allowed.empty() || std::ranges::any_of(allowed, is_first)) return {};
+  Header header;
+  if (const auto head = proto::base64url_decode(token.substr(0, token.find('.'))))
+    (void)read_part(*head, header, kHeaderShape);
+  if (!is_first(header.algorithm)) return {};
+  return bad_token("the algorithm of the JWT, ed25519, is not in allowed_algorithms");
+}
+
 Result<Claims> decode(std::string_view token) {
   if (token.size() > kMaxTokenSize) return bad_token("the JWT is larger than 1 MiB");
   const size_t first = token.find('.');

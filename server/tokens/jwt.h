@@ -47,6 +47,10 @@ Result<Claims> decode(std::string_view token);
 // The same, and Errc::invalid_argument if it is of another type.
 Result<Claims> decode(std::string_view token, std::string_view type);
 
+// Errc::invalid_argument: the header of `token` names "ed25519", the algorithm of the first version of the
+// format, and `allowed` (Options::allowed_algorithms) excludes it. All other checks are those of decode().
+Result<void> check_algorithm(std::string_view token, const std::vector<std::string>& allowed);
+
 // The token of `claims`, signed by `issuer`; who it is and `now` replace what the claims say of them, and
 // type, version and tags what `nats` says. Requires: `claims.nats` is a JSON object without these.
 std::string encode(const Claims& claims, const nkey::KeyPair& issuer, int64_t now);

@@ -4,8 +4,8 @@ built, or has no meaning here, but none is an "unknown field".
 
     config_keys_test.py PIPIT
 
-KEYS and FLAGS are those of nats-server 2.15.3. Where the source of a nats-server lies among the modules
-of Go, or $NATS_SERVER_SOURCE names its folder `server`, the tables are compared with it.
+KEYS and FLAGS are those of the nats-server that VERSION names. If its source lies among the modules of Go,
+or $NATS_SERVER_SOURCE names the folder `server` of any version, the tables are compared with that source.
 """
 import os
 import re
@@ -17,6 +17,7 @@ from pathlib import Path
 from tests.support.server_process import check, equal, tap
 
 PIPIT = str(Path(sys.argv[1]).resolve())
+VERSION = "2.15.4"
 
 # Block: the function of opts.go that reads it, how far its keys are indented, the keys.
 KEYS = {
@@ -35,7 +36,8 @@ KEYS = {
         resolver_pinned_accounts no_auth_user system_account system no_system_account no_system
         no_sys_acc no_header_support trusted trusted_keys connect_error_reports
         reconnect_error_reports websocket ws mqtt server_tags server_metadata feature_flags
-        default_js_domain ocsp_cache no_fast_producer_stall max_closed_clients proxies"""),
+        default_js_domain ocsp_cache no_fast_producer_stall max_closed_clients proxies
+        max_connect_line allowed_algorithms"""),
     "authorization": ("parseAuthorization", 2, """
         user username pass password token timeout users default_permission default_permissions
         permissions auth_callout auth_hook proxy_required"""),
@@ -103,12 +105,12 @@ def flags_are_known():
 
 
 def source():
-    """opts.go of the newest nats-server that lies here, or None."""
+    """opts.go of that nats-server, or None."""
     if folder := os.environ.get("NATS_SERVER_SOURCE"):
         return Path(folder) / "opts.go"
     modules = Path(os.environ.get("GOMODCACHE") or Path.home() / "go/pkg/mod")
-    found = modules.glob("github.com/nats-io/nats-server/v2@v*/server/opts.go")
-    return max(found, key=lambda path: [int(n) for n in re.findall(r"\d+", path.parts[-3])], default=None)
+    path = modules / f"github.com/nats-io/nats-server/v2@v{VERSION}/server/opts.go"
+    return path if path.exists() else None
 
 
 def keys_of(text, function, tabs):
@@ -132,5 +134,5 @@ def tables_are_complete():
 tap([
     ("every key of nats-server is known", keys_are_known),
     ("every flag of nats-server is known", flags_are_known),
-    ("the tables have what the source of a nats-server has", tables_are_complete),
+    (f"the tables have what the source of nats-server {VERSION} has", tables_are_complete),
 ])

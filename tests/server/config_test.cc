@@ -656,6 +656,16 @@ TEST_CASE("the authorization of leafnodes has an account without a user, and rat
   CHECK(error_of(start + "max_msgs_per_second: 5 } }").ends_with("belong to a user of leafnodes"));
 }
 
+TEST_CASE("allowed_algorithms needs one that Pipit has") {
+  CHECK(good("allowed_algorithms: [\"ML-DSA-44\", Ed25519]").options.allowed_algorithms.size() ==
+        2);
+  CHECK(error_of("allowed_algorithms: []") == "f:1:1: allowed_algorithms cannot be empty");
+  CHECK(error_of("allowed_algorithms: [ed25519, rsa]") ==
+        "f:1:1: unsupported algorithm \"rsa\" in allowed_algorithms");
+  CHECK(error_of("allowed_algorithms: \"ML-DSA-65\"") ==
+        "f:1:1: allowed_algorithms needs ed25519-nkey or ed25519: Pipit has no others");
+}
+
 TEST_CASE("trusted_proxies can name the peers of Unix sockets") {
   CHECK(good("trusted_proxies: [unix, \"::1\"]").options.trusted_proxies == Strings{"unix", "::1"});
 }

@@ -198,6 +198,10 @@ Result<Callout::Answer> Callout::open(const Asked& asked, std::string_view answe
 
   Result<jwt::UserClaims> user = jwt::decode_user(says.jwt);
   if (!user) return violation(user.error().text);
+  for (const std::string_view token : {answer, std::string_view(says.jwt)})
+    if (const auto allowed = jwt::check_algorithm(token, broker_.options.allowed_algorithms);
+        !allowed)
+      return violation(allowed.error().text);
   if (user.value().claims.subject != asked.user_key) return violation("the user is another one");
   Answer out;
   out.user = std::move(user).value();

@@ -10,6 +10,7 @@ namespace pipit::jwt {
 namespace {
 
 constexpr int64_t kLongestWaitS = 30 * 86400;
+constexpr const char* kOlderJwt = "jwt is older than the stored jwt, it must be re-issued";
 
 Error bad_account(const char* text) {
   return {Errc::invalid_argument, 0, "jwt::ClaimAccounts", text};
@@ -17,26 +18,34 @@ Error bad_account(const char* text) {
 
 }  // namespace
 
-ClaimAccounts::ClaimAccounts(const OperatorOptions& options, std::unique_ptr<Resolver> resolver,
+ClaimAccounts::ClaimAccounts(const Options& options, std::unique_ptr<Resolver> resolver,
                              Changed changed, Warn warn)
-    : trust_(options),
+    : trust_(options.operators),
+      allowed_algorithms_(options.allowed_algorithms),
+      only_preloaded_(options.operators.resolver.type == ResolverOptions::Type::memory ||
+                      options.operators.resolver.type == ResolverOptions::Type::none),
       resolver_(std::move(resolver)),
       changed_(std::move(changed)),
       warn_(std::move(warn)) {
-  store_newer(options.preload);
+  apply_preload(options.operators.preload);
 }
 
 void ClaimAccounts::preload(const std::map<std::string, std::string>& tokens) {
-  thread_.post([this, tokens] { store_newer(tokens); });
+  thread_.post([this, tokens] { apply_preload(tokens); });
 }
 
-void ClaimAccounts::store_newer(const std::map<std::string, std::string>& tokens) {
+void ClaimAccounts::apply_preload(const std::map<std::string, std::string>& tokens) {
+  if (only_preloaded_)
+    for (const std::string& account : resolver_->list())
+      if (!tokens.contains(account)) (void)remove(account);
   for (const auto& [account, token] : tokens) {
-    // A directory may have a newer one.
-    if (const Result<std::string> kept = resolver_->fetch(account)) {
-      const Result<Claims> had = decode(kept.value()), now = decode(token);
-      if (kept.value() == token || (had && now && had.value().issued_at > now.value().issued_at))
-        continue;
+    if (const Result<std::string> kept = resolver_->fetch(account); kept && kept.value() == token)
+      continue;
+    if (const Result<Claims> claims = decode(token); claims && has_newer(claims.value())) {
+      // It is usual that a directory has a newer JWT than the configuration.
+      if (only_preloaded_)
+        warn_("the account " + account + " keeps its JWT, which is newer than the preloaded one");
+      continue;
     }
     Result<void> stored = resolver_->store(account, token);
     if (!stored) warn_("the account " + account + " cannot be preloaded: " + stored.error().text);
@@ -44,6 +53,19 @@ void ClaimAccounts::store_newer(const std::map<std::string, std::string>& tokens
     if (const Result<Account> changed = fetch(account); !changed)
       warn_("the account " + account + " keeps its rights: " + changed.error().text);
   }
+}
+
+// A JWT that has expired counts, too. Otherwise an older one without an expiry could replace it.
+bool ClaimAccounts::has_newer(const Claims& claims) {
+  const auto is_newer = [&claims](const Account& other) {
+    return other != nullptr && other->claims.issued_at > claims.issued_at;
+  };
+  if (is_newer(known(claims.subject))) return true;
+  if (resolver_->remote() || !nkey::is_public(claims.subject, nkey::Kind::account)) return false;
+  const Result<std::string> token = resolver_->fetch(claims.subject);
+  if (!token) return false;
+  const Result<Account> stored = judge(token.value(), claims.subject);
+  return stored && is_newer(stored.value());
 }
 
 ClaimAccounts::Account ClaimAccounts::known(const std::string& account) const {
@@ -91,15 +113,18 @@ void ClaimAccounts::ask(const std::string& account, std::function<void(Result<Ac
 
 bool ClaimAccounts::may_sign(const AccountClaims& account, const std::string& key,
                              const std::optional<UserTerms>** terms) const {
+  const bool is_own = key == account.claims.subject;
+  if (is_own && account.strict) return false;
   if (const auto found = account.signing_keys.find(key); found != account.signing_keys.end()) {
     if (terms != nullptr) *terms = &found->second;
     return true;
   }
-  return key == account.claims.subject && !trust_.strict(account.claims.issuer);
+  return is_own && !trust_.strict(account.claims.issuer);
 }
 
 Result<ClaimAccounts::Account> ClaimAccounts::judge(std::string_view token,
                                                     const std::string& account) const {
+  PIPIT_TRY(check_algorithm(token));
   Result<Account> decoded = decode_account(token);
   if (!decoded) return decoded;
   const Claims& claims = decoded.value()->claims;
@@ -121,6 +146,9 @@ Result<ClaimAccounts::Account> ClaimAccounts::take(const Result<std::string>& to
   if (!judged) return judged;
   if (!holds_at(judged.value()->claims, unix_seconds()))
     return bad_account("the account has expired");
+  if (const Account current = known(account);
+      current != nullptr && current->claims.issued_at > judged.value()->claims.issued_at)
+    return bad_account(kOlderJwt);
   install(judged.value());
   return judged;
 }
@@ -165,6 +193,7 @@ std::string ClaimAccounts::activation_fault(const std::string& importer,
                                             std::string_view token, bool stream) const {
   const Account from = known(exporter), to = known(importer);
   if (from == nullptr || to == nullptr) return "its account is not known";
+  if (const Result<void> allowed = check_algorithm(token); !allowed) return allowed.error().text;
   return import_fault(*from, *to, subject, token, stream, unix_seconds());
 }
 
@@ -172,6 +201,7 @@ Result<ClaimAccounts::Account> ClaimAccounts::store(const std::string& token) {
   Result<Account> judged = judge(token, {});
   if (!judged) return judged;
   const std::string& name = judged.value()->claims.subject;
+  if (has_newer(judged.value()->claims)) return bad_account(kOlderJwt);
   PIPIT_TRY(resolver_->store(name, token));
   // Nobody has asked for it: it is fetched when somebody does.
   if (known(name) != nullptr) install(judged.value());

@@ -1,5 +1,5 @@
 // ClaimAccounts: the accounts of operator mode, by their newest JWTs. Asks the resolver for one when a user
-// of it comes, or another account imports from it, and keeps it from then on. Authenticators what comes: only
+// of it comes, or another account imports from it, and keeps it from then on. Only
 // accounts that a trusted operator has signed exist.
 //
 // The resolver is asked on a thread of its own, so a slow one holds up only those who need it.
@@ -14,12 +14,13 @@
 #include <string_view>
 #include <vector>
 
-#include "pipit/operators.h"
+#include "pipit/options.h"
 #include "pipit/result.h"
 #include "server/auth/jwt/recent_refusals.h"
 #include "server/auth/jwt/resolver.h"
 #include "server/threads/task_thread.h"
 #include "server/tokens/account_claims.h"
+#include "server/tokens/jwt.h"
 #include "server/tokens/operator_claims.h"
 
 namespace pipit::jwt {
@@ -33,7 +34,7 @@ class ClaimAccounts {
   using Warn = std::function<void(const std::string& line)>;
 
   // `options`: as validate_operators() accepts them.
-  ClaimAccounts(const OperatorOptions& options, std::unique_ptr<Resolver> resolver, Changed changed,
+  ClaimAccounts(const Options& options, std::unique_ptr<Resolver> resolver, Changed changed,
                 Warn warn);
   ~ClaimAccounts() { stop(); }
   // [any thread but the resolver's] No callback comes after it.
@@ -42,7 +43,8 @@ class ClaimAccounts {
     thread_.stop();
   }
 
-  // [any thread] Other accounts to begin with, after a reload: account -> JWT.
+  // [any thread] Applies `resolver_preload` after a reload: account -> JWT. A resolver in memory
+  // loses the accounts that are missing.
   void preload(const std::map<std::string, std::string>& tokens);
 
   // [any thread] Null: not heard of yet, or deleted.
@@ -55,8 +57,8 @@ class ClaimAccounts {
 
   // [any thread] Runs `task` on the resolver's thread, where the following may be called.
   void post(std::function<void()> task) { thread_.post(std::move(task)); }
-  // A new JWT for an account: is kept, and holds from now on. Errc::invalid_argument, and what the
-  // resolver says.
+  // Stores and applies a new JWT of an account. Errc::invalid_argument: it is not valid, not trusted,
+  // or older than the present one. Other errors are those of the resolver.
   Result<Account> store(const std::string& token);
   Result<void> remove(const std::string& account);
   Resolver& resolver() { return *resolver_; }
@@ -66,6 +68,9 @@ class ClaimAccounts {
                                std::string_view subject, std::string_view token, bool stream) const;
 
   const Trust& trust() const { return trust_; }
+  Result<void> check_algorithm(std::string_view token) const {
+    return jwt::check_algorithm(token, allowed_algorithms_);
+  }
   // Whether `key` may sign users of `account`. `terms`: those of all its users, if it has some.
   bool may_sign(const AccountClaims& account, const std::string& key,
                 const std::optional<UserTerms>** terms = nullptr) const;
@@ -73,7 +78,8 @@ class ClaimAccounts {
  private:
   void ask(const std::string& account, std::function<void(Result<Account>)> done,
            std::function<bool()> over);
-  void store_newer(const std::map<std::string, std::string>& tokens);
+  void apply_preload(const std::map<std::string, std::string>& tokens);
+  bool has_newer(const Claims& claims);
   Result<Account> judge(std::string_view token, const std::string& account) const;
   Result<Account> fetch(const std::string& account);
   Result<Account> take(const Result<std::string>& token, const std::string& account);
@@ -81,6 +87,8 @@ class ClaimAccounts {
   void apply(const Account& account);
 
   const Trust trust_;
+  const std::vector<std::string> allowed_algorithms_;
+  const bool only_preloaded_;  // the resolver has no other source of JWTs
   const std::unique_ptr<Resolver> resolver_;
   const Changed changed_;
   const Warn warn_;

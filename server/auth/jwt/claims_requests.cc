@@ -112,6 +112,8 @@ Reply ClaimsRequests::remove(const std::string& token) {
   const std::string asker = claims ? claims.value().subject : std::string();
   const std::string wrong = "delete accounts request by " + asker + " failed";
   if (!claims) return failed({}, wrong, claims.error().text);
+  if (const Result<void> allowed = accounts_.check_algorithm(token); !allowed)
+    return failed({}, wrong, allowed.error().text);
   if (!options_.resolver.allow_delete)
     return failed({}, wrong, "delete must be enabled in server config");
   if (claims.value().issuer != asker) return failed({}, wrong, "not self signed");

@@ -20,6 +20,11 @@ bool is_listed(const std::vector<std::string>& list, const std::string& text) {
   return std::ranges::find(list, text) != list.end();
 }
 
+bool passes_pinned_accounts(const Settings& settings, const std::string& account) {
+  const std::vector<std::string>& pinned = settings.options.operators.pinned_accounts;
+  return pinned.empty() || account == settings.system_account() || is_listed(pinned, account);
+}
+
 // Whether the service of the account has to be asked about a user; not about the service itself.
 bool left_to_service(const jwt::AccountClaims& account, const std::string& user) {
   return account.external.enabled() && !is_listed(account.external.auth_users, user);
@@ -67,6 +72,9 @@ class JwtProof final : public LoginProof {
             ends_ns,
             ends_ns == of_account ? proto::err::kAccountExpired : proto::err::kAuthExpired};
   }
+  bool holds_with(const Settings& settings) const override {
+    return passes_pinned_accounts(settings, account_);
+  }
   std::string_view user_name() const override { return name_; }
 
  private:
@@ -106,6 +114,8 @@ void JwtAuthenticator::check(const RequestRef& request, const LoginDecision& dec
   }
   if (!decoded)
     return decision.deny(request->connect.jwt.empty() ? "a JWT is due" : decoded.error().text);
+  if (const Result<void> allowed = broker_.claims->check_algorithm(token); !allowed)
+    return decision.deny(allowed.error().text);
   if (!jwt::holds_at(decoded.value().claims, jwt::unix_seconds()))
     return decision.deny("the JWT of the user has expired, or is not valid yet", false);
   find_account(decoded.value(), decision,
@@ -132,10 +142,8 @@ void JwtAuthenticator::check(const RequestRef& request, const LoginDecision& dec
 // [any thread] `found` is called with the account of a user, unless there is none for him.
 void JwtAuthenticator::find_account(const jwt::UserClaims& user, const LoginDecision& decision,
                                     std::function<void(const AccountRef&)> found) {
-  const std::shared_ptr<const Settings> settings = broker_.settings();
-  const std::vector<std::string>& pinned = settings->options.operators.pinned_accounts;
   const std::string& name = user.account();
-  if (!pinned.empty() && name != settings->system_account() && !is_listed(pinned, name))
+  if (!passes_pinned_accounts(*broker_.settings(), name))
     return decision.deny("the account is none of resolver_pinned_accounts");
   broker_.claims->find(
       name,
@@ -205,7 +213,7 @@ void JwtAuthenticator::weigh(const AccountRef& asker, const Callout::Answer& ans
   const std::vector<std::string>& others = asker->external.allowed_accounts;
   if (!answer.issuer_account.empty() && answer.issuer_account != own)
     return decision.deny("auth callout: the answer is from another account");
-  if (!answer.signer.empty() && answer.signer != own &&
+  if (!answer.signer.empty() && (answer.signer != own || asker->strict) &&
       !broker_.claims->may_sign(*asker, answer.signer))
     return decision.deny("auth callout: the answer is signed by no key of the account");
   if (target != own && !is_listed(others, target) && !is_listed(others, "*"))

@@ -21,7 +21,7 @@ Result<void> begin_operator_mode(Broker& broker) {
   Result<std::unique_ptr<jwt::Resolver>> resolver = jwt::make_resolver(options.resolver);
   if (!resolver) return resolver.take_error();
   broker.claims = std::make_shared<jwt::ClaimAccounts>(
-      options, std::move(resolver).value(),
+      broker.options, std::move(resolver).value(),
       [&broker](const AccountOptions& now) {
         // Nobody is logged in to one that is new: there is nobody to ask.
         const bool known = broker.accounts.options(now.name) != nullptr;

@@ -175,7 +175,7 @@ struct Options {
   int64_t max_msgs_per_second = 0;
   int64_t max_bytes_per_second = 0;
   // Proxies that may name the address of a client: "10.0.0.0/8", "::1". They do so in
-  // X-Forwarded-For on a WebSocket, or by the PROXY protocol.
+  // X-Forwarded-For on a WebSocket, or by the PROXY protocol. "unix": the peers of Unix sockets.
   std::vector<std::string> trusted_proxies = {};
   // Accepts a header of the PROXY protocol from trusted_proxies; from all addresses if that is
   // empty.
@@ -242,8 +242,12 @@ struct Options {
   // "nats.example.com", "*.example.com" or "*". Addresses and private names need no entry.
   std::vector<std::string> monitor_hosts = {};
   std::vector<ListenerOptions> listeners = {};  // in addition to the ports above
-  // The longest CONNECT. 0: max_control_line, but at least 64 KiB with operators or an auth callout.
+  // The longest CONNECT. 0: max_control_line, but at least 64 KiB with operators or an auth callout,
+  // unless max_control_line is below its default.
   uint32_t max_connect_line = 0;
+  // Algorithms of JWTs. Empty, or with "ed25519": all that Pipit has. With "ed25519-nkey" alone, JWTs
+  // of the first version of the format are refused.
+  std::vector<std::string> allowed_algorithms = {};
 };
 
 // Reads the text of a nats-server configuration. Errc::invalid_config: the text of the error has

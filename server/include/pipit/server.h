@@ -119,12 +119,11 @@ class PIPIT_API Server {
   Result<void> reload_certificates() noexcept;
 
   // [any] Applies other options, all of them or none, and reads the certificates again. The
-  // callbacks stay those of create(). Errc::invalid_argument names the options that a running
-  // server cannot change: its ports and name, the run mode, `no_header_support`, whether TLS is
-  // used, JetStream except its limits, and the WebSocket options except certificates and rate
-  // limits. Existing connections stay open if the new options still allow them. They keep their
-  // max_control_line and their TLS session; everything else applies to them within one iteration of
-  // their event loop. For clients in the process all new limits apply at once.
+  // callbacks and `login_headers` stay those of create(). Errc::invalid_argument names the options that a running
+  // server cannot change, such as its ports, its name and its operators: docs/CONFIGURATION.md has
+  // the list. Existing connections stay open if the new options still allow them. They keep their
+  // TLS session; everything else applies to them within one iteration of their event loop. For
+  // clients in the process all new limits apply at once.
   Result<void> reload(Options options) noexcept;
   // Does the same, and calls `done` on a reactor when the new options apply to every connection.
   // `done` is not called after an error, or if the server stops first.
