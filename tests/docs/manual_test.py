@@ -70,7 +70,7 @@ def documented_keys_are_those_of_the_code():
     code = {}
     for file in (ROOT / "server/config").glob("*.cc"):
         code[file.stem] = set(re.findall(r'\{"([a-z][a-z0-9_]*)",', file.read_text()))
-    known = set().union(*code.values())
+    known = set().union(*code.values()) - {"nats"}  # the first word of the list of protocols
     equal(sorted(known - KEYS_OF_NATS_SERVER - told), [])
     equal(sorted(told - known - {"openid"}), [])
     provider = {key for key, where, _, _ in own_keys() if where == "openid"}
@@ -80,7 +80,8 @@ def documented_keys_are_those_of_the_code():
 # The struct that holds the keys of a block, and the header that has it.
 STRUCTS = {"top level": ("Options", "ProcessOptions"), "websocket": ("WebsocketOptions",), "users": ("User",),
            "accounts": ("AccountOptions",), "authorization": ("Authorization",), "openid": ("OpenIdProvider",), "mqtt": ("MqttOptions",),
-           "remotes": ("LeafRemote",), "outbox": ("LeafOutbox",)}
+           "remotes": ("LeafRemote",), "outbox": ("LeafOutbox",), "listeners": ("ListenerOptions",),
+           "leafnodes": ("LeafUser",)}
 HEADERS = "".join(path.read_text() for path in [ROOT / "server/config/config.h",
                                                 *(ROOT / "server/include/pipit").glob("*.h")])
 FIELDS = (ROOT / "server/config/option_fields.h").read_text()
@@ -111,7 +112,7 @@ def defaults_and_reloads_are_right():
     for key, where, default, reload in own_keys():
         kind, value = field_of(key, where)
         equal((key, where, reload), (key, where, {"taken": "yes", "refused": "no"}[kind]))
-        if key != "reactors":  # the binary asks the system
+        if key not in ("reactors", "protocol"):  # the binary asks the system; a file has to name it
             check(told_default(default, value), key, default, value)
 
 
