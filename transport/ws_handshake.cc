@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "protocol/base64.h"
+#include "transport/http/response_writer.h"
 #include "transport/sha1.h"
 #include "transport/ws_deflate.h"
 
@@ -200,17 +201,13 @@ bool parse_origin(std::string_view text, WsOrigin& origin) {
                     origin.host, origin.port);
 }
 
-WsUpgrade ws_refusal(std::string_view status, std::string reason) {
+WsUpgrade ws_refusal(int status, std::string reason) {
   WsUpgrade result;
   result.reason = std::move(reason);
-  // "400 Bad Request": the words and a line end are the body.
-  std::string body(status.substr(4));
-  body += '\n';
-  result.response.append("HTTP/1.1 ").append(status);
-  result.response +=
-      "\r\nContent-Type: text/plain; charset=utf-8\r\nSec-Websocket-Version: 13\r\n"
-      "X-Content-Type-Options: nosniff\r\nConnection: close\r\nContent-Length: ";
-  result.response.append(std::to_string(body.size())).append("\r\n\r\n").append(body);
+  const std::string body = std::string(status_text(status).substr(4)) + '\n';  // the reason phrase
+  constexpr std::string_view kHeaders =
+      "Sec-Websocket-Version: 13\r\nX-Content-Type-Options: nosniff\r\nConnection: close\r\n";
+  result.response = response_head(status, kHeaders, kPlainTextType, body.size()) + body;
   return result;
 }
 
@@ -229,8 +226,7 @@ bool ws_reserved_header(std::string_view name) {
 WsUpgrade http_request(const HttpHead& head, const WsHandshakeRules& rules) {
   WsUpgrade result;
   if (!keep_headers(head, rules, result))
-    return ws_refusal("431 Request Header Fields Too Large",
-                      "cookies and headers for the login are larger than 16 KiB");
+    return ws_refusal(431, "cookies and headers for the login are larger than 16 KiB");
   know_forwarded(head, result);
   result.accepted = result.http = true;
   result.path = head.path();
@@ -240,12 +236,9 @@ WsUpgrade http_request(const HttpHead& head, const WsHandshakeRules& rules) {
 WsUpgrade ws_handshake(const HttpHead& head, std::string_view more, const WsHandshakeRules& rules) {
   std::string_view path = head.path();
   if (path.ends_with("/mqtt") && !rules.mqtt)
-    return ws_refusal("404 Not Found", "mqtt websocket endpoint not enabled");
-  if (head.method != "GET")
-    return ws_refusal("405 Method Not Allowed", "request method must be GET");
-  auto bad = [](std::string_view reason) {
-    return ws_refusal("400 Bad Request", std::string(reason));
-  };
+    return ws_refusal(404, "mqtt websocket endpoint not enabled");
+  if (head.method != "GET") return ws_refusal(405, "request method must be GET");
+  auto bad = [](std::string_view reason) { return ws_refusal(400, std::string(reason)); };
   if (head.field("Host").value_or("").empty()) return bad("'Host' missing in request");
   if (!head.has_token("Upgrade", "websocket")) return bad("invalid value for header 'Upgrade'");
   if (!head.has_token("Connection", "Upgrade")) return bad("invalid value for header 'Connection'");
@@ -255,7 +248,7 @@ WsUpgrade ws_handshake(const HttpHead& head, std::string_view more, const WsHand
   if (!nonce || nonce->size() != 16) return bad("invalid websocket key");
   if (!head.has_token("Sec-WebSocket-Version", "13")) return bad("invalid version");
   if (auto fault = origin_fault(head, rules))
-    return ws_refusal("403 Forbidden", "origin not allowed: " + *fault);
+    return ws_refusal(403, "origin not allowed: " + *fault);
 
   WsUpgrade result;
   if (!more.empty()) {
@@ -263,8 +256,7 @@ WsUpgrade ws_handshake(const HttpHead& head, std::string_view more, const WsHand
     return result;
   }
   if (!keep_headers(head, rules, result))
-    return ws_refusal("431 Request Header Fields Too Large",
-                      "cookies and headers for the login are larger than 16 KiB");
+    return ws_refusal(431, "cookies and headers for the login are larger than 16 KiB");
   result.accepted = true;
   result.path = path;
   std::string_view subprotocol;
@@ -280,8 +272,7 @@ WsUpgrade ws_handshake(const HttpHead& head, std::string_view more, const WsHand
   know_forwarded(head, result);
 
   result.response =
-      "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\n"
-      "Connection: Upgrade\r\nSec-WebSocket-Accept: ";
+      status_line(101) + "Upgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: ";
   result.response += ws_accept_key(key) + "\r\n";
   // Browsers refuse an answer with a subprotocol that they have not asked for.
   if (result.mqtt && !subprotocol.empty())

@@ -66,8 +66,8 @@ WsUpgrade ws_handshake(const HttpHead& head, std::string_view more, const WsHand
 WsUpgrade http_request(const HttpHead& head, const WsHandshakeRules& rules);
 // Why the page that sends the request may not do so; nothing: it may, or no page sends it.
 std::optional<std::string> origin_fault(const HttpHead& head, const WsHandshakeRules& rules);
-// The answer to a refused request. `status`: for example "400 Bad Request". `reason` is for the log.
-WsUpgrade ws_refusal(std::string_view status, std::string reason);
+// The answer to a refused request. `reason` is for the log.
+WsUpgrade ws_refusal(int status, std::string reason);
 // base64(SHA1(key + the GUID of RFC 6455))
 std::string ws_accept_key(std::string_view key);
 // True for names a `headers` block may not set: Host, Content-Length, Connection, Upgrade,

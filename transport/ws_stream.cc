@@ -6,6 +6,7 @@
 
 #include "transport/free_text.h"
 #include "transport/http/head.h"
+#include "transport/http/response_writer.h"
 #include "transport/ws_frame.h"
 #include "transport/ws_reader.h"
 #include "transport/ws_scratch.h"
@@ -18,12 +19,9 @@ namespace {
 // line end is waited for.
 constexpr size_t kEagerHead = 64;
 
-std::string plain_answer(std::string_view status) {
-  std::string text = "HTTP/1.1 ";
-  text.append(status).append(
-      "\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n");
-  text.append("Content-Length: ").append(std::to_string(status.size())).append("\r\n\r\n");
-  return text.append(status);
+std::string plain_answer(int status) {
+  const std::string body(status_text(status));
+  return response_head(status, "Connection: close\r\n", kPlainTextType, body.size()) + body;
 }
 
 }  // namespace
@@ -78,7 +76,7 @@ class WsStream::Impl final : public StreamHandler {
   void read_head(size_t n);
   void hold_head(std::string_view bytes);
   void drop_head();
-  void refuse(std::string_view status, const char* reason);
+  void refuse(int status, const char* reason);
   void open(const WsUpgrade& upgrade);
   void pass_on(const WsUpgrade& upgrade);
   void refuse(WsUpgrade upgrade);
@@ -139,13 +137,12 @@ void WsStream::Impl::read_head(size_t n) {
       upgrade = http ? http_request(head, *handshake_->settings.rules)
                      : ws_handshake(head, bytes.substr(size), *handshake_->settings.rules);
       if (http) upgrade.request = bytes;
-      if (upgrade.accepted && !handler_->admits(upgrade))
-        upgrade = ws_refusal("429 Too Many Requests", "");
+      if (upgrade.accepted && !handler_->admits(upgrade)) upgrade = ws_refusal(429, "");
       break;
     case HttpParse::bad:
-      return refuse("400 Bad Request", "malformed HTTP request");
+      return refuse(400, "malformed HTTP request");
     case HttpParse::too_large:
-      return refuse("431 Request Header Fields Too Large", "HTTP request head too large");
+      return refuse(431, "HTTP request head too large");
   }
   drop_head();
   if (upgrade.accepted && http)
@@ -166,7 +163,7 @@ void WsStream::Impl::hold_head(std::string_view bytes) {
   }
   const size_t held = handshake_->head.size() > WsScratch::Impl::kShortHead ? more : bytes.size();
   if (scratch.long_heads + held > WsScratch::Impl::kLongHeads)
-    return refuse("503 Service Unavailable", "too many large HTTP request heads at a time");
+    return refuse(503, "too many large HTTP request heads at a time");
   scratch.long_heads += held;
   handshake_->head.append(bytes.substr(handshake_->head.size()));
 }
@@ -178,7 +175,7 @@ void WsStream::Impl::drop_head() {
   free_text(handshake_->head);
 }
 
-void WsStream::Impl::refuse(std::string_view status, const char* reason) {
+void WsStream::Impl::refuse(int status, const char* reason) {
   drop_head();
   WsUpgrade upgrade;
   upgrade.response = plain_answer(status);
@@ -283,7 +280,7 @@ void WsStream::Impl::close(uint16_t code, std::string_view why) {
   const State was = std::exchange(state_, State::closed);
   reader_.stop();
   if (was == State::handshake)
-    writer_.write_raw(plain_answer("408 Request Timeout"));
+    writer_.write_raw(plain_answer(408));
   else if (reader_.end())
     writer_.close(reader_.end()->goodbye);
   else if (was == State::open)

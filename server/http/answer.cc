@@ -9,46 +9,12 @@
 #include "protocol/headers.h"
 #include "protocol/json_writer.h"
 #include "protocol/utf8.h"
+#include "transport/http/response_writer.h"
 
 namespace pipit::http_api {
 namespace {
 
 constexpr std::string_view kHeaderPrefix = "Header-";
-
-std::string_view status_text(int status) {
-  switch (status) {
-    case 200:
-      return "200 OK";
-    case 204:
-      return "204 No Content";
-    case 400:
-      return "400 Bad Request";
-    case 401:
-      return "401 Unauthorized";
-    case 403:
-      return "403 Forbidden";
-    case 404:
-      return "404 Not Found";
-    case 405:
-      return "405 Method Not Allowed";
-    case 408:
-      return "408 Request Timeout";
-    case 413:
-      return "413 Content Too Large";
-    case 414:
-      return "414 URI Too Long";
-    case 429:
-      return "429 Too Many Requests";
-    case 431:
-      return "431 Request Header Fields Too Large";
-    case 503:
-      return "503 Service Unavailable";
-    case 504:
-      return "504 Gateway Timeout";
-    default:
-      return "500 Internal Server Error";
-  }
-}
 
 bool is_utf8(std::string_view text) {
   while (!text.empty()) {
@@ -78,15 +44,8 @@ void for_each_header(std::string_view block, Visit&& visit) {
 }
 
 bool fits_http(std::string_view name, std::string_view value) {
-  constexpr std::string_view kSpecial = "!#$%&'*+-.^_`|~";
-  return std::ranges::all_of(name,
-                             [&](char c) {
-                               return (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') ||
-                                      (c >= 'a' && c <= 'z') || kSpecial.find(c) != kSpecial.npos;
-                             }) &&
-         std::ranges::all_of(value, [](char c) {
-           return c == '\t' || (static_cast<unsigned char>(c) >= 0x20 && c != 0x7f);
-         });
+  return std::ranges::all_of(name, net::is_token_char) &&
+         std::ranges::all_of(value, net::is_value_char);
 }
 
 // The headers and payload of an event, and its end.
@@ -113,17 +72,14 @@ void write_content(proto::JsonWriter& json, std::string& out, std::string_view b
   out += "\n\n";
 }
 
-std::string head_of(int status, std::string_view extra, bool close) {
-  std::string head = "HTTP/1.1 ";
-  head.append(status_text(status)).append("\r\n").append(extra);
-  if (close) head += "Connection: close\r\n";
-  return head;
-}
+std::string_view close_header(bool close) { return close ? "Connection: close\r\n" : ""; }
 
-std::string with_body(std::string head, std::string_view type, std::string_view body) {
-  head.append("Content-Type: ").append(type);
-  head.append("\r\nX-Content-Type-Options: nosniff\r\nContent-Length: ");
-  return head.append(std::to_string(body.size())).append("\r\n\r\n").append(body);
+std::string with_body(int status, std::string headers, bool close, std::string_view type,
+                      std::string_view body) {
+  headers.append(close_header(close)).append("X-Content-Type-Options: nosniff\r\n");
+  std::string response = net::response_head(status, headers, type, body.size());
+  response.append(body);
+  return response;
 }
 
 }  // namespace
@@ -161,11 +117,12 @@ std::string preflight_answer(const net::HttpHead& head, bool close) {
 }
 
 std::string text_answer(int status, std::string_view text, std::string_view extra, bool close) {
-  std::string head = head_of(status, extra, close);
-  if (status == 204) return head += "\r\n";
+  std::string headers(extra);
+  if (status == 204) return net::status_line(status) + headers.append(close_header(close)) + "\r\n";
   // A challenge for Basic would open the browser's own dialog in the midst of a page.
-  if (status == 401) head += "WWW-Authenticate: Bearer\r\n";
-  return with_body(std::move(head), "text/plain; charset=utf-8", std::string(text) + "\n");
+  if (status == 401) headers += "WWW-Authenticate: Bearer\r\n";
+  return with_body(status, std::move(headers), close, net::kPlainTextType,
+                   std::string(text) + "\n");
 }
 
 std::string token_answer(std::string_view token, int64_t life_s, std::string_view extra,
@@ -176,9 +133,8 @@ std::string token_answer(std::string_view token, int64_t life_s, std::string_vie
       .field("token", token)
       .field("expires_in", life_s)
       .end_object();
-  std::string more(extra);
-  return with_body(head_of(200, more += "Cache-Control: no-store\r\n", close), "application/json",
-                   body);
+  return with_body(200, std::string(extra) + "Cache-Control: no-store\r\n", close,
+                   "application/json", body);
 }
 
 std::string reply_answer(const proto::ServerText& reply, std::string_view extra, bool close) {
@@ -199,13 +155,14 @@ std::string reply_answer(const proto::ServerText& reply, std::string_view extra,
   if (!extra.empty() && !names.empty())
     more.append("Access-Control-Expose-Headers: ").append(names).append("\r\n");
   if (status != 200) more.append("Nats-Status: ").append(std::to_string(status)).append("\r\n");
-  return with_body(head_of(200, more, close), "application/octet-stream", reply.body());
+  return with_body(200, std::move(more), close, "application/octet-stream", reply.body());
 }
 
 std::string events_head(std::string_view extra) {
   // nginx passes on events at once where the last line says so.
-  return head_of(200, extra, true) +
-         "Content-Type: text/event-stream\r\nCache-Control: no-cache, no-transform\r\n"
+  return net::status_line(200).append(extra) +
+         "Connection: close\r\nContent-Type: text/event-stream\r\nCache-Control: no-cache, "
+         "no-transform\r\n"
          "X-Accel-Buffering: no\r\n\r\n";
 }
 

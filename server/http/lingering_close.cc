@@ -17,7 +17,7 @@ constexpr size_t kTrash = 16 * 1024;
 class LingeringClose::Sender final : private net::StreamHandler {
  public:
   Sender(LingeringClose& all, Reactor& reactor, std::unique_ptr<net::ByteStream> stream,
-         std::string unsent, const RequestBody& rest)
+         std::string unsent, const net::BodyDecoder& rest)
       : all_(all),
         reactor_(reactor),
         stream_(std::move(stream)),
@@ -55,7 +55,7 @@ class LingeringClose::Sender final : private net::StreamHandler {
     end_if_complete();
   }
   void on_end(int sys_errno, uint16_t, std::string_view) override {
-    rest_ = RequestBody();
+    rest_ = net::BodyDecoder();
     if (sys_errno != 0) unsent_.clear();
     end_if_complete();
   }
@@ -77,7 +77,7 @@ class LingeringClose::Sender final : private net::StreamHandler {
   Reactor& reactor_;
   std::unique_ptr<net::ByteStream> stream_;
   std::string unsent_;
-  RequestBody rest_;
+  net::BodyDecoder rest_;
   MemberTimer<Sender> timer_;
   const int64_t last_ns_;
   bool heard_ = false;  // since the last call of on_timer()
@@ -88,7 +88,7 @@ LingeringClose::LingeringClose() = default;
 LingeringClose::~LingeringClose() = default;
 
 void LingeringClose::keep(Reactor& reactor, std::unique_ptr<net::ByteStream> stream,
-                          std::string unsent, const RequestBody& rest) {
+                          std::string unsent, const net::BodyDecoder& rest) {
   if (senders_.size() >= kMax) return stream->close(0, "");
   trash_.resize(kTrash);
   senders_.push_back(

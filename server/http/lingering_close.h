@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "server/http/request_body.h"
 #include "transport/byte_stream.h"
+#include "transport/http/body.h"
 
 namespace pipit {
 class Reactor;
@@ -27,7 +27,7 @@ class LingeringClose {
   ~LingeringClose();
   // `unsent`: what the client has yet to be sent. `rest`: of the body. May be called in a callback of `stream`.
   void keep(Reactor& reactor, std::unique_ptr<net::ByteStream> stream, std::string unsent,
-            const RequestBody& rest);
+            const net::BodyDecoder& rest);
   // The reactor ends.
   void close_all();
 

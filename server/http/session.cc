@@ -15,6 +15,7 @@
 #include "server/nats/connection.h"
 #include "transport/free_text.h"
 #include "transport/handover_stream.h"
+#include "transport/http/response_writer.h"
 
 namespace pipit::http_api {
 
@@ -285,7 +286,7 @@ Refusal Session::judge(const net::HttpHead& head) {
   request_ = Request();
   error_.clear();
   cors_.clear();
-  body_ = RequestBody(head);
+  body_ = net::BodyDecoder(head);
   keeps_alive_ =
       head.version == "HTTP/1.1" && !head.has_token("Connection", "close") && head.method != "HEAD";
   expects_continue_ = head.has_token("Expect", "100-continue");
@@ -357,7 +358,7 @@ void Session::carry_out() {
     begin_publish(body_.left());
   if (up_ == nullptr) return;
   if (expects_continue_ && in_.empty() && !body_.complete() && step_ != Step::over) {
-    out_ += "HTTP/1.1 100 Continue\r\n\r\n";
+    out_ += net::status_line(100) + "\r\n";
     send();
   }
   take_body();
@@ -522,7 +523,7 @@ void Session::answer_unjudged(std::string_view reason) {
   else
     out_ += text_answer(status_of_error(reason), reason, allowed ? cors_headers(head) : "", true);
   if (!parsed) return;
-  body_ = RequestBody(head);
+  body_ = net::BodyDecoder(head);
   in_.erase(0, size);
 }
 

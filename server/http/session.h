@@ -29,10 +29,10 @@
 #include "server/http/http_api.h"
 #include "server/http/login_tokens.h"
 #include "server/http/request.h"
-#include "server/http/request_body.h"
 #include "server/http/stream_feed.h"
 #include "server/http/stream_polls.h"
 #include "transport/byte_stream.h"
+#include "transport/http/body.h"
 #include "transport/http/head.h"
 #include "transport/ws_handshake.h"
 
@@ -180,7 +180,7 @@ class Session final : public net::ByteStream,
   PresentedCredentials shown_;                 // for the token that this request asks for
   std::optional<std::string> forwarded_ = "";  // X-Forwarded-For of the client that was let in last
   std::array<uint8_t, 32> login_{};  // digest of the credentials by which the client has logged in
-  RequestBody body_;
+  net::BodyDecoder body_;
   std::string collected_;   // of body_
   uint64_t body_read_ = 0;  // bytes of it since body_begun_ns_
   int64_t body_begun_ns_ = 0;

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "server/https/secure_socket.h"
-#include "server/https/web_answer.h"
+#include "transport/http/response_parser.h"
 #include "transport/tls_session.h"
 
 namespace pipit::web {
@@ -76,17 +76,18 @@ Result<std::string> WebClient::try_get(const WebAddress& address, Clock::time_po
       !why.empty())
     return broken(why);
 
-  WebAnswer answer(settings_.max_size);
-  WebAnswer::State state = WebAnswer::State::more;
-  while (state == WebAnswer::State::more) {
+  using State = net::HttpResponseParser::State;
+  net::HttpResponseParser answer(settings_.max_size);
+  State state = State::more;
+  while (state == State::more) {
     std::string bytes;
     if (std::string why = channel.receive(bytes); !why.empty()) return broken(why);
-    state = bytes.empty() ? answer.end() : answer.take(bytes);
+    state = bytes.empty() ? answer.end() : answer.parse(bytes);
   }
-  if (state == WebAnswer::State::wrong)
-    return failed(answer.too_large() ? Errc::exhausted : Errc::io, address, answer.fault());
+  if (state == State::failed)
+    return failed(answer.too_large() ? Errc::exhausted : Errc::io, address, answer.error());
   if (answer.status() == kFound) return answer.take_body();
-  if (answer.status() / 100 == 3) redirect = answer.location();
+  if (answer.status() / 100 == 3) redirect = answer.field("Location");
   return failed(answer.status() == kNotFound ? Errc::not_found : Errc::io, address,
                 "the status is " + std::to_string(answer.status()));
 }

@@ -16,6 +16,7 @@
 #include "server/crypto/identity.h"
 #include "server/https/host_port.h"
 #include "server/https/secure_socket.h"
+#include "transport/http/response_parser.h"
 #include "transport/tcp_listener.h"
 #include "transport/tls_context.h"
 #include "transport/ws_handshake.h"
@@ -61,6 +62,19 @@ std::string read_first_line(SecureSocket& socket, DialedHub& dialed, std::string
   }
 }
 
+// Sends `request` and reads the head of its response. Returns an error, or nothing.
+std::string exchange_http(SecureSocket& socket, DialedHub& dialed, std::string_view request,
+                          net::HttpResponseParser& response) {
+  using State = net::HttpResponseParser::State;
+  if (std::string error = socket.send_all(request); !error.empty()) return error;
+  for (State state = State::more; state == State::more;) {
+    std::string bytes;
+    if (std::string error = receive(socket, dialed, bytes); !error.empty()) return error;
+    state = response.parse(bytes);
+  }
+  return response.error();
+}
+
 // Has the proxy connect to the hub.
 std::string pass_proxy(SecureSocket& socket, const LeafProxy& proxy, DialedHub& dialed) {
   socket.extend(within(proxy.timeout_ns));
@@ -73,19 +87,12 @@ std::string pass_proxy(SecureSocket& socket, const LeafProxy& proxy, DialedHub& 
         proto::base64_encode(std::span(reinterpret_cast<const uint8_t*>(who.data()), who.size())) +
         "\r\n";
   }
-  std::string fault = socket.send_all(request + "\r\n");
-  std::string head;
-  size_t end = head.npos;
-  while (fault.empty() && (end = head.find("\r\n\r\n")) == head.npos) {
-    if (head.size() > kMaxFirstLine) return "the answer of the proxy is too long";
-    fault = receive(socket, dialed, head);
-  }
+  net::HttpResponseParser response;
+  const std::string fault = exchange_http(socket, dialed, request + "\r\n", response);
   if (socket.timed_out()) return "the proxy does not answer in time";
   if (!fault.empty()) return "proxy: " + fault;
-  const std::string status = head.substr(0, head.find('\r'));
-  if (!status.starts_with("HTTP/1.") || status.find(" 200") == status.npos)
-    return "the proxy refuses the connection: " + status;
-  dialed.read_already = head.substr(end + 4);
+  if (response.status() != 200) return "the proxy refuses the connection: " + response.first_line();
+  dialed.read_already = response.rest();
   return {};
 }
 
@@ -96,32 +103,27 @@ std::string upgrade(SecureSocket& socket, bool compresses, DialedHub& dialed) {
   const std::string key = proto::base64_encode(random);
   std::string path = url.path;
   if (!path.ends_with('/')) path += '/';
-  std::string fault = socket.send_all(
+  const std::string request =
       "GET " + path + "leafnode HTTP/1.1\r\nHost: " + join_host_port(url.host, url.port) +
       "\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Key: " + key +
       "\r\nSec-WebSocket-Version: 13\r\n" +
       (compresses ? "Sec-WebSocket-Extensions: permessage-deflate; server_no_context_takeover; "
                     "client_no_context_takeover\r\n"
                   : "") +
-      "\r\n");
-  std::string head;
-  size_t end = head.npos;
-  while (fault.empty() && (end = head.find("\r\n\r\n")) == head.npos) {
-    if (head.size() > kMaxFirstLine) return "the answer to the upgrade is too long";
-    fault = receive(socket, dialed, head);
-  }
-  if (!fault.empty()) return fault;
-  if (!head.starts_with("HTTP/1.1 101") ||
-      head.substr(0, end).find(net::ws_accept_key(key)) == head.npos)
-    return "no WebSocket for leaf nodes: " + head.substr(0, head.find('\r'));
+      "\r\n";
+  net::HttpResponseParser response;
+  if (std::string fault = exchange_http(socket, dialed, request, response); !fault.empty())
+    return response.error().empty() ? fault : "no WebSocket for leaf nodes: " + fault;
+  if (response.status() != 101 || response.field("Sec-WebSocket-Accept") != net::ws_accept_key(key))
+    return "no WebSocket for leaf nodes: " + response.first_line();
   dialed.websocket.emplace();
-  const std::string answer = proto::lowered(head.substr(0, end));
+  const std::string answer = proto::lowered(response.field("Sec-WebSocket-Extensions"));
   if (compresses && answer.find("permessage-deflate") != answer.npos) {
     if (answer.find("server_no_context_takeover") == answer.npos)
       return "the hub does not agree to compress each message alone";
     dialed.websocket->compress();
   }
-  std::string rest = head.substr(end + 4);
+  std::string rest = response.rest();
   dialed.websocket->read(rest);
   dialed.read_already = std::move(rest);
   return {};

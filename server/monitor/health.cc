@@ -66,14 +66,13 @@ bool is_healthy(const Broker& broker) {
 
 Health health_of(const StatusSources& sources, const MonitorQuery& query) {
   const Broker& broker = sources.broker;
-  const auto answer_all = [&broker, &query](const char* status,
-                                            const std::vector<Trouble>& troubles) {
+  const auto answer_all = [&broker, &query](int status, const std::vector<Trouble>& troubles) {
     std::string line = "Healthcheck failed: ";
     proto::append_quoted(line, troubles.front().text);
     broker.log.line(LogLevel::warning, line);
     return Health{status, render(query.details, troubles)};
   };
-  const auto answer = [&answer_all](const char* status, Trouble trouble) {
+  const auto answer = [&answer_all](int status, Trouble trouble) {
     return answer_all(status, {std::move(trouble)});
   };
   const auto missing = [](std::string_view one, std::string_view of) {
@@ -81,43 +80,40 @@ Health health_of(const StatusSources& sources, const MonitorQuery& query) {
            " health";
   };
   if (!query.stream.empty() && query.account.empty())
-    return answer("400 Bad Request", {"BAD_REQUEST", missing("account", "stream")});
+    return answer(400, {"BAD_REQUEST", missing("account", "stream")});
   if (!query.consumer.empty() && query.stream.empty())
-    return answer("400 Bad Request", {"BAD_REQUEST", missing("stream", "consumer")});
+    return answer(400, {"BAD_REQUEST", missing("stream", "consumer")});
   if (broker.lame_duck.load(std::memory_order_relaxed)) {
     const bool websocket = broker.options.websocket.enabled();
     return answer(
-        "500 Internal Server Error",
-        {"CONNECTION", std::string("failed to be ready for connections after 1ms: server") +
-                           (websocket ? ", websocket" : "")});
+        500, {"CONNECTION", std::string("failed to be ready for connections after 1ms: server") +
+                                (websocket ? ", websocket" : "")});
   }
   if (query.leaf_remotes && sources.lost_remotes) {
     std::vector<Trouble> troubles;
     for (const std::string& lost : sources.lost_remotes())
       troubles.push_back({.kind = "CONNECTION", .text = lost, .unavailable = true});
-    if (!troubles.empty()) return answer_all("503 Service Unavailable", troubles);
+    if (!troubles.empty()) return answer_all(503, troubles);
   }
-  const Health ok{"200 OK", "{\"status\":\"ok\"}"};
+  const Health ok{200, "{\"status\":\"ok\"}"};
   // A server whose disk is full has to be reached by those who make room.
   if (broker.jetstream == nullptr || query.server_only) return ok;
 
   if (!query.account.empty() && !has_jetstream(broker, query.account))
     return answer(
-        "404 Not Found",
-        {"ACCOUNT", "JetStream account \"" + query.account + "\" not found", query.account});
+        404, {"ACCOUNT", "JetStream account \"" + query.account + "\" not found", query.account});
   if (const std::vector<Trouble> troubles = troubles_of(broker, query); !troubles.empty())
-    return answer_all("503 Service Unavailable", troubles);
+    return answer_all(503, troubles);
   const std::string on_account = " on account \"" + query.account + '"';
   if (!query.stream.empty() && !has_stream(broker, query.account, query.stream))
-    return answer("404 Not Found",
+    return answer(404,
                   {"STREAM", "JetStream stream \"" + query.stream + "\" not found" + on_account,
                    query.account, query.stream});
   if (!query.consumer.empty() && !has_consumer(broker, query.account, query.stream, query.consumer))
-    return answer("404 Not Found",
-                  {"CONSUMER",
-                   "JetStream consumer \"" + query.consumer + "\" not found for stream \"" +
-                       query.stream + '"' + on_account,
-                   query.account, query.stream, query.consumer});
+    return answer(404, {"CONSUMER",
+                        "JetStream consumer \"" + query.consumer + "\" not found for stream \"" +
+                            query.stream + '"' + on_account,
+                        query.account, query.stream, query.consumer});
   return ok;
 }
 

@@ -15,7 +15,7 @@ struct Broker;
 struct StatusSources;
 
 struct Health {
-  std::string status;  // of HTTP
+  int status;  // of HTTP
   std::string json;
 };
 // [the reactor that serves monitoring]

@@ -28,6 +28,7 @@
 #include "server/monitor/status_sources.h"
 #include "transport/handover_stream.h"
 #include "transport/http/head.h"
+#include "transport/http/response_writer.h"
 #include "transport/tcp_listener.h"
 #include "transport/tcp_stream.h"
 
@@ -72,24 +73,22 @@ std::string http_date() {
   return {text, strftime(text, sizeof text, "%a, %d %b %Y %H:%M:%S GMT", &parts)};
 }
 
-std::string response_head(std::string_view status, std::string_view type, size_t size,
-                          std::string_view more_headers) {
-  std::string out = "HTTP/1.1 ";
-  out.append(status).append("\r\n").append(more_headers);
-  out.append("Content-Type: ").append(type);
-  out += "\r\nDate: " + http_date() + "\r\nContent-Length: " + std::to_string(size) +
-         "\r\nConnection: close\r\n\r\n";
-  return out;
+// Each connection carries one request.
+std::string closing_head(int status, std::string_view type, size_t size,
+                         std::string_view more_headers) {
+  const std::string headers =
+      std::string(more_headers) + "Date: " + http_date() + "\r\nConnection: close\r\n";
+  return net::response_head(status, headers, type, size);
 }
 
-std::string response(std::string_view status, std::string_view type, std::string_view body,
+std::string response(int status, std::string_view type, std::string_view body,
                      std::string_view more_headers, bool head_only) {
-  std::string out = response_head(status, type, body.size(), more_headers);
+  std::string out = closing_head(status, type, body.size(), more_headers);
   if (!head_only) out.append(body);
   return out;
 }
 
-constexpr std::string_view kText = "text/plain; charset=utf-8";
+constexpr std::string_view kText = net::kPlainTextType;
 constexpr std::string_view kHtml = "text/html; charset=utf-8";
 constexpr std::string_view kPrometheusText = "text/plain; version=0.0.4; charset=utf-8";
 constexpr std::string_view kOpenMetrics =
@@ -165,8 +164,7 @@ struct MonitorHttp::Impl {
       send();
     }
     void turn_away() {
-      answer(response("503 Service Unavailable", kText, "too many requests wait for an answer\n",
-                      "", head_only_));
+      answer(response(503, kText, "too many requests wait for an answer\n", "", head_only_));
       end();
     }
     bool ended() const { return ended_; }
@@ -214,11 +212,10 @@ struct MonitorHttp::Impl {
           break;
         case net::HttpParse::bad:
           stream_->pause_reading();
-          return answer(response("400 Bad Request", kText, "400 Bad Request", "", false));
+          return answer(response(400, kText, "400 Bad Request", "", false));
         case net::HttpParse::too_large:
           stream_->pause_reading();
-          return answer(response("431 Request Header Fields Too Large", kText,
-                                 "431 Request Header Fields Too Large", "", false));
+          return answer(response(431, kText, net::status_text(431), "", false));
       }
       stream_->pause_reading();
       asked_ = true;
@@ -397,13 +394,12 @@ void MonitorHttp::Impl::serve(uint64_t id, const net::HttpHead& head) {
   if (const std::string clean = clean_path(raw_path); clean != raw_path) {
     std::string headers = "Location: " + clean;
     if (!query_text.empty()) headers.append("?").append(query_text);
-    return reply(id, response("307 Temporary Redirect", kText, "Temporary Redirect\n",
-                              headers + "\r\n", head_only));
+    return reply(id, response(307, kText, "Temporary Redirect\n", headers + "\r\n", head_only));
   }
   std::string_view path = raw_path;
   const auto not_found = [&] {
-    reply(id, response("404 Not Found", kText, "404 page not found\n",
-                       "X-Content-Type-Options: nosniff\r\n", head_only));
+    reply(id, response(404, kText, "404 page not found\n", "X-Content-Type-Options: nosniff\r\n",
+                       head_only));
   };
   if (const std::string base = base_path(); !base.empty()) {
     if (!path.starts_with(base)) return not_found();
@@ -412,11 +408,10 @@ void MonitorHttp::Impl::serve(uint64_t id, const net::HttpHead& head) {
   }
   if (path == "/subscriptionsz") path = "/subsz";
   if (std::find(kPagesNotBuilt.begin(), kPagesNotBuilt.end(), path) != kPagesNotBuilt.end())
-    return reply(id,
-                 response("501 Not Implemented", kText,
-                          "pipit does not have " + std::string(path) + " yet\n", "", head_only));
+    return reply(id, response(501, kText, "pipit does not have " + std::string(path) + " yet\n", "",
+                              head_only));
   if (path == "/raftz")
-    return reply(id, response("404 Not Found", kText, "No Raft nodes registered", "", head_only));
+    return reply(id, response(404, kText, "No Raft nodes registered", "", head_only));
   const auto* const found = std::find_if(kPages.begin(), kPages.end(),
                                          [&](const auto& one) { return one.first == path; });
   const bool has_page = status.overview != nullptr && broker.settings()->options.monitor_page;
@@ -424,8 +419,8 @@ void MonitorHttp::Impl::serve(uint64_t id, const net::HttpHead& head) {
   const bool is_own =
       path == "/metrics" || (has_page && path == "/overviewz") || (path == "/" && shows_page(head));
   if (is_own && is_from_other_site(broker.options, head))
-    return reply(id, response("403 Forbidden", kText, "requests from other sites are refused\n", "",
-                              head_only));
+    return reply(id,
+                 response(403, kText, "requests from other sites are refused\n", "", head_only));
   if (has_page) {
     if (path == "/overviewz") return serve_overview(id, head);
     if (path == "/nats") return serve_socket(id, head);
@@ -434,13 +429,13 @@ void MonitorHttp::Impl::serve(uint64_t id, const net::HttpHead& head) {
   ++status.monitor_requests[std::string(path)];
   if (path == "/")
     return reply(id, shows_page(head)
-                         ? response("200 OK", kHtml, live_page(), live_page_headers(), head_only)
-                         : response("200 OK", kHtml, index_page(), "", head_only));
+                         ? response(200, kHtml, live_page(), live_page_headers(), head_only)
+                         : response(200, kHtml, index_page(), "", head_only));
   const MonitorPage page = found->second;
   std::string error;
   const std::optional<MonitorQuery> parsed = parse_monitor_query(page, query_text, error);
   if (parsed) error = fault_of_query(broker, page, *parsed);
-  if (!error.empty()) return reply(id, response("400 Bad Request", kText, error, "", head_only));
+  if (!error.empty()) return reply(id, response(400, kText, error, "", head_only));
   const MonitorQuery& query = *parsed;
   if (page == MonitorPage::healthz) {
     const Health health = health_of(status, query);
@@ -485,7 +480,7 @@ void MonitorHttp::Impl::on_gathered(const std::string& target, std::string text)
   const std::string_view open =
       entry->second.page == MonitorPage::metrics ? "" : "Access-Control-Allow-Origin: *\r\n";
   for (const Reader& each : std::exchange(entry->second.readers, {}))
-    reply(each.id, response_head("200 OK", each.type, body->size(), open),
+    reply(each.id, closing_head(200, each.type, body->size(), open),
           each.head_only ? nullptr : body);
   gather(entry);
 }
@@ -501,15 +496,14 @@ void MonitorHttp::Impl::serve_overview(uint64_t id, const net::HttpHead& head) {
   const bool head_only = head.method == "HEAD";
   if (const std::string fault = fault_of_host_name(broker.settings()->options, head);
       !fault.empty())
-    return reply(id, response("403 Forbidden", kText, fault + '\n',
-                              "X-Content-Type-Options: nosniff\r\n", head_only));
+    return reply(
+        id, response(403, kText, fault + '\n', "X-Content-Type-Options: nosniff\r\n", head_only));
   ++status.monitor_requests["/overviewz"];
   std::string error;
   const std::optional<OverviewQuery> query = parse_overview_query(head.query(), error);
-  if (!query) return reply(id, response("400 Bad Request", kText, error, "", head_only));
+  if (!query) return reply(id, response(400, kText, error, "", head_only));
   status.overview->ask(*query, [this, id, head_only](const std::string& json) {
-    reply(id,
-          response("200 OK", "application/json", json, "Cache-Control: no-store\r\n", head_only));
+    reply(id, response(200, "application/json", json, "Cache-Control: no-store\r\n", head_only));
   });
 }
 
@@ -519,7 +513,7 @@ void MonitorHttp::Impl::serve_socket(uint64_t id, const net::HttpHead& head) {
   if (found == peers.end()) return;
   if (const std::string fault = fault_of_page_client(broker, head, found->second->address());
       !fault.empty())
-    return reply(id, response("403 Forbidden", kText, fault + "\n", "", false));
+    return reply(id, response(403, kText, fault + "\n", "", false));
   home().mailbox().post([this, id] {
     const auto there = peers.find(id);
     if (there == peers.end() || there->second->ended()) return;

@@ -234,8 +234,7 @@ void SystemServices::page(const Question& question) {
 void SystemServices::health(const Question& question) {
   Health health = health_of(status_, question.options.query);
   health.json.erase(health.json.find_last_of('}'));
-  reply(question,
-        health.json + ",\"status_code\":" + std::string(health.status.substr(0, 3)) + "}");
+  reply(question, health.json + ",\"status_code\":" + std::to_string(health.status) + "}");
 }
 
 void SystemServices::no_groups(const Question& question) { reply(question, "{}"); }

@@ -246,7 +246,7 @@ class SlowReader:
         self.connection.close()
         self.client.close()
         head, _, body = self.heard.partition(b"\r\n\r\n")
-        check(f"Content-Length: {len(body)}\r\n".encode() in head, head, len(body))
+        check(f"Content-Length: {len(body)}\r\n".encode() in head + b"\r\n", head, len(body))
         check(len(json.loads(body)["subscriptions_list"]) >= 30_000)
 
 

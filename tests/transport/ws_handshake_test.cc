@@ -90,13 +90,11 @@ TEST_CASE("each check has its answer, and the first that fails gives it") {
     CHECK_FALSE(upgrade.accepted);
     CHECK(upgrade.reason == row.reason);
     std::string body = row.status.substr(4) + "\n";
-    CHECK(
-        upgrade.response ==
-        "HTTP/1.1 " + row.status +
-            "\r\nContent-Type: text/plain; charset=utf-8\r\n"
-            "Sec-Websocket-Version: 13\r\nX-Content-Type-Options: nosniff\r\nConnection: close\r\n"
-            "Content-Length: " +
-            std::to_string(body.size()) + "\r\n\r\n" + body);
+    CHECK(upgrade.response == "HTTP/1.1 " + row.status +
+                                  "\r\nSec-Websocket-Version: 13\r\nX-Content-Type-Options: "
+                                  "nosniff\r\nConnection: close\r\n"
+                                  "Content-Type: text/plain; charset=utf-8\r\nContent-Length: " +
+                                  std::to_string(body.size()) + "\r\n\r\n" + body);
   }
 }
 

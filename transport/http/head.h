@@ -34,6 +34,11 @@ enum class HttpParse : uint8_t { need_more, done, bad, too_large };
 // May the request have a body? If so, there is at most one Content-Length, and it is a number.
 enum class HttpBody : uint8_t { none, allowed };
 
+// Whether the name of a field may contain `c` (RFC 9110, 5.6.2).
+bool is_token_char(char c);
+// Whether the value of a field may contain `c`: any byte except control bytes. The tab is allowed.
+bool is_value_char(char c);
+int hex_value(char c);  // -1 if `c` is no hexadecimal digit
 // Names and tokens of HTTP know no case.
 bool equals_ignoring_case(std::string_view a, std::string_view b);
 std::string lowered(std::string_view text);

@@ -1,5 +1,5 @@
-// RequestBody: finds the end of the body of an HTTP request, whose length comes before it, or which comes in chunks
-// (RFC 9112, 7.1). Extensions of chunks and trailers are read and dropped.
+// BodyDecoder: decodes the body of an HTTP request or response, which has a known length or comes in chunks (RFC 9112,
+// 7.1). Extensions of chunks and trailers are read and dropped. One thread.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -8,20 +8,22 @@
 
 #include "transport/http/head.h"
 
-namespace pipit::http_api {
+namespace pipit::net {
 
-class RequestBody {
+class BodyDecoder {
  public:
-  RequestBody() = default;  // none
-  // By the headers, which were parsed with HttpBody::allowed.
-  explicit RequestBody(const net::HttpHead& head);
+  BodyDecoder() = default;  // none
+  static BodyDecoder of_size(uint64_t size);
+  static BodyDecoder of_chunks();
+  // For a request, whose head was parsed with HttpBody::allowed.
+  explicit BodyDecoder(const HttpHead& head);
 
   // Why the headers do not say where the body ends; empty: they do.
   std::string_view fault() const { return fault_; }
   bool chunked() const { return chunked_; }
   // No more of it follows. Stays false after a fault: nobody knows what follows then.
   bool complete() const { return next_ == Next::end; }
-  // Bytes that follow. Only of a body that is not chunked.
+  // Bytes that are announced and not read yet: of the body, or of the present chunk.
   uint64_t left() const { return left_; }
 
   // `size` bytes of a body that is not chunked were read elsewhere.
@@ -56,4 +58,4 @@ class RequestBody {
   bool chunked_ = false;
 };
 
-}  // namespace pipit::http_api
+}  // namespace pipit::net

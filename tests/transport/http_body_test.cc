@@ -1,5 +1,5 @@
 // Proves that the end of a request's body is found, however its bytes are cut.
-#include "server/http/request_body.h"
+#include "transport/http/body.h"
 
 #include <doctest/doctest.h>
 
@@ -9,9 +9,9 @@
 
 #include "transport/http/head.h"
 
-namespace request_body_test {
+namespace http_body_test {
 
-using pipit::http_api::RequestBody;
+using pipit::net::BodyDecoder;
 
 namespace {
 
@@ -25,7 +25,7 @@ std::string read(const std::string& bytes) {
     size_t size = 0;
     REQUIRE(pipit::net::parse_http_head(bytes, head, size, pipit::net::HttpBody::allowed) ==
             pipit::net::HttpParse::done);
-    RequestBody body(head);
+    BodyDecoder body(head);
     std::string data, rest;
     for (size_t at = size; at < bytes.size() && body.fault().empty(); at += piece) {
       std::string_view part = std::string_view(bytes).substr(at, piece);
@@ -80,4 +80,4 @@ TEST_CASE("headers that two readers may understand differently are refused") {
   CHECK(read("POST / HTTP/1.1\r\nTransfer-Encoding: gzip, chunked\r\n\r\n") == other);
 }
 
-}  // namespace request_body_test
+}  // namespace http_body_test

@@ -1,27 +1,33 @@
-#include "server/http/request_body.h"
+#include "transport/http/body.h"
 
 #include <algorithm>
 #include <charconv>
 
-namespace pipit::http_api {
+namespace pipit::net {
 namespace {
 
-constexpr uint8_t kMaxSizeDigits = 15;  // leading zeros included
-
-int hex_digit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  c = static_cast<char>(c | 0x20);
-  return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
-// May stand in an extension or a trailer.
-bool is_text(char c) { return (static_cast<unsigned char>(c) >= 0x20 && c != 0x7f) || c == '\t'; }
+constexpr uint8_t kMaxSizeDigits = 16;  // leading zeros included
+constexpr uint64_t kMaxChunkSize = (uint64_t{1} << 60) - 1;
 
 }  // namespace
 
-RequestBody::RequestBody(const net::HttpHead& head) {
+BodyDecoder BodyDecoder::of_size(uint64_t size) {
+  BodyDecoder decoder;
+  decoder.left_ = size;
+  if (size > 0) decoder.next_ = Next::data;
+  return decoder;
+}
+
+BodyDecoder BodyDecoder::of_chunks() {
+  BodyDecoder decoder;
+  decoder.chunked_ = true;
+  decoder.next_ = Next::size;
+  return decoder;
+}
+
+BodyDecoder::BodyDecoder(const HttpHead& head) {
   const auto codings = std::ranges::count_if(head.fields, [](const auto& field) {
-    return net::equals_ignoring_case(field.first, "Transfer-Encoding");
+    return equals_ignoring_case(field.first, "Transfer-Encoding");
   });
   const auto size = head.field("Content-Length");
   if (codings == 0) {
@@ -34,16 +40,16 @@ RequestBody::RequestBody(const net::HttpHead& head) {
   // A proxy may see the end elsewhere than we do, and take a part of the body for the next request.
   if (size) fault_ = "a request has either Content-Length or Transfer-Encoding, not both";
   if (head.version != "HTTP/1.1") fault_ = "Transfer-Encoding needs HTTP/1.1";
-  if (codings > 1 || !net::equals_ignoring_case(*head.field("Transfer-Encoding"), "chunked"))
+  if (codings > 1 || !equals_ignoring_case(*head.field("Transfer-Encoding"), "chunked"))
     fault_ = "the only Transfer-Encoding that is understood is chunked";
 }
 
-void RequestBody::skip(uint64_t size) {
+void BodyDecoder::skip(uint64_t size) {
   left_ -= size;
   if (left_ == 0) next_ = chunked_ ? Next::data_cr : Next::end;
 }
 
-void RequestBody::take(std::string_view& bytes, std::string* data) {
+void BodyDecoder::take(std::string_view& bytes, std::string* data) {
   while (!bytes.empty() && fault_.empty() && !complete()) {
     if (next_ != Next::data) {
       take_mark(bytes.front());
@@ -58,10 +64,10 @@ void RequestBody::take(std::string_view& bytes, std::string* data) {
 }
 
 // A byte that is no data.
-void RequestBody::take_mark(char c) {
+void BodyDecoder::take_mark(char c) {
   switch (next_) {
     case Next::size:
-      if (hex_digit(c) >= 0 || digits_ == 0) return take_size(c);
+      if (hex_value(c) >= 0 || digits_ == 0) return take_size(c);
       [[fallthrough]];
     case Next::after_size:
       if (c == ' ' || c == '\t')
@@ -72,7 +78,7 @@ void RequestBody::take_mark(char c) {
         expect('\r', c, Next::size_end);
       return;
     case Next::extension:
-      if (is_text(c)) return;
+      if (is_value_char(c)) return;
       return expect('\r', c, Next::size_end);
     case Next::size_end:
       digits_ = 0;
@@ -82,11 +88,11 @@ void RequestBody::take_mark(char c) {
     case Next::data_lf:
       return expect('\n', c, Next::size);
     case Next::trailer:
-      if (!is_text(c)) return expect('\r', c, Next::last_lf);
+      if (!is_value_char(c)) return expect('\r', c, Next::last_lf);
       next_ = Next::trailer_rest;
       return;
     case Next::trailer_rest:
-      if (is_text(c)) return;
+      if (is_value_char(c)) return;
       return expect('\r', c, Next::trailer_lf);
     case Next::trailer_lf:
       return expect('\n', c, Next::trailer);
@@ -98,21 +104,21 @@ void RequestBody::take_mark(char c) {
   }
 }
 
-void RequestBody::take_size(char c) {
-  const int digit = hex_digit(c);
+void BodyDecoder::take_size(char c) {
+  const int digit = hex_value(c);
   if (digit < 0)
     fault_ = "a chunk of the body has no size";
-  else if (++digits_ > kMaxSizeDigits)
+  else if (++digits_ > kMaxSizeDigits || left_ > kMaxChunkSize / 16)
     fault_ = "a chunk of the body is too large";
   else
     left_ = left_ * 16 + static_cast<uint64_t>(digit);
 }
 
-void RequestBody::expect(char wanted, char c, Next next) {
+void BodyDecoder::expect(char wanted, char c, Next next) {
   if (c == wanted)
     next_ = next;
   else
     fault_ = "malformed chunk in the body";
 }
 
-}  // namespace pipit::http_api
+}  // namespace pipit::net
