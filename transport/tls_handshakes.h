@@ -6,14 +6,13 @@
 // waits in line, unread, as long as its own deadline lets it. Threads start with the first step.
 // Outlives every Place.
 #pragma once
-#include <condition_variable>
 #include <cstddef>
 #include <deque>
 #include <functional>
 #include <mutex>
-#include <thread>
 #include <utility>
-#include <vector>
+
+#include "transport/worker_pool.h"
 
 namespace pipit::net {
 
@@ -42,7 +41,7 @@ class TlsHandshakes {
   using Admitted = std::function<void(Place)>;
 
   explicit TlsHandshakes(unsigned threads, size_t max_pending = kMaxPending)
-      : thread_count_(threads), free_(max_pending) {}
+      : free_(max_pending), pool_(threads) {}
   ~TlsHandshakes() { stop(); }
   TlsHandshakes(const TlsHandshakes&) = delete;
 
@@ -50,22 +49,18 @@ class TlsHandshakes {
   // place; it must not block and not call back.
   void enter(Admitted admitted);
   // False: there is no thread for it, nor can one be started, so `step` is dropped.
-  [[nodiscard]] bool run(std::function<void()> step);
+  [[nodiscard]] bool run(std::function<void()> step) { return pool_.try_post(std::move(step)); }
   // Forgets the steps and the line; returns when no step runs. Then nothing starts any more.
   void stop();
 
  private:
   void leave();
-  void work();
 
-  const unsigned thread_count_;
   std::mutex mutex_;
-  std::condition_variable changed_;
-  std::deque<std::function<void()>> steps_;
   std::deque<Admitted> line_;
-  std::vector<std::thread> threads_;
   size_t free_;
   bool stopping_ = false;
+  WorkerPool pool_;
 };
 
 }  // namespace pipit::net

@@ -1,14 +1,12 @@
 #include "server/auth/auth_worker.h"
 
-#include <sys/resource.h>
-
 #include <algorithm>
 #include <iterator>
+#include <thread>
 #include <utility>
 
 #include "protocol/sha256.h"
 #include "server/crypto/identity.h"
-#include "transport/start_thread.h"
 
 namespace pipit {
 namespace {
@@ -20,7 +18,7 @@ constexpr int kNiceness = 5;
 }  // namespace
 
 AuthWorker::AuthWorker(size_t threads)
-    : max_threads_(threads != 0 ? threads : std::max(std::thread::hardware_concurrency(), 1U)) {
+    : pool_(threads != 0 ? threads : std::max(std::thread::hardware_concurrency(), 1U), kNiceness) {
   fill_random(salt_.data(), salt_.size());
 }
 
@@ -70,23 +68,16 @@ void AuthWorker::post(const Secret& secret, const Credentials& given, const std:
   }
   job.askers.push_back(std::move(asker));
   if (job.runs || !job.sources.insert(source).second) return;
+  if (!pool_.try_post([this] { run_next_job(); })) {
+    // Without any thread, no other check can be waiting.
+    const Asker only = std::move(job.askers.front());
+    jobs_.erase(found);
+    lock.unlock();
+    return only.done(AuthVerdict::late);
+  }
   std::deque<std::string>& queue = by_source_[source];
   if (queue.empty()) turns_.push_back(source);
   queue.push_back(key);
-  if (idle_ < ++waiting_ && threads_.size() < max_threads_) {
-    if (auto thread = net::start_thread([this] { run(); })) {
-      threads_.push_back(std::move(thread).value());
-    } else if (threads_.empty()) {  // so nothing else waits: the client has to come back
-      const Asker only = std::move(job.askers.front());
-      jobs_.clear();
-      by_source_.clear();
-      turns_.clear();
-      waiting_ = 0;
-      lock.unlock();
-      return only.done(AuthVerdict::late);
-    }
-  }
-  changed_.notify_one();
 }
 
 std::shared_ptr<const Credentials> AuthWorker::shared(const Credentials& given) {
@@ -103,27 +94,12 @@ std::shared_ptr<const Credentials> AuthWorker::shared(const Credentials& given) 
 
 void AuthWorker::stop() {
   std::unordered_map<std::string, Job> dropped;  // what they hold is destroyed without the lock
-  std::vector<std::thread> ended;
   {
     const std::lock_guard lock(mutex_);
     stopping_ = true;
     dropped.swap(jobs_);
-    ended.swap(threads_);
-    changed_.notify_all();
   }
-  for (std::thread& thread : ended) thread.join();
-}
-
-void AuthWorker::run() {
-  setpriority(PRIO_PROCESS, 0, kNiceness);  // on Linux that of this thread alone
-  std::unique_lock lock(mutex_);
-  while (true) {
-    ++idle_;
-    changed_.wait(lock, [this] { return stopping_ || !turns_.empty(); });
-    --idle_;
-    if (stopping_) return;
-    run_job(next_job(), lock);
-  }
+  pool_.stop();
 }
 
 // Takes the first job of the source whose turn it is.
@@ -133,7 +109,6 @@ std::string AuthWorker::next_job() {
   const auto queue = by_source_.find(source);
   std::string key = std::move(queue->second.front());
   queue->second.pop_front();
-  --waiting_;
   if (queue->second.empty())
     by_source_.erase(queue);
   else
@@ -141,7 +116,10 @@ std::string AuthWorker::next_job() {
   return key;
 }
 
-void AuthWorker::run_job(const std::string& key, std::unique_lock<std::mutex>& lock) {
+void AuthWorker::run_next_job() {
+  std::unique_lock lock(mutex_);
+  if (stopping_) return;
+  const std::string key = next_job();
   const auto found = jobs_.find(key);
   if (found == jobs_.end() || found->second.runs) return;  // it was in another queue, too
   Job& job = found->second;  // stays in its place until it is erased here, or by stop()
@@ -170,7 +148,6 @@ void AuthWorker::run_job(const std::string& key, std::unique_lock<std::mutex>& l
   lock.unlock();
   for (const Asker& one : late) one.done(AuthVerdict::late);
   for (const Asker& one : askers) one.done(accepted ? AuthVerdict::accepted : AuthVerdict::denied);
-  lock.lock();
 }
 
 }  // namespace pipit

@@ -9,7 +9,6 @@
 #pragma once
 #include <array>
 #include <chrono>
-#include <condition_variable>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -18,12 +17,12 @@
 #include <mutex>
 #include <set>
 #include <string>
-#include <thread>
 #include <unordered_map>
 #include <unordered_set>
 #include <vector>
 
 #include "server/accounts/auth.h"
+#include "transport/worker_pool.h"
 
 namespace pipit {
 
@@ -71,17 +70,14 @@ class AuthWorker {
     bool runs = false;
   };
 
-  void run();
   std::string next_job();
-  void run_job(const std::string& key, std::unique_lock<std::mutex>& lock);
+  void run_next_job();
   bool is_accepted(const std::string& user, const std::string& key) const;
   void remember(const std::string& user, const std::string& key, bool accepted);
   std::string digest(const Secret& secret, const Credentials& given) const;
 
-  const size_t max_threads_;
-  std::array<char, 32> salt_;  // random bytes of this process, for digests
-  std::mutex mutex_;           // of what follows
-  std::condition_variable changed_;
+  std::array<char, 32> salt_;                  // random bytes of this process, for digests
+  std::mutex mutex_;                           // of what follows
   std::unordered_map<std::string, Job> jobs_;  // waiting and running ones, by digest
   // For each address the digests of its waiting jobs; no empty queues.
   std::map<std::string, std::deque<std::string>> by_source_;
@@ -90,10 +86,9 @@ class AuthWorker {
   std::unordered_map<std::string, std::string> accepted_;
   std::unordered_set<std::string> denied_;
   std::unordered_map<std::string, std::weak_ptr<const Credentials>> shared_;  // by user
-  size_t max_shared_ = 1024;       // beyond it, entries of shared_ without a connection are removed
-  size_t idle_ = 0, waiting_ = 0;  // idle threads; entries of all queues
-  std::vector<std::thread> threads_;
+  size_t max_shared_ = 1024;  // beyond it, entries of shared_ without a connection are removed
   bool stopping_ = false;
+  net::WorkerPool pool_;  // has one task for each entry of the queues
 };
 
 }  // namespace pipit

@@ -5,7 +5,7 @@
 #include <memory>
 
 #include "server/auth/login.h"
-#include "server/threads/task_thread.h"
+#include "transport/worker_pool.h"
 
 namespace pipit {
 
@@ -16,7 +16,7 @@ class ProxyAuthenticator final : public Authenticator {
   void stop() override { thread_.stop(); }
 
  private:
-  TaskThread thread_;
+  net::WorkerPool thread_;
 };
 
 }  // namespace pipit

@@ -1,9 +1,8 @@
 #include "server/https/web_fetcher.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
-
-#include "transport/start_thread.h"
 
 namespace pipit::web {
 
@@ -11,73 +10,43 @@ bool WebFetcher::get(const WebAddress& address, Done done, std::function<bool()>
   const std::lock_guard lock(mutex_);
   if (stopping_) return true;
   if (waiting_ >= max_waiting_) return false;
-  ++waiting_;
   const std::string name = address.origin() + address.path;
-  const auto [job, fresh] = jobs_.try_emplace(name, Job{address, {}});
-  job->second.askers.push_back({std::move(done), std::move(over)});
-  if (!fresh) return true;
-  queue_.push_back(name);
-  if (idle_ < queue_.size() && threads_.size() < max_threads_) {
-    if (auto thread = net::start_thread([this] { run(); })) {
-      threads_.push_back(std::move(thread).value());
-    } else if (threads_.empty()) {  // so nothing else waits
-      jobs_.clear();
-      queue_.clear();
-      waiting_ = 0;
-      return false;
-    }
-  }
-  changed_.notify_one();
+  if (!jobs_.contains(name) && !pool_.try_post([this, name] { fetch(name); })) return false;
+  Job& job = jobs_.try_emplace(name, Job{address, {}}).first->second;
+  job.askers.push_back({std::move(done), std::move(over)});
+  ++waiting_;
   return true;
 }
 
 void WebFetcher::stop() {
   std::map<std::string, Job> dropped;  // what they hold is destroyed without the lock
-  std::vector<std::thread> ended;
   {
     const std::lock_guard lock(mutex_);
     stopping_ = true;
     dropped.swap(jobs_);
-    queue_.clear();
-    ended.swap(threads_);
-    changed_.notify_all();
   }
   client_.cancel();
-  for (std::thread& thread : ended) thread.join();
+  pool_.stop();
 }
 
-void WebFetcher::run() {
+void WebFetcher::fetch(const std::string& name) {
   std::unique_lock lock(mutex_);
-  while (true) {
-    ++idle_;
-    changed_.wait(lock, [this] { return stopping_ || !queue_.empty(); });
-    --idle_;
-    if (stopping_) return;
-    const std::string name = std::move(queue_.front());
-    queue_.pop_front();
+  if (stopping_) return;
+  std::optional<Result<std::string>> found;
+  if (std::ranges::any_of(jobs_.at(name).askers,
+                          [](const Asker& one) { return one.over == nullptr || !one.over(); })) {
     const WebAddress address = jobs_.at(name).address;
-    std::vector<Asker> askers;
-    const auto take_askers = [&] {
-      askers = std::move(jobs_.at(name).askers);
-      jobs_.erase(name);
-      waiting_ -= askers.size();
-    };
-    if (std::ranges::none_of(jobs_.at(name).askers,
-                             [](const Asker& one) { return one.over == nullptr || !one.over(); })) {
-      take_askers();
-      lock.unlock();
-    } else {
-      lock.unlock();
-      const Result<std::string> found = client_.get(address);
-      lock.lock();
-      if (stopping_) return;
-      take_askers();
-      lock.unlock();
-      for (const Asker& one : askers) one.done(found);
-    }
-    askers.clear();
+    lock.unlock();
+    found.emplace(client_.get(address));
     lock.lock();
+    if (stopping_) return;
   }
+  const std::vector<Asker> askers = std::move(jobs_.at(name).askers);
+  jobs_.erase(name);
+  waiting_ -= askers.size();
+  lock.unlock();
+  if (!found) return;
+  for (const Asker& one : askers) one.done(*found);
 }
 
 }  // namespace pipit::web

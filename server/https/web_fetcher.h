@@ -1,18 +1,16 @@
 // WebFetcher: a WebClient for those who cannot wait. It fetches a few addresses at a time, each once for all who
 // ask for it meanwhile.
 #pragma once
-#include <condition_variable>
 #include <cstddef>
-#include <deque>
 #include <functional>
 #include <map>
 #include <mutex>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "pipit/result.h"
 #include "server/https/web_client.h"
+#include "transport/worker_pool.h"
 
 namespace pipit::web {
 
@@ -22,7 +20,7 @@ class WebFetcher {
 
   // At most `threads` addresses at a time; they start when they are needed. `max_waiting` askers.
   WebFetcher(WebClient::Settings settings, size_t threads, size_t max_waiting)
-      : client_(std::move(settings)), max_threads_(threads), max_waiting_(max_waiting) {}
+      : client_(std::move(settings)), max_waiting_(max_waiting), pool_(threads) {}
   ~WebFetcher() { stop(); }
   WebFetcher(const WebFetcher&) = delete;
 
@@ -44,17 +42,15 @@ class WebFetcher {
     WebAddress address;
     std::vector<Asker> askers;
   };
-  void run();
+  void fetch(const std::string& name);
 
   WebClient client_;
-  const size_t max_threads_, max_waiting_;
-  std::mutex mutex_;  // of what follows
-  std::condition_variable changed_;
+  const size_t max_waiting_;
+  std::mutex mutex_;                 // of what follows
   std::map<std::string, Job> jobs_;  // by address; those under way, too
-  std::deque<std::string> queue_;    // of those that are not
-  size_t waiting_ = 0, idle_ = 0;
-  std::vector<std::thread> threads_;
+  size_t waiting_ = 0;
   bool stopping_ = false;
+  net::WorkerPool pool_;
 };
 
 }  // namespace pipit::web

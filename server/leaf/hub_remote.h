@@ -19,8 +19,8 @@
 #include "server/leaf/hub_dialer.h"
 #include "server/leaf/outbox.h"
 #include "server/threads/mailbox.h"
-#include "server/threads/task_thread.h"
 #include "transport/byte_stream.h"
+#include "transport/worker_pool.h"
 
 namespace pipit {
 
@@ -92,8 +92,8 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
   Origin link_;                      // cid 0: none
   std::string last_fault_;
   std::chrono::steady_clock::time_point changed_;  // when the last link began or ended
-  uint32_t replaced_ = 0;  // times in a row that another server of this name has taken the place
-  TaskThread thread_;      // the first to end
+  uint32_t replaced_ = 0;   // times in a row that another server of this name has taken the place
+  net::WorkerPool thread_;  // the first to end
 };
 
 }  // namespace pipit

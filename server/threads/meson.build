@@ -1,3 +1,3 @@
-sources = files('doorbell.cc', 'mailbox.cc', 'task_thread.cc')
+sources = files('doorbell.cc', 'mailbox.cc')
 server_libs += static_library('pipit_threads', sources, kwargs: for_speed,
   dependencies: server_needs)

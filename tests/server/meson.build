@@ -1,5 +1,5 @@
 # Unit tests of this floor; one executable.
-server_test_files = files('auth_test.cc', 'login_test.cc', 'mailbox_test.cc', 'task_thread_test.cc')
+server_test_files = files('auth_test.cc', 'login_test.cc', 'mailbox_test.cc')
 if not only_threads
   server_test_files += files(
     'abuse_guard_test.cc', 'borders_test.cc', 'config_accounts_test.cc', 'config_listeners_test.cc',

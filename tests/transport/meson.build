@@ -1,5 +1,5 @@
 # Unit tests of this floor; one executable.
-transport_test_files = files('loop_test.cc', 'slab_test.cc', 'spsc_queue_test.cc')
+transport_test_files = files('loop_test.cc', 'slab_test.cc', 'spsc_queue_test.cc', 'worker_pool_test.cc')
 if not only_threads
   transport_test_files += files(
     'http_body_test.cc', 'http_head_test.cc', 'http_response_test.cc',

@@ -15,8 +15,8 @@
 #include "pipit/result.h"
 #include "server/auth/callout/callout_client.h"
 #include "server/auth/login.h"
-#include "server/threads/task_thread.h"
 #include "server/tokens/user_claims.h"
+#include "transport/worker_pool.h"
 
 namespace pipit {
 
@@ -60,7 +60,7 @@ class Callout {
   Result<Answer> open(const Asked& asked, std::string_view answer) const;
 
   Broker& broker_;
-  TaskThread thread_;
+  net::WorkerPool thread_;
   // By reactor and account. A reactor uses only its own map.
   std::vector<std::map<std::string, CalloutClient*>> ports_{Mailbox::kMaxReactors};
 };

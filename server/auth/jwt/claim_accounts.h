@@ -18,10 +18,10 @@
 #include "pipit/result.h"
 #include "server/auth/jwt/recent_refusals.h"
 #include "server/auth/jwt/resolver.h"
-#include "server/threads/task_thread.h"
 #include "server/tokens/account_claims.h"
 #include "server/tokens/jwt.h"
 #include "server/tokens/operator_claims.h"
+#include "transport/worker_pool.h"
 
 namespace pipit::jwt {
 
@@ -95,7 +95,7 @@ class ClaimAccounts {
   RecentRefusals refused_;  // of a resolver that asks another machine
   mutable std::mutex mutex_;
   std::map<std::string, Account> known_;  // null: being fetched, or deleted
-  TaskThread thread_;                     // last: its task may use everything above
+  net::WorkerPool thread_;                // last: its task may use everything above
 };
 
 }  // namespace pipit::jwt

@@ -14,9 +14,9 @@
 #include "server/accounts/permission_sets.h"
 #include "server/auth/callout/callout.h"
 #include "server/auth/login.h"
-#include "server/threads/task_thread.h"
 #include "server/tokens/account_claims.h"
 #include "server/tokens/user_claims.h"
+#include "transport/worker_pool.h"
 
 namespace pipit {
 
@@ -47,7 +47,7 @@ class JwtAuthenticator final : public Authenticator {
   Broker& broker_;
   PermissionSets sets_;
   Callout callout_;
-  TaskThread thread_;
+  net::WorkerPool thread_;
 };
 
 }  // namespace pipit

@@ -8,7 +8,7 @@
 
 #include "server/auth/login.h"
 #include "server/crypto/nkey.h"
-#include "server/threads/task_thread.h"
+#include "transport/worker_pool.h"
 
 namespace pipit {
 
@@ -23,7 +23,7 @@ class NkeyAuthenticator final : public Authenticator {
   void stop() override { thread_.stop(); }
 
  private:
-  TaskThread thread_;
+  net::WorkerPool thread_;
 };
 
 }  // namespace pipit

@@ -14,9 +14,9 @@
 #include "server/auth/openid/fetched_keys.h"
 #include "server/https/web_address.h"
 #include "server/https/web_fetcher.h"
-#include "server/threads/task_thread.h"
 #include "server/tokens/openid/key_file.h"
 #include "server/tokens/openid/openid_token.h"
+#include "transport/worker_pool.h"
 
 namespace pipit {
 
@@ -85,7 +85,7 @@ class OpenIdAuthenticator final : public Authenticator {
   std::unordered_set<std::string> right_;
   std::unordered_set<std::string> warned_;            // lines that warn_once() has logged
   std::vector<std::shared_ptr<const Terms>> shared_;  // of the clients that are connected
-  TaskThread thread_;
+  net::WorkerPool thread_;
 };
 
 }  // namespace pipit
