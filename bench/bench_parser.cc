@@ -51,9 +51,8 @@ void parse(benchmark::State& state, const std::vector<std::string>& operations) 
 }
 
 void parse_connect(benchmark::State& state) {
-  ConnectParser parser;
   for (auto _ : state) {
-    auto connect = parser.parse(
+    auto connect = pipit::proto::parse_connect(
         R"({"protocol":1,"version":"3.0.2","lang":"nats.js","verbose":false,"pedantic":false,)"
         R"("headers":true,"no_responders":true,"user":"derek","pass":"s3cr3t","name":"bench"})");
     if (!connect) state.SkipWithError("refused");

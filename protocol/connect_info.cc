@@ -1,79 +1,13 @@
 #include "protocol/connect_info.h"
 
-#include <simdjson.h>
-
 #include <algorithm>
-#include <array>
 
-#include "protocol/ascii.h"
 #include "protocol/json_reader.h"
 #include "protocol/json_writer.h"
 
 namespace pipit::proto {
 namespace {
 
-namespace dom = simdjson::dom;
-
-bool read(const dom::element& value, bool& field) { return !value.get_bool().get(field); }
-
-bool read(const dom::element& value, int64_t& field) { return !value.get_int64().get(field); }
-
-bool read(const dom::element& value, std::string& field) {
-  std::string_view text;
-  if (value.get_string().get(text)) return false;
-  field = text;
-  return true;
-}
-
-// A field name as Go compares it: without case, which folds two letters outside ASCII as well.
-std::string_view fold(std::string_view name, std::array<char, 16>& buffer) {
-  size_t n = 0;
-  while (!name.empty() && n < buffer.size()) {
-    size_t used = 1;
-    char c = lower(name[0]);
-    if (name.starts_with("\xC5\xBF")) {  // long s
-      c = 's';
-      used = 2;
-    } else if (name.starts_with("\xE2\x84\xAA")) {  // Kelvin sign
-      c = 'k';
-      used = 3;
-    }
-    buffer[n++] = c;
-    name.remove_prefix(used);
-  }
-  // A name longer than the buffer is no field of ours.
-  return name.empty() ? std::string_view(buffer.data(), n) : std::string_view();
-}
-
-// False if the value has the wrong type for the field of that name.
-bool read_field(Connect& connect, std::string_view name, const dom::element& value) {
-  std::string ignored;
-  if (name == "verbose") return read(value, connect.verbose);
-  if (name == "pedantic") return read(value, connect.pedantic);
-  if (name == "echo") return read(value, connect.echo);
-  if (name == "headers") return read(value, connect.headers);
-  if (name == "no_responders") return read(value, connect.no_responders);
-  if (name == "tls_required") return read(value, connect.tls_required);
-  if (name == "protocol") return read(value, connect.protocol);
-  if (name == "user") return read(value, connect.user);
-  if (name == "pass") return read(value, connect.password);
-  if (name == "auth_token") return read(value, connect.auth_token);
-  if (name == "nkey") return read(value, connect.nkey);
-  if (name == "sig") return read(value, connect.signature);
-  if (name == "jwt") return read(value, connect.jwt);
-  if (name == "proxy_sig") return read(value, connect.proxy_signature);
-  if (name == "name") return read(value, connect.name);
-  if (name == "lang") return read(value, connect.lang);
-  if (name == "version") return read(value, connect.version);
-  if (name == "account") return read(value, connect.account);
-  if (name == "new_account") return read(value, connect.new_account);
-  // Fields of routes and leaf nodes: without meaning here, but their types are checked.
-  if (name == "remote_account") return read(value, ignored);
-  if (name == "import" || name == "export") return value.is_object();
-  return true;
-}
-
-// The same fields for JsonReader.
 template <auto Member>
 void read_member(JsonReader& json, Connect& connect) {
   json.read(connect.*Member);
@@ -107,6 +41,7 @@ constexpr JsonField<Connect> kConnectFields[] = {
     {"account", read_member<&Connect::account>},
     {"new_account", read_member<&Connect::new_account>},
     {"proxy_sig", read_member<&Connect::proxy_signature>},
+    // Fields of routes and leaf nodes have no meaning here, but their types are checked.
     {"remote_account", read_ignored_text},
     {"import", read_ignored_object},
     {"export", read_ignored_object},
@@ -122,9 +57,9 @@ std::string_view only_value(std::string_view json) {
                                                                   : std::string_view();
 }
 
-// What simdjson refuses may be JSON for Go's decoder: numbers past 64 bits, text that is no UTF-8,
-// more than 1,024 levels.
-std::optional<Connect> parse_leniently(std::string_view json, Connect before) {
+}  // namespace
+
+std::optional<Connect> parse_connect(std::string_view json, Connect before) {
   const std::string_view value = only_value(json);
   if (value.empty()) return std::nullopt;
   JsonReader reader(value, false);
@@ -133,42 +68,10 @@ std::optional<Connect> parse_leniently(std::string_view json, Connect before) {
   return before;
 }
 
-}  // namespace
-
-struct ConnectParser::Impl {
-  // The document's root; its views live until the next call.
-  bool parse(std::string_view json, dom::element& root) {
-    padded.assign(json);
-    padded.append(simdjson::SIMDJSON_PADDING, '\0');
-    return parser.parse(padded.data(), json.size(), false).get(root) == simdjson::SUCCESS;
-  }
-
-  dom::parser parser;
-  std::string padded;
-};
-
-ConnectParser::ConnectParser() : impl_(std::make_unique<Impl>()) {}
-ConnectParser::~ConnectParser() = default;
-
-std::optional<Connect> ConnectParser::parse(std::string_view json, Connect before) {
-  dom::element root;
-  if (!impl_->parse(json, root)) return parse_leniently(json, std::move(before));
-  if (root.is_null()) return before;
-  dom::object object;
-  if (root.get_object().get(object)) return std::nullopt;
-  std::array<char, 16> folded;
-  for (const auto [name, value] : object) {
-    if (value.is_null()) continue;
-    if (!read_field(before, fold(name, folded), value)) return std::nullopt;
-  }
-  return before;
-}
-
-bool ConnectParser::is_json(std::string_view json) {
-  dom::element root;
-  if (impl_->parse(json, root)) return root.is_object() || root.is_null();
+bool is_json_object(std::string_view json) {
   const std::string_view value = only_value(json);
-  return value.find('{') == value.find_first_not_of(" \t\r\n") && !value.empty();
+  const size_t first = value.find_first_not_of(" \t\r\n");
+  return first != std::string_view::npos && (value[first] == '{' || value.substr(first) == "null");
 }
 
 void write_info(std::string& out, const Info& info) {

@@ -1,7 +1,6 @@
 // CONNECT (client to server) and INFO (server to client): the two JSON documents of the protocol.
 #pragma once
 #include <cstdint>
-#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -27,26 +26,12 @@ struct Connect {
   bool new_account = false;
 };
 
-// Parses CONNECT's JSON (simdjson; one parser, reused). Field names match case-insensitively and
-// the last duplicate wins, as in Go's decoder. Null leaves a field as it is. Unknown fields are
-// ignored. Not thread-safe; one a reactor.
-class ConnectParser {
- public:
-  ConnectParser();
-  ~ConnectParser();
-  ConnectParser(const ConnectParser&) = delete;
-  ConnectParser& operator=(const ConnectParser&) = delete;
-  // Nothing if `json` is no object or a known field has the wrong type. `null` is `{}`. Text that
-  // is no UTF-8 is mended with U+FFFD, as in Go. Fields that are absent stay as in `before`: the
-  // CONNECT before, if there was one.
-  std::optional<Connect> parse(std::string_view json, Connect before = {});
-  // Is this one JSON object, or null? (INFO from a client is checked and ignored.)
-  bool is_json(std::string_view json);
-
- private:
-  struct Impl;
-  std::unique_ptr<Impl> impl_;
-};
+// Parses the JSON of CONNECT as Go's decoder does; see JsonReader. Unknown fields are ignored, and `null` counts as `{}`.
+// Fields that are absent or null keep their values from `before`, the previous CONNECT of the connection. Returns nothing
+// if `json` is no object, or if a known field has the wrong type.
+std::optional<Connect> parse_connect(std::string_view json, Connect before = {});
+// Whether `json` is one object, or null. An INFO from a client has to be one, and is otherwise ignored.
+bool is_json_object(std::string_view json);
 
 struct Info {
   std::string server_id, server_name, version, go, host, git_commit;

@@ -242,11 +242,6 @@ void Reactor::remember_closed(const Endpoint& endpoint) {
 
 void Reactor::bury(Endpoint& endpoint) { graveyard_.push_back(endpoint.slot()); }
 
-proto::ConnectParser& Reactor::connect_parser() {
-  if (connect_parser_ == nullptr) connect_parser_ = std::make_unique<proto::ConnectParser>();
-  return *connect_parser_;
-}
-
 Endpoint* Reactor::find_link(uint64_t number) {
   const auto found = std::ranges::find_if(slots_, [number](const auto& each) {
     return each != nullptr && each->is_link() && !each->closing() &&

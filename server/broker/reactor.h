@@ -15,7 +15,6 @@
 #include <memory>
 #include <vector>
 
-#include "protocol/connect_info.h"
 #include "server/broker/delivery.h"
 #include "server/broker/disk_waits.h"
 #include "server/broker/endpoint.h"
@@ -192,7 +191,6 @@ class Reactor {
   LinkPacer& link_pacer() { return link_pacer_; }
   PermissionCache& verdicts() { return verdicts_; }
   ReactorCounters& counters() { return counters_; }
-  proto::ConnectParser& connect_parser();
 
  private:
   void wake_up();
@@ -223,7 +221,6 @@ class Reactor {
   InterestUpdates interest_news_{*this};
   InprocClients inproc_;
   EventQueue events_;
-  std::unique_ptr<proto::ConnectParser> connect_parser_;
   std::vector<std::unique_ptr<Endpoint>> slots_;
   std::vector<uint64_t> cids_;  // by slot, of who is or was there
   std::vector<uint32_t> free_slots_;

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 
+#include "protocol/connect_info.h"
 #include "protocol/quote.h"
 #include "protocol/subject.h"
 #include "protocol/writer.h"
@@ -40,7 +41,7 @@ void Connection::handle(proto::Event event) {
     case Event::connect:
       return on_connect();
     case Event::info:
-      if (!reactor_.connect_parser().is_json(args.json)) close(CloseReason::protocol_violation);
+      if (!proto::is_json_object(args.json)) close(CloseReason::protocol_violation);
       return;
     case Event::ok:
       return;
@@ -87,8 +88,7 @@ proto::Connect Connection::said_before() const {
 }
 
 void Connection::on_connect() {
-  std::optional<proto::Connect> parsed =
-      reactor_.connect_parser().parse(parser_.args().json, said_before());
+  std::optional<proto::Connect> parsed = proto::parse_connect(parser_.args().json, said_before());
   if (!parsed) return close(CloseReason::protocol_violation);
   if (reactor_.tracing()) trace("<<-", {"CONNECT {...}"});  // credentials stay out of the log
   proto::Connect& c = *parsed;

@@ -44,7 +44,6 @@ void use_subject(std::string_view subject) {
 }
 
 void use_events(std::string_view stream) {
-  static proto::ConnectParser json;
   proto::Parser parser;
   for (;;) {
     const proto::Event event = parser.next(stream);
@@ -55,10 +54,10 @@ void use_events(std::string_view stream) {
       case proto::Event::fault:
         return;
       case proto::Event::connect:
-        if (json.parse(args.json)) require(json.is_json(args.json));
+        if (proto::parse_connect(args.json)) require(proto::is_json_object(args.json));
         break;
       case proto::Event::info:
-        json.is_json(args.json);
+        proto::is_json_object(args.json);
         break;
       case proto::Event::hpub: {
         const std::string_view block = args.payload.substr(0, args.header_size);

@@ -11,10 +11,7 @@ using namespace std::string_literals;
 
 namespace {
 
-std::optional<Connect> parse(std::string_view json) {
-  ConnectParser parser;
-  return parser.parse(json);
-}
+std::optional<Connect> parse(std::string_view json) { return parse_connect(json); }
 
 }  // namespace
 
@@ -34,16 +31,15 @@ TEST_CASE("a field that is absent keeps its default") {
 }
 
 TEST_CASE("a field that is absent stays as the CONNECT before said it") {
-  ConnectParser parser;
   Connect before;
   before.verbose = false;
   before.name = "n";
-  const auto connect = parser.parse(R"({"echo":false,"name":null})", before);
+  const auto connect = parse_connect(R"({"echo":false,"name":null})", before);
   REQUIRE(connect);
   CHECK_FALSE(connect->verbose);
   CHECK_FALSE(connect->echo);
   CHECK(connect->name == "n");
-  CHECK(parser.parse("null", before)->name == "n");
+  CHECK(parse_connect("null", before)->name == "n");
 }
 
 TEST_CASE("every field is read") {
@@ -112,7 +108,7 @@ TEST_CASE("numbers and depths that only Go's decoder takes are no reason to refu
     CHECK(connect->protocol == 1);
     CHECK_FALSE(parse("{\"x\":" + value + ",\"verbose\":1}"));
     CHECK_FALSE(parse("{\"protocol\":" + value + "}"));
-    CHECK(ConnectParser().is_json("{\"x\":" + value + "}"));
+    CHECK(is_json_object("{\"x\":" + value + "}"));
   }
 }
 
@@ -190,23 +186,18 @@ TEST_CASE("text that is no UTF-8 is mended as Go does it") {
   CHECK(parse("{\"name\":\"\xC3\xA9\"}")->name == "\xC3\xA9");
 }
 
-TEST_CASE("a parser is good for one document after another, wrong ones between") {
-  ConnectParser parser;
+TEST_CASE("long documents are parsed, and truncated ones are refused") {
   const std::string big = "{\"name\":\"" + std::string(3000, 'x') + "\"}";
-  for (int round = 0; round < 3; ++round) {
-    CHECK(parser.parse(big)->name.size() == 3000);
-    CHECK_FALSE(parser.parse("{"));
-    CHECK(parser.parse(R"({"name":"y"})")->name == "y");
-    CHECK_FALSE(parser.parse(std::string(3000, '[')));
-  }
+  CHECK(parse_connect(big)->name.size() == 3000);
+  CHECK_FALSE(parse_connect("{"));
+  CHECK_FALSE(parse_connect(std::string(3000, '[')));
 }
 
 TEST_CASE("a client's INFO is an object or null") {
-  ConnectParser parser;
-  CHECK(parser.is_json("{}"));
-  CHECK(parser.is_json("null"));
-  CHECK(parser.is_json(R"({"server_id":"x"} )"));
-  for (const char* json : {"", "[]", "12", "{", "{} x"}) CHECK_FALSE(parser.is_json(json));
+  CHECK(is_json_object("{}"));
+  CHECK(is_json_object("null"));
+  CHECK(is_json_object(R"({"server_id":"x"} )"));
+  for (const char* json : {"", "[]", "12", "{", "{} x"}) CHECK_FALSE(is_json_object(json));
 }
 
 TEST_CASE("INFO has nats-server's fields in their order and a blank before its end") {
