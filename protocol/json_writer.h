@@ -8,25 +8,27 @@
 #include <string>
 #include <string_view>
 
+#include "protocol/document_writer.h"
+
 namespace pipit::proto {
 
-class JsonWriter {
+class JsonWriter final : public DocumentWriter {
  public:
   explicit JsonWriter(std::string& out, bool indent = false) : out_(out), indent_(indent) {}
 
-  JsonWriter& begin_object();
-  JsonWriter& end_object();
-  JsonWriter& begin_array();
-  JsonWriter& end_array();
-  JsonWriter& key(std::string_view name);
-  JsonWriter& value(std::string_view text);
+  JsonWriter& begin_object() override;
+  JsonWriter& end_object() override;
+  JsonWriter& begin_array() override;
+  JsonWriter& end_array() override;
+  JsonWriter& key(std::string_view name) override;
+  JsonWriter& value(std::string_view text) override;
   JsonWriter& value(const char* text) { return value(std::string_view(text)); }
-  JsonWriter& value(bool b);
-  JsonWriter& value(int64_t n);
-  JsonWriter& value(uint64_t n);
+  JsonWriter& value(bool b) override;
+  JsonWriter& value(int64_t n) override;
+  JsonWriter& value(uint64_t n) override;
   JsonWriter& value(int n) { return value(static_cast<int64_t>(n)); }
   JsonWriter& value(uint32_t n) { return value(static_cast<uint64_t>(n)); }
-  JsonWriter& value(double d);  // shortest form, as Go's encoder; null if not finite
+  JsonWriter& value(double d) override;  // shortest form, as Go's encoder; null if not finite
   JsonWriter& null();
   // A text of base64 with padding, as Go's encoder writes a []byte.
   JsonWriter& base64(std::string_view bytes);

@@ -56,7 +56,7 @@ void write_state(proto::JsonWriter& json, const StreamSetup& stream, const State
   json.end_object();
 }
 
-void write_usage(proto::JsonWriter& json, const Usage& usage) {
+void write_usage(proto::DocumentWriter& json, const Usage& usage) {
   json.field("memory", usage.memory).field("storage", usage.storage);
   json.field("reserved_memory", usage.reserved_memory);
   json.field("reserved_storage", usage.reserved_storage);

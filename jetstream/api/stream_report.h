@@ -9,6 +9,7 @@
 
 #include "jetstream/config/stream_setup.h"
 #include "jetstream/settings.h"
+#include "protocol/document_writer.h"
 #include "protocol/json_writer.h"
 
 namespace pipit::js {
@@ -18,7 +19,7 @@ struct Usage {
   uint64_t reserved_memory = 0, reserved_storage = 0;  // of streams with max_bytes
   uint64_t streams = 0, consumers = 0, messages = 0;
 };
-void write_usage(proto::JsonWriter& json, const Usage& usage);
+void write_usage(proto::DocumentWriter& json, const Usage& usage);
 
 struct StateDetails {
   bool deleted = false;                                    // every sequence that is gone

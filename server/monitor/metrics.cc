@@ -1,13 +1,13 @@
 #include "server/monitor/metrics.h"
 
-#include <simdjson.h>
-
 #include <algorithm>
 #include <array>
+#include <cmath>
 #include <optional>
 #include <utility>
 #include <vector>
 
+#include "protocol/document_writer.h"
 #include "protocol/rfc3339.h"
 #include "server/broker/broker.h"
 #include "server/monitor/health.h"
@@ -18,8 +18,6 @@
 
 namespace pipit {
 namespace {
-
-namespace dom = simdjson::dom;
 
 // Texts that become a metric with the label `value`; of the last two, the time in milliseconds.
 constexpr std::array<std::string_view, 6> kTextMetrics = {"server_id", "server_name", "version",
@@ -32,59 +30,55 @@ bool is_one_of(const std::array<std::string_view, N>& names, std::string_view na
 }
 
 // Turns the numbers of a monitoring page into metrics. Members of objects within it are named after
-// all objects that contain them.
-class PageMetrics {
+// all objects that contain them. Arrays and booleans are left out.
+class PageMetrics final : public proto::DocumentWriter {
  public:
   PageMetrics(MetricWriter& out, std::string_view system, std::string_view page,
               std::string_view labels)
       : out_(out), system_(system), page_(page), labels_(labels) {}
 
-  void write(const std::string& json) {
-    dom::parser parser;
-    dom::object page;
-    if (parser.parse(json).get(page) == simdjson::SUCCESS) write_object(page, "");
+  PageMetrics& begin_object() override {
+    objects_.push_back(name_);
+    return *this;
+  }
+  PageMetrics& end_object() override {
+    objects_.pop_back();
+    return *this;
+  }
+  PageMetrics& begin_array() override {
+    ++open_arrays_;
+    return *this;
+  }
+  PageMetrics& end_array() override {
+    --open_arrays_;
+    return *this;
+  }
+  PageMetrics& key(std::string_view name) override {
+    key_ = name;
+    name_ = joined(objects_.back(), name);
+    return *this;
+  }
+  PageMetrics& value(bool) override { return *this; }
+  PageMetrics& value(int64_t n) override { return sample(labels_, n); }
+  PageMetrics& value(uint64_t n) override { return sample(labels_, n); }
+  PageMetrics& value(double d) override { return std::isfinite(d) ? sample(labels_, d) : *this; }
+  PageMetrics& value(std::string_view text) override {
+    if (is_one_of(kTextMetrics, key_))
+      return sample(metric_labels(labels_, {{"value", text}}), uint64_t{1});
+    if (!is_one_of(kTimeMetrics, key_)) return *this;
+    std::string fault;
+    const std::optional<proto::Timestamp> time = proto::parse_rfc3339(text, fault);
+    return time ? sample(labels_, time->unix_ns() / kNsPerMs) : *this;
   }
 
  private:
-  void write_object(const dom::object& object, const std::string& path) {
-    for (const dom::key_value_pair member : object) {
-      const std::string name = joined(path, member.key);
-      if (dom::object inner; member.value.get(inner) == simdjson::SUCCESS)
-        write_object(inner, name);
-      else
-        write_value(name, member.key, member.value);
-    }
+  template <class Number>
+  PageMetrics& sample(std::string_view labels, Number number) {
+    if (open_arrays_ > 0) return *this;
+    out_.begin(system_, page_, name_, name_);
+    out_.sample(labels, number);
+    return *this;
   }
-
-  void write_value(const std::string& name, std::string_view key, const dom::element& value) {
-    if (uint64_t number = 0; value.get(number) == simdjson::SUCCESS) {
-      begin(name);
-      out_.sample(labels_, number);
-    } else if (int64_t negative = 0; value.get(negative) == simdjson::SUCCESS) {
-      begin(name);
-      out_.sample(labels_, negative);
-    } else if (double fraction = 0; value.get(fraction) == simdjson::SUCCESS) {
-      begin(name);
-      out_.sample(labels_, fraction);
-    } else if (std::string_view text; value.get(text) == simdjson::SUCCESS) {
-      write_text(name, key, text);
-    }
-  }
-
-  void write_text(const std::string& name, std::string_view key, std::string_view text) {
-    if (is_one_of(kTextMetrics, key)) {
-      begin(name);
-      out_.sample(metric_labels(labels_, {{"value", text}}), uint64_t{1});
-    } else if (is_one_of(kTimeMetrics, key)) {
-      std::string fault;
-      const std::optional<proto::Timestamp> time = proto::parse_rfc3339(text, fault);
-      if (!time) return;
-      begin(name);
-      out_.sample(labels_, time->unix_ns() / kNsPerMs);
-    }
-  }
-
-  void begin(const std::string& name) { out_.begin(system_, page_, name, name); }
 
   // As "http_req_stats_varz": a path's slash and doubled underlines are left out.
   static std::string joined(const std::string& path, std::string_view key) {
@@ -99,6 +93,9 @@ class PageMetrics {
 
   MetricWriter& out_;
   const std::string_view system_, page_, labels_;
+  std::vector<std::string> objects_;  // the metric names of the open objects
+  std::string key_, name_;            // the latest key, and its metric name
+  int open_arrays_ = 0;
 };
 
 void write_account_metrics(MetricWriter& out, std::string_view system, std::string_view labels,
@@ -283,8 +280,9 @@ std::string metrics_text(MonitorInput& in, const MonitorQuery& query) {
   const std::string labels = metric_labels({{"server_id", in.broker.server_id}});
   const std::string_view system = query.prefix.empty() ? "gnatsd" : std::string_view(query.prefix);
   MetricWriter out;
-  PageMetrics(out, system, "varz", labels).write(varz_json(in));
-  PageMetrics(out, system, "subsz", labels).write(subsz_json(in, {}));
+  PageMetrics varz(out, system, "varz", labels), subsz(out, system, "subsz", labels);
+  write_varz(varz, in);
+  write_subsz(subsz, in, {});
   write_connection_metrics(out, system, labels, in, query);
   write_account_metrics(out, system, labels, in);
   write_health_metrics(out, system, labels, in.status);

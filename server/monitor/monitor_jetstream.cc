@@ -12,6 +12,8 @@
 #include "jetstream/api/stream_report.h"
 #include "jetstream/config/stream_config_json.h"
 #include "jetstream/jetstream.h"
+#include "protocol/document_writer.h"
+#include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
 #include "server/broker/broker.h"
 #include "server/monitor/consumer_details.h"
@@ -22,7 +24,7 @@ namespace {
 
 using proto::JsonWriter;
 
-void write_config(JsonWriter& w, const Broker& broker) {
+void write_config(proto::DocumentWriter& w, const Broker& broker) {
   const js::JetStream* const jetstream = broker.jetstream;
   w.key("config").begin_object();
   if (jetstream == nullptr) {
@@ -42,7 +44,7 @@ void write_config(JsonWriter& w, const Broker& broker) {
 }
 
 // Of the configuration. What is 0 sets none.
-void write_limits(JsonWriter& w, const Broker& broker) {
+void write_limits(proto::DocumentWriter& w, const Broker& broker) {
   const JetStreamOptions& now = broker.settings()->options.jetstream;
   w.key("limits").begin_object();
   for (const auto& [name, limit] : {std::pair{"max_request_batch", now.max_request_batch},
@@ -66,7 +68,7 @@ ApiCounts count_api(const std::vector<js::Manager*>& accounts) {
   return sum;
 }
 
-void write_api(JsonWriter& w, const ApiCounts& counts, int level) {
+void write_api(proto::DocumentWriter& w, const ApiCounts& counts, int level) {
   w.key("api").begin_object().field("level", level);
   w.field("total", counts.total).field("errors", counts.errors).end_object();
 }
@@ -234,7 +236,7 @@ std::string jsz_json(const MonitorInput& in, const MonitorQuery& query) {
   return out;
 }
 
-void write_jetstream_varz(JsonWriter& w, const MonitorInput& in) {
+void write_jetstream_varz(proto::DocumentWriter& w, const MonitorInput& in) {
   const js::JetStream* const jetstream = in.broker.jetstream;
   w.begin_object();
   if (jetstream != nullptr) {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "pipit/result.h"
-#include "protocol/json_writer.h"
+#include "protocol/document_writer.h"
 #include "server/monitor/monitor_json.h"
 
 namespace pipit {
@@ -18,7 +18,7 @@ std::string jsz_json(const MonitorInput& in, const MonitorQuery& query);
 // The same for query.account alone.
 std::string account_jsz_json(const MonitorInput& in, const MonitorQuery& query);
 // The value of varz's "jetstream".
-void write_jetstream_varz(proto::JsonWriter& json, const MonitorInput& in);
+void write_jetstream_varz(proto::DocumentWriter& json, const MonitorInput& in);
 
 // What jsz_json() says of consumers, and how many subjects streams have, if `query` wants to know. `then` is called by another thread, or
 // at once with nothing.

@@ -1,4 +1,6 @@
 // A build without JetStream: monitoring reports it as disabled, and finds no streams.
+#include "protocol/document_writer.h"
+#include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
 #include "server/broker/broker.h"
 #include "server/monitor/metrics.h"
@@ -19,7 +21,7 @@ std::string jsz_json(const MonitorInput& in, const MonitorQuery&) {
 
 std::string account_jsz_json(const MonitorInput&, const MonitorQuery&) { return "{}"; }
 
-void write_jetstream_varz(proto::JsonWriter& json, const MonitorInput&) {
+void write_jetstream_varz(proto::DocumentWriter& json, const MonitorInput&) {
   json.begin_object().end_object();
 }
 

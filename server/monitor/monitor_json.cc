@@ -5,6 +5,7 @@
 #include <tuple>
 
 #include "pipit_config.h"
+#include "protocol/document_writer.h"
 #include "protocol/go_duration.h"
 #include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
@@ -22,6 +23,7 @@
 namespace pipit {
 namespace {
 
+using proto::DocumentWriter;
 using proto::JsonWriter;
 
 struct Totals {
@@ -51,17 +53,17 @@ Totals sum(const std::vector<ReactorSnapshot>& reactors) {
 }
 
 template <class T>
-void optional_field(JsonWriter& w, std::string_view name, const T& value) {
+void optional_field(DocumentWriter& w, std::string_view name, const T& value) {
   if (value != T{}) w.field(name, value);
 }
 
-void write_certificate_end(JsonWriter& w, const Broker& broker, TlsPort port) {
+void write_certificate_end(DocumentWriter& w, const Broker& broker, TlsPort port) {
   if (const int64_t end = broker.tls.not_after(port); end != 0)
     w.field("tls_cert_not_after", proto::format_unix_ns(end * kNsPerSecond));
 }
 
 // How often each limit for an address or a user was met. Absent where there is none.
-void write_abuse(JsonWriter& w, const Broker& broker, const Settings& now) {
+void write_abuse(DocumentWriter& w, const Broker& broker, const Settings& now) {
   using Limit = AbuseGuard::Limit;
   const bool rates = now.users.limit_rates() || broker.abuse.counted(Limit::rate) > 0 ||
                      RateLimits::merged({}, now.options, Wire::tcp).any() ||
@@ -75,7 +77,7 @@ void write_abuse(JsonWriter& w, const Broker& broker, const Settings& now) {
 
 double as_seconds(int64_t ns) { return static_cast<double>(ns) / 1e9; }
 
-void write_leafnodes(JsonWriter& w, const Broker& broker, const Settings& settings) {
+void write_leafnodes(DocumentWriter& w, const Broker& broker, const Settings& settings) {
   const LeafnodeOptions& options = settings.options.leafnodes;
   w.key("leaf").begin_object();
   if (options.port != 0) {
@@ -113,7 +115,7 @@ void write_leafnodes(JsonWriter& w, const Broker& broker, const Settings& settin
   w.end_object();
 }
 
-void write_subscription(JsonWriter& w, const Broker& broker, const SubscriptionSnapshot& sub,
+void write_subscription(DocumentWriter& w, const Broker& broker, const SubscriptionSnapshot& sub,
                         bool with_account) {
   w.begin_object();
   if (with_account)
@@ -240,7 +242,7 @@ std::string uptime_text(int64_t ns) {
 }
 
 // As nats-server has it, and behind that what it does not tell: sessions, retained and dropped messages.
-void write_mqtt(JsonWriter& w, const Broker& broker, const Settings& settings) {
+void write_mqtt(DocumentWriter& w, const Broker& broker, const Settings& settings) {
   const MqttOptions& mqtt = settings.options.mqtt;
   w.key("mqtt").begin_object();
   if (mqtt.enabled()) {
@@ -261,7 +263,7 @@ void write_mqtt(JsonWriter& w, const Broker& broker, const Settings& settings) {
   w.end_object();
 }
 
-std::string varz_json(const MonitorInput& in) {
+void write_varz(DocumentWriter& w, const MonitorInput& in) {
   const Broker& broker = in.broker;
   const std::shared_ptr<const Settings> settings = broker.settings();
   const Options& o = settings->options;
@@ -272,8 +274,6 @@ std::string varz_json(const MonitorInput& in) {
   };
   uint64_t leaf_links = 0;
   for (const ReactorSnapshot& reactor : in.reactors) leaf_links += reactor.leaf_links;
-  std::string out;
-  JsonWriter w(out, in.indented);
   w.begin_object();
   w.field("server_id", broker.server_id).field("server_name", settings->tcp_info.server_name);
   w.field("version", settings->tcp_info.version)
@@ -376,7 +376,6 @@ std::string varz_json(const MonitorInput& in) {
   write_certificate_end(w, broker, TlsPort::client);
   write_abuse(w, broker, *settings);
   w.end_object();
-  return out;
 }
 
 namespace {
@@ -425,7 +424,7 @@ std::string connz_json(MonitorInput& in, const MonitorQuery& query) {
   return out;
 }
 
-std::string subsz_json(const MonitorInput& in, const MonitorQuery& query) {
+void write_subsz(DocumentWriter& w, const MonitorInput& in, const MonitorQuery& query) {
   const Totals t = sum(in.reactors);
   router::TrieStats trie;
   for (const Account* account : in.broker.accounts.all()) {
@@ -452,8 +451,6 @@ std::string subsz_json(const MonitorInput& in, const MonitorQuery& query) {
   const auto ratio = [](uint64_t a, uint64_t b) {
     return b == 0 ? 0.0 : static_cast<double>(a) / static_cast<double>(b);
   };
-  std::string out;
-  JsonWriter w(out, in.indented);
   w.begin_object();
   w.field("server_id", in.broker.server_id).field("now", proto::format_unix_ns(in.now_ns));
   w.field("num_subscriptions", trie.subscriptions).field("num_cache", t.entries);
@@ -467,7 +464,6 @@ std::string subsz_json(const MonitorInput& in, const MonitorQuery& query) {
     w.end_array();
   }
   w.end_object();
-  return out;
 }
 
 }  // namespace pipit

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "protocol/document_writer.h"
 #include "server/broker/stats.h"
 #include "server/monitor/monitor_query.h"
 
@@ -25,9 +26,9 @@ struct MonitorInput {
   bool indented = false;                                       // for people
 };
 
-std::string varz_json(const MonitorInput& in);
+void write_varz(proto::DocumentWriter& w, const MonitorInput& in);
 std::string connz_json(MonitorInput& in, const MonitorQuery& query);
-std::string subsz_json(const MonitorInput& in, const MonitorQuery& query);
+void write_subsz(proto::DocumentWriter& w, const MonitorInput& in, const MonitorQuery& query);
 
 // 1y2d3h4m5s, units of leading zeros dropped.
 std::string uptime_text(int64_t ns);

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "protocol/json_writer.h"
 #include "protocol/quote.h"
 #include "protocol/subject.h"
 #include "server/broker/broker.h"
@@ -23,11 +24,14 @@ namespace pipit {
 namespace {
 
 std::string render_page(MonitorPage page, MonitorInput& in, const MonitorQuery& query) {
+  std::string out;
+  proto::JsonWriter json(out, in.indented);
   switch (page) {
     case MonitorPage::connz:
       return connz_json(in, query);
     case MonitorPage::subsz:
-      return subsz_json(in, query);
+      write_subsz(json, in, query);
+      return out;
     case MonitorPage::jsz:
       return jsz_json(in, query);
     case MonitorPage::accountz:
@@ -54,7 +58,8 @@ std::string render_page(MonitorPage page, MonitorInput& in, const MonitorQuery& 
     case MonitorPage::healthz:  // answered without the reactors
       break;
   }
-  return varz_json(in);
+  write_varz(json, in);
+  return out;
 }
 
 SnapshotRequest snapshots_for(MonitorPage page, const MonitorQuery& query) {
