@@ -20,12 +20,16 @@ class Log {
     debug_.store(options.debug, std::memory_order_relaxed);
     trace_.store(options.trace || options.trace_verbose, std::memory_order_relaxed);
   }
+  // `text` may contain names that a peer has chosen. Control characters and line separators are written as escapes
+  // such as `\n` and `\u2028`, so that they cannot begin another line or steer a terminal.
   void line(LogLevel level, std::string_view text) const {
     if (sink_ && (level != LogLevel::debug || debug()) && (level != LogLevel::trace || trace()))
-      sink_(level, text);
+      write_escaped(level, text);
   }
 
  private:
+  void write_escaped(LogLevel level, std::string_view text) const;
+
   const LogCallback sink_;
   std::atomic<bool> debug_{false}, trace_{false};
 };

@@ -299,6 +299,36 @@ def who_said_it():
             server.wait_log(rf" - cid:{cid} - {label}Client connection closed: Client Closed\n")
 
 
+def names_stay_within_their_line():
+    """A client and a leaf node choose names with line breaks, in the text log and in the JSON log."""
+    name = "a\nFORGED\r\x1b[2K\x7f\x85\u2028\u2029\u00e4"
+    escaped = r"a\nFORGED\r\x1b[2K\x7f\u0085\u2028\u2029" + "\u00e4"
+    config = ('listen: "127.0.0.1:-1"\ndebug: true\ntrace: true\nserver_name: one\n'
+              'authorization { users: [{user: u, password: p}] }\nleafnodes { listen: "127.0.0.1:-1" }\n')
+    for as_json in (False, True):
+        with ServerProcess(PIPIT, config=config, args=["--log_json"] if as_json else []) as server:
+            server.wait_log("Server is ready")
+            port, leaf_port = (int(server.wait_log(rf"Listening for {kind} connections on [\d.]+:(\d+)")[1])
+                               for kind in ("client", "leafnode"))
+            stranger = Client(port, user="stranger" + name, name=name, **{"pass": "x"})
+            check(stranger.line().startswith("-ERR"))
+            client = Client(port, user="u", name=name, **{"pass": "p"})
+            client.send("SUB subject\x1b[2K\u2028FORGED 1")
+            client.flush()
+            leaf = Client(leaf_port, user="u", name="leaf" + name, cluster="cluster" + name, **{"pass": "p"})
+            leaf.send("-ERR 'reason\x0b\x85FORGED'")
+            server.wait_log("reason.*FORGED")
+            _, log = server.stop()
+        lines = log.splitlines()  # it also splits at U+0085 and U+2028
+        if as_json:
+            lines = [json.loads(line)["message"] for line in lines]
+        else:
+            check(all(re.match(rf"\[{server.pid}\] {STAMP} \[[A-Z]{{3}}\] ", line) for line in lines), log)
+        check(all(line.isprintable() for line in lines), log)
+        for text in ("stranger" + escaped, "leaf" + escaped, r"subject\x1b[2K\u2028FORGED", r"reason\v\u0085FORGED"):
+            check(any(text in line for line in lines), text, log)
+
+
 def who_is_behind_a_proxy():
     """The log says whom X-Forwarded-For names; /connz whom the socket does."""
     with configured('debug: true\nhttp: "127.0.0.1:-1"\n'
@@ -357,6 +387,7 @@ CASES = [
     ("it ends though nobody reads its log", it_ends_without_a_reader),
     ("a log file that is stuck stops no client and can be left for another", log_file_that_is_stuck_reopens),
     ("the log says who it was", who_said_it),
+    ("names that a peer chooses stay within their line", names_stay_within_their_line),
     ("the log says who is behind a proxy", who_is_behind_a_proxy),
     ("of what a client may not do the first 16 are in the log", refusals_are_told_sixteen_times),
     ("what a client did wrong is in the log", faults_of_clients),
