@@ -1,14 +1,13 @@
 // Measures how old the messages are that a slow tab of Chromium gets by EventSource with slow_consumer=keep_newest.
 //
-//   node bench/slow_tab.mjs PIPIT [--seconds 180] [--cost-ms 0.4] [--rate 10000] [--per-frame] [--nginx]
+//   node bench/slow_tab.mjs PIPIT [--seconds 60] [--cost-ms 0.4] [--rate 10000] [--per-frame]
 //
 // Prints one row for every ten seconds. The tab's handler takes --cost-ms for each message, from the third second on.
 // With --per-frame the handler only stores the message, and each frame takes that time for each subject that has changed.
-// --nginx puts a proxy in between. Needs `npm ci` in tests/interop.
+// Needs `npm ci` in tests/interop.
 import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { createConnection, createServer } from "node:net";
+import { createConnection } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -16,9 +15,8 @@ import { parseArgs } from "node:util";
 import { Chromium } from "../tests/interop/chromium.mjs";
 
 const { values: options, positionals: [binary] } = parseArgs({ allowPositionals: true, options: {
-  seconds: { type: "string", default: "180" }, "cost-ms": { type: "string", default: "0.4" },
-  rate: { type: "string", default: "10000" }, nginx: { type: "boolean", default: false },
-  "per-frame": { type: "boolean", default: false },
+  seconds: { type: "string", default: "60" }, "cost-ms": { type: "string", default: "0.4" },
+  rate: { type: "string", default: "10000" }, "per-frame": { type: "boolean", default: false },
 } });
 const kSubjects = 500, kRowMs = 10_000;
 const folder = mkdtempSync(join(tmpdir(), "pipit-slow-tab-"));
@@ -40,21 +38,6 @@ async function startPipit() {
   writeFileSync(config, 'listen: "127.0.0.1:-1"\nwebsocket { listen: "127.0.0.1:-1", no_tls: true, http_api: true }\n');
   const log = await start(binary, ["-c", config], "Server is ready");
   return [/client connections on \S+:(\d+)/, /websocket clients on \S+:(\d+)/].map((line) => Number(log.match(line)[1]));
-}
-
-// Returns its port.
-async function startNginx(upstream) {
-  const probe = createServer().listen(0, "127.0.0.1");
-  await once(probe, "listening");
-  const { port } = probe.address();
-  await once(probe.close(), "close");
-  const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${name};`);
-  writeFileSync(join(folder, "nginx.conf"), `daemon off; pid nginx.pid; error_log stderr notice; events {}
-    http { access_log off; ${paths.join(" ")} server { listen 127.0.0.1:${port};
-      location / { proxy_pass http://127.0.0.1:${upstream}; proxy_http_version 1.1; proxy_buffering off;
-                   proxy_set_header Host $http_host; } } }`);
-  await start("/usr/sbin/nginx", ["-p", folder, "-c", "nginx.conf", "-e", "stderr"], "start worker process");
-  return port;
 }
 
 // Each payload is the time of its publication.
@@ -99,9 +82,8 @@ function listen(costMs, perFrame, rowMs, untilMs) {
 let chromium;
 try {
   const [natsPort, webPort] = await startPipit();
-  const port = options.nginx ? await startNginx(webPort) : webPort;
   chromium = await Chromium.start();
-  await chromium.open(`http://127.0.0.1:${port}/pub/none`);  // any page of this origin
+  await chromium.open(`http://127.0.0.1:${webPort}/pub/none`);  // any page of this origin
   const untilMs = Date.now() + 1000 * options.seconds;
   await chromium.evaluate(`(${listen})(${Number(options["cost-ms"])}, ${options["per-frame"]}, ${kRowMs}, ${untilMs})`);
   await publish(natsPort, untilMs);
