@@ -16,7 +16,7 @@ from pathlib import Path
 
 FIRST_COMMIT = "655c892"  # gave each part of server/ and jetstream/ a folder
 # Programs of an earlier release stay as they were.
-UNCHANGED = ("tests/released/api.c", "tests/released/api.cc", "tests/released/api-2.c", "tests/released/api-2.cc")
+UNCHANGED = tuple(f"tests/released/{name}.{kind}" for name in ("api", "api-2", "api-3") for kind in ("c", "cc"))
 # These use the helpers of tests, which have no type annotations.
 FIXTURES = ("tests/leaf/joined.py", "tests/mqtt/device.py", "bench/leaf.py")
 # These are made of files that are checked.
