@@ -6,6 +6,8 @@ test('progress follows a run', python, args: files('progress_test.py'),
   env: {'PYTHONDONTWRITEBYTECODE': '1'}, suite: 'fast')
 test('tally counts', python, args: files('tally_test.py'),
   env: {'PYTHONDONTWRITEBYTECODE': '1'}, suite: 'fast')
+test('matching finds tests', python, args: files('matching_test.py'),
+  env: {'PYTHONDONTWRITEBYTECODE': '1'}, suite: 'fast')
 if not sanitized
   test('lint', python, suite: 'tidy', protocol: 'tap', timeout: 600, priority: 1,
     args: [files('lint.py'), meson.project_source_root(), meson.project_build_root(),
