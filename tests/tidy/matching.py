@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Prints the names of the tests whose name or file matches a pattern, one in each line, for `./dev test PATTERN`.
+"""Prints the arguments, one in each line, by which `meson test` runs the tests whose name or file matches a pattern.
 
     matching.py BUILD_FOLDER PATTERN
 
@@ -48,6 +48,9 @@ def main() -> int:
         print(f"No test has {pattern!r} in its name or in the path of its files. "
               f"`meson test -C {build} --list` prints all names.", file=sys.stderr)
         return 1
+    # If the tests need no target, meson would build all of them.
+    if not any(test["depends"] for test in tests if test["name"] in names):
+        print("--no-rebuild")
     print("\n".join(names))
     return 0
 
