@@ -13,9 +13,9 @@
 #include <vector>
 
 #include "jetstream/api/worker.h"
-#include "jetstream/host.h"
+#include "jetstream/config/settings.h"
 #include "jetstream/manager.h"
-#include "jetstream/settings.h"
+#include "jetstream/runtime/host.h"
 #include "jetstream/storage.h"
 
 namespace pipit::js {

@@ -218,6 +218,13 @@ void Manager::survey_consumers(std::function<void(ConsumerSurvey)> then) {
 }
 
 // [any thread]
+std::vector<StreamGlance> Manager::glance(std::string_view only) {
+  std::vector<SetupRef> streams = catalogue_->all();
+  if (!only.empty())
+    std::erase_if(streams, [only](const SetupRef& each) { return each->name() != only; });
+  return consumers_->glance(streams);
+}
+
 void Manager::advise(Advisory advisory) {
   Shard& first = homes_.shard(0);
   homes_.post(0, [&first, advisory = std::move(advisory)] {

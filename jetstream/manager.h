@@ -19,10 +19,9 @@
 #include "jetstream/api/consumer_api.h"
 #include "jetstream/api/quick_info.h"
 #include "jetstream/api/worker.h"
-#include "jetstream/consumer/consumer_stats.h"
+#include "jetstream/config/settings.h"
 #include "jetstream/follow/followers.h"
 #include "jetstream/formats/advisory.h"
-#include "jetstream/settings.h"
 #include "jetstream/storage.h"
 #include "jetstream/store/store.h"
 #include "jetstream/stream/direct_reader.h"
@@ -78,10 +77,6 @@ class Manager final : public StorageUser {
   std::string execute_here(const api::Request& request);
   // All streams, or the one that is named, and a glance at each of their consumers. It asks the store for nothing. Streams are looked at a few
   // hundred consumers at a time, so that reactors are not held up. [a thread that may wait for reactors]
-  struct StreamGlance {
-    SetupRef stream;
-    std::vector<ConsumerStats> consumers;
-  };
   std::vector<StreamGlance> glance(std::string_view only = {});
 
   // StorageUser

@@ -1,4 +1,4 @@
-# JetStream reaches the server only through host.h; the store and the streams come on top of it.
+# JetStream reaches the server only through runtime/host.h; the store and the streams come on top of it.
 jetstream = declare_dependency(include_directories: [build_root, public_headers])
 if not get_option('jetstream')
   subdir_done()
@@ -7,17 +7,18 @@ subdir('store')
 subdir('archive')
 jetstream_needs = [protocol, store, archive]
 jetstream_libs = []
+subdir('runtime')
 subdir('config')
 subdir('formats')
-subdir('interest')
+subdir('setup')
 subdir('read')
+subdir('consumer')
 subdir('schedule')
 subdir('stream')
-subdir('consumer')
 subdir('follow')
 subdir('transfer')
 subdir('api')
-sources = files('jetstream.cc', 'manager.cc', 'storage.cc', 'worker_pool.cc')
+sources = files('jetstream.cc', 'manager.cc', 'storage.cc')
 jetstream_libs += static_library('pipit_jetstream', sources, cpp_args: '-Wconversion', kwargs: for_size,
   dependencies: jetstream_needs)
 jetstream = declare_dependency(link_with: jetstream_libs, include_directories: [build_root, public_headers],

@@ -16,9 +16,10 @@
 #include <vector>
 
 #include "jetstream/config/account_room.h"
+#include "jetstream/config/settings.h"
 #include "jetstream/config/stores.h"
 #include "jetstream/follow/source_notes.h"
-#include "jetstream/settings.h"
+#include "jetstream/runtime/worker_pool.h"
 #include "jetstream/store/file_store.h"
 #include "jetstream/store/memory_store.h"
 #include "jetstream/store/posix_vfs.h"
@@ -26,7 +27,6 @@
 #include "jetstream/stream/js_clock.h"
 #include "jetstream/stream/open_batches.h"
 #include "jetstream/stream/progress.h"
-#include "jetstream/worker_pool.h"
 
 namespace pipit::js {
 

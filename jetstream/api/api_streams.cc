@@ -6,7 +6,7 @@
 #include "jetstream/api/subject_page.h"
 #include "jetstream/config/stream_config_json.h"
 #include "jetstream/formats/api_types.h"
-#include "jetstream/read/message_lookup.h"
+#include "jetstream/setup/pattern_set.h"
 #include "protocol/subject.h"
 
 namespace pipit::js {

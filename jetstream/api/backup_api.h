@@ -10,8 +10,8 @@
 
 #include "jetstream/api/catalogue.h"
 #include "jetstream/api/consumer_api.h"
+#include "jetstream/config/settings.h"
 #include "jetstream/formats/advisory.h"
-#include "jetstream/settings.h"
 #include "jetstream/transfer/backup_writer.h"
 #include "jetstream/transfer/chunk_receiver.h"
 #include "jetstream/transfer/chunk_sender.h"

@@ -7,7 +7,7 @@
 #include <mutex>
 #include <vector>
 
-#include "jetstream/config/stream_setup.h"
+#include "jetstream/setup/stream_setup.h"
 #include "jetstream/stream/progress.h"
 
 namespace pipit::js {

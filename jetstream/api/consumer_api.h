@@ -1,7 +1,7 @@
 // ConsumerApi: makes, changes, deletes and looks at the consumers of one account, on their streams'
 // reactors, and waits until that is on the disk.
 //
-// One thread, the worker of the API, except for look_now().
+// One thread, the worker of the API, except for look_now() and glance().
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -14,9 +14,10 @@
 #include "jetstream/api/commit_wait.h"
 #include "jetstream/config/consumer_config_check.h"
 #include "jetstream/config/consumer_config_json.h"
-#include "jetstream/config/stream_setup.h"
+#include "jetstream/config/settings.h"
 #include "jetstream/consumer/consumer.h"
-#include "jetstream/settings.h"
+#include "jetstream/consumer/consumer_stats.h"
+#include "jetstream/setup/stream_setup.h"
 #include "jetstream/stream/homes.h"
 #include "protocol/jetstream/api_errors.h"
 
@@ -27,6 +28,11 @@ struct ConsumerState {
   ConsumerRef consumer;
   ConsumerReport report;
   uint64_t pending = 0;  // messages that it has still to deliver
+};
+
+struct StreamGlance {
+  SetupRef stream;
+  std::vector<ConsumerStats> consumers;
 };
 
 // How many messages a consumer has still to deliver. Asks the store; any thread.
@@ -55,6 +61,8 @@ class ConsumerApi {
   // All of these streams, by the name of the stream, then by their own.
   using Survey = std::map<std::string, std::vector<ConsumerState>, std::less<>>;
   Survey look_at_all(const std::vector<SetupRef>& streams);
+  // [a thread that may wait for reactors] Cheaper than look_at_all(): it does not ask the store.
+  std::vector<StreamGlance> glance(const std::vector<SetupRef>& streams) const;
   std::optional<ApiError> remove(const SetupRef& stream, const ConsumerRef& consumer);
   // It begins anew with the message `seq`; 0: behind its ack floor, and `seq` says where that is.
   std::optional<ApiError> reset(const SetupRef& stream, const ConsumerRef& consumer, uint64_t& seq,

@@ -4,8 +4,8 @@
 
 #include "jetstream/api/consumer_api.h"
 #include "jetstream/api/stream_report.h"
-#include "jetstream/config/stream_setup.h"
-#include "jetstream/settings.h"
+#include "jetstream/config/settings.h"
+#include "jetstream/setup/stream_setup.h"
 #include "protocol/json_writer.h"
 
 namespace pipit::js {

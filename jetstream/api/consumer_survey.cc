@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "jetstream/api/consumer_api.h"
-#include "jetstream/manager.h"
 #include "jetstream/stream/stream.h"
 
 namespace pipit::js {
@@ -13,6 +12,43 @@ namespace {
 
 // The stream's reactor looks at so many before it does something else.
 constexpr size_t kSurveyStep = 128;
+
+// Calls `read`, a member of Consumers, for each consumer of `streams` on its reactor. Then calls `accept` on this thread with
+// the index of the stream, the consumer and the result. One step covers several streams, because the wait for a reactor takes
+// longer than its work.
+template <class Found, class Read, class Accept>
+void visit_consumers(Homes& homes, const std::vector<SetupRef>& streams, Read read,
+                     const Accept& accept) {
+  struct Item {
+    size_t index;
+    SetupRef stream;
+    ConsumerRef consumer;
+    std::optional<Found> found;
+  };
+  std::vector<std::vector<Item>> steps(homes.count());
+  const auto run_step = [&](size_t home) {
+    if (steps[home].empty()) return;
+    // Shared, because the reactor may still write to it after this thread has given up.
+    const auto step = std::make_shared<std::vector<Item>>(std::exchange(steps[home], {}));
+    const bool has_run = homes.run(home, [step, read](Shard& shard) {
+      for (Item& item : *step)
+        if (Stream* const there = shard.find(item.stream->name()))
+          item.found = (there->consumers().*read)(item.consumer->name());
+    });
+    if (!has_run) return;
+    for (Item& item : *step)
+      if (item.found) accept(item.index, item.consumer, std::move(*item.found));
+  };
+  for (size_t index = 0; index < streams.size(); ++index) {
+    const SetupRef& stream = streams[index];
+    const size_t home = homes.of(stream->name());
+    for (const ConsumerRef& consumer : stream->consumers->all()) {
+      steps[home].push_back({index, stream, consumer, {}});
+      if (steps[home].size() == kSurveyStep) run_step(home);
+    }
+  }
+  for (size_t home = 0; home < steps.size(); ++home) run_step(home);
+}
 
 }  // namespace
 
@@ -38,88 +74,28 @@ void ConsumerApi::settle_all(const std::vector<SetupRef>& streams) {
   (void)commits_.wait(latest, when);
 }
 
-// The reactors look at consumers of several streams at a time, as each wait for a reactor takes longer than its work.
 ConsumerApi::Survey ConsumerApi::look_at_all(const std::vector<SetupRef>& streams) {
   settle_all(streams);
   Survey survey;
-  // That reactor may still write here when this thread has given up.
-  struct Step {
-    std::vector<std::pair<SetupRef, ConsumerRef>> consumers;
-    std::vector<std::optional<ConsumerReport>> found;
-  };
-  std::vector<std::shared_ptr<Step>> steps(homes_.count());
-  const auto look = [&](size_t home) {
-    const std::shared_ptr<Step> step = std::move(steps[home]);
-    if (step == nullptr) return;
-    const bool seen = homes_.run(home, [step](Shard& shard) {
-      step->found.reserve(step->consumers.size());
-      for (const auto& [stream, consumer] : step->consumers) {
-        Stream* const there = shard.find(stream->name());
-        step->found.push_back(there == nullptr ? std::nullopt
-                                               : there->consumers().report(consumer->name()));
-      }
-    });
-    if (!seen) return;
-    for (size_t i = 0; i < step->found.size(); ++i) {
-      if (!step->found[i]) continue;
-      const auto& [stream, consumer] = step->consumers[i];
-      const uint64_t pending = count_pending(*stream, *step->found[i]);
-      survey[stream->name()].push_back({consumer, std::move(*step->found[i]), pending});
-    }
-  };
-  for (const SetupRef& stream : streams) {
-    if (stream->consumers->count() == 0) continue;
-    const size_t home = homes_.of(stream->name());
-    for (const ConsumerRef& consumer : stream->consumers->all()) {
-      std::shared_ptr<Step>& step = steps[home];
-      if (step == nullptr) step = std::make_shared<Step>();
-      step->consumers.emplace_back(stream, consumer);
-      if (step->consumers.size() == kSurveyStep) look(home);
-    }
-  }
-  for (size_t home = 0; home < steps.size(); ++home) look(home);
+  visit_consumers<ConsumerReport>(
+      homes_, streams, &Consumers::report,
+      [&](size_t stream, const ConsumerRef& consumer, ConsumerReport report) {
+        const uint64_t pending = count_pending(*streams[stream], report);
+        survey[streams[stream]->name()].push_back({consumer, std::move(report), pending});
+      });
   return survey;
 }
 
-std::vector<Manager::StreamGlance> Manager::glance(std::string_view only) {
+std::vector<StreamGlance> ConsumerApi::glance(const std::vector<SetupRef>& streams) const {
   std::vector<StreamGlance> all;
-  // What is looked at together on one reactor. That reactor may still write here when this thread has given up.
-  struct Step {
-    std::vector<std::pair<SetupRef, ConsumerRef>> consumers;
-    std::vector<size_t> of;  // the stream of each, in `all`
-    std::vector<std::optional<ConsumerStats>> found;
-  };
-  std::vector<std::shared_ptr<Step>> steps(homes_.count());
-  const auto look = [&](size_t home) {
-    const std::shared_ptr<Step> step = std::move(steps[home]);
-    if (step == nullptr) return;
-    const bool seen = homes_.run(home, [step](Shard& shard) {
-      step->found.reserve(step->consumers.size());
-      for (const auto& [stream, consumer] : step->consumers) {
-        Stream* const there = shard.find(stream->name());
-        step->found.push_back(there == nullptr ? std::nullopt
-                                               : there->consumers().glance(consumer->name()));
-      }
-    });
-    if (!seen) return;
-    for (size_t i = 0; i < step->found.size(); ++i)
-      if (step->found[i]) all[step->of[i]].consumers.push_back(std::move(*step->found[i]));
-  };
-  for (const SetupRef& stream : catalogue_->all()) {
-    if (!only.empty() && stream->name() != only) continue;
+  for (const SetupRef& stream : streams) {
     all.push_back({stream, {}});
-    if (stream->consumers->count() == 0) continue;
     all.back().consumers.reserve(stream->consumers->count());
-    const size_t home = homes_.of(stream->name());
-    for (const ConsumerRef& consumer : stream->consumers->all()) {
-      std::shared_ptr<Step>& step = steps[home];
-      if (step == nullptr) step = std::make_shared<Step>();
-      step->consumers.emplace_back(stream, consumer);
-      step->of.push_back(all.size() - 1);
-      if (step->consumers.size() == kSurveyStep) look(home);
-    }
   }
-  for (size_t home = 0; home < steps.size(); ++home) look(home);
+  visit_consumers<ConsumerStats>(homes_, streams, &Consumers::glance,
+                                 [&](size_t stream, const ConsumerRef&, ConsumerStats stats) {
+                                   all[stream].consumers.push_back(std::move(stats));
+                                 });
   return all;
 }
 

@@ -9,7 +9,7 @@
 #include <optional>
 #include <string>
 
-#include "jetstream/host.h"
+#include "jetstream/runtime/host.h"
 
 namespace pipit::js {
 

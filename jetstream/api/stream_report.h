@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "jetstream/config/stream_setup.h"
-#include "jetstream/settings.h"
+#include "jetstream/config/settings.h"
+#include "jetstream/setup/stream_setup.h"
 #include "protocol/document_writer.h"
 #include "protocol/json_writer.h"
 

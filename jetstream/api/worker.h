@@ -10,7 +10,7 @@
 #include <optional>
 #include <string>
 
-#include "jetstream/worker_pool.h"
+#include "jetstream/runtime/worker_pool.h"
 
 namespace pipit::js {
 

@@ -10,9 +10,9 @@
 #include <string_view>
 
 #include "jetstream/config/consumer_config.h"
+#include "jetstream/config/settings.h"
 #include "jetstream/config/stream_config.h"
 #include "jetstream/config/stream_config_check.h"
-#include "jetstream/settings.h"
 #include "protocol/jetstream/api_errors.h"
 
 namespace pipit::js {

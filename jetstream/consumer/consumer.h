@@ -13,19 +13,19 @@
 #include <utility>
 #include <vector>
 
-#include "jetstream/config/stream_setup.h"
 #include "jetstream/consumer/consumer_log.h"
-#include "jetstream/consumer/consumer_setup.h"
 #include "jetstream/consumer/consumer_stats.h"
 #include "jetstream/consumer/delivery_state.h"
+#include "jetstream/consumer/interest.h"
 #include "jetstream/consumer/lazy.h"
 #include "jetstream/consumer/message_feed.h"
 #include "jetstream/consumer/pace.h"
 #include "jetstream/consumer/pull_queue.h"
 #include "jetstream/consumer/push_window.h"
 #include "jetstream/formats/consumer_advisory.h"
-#include "jetstream/host.h"
-#include "jetstream/interest/interest.h"
+#include "jetstream/runtime/host.h"
+#include "jetstream/setup/consumer_setup.h"
+#include "jetstream/setup/stream_setup.h"
 #include "protocol/jetstream/ack_subject.h"
 
 namespace pipit::js {

@@ -10,9 +10,9 @@
 #include <string_view>
 #include <vector>
 
-#include "jetstream/config/stream_setup.h"
-#include "jetstream/consumer/consumer_setup.h"
 #include "jetstream/consumer/delivery_state.h"
+#include "jetstream/setup/consumer_setup.h"
+#include "jetstream/setup/stream_setup.h"
 
 namespace pipit::js {
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "jetstream/consumer/consumer_setup.h"
+#include "jetstream/setup/consumer_setup.h"
 
 namespace pipit::js {
 

@@ -8,11 +8,11 @@
 #include <cstdint>
 #include <vector>
 
-#include "jetstream/config/stream_setup.h"
-#include "jetstream/consumer/consumer_setup.h"
 #include "jetstream/consumer/lazy.h"
 #include "jetstream/consumer/message_search.h"
 #include "jetstream/consumer/recent_messages.h"
+#include "jetstream/setup/consumer_setup.h"
+#include "jetstream/setup/stream_setup.h"
 #include "pipit/result.h"
 
 namespace pipit::js {

@@ -6,9 +6,9 @@
 #include <optional>
 #include <vector>
 
-#include "jetstream/config/stream_setup.h"
-#include "jetstream/consumer/consumer_setup.h"
 #include "jetstream/consumer/recent_messages.h"
+#include "jetstream/setup/consumer_setup.h"
+#include "jetstream/setup/stream_setup.h"
 
 namespace pipit::js {
 

@@ -10,7 +10,7 @@
 #include <memory>
 #include <utility>
 
-#include "jetstream/config/stream_setup.h"
+#include "jetstream/setup/stream_setup.h"
 #include "jetstream/store/message_block.h"
 #include "jetstream/store/store.h"
 

@@ -2,8 +2,8 @@
 #pragma once
 #include <vector>
 
-#include "jetstream/consumer/consumer_setup.h"
 #include "jetstream/consumer/delivery_state.h"
+#include "jetstream/setup/consumer_setup.h"
 
 namespace pipit::js {
 

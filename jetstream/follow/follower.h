@@ -13,11 +13,11 @@
 #include <optional>
 #include <string>
 
-#include "jetstream/config/stream_setup.h"
+#include "jetstream/config/settings.h"
 #include "jetstream/follow/origin.h"
 #include "jetstream/follow/remote_origin.h"
 #include "jetstream/follow/source_notes.h"
-#include "jetstream/settings.h"
+#include "jetstream/setup/stream_setup.h"
 #include "jetstream/store/vfs.h"
 #include "jetstream/stream/copies.h"
 #include "jetstream/stream/homes.h"

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "jetstream/follow/follower.h"
-#include "jetstream/worker_pool.h"
+#include "jetstream/runtime/worker_pool.h"
 #include "protocol/json_writer.h"
 
 namespace pipit::js {

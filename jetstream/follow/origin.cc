@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
-#include "jetstream/read/message_lookup.h"
+#include "jetstream/setup/pattern_set.h"
 #include "protocol/short_hash.h"
 #include "protocol/subject.h"
 

@@ -12,8 +12,8 @@
 #include <string>
 #include <vector>
 
-#include "jetstream/config/stream_setup.h"
 #include "jetstream/follow/remote_wire.h"
+#include "jetstream/setup/stream_setup.h"
 #include "protocol/jetstream/api_errors.h"
 #include "protocol/jetstream/api_requests.h"
 #include "protocol/rfc3339.h"

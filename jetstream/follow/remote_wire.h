@@ -15,7 +15,7 @@
 #include <string>
 #include <string_view>
 
-#include "jetstream/host.h"
+#include "jetstream/runtime/host.h"
 #include "jetstream/store/store.h"
 #include "jetstream/stream/homes.h"
 

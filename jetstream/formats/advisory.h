@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-#include "jetstream/settings.h"
+#include "jetstream/config/settings.h"
 
 namespace pipit::js {
 

@@ -5,8 +5,8 @@
 #include <string>
 #include <string_view>
 
+#include "jetstream/config/settings.h"
 #include "jetstream/formats/advisory.h"
-#include "jetstream/settings.h"
 #include "protocol/rfc3339.h"
 
 namespace pipit::js {

@@ -2,7 +2,7 @@
 
 #include <charconv>
 
-#include "jetstream/settings.h"
+#include "jetstream/config/settings.h"
 #include "protocol/headers.h"
 
 namespace pipit::js {

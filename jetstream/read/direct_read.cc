@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "jetstream/read/message_lookup.h"
-#include "jetstream/read/pattern_set.h"
+#include "jetstream/setup/pattern_set.h"
 #include "protocol/subject.h"
 
 namespace pipit::js {

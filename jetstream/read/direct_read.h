@@ -5,9 +5,9 @@
 #include <memory>
 #include <vector>
 
-#include "jetstream/config/stream_setup.h"
 #include "jetstream/formats/api_types.h"
 #include "jetstream/read/direct_answer.h"
+#include "jetstream/setup/stream_setup.h"
 
 namespace pipit::js {
 

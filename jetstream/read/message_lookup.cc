@@ -1,5 +1,6 @@
 #include "jetstream/read/message_lookup.h"
 
+#include "jetstream/setup/pattern_set.h"
 #include "pipit/result.h"
 #include "protocol/subject.h"
 
@@ -11,20 +12,6 @@ bool names_sequence(const MessageGetRequest& request) {
 }
 
 }  // namespace
-
-store::SubjectFilter filter_of(std::string_view pattern) {
-  store::SubjectFilter filter;
-  if (pattern.empty() || pattern == ">") return filter;
-  if (!proto::has_wildcard(pattern)) {
-    filter.literal = pattern;
-    return filter;
-  }
-  filter.matches = [pattern](std::string_view subject) { return proto::matches(pattern, subject); };
-  filter.prefix = proto::literal_prefix(pattern);
-  filter.prefix_is_all = pattern.ends_with('>') && filter.prefix.size() + 1 == pattern.size();
-  filter.name = pattern;
-  return filter;
-}
 
 bool is_lookup(const MessageGetRequest& request) {
   const bool seq = request.seq > 0, last = !request.last_by_subject.empty();

@@ -3,13 +3,10 @@
 #pragma once
 #include <string>
 
-#include "jetstream/config/stream_setup.h"
 #include "jetstream/formats/api_types.h"
+#include "jetstream/setup/stream_setup.h"
 
 namespace pipit::js {
-
-// Subjects that `pattern` takes; empty: all. The pattern has to outlive the filter.
-store::SubjectFilter filter_of(std::string_view pattern);
 
 // One way to name a message, and not two that contradict each other.
 bool is_lookup(const MessageGetRequest& request);

@@ -13,9 +13,9 @@
 #include <string_view>
 #include <vector>
 
-#include "jetstream/config/stream_setup.h"
 #include "jetstream/schedule/schedule.h"
 #include "jetstream/schedule/time_zones.h"
+#include "jetstream/setup/stream_setup.h"
 
 namespace pipit::js {
 

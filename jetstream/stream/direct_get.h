@@ -13,9 +13,9 @@
 #include <unordered_map>
 #include <vector>
 
-#include "jetstream/config/stream_setup.h"
 #include "jetstream/formats/api_types.h"
-#include "jetstream/host.h"
+#include "jetstream/runtime/host.h"
+#include "jetstream/setup/stream_setup.h"
 #include "jetstream/store/store.h"
 
 namespace pipit::js {

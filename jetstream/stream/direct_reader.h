@@ -11,8 +11,8 @@
 #include <utility>
 
 #include "jetstream/read/direct_read.h"
+#include "jetstream/runtime/worker_pool.h"
 #include "jetstream/stream/homes.h"
-#include "jetstream/worker_pool.h"
 
 namespace pipit::js {
 

@@ -10,7 +10,7 @@
 #include <functional>
 #include <string_view>
 
-#include "jetstream/config/stream_setup.h"
+#include "jetstream/setup/stream_setup.h"
 
 namespace pipit::js {
 

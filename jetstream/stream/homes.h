@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "jetstream/host.h"
+#include "jetstream/runtime/host.h"
 #include "jetstream/stream/shard.h"
 
 namespace pipit::js {

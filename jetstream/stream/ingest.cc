@@ -3,9 +3,8 @@
 #include <algorithm>
 #include <vector>
 
-#include "jetstream/follow/origin.h"
 #include "jetstream/formats/message_ttl.h"
-#include "jetstream/read/message_lookup.h"
+#include "jetstream/setup/pattern_set.h"
 #include "jetstream/stream/batch_checks.h"
 #include "protocol/ascii.h"
 #include "protocol/go_duration.h"

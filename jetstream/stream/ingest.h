@@ -6,11 +6,11 @@
 #include <string>
 #include <string_view>
 
-#include "jetstream/config/stream_setup.h"
 #include "jetstream/formats/counter.h"
 #include "jetstream/formats/publish_headers.h"
 #include "jetstream/schedule/schedule_check.h"
 #include "jetstream/schedule/time_zones.h"
+#include "jetstream/setup/stream_setup.h"
 #include "jetstream/stream/js_clock.h"
 #include "jetstream/stream/skipped_ids.h"
 #include "jetstream/stream/stream_counters.h"

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-#include "jetstream/host.h"
+#include "jetstream/runtime/host.h"
 
 namespace pipit::js {
 

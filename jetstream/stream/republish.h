@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "jetstream/config/stream_setup.h"
+#include "jetstream/setup/stream_setup.h"
 
 namespace pipit::js {
 

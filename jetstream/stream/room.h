@@ -4,7 +4,7 @@
 #include <optional>
 #include <string_view>
 
-#include "jetstream/config/stream_setup.h"
+#include "jetstream/setup/stream_setup.h"
 #include "protocol/jetstream/api_errors.h"
 
 namespace pipit::js {

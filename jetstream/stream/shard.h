@@ -13,11 +13,11 @@
 #include <utility>
 #include <vector>
 
-#include "jetstream/config/stream_setup.h"
+#include "jetstream/config/settings.h"
 #include "jetstream/consumer/restored_consumer.h"
-#include "jetstream/host.h"
+#include "jetstream/runtime/host.h"
 #include "jetstream/schedule/time_zones.h"
-#include "jetstream/settings.h"
+#include "jetstream/setup/stream_setup.h"
 #include "jetstream/stream/ack_queue.h"
 #include "jetstream/stream/atomic_batches.h"
 #include "jetstream/stream/js_clock.h"

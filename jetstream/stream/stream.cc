@@ -4,7 +4,7 @@
 #include <cstring>
 
 #include "jetstream/config/consumer_config_check.h"
-#include "jetstream/read/message_lookup.h"
+#include "jetstream/setup/pattern_set.h"
 #include "jetstream/stream/room.h"
 #include "jetstream/stream/shard.h"
 #include "protocol/headers.h"

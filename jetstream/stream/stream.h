@@ -11,13 +11,13 @@
 #include <string_view>
 #include <vector>
 
-#include "jetstream/config/stream_setup.h"
-#include "jetstream/consumer/consumers.h"
 #include "jetstream/formats/pub_ack.h"
-#include "jetstream/host.h"
+#include "jetstream/runtime/host.h"
 #include "jetstream/schedule/schedules.h"
+#include "jetstream/setup/stream_setup.h"
 #include "jetstream/stream/ack_queue.h"
 #include "jetstream/stream/atomic_batches.h"
+#include "jetstream/stream/consumers.h"
 #include "jetstream/stream/copies.h"
 #include "jetstream/stream/direct_get.h"
 #include "jetstream/stream/expiry.h"

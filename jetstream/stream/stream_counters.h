@@ -8,8 +8,8 @@
 #include <string_view>
 #include <unordered_map>
 
-#include "jetstream/config/stream_setup.h"
 #include "jetstream/formats/counter.h"
+#include "jetstream/setup/stream_setup.h"
 
 namespace pipit::js {
 

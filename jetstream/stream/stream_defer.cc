@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <memory>
 
-#include "jetstream/read/message_lookup.h"
+#include "jetstream/setup/pattern_set.h"
 #include "jetstream/stream/direct_reader.h"
 #include "jetstream/stream/kept_message.h"
 #include "jetstream/stream/shard.h"

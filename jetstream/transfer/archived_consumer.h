@@ -5,8 +5,8 @@
 #include <string>
 #include <string_view>
 
-#include "jetstream/consumer/consumer_setup.h"
 #include "jetstream/consumer/delivery_state.h"
+#include "jetstream/setup/consumer_setup.h"
 
 namespace pipit::js {
 

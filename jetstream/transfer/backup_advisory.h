@@ -5,8 +5,8 @@
 #include <string>
 #include <string_view>
 
+#include "jetstream/config/settings.h"
 #include "jetstream/formats/advisory.h"
-#include "jetstream/settings.h"
 #include "jetstream/transfer/archived_state.h"
 
 namespace pipit::js {

@@ -10,7 +10,7 @@
 #include <string>
 
 #include "jetstream/archive/byte_stream.h"
-#include "jetstream/host.h"
+#include "jetstream/runtime/host.h"
 #include "jetstream/transfer/transfers.h"
 
 namespace pipit::js {

@@ -6,10 +6,10 @@
 #include <functional>
 #include <vector>
 
-#include "jetstream/config/stream_setup.h"
 #include "jetstream/formats/publish_headers.h"
 #include "jetstream/schedule/schedules.h"
 #include "jetstream/schedule/time_zones.h"
+#include "jetstream/setup/stream_setup.h"
 #include "jetstream/transfer/restore_sink.h"
 
 namespace pipit::js {

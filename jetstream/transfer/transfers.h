@@ -12,7 +12,7 @@
 #include <thread>
 #include <vector>
 
-#include "jetstream/host.h"
+#include "jetstream/runtime/host.h"
 #include "jetstream/stream/homes.h"
 
 namespace pipit::js {

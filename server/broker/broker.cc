@@ -6,7 +6,7 @@
 #include <unordered_map>
 #include <utility>
 
-#include "jetstream/settings.h"
+#include "jetstream/config/settings.h"
 #include "pipit/result.h"
 #include "pipit_config.h"
 #include "server/auth/jwt/claim_accounts.h"

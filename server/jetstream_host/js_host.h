@@ -1,5 +1,5 @@
 // JsHost: the Endpoint by which JetStream takes part in one account's traffic on a reactor; implements
-// jetstream/host.h. A message for a stream is handed over inside the delivery, from the slab that
+// jetstream/runtime/host.h. A message for a stream is handed over inside the delivery, from the slab that
 // it was read into; what JetStream publishes meanwhile waits for the end of the turn.
 //
 // It is no client: not counted, not listed, not closed by lame duck, never a slow consumer, and not
@@ -12,7 +12,7 @@
 #include <string_view>
 #include <vector>
 
-#include "jetstream/host.h"
+#include "jetstream/runtime/host.h"
 #include "server/broker/endpoint.h"
 #include "server/buffers/outgoing.h"
 #include "server/jetstream_host/message_run.h"

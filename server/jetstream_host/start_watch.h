@@ -6,7 +6,7 @@
 #include <memory>
 #include <string>
 
-#include "jetstream/settings.h"
+#include "jetstream/config/settings.h"
 
 namespace pipit {
 

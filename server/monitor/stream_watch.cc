@@ -289,7 +289,7 @@ ConsumerFigures StreamWatch::take(const js::ConsumerStats& glance, const StreamF
   return f;
 }
 
-void StreamWatch::look_at(js::Manager::StreamGlance& seen, StreamFigures& stream,
+void StreamWatch::look_at(js::StreamGlance& seen, StreamFigures& stream,
                           std::vector<Candidate>& candidates, const Now& now) const {
   const size_t first = candidates.size();
   for (js::ConsumerStats& glance : seen.consumers) {
@@ -347,7 +347,7 @@ StoreFigures StreamWatch::look(const js::JetStream& jetstream, const StreamsWant
   for (js::Manager* const manager : jetstream.all()) {
     const std::string& account = manager->settings().account;
     if (!wanted.account.empty() && wanted.account != account) continue;
-    for (js::Manager::StreamGlance& seen : manager->glance(wanted.stream)) {
+    for (js::StreamGlance& seen : manager->glance(wanted.stream)) {
       if (!text.empty() && !has_text(*seen.stream, account, text)) continue;
       const auto state = seen.stream->store->state(seen.stream->id);
       if (!state) continue;  // it is being deleted

@@ -52,8 +52,8 @@ class StreamWatch {
   static void keep_for_judging(std::vector<Candidate>& all, size_t most);
   static ConsumerFigures take(const js::ConsumerStats& glance, const StreamFigures& stream,
                               uint64_t waiting);
-  void look_at(js::Manager::StreamGlance& seen, StreamFigures& stream,
-               std::vector<Candidate>& candidates, const Now& now) const;
+  void look_at(js::StreamGlance& seen, StreamFigures& stream, std::vector<Candidate>& candidates,
+               const Now& now) const;
   int64_t oldest_of(const Candidate& candidate, Note& note) const;
   bool keeps_missing(const Candidate& candidate, Note& note, int64_t now_ns) const;
   void judge(Candidate& candidate, Note& note, int64_t now_ns) const;

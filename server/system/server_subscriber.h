@@ -6,7 +6,7 @@
 #include <functional>
 #include <string_view>
 
-#include "jetstream/host.h"
+#include "jetstream/runtime/host.h"
 #include "server/broker/endpoint.h"
 
 namespace pipit {

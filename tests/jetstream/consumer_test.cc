@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "jetstream/settings.h"
+#include "jetstream/config/settings.h"
 #include "jetstream/store/memory_store.h"
 
 namespace consumer_test {

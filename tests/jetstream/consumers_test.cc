@@ -1,6 +1,6 @@
 // Proves what a consumer has after a power cut, on the file store over a simulated disk: what was
 // confirmed to a client is done, the rest comes again, and no consumer is ahead of its stream.
-#include "jetstream/consumer/consumers.h"
+#include "jetstream/stream/consumers.h"
 
 #include <doctest/doctest.h>
 

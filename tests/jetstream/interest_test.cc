@@ -1,6 +1,6 @@
 // Proves what goes from a stream that keeps messages only until they are consumed: what was done
 // with and nobody needs, neither a consumer nor another stream.
-#include "jetstream/interest/interest.h"
+#include "jetstream/consumer/interest.h"
 
 #include <doctest/doctest.h>
 

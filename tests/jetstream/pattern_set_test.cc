@@ -1,5 +1,5 @@
 // A set of patterns takes what one of them alone would take, as protocol/subject.h has it.
-#include "jetstream/read/pattern_set.h"
+#include "jetstream/setup/pattern_set.h"
 
 #include <doctest/doctest.h>
 

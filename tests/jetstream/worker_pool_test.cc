@@ -1,6 +1,6 @@
 // Proves that jobs share the threads of a pool, that the steps of one never overlap, and that none comes after its
 // end.
-#include "jetstream/worker_pool.h"
+#include "jetstream/runtime/worker_pool.h"
 
 #include <doctest/doctest.h>
 

@@ -23,8 +23,8 @@
 #include <vector>
 
 #include "jetstream/consumer/consumer_log.h"
-#include "jetstream/consumer/consumers.h"
 #include "jetstream/store/file_store.h"
+#include "jetstream/stream/consumers.h"
 #include "jetstream/stream/direct_reader.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"

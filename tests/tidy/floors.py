@@ -68,7 +68,10 @@ FLOORS = (
 
 # For a folder, the rows of its subfolders, the highest first. "." stands for the files directly in the folder.
 # A subfolder may include only itself and the rows below it, so the subfolders of one row do not include each other.
-ROWS = {}
+ROWS = {
+    "jetstream/": (".", "api", "follow transfer", "stream", "consumer schedule", "read", "formats setup",
+                   "config runtime", "archive store"),
+}
 
 
 def part_of(folder, path):

@@ -18,9 +18,9 @@ CLEAN = {
     "transport/loop.h": "#include <uv.h>\n#include <sys/socket.h>\n#include <atomic>\n",
     "server/router/trie.cc": '#include "protocol/subject.h"\n#include <xxhash.h>\n#include <mutex>\n',
     "jetstream/store/block.cc": "#include <xxhash.h>\n#include <fcntl.h>\n",
-    "jetstream/stream/stream.cc": '#include "jetstream/host.h"\n#include "protocol/parser.h"\n',
-    "jetstream/host.h": "",
-    "server/server.cc": '#include "transport/loop.h"\n#include "jetstream/host.h"\n'
+    "jetstream/stream/stream.cc": '#include "jetstream/runtime/host.h"\n#include "protocol/parser.h"\n',
+    "jetstream/runtime/host.h": "",
+    "server/server.cc": '#include "transport/loop.h"\n#include "jetstream/runtime/host.h"\n'
                         '#include "pipit_config.h"\n#include <crypt.h>\n#include <chrono>\n',
     "tests/loop_test.cc": '#include <doctest/doctest.h>\n#include "transport/loop.h"\n',
     "build/utils.cc": '#include "nowhere.h"\n',

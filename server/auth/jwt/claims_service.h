@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-#include "jetstream/host.h"
+#include "jetstream/runtime/host.h"
 #include "server/auth/jwt/claims_requests.h"
 
 namespace pipit {

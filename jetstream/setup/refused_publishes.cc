@@ -1,4 +1,4 @@
-#include "jetstream/stream/refused_publishes.h"
+#include "jetstream/setup/refused_publishes.h"
 
 #include "jetstream/store/refusals.h"
 #include "protocol/jetstream/api_errors.h"

@@ -15,8 +15,8 @@
 #include <utility>
 #include <vector>
 
-#include "jetstream/config/stream_setup.h"
 #include "jetstream/consumer/recent_messages.h"
+#include "jetstream/setup/stream_setup.h"
 
 namespace pipit::js {
 

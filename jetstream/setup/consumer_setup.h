@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "jetstream/config/consumer_config.h"
-#include "jetstream/read/pattern_set.h"
+#include "jetstream/setup/pattern_set.h"
 #include "jetstream/store/store.h"
 
 namespace pipit::js {

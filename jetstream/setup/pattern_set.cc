@@ -1,4 +1,4 @@
-#include "jetstream/read/pattern_set.h"
+#include "jetstream/setup/pattern_set.h"
 
 #include "pipit/result.h"
 #include "protocol/subject.h"
@@ -50,6 +50,20 @@ bool PatternSet::takes(std::string_view subject) const {
     at = way.node;
     from = way.dot + 1;
   }
+}
+
+store::SubjectFilter filter_of(std::string_view pattern) {
+  store::SubjectFilter filter;
+  if (pattern.empty() || pattern == ">") return filter;
+  if (!proto::has_wildcard(pattern)) {
+    filter.literal = pattern;
+    return filter;
+  }
+  filter.matches = [pattern](std::string_view subject) { return proto::matches(pattern, subject); };
+  filter.prefix = proto::literal_prefix(pattern);
+  filter.prefix_is_all = pattern.ends_with('>') && filter.prefix.size() + 1 == pattern.size();
+  filter.name = pattern;
+  return filter;
 }
 
 }  // namespace pipit::js

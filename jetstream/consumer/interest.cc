@@ -1,4 +1,4 @@
-#include "jetstream/interest/interest.h"
+#include "jetstream/consumer/interest.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "jetstream/consumer/consumers.h"
+#include "jetstream/stream/consumers.h"
 
 #include <algorithm>
 #include <span>

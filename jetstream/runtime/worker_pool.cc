@@ -1,4 +1,4 @@
-#include "jetstream/worker_pool.h"
+#include "jetstream/runtime/worker_pool.h"
 
 #include <algorithm>
 #include <utility>

@@ -10,9 +10,9 @@
 #include "jetstream/config/account_room.h"
 #include "jetstream/config/internal_streams.h"
 #include "jetstream/config/stream_config.h"
-#include "jetstream/consumer/consumer_list.h"
+#include "jetstream/setup/consumer_list.h"
+#include "jetstream/setup/refused_publishes.h"
 #include "jetstream/store/store.h"
-#include "jetstream/stream/refused_publishes.h"
 #include "protocol/subject_transform.h"
 
 namespace pipit::js {

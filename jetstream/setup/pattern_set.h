@@ -8,7 +8,12 @@
 #include <unordered_map>
 #include <vector>
 
+#include "jetstream/store/store.h"
+
 namespace pipit::js {
+
+// Subjects that `pattern` takes; empty: all. The pattern has to outlive the filter.
+store::SubjectFilter filter_of(std::string_view pattern);
 
 class PatternSet {
  public:

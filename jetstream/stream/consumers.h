@@ -15,13 +15,13 @@
 #include <utility>
 #include <vector>
 
-#include "jetstream/config/stream_setup.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/filter_index.h"
+#include "jetstream/consumer/interest.h"
 #include "jetstream/consumer/message_search.h"
 #include "jetstream/consumer/restored_consumer.h"
-#include "jetstream/host.h"
-#include "jetstream/interest/interest.h"
+#include "jetstream/runtime/host.h"
+#include "jetstream/setup/stream_setup.h"
 #include "protocol/jetstream/api_errors.h"
 
 namespace pipit::js {

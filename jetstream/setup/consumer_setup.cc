@@ -1,9 +1,8 @@
-#include "jetstream/consumer/consumer_setup.h"
+#include "jetstream/setup/consumer_setup.h"
 
 #include <algorithm>
 #include <utility>
 
-#include "jetstream/read/message_lookup.h"
 #include "protocol/subject.h"
 
 namespace pipit::js {

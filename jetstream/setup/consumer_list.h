@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "jetstream/consumer/consumer_setup.h"
+#include "jetstream/setup/consumer_setup.h"
 
 namespace pipit::js {
 
