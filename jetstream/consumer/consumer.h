@@ -24,6 +24,7 @@
 #include "jetstream/consumer/push_window.h"
 #include "jetstream/formats/consumer_advisory.h"
 #include "jetstream/runtime/host.h"
+#include "jetstream/runtime/timer_queue.h"
 #include "jetstream/setup/consumer_setup.h"
 #include "jetstream/setup/stream_setup.h"
 #include "protocol/jetstream/ack_subject.h"
@@ -142,12 +143,12 @@ class Consumer final : private PullQueue::Wire {
   bool& is_awake() { return awake_; }
   // True if it remembers single messages, so it has to be informed when they are deleted from the stream.
   bool remembers_messages() const { return !state_.pending().empty() || state_.redelivered() > 0; }
-  // [Consumers] When it has planned to run; 0: not.
-  int64_t& planned_ns() { return planned_ns_; }
   // [Consumers] Its place in the list of those that wait for a match, counted from 1; 0: it is not in the list.
   uint32_t& selective_at() { return selective_at_; }
 
  private:
+  friend class TimerQueue<Consumer>;
+
   struct Arrived {
     std::string reply, body;
     uint64_t stream_end = UINT64_MAX;  // the stream's last sequence when accept_all() first saw it
@@ -237,7 +238,7 @@ class Consumer final : private PullQueue::Wire {
   bool heard_ = false;      // of push consumers
   bool was_paused_ = false;
   bool refiltered_ = false;  // it may have messages that its filters do not take any more
-  int64_t next_ns_ = 0, planned_ns_ = 0;
+  int64_t next_ns_ = 0, due_ns_ = 0;
   int64_t turn_ns_ = 0;     // the time of what is delivered together, which was read at once
   int64_t recount_ns_ = 0;  // when it may count again
   int64_t expire_ns_ = 0;   // when state_ has something to do

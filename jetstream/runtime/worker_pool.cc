@@ -1,6 +1,5 @@
 #include "jetstream/runtime/worker_pool.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "jetstream/store/start_thread.h"
@@ -9,6 +8,10 @@ namespace pipit::js {
 namespace {
 
 constexpr auto kComplainEvery = std::chrono::seconds(10);
+
+int64_t steady_now_ns() {
+  return std::chrono::nanoseconds(WorkerPool::Clock::now().time_since_epoch()).count();
+}
 
 }  // namespace
 
@@ -43,7 +46,7 @@ void WorkerPool::Job::end() {
     std::erase(pool->ready_, this);
     state_ = State::idle;
   }
-  pool->forget_timer(*this);
+  pool->timers_.set(*this, 0);
   pool->step_ended_.wait(lock, [this] { return state_ != State::running; });
 }
 
@@ -76,18 +79,9 @@ size_t WorkerPool::threads() const {
 }
 
 void WorkerPool::make_ready(Job& job) {
-  forget_timer(job);
+  timers_.set(job, 0);
   job.state_ = Job::State::ready;
   ready_.push_back(&job);
-}
-
-void WorkerPool::forget_timer(Job& job) {
-  if (job.due_ == Clock::time_point()) return;
-  const auto [first, last] = timers_.equal_range(job.due_);
-  const auto found =
-      std::find_if(first, last, [&job](const auto& entry) { return entry.second == &job; });
-  timers_.erase(found);
-  job.due_ = {};
 }
 
 // There is work for one more thread.
@@ -109,14 +103,13 @@ std::string WorkerPool::call_another() {
 void WorkerPool::run() {
   std::unique_lock lock(mutex_);
   while (!stop_) {
-    while (!timers_.empty() && timers_.begin()->first <= Clock::now())
-      make_ready(*timers_.begin()->second);
+    while (Job* const due = timers_.pop_due(steady_now_ns())) make_ready(*due);
     if (ready_.empty()) {
       ++idle_;
-      if (timers_.empty())
+      if (timers_.next_ns() == 0)
         changed_.wait(lock);
       else
-        changed_.wait_until(lock, Clock::time_point(timers_.begin()->first));
+        changed_.wait_until(lock, Clock::time_point(std::chrono::nanoseconds(timers_.next_ns())));
       --idle_;
       continue;
     }
@@ -125,7 +118,8 @@ void WorkerPool::run() {
     job.state_ = Job::State::running;
     job.woken_ = false;
     const std::string complaint = ready_.empty() ? std::string() : call_another();
-    if (!timers_.empty()) changed_.notify_one();  // another thread has to look at the time now
+    if (timers_.next_ns() != 0)
+      changed_.notify_one();  // another thread has to look at the time now
     lock.unlock();
     if (!complaint.empty()) complain_(complaint);
     const Next next = job.step_();
@@ -137,8 +131,7 @@ void WorkerPool::run() {
       job.state_ = Job::State::ready;
       ready_.push_back(&job);
     } else if (next == Next::in_a_second) {
-      job.due_ = Clock::now() + std::chrono::seconds(1);
-      timers_.emplace(job.due_, &job);
+      timers_.set(job, steady_now_ns() + 1'000'000'000);
     }
   }
 }

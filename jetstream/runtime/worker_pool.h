@@ -12,12 +12,12 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <map>
 #include <mutex>
 #include <string>
 #include <thread>
 #include <vector>
 
+#include "jetstream/runtime/timer_queue.h"
 #include "pipit/result.h"
 
 namespace pipit::js {
@@ -44,6 +44,7 @@ class WorkerPool {
 
    private:
     friend class WorkerPool;
+    friend class TimerQueue<Job>;
     enum class State : uint8_t { idle, ready, running };
 
     const std::function<Next()> step_;
@@ -52,7 +53,7 @@ class WorkerPool {
     State state_ = State::idle;
     bool woken_ = false;  // while it was running
     bool ended_ = false;
-    Clock::time_point due_{};  // its entry in timers_, while it is idle; the epoch: none
+    int64_t due_ns_ = 0;
   };
 
   // `most`: the upper limit of threads. `complain` gets a line for the log if a thread cannot be started.
@@ -69,7 +70,6 @@ class WorkerPool {
   // empty: none.
   void make_ready(Job& job);
   std::string call_another();
-  void forget_timer(Job& job);
   void run();
 
   const size_t most_;
@@ -77,7 +77,7 @@ class WorkerPool {
   mutable std::mutex mutex_;  // of what follows
   std::condition_variable changed_, step_ended_;
   std::deque<Job*> ready_;
-  std::multimap<Clock::time_point, Job*> timers_;
+  TimerQueue<Job> timers_;  // of idle jobs, by Clock
   std::vector<std::thread> threads_;
   size_t idle_ = 0;
   Clock::time_point complained_{};

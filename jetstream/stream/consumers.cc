@@ -206,7 +206,7 @@ void Consumers::close() {
   selective_.clear();
   filters_ = {};
   remembering_.clear();
-  agenda_.clear();
+  timers_ = {};
   all_.clear();
   listen();
 }
@@ -295,7 +295,7 @@ std::optional<Result<store::Ticket>> Consumers::remove(std::string_view name) {
   hungry_.erase(gone.get());
   (void)remove_selective(*gone);
   remembering_.erase(gone.get());
-  plan(*gone, 0);
+  timers_.set(*gone, 0);
   all_.erase(found);
   remove_filters(*gone);
   listen();
@@ -513,19 +513,11 @@ void Consumers::search(Consumer& consumer, MessageSearch search) {
       });
 }
 
-void Consumers::plan(Consumer& consumer, int64_t at_ns) {
-  const int64_t before = std::exchange(consumer.planned_ns(), at_ns);
-  if (before == at_ns) return;
-  if (before != 0) agenda_.erase({before, &consumer});
-  if (at_ns != 0) agenda_.emplace(at_ns, &consumer);
-}
-
 bool Consumers::run() {
   if (shard_.host() == nullptr) return false;
   const int64_t now = now_ns();
   if (look_ns_ != 0 && look_ns_ <= now) look_for_gone();
-  for (const auto& [at_ns, consumer] : agenda_) {
-    if (at_ns > now) break;
+  while (Consumer* const consumer = timers_.pop_due(now)) {
     rouse(*consumer);
     if (!std::exchange(consumer->is_awake(), true)) awake_.push_back(consumer);
   }
@@ -555,7 +547,7 @@ bool Consumers::run() {
       remembering_.erase(each);
     if (then == Consumer::Then::go_on) more.push_back(each);
     if (then == Consumer::Then::expire) unused.push_back(each->name());
-    plan(*each, each->next_ns());
+    timers_.set(*each, each->next_ns());
     if (!lost) (void)save(*each, Consumer::Save::changes);
   }
   if (lost)

@@ -21,6 +21,7 @@
 #include "jetstream/consumer/message_search.h"
 #include "jetstream/consumer/restored_consumer.h"
 #include "jetstream/runtime/host.h"
+#include "jetstream/runtime/timer_queue.h"
 #include "jetstream/setup/stream_setup.h"
 #include "protocol/jetstream/api_errors.h"
 
@@ -93,7 +94,7 @@ class Consumers final : public Receiver, public Consumer::World {
   bool run();
   // When run() is wanted at the latest; 0: not before something happens.
   int64_t next_ns() const {
-    int64_t next_ns = agenda_.empty() ? 0 : agenda_.begin()->first;
+    int64_t next_ns = timers_.next_ns();
     for (const int64_t at_ns : {look_ns_, gaps_.next_ns})
       if (at_ns != 0 && (next_ns == 0 || at_ns < next_ns)) next_ns = at_ns;
     return next_ns;
@@ -128,7 +129,6 @@ class Consumers final : public Receiver, public Consumer::World {
   Consumer* find(std::string_view name) const;
   void insert(Shared consumer);
   Result<store::Ticket> save(Consumer& consumer, Consumer::Save what);
-  void plan(Consumer& consumer, int64_t at_ns);
   void look_for_gone();
   void want_gaps();
   void look_for_gaps();
@@ -145,7 +145,7 @@ class Consumers final : public Receiver, public Consumer::World {
   bool has_arrived_ = false;          // messages have come that were not examined
   FilterIndex<Consumer> filters_;
   std::set<Consumer*> remembering_;  // they remember single messages
-  std::set<std::pair<int64_t, Consumer*>> agenda_;
+  TimerQueue<Consumer> timers_;
   int64_t look_ns_ = 0;    // when to look which of their messages have gone; 0: none has
   int64_t looked_ns_ = 0;  // not before this, as others have work, too
   uint64_t gone_ = 0;      // sequences without a message when that was known last

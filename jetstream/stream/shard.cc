@@ -48,7 +48,7 @@ void Shard::close(const std::string& name) {
   const auto found = streams_.find(name);
   if (found == streams_.end()) return;
   found->second->close();
-  forget(*found->second);
+  timers_.set(*found->second, 0);
   std::erase(to_deliver_, found->second.get());
   closing_.push_back(std::move(found->second));
   streams_.erase(found);
@@ -92,23 +92,11 @@ void Shard::write_out() {
 }
 
 void Shard::tend_at(Stream& stream, int64_t wall_ns) {
-  int64_t& planned_ns = stream.tended_at_ns();
-  if (wall_ns == 0 || (planned_ns != 0 && planned_ns <= wall_ns)) return;
-  forget(stream);
-  planned_ns = wall_ns;
-  agenda_.emplace(wall_ns, &stream);
-  set_alarm();
-}
-
-void Shard::forget(Stream& stream) {
-  if (const int64_t planned_ns = std::exchange(stream.tended_at_ns(), 0); planned_ns != 0)
-    agenda_.erase({planned_ns, &stream});
+  if (timers_.bring_forward(stream, wall_ns)) set_alarm();
 }
 
 void Shard::set_alarm() {
-  const int64_t next_ns = !to_deliver_.empty() ? clock_.wall_ns()
-                          : agenda_.empty()    ? 0
-                                               : agenda_.begin()->first;
+  const int64_t next_ns = !to_deliver_.empty() ? clock_.wall_ns() : timers_.next_ns();
   if (host_ == nullptr || std::exchange(alarm_ns_, next_ns) == next_ns) return;
   // The system's clock may be set meanwhile, of which nothing tells. The monotonic clock is read
   // last, so that it is not too early.
@@ -120,7 +108,7 @@ void Shard::set_alarm() {
 void Shard::tend() {
   if (host_ == nullptr) return;
   const uint64_t failures = progress_.failures();
-  if (agenda_.empty() && failures == failures_) return set_alarm();
+  if (timers_.next_ns() == 0 && failures == failures_) return set_alarm();
   const int64_t now = clock_.wall_ns();
   if (std::exchange(failures_, failures) != failures)
     for (const auto& [name, stream] : streams_) {
@@ -130,9 +118,8 @@ void Shard::tend() {
     }
   // Who wants to go on at once does so in the next turn.
   std::vector<Stream*> due;
-  while (!agenda_.empty() && agenda_.begin()->first <= now) {
-    due.push_back(agenda_.begin()->second);
-    forget(*due.back());
+  while (Stream* const stream = timers_.pop_due(now)) {
+    due.push_back(stream);
     alarm_ns_ = 0;  // it has gone off
   }
   for (Stream* const stream : due) tend_at(*stream, stream->tend(now));

@@ -8,7 +8,6 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -16,6 +15,7 @@
 #include "jetstream/config/settings.h"
 #include "jetstream/consumer/restored_consumer.h"
 #include "jetstream/runtime/host.h"
+#include "jetstream/runtime/timer_queue.h"
 #include "jetstream/schedule/time_zones.h"
 #include "jetstream/setup/stream_setup.h"
 #include "jetstream/stream/ack_queue.h"
@@ -100,7 +100,6 @@ class Shard final : public Guest {
   void bury();
   void tend();
   void deliver();
-  void forget(Stream& stream);
   void set_alarm();
 
   const Settings& settings_;
@@ -116,7 +115,7 @@ class Shard final : public Guest {
   AckQueue durable_, written_;
   Progress progress_;
   bool waits_ = false;
-  std::set<std::pair<int64_t, Stream*>> agenda_;  // who wants to be tended, and when
+  TimerQueue<Stream> timers_;  // for tend()
   std::vector<Stream*> to_deliver_;
   int64_t alarm_ns_ = 0;   // what the host was asked to wake at; 0: not
   uint64_t failures_ = 0;  // that streams know of

@@ -13,6 +13,7 @@
 
 #include "jetstream/formats/pub_ack.h"
 #include "jetstream/runtime/host.h"
+#include "jetstream/runtime/timer_queue.h"
 #include "jetstream/schedule/schedules.h"
 #include "jetstream/setup/stream_setup.h"
 #include "jetstream/stream/ack_queue.h"
@@ -85,10 +86,10 @@ class Stream final : public Receiver, private Schedules::Sink {
   DirectGet& direct() { return direct_; }
   // Publishes that were not answered yet, and what they weigh.
   uint64_t pending() const { return pending_; }
-  // For the shard: the time that it has planned for tend(); 0: none.
-  int64_t& tended_at_ns() { return tended_at_ns_; }
 
  private:
+  friend class TimerQueue<Stream>;
+
   // One subscription.
   struct Ear {
     std::string subject;
@@ -203,7 +204,7 @@ class Stream final : public Receiver, private Schedules::Sink {
   ApiError* refusal_ = nullptr;  // of the message that is just taken, if it is traced
   std::shared_ptr<char> life_ =
       std::make_shared<char>();  // whoever searches knows if this has gone
-  int64_t tended_at_ns_ = 0;
+  int64_t due_ns_ = 0;
   store::Ticket last_ticket_ = 0;         // of the latest append
   store::Ticket readable_ticket_ = 0;     // all up to here was seen to be committed
   uint64_t random_ = 0x9e3779b97f4a7c15;  // of {{random(n)}}
