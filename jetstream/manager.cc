@@ -218,11 +218,11 @@ void Manager::survey_consumers(std::function<void(ConsumerSurvey)> then) {
 }
 
 // [any thread]
-std::vector<StreamGlance> Manager::glance(std::string_view only) {
+std::vector<StreamStats> Manager::stats(std::string_view only) {
   std::vector<SetupRef> streams = catalogue_->all();
   if (!only.empty())
     std::erase_if(streams, [only](const SetupRef& each) { return each->name() != only; });
-  return consumers_->glance(streams);
+  return consumers_->stats(streams);
 }
 
 void Manager::advise(Advisory advisory) {

@@ -75,9 +75,9 @@ class Manager final : public StorageUser {
   // [the worker, or the start before the reactors run] Executes a request of the server itself, and returns the response.
   // The response must complete the request, so backups are not allowed.
   std::string execute_here(const api::Request& request);
-  // All streams, or the one that is named, and a glance at each of their consumers. It asks the store for nothing. Streams are looked at a few
+  // All streams, or the one that is named, and the statistics of their consumers. It asks the store for nothing. Streams are looked at a few
   // hundred consumers at a time, so that reactors are not held up. [a thread that may wait for reactors]
-  std::vector<StreamGlance> glance(std::string_view only = {});
+  std::vector<StreamStats> stats(std::string_view only = {});
 
   // StorageUser
   void more_is_safe() override;

@@ -1,7 +1,7 @@
 // ConsumerApi: makes, changes, deletes and looks at the consumers of one account, on their streams'
 // reactors, and waits until that is on the disk.
 //
-// One thread, the worker of the API, except for look_now() and glance().
+// One thread, the worker of the API, except for look_now() and stats().
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -30,7 +30,7 @@ struct ConsumerState {
   uint64_t pending = 0;  // messages that it has still to deliver
 };
 
-struct StreamGlance {
+struct StreamStats {
   SetupRef stream;
   std::vector<ConsumerStats> consumers;
 };
@@ -62,7 +62,7 @@ class ConsumerApi {
   using Survey = std::map<std::string, std::vector<ConsumerState>, std::less<>>;
   Survey look_at_all(const std::vector<SetupRef>& streams);
   // [a thread that may wait for reactors] Cheaper than look_at_all(): it does not ask the store.
-  std::vector<StreamGlance> glance(const std::vector<SetupRef>& streams) const;
+  std::vector<StreamStats> stats(const std::vector<SetupRef>& streams) const;
   std::optional<ApiError> remove(const SetupRef& stream, const ConsumerRef& consumer);
   // It begins anew with the message `seq`; 0: behind its ack floor, and `seq` says where that is.
   std::optional<ApiError> reset(const SetupRef& stream, const ConsumerRef& consumer, uint64_t& seq,

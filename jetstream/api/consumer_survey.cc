@@ -86,13 +86,13 @@ ConsumerApi::Survey ConsumerApi::look_at_all(const std::vector<SetupRef>& stream
   return survey;
 }
 
-std::vector<StreamGlance> ConsumerApi::glance(const std::vector<SetupRef>& streams) const {
-  std::vector<StreamGlance> all;
+std::vector<StreamStats> ConsumerApi::stats(const std::vector<SetupRef>& streams) const {
+  std::vector<StreamStats> all;
   for (const SetupRef& stream : streams) {
     all.push_back({stream, {}});
     all.back().consumers.reserve(stream->consumers->count());
   }
-  visit_consumers<ConsumerStats>(homes_, streams, &Consumers::glance,
+  visit_consumers<ConsumerStats>(homes_, streams, &Consumers::stats,
                                  [&](size_t stream, const ConsumerRef&, ConsumerStats stats) {
                                    all[stream].consumers.push_back(std::move(stats));
                                  });

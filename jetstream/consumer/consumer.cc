@@ -326,25 +326,25 @@ ConsumerReport Consumer::report() {
   return report;
 }
 
-ConsumerStats Consumer::glance() const {
-  ConsumerStats glance;
-  glance.consumer = setup_;
-  glance.filter = filter_ref();
-  glance.delivered = state_.delivered().consumer;
-  glance.next_seq = feed_.next_seq();
-  glance.lasts = feed_.lasts_left();
-  glance.ack_pending = state_.pending().size();
-  glance.redelivered = config().max_deliver == 1 ? 0 : state_.redelivered();
-  glance.requests = waiting_.size();
-  glance.delivered_ns = delivered_ns_;
-  glance.acked_ns = acked_ns_;
-  glance.paused = was_paused_;
-  if (extras_) glance.given_up = extras_->given_up;
+ConsumerStats Consumer::stats() const {
+  ConsumerStats stats;
+  stats.consumer = setup_;
+  stats.filter = filter_ref();
+  stats.delivered = state_.delivered().consumer;
+  stats.next_seq = feed_.next_seq();
+  stats.lasts = feed_.lasts_left();
+  stats.ack_pending = state_.pending().size();
+  stats.redelivered = config().max_deliver == 1 ? 0 : state_.redelivered();
+  stats.requests = waiting_.size();
+  stats.delivered_ns = delivered_ns_;
+  stats.acked_ns = acked_ns_;
+  stats.paused = was_paused_;
+  if (extras_) stats.given_up = extras_->given_up;
   if (!config().is_push())
-    glance.readers = waiting_.readers(ConsumerStats::kReaders);
+    stats.readers = waiting_.readers(ConsumerStats::kReaders);
   else if (heard_)
-    glance.readers.push_back(config().deliver_subject);
-  return glance;
+    stats.readers.push_back(config().deliver_subject);
+  return stats;
 }
 
 }  // namespace pipit::js

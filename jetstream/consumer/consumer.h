@@ -132,7 +132,7 @@ class Consumer final : private PullQueue::Wire {
   void server_stops();
 
   ConsumerReport report();
-  ConsumerStats glance() const;
+  ConsumerStats stats() const;
   std::string encoded_state() const { return state_.encode(); }
   // What a message of its stream is to it.
   Interest::Need need(uint64_t seq, std::string_view subject) const;

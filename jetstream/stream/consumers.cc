@@ -417,11 +417,11 @@ std::optional<ConsumerReport> Consumers::report(std::string_view name) {
   return one->report();
 }
 
-std::optional<ConsumerStats> Consumers::glance(std::string_view name) const {
+std::optional<ConsumerStats> Consumers::stats(std::string_view name) const {
   Consumer* const one = find(name);
   if (one == nullptr) return {};
   if (one->selective_at() != 0) one->skip(examined_);
-  return one->glance();
+  return one->stats();
 }
 
 bool Consumers::receive(const HostMessage& message) {

@@ -67,7 +67,7 @@ class Consumers final : public Receiver, public Consumer::World {
   // How far it is, as DeliveryState encodes it. Nothing: there is none of that name.
   std::optional<std::string> state_of(std::string_view name);
   std::optional<ConsumerReport> report(std::string_view name);
-  std::optional<ConsumerStats> glance(std::string_view name) const;
+  std::optional<ConsumerStats> stats(std::string_view name) const;
   // Does anybody listen to the deliver subject of a push consumer?
   bool is_bound(const ConsumerRules& push) override;
 

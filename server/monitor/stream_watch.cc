@@ -118,7 +118,7 @@ void keep_first(std::vector<T>& all, size_t most, Order order) {
 // A consumer for which messages wait, or that gave some up.
 struct StreamWatch::Candidate {
   js::SetupRef stream;
-  js::ConsumerStats glance;
+  js::ConsumerStats stats;
   ConsumerFigures figures;
   const StreamFigures* of;
   int64_t active_ns = 0;  // when it was last used
@@ -150,7 +150,7 @@ void StreamWatch::keep_for_judging(std::vector<Candidate>& all, size_t most) {
       kSuspects,
       [](const Candidate& each) { return each.figures.trouble == ConsumerTrouble::gave_up; },
       [](const Candidate& a, const Candidate& b) {
-        return a.glance.given_up.last_ns > b.glance.given_up.last_ns;
+        return a.stats.given_up.last_ns > b.stats.given_up.last_ns;
       });
   keep(
       kSuspects,
@@ -161,7 +161,7 @@ void StreamWatch::keep_for_judging(std::vector<Candidate>& all, size_t most) {
   keep(
       kSuspects,
       [](const Candidate& each) {
-        return each.figures.waiting > 0 && each.glance.next_seq <= each.of->first_seq &&
+        return each.figures.waiting > 0 && each.stats.next_seq <= each.of->first_seq &&
                (each.of->max_age_ns > 0 || is_nearly_full(*each.of));
       },
       [](const Candidate& a, const Candidate& b) { return a.active_ns > b.active_ns; });
@@ -170,10 +170,10 @@ void StreamWatch::keep_for_judging(std::vector<Candidate>& all, size_t most) {
 
 // The message may lie far behind next_seq where others are filtered out, so it is read only once.
 int64_t StreamWatch::oldest_of(const Candidate& candidate, Note& note) const {
-  const uint64_t from = std::max(candidate.glance.next_seq, candidate.of->first_seq);
+  const uint64_t from = std::max(candidate.stats.next_seq, candidate.of->first_seq);
   if (note.oldest_ns != 0 && note.next_seq == from) return note.oldest_ns;
   const auto first = candidate.stream->store->next(candidate.stream->id,
-                                                   candidate.glance.filter->for_store(), from);
+                                                   candidate.stats.filter->for_store(), from);
   note.next_seq = from;
   note.oldest_ns = first ? first.value().ts_ns : 0;
   return first ? note.oldest_ns : candidate.figures.oldest_ns;
@@ -194,11 +194,11 @@ bool StreamWatch::keeps_missing(const Candidate& candidate, Note& note, int64_t 
         (stream.max_age_ns > 0 && now_ns - backlog.oldest_ns >= stream.max_age_ns);
     const bool is_away = stream.without_reader > kUnreadMost && !consumer.is_read &&
                          consumer.delivered == backlog.delivered;
-    const bool takes_each = candidate.glance.filter->takes_all() && !config.mirror &&
+    const bool takes_each = candidate.stats.filter->takes_all() && !config.mirror &&
                             stream.first_seq + stream.messages == stream.last_seq + 1;
     const bool missed =
         by_limit && !is_away &&
-        has_missed(backlog, consumer.delivered, candidate.glance.next_seq, takes_each);
+        has_missed(backlog, consumer.delivered, candidate.stats.next_seq, takes_each);
     note.misses = missed ? note.misses + 1 : 0;
     note.missed_ns = now_ns;
     backlog = {};
@@ -223,7 +223,7 @@ void StreamWatch::judge(Candidate& candidate, Note& note, int64_t now_ns) const 
     consumer.trouble = ConsumerTrouble::stopped;
   if (consumer.waiting == 0) return;
 
-  const Sample now{now_ns, consumer.waiting, candidate.glance.next_seq, stream.first_seq,
+  const Sample now{now_ns, consumer.waiting, candidate.stats.next_seq, stream.first_seq,
                    consumer.oldest_ns};
   if (note.latest.at_ns == 0 || now_ns - note.latest.at_ns >= minute_ns_) {
     note.before = note.latest;
@@ -264,49 +264,49 @@ void StreamWatch::judge(Candidate& candidate, Note& note, int64_t now_ns) const 
   consumer.misses_in_ns = left;
 }
 
-// What a glance tells, without what has to be judged over time.
-ConsumerFigures StreamWatch::take(const js::ConsumerStats& glance, const StreamFigures& stream,
+// What the statistics show, without what has to be judged over time.
+ConsumerFigures StreamWatch::take(const js::ConsumerStats& stats, const StreamFigures& stream,
                                   uint64_t waiting) {
   ConsumerFigures f;
-  const js::ConsumerRules& config = glance.consumer->rules();
+  const js::ConsumerRules& config = stats.consumer->rules();
   f.account = stream.account;
   f.stream = stream.name;
-  f.name = glance.consumer->name();
+  f.name = stats.consumer->name();
   f.waiting = waiting;
-  f.oldest_ns = waiting > 0 ? estimated_ns(stream, glance.next_seq) : 0;
-  f.delivered = glance.delivered;
-  f.ack_pending = glance.ack_pending;
+  f.oldest_ns = waiting > 0 ? estimated_ns(stream, stats.next_seq) : 0;
+  f.delivered = stats.delivered;
+  f.ack_pending = stats.ack_pending;
   f.max_ack_pending = config.ack_policy == js::AckPolicy::none ? 0 : config.max_ack_pending;
-  f.redelivered = glance.redelivered;
-  f.delivered_ns = glance.delivered_ns;
-  f.acked_ns = glance.acked_ns;
-  f.given_up = glance.given_up.count;
-  f.given_up_seqs = glance.given_up.last_seqs;
+  f.redelivered = stats.redelivered;
+  f.delivered_ns = stats.delivered_ns;
+  f.acked_ns = stats.acked_ns;
+  f.given_up = stats.given_up.count;
+  f.given_up_seqs = stats.given_up.last_seqs;
   f.push = config.is_push();
-  f.paused = glance.paused;
-  f.is_read = f.push ? !glance.readers.empty() : glance.requests > 0;
-  f.reader_subjects = glance.readers;
+  f.paused = stats.paused;
+  f.is_read = f.push ? !stats.readers.empty() : stats.requests > 0;
+  f.reader_subjects = stats.readers;
   return f;
 }
 
-void StreamWatch::look_at(js::StreamGlance& seen, StreamFigures& stream,
+void StreamWatch::look_at(js::StreamStats& seen, StreamFigures& stream,
                           std::vector<Candidate>& candidates, const Now& now) const {
   const size_t first = candidates.size();
-  for (js::ConsumerStats& glance : seen.consumers) {
-    if (glance.consumer->rules().direct) continue;
+  for (js::ConsumerStats& stats : seen.consumers) {
+    if (stats.consumer->rules().direct) continue;
     ++stream.consumers;
-    uint64_t waiting = glance.lasts, through = stream.last_seq;
-    if (glance.next_seq <= stream.last_seq)
+    uint64_t waiting = stats.lasts, through = stream.last_seq;
+    if (stats.next_seq <= stream.last_seq)
       if (const auto counted =
-              glance.filter->count(*seen.stream->store, seen.stream->id, glance.next_seq))
+              stats.filter->count(*seen.stream->store, seen.stream->id, stats.next_seq))
         waiting += counted.value().messages, through = counted.value().through;
-    Candidate candidate{seen.stream, std::move(glance), {}, &stream, 0};
+    Candidate candidate{seen.stream, std::move(stats), {}, &stream, 0};
     candidate.counted_through = through;
     ConsumerFigures& f = candidate.figures;
-    f = take(candidate.glance, stream, waiting);
+    f = take(candidate.stats, stream, waiting);
     candidate.active_ns = std::max(
-        {now.start_ns, f.delivered_ns, f.acked_ns, candidate.glance.consumer->created_ns()});
-    if (f.given_up > 0 && now.ns - candidate.glance.given_up.last_ns < 10 * minute_ns_)
+        {now.start_ns, f.delivered_ns, f.acked_ns, candidate.stats.consumer->created_ns()});
+    if (f.given_up > 0 && now.ns - candidate.stats.given_up.last_ns < 10 * minute_ns_)
       f.trouble = ConsumerTrouble::gave_up;
     stream.waiting += waiting;
     if (waiting > 0 && (stream.furthest.empty() || f.oldest_ns < stream.furthest_ns))
@@ -347,7 +347,7 @@ StoreFigures StreamWatch::look(const js::JetStream& jetstream, const StreamsWant
   for (js::Manager* const manager : jetstream.all()) {
     const std::string& account = manager->settings().account;
     if (!wanted.account.empty() && wanted.account != account) continue;
-    for (js::StreamGlance& seen : manager->glance(wanted.stream)) {
+    for (js::StreamStats& seen : manager->stats(wanted.stream)) {
       if (!text.empty() && !has_text(*seen.stream, account, text)) continue;
       const auto state = seen.stream->store->state(seen.stream->id);
       if (!state) continue;  // it is being deleted

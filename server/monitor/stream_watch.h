@@ -50,9 +50,9 @@ class StreamWatch {
 
   static bool furthest_first(const Candidate& a, const Candidate& b);
   static void keep_for_judging(std::vector<Candidate>& all, size_t most);
-  static ConsumerFigures take(const js::ConsumerStats& glance, const StreamFigures& stream,
+  static ConsumerFigures take(const js::ConsumerStats& stats, const StreamFigures& stream,
                               uint64_t waiting);
-  void look_at(js::StreamGlance& seen, StreamFigures& stream, std::vector<Candidate>& candidates,
+  void look_at(js::StreamStats& seen, StreamFigures& stream, std::vector<Candidate>& candidates,
                const Now& now) const;
   int64_t oldest_of(const Candidate& candidate, Note& note) const;
   bool keeps_missing(const Candidate& candidate, Note& note, int64_t now_ns) const;
