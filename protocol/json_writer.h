@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "protocol/document_writer.h"
 
@@ -29,7 +30,10 @@ class JsonWriter final : public DocumentWriter {
   JsonWriter& value(int n) { return value(static_cast<int64_t>(n)); }
   JsonWriter& value(uint32_t n) { return value(static_cast<uint64_t>(n)); }
   JsonWriter& value(double d) override;  // shortest form, as Go's encoder; null if not finite
+  JsonWriter& value(const std::vector<std::string>& texts);  // as an array
   JsonWriter& null();
+  // Inserts `json` unchecked: a value after key(), else members of the open object, separated by commas.
+  JsonWriter& raw(std::string_view json);
   // A text of base64 with padding, as Go's encoder writes a []byte.
   JsonWriter& base64(std::string_view bytes);
 
@@ -37,6 +41,11 @@ class JsonWriter final : public DocumentWriter {
   template <class T>
   JsonWriter& field(std::string_view name, const T& v) {
     return key(name).value(v);
+  }
+  // As field(), but writes nothing for 0, false, and an empty text or array, like Go's omitempty.
+  template <class T>
+  JsonWriter& field_if_set(std::string_view name, const T& v) {
+    return v == T() ? *this : field(name, v);
   }
 
  private:

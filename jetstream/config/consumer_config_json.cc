@@ -142,49 +142,48 @@ std::string read_consumer_request(std::string_view body, bool strict, ConsumerCo
 
 void write_consumer_config(JsonWriter& json, const ConsumerConfig& config,
                            const ServerIdentity* server) {
-  Sparse sparse(json);
   json.begin_object();
-  sparse.text("durable_name", config.durable_name);
-  sparse.text("name", config.name);
-  sparse.text("description", config.description);
+  json.field_if_set("durable_name", config.durable_name);
+  json.field_if_set("name", config.name);
+  json.field_if_set("description", config.description);
   json.field("deliver_policy", word(config.deliver_policy, kDeliverWords));
-  sparse.number("opt_start_seq", config.opt_start_seq);
+  json.field_if_set("opt_start_seq", config.opt_start_seq);
   if (config.opt_start_time)
     json.field("opt_start_time", proto::format_rfc3339(*config.opt_start_time));
   json.field("ack_policy", word(config.ack_policy, kAckWords));
-  sparse.number("ack_wait", config.ack_wait_ns);
-  sparse.number("max_deliver", config.max_deliver);
+  json.field_if_set("ack_wait", config.ack_wait_ns);
+  json.field_if_set("max_deliver", config.max_deliver);
   if (!config.backoff_ns.empty()) {
     json.key("backoff").begin_array();
     for (const int64_t span : config.backoff_ns) json.value(span);
     json.end_array();
   }
-  sparse.text("filter_subject", config.filter_subject);
-  sparse.texts("filter_subjects", config.filter_subjects);
+  json.field_if_set("filter_subject", config.filter_subject);
+  json.field_if_set("filter_subjects", config.filter_subjects);
   json.field("replay_policy", word(config.replay_policy, kReplayWords));
-  sparse.number("rate_limit_bps", config.rate_limit_bps);
-  sparse.text("sample_freq", config.sample_freq);
-  sparse.number("max_waiting", config.max_waiting);
-  sparse.number("max_ack_pending", config.max_ack_pending);
-  sparse.flag("flow_control", config.flow_control);
-  sparse.flag("headers_only", config.headers_only);
-  sparse.number("max_batch", config.max_batch);
-  sparse.number("max_expires", config.max_expires_ns);
-  sparse.number("max_bytes", config.max_bytes);
-  sparse.text("deliver_subject", config.deliver_subject);
-  sparse.text("deliver_group", config.deliver_group);
-  sparse.number("idle_heartbeat", config.idle_heartbeat_ns);
-  sparse.number("inactive_threshold", config.inactive_threshold_ns);
+  json.field_if_set("rate_limit_bps", config.rate_limit_bps);
+  json.field_if_set("sample_freq", config.sample_freq);
+  json.field_if_set("max_waiting", config.max_waiting);
+  json.field_if_set("max_ack_pending", config.max_ack_pending);
+  json.field_if_set("flow_control", config.flow_control);
+  json.field_if_set("headers_only", config.headers_only);
+  json.field_if_set("max_batch", config.max_batch);
+  json.field_if_set("max_expires", config.max_expires_ns);
+  json.field_if_set("max_bytes", config.max_bytes);
+  json.field_if_set("deliver_subject", config.deliver_subject);
+  json.field_if_set("deliver_group", config.deliver_group);
+  json.field_if_set("idle_heartbeat", config.idle_heartbeat_ns);
+  json.field_if_set("inactive_threshold", config.inactive_threshold_ns);
   json.field("num_replicas", config.num_replicas);
-  sparse.flag("mem_storage", config.mem_storage);
-  sparse.flag("direct", config.direct);
-  sparse.flag("sourcing", config.sourcing);
+  json.field_if_set("mem_storage", config.mem_storage);
+  json.field_if_set("direct", config.direct);
+  json.field_if_set("sourcing", config.sourcing);
   write_consumer_metadata(json, config, server);
   if (config.pause_until) json.field("pause_until", proto::format_rfc3339(*config.pause_until));
-  sparse.texts("priority_groups", config.priority_groups);
+  json.field_if_set("priority_groups", config.priority_groups);
   if (config.priority_policy != PriorityPolicy::none)
     json.field("priority_policy", word(config.priority_policy, kPriorityWords));
-  sparse.number("priority_timeout", config.priority_timeout_ns);
+  json.field_if_set("priority_timeout", config.priority_timeout_ns);
   json.end_object();
 }
 

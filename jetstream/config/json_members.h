@@ -1,14 +1,12 @@
-// What the configurations of streams and consumers have in common as JSON: members that may be left
-// out, and enumerations written as words. Pure; any thread.
+// What the configurations of streams and consumers have in common as JSON: enumerations that are
+// written as words. Pure; any thread.
 #pragma once
 #include <cstddef>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "protocol/ascii.h"
 #include "protocol/json_reader.h"
-#include "protocol/json_writer.h"
 #include "protocol/quote.h"
 
 namespace pipit::js {
@@ -34,30 +32,5 @@ template <class Enum, size_t N>
 std::string_view word(Enum value, const std::string_view (&words)[N]) {
   return words[static_cast<size_t>(value)];
 }
-
-// Members that are left out when they say nothing.
-class Sparse {
- public:
-  explicit Sparse(proto::JsonWriter& json) : json_(json) {}
-  void text(std::string_view name, const std::string& value) {
-    if (!value.empty()) json_.field(name, value);
-  }
-  void flag(std::string_view name, bool value) {
-    if (value) json_.field(name, true);
-  }
-  template <class Integer>
-  void number(std::string_view name, Integer value) {
-    if (value != 0) json_.field(name, value);
-  }
-  void texts(std::string_view name, const std::vector<std::string>& values) {
-    if (values.empty()) return;
-    json_.key(name).begin_array();
-    for (const std::string& value : values) json_.value(value);
-    json_.end_array();
-  }
-
- private:
-  proto::JsonWriter& json_;
-};
 
 }  // namespace pipit::js

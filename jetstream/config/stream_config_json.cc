@@ -194,13 +194,12 @@ void write_external(JsonWriter& json, const ExternalStream& external) {
 }
 
 void write_source(JsonWriter& json, const StreamSource& source) {
-  Sparse sparse(json);
   json.begin_object();
   json.field("name", source.name);
-  sparse.number("opt_start_seq", source.opt_start_seq);
+  json.field_if_set("opt_start_seq", source.opt_start_seq);
   if (source.opt_start_time)
     json.field("opt_start_time", proto::format_rfc3339(*source.opt_start_time));
-  sparse.text("filter_subject", source.filter_subject);
+  json.field_if_set("filter_subject", source.filter_subject);
   if (!source.subject_transforms.empty()) {
     json.key("subject_transforms");
     write_transforms(json, source.subject_transforms);
@@ -211,8 +210,8 @@ void write_source(JsonWriter& json, const StreamSource& source) {
   }
   if (source.consumer) {
     json.key("consumer").begin_object();
-    sparse.text("name", source.consumer->name);
-    sparse.text("deliver_subject", source.consumer->deliver_subject);
+    json.field_if_set("name", source.consumer->name);
+    json.field_if_set("deliver_subject", source.consumer->deliver_subject);
     json.end_object();
   }
   json.end_object();
@@ -234,28 +233,27 @@ void write_metadata(JsonWriter& json, const StreamConfig& config, const ServerId
 
 // The members, without the braces.
 void write_members(JsonWriter& json, const StreamConfig& config, const ServerIdentity* server) {
-  Sparse sparse(json);
   json.field("name", config.name);
-  sparse.text("description", config.description);
-  sparse.texts("subjects", config.subjects);
+  json.field_if_set("description", config.description);
+  json.field_if_set("subjects", config.subjects);
   json.field("retention", word(config.retention, kRetentionWords));
   json.field("max_consumers", config.max_consumers);
   json.field("max_msgs", config.max_msgs);
   json.field("max_bytes", config.max_bytes);
   json.field("max_age", config.max_age_ns);
   json.field("max_msgs_per_subject", config.max_msgs_per_subject);
-  sparse.number("max_msg_size", config.max_msg_size);
+  json.field_if_set("max_msg_size", config.max_msg_size);
   json.field("discard", word(config.discard, kDiscardWords));
   const bool memory = config.storage == StorageKind::memory;
   json.field("storage", word(memory ? config.storage : StorageKind::file, kStorageWords));
   json.field("num_replicas", config.num_replicas);
-  sparse.flag("no_ack", config.no_ack);
-  sparse.number("duplicate_window", config.duplicate_window_ns);
+  json.field_if_set("no_ack", config.no_ack);
+  json.field_if_set("duplicate_window", config.duplicate_window_ns);
   if (config.placement) {
     json.key("placement").begin_object();
-    sparse.text("cluster", config.placement->cluster);
-    sparse.texts("tags", config.placement->tags);
-    sparse.text("preferred", config.placement->preferred);
+    json.field_if_set("cluster", config.placement->cluster);
+    json.field_if_set("tags", config.placement->tags);
+    json.field_if_set("preferred", config.placement->preferred);
     json.end_object();
   }
   if (config.mirror) {
@@ -268,37 +266,37 @@ void write_members(JsonWriter& json, const StreamConfig& config, const ServerIde
     json.end_array();
   }
   json.field("compression", word(config.compression, kCompressionWords));
-  sparse.number("first_seq", config.first_seq);
+  json.field_if_set("first_seq", config.first_seq);
   if (config.subject_transform) {
     json.key("subject_transform");
     write_transform(json, *config.subject_transform);
   }
   if (config.republish) {
     json.key("republish").begin_object();
-    sparse.text("src", config.republish->source);
+    json.field_if_set("src", config.republish->source);
     json.field("dest", config.republish->destination);
-    sparse.flag("headers_only", config.republish->headers_only);
+    json.field_if_set("headers_only", config.republish->headers_only);
     json.end_object();
   }
   json.field("allow_direct", config.allow_direct);
   json.field("mirror_direct", config.mirror_direct);
-  sparse.flag("discard_new_per_subject", config.discard_new_per_subject);
+  json.field_if_set("discard_new_per_subject", config.discard_new_per_subject);
   json.field("sealed", config.sealed);
   json.field("deny_delete", config.deny_delete);
   json.field("deny_purge", config.deny_purge);
   json.field("allow_rollup_hdrs", config.allow_rollup);
   json.key("consumer_limits").begin_object();
-  sparse.number("inactive_threshold", config.consumer_limits.inactive_threshold_ns);
-  sparse.number("max_ack_pending", config.consumer_limits.max_ack_pending);
+  json.field_if_set("inactive_threshold", config.consumer_limits.inactive_threshold_ns);
+  json.field_if_set("max_ack_pending", config.consumer_limits.max_ack_pending);
   json.end_object();
   json.field("allow_msg_ttl", config.allow_msg_ttl);
-  sparse.number("subject_delete_marker_ttl", config.subject_delete_marker_ttl_ns);
-  sparse.flag("allow_msg_counter", config.allow_msg_counter);
-  sparse.flag("allow_atomic", config.allow_atomic);
-  sparse.flag("allow_msg_schedules", config.allow_msg_schedules);
+  json.field_if_set("subject_delete_marker_ttl", config.subject_delete_marker_ttl_ns);
+  json.field_if_set("allow_msg_counter", config.allow_msg_counter);
+  json.field_if_set("allow_atomic", config.allow_atomic);
+  json.field_if_set("allow_msg_schedules", config.allow_msg_schedules);
   if (config.persist_mode != PersistMode::standard)
     json.field("persist_mode", word(config.persist_mode, kPersistWords));
-  sparse.flag("allow_batched", config.allow_batched);
+  json.field_if_set("allow_batched", config.allow_batched);
   write_metadata(json, config, server);
 }
 

@@ -18,19 +18,20 @@ Request make(std::initializer_list<std::string_view> tokens, std::string_view bo
   return request;
 }
 
-// A JSON object that leaves out members with an empty text, 0 or false.
+// A JSON object that leaves out the members that are not set.
 class Body {
  public:
   Body() { json_.begin_object(); }
   template <class T>
   Body& add(std::string_view name, const T& value) {
-    if (value != T()) json_.field(name, value);
+    json_.field_if_set(name, value);
     return *this;
   }
   // `config`: a JSON object that becomes the last member; empty: none.
   std::string end(std::string_view config = {}) {
-    if (!config.empty()) json_.key("config");
-    return std::move(text_.append(config).append("}"));
+    if (!config.empty()) json_.key("config").raw(config);
+    json_.end_object();
+    return std::move(text_);
   }
 
  private:

@@ -118,50 +118,23 @@ Result<Members> open_answer(std::string_view body, const char* where) {
   return Members(body.substr(0, scan.size));
 }
 
-// A record among others: only fields that say something.
-class RecordFields {
- public:
-  explicit RecordFields(std::string& out) : out_(out), json_(out) { json_.begin_object(); }
-  JsonWriter& json() { return json_; }
-  void text(std::string_view name, std::string_view value) {
-    if (!value.empty()) json_.field(name, value);
+// Ends an object with its metadata, and with `more`: the members for which the record has no field.
+void end_record(JsonWriter& json, const std::map<std::string, std::string>& metadata,
+                const std::string& more) {
+  if (!metadata.empty()) {
+    json.key("metadata").begin_object();
+    for (const auto& [name, value] : metadata) json.field(name, value);
+    json.end_object();
   }
-  void flag(std::string_view name, bool value) {
-    if (value) json_.field(name, value);
-  }
-  void number(std::string_view name, auto value) {
-    if (value != 0) json_.field(name, value);
-  }
-  void span(std::string_view name, nanoseconds value) { number(name, int64_t{value.count()}); }
-  void texts(std::string_view name, const std::vector<std::string>& values) {
-    if (values.empty()) return;
-    json_.key(name).begin_array();
-    for (const std::string& value : values) json_.value(value);
-    json_.end_array();
-  }
-  void metadata(const std::map<std::string, std::string>& values) {
-    if (values.empty()) return;
-    json_.key("metadata").begin_object();
-    for (const auto& [name, value] : values) json_.field(name, value);
-    json_.end_object();
-  }
-  // Requires: there is a field already.
-  void end(const std::string& more) {
-    if (!more.empty()) out_.append(",").append(more);
-    json_.end_object();
-  }
+  if (!more.empty()) json.raw(more);
+  json.end_object();
+}
 
- private:
-  std::string& out_;
-  JsonWriter json_;
-};
-
-void write_origin(std::string& out, const StreamOrigin& origin) {
-  RecordFields fields(out);
-  fields.json().field("name", origin.name);
-  fields.text("filter_subject", origin.filter_subject);
-  fields.number("opt_start_seq", origin.start_seq);
-  fields.end(origin.more);
+void write_origin(JsonWriter& json, const StreamOrigin& origin) {
+  json.begin_object().field("name", origin.name);
+  json.field_if_set("filter_subject", origin.filter_subject);
+  json.field_if_set("opt_start_seq", origin.start_seq);
+  end_record(json, {}, origin.more);
 }
 
 StreamOrigin read_origin(const JsonText& text) {
@@ -307,11 +280,10 @@ Error to_error(js::ApiError error, const char* where) {
 
 std::string write_stream_config(const StreamConfig& config) {
   std::string out;
-  RecordFields fields(out);
-  JsonWriter& json = fields.json();
-  json.field("name", config.name);
-  fields.text("description", config.description);
-  fields.texts("subjects", config.subjects);
+  JsonWriter json(out);
+  json.begin_object().field("name", config.name);
+  json.field_if_set("description", config.description);
+  json.field_if_set("subjects", config.subjects);
   json.field("retention", word_of(config.retention, kRetentions))
       .field("max_consumers", config.max_consumers)
       .field("max_msgs", config.max_msgs)
@@ -321,62 +293,54 @@ std::string write_stream_config(const StreamConfig& config) {
       .field("max_msgs_per_subject", config.max_msgs_per_subject)
       .field("max_msg_size", int64_t{config.max_msg_size})
       .field("storage", word_of(config.storage, kStorages));
-  fields.span("duplicate_window", config.duplicate_window);
+  json.field_if_set("duplicate_window", int64_t{config.duplicate_window.count()});
   if (config.compress) json.field("compression", "s2");
-  fields.flag("allow_direct", config.allow_direct);
-  fields.flag("allow_msg_ttl", config.allow_msg_ttl);
-  fields.span("subject_delete_marker_ttl", config.delete_marker_ttl);
-  fields.flag("allow_rollup_hdrs", config.allow_rollup);
-  fields.flag("deny_delete", config.deny_delete);
-  fields.flag("deny_purge", config.deny_purge);
-  if (config.mirror) {
-    out.append(",\"mirror\":");
-    write_origin(out, *config.mirror);
-  }
+  json.field_if_set("allow_direct", config.allow_direct);
+  json.field_if_set("allow_msg_ttl", config.allow_msg_ttl);
+  json.field_if_set("subject_delete_marker_ttl", int64_t{config.delete_marker_ttl.count()});
+  json.field_if_set("allow_rollup_hdrs", config.allow_rollup);
+  json.field_if_set("deny_delete", config.deny_delete);
+  json.field_if_set("deny_purge", config.deny_purge);
+  if (config.mirror) write_origin(json.key("mirror"), *config.mirror);
   if (!config.sources.empty()) {
-    std::string list;
-    for (const StreamOrigin& source : config.sources) {
-      if (!list.empty()) list += ',';
-      write_origin(list, source);
-    }
-    out.append(",\"sources\":[").append(list).append("]");
+    json.key("sources").begin_array();
+    for (const StreamOrigin& source : config.sources) write_origin(json, source);
+    json.end_array();
   }
-  fields.metadata(config.metadata);
-  fields.end(config.more);
+  end_record(json, config.metadata, config.more);
   return out;
 }
 
 std::string write_consumer_config(const ConsumerConfig& config) {
   std::string out;
-  RecordFields fields(out);
-  JsonWriter& json = fields.json();
-  json.field("ack_policy", word_of(config.ack, kAcks))
+  JsonWriter json(out);
+  json.begin_object()
+      .field("ack_policy", word_of(config.ack, kAcks))
       .field("deliver_policy", word_of(config.deliver, kDelivers));
-  fields.text(config.durable ? "durable_name" : "name", config.name);
-  fields.text("description", config.description);
+  json.field_if_set(config.durable ? "durable_name" : "name", config.name);
+  json.field_if_set("description", config.description);
   if (config.filter_subjects.size() == 1)
-    fields.text("filter_subject", config.filter_subjects.front());
+    json.field_if_set("filter_subject", config.filter_subjects.front());
   else
-    fields.texts("filter_subjects", config.filter_subjects);
+    json.field_if_set("filter_subjects", config.filter_subjects);
   if (config.deliver == DeliverFrom::sequence) json.field("opt_start_seq", config.start_seq);
   if (config.deliver == DeliverFrom::time)
     json.field("opt_start_time",
                proto::format_unix_ns(config.start_time.time_since_epoch().count()));
-  fields.span("ack_wait", config.ack_wait);
+  json.field_if_set("ack_wait", int64_t{config.ack_wait.count()});
   if (!config.backoff.empty()) {
     json.key("backoff").begin_array();
     for (const nanoseconds each : config.backoff) json.value(int64_t{each.count()});
     json.end_array();
   }
-  fields.number("max_deliver", config.max_deliver);
-  fields.number("max_ack_pending", config.max_ack_pending);
-  fields.span("inactive_threshold", config.inactive_threshold);
-  fields.flag("headers_only", config.headers_only);
-  fields.metadata(config.metadata);
+  json.field_if_set("max_deliver", config.max_deliver);
+  json.field_if_set("max_ack_pending", config.max_ack_pending);
+  json.field_if_set("inactive_threshold", int64_t{config.inactive_threshold.count()});
+  json.field_if_set("headers_only", config.headers_only);
   // JetStream wants to be told how fast; there is only one way that is not in `more`.
   if (config.more.find("\"replay_policy\"") == std::string::npos)
     json.field("replay_policy", "instant");
-  fields.end(config.more);
+  end_record(json, config.metadata, config.more);
   return out;
 }
 

@@ -6,6 +6,8 @@
 
 #include <cmath>
 #include <limits>
+#include <string>
+#include <vector>
 
 namespace json_writer_test {
 
@@ -101,6 +103,22 @@ TEST_CASE("doubles are the shortest text that reads back the same, in Go's form"
   }
   CHECK(json_of(std::nan("")) == "null");
   CHECK(json_of(std::numeric_limits<double>::infinity()) == "null");
+}
+
+TEST_CASE("members that are not set are left out, and raw text gets its commas") {
+  std::string out;
+  JsonWriter json(out);
+  json.begin_object()
+      .field_if_set("a", 0)
+      .field_if_set("b", false)
+      .field_if_set("c", std::string());
+  json.field_if_set("d", std::vector<std::string>()).field_if_set("e", -1);
+  json.field_if_set("f", std::vector<std::string>{"x", ""})
+      .key("g")
+      .raw("{}")
+      .raw(R"("h":1)")
+      .end_object();
+  CHECK(out == R"({"e":-1,"f":["x",""],"g":{},"h":1})");
 }
 
 }  // namespace json_writer_test
