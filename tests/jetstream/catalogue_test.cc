@@ -180,7 +180,7 @@ std::string ask(Server& server, const std::string& endpoint, const std::string& 
   ConsumerApi consumers(server.settings, server.commits, server.homes, server.clock);
   Api api(server.settings, *server.catalogue, consumers, server.commits, server.clock);
   ApiRequest request;
-  request.subject = std::string(Api::kPrefix) + endpoint;
+  request.subject = std::string(api::kPrefix) + endpoint;
   request.body = body;
   return api.execute(request);
 }
