@@ -22,13 +22,11 @@ class JsonWriter final : public DocumentWriter {
   JsonWriter& begin_array() override;
   JsonWriter& end_array() override;
   JsonWriter& key(std::string_view name) override;
+  using DocumentWriter::value;
   JsonWriter& value(std::string_view text) override;
-  JsonWriter& value(const char* text) { return value(std::string_view(text)); }
   JsonWriter& value(bool b) override;
   JsonWriter& value(int64_t n) override;
   JsonWriter& value(uint64_t n) override;
-  JsonWriter& value(int n) { return value(static_cast<int64_t>(n)); }
-  JsonWriter& value(uint32_t n) { return value(static_cast<uint64_t>(n)); }
   JsonWriter& value(double d) override;  // shortest form, as Go's encoder; null if not finite
   JsonWriter& value(const std::vector<std::string>& texts);  // as an array
   JsonWriter& null();
@@ -40,7 +38,8 @@ class JsonWriter final : public DocumentWriter {
   // key and value in one call; the field(...) of a structure reads as a table.
   template <class T>
   JsonWriter& field(std::string_view name, const T& v) {
-    return key(name).value(v);
+    key(name).value(v);
+    return *this;
   }
   // As field(), but writes nothing for 0, false, and an empty text or array, like Go's omitempty.
   template <class T>
