@@ -6,16 +6,16 @@
 #include "protocol/errors.h"
 #include "server/broker/broker.h"
 #include "server/broker/endpoint.h"
+#include "server/broker/link_id.h"
 #include "server/broker/reactor.h"
 #include "server/broker/reactor_snapshots.h"
-#include "server/leaf/link_id.h"
 
 namespace pipit {
 namespace {
 
 ConnectionInfo info_of(ConnectionSnapshot&& seen) {
   return {.cid = seen.cid,
-          .transport = transport_name(seen.wire),
+          .transport = transport_name(seen.way),
           .host = std::move(seen.ip),
           .port = seen.port,
           .name = std::move(seen.name),

@@ -6,12 +6,11 @@
 #include <algorithm>
 
 #include "pipit_config.h"
-#include "protocol/limits.h"
 #include "server/broker/broker.h"
-#include "server/config/config.h"
+#include "server/client/inproc_clients.h"
 #include "server/leaf/inbound_leaf_link.h"
 #include "server/mqtt/mqtt.h"
-#include "transport/proxy_stream.h"
+#include "server/nats/connection.h"
 #include "transport/tcp_stream.h"
 
 namespace pipit {
@@ -23,16 +22,32 @@ constexpr int64_t kLookNs = 50'000;
 
 }  // namespace
 
-ReactorLoop::ReactorLoop(Broker& broker, uint16_t index, uint32_t reactors, uv_loop_t* host)
+ReactorLoop::ReactorLoop(Broker& broker, const Listeners& listeners, uint16_t index,
+                         uint32_t reactors, uv_loop_t* host)
     : broker_(broker),
       loop_(host),
+      ingress_(&listeners),
       reactor_(
           broker, index, reactors, [this] { wake(); }, &net::Loop::now_ns) {
-  follow_settings();
+  InprocClients::add_to(reactor_);
   if (loop_.status() != 0) return;
   loop_.set_wake([this] { reactor_.awake(); });
   // One phase is enough: between two polls libuv runs nothing else of ours.
   loop_.set_phases([this] { turn(); }, nullptr);
+}
+
+void ReactorLoop::serve_protocols(const ReactorLoop& first, LeafDirectory& leaves,
+                                  mqtt::Service* mqtt) {
+  ingress_.serve(Protocol::nats, &Connection::accept);
+  ingress_.serve(Protocol::leaf, [&leaves](Reactor& reactor, Accepted accepted) -> RemoteEndpoint& {
+    return RemoteEndpoint::open<InboundLeafLink>(reactor, std::move(accepted), leaves);
+  });
+  if (mqtt != nullptr) mqtt::serve(ingress_, *mqtt);
+  if (!PIPIT_WEBSOCKET) return;
+  http_shared_ = http_api::make_shared_state(first.http_shared_);
+  ingress_.serve(Protocol::http, [this](Reactor& reactor, Accepted accepted) -> RemoteEndpoint& {
+    return http_api::accept(reactor, std::move(accepted), ingress_, http_shared_);
+  });
 }
 
 void ReactorLoop::answer_at_once() {
@@ -118,7 +133,7 @@ Result<std::shared_ptr<ClientLink>> ReactorLoop::connect(const ClientOptions& op
 
 void ReactorLoop::open(const std::shared_ptr<ClientLink>& link) {
   reactor_.enter();
-  reactor_.inproc().serve(link);
+  InprocClients::of(reactor_).serve(link);
 }
 
 void ReactorLoop::adopt_here(Arrival&& arrival) {
@@ -126,76 +141,17 @@ void ReactorLoop::adopt_here(Arrival&& arrival) {
     ::close(arrival.fd);
     return;
   }
-  const Wire wire = arrival.wire;
-  if (wire == Wire::leaf) return accept_leaf(std::move(arrival));
-  if (wire == Wire::mqtt) return adopt_device(std::move(arrival));
-  Connection::adopt(
-      reactor_, wire, [&](Connection& connection) -> std::unique_ptr<net::ByteStream> {
-        const bool may_be_proxy = reactor_.settings().may_be_proxy(arrival.peer.host);
-        const bool proxied = reactor_.settings().proxies.contain(arrival.peer.host);
-        std::unique_ptr<net::ByteStream> plain = std::make_unique<net::TcpStream>(
-            loop_, arrival.fd, std::move(arrival.peer), std::move(arrival.read_already));
-        if (may_be_proxy) {
-          connection.await_proxy();
-          plain = std::make_unique<net::ProxyStream>(
-              std::move(plain),
-              [&connection](std::string_view fault) { connection.know_proxied(fault); });
-        }
-        std::unique_ptr<net::ByteStream> stream = secure(connection, wire, std::move(plain));
-        if (wire == Wire::tcp) return stream;
-        return begin_websocket(connection, std::move(stream),
-                               proxied ? broker_.proxied_ws_rules : broker_.ws_rules);
-      });
-}
-
-void ReactorLoop::accept_leaf(Arrival&& arrival) {
-  InboundLeafLink::accept(reactor_, Wire::leaf, [&](InboundLeafLink& link) {
-    TlsListeners::Wrapped wrapped = broker_.tls.wrap(
-        TlsPort::leaf,
-        std::make_unique<net::TcpStream>(loop_, arrival.fd, std::move(arrival.peer),
-                                         std::move(arrival.read_already)),
-        tls_scratch_,
-        [this](std::function<void()> call) { reactor_.mailbox().post(std::move(call)); }, false,
-        {[&link] { link.tls_hello(); },
-         [&link](const net::TlsPeer* peer) { link.tls_open(peer); }});
-    if (wrapped.tls != nullptr) link.await_tls(*wrapped.tls);
-    return std::move(wrapped.stream);
-  });
-}
-
-std::unique_ptr<net::ByteStream> ReactorLoop::begin_websocket(
-    Connection& connection, std::unique_ptr<net::ByteStream> below,
-    const net::WsHandshakeRules& rules) {
-  return std::make_unique<net::WsStream>(
-      std::move(below),
-      net::WsStream::Settings{.rules = &rules,
-                              .scratch = &ws_scratch_,
-                              .max_message = &ws_max_message_,
-                              .untrusted_max = connect_line_limit(reactor_.settings().options)},
-      [this, &connection, &rules](const net::WsUpgrade& upgrade) {
-        if (PIPIT_WEBSOCKET && upgrade.accepted && upgrade.http)
-          http_api::serve(reactor_, connection, upgrade, rules, http_shared_,
-                          [this, &rules](Connection& next, std::unique_ptr<net::ByteStream> line) {
-                            return begin_websocket(next, std::move(line), rules);
-                          });
-        else if (upgrade.accepted && upgrade.mqtt)
-          mqtt::take_over(reactor_, connection, connection.give_away());
-        else if (upgrade.accepted && upgrade.leafnode)
-          InboundLeafLink::accept(reactor_, Wire::leaf_websocket,
-                                  [&](InboundLeafLink&) { return connection.give_away(); });
-        else
-          connection.upgraded(upgrade);
-      });
+  ingress_.accept(reactor_,
+                  std::make_unique<net::TcpStream>(loop_, arrival.fd, std::move(arrival.peer),
+                                                   std::move(arrival.read_already)),
+                  arrival.way);
 }
 
 void ReactorLoop::serve_page(std::unique_ptr<net::ByteStream> stream,
                              const net::WsHandshakeRules& rules) {
   if (refuses_) return;
   load_.fetch_add(1, std::memory_order_relaxed);
-  Connection::adopt(reactor_, Wire::websocket, [&](Connection& connection) {
-    connection.want_name();
-    return begin_websocket(connection, std::move(stream), rules);
-  });
+  ingress_.accept_websocket(reactor_, std::move(stream), kPageClient, rules, nullptr);
 }
 
 std::unique_ptr<net::ByteStream> ReactorLoop::join(DialedHub& dialed) {
@@ -206,63 +162,20 @@ std::unique_ptr<net::ByteStream> ReactorLoop::join(DialedHub& dialed) {
                                        as_read ? std::move(dialed.read_already) : std::string());
   if (dialed.session != nullptr)
     stream = std::make_unique<net::TlsStream>(std::move(stream), std::move(dialed.session),
-                                              std::move(dialed.sealed), tls_scratch_);
+                                              std::move(dialed.sealed), ingress_.tls_scratch());
   if (dialed.websocket)
     stream = std::make_unique<net::WsClientStream>(std::move(stream), std::move(*dialed.websocket),
                                                    std::move(dialed.read_already));
   return stream;
 }
 
-// `plain`, or TLS on it.
-std::unique_ptr<net::ByteStream> ReactorLoop::secure(Connection& connection, Wire wire,
-                                                     std::unique_ptr<net::ByteStream> plain) {
-  const bool client = wire == Wire::tcp;
-  const proto::Info& info = reactor_.settings().tcp_info;
-  const bool may_stay_plain = client && info.tls_available && !info.tls_required;
-  TlsListeners::Wrapped wrapped =
-      wrap(client ? TlsPort::client : TlsPort::websocket, std::move(plain), may_stay_plain,
-           {[&connection] { connection.tls_hello(); },
-            [&connection](const net::TlsPeer* peer) { connection.tls_open(peer); }});
-  if (client && wrapped.tls != nullptr) connection.await_tls(*wrapped.tls);
-  return std::move(wrapped.stream);
-}
-
-TlsListeners::Wrapped ReactorLoop::wrap(TlsPort port, std::unique_ptr<net::ByteStream> plain,
-                                        bool may_stay_plain, net::TlsStream::Events events) {
-  return broker_.tls.wrap(
-      port, std::move(plain), tls_scratch_,
-      [this](std::function<void()> call) { reactor_.mailbox().post(std::move(call)); },
-      may_stay_plain, std::move(events));
-}
-
-void ReactorLoop::adopt_device(Arrival&& arrival) {
-  const bool may_be_proxy = reactor_.settings().may_be_proxy(arrival.peer.host);
-  mqtt::adopt(
-      reactor_, arrival.wire, may_be_proxy,
-      [&](net::TlsStream::Events events, std::function<void(std::string_view fault)> proxied) {
-        std::unique_ptr<net::ByteStream> plain = std::make_unique<net::TcpStream>(
-            loop_, arrival.fd, std::move(arrival.peer), std::move(arrival.read_already));
-        if (may_be_proxy)
-          plain = std::make_unique<net::ProxyStream>(std::move(plain), std::move(proxied));
-        return wrap(TlsPort::mqtt, std::move(plain), reactor_.settings().options.allow_non_tls,
-                    std::move(events))
-            .stream;
-      });
-}
-
-// A compressed message is cut at what max_payload says now, as any other is.
-void ReactorLoop::follow_settings() {
-  const int64_t max = reactor_.settings().options.max_payload;
-  ws_max_message_ = static_cast<size_t>(max < 0 ? proto::kMaxSize : max);
-}
-
 // The last thing before poll.
 void ReactorLoop::turn() {
   if (ended_) return;
   reactor_.turn();
-  follow_settings();
-  ws_scratch_.forget_shared();
-  load_.store(static_cast<int64_t>(reactor_.client_count()), std::memory_order_relaxed);
+  ingress_.end_turn(reactor_.settings());
+  load_.store(static_cast<int64_t>(reactor_.client_count() + ingress_.handshakes()),
+              std::memory_order_relaxed);
   // Clients that began while all were closed, as JetStream of one more account does after a reload.
   if (stopping_ && reactor_.client_count() == 0 && reactor_.connection_count() != 0)
     reactor_.close_all(proto::CloseReason::server_shutdown);

@@ -5,15 +5,15 @@
 #include <string>
 
 #include "server/broker/reactor.h"
-#include "server/broker/tls_listeners.h"
+#include "server/client/inproc_clients.h"
 #include "server/http/http_api.h"
+#include "server/ingress/ingress.h"
 #include "server/leaf/hub_dialer.h"
-#include "server/nats/connection.h"
+#include "server/leaf/leaf_directory.h"
+#include "server/mqtt/mqtt.h"
 #include "server/threads/reactor_thread.h"
 #include "transport/byte_stream.h"
 #include "transport/loop.h"
-#include "transport/tls_stream.h"
-#include "transport/ws_stream.h"
 
 namespace pipit {
 
@@ -21,14 +21,15 @@ namespace pipit {
 struct Arrival {
   int fd = -1;
   net::PeerAddress peer;
-  Wire wire = Wire::tcp;
+  WayIn way;
   std::string read_already;  // what somebody read from it before us
 };
 
 class ReactorLoop {
  public:
   // `host`: the loop to be a guest on; null: a loop of its own.
-  ReactorLoop(Broker& broker, uint16_t index, uint32_t reactors, uv_loop_t* host);
+  ReactorLoop(Broker& broker, const Listeners& listeners, uint16_t index, uint32_t reactors,
+              uv_loop_t* host);
   ~ReactorLoop();
   ReactorLoop(const ReactorLoop&) = delete;
 
@@ -37,13 +38,13 @@ class ReactorLoop {
   void answer_at_once();
   // [its thread] Says which thread that is. Before the first turn.
   void settle() {
-    reactor_.inproc().doorbell()->settle();
+    reactor_.doorbell()->settle();
     thread_.enter();
   }
   // [its thread] Call this after run() on a thread that continues with other work.
-  void leave() { reactor_.inproc().doorbell()->leave(); }
+  void leave() { reactor_.doorbell()->leave(); }
   // [any thread] Is this its thread?
-  bool here() const { return reactor_.inproc().doorbell()->here(); }
+  bool here() const { return reactor_.doorbell()->here(); }
   // [its thread] A loop of its own, until it has ended. Nothing if it has.
   void run();
   // [its thread] Nobody else has work on this thread: where it is worth it the loop waits a moment
@@ -64,8 +65,9 @@ class ReactorLoop {
   void abandon();
   bool ended() const { return ended_; }  // [its thread]
 
-  // Before the first turn: for clients that speak HTTP.
-  http_api::Shared& http_shared() { return http_shared_; }
+  // Before the first turn: has it serve all protocols. `first` is reactor 0, for which this is called first. `mqtt` may be
+  // null. It and `leaves` outlive the loop.
+  void serve_protocols(const ReactorLoop& first, LeafDirectory& leaves, mqtt::Service* mqtt);
   // [any thread] Takes a connected socket. False: it has ended, and the socket is still yours.
   bool adopt(Arrival&& arrival);
   // [its thread] Makes a client of a stream on which a WebSocket begins. It has to log in with a name, and comes from a
@@ -87,24 +89,12 @@ class ReactorLoop {
 
  private:
   void turn();
-  void follow_settings();
   void wake();  // [any thread]
   void adopt_here(Arrival&& arrival);
-  void accept_leaf(Arrival&& arrival);
-  std::unique_ptr<net::ByteStream> begin_websocket(Connection& connection,
-                                                   std::unique_ptr<net::ByteStream> below,
-                                                   const net::WsHandshakeRules& rules);
-  std::unique_ptr<net::ByteStream> secure(Connection& connection, Wire wire,
-                                          std::unique_ptr<net::ByteStream> plain);
-  TlsListeners::Wrapped wrap(TlsPort port, std::unique_ptr<net::ByteStream> plain,
-                             bool may_stay_plain, net::TlsStream::Events events);
-  void adopt_device(Arrival&& arrival);
 
   Broker& broker_;
   net::Loop loop_;
-  net::WsScratch ws_scratch_;
-  size_t ws_max_message_;  // as the reactor's settings have it
-  net::TlsScratch tls_scratch_;
+  Ingress ingress_;
   Reactor reactor_;
   http_api::Shared http_shared_;
   ReactorThread thread_;  // until ended_

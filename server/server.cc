@@ -90,7 +90,7 @@ void Server::reload_failed(std::string why) noexcept {
 }
 Result<void> Server::adopt(int fd, std::span<const std::byte> read_already,
                            Handover kind) noexcept {
-  return impl_->adopt(fd, read_already, kind == Handover::nats ? Wire::tcp : Wire::websocket);
+  return impl_->adopt(fd, read_already, kind == Handover::nats ? kNatsTcp : kNatsWebsocket);
 }
 Result<std::unique_ptr<Client>> Server::connect(const ClientOptions& options) noexcept {
   auto link = impl_->connect(options);
@@ -126,11 +126,12 @@ void Server::disconnect(uint64_t cid) noexcept { disconnect_client(impl_->broker
 int Server::fd() const noexcept { return impl_->drive().fd(); }
 std::chrono::milliseconds Server::timeout() const noexcept { return impl_->drive().timeout(); }
 Result<void> Server::poll() noexcept { return impl_->drive().poll(); }
-int Server::client_port() const noexcept { return impl_->clients().port(); }
-int Server::websocket_port() const noexcept { return impl_->websockets().port(); }
-int Server::mqtt_port() const noexcept { return impl_->devices().port(); }
+int Server::client_port() const noexcept { return impl_->port(kNatsTcp); }
+int Server::websocket_port() const noexcept { return impl_->port(kNatsWebsocket); }
+int Server::mqtt_port() const noexcept { return impl_->port(kMqttTcp); }
 int Server::monitor_port() const noexcept { return impl_->monitor_port(); }
-int Server::leafnode_port() const noexcept { return impl_->leaves().port(); }
+int Server::leafnode_port() const noexcept { return impl_->port(kLeafTcp); }
+int Server::listener_port(size_t index) const noexcept { return impl_->listener_port(index); }
 const std::string& Server::id() const noexcept { return impl_->broker().server_id; }
 
 }  // namespace pipit

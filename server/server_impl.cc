@@ -2,11 +2,10 @@
 
 #include <fcntl.h>
 
-#include <cerrno>
-#include <cstring>
 #include <thread>
 
 #include "pipit_config.h"
+#include "server/auth/logins.h"
 #include "server/config/config_origins.h"
 #include "server/config/reload_check.h"
 #include "server/leaf/leaf_address.h"
@@ -17,47 +16,28 @@
 
 namespace pipit {
 
-// Both lie in the options, so that a failure is told where a configuration said them.
-template <class Listener>
-Result<void> Server::Impl::bind_to(Listener& listener, const std::string& host, const int& port) {
-  auto bound = listener.bind(host, port);
-  if (bound.ok()) return bound;
-  Error error = bound.take_error();
-  const bool of_port = error.sys_errno == EADDRINUSE || error.sys_errno == EACCES;
-  error.text =
-      (of_port ? place_of(broker_.options, port) : place_of(broker_.options, host)) + error.text;
-  return error;
-}
-
 Result<void> Server::Impl::bind() {
   const Options& options = broker_.options;
-  PIPIT_TRY(broker_.tls.load(options));
+  PIPIT_TRY(listeners_.load_certificates(options));
   PIPIT_TRY(begin_operator_mode(broker_));
-  const WebsocketOptions& websocket = options.websocket;
-  if (!options.dont_listen) PIPIT_TRY(bind_to(clients_, options.host, options.port));
-  if (websocket.enabled()) PIPIT_TRY(bind_to(websockets_, websocket.host, websocket.port));
-  if (options.leafnodes.port != 0) {
-    PIPIT_TRY(bind_to(leaves_, options.leafnodes.host, options.leafnodes.port));
-    broker_.leaves.port = leaves_.port();
-    broker_.leaves.urls = leaf_urls(options.leafnodes, leaves_.port());
-  }
-  if (options.mqtt.enabled()) PIPIT_TRY(bind_to(devices_, options.mqtt.host, options.mqtt.port));
+  PIPIT_TRY(listeners_.bind(options));
+  leaves_.port = port(kLeafTcp);
+  if (leaves_.port != 0) leaves_.urls = leaf_urls(options.leafnodes, leaves_.port);
   if (options.monitor_port() != 0)
-    PIPIT_TRY(bind_to(monitor_, options.monitor_host(), options.monitor_port()));
-  broker_.build_infos(clients_.port(), websockets_.port());
+    PIPIT_TRY(with_place_of_address(monitor_.bind(options.monitor_host(), options.monitor_port()),
+                                    options, options.monitor_host(), options.monitor_port()));
+  broker_.build_infos(port(kNatsTcp), port(kNatsWebsocket));
   const uint32_t reactors = std::max(options.reactors, 1U);
   std::vector<Mailbox*> mailboxes;
   for (uint32_t i = 0; i < reactors; ++i) {
-    loops_.push_back(
-        std::make_unique<ReactorLoop>(broker_, static_cast<uint16_t>(i), reactors, options.loop));
+    loops_.push_back(std::make_unique<ReactorLoop>(broker_, listeners_, static_cast<uint16_t>(i),
+                                                   reactors, options.loop));
     if (const int status = loops_.back()->loop().status(); status != 0)
       return Error{Errc::io, -status, "uv_loop_init", "cannot make an event loop"};
     broker_.reactors.push_back(&loops_.back()->reactor());
     mailboxes.push_back(&loops_.back()->reactor().mailbox());
   }
   for (Mailbox* mailbox : mailboxes) mailbox->connect(mailboxes);
-  for (const auto& loop : loops_)
-    loop->http_shared() = http_api::make_shared_state(loops_[0]->http_shared());
   reactors_left_ = reactors;
   if (options.jetstream.enabled) {
     auto opened = open_jetstream(broker_);
@@ -65,28 +45,39 @@ Result<void> Server::Impl::bind() {
     jetstream_ = std::move(opened).value();
     broker_.jetstream = jetstream_.get();
   }
-  broker_.mqtt = mqtt::open_service(broker_, devices_.port());
+  mqtt_ = mqtt::open_service(broker_, port(kMqttTcp));
+  status_.mqtt = mqtt_.get();
+  for (const auto& loop : loops_) loop->serve_protocols(*loops_[0], leaves_, mqtt_.get());
   claims_service_ = open_claims_service(broker_);
   system_ = std::make_unique<SystemAccount>(status_);
-  broker_.on_accounts = [this] {
-    with_jetstream(
-        [this](js::JetStream& jetstream) { take_jetstream_options(broker_, jetstream); });
-    loops_[0]->reactor().mailbox().post([this] { system_->take_settings(); });
-  };
-  remotes_ = std::make_unique<HubRemotes>(broker_, [this](uint16_t reactor, DialedHub& dialed) {
-    return loops_[reactor]->join(dialed);
-  });
+  remotes_ = std::make_unique<HubRemotes>(
+      broker_, leaves_,
+      [this](uint16_t reactor, DialedHub& dialed) { return loops_[reactor]->join(dialed); });
   status_.lost_remotes = [this] { return remotes_->lost(); };
   status_.outboxes = [this] { return remotes_->outboxes(); };
   if (options.monitor_port() != 0 || options.log) {
-    overview_ = std::make_unique<Overview>(broker_);
+    overview_ = std::make_unique<Overview>(broker_, listeners_);
     status_.overview = overview_.get();
   }
-  broker_.on_last_gone = [this] {
-    if (broker_.lame_duck.load(std::memory_order_acquire)) last_gone();
-  };
+  broker_.owner = this;
   drive_ = Drive::make(options, loops_);
   return {};
+}
+
+int Server::Impl::listener_port(size_t index) const {
+  const auto found = std::ranges::find_if(listeners_.all(), [index](const Listener& one) {
+    return one.way().is_further_listener() && one.way().listener == index;
+  });
+  return found == listeners_.all().end() ? 0 : found->port();
+}
+
+void Server::Impl::on_accounts_changed() {
+  with_jetstream([this](js::JetStream& jetstream) { take_jetstream_options(broker_, jetstream); });
+  loops_[0]->reactor().mailbox().post([this] { system_->take_settings(); });
+}
+
+void Server::Impl::on_last_client_gone() {
+  if (broker_.lame_duck.load(std::memory_order_acquire)) last_gone();
 }
 
 Server::Impl::~Impl() {
@@ -102,8 +93,8 @@ Server::Impl::~Impl() {
   }
   close_listeners(true);
   remotes_->stop();
-  broker_.stop_logins();
-  broker_.tls.stop();
+  logins_.stop();
+  listeners_.stop_handshakes();
   if (jetstream_ != nullptr) begin_stop_jetstream(*jetstream_);
   for (auto& loop : loops_) {
     loop->abandon();
@@ -121,10 +112,10 @@ Result<void> Server::Impl::start() {
   if (state_ != State::bound)
     return Error{Errc::closed, 0, "Server::start", "the server was stopped"};
   state_ = State::running;
-  auto started = accept_on(clients_, Wire::tcp);
-  if (started.ok()) started = accept_on(websockets_, Wire::websocket);
-  if (started.ok()) started = accept_on(leaves_, Wire::leaf);
-  if (started.ok()) started = accept_on(devices_, Wire::mqtt);
+  auto started = listeners_.start(loops_[0]->loop(), broker_,
+                                  [this](int fd, net::PeerAddress peer, WayIn way) {
+                                    place({fd, std::move(peer), way, {}});
+                                  });
   if (started.ok() && monitor_.port() != 0)
     started = monitor_.start(loops_[0]->loop(), [this](std::unique_ptr<net::ByteStream> stream) {
       loops_[0]->serve_page(std::move(stream), page_rules_);
@@ -132,10 +123,10 @@ Result<void> Server::Impl::start() {
   if (started.ok()) started = drive_->start();
   all_run_ = started.ok();
   if (started.ok())
-    for (auto& loop : loops_) loop->reactor().inproc().doorbell()->begin();
+    for (auto& loop : loops_) loop->reactor().doorbell()->begin();
   lock.unlock();
   if (started.ok()) with_jetstream(start_jetstream);
-  if (started.ok()) prepare_logins();
+  if (started.ok()) logins_.prepare();
   if (started.ok()) remotes_->take_settings();
   if (started.ok() && overview_ != nullptr)
     loops_[0]->reactor().mailbox().post([this] { overview_->start(); });
@@ -144,26 +135,6 @@ Result<void> Server::Impl::start() {
     drive_->wait();
   }
   return started;
-}
-
-Result<void> Server::Impl::accept_on(net::TcpListener& listener, Wire wire) {
-  if (listener.port() == 0) return {};
-  const auto accept = [this, wire](int fd, net::PeerAddress peer) {
-    place({fd, std::move(peer), wire, {}});
-  };
-  const std::string at = "accept tcp " + listener.host() + ":" + std::to_string(listener.port());
-  return listener.start(loops_[0]->loop(), accept, [this, wire, at](int sys_errno) {
-    const std::string what = at + ": accept4: " + std::strerror(sys_errno);
-    broker_.incidents.accept_failed(sys_errno, broker_.wall_ns(net::Loop::now_ns()));
-    const char* const kind = wire == Wire::tcp         ? "Client"
-                             : wire == Wire::websocket ? "Websocket"
-                             : wire == Wire::mqtt      ? "MQTT"
-                                                       : "Leafnode";
-    broker_.log.line(LogLevel::error, wire == Wire::websocket
-                                          ? "websocket: Accept error: " + what + "; closing"
-                                          : std::string("Temporary ") + kind + " Accept Error(" +
-                                                what + "), closing");
-  });
 }
 
 // [any thread] Among equals they take turns.
@@ -234,8 +205,8 @@ Result<std::shared_ptr<ClientLink>> Server::Impl::admit(const ClientOptions& opt
   return link;
 }
 
-Result<void> Server::Impl::adopt(int fd, std::span<const std::byte> read_already, Wire wire) {
-  if (wire == Wire::websocket && !PIPIT_WEBSOCKET)
+Result<void> Server::Impl::adopt(int fd, std::span<const std::byte> read_already, WayIn way) {
+  if (way == kNatsWebsocket && !PIPIT_WEBSOCKET)
     return Error{Errc::not_built, 0, "Server::adopt", "websocket is left out of this build"};
   const Error closed{Errc::closed, 0, "Server::adopt", "the server does not run"};
   {
@@ -247,7 +218,7 @@ Result<void> Server::Impl::adopt(int fd, std::span<const std::byte> read_already
   if (!peer.ok()) return peer.take_error();
   Arrival arrival{fd,
                   std::move(peer).value(),
-                  wire,
+                  way,
                   {reinterpret_cast<const char*>(read_already.data()), read_already.size()}};
   const bool posted = loops_[0]->reactor().mailbox().post(
       [this, arrival = std::move(arrival)]() mutable { place(std::move(arrival)); });
@@ -259,7 +230,7 @@ Result<void> Server::Impl::adopt(int fd, std::span<const std::byte> read_already
 
 Result<void> Server::Impl::reload_certificates() {
   const std::lock_guard lock(reload_mutex_);
-  return broker_.tls.load(broker_.settings()->options);
+  return listeners_.load_certificates(broker_.settings()->options);
 }
 
 Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
@@ -277,12 +248,12 @@ Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
   if (std::string fault = unreloadable(broker_.options, options); !fault.empty())
     return Error{Errc::invalid_argument, 0, kWhere, std::move(fault)};
   const std::lock_guard lock(reload_mutex_);
-  PIPIT_TRY(broker_.tls.load(options));
+  PIPIT_TRY(listeners_.load_certificates(options));
   const int64_t limit = std::max<int64_t>(options.max_connections, 0);
   const bool lowered = limit < broker_.settings()->options.max_connections;
-  if (broker_.claims != nullptr) broker_.claims->preload(options.operators.preload);
+  if (logins_.claims != nullptr) logins_.claims->preload(options.operators.preload);
   broker_.change_settings(std::move(options));
-  prepare_logins();
+  logins_.prepare();
   with_jetstream([this](js::JetStream& jetstream) { take_jetstream_options(broker_, jetstream); });
   remotes_->take_settings();
   const int64_t surplus = broker_.connections.load(std::memory_order_relaxed) - limit;
@@ -302,16 +273,8 @@ Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
   return {};
 }
 
-void Server::Impl::prepare_logins() {
-  const std::shared_ptr<const Settings> now = broker_.settings();
-  for (const auto& authenticator : broker_.authenticators) authenticator->prepare(*now);
-}
-
 void Server::Impl::close_listeners(bool monitor) {
-  clients_.close();
-  websockets_.close();
-  leaves_.close();
-  devices_.close();
+  listeners_.close();
   if (monitor) monitor_.close();
 }
 
@@ -367,8 +330,8 @@ void Server::Impl::stop_serving() {
   if (overview_ != nullptr) overview_->stop();
   remotes_->stop();
   system_->tell_end("SHUTDOWN");
-  broker_.stop_logins();
-  broker_.tls.stop();
+  logins_.stop();
+  listeners_.stop_handshakes();
   bool all_run = false;
   {
     const std::lock_guard lock(mutex_);

@@ -16,9 +16,11 @@
 #include "pipit/server.h"
 #include "server/auth/jwt/claim_accounts.h"
 #include "server/auth/jwt/operator_mode.h"
+#include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/drive.h"
 #include "server/handover.h"
+#include "server/ingress/listener.h"
 #include "server/jetstream_host/jetstream_setup.h"
 #include "server/leaf/hub_remotes.h"
 #include "server/monitor/monitor_http.h"
@@ -26,23 +28,23 @@
 #include "server/monitor/page_access.h"
 #include "server/monitor/status_sources.h"
 #include "server/reactor_loop.h"
+#include "server/system/claims_service.h"
 #include "server/system/system_account.h"
-#include "transport/tcp_listener.h"
 
 namespace pipit {
 
-class Server::Impl {
+class Server::Impl final : private BrokerOwner {
  public:
   // Like Server::create(), with a value for Broker::health_minute_ns.
   static Result<std::unique_ptr<Server>> create(Options options, int64_t health_minute_ns);
   Impl(Options options, int64_t health_minute_ns) : broker_(std::move(options), health_minute_ns) {}
-  ~Impl();
+  ~Impl() override;
 
   Result<void> bind();
   Result<void> start();
   void lame_duck(std::function<void()> done);
   void begin_stop(std::function<void()> done);
-  Result<void> adopt(int fd, std::span<const std::byte> read_already, Wire wire);
+  Result<void> adopt(int fd, std::span<const std::byte> read_already, WayIn way);
   Result<std::shared_ptr<ClientLink>> connect(const ClientOptions& options);
   void connect(const ClientOptions& options,
                std::function<void(Result<std::shared_ptr<ClientLink>>)> done);
@@ -51,10 +53,8 @@ class Server::Impl {
   Result<void> reload(Options options, std::function<void()> done);
 
   Drive& drive() { return *drive_; }
-  const net::TcpListener& clients() const { return clients_; }
-  const net::TcpListener& websockets() const { return websockets_; }
-  const net::TcpListener& leaves() const { return leaves_; }
-  const net::TcpListener& devices() const { return devices_; }
+  int port(WayIn way) const { return listeners_.port(way); }
+  int listener_port(size_t index) const;
   std::vector<LeafnodeInfo> unconnected_remotes() { return remotes_->unconnected(); }
   std::vector<OutboxInfo> outboxes() { return remotes_->outboxes(); }
   const Broker& broker() const { return broker_; }
@@ -69,15 +69,15 @@ class Server::Impl {
  private:
   enum class State : uint8_t { bound, running, stopping, stopped };
 
-  template <class Listener>
-  Result<void> bind_to(Listener& listener, const std::string& host, const int& port);
-  Result<void> accept_on(net::TcpListener& listener, Wire wire);
+  // BrokerOwner
+  void on_accounts_changed() override;
+  void on_last_client_gone() override;
+
   ReactorLoop& least_loaded();
   void place(Arrival&& arrival);
   // A client whose credentials are checked.
   Result<std::shared_ptr<ClientLink>> admit(const ClientOptions& options,
                                             std::shared_ptr<const LoginGrant> grant);
-  void prepare_logins();
   void close_listeners(bool monitor);
   void stop_serving();
   void on_reactors(const std::function<void(size_t reactor)>& step,
@@ -92,9 +92,13 @@ class Server::Impl {
   const pid_t pid_ = getpid();
   Broker broker_;
   const net::WsHandshakeRules page_rules_ = page_handshake_rules(broker_.options);
+  // Endpoints use these four until their reactor is destroyed.
+  Logins logins_{broker_};
+  Listeners listeners_{broker_.options};
+  LeafDirectory leaves_;
+  std::shared_ptr<mqtt::Service> mqtt_;  // null: MQTT is off
   ReactorLoops loops_;
-  net::TcpListener clients_, websockets_, leaves_, devices_;
-  StatusSources status_{broker_};
+  StatusSources status_{broker_, listeners_};
   MonitorHttp monitor_{status_};
   std::unique_ptr<Drive> drive_;
   std::atomic<size_t> next_{0};  // where equal loads go

@@ -240,6 +240,12 @@ void Loop::wait(int64_t ns) {
 // Linux wakes threads up to 50 us late, to wake several at once.
 void Loop::wait_precisely() { prctl(PR_SET_TIMERSLACK, 1); }
 
+int64_t Loop::unix_ns() {
+  timespec now;
+  clock_gettime(CLOCK_REALTIME, &now);
+  return int64_t{now.tv_sec} * 1'000'000'000 + now.tv_nsec;
+}
+
 int64_t Loop::now_ns() {
   timespec now;
   clock_gettime(CLOCK_MONOTONIC, &now);

@@ -79,6 +79,8 @@ class Loop {
   static void wait_precisely();
   // Monotonic, read from the clock at the call.
   static int64_t now_ns();
+  // Nanoseconds since 1970 by the system's clock, which may be set at any time. Any thread.
+  static int64_t unix_ns();
 
  private:
   struct Handles;

@@ -13,7 +13,8 @@ transport_sources = files(ws_files) + files(
   'handover_stream.cc', 'http/body.cc', 'http/head.cc', 'http/response_parser.cc', 'http/response_writer.cc',
   'loop.cc', 'memory_stream.cc', 'proxy_header.cc',
   'proxy_stream.cc', 'sha1.cc', 'slab.cc', 'start_thread.cc', 'tcp_listener.cc', 'tcp_stream.cc', 'timer_heap.cc',
-  'tls_handshakes.cc', 'tls_names.cc', 'tls_pem.cc', 'tls_stream.cc', 'worker_pool.cc', 'ws_client.cc', 'ws_handshake.cc')
+  'tls_handshakes.cc', 'tls_names.cc', 'tls_pem.cc', 'tls_stream.cc', 'unix_socket_file.cc', 'worker_pool.cc',
+  'ws_client.cc', 'ws_handshake.cc')
 transport_lib = static_library('pipit_transport', transport_sources, kwargs: for_speed,
   dependencies: [libuv, libmd, wslay, zlib, threads])
 transport_without_tls = declare_dependency(link_with: [transport_lib, ws_lane_lib],

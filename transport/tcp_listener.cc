@@ -125,6 +125,13 @@ Result<void> TcpListener::bind_to(const addrinfo* addresses, const std::string& 
   return bound(host, port, where);
 }
 
+void TcpListener::adopt(int fd, const std::string& name) {
+  close();
+  fd_ = fd;
+  host_ = name;
+  spare_fd_ = open_spare();
+}
+
 Result<void> TcpListener::bound(const std::string& host, int port, const char* where) {
   if (fd_ < 0) return failed(where, host, port, errno, std::strerror(errno));
 

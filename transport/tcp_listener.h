@@ -36,6 +36,8 @@ class TcpListener {
   Result<void> bind(const std::string& host, int port);
   // The same, once `host` was looked up: `addresses` are those of getaddrinfo(), with the port.
   Result<void> bind_to(const addrinfo* addresses, const std::string& host, int port);
+  // Takes a socket that listens already, and has no port. `name` stands for the host in errors.
+  void adopt(int fd, const std::string& name);
   // Starts accepting on `loop`. The callbacks may close() the listener, not destroy it.
   Result<void> start(Loop& loop, OnAccept on_accept, OnExhausted on_exhausted = nullptr);
   void close();  // idempotent

@@ -112,7 +112,7 @@ class TlsStream::Impl final : public StreamHandler {
   void pause();
   void resume();
   void start(StreamHandler* handler) {
-    handler_ = handler;
+    if (std::exchange(handler_, handler) != nullptr) return;
     below_->start(this);
     if (state_ == State::open && can_read()) read_records(std::exchange(rest_, {}));
   }

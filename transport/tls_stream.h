@@ -83,6 +83,7 @@ class TlsStream final : public ByteStream {
   void keep_unsent_below(size_t bytes) override;
   void pause_reading() override;
   void resume_reading() override;
+  // A second call replaces the handler.
   void start(StreamHandler* handler) override;
   // Says close_notify if TLS is on.
   void close(uint16_t code, std::string_view why) override;

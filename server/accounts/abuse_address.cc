@@ -73,12 +73,14 @@ bool IpBlock::contains(const IpAddress& address) const {
   return rest == 0 || ((first.bytes[whole] ^ address.bytes[whole]) >> (8 - rest)) == 0;
 }
 
-TrustedProxies::TrustedProxies(const std::vector<std::string>& blocks) {
+TrustedProxies::TrustedProxies(const std::vector<std::string>& blocks)
+    : trusts_unix_(std::ranges::find(blocks, kUnixPeer) != blocks.end()) {
   for (const std::string& text : blocks)
     if (const std::optional<IpBlock> block = IpBlock::parse(text)) blocks_.push_back(*block);
 }
 
 bool TrustedProxies::contain(std::string_view host) const {
+  if (host == kUnixPeer) return trusts_unix_;
   if (blocks_.empty()) return false;
   const std::optional<IpAddress> address = IpAddress::parse(host);
   return address && std::ranges::any_of(

@@ -31,13 +31,16 @@ struct IpBlock {
   bool contains(const IpAddress& address) const;
 };
 
+// The host of every peer of a Unix socket, also in trusted_proxies.
+inline constexpr std::string_view kUnixPeer = "unix";
+
 class TrustedProxies {
  public:
   TrustedProxies() = default;
   // Skips texts that are no block: validate_abuse() has refused them.
   explicit TrustedProxies(const std::vector<std::string>& blocks);
 
-  bool empty() const { return blocks_.empty(); }
+  bool empty() const { return blocks_.empty() && !trusts_unix_; }
   bool contain(std::string_view host) const;
   // Whom a trusted proxy speaks for: in `forwarded`, the values of X-Forwarded-For with commas between
   // them, the last address that is no trusted proxy itself. What stands before it is the client's own
@@ -46,6 +49,7 @@ class TrustedProxies {
 
  private:
   std::vector<IpBlock> blocks_;
+  bool trusts_unix_ = false;
 };
 
 }  // namespace pipit

@@ -13,7 +13,7 @@ bool equal_constant_time(std::string_view a, std::string_view b) {
   return difference == 0;
 }
 
-bool needs_bcrypt(const Secret& secret) {
+bool is_hashed(const Secret& secret) {
   return is_password_hash(secret.password) || is_password_hash(secret.token);
 }
 

@@ -20,7 +20,7 @@ struct Secret {
   bool operator==(const Secret&) const = default;
 };
 // True if `secret` has a hash of any supported kind: see password_hash.h.
-bool needs_bcrypt(const Secret& secret);
+bool is_hashed(const Secret& secret);
 
 struct Credentials {
   std::string user, password, token;
@@ -32,7 +32,7 @@ inline bool nobody(const Credentials& given) {
 }
 // Equal in constant time, for secrets and their digests.
 bool equal_constant_time(std::string_view a, std::string_view b);
-// Whole check; slow if needs_bcrypt(). Compares in constant time.
+// Whole check; slow if is_hashed(). Compares in constant time.
 bool credentials_match(const Secret& secret, const Credentials& given);
 
 // Whom credentials make a client, if they are right.

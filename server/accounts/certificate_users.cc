@@ -23,29 +23,19 @@ std::string key_of_parts(const DistinguishedName& name) {
 
 }  // namespace
 
-CertificateUsers::CertificateUsers(const Options& options) {
-  const auto set = [this](Wire wire) {
-    wires_ = static_cast<uint8_t>(wires_ | 1U << static_cast<unsigned>(wire));
-  };
-  if (options.tls.verify_and_map && !options.dont_listen) set(Wire::tcp);
-  if (options.websocket.tls.verify_and_map && options.websocket.enabled()) {
-    set(Wire::websocket);
-    set(Wire::mqtt_websocket);
-  }
-  if (options.mqtt.tls.verify_and_map && options.mqtt.enabled()) set(Wire::mqtt);
-  // As in nats-server, the mqtt block also maps the certificates of MQTT clients that come by WebSocket.
-  if (map(Wire::mqtt) && options.websocket.tls.verify) set(Wire::mqtt_websocket);
-  if (wires_ == 0) return;
-  for (const User& user : options.authorization.users)
+CertificateUsers::CertificateUsers(const std::vector<User>& users, std::vector<WayIn> mapped)
+    : mapped_(std::move(mapped)) {
+  if (mapped_.empty()) return;
+  for (const User& user : users)
     if (std::optional<DistinguishedName> name = DistinguishedName::parse(user.name))
       by_subject_[key_of_parts(*name)].push_back({std::move(*name), user.name});
 }
 
 std::string CertificateUsers::find(const CertificateNames& names, const Users& users,
-                                   Wire wire) const {
+                                   WayIn way) const {
   const auto may_come = [&](const std::string& name) {
     const User* const user = users.find(name);
-    return user != nullptr && may_use(*user, wire);
+    return user != nullptr && may_use(*user, way);
   };
   for (const std::vector<std::string>* list : {&names.emails, &names.dns_names, &names.uris})
     for (const std::string& name : *list)

@@ -3,37 +3,17 @@
 #include <algorithm>
 #include <bit>
 #include <functional>
-#include <utility>
+#include <span>
 
 namespace pipit {
-namespace {
-
-constexpr uint8_t bit(Wire wire) { return static_cast<uint8_t>(1U << static_cast<unsigned>(wire)); }
-constexpr std::pair<std::string_view, uint8_t> kConnectionTypes[] = {
-    {"STANDARD", bit(Wire::tcp)},
-    {"WEBSOCKET", bit(Wire::websocket)},
-    {"IN_PROCESS", bit(Wire::inproc)},
-    {"LEAFNODE", bit(Wire::leaf)},
-    {"LEAFNODE_WS", bit(Wire::leaf_websocket)},
-    {"MQTT", bit(Wire::mqtt)},
-    {"MQTT_WS", bit(Wire::mqtt_websocket)}};
-
-uint8_t wires_of(const std::vector<std::string>& connection_types) {
-  if (connection_types.empty()) return 0xff;
-  uint8_t wires = 0;
-  for (const auto& [name, wire] : kConnectionTypes)
-    if (std::ranges::find(connection_types, name) != connection_types.end()) wires |= wire;
-  return wires;
-}
-
-}  // namespace
 
 bool is_connection_type(std::string_view name) {
-  return std::ranges::any_of(kConnectionTypes, [name](const auto& t) { return t.first == name; });
+  const std::span<const WayRules> all = all_way_rules();
+  return !name.empty() && std::ranges::find(all, name, &WayRules::connection_type) != all.end();
 }
 
-bool connection_allowed(const std::vector<std::string>& types, Wire wire) {
-  return (wires_of(types) & bit(wire)) != 0;
+bool connection_allowed(const std::vector<std::string>& types, WayIn way) {
+  return types.empty() || std::ranges::find(types, rules_of(way).connection_type) != types.end();
 }
 
 Users::Users(const std::vector<User>& users) : users_(users.data()) {

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "pipit/options.h"
-#include "server/broker/stats.h"
+#include "server/accounts/way_in.h"
 
 namespace pipit {
 
@@ -53,10 +53,10 @@ class Users {
 
 // The names of connection types that nats-server knows, in capitals.
 bool is_connection_type(std::string_view name);
-// Whether who is allowed `types`, in capitals, may come by `wire`. None: any; only unknown ones: never.
-bool connection_allowed(const std::vector<std::string>& types, Wire wire);
-inline bool may_use(const User& user, Wire wire) {
-  return connection_allowed(user.connection_types, wire);
+// Whether who is allowed `types`, in capitals, may come by `way`. None: any; only unknown ones: never.
+bool connection_allowed(const std::vector<std::string>& types, WayIn way);
+inline bool may_use(const User& user, WayIn way) {
+  return connection_allowed(user.connection_types, way);
 }
 
 }  // namespace pipit

@@ -11,10 +11,10 @@ constexpr int64_t kLineEveryNs = kNsPerSecond;
 
 }  // namespace
 
-RateLimits RateLimits::merged(const RateLimits& own, const Options& options, Wire wire) {
-  const auto choose = [wire](int64_t of_user, int64_t of_websocket, int64_t of_server) {
+RateLimits RateLimits::merged(const RateLimits& own, const Options& options, WayIn way) {
+  const auto choose = [way](int64_t of_user, int64_t of_websocket, int64_t of_server) {
     if (of_user >= 0) return of_user;
-    return wire == Wire::websocket && of_websocket >= 0 ? of_websocket : of_server;
+    return way.transport == Transport::websocket && of_websocket >= 0 ? of_websocket : of_server;
   };
   const WebsocketOptions& pages = options.websocket;
   return {choose(own.msgs, pages.max_msgs_per_second, options.max_msgs_per_second),

@@ -1,5 +1,5 @@
 // AbuseGuard: what one address or one user may take from the others (Options::max_..._per_address and
-// the like). It keeps the figures, Connection asks it and acts. One a server, only used where a limit is
+// the like). It keeps the figures, Admission asks it and acts. One a server, only used where a limit is
 // set.
 //
 // Any thread. Tables have a lock each, taken when a client comes, fails to log in or goes; a message
@@ -16,7 +16,7 @@
 
 #include "pipit/options.h"
 #include "server/accounts/abuse_address.h"
-#include "server/broker/stats.h"
+#include "server/accounts/way_in.h"
 #include "server/config/config_abuse.h"
 
 namespace pipit {
@@ -25,8 +25,8 @@ namespace pipit {
 struct RateLimits {
   int64_t msgs = -1, bytes = -1;
 
-  // The limits that apply to a client: `own` are those of its user, `wire` is how it connects.
-  static RateLimits merged(const RateLimits& own, const Options& options, Wire wire);
+  // The limits that apply to a client: `own` are those of its user, `way` is how it connects.
+  static RateLimits merged(const RateLimits& own, const Options& options, WayIn way);
   static RateLimits of(const User& user) {
     return {user.max_msgs_per_second, user.max_bytes_per_second};
   }

@@ -1,6 +1,7 @@
 // The ways to log in that this server knows, in the order in which they are asked.
 #include "server/auth/authenticators.h"
 
+#include "server/auth/logins.h"
 #include "server/auth/password_authenticator.h"
 #include "server/auth/program_authenticator.h"
 #include "server/auth/proxy_authenticator.h"
@@ -10,12 +11,14 @@ namespace pipit {
 
 Authenticators all_authenticators(Broker& broker) {
   Authenticators authenticators;
-  authenticators.push_back(
+  authenticators.emplace_back(
+      AuthMethod::proxy,
       std::make_unique<ProxyAuthenticator>());  // which has the others asked behind it
-  authenticators.push_back(std::make_unique<ProgramAuthenticator>(broker));
+  authenticators.emplace_back(AuthMethod::program, std::make_unique<ProgramAuthenticator>(broker));
   add_key_authenticators(broker, authenticators);
   add_openid_authenticator(broker, authenticators);
-  authenticators.push_back(std::make_unique<PasswordAuthenticator>(broker.auth_worker));
+  authenticators.emplace_back(AuthMethod::password,
+                              std::make_unique<PasswordAuthenticator>(Logins::of(broker).worker));
   return authenticators;
 }
 

@@ -1,6 +1,6 @@
 // Login: whether a client on a wire may come in, and as whom. One path for every way to log in.
 //
-//   CONNECT -> LoginRequest -> Broker::authenticators, in their order -> LoginDecision::accept() or deny()
+//   CONNECT -> LoginRequest -> Logins::authenticate() -> LoginDecision::accept() or deny()
 //
 // A Authenticator is one way: passwords, keys, tokens, a service, the program that embeds the server. The
 // first whose kind of credentials the client showed decides, and may take its time: it keeps the
@@ -14,7 +14,7 @@
 // error only to a client that has no right to log in. If an authenticator cannot decide now, the client is
 // disconnected without an error text: see LoginDecision::give_up().
 //
-// To add a way: derive from Authenticator, and give it its place in all_authenticators().
+// To add a way: derive from Authenticator, add its AuthMethod, and put it into all_authenticators().
 #pragma once
 #include <atomic>
 #include <cstdint>
@@ -31,8 +31,9 @@
 #include "protocol/errors.h"
 #include "server/accounts/auth.h"
 #include "server/accounts/permission_set.h"
+#include "server/accounts/way_in.h"
 #include "server/auth/abuse_guard.h"
-#include "server/broker/stats.h"
+#include "server/broker/login_proof.h"
 
 namespace pipit {
 
@@ -49,42 +50,22 @@ struct LoginRequest {
   std::string nonce;      // of the INFO, which `connect.signature` signs; empty: none was sent
   uint64_t cid = 0;
   uint16_t reactor = 0;  // where it lives: its index in Broker::reactors
-  Wire wire = Wire::tcp;
-  std::string host;
+  WayIn way;
+  std::string host;  // of the client itself: see Settings::client_host()
   uint16_t port = 0;
   // Headers of the request that began a WebSocket: those that Options::login_headers names, and cookies.
   std::vector<std::pair<std::string, std::string>> headers;
   // The one of Options::proxy_keys that has signed; empty: it comes by no proxy.
   std::string proxy;
-  std::string certificate;  // its own, as DER; empty: it showed none, or Settings wants none
+  std::string certificate;         // its own, as DER; empty: it showed none, or Settings wants none
+  std::vector<std::string> chain;  // as in net::TlsPeer
+  std::string tls_version, tls_cipher_suite;
 
   Credentials credentials() const { return {connect.user, connect.password, connect.auth_token}; }
   // Showed nothing at all that could say who it is.
   bool unnamed() const {
     return nobody(credentials()) && connect.nkey.empty() && connect.jwt.empty();
   }
-};
-
-// The part of a login that others can revoke while the client is connected.
-class LoginProof {
- public:
-  struct State {
-    bool holds = true;
-    std::string_view error;  // told to the client if it is over, a static text; empty: nothing
-    proto::CloseReason reason = proto::CloseReason::client_closed;
-    int64_t expires_ns = 0;                               // as in LoginGrant
-    std::string_view expired = proto::err::kAuthExpired;  // told to the client at that time
-  };
-  LoginProof() = default;
-  virtual ~LoginProof() = default;
-  LoginProof(const LoginProof&) = delete;
-  // [any reactor] At this Unix time. Asked again after Broker::check_logins().
-  virtual State now(int64_t unix_ns) const = 0;
-  // The name of a user who logs in by a key; empty: the key is all there is.
-  virtual std::string_view user_name() const { return {}; }
-  // [any reactor] After a reload: whether the new settings would accept the client with the same
-  // rights.
-  virtual bool holds_with(const Settings&) const { return true; }
 };
 
 // The identity and rights of an accepted client.
@@ -190,21 +171,15 @@ class Authenticator {
   virtual ~Authenticator() = default;
   Authenticator(const Authenticator&) = delete;
 
-  // [any reactor, several at a time] Whether it decides about this client. Then it answers `decision`,
+  // [any thread, several at a time] Whether it decides about this client. Then it answers `decision`,
   // now or later; it does not block. False: it did nothing, the next one is asked.
   virtual bool authenticate(const Settings& now, const std::shared_ptr<const LoginRequest>& request,
                             const LoginDecision& decision) = 0;
-  // True if clients in the process can log in this way, too. Then authenticate() may be called on any
-  // thread.
-  virtual bool is_for_program() const { return false; }
   // [any thread] These settings hold from now on, at the start or after a reload: what logins will need may be
   // fetched. It does not block.
   virtual void prepare(const Settings&) {}
   // [any thread] The server stops: ends its threads. Idempotent. Reactors still run.
   virtual void stop() {}
 };
-
-// All authenticators in the order in which they are asked. The last one decides about everybody.
-std::vector<std::unique_ptr<Authenticator>> all_authenticators(Broker& broker);
 
 }  // namespace pipit

@@ -10,8 +10,8 @@ bool PasswordAuthenticator::authenticate(const Settings& now,
                                          const std::shared_ptr<const LoginRequest>& request,
                                          const LoginDecision& decision) {
   Credentials given = request->credentials();
-  Login login = now.login(request->wire, given, request->certificate);
-  if (now.mapped(request->wire)) given.user = login.user;
+  Login login = now.login(request->way, given, request->certificate);
+  if (now.mapped(request->way)) given.user = login.user;
   if (!login.known || (!request->connected && login.secret)) {
     decision.deny();
     return true;
@@ -26,7 +26,7 @@ bool PasswordAuthenticator::authenticate(const Settings& now,
   LoginGrant denied{grant.user};
   denied.proxy_required = grant.proxy_required;
   const Secret& secret = *login.secret;
-  if (!needs_bcrypt(secret)) {
+  if (!is_hashed(secret)) {
     if (credentials_match(secret, given))
       decision.accept(std::move(grant));
     else

@@ -77,7 +77,7 @@ bool ProgramAuthenticator::authenticate(const Settings&,
     if (const auto names = CertificateNames::read(request->certificate))
       subject = names->subject_texts.front();
     const proto::Connect& given = request->connect;
-    const LoginAttempt attempt{request->cid,    transport_name(request->wire),
+    const LoginAttempt attempt{request->cid,    transport_name(request->way),
                                request->host,   request->port,
                                given.name,      given.user,
                                given.password,  given.auth_token,

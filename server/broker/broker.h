@@ -1,9 +1,8 @@
-// Broker: what all reactors of one Server share. Immutable once the threads run, but for atomics
-// and for settings(), which a reload replaces as a whole.
+// Broker: what all reactors of one Server share. Once the threads run, only its atomics, its members with a
+// lock of their own and settings() change. A reload replaces the settings as a whole.
 #pragma once
 #include <atomic>
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -15,33 +14,22 @@
 #include "pipit/options.h"
 #include "server/accounts/account.h"
 #include "server/accounts/permission_sets.h"
-#include "server/auth/abuse_guard.h"
-#include "server/auth/auth_worker.h"
-#include "server/auth/login.h"
+#include "server/broker/client_limits.h"
+#include "server/broker/extensions.h"
 #include "server/broker/incidents.h"
 #include "server/broker/log.h"
 #include "server/broker/settings.h"
 #include "server/broker/stats.h"
 #include "server/broker/system_events.h"
-#include "server/broker/tls_listeners.h"
-#include "server/client/client_limits.h"
 #include "server/crypto/nkey.h"
-#include "server/leaf/leaf_directory.h"
 #include "server/router/epoch.h"
 #include "transport/start_thread.h"
-#include "transport/ws_handshake.h"
 
 namespace pipit {
 
 class Reactor;
 namespace js {
 class JetStream;
-}
-namespace jwt {
-class ClaimAccounts;
-}
-namespace mqtt {
-class Service;
 }
 
 struct Broker {
@@ -52,7 +40,7 @@ struct Broker {
   void build_infos(int client_port, int websocket_port);
   // [any thread] What holds now. A reactor has its own reference: see Reactor::settings().
   std::shared_ptr<const Settings> settings() const;
-  // [any thread] From now on. Requires: unreloadable() found nothing.
+  // [any thread] Replaces the settings; reactors apply them in take_settings(). Requires: unreloadable() found nothing.
   void change_settings(Options now);
 
   // [any thread] Whether there is such an account: in the configuration, or by a JWT that was needed so far.
@@ -63,6 +51,8 @@ struct Broker {
   AccountLimits limits_of(const Account& account) const;
   // [any thread] The same for its clients in the process, who go on asking it.
   std::shared_ptr<const ClientLimits> client_limits_of(const Account& account);
+  // [any thread] Updates all of those after the limits of an account have changed.
+  void update_client_limits();
 
   // As at the start: for what no reload changes. Users and accounts are those of settings() only.
   const Options options;
@@ -74,29 +64,15 @@ struct Broker {
       [this](const std::string& line) { log.line(LogLevel::error, line); }};
   const int64_t start_wall_ns;
   const int64_t wall_offset_ns;  // Unix time minus the monotonic clock, at start
-  net::WsHandshakeRules ws_rules, proxied_ws_rules;  // the second for requests of trusted proxies
   router::Epoch epoch;
   Accounts accounts;
-  AuthWorker auth_worker;
-  AbuseGuard abuse;
-  const std::vector<std::unique_ptr<Authenticator>> authenticators;
-  const std::shared_ptr<LoginAnswers> login_answers;
-  // Accounts of operator mode; null without it.
-  std::shared_ptr<jwt::ClaimAccounts> claims;
-  // [any thread] What logins rest on has changed: LoginProof::now() is asked for every client.
-  void check_logins();
+  LoginService* logins = nullptr;  // set before the reactors run
   // Rights of users who are not in the options. It outlives this, as the program may still answer logins.
   const std::shared_ptr<PermissionSets> permission_sets;
-  // [any thread] No login is decided any more. Before reactors end.
-  void stop_logins();
-  TlsListeners tls;
   std::vector<Reactor*> reactors;
-  js::JetStream* jetstream = nullptr;   // null: not enabled
-  std::shared_ptr<mqtt::Service> mqtt;  // null: not enabled
-  // [any thread] Called when accounts were configured while the server runs, but by a reload.
-  std::function<void()> on_accounts;
-  LeafDirectory leaves;
-  SystemEvents* system = nullptr;  // null: nobody is told of clients by messages
+  js::JetStream* jetstream = nullptr;  // null: not enabled
+  BrokerOwner* owner = nullptr;        // null: there is none to notify
+  SystemEvents* system = nullptr;      // null: nobody is told of clients by messages
   // The minute in which the rules of health count, such as "has not read for five minutes". Tests shorten it.
   const int64_t health_minute_ns;
   Incidents incidents{health_minute_ns};
@@ -106,8 +82,6 @@ struct Broker {
   std::atomic<int64_t> connections{0};  // open, past the handshake
   std::atomic<int64_t> surplus{0};      // of them to be closed, as a reload has lowered the limit
   std::atomic<bool> lame_duck{false};
-  // Called on a reactor whenever `connections` falls to 0.
-  std::function<void()> on_last_gone;
 
  private:
   void build_infos(Settings& settings) const;

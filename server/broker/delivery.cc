@@ -303,7 +303,7 @@ void Delivery::dispatch(MailItem& item) {
     case MailItem::Kind::nobody:
       return found_nobody(parcel);
     case MailItem::Kind::interest:
-      return reactor_.interest_news().take(item);
+      return reactor_.interest_observer()->receive(item);
     case MailItem::Kind::none:
       return;
   }

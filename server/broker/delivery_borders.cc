@@ -24,8 +24,9 @@ constexpr std::string_view kJetStream = "$JS.";
 // Whoever acknowledges does so by an import of its own.
 constexpr std::string_view kAckReply = "$JS.ACK.";
 
-bool is_of_device(const Endpoint* publisher, const proto::Message& message) {
-  return publisher != nullptr && (publisher->cid() & kDeviceBit) != 0 && message.header_size > 0;
+bool needs_import_mark(const Endpoint* publisher, const proto::Message& message) {
+  return publisher != nullptr && (publisher->cid() & kStoresOwnMessages) != 0 &&
+         message.header_size > 0;
 }
 
 }  // namespace
@@ -161,7 +162,7 @@ void Delivery::add_request(std::deque<AccountHop>& legs, size_t at,
     next.asker.server = reactor_.settings().tcp_info.server_name;
   std::string headers(message.headers());
   proto::replace_headers(headers, kRequestInfo, next.asker.json());
-  if (is_of_device(publisher, message)) proto::set_header(headers, kImportedHeader, "1");
+  if (needs_import_mark(publisher, message)) proto::set_header(headers, kImportedHeader, "1");
   std::unique_ptr<LatencySample> sample;
   if (!route->service.latency.subject.empty())
     sample = sample_request(route->service.latency, message.headers(),
@@ -211,7 +212,7 @@ void Delivery::add_answer(std::deque<AccountHop>& legs, size_t at, Endpoint* pub
   // A message that a stream delivers keeps the subject under which it was stored.
   const bool renamed = message.subject == from.to;
   std::string marked;
-  if (is_of_device(publisher, message))
+  if (needs_import_mark(publisher, message))
     proto::set_header(marked.assign(message.headers()), kImportedHeader, "1");
   next.named =
       named(message, from.named.slab, renamed ? std::string_view(next.to) : message.subject,

@@ -6,9 +6,9 @@
 #include "protocol/quote.h"
 #include "protocol/subject.h"
 #include "server/broker/broker.h"
+#include "server/broker/link_id.h"
 #include "server/broker/reactor.h"
 #include "server/https/host_port.h"
-#include "server/leaf/link_id.h"
 
 namespace pipit {
 namespace {
@@ -34,25 +34,17 @@ bool is_fault(proto::CloseReason reason) {
   }
 }
 
-// As nats-server begins the number of a connection in the log.
-constexpr std::string_view log_label(Wire wire) {
-  switch (wire) {
-    case Wire::websocket:
-      return " - wid:";
-    case Wire::mqtt:
-      return " - mid:";
-    case Wire::mqtt_websocket:
-      return " - mid_ws:";
-    case Wire::leaf:
-      return " - lid:";
-    default:
-      return " - cid:";
-  }
-}
-
 }  // namespace
 
-Endpoint::Endpoint(Reactor& reactor, uint32_t slot, uint64_t cid, Wire wire)
+std::string log_prefix(const net::PeerAddress& peer, const PeerInfo* info, WayIn way,
+                       uint64_t cid) {
+  std::string text;
+  if (info != nullptr && !info->forwarded_for.empty()) text = info->forwarded_for + "/";
+  text.append(join_host_port(peer.host, peer.port)).append(" - ").append(rules_of(way).log_label);
+  return text.append(":").append(std::to_string(shown_number(cid))).append(" - ");
+}
+
+Endpoint::Endpoint(Reactor& reactor, uint32_t slot, uint64_t cid, WayIn way)
     : reactor_(reactor),
       broker_(reactor.broker()),
       account_(&broker_.accounts.global()),
@@ -62,13 +54,20 @@ Endpoint::Endpoint(Reactor& reactor, uint32_t slot, uint64_t cid, Wire wire)
       start_ns_(reactor.now_ns()),
       last_activity_ns_(reactor.now_ns()),
       slot_(slot),
-      wire_(wire) {}
+      way_(way) {}
 
 Endpoint::~Endpoint() {
   reactor_.timers().cancel(stall_timer_);
   // The last client of an account has left, and so have its subscriptions.
   if (is_client() && account_->connections.load(std::memory_order_relaxed) == 0)
     account_->interest.forget_changes();
+}
+
+Origin Endpoint::origin() const { return {cid_, slot_, reactor_.index()}; }
+
+const net::PeerAddress& Endpoint::peer() const {
+  static const net::PeerAddress kNoSocket{"in-process", 0};
+  return kNoSocket;
 }
 
 void Endpoint::hold(uint8_t why) {
@@ -94,7 +93,7 @@ void Endpoint::stall(Delivered) {
 
 void Endpoint::wait_for_disk() {
   // What streams publish by themselves is little, and acknowledgements are among it.
-  if (closing_ || wire_ == Wire::internal || (holds_ & kHoldDisk) != 0) return;
+  if (closing_ || way_ == kInternal || (holds_ & kHoldDisk) != 0) return;
   ++reactor_.counters().stalled_clients;
   reactor_.counters().disk_waits.begin(cid_, reactor_.now_ns());
   hold(kHoldDisk);
@@ -123,7 +122,7 @@ std::string Endpoint::subscribe(std::string_view subject, std::string_view queue
     return proto::err::subscribe_violation(subject, queue);
   }
   // Those in the process were checked where they called.
-  const bool by_wire = wire_ < Wire::inproc;
+  const bool by_wire = is_client() && way_ != kInProcess;
   const uint32_t max_tokens = reactor_.settings().options.max_sub_tokens;
   if (by_wire && max_tokens > 0 && proto::count_tokens(subject) > max_tokens)
     return proto::err::too_many_tokens(subject);
@@ -146,7 +145,7 @@ std::string Endpoint::subscribe(std::string_view subject, std::string_view queue
 InterestChange Endpoint::change_of(std::string_view subject, const SubscriptionRecord& sub, bool on,
                                    bool by_import) const {
   // What has crossed the border of an account may be passed on to any link of the other one.
-  const uint64_t link = wire_ == Wire::leaf && !by_import ? cid_ : 0;
+  const uint64_t link = is_leaf() && !by_import ? cid_ : 0;
   const uint32_t members = link == 0 || sub.queue_size == 0 ? 1 : sub.members;
   return {subject, sub.queue(), slot_, sub.slot, link, on ? members : 0};
 }
@@ -154,14 +153,14 @@ InterestChange Endpoint::change_of(std::string_view subject, const SubscriptionR
 void Endpoint::listen(Account& account, std::string_view subject, const SubscriptionRecord& sub,
                       bool on, uint16_t import) {
   const bool by_import = import != 0;
-  if (wire_ == Wire::leaf && !by_import) import = router::by_link(sub.members);
+  if (is_leaf() && !by_import) import = router::by_link(sub.members);
   const router::SubRef ref{slot_, sub.slot, sub.generation, reactor_.index(), import};
   if (on)
     account.interest.insert(subject, sub.queue(), ref);
   else
     account.interest.remove(subject, sub.queue(), ref);
-  if (reactor_.interest_news().is_read(account)) [[unlikely]]
-    reactor_.interest_news().changed(account, change_of(subject, sub, on, by_import));
+  if (InterestObserver* const observer = reactor_.observer_of(account)) [[unlikely]]
+    observer->changed(account, change_of(subject, sub, on, by_import));
 }
 
 void Endpoint::set_members(SubscriptionRecord& sub, uint32_t members) {
@@ -175,8 +174,8 @@ void Endpoint::set_members(SubscriptionRecord& sub, uint32_t members) {
   account_->interest.insert(sub.subject(), sub.queue(), ref(now));
   account_->interest.remove(sub.subject(), sub.queue(), ref(sub.members));
   sub.members = now;
-  if (reactor_.interest_news().is_read(*account_))
-    reactor_.interest_news().changed(*account_, change_of(sub.subject(), sub, true, false));
+  if (InterestObserver* const observer = reactor_.observer_of(*account_))
+    observer->changed(*account_, change_of(sub.subject(), sub, true, false));
 }
 
 void Endpoint::listen_abroad(const StreamRoute& route, const SubscriptionRecord& sub, bool on) {
@@ -269,23 +268,6 @@ std::vector<std::string> Endpoint::set_rights(std::shared_ptr<const PermissionSe
     remove_subscription(*sub);
   }
   return errors;
-}
-
-void Endpoint::check_again(const Secret& secret, const Credentials& given) {
-  if (!needs_bcrypt(secret)) {
-    if (!credentials_match(secret, given)) turn_away();
-    return;
-  }
-  Reactor& home = reactor_;
-  const Origin self{cid_, slot_, reactor_.index()};
-  const auto checked = [&home, self](AuthVerdict verdict) {
-    if (verdict == AuthVerdict::accepted) return;
-    home.mailbox().post([&home, self] {
-      if (Endpoint* const client = home.find(self)) client->turn_away();
-    });
-  };
-  broker_.auth_worker.post(secret, given, peer().host,
-                           {checked, nullptr, AuthWorker::Clock::time_point::max()});
 }
 
 void Endpoint::unsubscribe(SubscriptionRecord& sub, bool has_max, uint64_t max) {
@@ -388,8 +370,9 @@ void Endpoint::finish() {
     counted_ = false;
     account_->connections.fetch_sub(1, std::memory_order_relaxed);
     tell_account();
-    if (broker_.connections.fetch_sub(1, std::memory_order_relaxed) == 1 && broker_.on_last_gone)
-      broker_.on_last_gone();
+    if (broker_.connections.fetch_sub(1, std::memory_order_relaxed) == 1 &&
+        broker_.owner != nullptr)
+      broker_.owner->on_last_client_gone();
   }
   reactor_.bury(*this);
 }
@@ -400,7 +383,7 @@ void Endpoint::tell_account() {
 }
 
 void Endpoint::tell_system(ConnectionEvent::Kind kind) {
-  if (!(is_client() || wire_ == Wire::leaf) || !broker_.system->wanted()) return;
+  if (!(is_client() || is_leaf()) || !broker_.system->wanted()) return;
   ConnectionSnapshot client = snapshot(false);
   if (!accepted_) client.account = Accounts::kGlobal;  // it only said that it was another's
   broker_.system->client_changed(kind, std::move(client));
@@ -409,7 +392,7 @@ void Endpoint::tell_system(ConnectionEvent::Kind kind) {
 void Endpoint::note(ConnectionEvent::Kind kind, std::string_view reason) {
   if (broker_.system != nullptr) tell_system(kind);
   if (!reactor_.events().wanted()) return;
-  const std::string_view transport = transport_name(wire_);
+  const std::string_view transport = transport_name(way_);
   const bool known = details_ != nullptr;
   reactor_.events().note({kind, shown_number(cid_), transport, peer().host, peer().port,
                           known ? std::string_view(details_->name) : std::string_view(),
@@ -434,12 +417,7 @@ void Endpoint::append_who(std::string& line) const {
 }
 
 void Endpoint::say(LogLevel level, std::string_view what) const {
-  std::string line;
-  if (!of_arrival(&Arrival::forwarded_for).empty()) line = details_->arrival->forwarded_for + "/";
-  line += join_host_port(peer().host, peer().port);
-  line += log_label(wire_);
-  line += std::to_string(shown_number(cid_));
-  line += " - ";
+  std::string line = log_prefix(peer(), find_peer_info(), way_, cid_);
   if (accepted_) append_who(line);
   line += what;
   broker_.log.line(level, line);
@@ -473,7 +451,7 @@ void Endpoint::add_to_sums(ReactorSnapshot& sums) const {
 ConnectionSnapshot Endpoint::snapshot(bool with_subscriptions) const {
   ConnectionSnapshot s;
   s.cid = number();
-  s.wire = wire_;
+  s.way = way_;
   s.ip = peer().host;
   s.port = peer().port;
   s.start_ns = broker_.wall_ns(start_ns_);
@@ -495,10 +473,10 @@ ConnectionSnapshot Endpoint::snapshot(bool with_subscriptions) const {
     s.lang = details_->lang;
     s.version = details_->version;
     s.user = details_->user;
-    s.tls_version = of_arrival(&Arrival::tls_version);
-    s.tls_cipher_suite = of_arrival(&Arrival::tls_cipher_suite);
+    s.tls_version = of_peer(&PeerInfo::tls_version);
+    s.tls_cipher_suite = of_peer(&PeerInfo::tls_cipher_suite);
     s.tls_first = details_->tls_first;
-    s.proxy = of_arrival(&Arrival::proxy);
+    s.proxy = of_peer(&PeerInfo::proxy);
   }
   if (with_subscriptions)
     subscriptions_.for_each([&](const SubscriptionRecord& sub) {

@@ -1,15 +1,12 @@
-// Endpoint: one end of the broker's traffic, whatever carries it: a Connection (bytes on a wire) or
-// an InprocClient (callbacks of this program). What the kinds have in common stands here, once:
-// identity, subscriptions in the trie, what may be published and subscribed, echo,
-// auto-unsubscribe, limits, counters, and being held back.
+// Endpoint: one end of the broker's traffic: a connection (RemoteEndpoint), a client in the process, or a part of the
+// server (InternalEndpoint). It has what they share: identity, subscriptions in the trie, permissions, echo,
+// auto-unsubscribe, counters, and pausing.
 //
 // Lives on one reactor, in a slot of its table, and is touched by that thread only. Others name it
 // by SubRef or Origin. Destroyed by the reactor at the end of the turn in which it finished
 // closing, never inside one of its own calls.
 //
-// The reactor knows no kind. Each has a function that takes a slot, constructs the endpoint, adds it
-// and starts it (Connection::adopt, JsHost::open, InprocClients); whatever else a kind needs of the
-// reactor is a virtual function here.
+// The reactor calls an endpoint only by the virtual functions of this class.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -24,7 +21,11 @@
 #include "server/accounts/access.h"
 #include "server/accounts/account.h"
 #include "server/accounts/auth.h"
+#include "server/broker/extensions.h"
+#include "server/broker/link_id.h"
+#include "server/broker/login_proof.h"
 #include "server/broker/message_trace.h"
+#include "server/broker/peer_info.h"
 #include "server/broker/stats.h"
 #include "server/broker/subscriptions.h"
 #include "server/broker/trace_request.h"
@@ -36,11 +37,9 @@
 
 namespace pipit {
 
-class LoginProof;
 class Reactor;
 class SharedText;
 struct Broker;
-struct InterestChange;
 struct Settings;
 
 // A timer that calls a member function.
@@ -67,9 +66,12 @@ enum class Delivered : uint8_t {
   flooding,
 };
 
+// The beginning of a line of the log about a connection: "203.0.113.7/127.0.0.1:4711 - wid:7 - ". `info` may be null.
+std::string log_prefix(const net::PeerAddress& peer, const PeerInfo* info, WayIn way, uint64_t cid);
+
 class Endpoint {
  public:
-  Endpoint(Reactor& reactor, uint32_t slot, uint64_t cid, Wire wire);
+  Endpoint(Reactor& reactor, uint32_t slot, uint64_t cid, WayIn way);
   virtual ~Endpoint();
   Endpoint(const Endpoint&) = delete;
 
@@ -82,8 +84,8 @@ class Endpoint {
                                   const net::SlabRef& slab, uint64_t origin_cid, SharedText&) {
     return deliver(ref, message, slab, origin_cid);
   }
-  // 503 for its request `message` to the subscription in `ref`. False: that is gone.
-  virtual bool send_no_responders(const router::SubRef& ref, const proto::Message& message) = 0;
+  // Sends 503 for its request to the subscription. False: that is gone, or the protocol has no such reply.
+  virtual bool send_no_responders(const router::SubRef&, const proto::Message&) { return false; }
   // A subscriber of what this endpoint publishes is far behind: it pauses for a moment.
   virtual void stall(Delivered why);
   // Publishes to streams exceed what the disk takes: pauses until that has caught up.
@@ -114,10 +116,10 @@ class Endpoint {
   virtual bool is_behind() const { return false; }
   void close(proto::CloseReason reason);
   // Lame duck has begun: tells the client. False: it does not understand that, or not yet.
-  virtual bool send_lame_duck() = 0;
+  virtual bool send_lame_duck() { return false; }
   // The settings were `before` until now: closes a client that would not be let in any more.
   virtual void on_settings(const Settings&) {}
-  // Called when its LoginProof may have changed.
+  // Called when its LoginProof or the limits of its account may have changed.
   virtual void check_login() {}
   // Disconnects the client because its login is not valid any more after a reload.
   virtual void turn_away() { close(proto::CloseReason::auth_violation); }
@@ -128,12 +130,17 @@ class Endpoint {
 
   uint64_t cid() const { return cid_; }
   // As people see it: in monitoring, in events and in the log.
-  uint64_t number() const { return cid_ & ~kDeviceBit; }
+  uint64_t number() const { return cid_ & ~kStoresOwnMessages; }
+  Origin origin() const;
+  WayIn way() const { return way_; }
+  // The address of its socket; "in-process" if it has none.
+  virtual const net::PeerAddress& peer() const;
   Account& account() const { return *account_; }
   uint32_t slot() const { return slot_; }
-  bool is_client() const { return wire_ < Wire::internal; }
+  bool is_client() const { return way_.protocol < Protocol::leaf; }
+  bool is_leaf() const { return way_.protocol == Protocol::leaf; }
   // It joins another server, and messages pass.
-  bool is_link() const { return wire_ == Wire::leaf && accepted_; }
+  bool is_link() const { return is_leaf() && accepted_; }
   bool closing() const { return closing_; }
   // Ends so many of its subscriptions at most. True: none is left. Requires, unless that is so: it
   // is closing.
@@ -211,7 +218,6 @@ class Endpoint {
   virtual void on_close() = 0;
   virtual void on_removed(const SubscriptionRecord&) {}
   virtual size_t pending_bytes() const = 0;
-  virtual const net::PeerAddress& peer() const = 0;
 
   void count_in(size_t size, Traffic& total) {
     ++traffic_.in_msgs;
@@ -261,9 +267,6 @@ class Endpoint {
   // answer is an error text for each.
   std::vector<std::string> set_rights(std::shared_ptr<const PermissionSet> rights);
 
-  // Turns it away if they do not match; a slow check is the worker's.
-  void check_again(const Secret& secret, const Credentials& given);
-
   // Called when a full socket has room again: more has never waited since it filled up.
   void note_pending_peak();
   // With `pending` bytes to come it is behind, or too slow and closed (no), or fine.
@@ -293,20 +296,9 @@ class Endpoint {
   // The length of the pause of stall().
   static constexpr int64_t kStallNs = 5'000'000;
 
-  // What is known only of a client that comes by TLS, WebSocket, HTTP or a proxy, or has to sign a nonce.
-  struct Arrival {
-    std::string forwarded_for;
-    std::string tls_version, tls_cipher_suite, tls_pin;  // of TlsPeer
-    std::string nonce;                                   // of its INFO
-    std::string proxy;                                   // as LoginRequest::proxy
-    // For the login: headers of the request that began a WebSocket, until it has logged in, and its TLS
-    // certificate, as DER.
-    std::vector<std::pair<std::string, std::string>> headers;
-    std::string certificate;
-  };
   struct Details {  // as the client gave them, for monitoring
     std::string name, lang, version, user;
-    std::unique_ptr<Arrival> arrival;  // null: all of it is empty
+    std::unique_ptr<PeerInfo> peer_info;  // null: all of it is empty
     std::shared_ptr<const LoginProof> proof;
     std::shared_ptr<const Credentials> given;  // LoginGrant::given
     std::unique_ptr<AccountLimits> limits;     // its own, by its login; null: it has none
@@ -318,15 +310,13 @@ class Endpoint {
   struct Wants {
     bool echo : 1, headers : 1, no_responders : 1;
   };
-  // What another endpoint has learnt of the same client.
-  void take_details(Endpoint& other) { details_ = std::move(other.details_); }
   Details& details() {
     if (details_ == nullptr) details_ = std::make_unique<Details>();
     return *details_;
   }
-  Arrival& arrival() {
-    if (!has_arrival()) details().arrival = std::make_unique<Arrival>();
-    return *details_->arrival;
+  PeerInfo& peer_info() {
+    if (find_peer_info() == nullptr) details().peer_info = std::make_unique<PeerInfo>();
+    return *details_->peer_info;
   }
   void set_own_limits(const AccountLimits& limits) {
     details().limits =
@@ -335,10 +325,13 @@ class Endpoint {
   AccountLimits own_limits() const {
     return details_ != nullptr && details_->limits != nullptr ? *details_->limits : AccountLimits();
   }
-  bool has_arrival() const { return details_ != nullptr && details_->arrival != nullptr; }
-  // Reads a field without allocating the Arrival.
-  std::string_view of_arrival(std::string Arrival::*field) const {
-    return has_arrival() ? std::string_view(*details_->arrival.*field) : std::string_view();
+  const PeerInfo* find_peer_info() const {
+    return details_ == nullptr ? nullptr : details_->peer_info.get();
+  }
+  // Reads a field without allocating the PeerInfo.
+  std::string_view of_peer(std::string PeerInfo::*field) const {
+    const PeerInfo* const info = find_peer_info();
+    return info == nullptr ? std::string_view() : std::string_view(info->*field);
   }
 
   Reactor& reactor_;
@@ -358,7 +351,7 @@ class Endpoint {
   uint64_t stalls_ = 0;       // times that a publisher was held back because of us
   uint64_t dropped_ = 0;      // messages, see count_dropped()
   const uint32_t slot_;
-  const Wire wire_;
+  const WayIn way_;
   uint8_t holds_ = 0, stalls_taken_ = 0;
   proto::CloseReason reason_ = proto::CloseReason::client_closed;
   Wants wants_{};

@@ -59,7 +59,7 @@ bool Endpoint::publish_traced(const proto::Message& message, const net::SlabRef&
   } else {
     accept_publish();
     traced_ += 1 + static_cast<uint32_t>(reactor_.delivery().publish_traced(*this, named, *trace));
-    if (traced_ > kManyTraced && wire_ != Wire::inproc) {
+    if (traced_ > kManyTraced && way_ != kInProcess) {
       traced_ = 0;
       hold(kHoldTrace);
       trace->hold_publisher();

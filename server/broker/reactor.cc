@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "server/broker/broker.h"
-#include "server/leaf/link_id.h"
+#include "server/broker/link_id.h"
 #include "server/threads/callback_scope.h"
 
 namespace pipit {
@@ -27,7 +27,7 @@ Reactor::Reactor(Broker& broker, uint16_t index, uint32_t reactors, std::functio
       random_(random),
       mailbox_(index, reactors, std::move(wake), mail_capacity),
       delivery_(*this),
-      inproc_(*this, [this] { mailbox_.wake(); }),
+      doorbell_(std::make_shared<Doorbell>([this] { mailbox_.wake(); })),
       events_(broker.options.on_event),
       lame_duck_timer_(*this, &Reactor::on_lame_duck_timer) {}
 
@@ -96,7 +96,7 @@ void Reactor::turn() {
   take_mail();
   for (const auto& task : tasks) task();
   timers_.run(now_ns_);
-  inproc_.turn();
+  if (local_clients_ != nullptr) local_clients_->turn();
   for (Endpoint* worker : workers_) worker->work();
   // Publishing before flushing: a PONG must not leave while what came before it is still staged.
   mailbox_.publish();
@@ -163,14 +163,15 @@ void Reactor::resume_congested() {
 }
 
 bool Reactor::prepare_sleep() {
-  if (!dirty_.empty() || !graveyard_.empty() || inproc_.busy() || !events_.empty()) return false;
+  if (!dirty_.empty() || !graveyard_.empty() || !events_.empty()) return false;
+  if (local_clients_ != nullptr && local_clients_->busy()) return false;
   if (std::any_of(workers_.begin(), workers_.end(),
                   [](const Endpoint* worker) { return worker->busy(); }))
     return false;
   // There is room again since this turn looked: nobody else will wake us for that.
   if (!congested_.empty() && !mailbox_.congested()) return false;
   if (!mailbox_.prepare_sleep()) return false;
-  if (!inproc_.doorbell()->prepare_sleep()) {
+  if (!doorbell_->prepare_sleep()) {
     mailbox_.woke();
     return false;
   }
@@ -183,21 +184,22 @@ void Reactor::wake_up() {
   asleep_ = false;
   now_ns_ = clock_();
   mailbox_.woke();
-  inproc_.doorbell()->woke();
+  doorbell_->woke();
   broker_.epoch.online(index_);
 }
 
 int64_t Reactor::next_deadline_ns() const { return timers_.next_deadline_ns(); }
 
 void Reactor::close_clients() {
-  inproc_.shut();
+  if (local_clients_ != nullptr) local_clients_->shut();
   for (size_t i = 0; i < slots_.size(); ++i)
     if (slots_[i] != nullptr && slots_[i]->is_client())
       slots_[i]->close(proto::CloseReason::server_shutdown);
 }
 
 void Reactor::close_all(proto::CloseReason reason) {
-  if (reason == proto::CloseReason::server_shutdown) inproc_.shut();
+  if (reason == proto::CloseReason::server_shutdown && local_clients_ != nullptr)
+    local_clients_->shut();
   for (size_t i = 0; i < slots_.size(); ++i)
     if (slots_[i] != nullptr) slots_[i]->close(reason);
 }

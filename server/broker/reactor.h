@@ -4,7 +4,7 @@
 // A turn: mail from other reactors, posted tasks, due timers, what in-process clients ask for and
 // their callbacks; then what was staged for others is published, dirty endpoints are flushed, the
 // program is told of events, finished endpoints are destroyed. One thread, but mailbox().post() and
-// inproc().doorbell().
+// doorbell().
 //
 // Messages keep their order across reactors (mailbox.h) if everybody who hands over something new
 // calls take_mail() before, and mailbox().publish() before anything leaves: bytes or callbacks.
@@ -19,16 +19,16 @@
 #include "server/broker/disk_waits.h"
 #include "server/broker/endpoint.h"
 #include "server/broker/event_queue.h"
+#include "server/broker/extensions.h"
 #include "server/broker/gatherer.h"
 #include "server/broker/settings.h"
 #include "server/broker/stats.h"
 #include "server/buffers/inbound.h"
 #include "server/buffers/outbound.h"
+#include "server/buffers/outgoing.h"
 #include "server/buffers/shared_text.h"
-#include "server/client/inproc_clients.h"
 #include "server/crypto/identity.h"
-#include "server/leaf/interest_updates.h"
-#include "server/leaf/link_pacer.h"
+#include "server/threads/doorbell.h"
 #include "server/threads/mailbox.h"
 #include "transport/timer_heap.h"
 
@@ -74,7 +74,9 @@ class Reactor {
   void add(std::unique_ptr<Endpoint> endpoint);
 
   // The program was called from in here and has not returned.
-  bool in_callback() const { return inproc_.opening() || delivery_.busy(); }
+  bool in_callback() const {
+    return (local_clients_ != nullptr && local_clients_->opening()) || delivery_.busy();
+  }
 
   void turn();
   // False: there is something to do, do not sleep. True: the reactor counts as asleep until the
@@ -120,8 +122,9 @@ class Reactor {
   }
   // Null: no client of this reactor has that number. Looks at the numbers of all of them.
   Endpoint* find_client(uint64_t cid) {
-    const auto found = std::ranges::find_if(
-        cids_, [cid](uint64_t each) { return (each & ~kDeviceBit) == (cid & ~kDeviceBit); });
+    const auto found = std::ranges::find_if(cids_, [cid](uint64_t each) {
+      return (each & ~kStoresOwnMessages) == (cid & ~kStoresOwnMessages);
+    });
     Endpoint* const client = at(static_cast<uint32_t>(found - cids_.begin()));
     return client != nullptr && client->is_client() && !client->closing() ? client : nullptr;
   }
@@ -173,22 +176,28 @@ class Reactor {
   void take_settings();
   // The streams that `account` imports are others now.
   void take_imports(const Account& account);
-  // See Broker::check_logins().
+  // Calls Endpoint::check_login() of all endpoints.
   void check_logins();
   bool tracing() const { return tracing_; }
   Mailbox& mailbox() { return mailbox_; }
   Delivery& delivery() { return delivery_; }
-  InterestUpdates& interest_news() { return interest_news_; }
   EventQueue& events() { return events_; }
-  InprocClients& inproc() { return inproc_; }
-  const InprocClients& inproc() const { return inproc_; }
+  const std::shared_ptr<Doorbell>& doorbell() const { return doorbell_; }  // [any thread]
+  ComposeArea& compose_area() { return compose_area_; }
+  // Both are null until a folder above sets them. The reactor destroys them after its endpoints.
+  std::unique_ptr<LocalClients>& local_clients() { return local_clients_; }
+  std::unique_ptr<InterestObserver>& interest_observer() { return interest_observer_; }
+  // Null if changes of this account's subscriptions need no report.
+  InterestObserver* observer_of(const Account& account) const {
+    InterestObserver* const observer = interest_observer_.get();
+    return observer != nullptr && observer->observes(account) ? observer : nullptr;
+  }
   net::TimerHeap& timers() { return timers_; }
   ChunkPool& chunks() { return chunks_; }
   SharedText& shared_text() { return shared_text_; }
   ReadArea& read_area() { return read_area_; }
   Random& random() { return random_; }
   Gatherer& gatherer() { return gatherer_; }
-  LinkPacer& link_pacer() { return link_pacer_; }
   PermissionCache& verdicts() { return verdicts_; }
   ReactorCounters& counters() { return counters_; }
 
@@ -218,8 +227,10 @@ class Reactor {
   Mailbox mailbox_;
   ReactorCounters counters_;
   Delivery delivery_;
-  InterestUpdates interest_news_{*this};
-  InprocClients inproc_;
+  std::unique_ptr<InterestObserver> interest_observer_;
+  const std::shared_ptr<Doorbell> doorbell_;
+  ComposeArea compose_area_;
+  std::unique_ptr<LocalClients> local_clients_;
   EventQueue events_;
   std::vector<std::unique_ptr<Endpoint>> slots_;
   std::vector<uint64_t> cids_;  // by slot, of who is or was there
@@ -235,7 +246,6 @@ class Reactor {
   int64_t lame_duck_step_ns_ = 0;
   size_t lame_duck_batch_ = 1;
   Gatherer gatherer_;
-  LinkPacer link_pacer_;
 };
 
 }  // namespace pipit

@@ -147,9 +147,9 @@ std::string ClientInfo::json() const {
   if (client.rtt_ns != 0) w.field("rtt", client.rtt_ns);
   said("server", server);
   if (detailed) {
-    const bool outside = client.wire != Wire::internal;
+    const bool outside = client.way != kInternal;
     w.field("kind", outside ? "Client" : "Account");
-    if (outside) w.field("client_type", client_type(client.wire));
+    if (outside) w.field("client_type", client_type(client.way));
   }
   w.end_object();
   return text;
@@ -157,7 +157,7 @@ std::string ClientInfo::json() const {
 
 ClientInfo client_info(const Endpoint* endpoint, bool detailed, Reactor& reactor) {
   ClientInfo info;
-  info.client.wire = Wire::internal;
+  info.client.way = kInternal;
   if (endpoint != nullptr) info.client = endpoint->snapshot(false);
   info.detailed = detailed;
   if (detailed) info.server = reactor.settings().tcp_info.server_name;

@@ -35,6 +35,29 @@ const T* find_by_name(const std::vector<T>& accounts, const std::vector<uint32_t
   return found != places.end() && name(*found) == wanted ? &accounts[*found] : nullptr;
 }
 
+// Leaf users have no permissions, and no limit for rates unless they name one.
+std::vector<User> as_users(const std::vector<LeafUser>& leaf_users) {
+  std::vector<User> users;
+  users.reserve(leaf_users.size());
+  for (const LeafUser& one : leaf_users)
+    users.push_back({.name = one.name,
+                     .password = one.password,
+                     .account = one.account,
+                     .nkey = one.nkey,
+                     .proxy_required = one.proxy_required,
+                     .max_msgs_per_second = std::max<int64_t>(one.max_msgs_per_second, 0),
+                     .max_bytes_per_second = std::max<int64_t>(one.max_bytes_per_second, 0)});
+  return users;
+}
+
+std::vector<WayIn> mapped_ways(const Options& options, bool of_leaf_users) {
+  std::vector<WayIn> ways = open_ways(options);
+  std::erase_if(ways, [&](WayIn way) {
+    return !maps_certificates(options, way) || has_leaf_users(options, way) != of_leaf_users;
+  });
+  return ways;
+}
+
 }  // namespace
 
 Options without_users(Options& all) {
@@ -50,10 +73,13 @@ Options without_users(Options& all) {
 
 Settings::Settings(Options now, int64_t since, std::shared_ptr<PermissionSets> permission_sets)
     : options(std::move(now)),
+      leaf_user_list(as_users(options.leafnodes.users)),
       users(options.authorization.users),
+      leaf_users(leaf_user_list),
       sorted_accounts(places_by_name(options.accounts)),
       sorted_account_options(places_by_name(options.account_options)),
-      certificate_users(options),
+      certificate_users(options.authorization.users, mapped_ways(options, false)),
+      leaf_certificate_users(leaf_user_list, mapped_ways(options, true)),
       proxies(options.trusted_proxies),
       sets(std::move(permission_sets)),
       since_wall_ns(since) {}
@@ -71,66 +97,58 @@ std::shared_ptr<const PermissionSet> Settings::rights_of(const User& user) const
   return sets->get(user.permissions);
 }
 
-Login Settings::leaf_login(const Credentials& given) const {
-  Login login;
-  login.user = given.nkey.empty() ? given.user : given.nkey;
-  const auto found = std::ranges::find_if(options.leafnodes.users, [&](const LeafUser& user) {
-    return user.nkey.empty() ? user.name == login.user : user.nkey == login.user;
-  });
-  login.known = found != options.leafnodes.users.end() && !login.user.empty();
-  if (!login.known) return login;
-  if (found->nkey.empty())
-    login.secret = Secret{found->name, found->password, {}};
-  else
-    login.key = nkey::parse_public(found->nkey);
-  login.account = found->account;
-  login.proxy_required = found->proxy_required;
-  return login;
-}
-
-Login Settings::login(Wire wire, const Credentials& given) const {
-  if (has_leaf_users(wire)) return leaf_login(given);
-  const Authorization& rules = authorization(wire);
+Login Settings::login(WayIn way, const Credentials& given) const {
+  const Authorization& rules = authorization(way);
+  const Users& known = users_of(way);
+  const bool in_process = way.transport == Transport::in_process;
   Login login;
   login.user = given.user;
-  if (!rules.required()) return login;
-  if (users.empty()) {
+  // A leaf node that is no configured user joins the account of the `leafnodes` block.
+  if (way.protocol == Protocol::leaf) login.account = options.leafnodes.account;
+  if (known.empty()) {
+    if (!rules.required()) return login;
     // Without any of them only the token of an OpenID provider lets somebody in.
     login.known = (!rules.user.empty() || !rules.password.empty() || !rules.token.empty()) &&
-                  !(wire == Wire::inproc && options.authorization.proxy_required);
+                  !(in_process && options.authorization.proxy_required);
     login.secret = Secret{rules.user, rules.password, rules.token};
     login.proxy_required = options.authorization.proxy_required;
     return login;
   }
-  const User* user = users.find_key(given.nkey);
+  const std::string_view default_user = no_auth_user(way);
+  const User* user = known.find_key(given.nkey);
   const bool by_key = user != nullptr, unnamed = !by_key && nobody(given);
   if (by_key)
     login.user = given.nkey;
   else if (unnamed)
-    login.user = rules.no_auth_user;
-  if (!by_key) user = users.find(login.user);
-  if (unnamed && user == nullptr) user = users.find_key(login.user);
-  login.known =
-      user != nullptr && may_use(*user, wire) && !(wire == Wire::inproc && user->proxy_required);
-  if (!by_key && !unnamed && login.known && login.user != rules.no_auth_user)
-    login.known = !certificate_users.alone_vouch_for(*user);
+    login.user = default_user;
+  if (!by_key) user = known.find(login.user);
+  if (unnamed && user == nullptr) user = known.find_key(login.user);
+  login.known = user != nullptr && !login.user.empty() && may_use(*user, way) &&
+                !(in_process && user->proxy_required);
+  if (!by_key && !unnamed && login.known && login.user != default_user)
+    login.known = !certificate_users_of(way).alone_vouch_for(*user);
   if (!login.known) return login;
-  if (by_key && login.user != rules.no_auth_user)
+  if (by_key && login.user != default_user)
     login.key = nkey::parse_public(user->nkey);
   else if (!by_key && !unnamed)
     login.secret = Secret{login.user, user->password, {}};
-  login.account = user->account;
+  if (login.user != kGlobalUser) login.account = user->account;
   login.rights = rights_of(*user);
   login.proxy_required = user->proxy_required;
   return login;
 }
 
-Login Settings::login(Wire wire, const Credentials& given, std::string_view certificate) const {
-  if (!mapped(wire) || users.find_key(given.nkey) != nullptr) return login(wire, given);
+Login Settings::login(WayIn way, const Credentials& given, std::string_view certificate) const {
+  const Users& known = users_of(way);
+  if (!mapped(way) || known.find_key(given.nkey) != nullptr) return login(way, given);
   Login login;
   if (const std::optional<CertificateNames> names = CertificateNames::read(certificate))
-    login.user = certificate_users.find(*names, users, wire);
-  const User* const user = users.find(login.user);
+    login.user = certificate_users_of(way).find(*names, known, way);
+  const User* const user = known.find(login.user);
+  // As in nats-server, the only user of the `leafnodes` block may log in by its password.
+  if (user == nullptr && has_leaf_users(options, way) && leaf_user_list.size() == 1 &&
+      !leaf_user_list.front().password.empty())
+    return this->login(way, given);
   login.known = user != nullptr;
   if (!login.known) return login;
   login.secret = Secret{login.user, user->password, {}};
@@ -138,6 +156,37 @@ Login Settings::login(Wire wire, const Credentials& given, std::string_view cert
   login.rights = rights_of(*user);
   login.proxy_required = user->proxy_required;
   return login;
+}
+
+bool Settings::same_logins(const Settings& other) const {
+  const Options& theirs = other.options;
+  const auto same_way = [&](WayIn way) {
+    return no_auth_user(way) == other.no_auth_user(way) && mapped(way) == other.mapped(way);
+  };
+  std::vector<WayIn> ways = open_ways(options);
+  ways.insert(ways.end(), {kNatsTcp, kNatsWebsocket});  // a program may hand such sockets over
+  return std::ranges::all_of(ways, same_way) && options.accounts == theirs.accounts &&
+         options.operators.pinned_accounts == theirs.operators.pinned_accounts &&
+         options.authorization == theirs.authorization &&
+         options.websocket.authorization == theirs.websocket.authorization &&
+         options.mqtt.authorization == theirs.mqtt.authorization &&
+         options.leafnodes.users == theirs.leafnodes.users &&
+         options.leafnodes.account == theirs.leafnodes.account &&
+         // Users of an OpenID provider may have the default permissions of their account.
+         (options.authorization.openid.empty() ||
+          options.account_options == theirs.account_options);
+}
+
+proto::Info Settings::info(WayIn way) const {
+  const bool websocket = way.transport == Transport::websocket;
+  proto::Info own = websocket ? ws_info : tcp_info;
+  if (!way.is_further_listener()) return own;
+  own.tls_required = tls(way).enabled();
+  own.tls_available = websocket && own.tls_required;
+  own.tls_verify = own.tls_required && tls(way).verify;
+  if (!websocket && !options.listeners[way.listener].no_auth_user.empty())
+    own.auth_required = false;
+  return own;
 }
 
 bool Settings::trusts_proxy(const std::string& key) const {
@@ -153,14 +202,14 @@ const AccountOptions* Settings::options_of_account(std::string_view name) const 
   return find_by_name(options.account_options, sorted_account_options, name);
 }
 
-int64_t Settings::auth_timeout_ns(Wire wire) const {
-  if (wire == Wire::leaf) {
+int64_t Settings::auth_timeout_ns(WayIn way) const {
+  if (way.protocol == Protocol::leaf) {
     const LeafnodeOptions& hub = options.leafnodes;
     if (hub.login_timeout_ns > 0) return hub.login_timeout_ns;
-    return kDefaultAuthTimeoutNs + (hub.tls.enabled() ? hub.tls.handshake_timeout_ns() : 0);
+    return kDefaultAuthTimeoutNs + (tls(way).enabled() ? tls(way).handshake_timeout_ns() : 0);
   }
-  if (const int64_t given = authorization(wire).timeout_ns; given > 0) return given;
-  const TlsOptions& own = tls(wire);
+  if (const int64_t given = authorization(way).timeout_ns; given > 0) return given;
+  const TlsOptions& own = tls(way);
   if (!own.enabled()) return kDefaultAuthTimeoutNs;
   return std::min(own.handshake_timeout_ns(), INT64_MAX - kNsPerSecond) + kNsPerSecond;
 }

@@ -14,6 +14,8 @@
 #include "server/accounts/certificate_users.h"
 #include "server/accounts/permission_sets.h"
 #include "server/accounts/users.h"
+#include "server/accounts/way_in.h"
+#include "server/broker/peer_info.h"
 #include "server/broker/stats.h"
 
 namespace pipit {
@@ -23,24 +25,20 @@ struct Settings {
   Settings(Options now, int64_t since, std::shared_ptr<PermissionSets> permission_sets);
   Settings(const Settings&) = delete;  // users are found in its own options
 
-  // The rules for who comes this way. Names of users are the same everywhere.
-  const Authorization& authorization(Wire wire) const {
-    const Authorization& own =
-        wire == Wire::mqtt ? options.mqtt.authorization : options.websocket.authorization;
-    const bool special =
-        wire == Wire::mqtt || wire == Wire::websocket || wire == Wire::mqtt_websocket;
-    return special && own.required() ? own : options.authorization;
+  const Authorization& authorization(WayIn way) const { return authorization_of(options, way); }
+  std::string_view no_auth_user(WayIn way) const { return no_auth_user_of(options, way); }
+  const TlsOptions& tls(WayIn way) const { return tls_of(options, way); }
+  const Users& users_of(WayIn way) const {
+    return has_leaf_users(options, way) ? leaf_users : users;
   }
-  // TLS of the listener for who comes this way.
-  const TlsOptions& tls(Wire wire) const {
-    if (wire == Wire::mqtt) return options.mqtt.tls;
-    const bool websocket = wire == Wire::websocket || wire == Wire::mqtt_websocket;
-    return websocket ? options.websocket.tls : options.tls;
+  const CertificateUsers& certificate_users_of(WayIn way) const {
+    return has_leaf_users(options, way) ? leaf_certificate_users : certificate_users;
   }
   // Whether a client has to say who it is before anything else.
-  bool login_required(Wire wire) const {
-    return authorization(wire).required() || options.on_login != nullptr ||
-           options.auth_callout.enabled() || options.operators.enabled();
+  bool login_required(WayIn way) const {
+    return authorization(way).required() || has_leaf_users(options, way) ||
+           options.on_login != nullptr || options.auth_callout.enabled() ||
+           options.operators.enabled();
   }
   // Whether INFO has something to sign.
   bool nonce_required() const {
@@ -50,14 +48,21 @@ struct Settings {
   bool trusts_proxy(const std::string& key) const;
   // Whom `given` makes a client that comes this way, and what that is checked against. Whether it needs a
   // proxy, and has one, is for the caller; within the process there is none.
-  Login login(Wire wire, const Credentials& given) const;
+  Login login(WayIn way, const Credentials& given) const;
   // The same, or, where the listener maps them, the user whom `certificate` names, as DER.
-  Login login(Wire wire, const Credentials& given, std::string_view certificate) const;
-  bool mapped(Wire wire) const { return certificate_users.map(wire) && !users.empty(); }
-  // Whether logins need what a client's certificate says. A WebSocket may turn out to carry MQTT.
-  bool wants_certificate(Wire wire) const {
-    return mapped(wire) || (wire == Wire::websocket && mapped(Wire::mqtt_websocket)) ||
-           options.on_login != nullptr || options.auth_callout.enabled();
+  Login login(WayIn way, const Credentials& given, std::string_view certificate) const;
+  bool mapped(WayIn way) const { return maps_certificates(options, way) && !users_of(way).empty(); }
+  // Whether logins need the certificate of a client.
+  bool wants_certificate(WayIn way) const {
+    return mapped(way) || options.on_login != nullptr || options.auth_callout.enabled() ||
+           options.operators.enabled();
+  }
+  // True if every login has the same result with `other`.
+  bool same_logins(const Settings& other) const;
+  // The address of the client itself. `socket_host` is that of its socket or PROXY header. `info` may be null.
+  std::string_view client_host(const std::string& socket_host, const PeerInfo* info) const {
+    const bool named = info != nullptr && !info->forwarded_for.empty();
+    return named && proxies.contain(socket_host) ? info->forwarded_for : socket_host;
   }
   // Beside the global and the system account there are those of the options.
   bool has_account(std::string_view name) const;
@@ -70,22 +75,19 @@ struct Settings {
   bool may_be_proxy(std::string_view host) const {
     return options.proxy_protocol && (proxies.empty() || proxies.contain(host));
   }
-  // Whether leaf nodes log in as LeafnodeOptions::users.
-  bool has_leaf_users(Wire wire) const { return is_leaf(wire) && !options.leafnodes.users.empty(); }
   // Made when the first who has them logs in. Null: he may do everything.
   std::shared_ptr<const PermissionSet> rights_of(const User& user) const;
   // With TLS the time for a CONNECT includes that for the handshake, and one second.
-  int64_t auth_timeout_ns(Wire wire) const;
+  int64_t auth_timeout_ns(WayIn way) const;
   // The INFO that a connection starts with, but for client_id and client_ip.
-  const proto::Info& info(Wire wire) const { return wire == Wire::tcp ? tcp_info : ws_info; }
-
-  Login leaf_login(const Credentials& given) const;
+  proto::Info info(WayIn way) const;
 
   Options options;
-  Users users;
+  std::vector<User> leaf_user_list;  // LeafnodeOptions::users
+  Users users, leaf_users;
   // Places in options.accounts and options.account_options, by name: a reload looks up the account of each client.
   std::vector<uint32_t> sorted_accounts, sorted_account_options;
-  CertificateUsers certificate_users;
+  CertificateUsers certificate_users, leaf_certificate_users;
   TrustedProxies proxies;
   std::shared_ptr<PermissionSets> sets;
   uint32_t login_version = 0;  // another one with each reload that changes authorization

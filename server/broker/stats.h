@@ -6,57 +6,10 @@
 #include <string_view>
 #include <vector>
 
+#include "server/accounts/way_in.h"
 #include "server/broker/disk_waits.h"
 
 namespace pipit {
-
-// `tcp` and `websocket` are for clients that speak NATS, `mqtt` (TCP) and `mqtt_websocket` for those that speak MQTT.
-// `internal`: the server's own end, which is no client's. `leaf`: a link to another server.
-// `leaf_websocket`: only in logins, a leaf node that connects by the port for WebSockets.
-enum class Wire : uint8_t {
-  tcp,
-  websocket,
-  mqtt,
-  mqtt_websocket,
-  inproc,
-  internal,
-  leaf,
-  leaf_websocket
-};
-inline bool is_leaf(Wire wire) { return wire >= Wire::leaf; }
-
-// The type of a client as monitoring and events name it.
-constexpr std::string_view client_type(Wire wire) {
-  if (wire == Wire::mqtt || wire == Wire::mqtt_websocket) return "mqtt";
-  return wire == Wire::websocket ? "websocket" : "nats";
-}
-// How a client is connected, as the program that embeds the server is told.
-constexpr const char* transport_name(Wire wire) {
-  switch (wire) {
-    case Wire::tcp:
-      return "tcp";
-    case Wire::websocket:
-      return "websocket";
-    case Wire::mqtt:
-      return "mqtt";
-    case Wire::mqtt_websocket:
-      return "mqtt-websocket";
-    case Wire::leaf:
-    case Wire::leaf_websocket:
-      return "leafnode";
-    case Wire::inproc:
-    case Wire::internal:
-      break;
-  }
-  return "in-process";
-}
-
-// This bit is set in Endpoint::cid() of MQTT clients, so that their messages can be told from those of others.
-// Endpoint::number() is without it.
-inline constexpr uint64_t kDeviceBit = uint64_t{1} << 63;
-// A message of such a client has this header after a service import, or the answer to one, has brought it to another
-// account. Its publisher has stored it for no session there.
-inline constexpr std::string_view kImportedHeader = "Nmqtt-Imported";
 
 struct Traffic {
   uint64_t in_msgs = 0, in_bytes = 0, out_msgs = 0, out_bytes = 0;
@@ -109,7 +62,7 @@ struct SubscriptionSnapshot {
 
 struct ConnectionSnapshot {
   uint64_t cid = 0;
-  Wire wire = Wire::tcp;
+  WayIn way;
   std::string ip;
   uint16_t port = 0;
   // Nanoseconds since the Unix epoch; stop is 0 while open.

@@ -23,8 +23,8 @@
 
 #include "pipit/client.h"
 #include "protocol/message.h"
+#include "server/broker/client_limits.h"
 #include "server/buffers/outgoing.h"
-#include "server/client/client_limits.h"
 #include "transport/slab.h"
 #include "transport/spsc_queue.h"
 

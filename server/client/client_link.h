@@ -30,9 +30,9 @@
 #include "protocol/errors.h"
 #include "server/accounts/permission_set.h"
 #include "server/accounts/response_permissions.h"
+#include "server/broker/client_limits.h"
 #include "server/buffers/outgoing.h"
 #include "server/client/call_queue.h"
-#include "server/client/client_limits.h"
 #include "server/threads/doorbell.h"
 
 namespace pipit {

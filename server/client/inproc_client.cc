@@ -10,11 +10,13 @@
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/writer.h"
 #include "server/auth/login.h"
+#include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/broker/publishing.h"
 #include "server/broker/reactor.h"
 #include "server/client/inproc_clients.h"
 #include "server/threads/callback_scope.h"
+#include "transport/loop.h"
 
 namespace pipit {
 namespace {
@@ -61,7 +63,7 @@ struct InprocClient::Request final : net::Timer {
 };
 
 InprocClient::InprocClient(Reactor& reactor, uint32_t slot, std::shared_ptr<ClientLink> link)
-    : Endpoint(reactor, slot, link->identity().cid, Wire::inproc), link_(std::move(link)) {
+    : Endpoint(reactor, slot, link->identity().cid, kInProcess), link_(std::move(link)) {
   const ClientOptions& options = link_->identity().options;
   wants_.echo = options.echo;
   wants_.headers = wants_.no_responders = link_->limits().headers;
@@ -82,8 +84,7 @@ InprocClient::InprocClient(Reactor& reactor, uint32_t slot, std::shared_ptr<Clie
   accepted_ = true;
   note(ConnectionEvent::Kind::authenticated);
   if (const auto& grant = link_->identity().grant; grant != nullptr && grant->expires_ns != 0) {
-    const auto now = std::chrono::system_clock::now().time_since_epoch();
-    const int64_t left_ns = grant->expires_ns - std::chrono::nanoseconds(now).count();
+    const int64_t left_ns = grant->expires_ns - net::Loop::unix_ns();
     reactor_.timers().arm(expiry_timer_, reactor_.after(std::max<int64_t>(left_ns, 0)));
   }
 }
@@ -113,7 +114,7 @@ void InprocClient::take_rights() {
     return;
   }
   if (nobody(credentials())) return enter(link_->identity().options.account);
-  Login now = reactor_.settings().login(Wire::inproc, credentials());
+  Login now = reactor_.settings().login(kInProcess, credentials());
   if (!now.known) {  // any more
     Permissions nothing;
     nothing.publish.deny = nothing.subscribe.deny = {">"};
@@ -134,13 +135,13 @@ void InprocClient::on_settings(const Settings& before) {
     if (!holds) close(proto::CloseReason::client_closed);
     return;
   }
-  const Login now = reactor_.settings().login(Wire::inproc, given);
+  const Login now = reactor_.settings().login(kInProcess, given);
   if (!now.known) return turn_away();
   if (&broker_.accounts.get(now.account) != account_)
     return close(proto::CloseReason::client_closed);
   take_rights();
-  if (now.secret && now.secret != before.login(Wire::inproc, given).secret)
-    check_again(*now.secret, given);
+  if (now.secret && now.secret != before.login(kInProcess, given).secret)
+    Logins::of(broker_).check_again(*this, *now.secret, given);
 }
 
 void InprocClient::drop_inbox() {
@@ -151,8 +152,6 @@ void InprocClient::drop_inbox() {
     done_with(state);
   }
 }
-
-const net::PeerAddress& InprocClient::peer() const { return reactor_.inproc().address(); }
 
 bool InprocClient::may_call() const { return !reactor_.delivery().busy(); }
 
@@ -169,10 +168,10 @@ Result<void> InprocClient::publish(const Outgoing& out, const char* where) {
   if (!may_publish())
     return Error{Errc::slow_consumer, 0, where, "a subscriber is far behind: try again later"};
   if (link_->calls().front() != nullptr) {
-    reactor_.inproc().make_due(*this);
+    InprocClients::of(reactor_).make_due(*this);
     return link_->publish_later(out, where);
   }
-  ComposeArea& area = reactor_.inproc().area();
+  ComposeArea& area = reactor_.compose_area();
   const Composed composed = compose(out, area, false);
   send(composed.message, composed.own ? composed.own : area.slab());
   return {};
@@ -262,7 +261,7 @@ Delivered InprocClient::deliver(const router::SubRef& ref, const proto::Message&
                                 const net::SlabRef& slab, uint64_t origin_cid) {
   SubscriptionRecord* const sub = wanted(ref, message.subject, origin_cid);
   if (sub == nullptr) {
-    if (unseen_.has_missed(ref, message.reply)) reactor_.inproc().make_due(*this);
+    if (unseen_.has_missed(ref, message.reply)) InprocClients::of(reactor_).make_due(*this);
     return Delivered::no;
   }
   const bool with_headers = message.header_size > 0 && wants_.headers;
@@ -281,7 +280,7 @@ void InprocClient::give_back(std::string_view reply) {
   make_changes();  // as long as the subscription is there the consumer may deliver to it again
   if (!may_publish_to(reply)) return;
   const Outgoing out{.subject = reply, .bytes = js::kUnseenNak};
-  ComposeArea& area = reactor_.inproc().area();
+  ComposeArea& area = reactor_.compose_area();
   const Composed composed = compose(out, area, false);
   reactor_.delivery().publish(*this, composed.message, composed.own ? composed.own : area.slab());
 }
@@ -290,7 +289,7 @@ void InprocClient::push(SubscriptionState& state, const proto::Message& message,
                         const net::SlabRef& slab) {
   inbox_.push(state, message, with_headers, slab, reactor_.chunks());
   ++state.waiting;
-  reactor_.inproc().make_due(*this);
+  InprocClients::of(reactor_).make_due(*this);
 }
 
 bool InprocClient::send_no_responders(const router::SubRef& ref, const proto::Message& message) {
@@ -299,7 +298,7 @@ bool InprocClient::send_no_responders(const router::SubRef& ref, const proto::Me
   const std::string block = proto::no_responders_block(message.subject);
   const Outgoing out{.subject = message.reply, .headers = block};
   // The request itself may lie in the area.
-  ComposeArea& area = reactor_.inproc().area();
+  ComposeArea& area = reactor_.compose_area();
   const Composed composed = compose(out, area, true);
   push(*states_[sub->slot], composed.message, true, composed.own ? composed.own : area.slab());
   return true;
@@ -394,7 +393,7 @@ void InprocClient::stall(Delivered why) {
 void InprocClient::on_released() {
   ahead_ = 0;
   pass_ = has_burst(*link_) ? 0 : link_->calls().bytes();
-  if (run_commands()) reactor_.inproc().make_due(*this);
+  if (run_commands()) InprocClients::of(reactor_).make_due(*this);
 }
 
 size_t InprocClient::run_callbacks(size_t budget) {
@@ -429,7 +428,7 @@ size_t InprocClient::run_callbacks(size_t budget) {
   if (closing_) {
     if (!due) end();  // else when it is due again
   } else if (link_->calls().front() != nullptr || link_->close_asked()) {
-    if (run_commands()) reactor_.inproc().make_due(*this);
+    if (run_commands()) InprocClients::of(reactor_).make_due(*this);
   }
   if (!fences_.empty()) reactor_.mark_dirty(*this);
   return steps();
@@ -511,7 +510,7 @@ void InprocClient::send_waiting_requests(bool all) {
       continue;
     }
     const Outgoing out{.subject = call.subject, .reply = call.reply, .bytes = call.body};
-    ComposeArea& area = reactor_.inproc().area();
+    ComposeArea& area = reactor_.compose_area();
     const Composed composed = compose(out, area, false);
     send(composed.message, composed.own ? composed.own : area.slab());
   }
@@ -551,7 +550,7 @@ void InprocClient::on_reply(const MessageView& message) {
 void InprocClient::give_up(uint64_t number, Errc code, const char* text) {
   auto node = requests_.extract(number);
   api_window_.leave(number);
-  if (api_window_.has_next() && !closing_) reactor_.inproc().make_due(*this);
+  if (api_window_.has_next() && !closing_) InprocClients::of(reactor_).make_due(*this);
   if (node.empty() || link_->close_asked()) return;
   const CallbackScope scope;
   reactor_.mailbox().publish();  // as before any callback
@@ -561,13 +560,13 @@ void InprocClient::give_up(uint64_t number, Errc code, const char* text) {
 void InprocClient::close_at_home() {
   // In a turn where a subscriber holds back what was published before, or inside a delivery.
   if (may_call()) reactor_.enter();
-  if (!may_call() || run_commands()) reactor_.inproc().make_due(*this);
+  if (!may_call() || run_commands()) InprocClients::of(reactor_).make_due(*this);
 }
 
 void InprocClient::on_close() {
   link_->end(reason_);
   // Perhaps inside a delivery or one of our callbacks: end() comes in a turn.
-  reactor_.inproc().make_due(*this);
+  InprocClients::of(reactor_).make_due(*this);
 }
 
 void InprocClient::end() {

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "server/accounts/auth.h"
+#include "server/broker/conflation_queue.h"
 #include "server/broker/endpoint.h"
-#include "server/buffers/conflation_queue.h"
 #include "server/buffers/inbox.h"
 #include "server/client/api_window.h"
 #include "server/client/callback_pace.h"
@@ -73,7 +73,6 @@ class InprocClient final : public Endpoint {
   size_t pending_bytes() const override {
     return inbox_.bytes() + (late_ == nullptr ? 0 : late_->bytes());
   }
-  const net::PeerAddress& peer() const override;
 
   // The token by which it logged in has expired.
   void on_expiry() { close(proto::CloseReason::auth_expired); }

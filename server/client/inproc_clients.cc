@@ -9,6 +9,7 @@
 
 #include "protocol/limits.h"
 #include "server/auth/login.h"
+#include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/config/config_slow_consumer.h"
@@ -17,8 +18,9 @@
 
 namespace pipit {
 
-InprocClients::InprocClients(Reactor& reactor, std::function<void()> wake)
-    : reactor_(reactor), doorbell_(std::make_shared<Doorbell>(std::move(wake))) {}
+void InprocClients::add_to(Reactor& reactor) {
+  reactor.local_clients() = std::make_unique<InprocClients>(reactor);
+}
 
 void InprocClients::turn() {
   pace_.begin_turn(reactor_.now_ns());
@@ -107,13 +109,8 @@ bool ask_token_authenticators(const Broker& broker, const ClientOptions& options
   request->connect.user = options.user;
   request->connect.password = options.password;
   request->connect.auth_token = options.token;
-  request->wire = Wire::inproc;
-  const std::shared_ptr<const Settings> now = broker.settings();
-  if (std::ranges::none_of(broker.authenticators, [&](const auto& authenticator) {
-        return authenticator->is_for_program() &&
-               authenticator->authenticate(*now, request, decision);
-      }))
-    return false;
+  request->way = kInProcess;
+  if (!Logins::of(broker).authenticate(*broker.settings(), request, decision)) return false;
   AuthResult verdict;
   if (decision.settle(verdict)) then(grant_of(std::move(verdict)));
   return true;
@@ -132,7 +129,7 @@ bool check_credentials(const Broker& broker, const ClientOptions& options, const
     return true;
   }
   if (ask_token_authenticators(broker, options, then)) return false;
-  const Login login = broker.settings()->login(Wire::inproc, given);
+  const Login login = broker.settings()->login(kInProcess, given);
   if (login.known && (!login.secret || credentials_match(*login.secret, given)))
     then(Grant());
   else
@@ -157,7 +154,7 @@ Result<Grant> check_credentials(const Broker& broker, const ClientOptions& optio
     return Error{
         Errc::invalid_argument, 0, kWhere,
         "a thread that runs the server cannot wait for the check of a token; pass a callback"};
-  const std::chrono::nanoseconds timeout(broker.settings()->auth_timeout_ns(Wire::inproc));
+  const std::chrono::nanoseconds timeout(broker.settings()->auth_timeout_ns(kInProcess));
   std::unique_lock lock(waiting->mutex);
   if (!waiting->changed.wait_for(lock, timeout, [&] { return waiting->grant.has_value(); }))
     return Error{Errc::timeout, 0, kWhere, "the token could not be checked in time"};
@@ -175,7 +172,7 @@ Result<std::shared_ptr<ClientLink>> make_client(Broker& broker, Reactor& home,
     login.account = grant->account;
     login.rights = grant->rights;
   } else if (!nobody(given)) {
-    login = settings->login(Wire::inproc, given);
+    login = settings->login(kInProcess, given);
   }
   const Account& account = broker.accounts.get(nobody(given) ? options.account : login.account);
   // It is counted when it is there: several that come at once may be too many.
@@ -191,7 +188,7 @@ Result<std::shared_ptr<ClientLink>> make_client(Broker& broker, Reactor& home,
   broker.total_connections.fetch_add(1, std::memory_order_relaxed);
   const uint64_t cid = broker.next_cid.fetch_add(1, std::memory_order_relaxed);
   auto link = std::make_shared<ClientLink>(
-      home.inproc().doorbell(), broker.client_limits_of(account),
+      home.doorbell(), broker.client_limits_of(account),
       ClientLink::Identity{cid, "_INBOX." + make_unique_id() + ".", options, std::move(grant)});
   if (!nobody(given)) link->set_rights(login.rights);
   return link;

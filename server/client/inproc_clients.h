@@ -11,40 +11,40 @@
 #include <vector>
 
 #include "pipit/client.h"
-#include "server/buffers/outgoing.h"
+#include "server/broker/extensions.h"
+#include "server/broker/reactor.h"
 #include "server/client/callback_pace.h"
 #include "server/client/inproc_client.h"
 #include "server/threads/doorbell.h"
 
 namespace pipit {
 
-class Reactor;
 struct Broker;
+struct LoginGrant;
 
-class InprocClients {
+class InprocClients final : public LocalClients {
  public:
   static constexpr size_t kStepsPerTurn = 1024, kCallbacksInRow = 64;
 
-  InprocClients(Reactor& reactor, std::function<void()> wake);
-  ~InprocClients();
+  // Gives the reactor one of these. Call it before the reactor runs.
+  static void add_to(Reactor& reactor);
+  static InprocClients& of(Reactor& reactor) {
+    return static_cast<InprocClients&>(*reactor.local_clients());
+  }
 
-  // [any thread]
-  const std::shared_ptr<Doorbell>& doorbell() const { return doorbell_; }
-  // Commands of who rang, then callbacks.
-  void turn();
-  // Something is left for the next turn.
-  bool busy() const { return !due_.empty(); }
+  explicit InprocClients(Reactor& reactor) : reactor_(reactor), doorbell_(reactor.doorbell()) {}
+  ~InprocClients() override;
+
+  // LocalClients
+  void turn() override;
+  bool busy() const override { return !due_.empty(); }
+  bool opening() const override { return opening_; }
+  void shut() override;
+
   // What `link` is asked for; its client is made if it has none yet.
   void serve(const std::shared_ptr<ClientLink>& link);
   void make_due(InprocClient& client);
-  // The program hears of a new client and has not returned.
-  bool opening() const { return opening_; }
-  // Nobody new from now on. Requests of those that were not met yet are told.
-  void shut();
-
-  ComposeArea& area() { return area_; }
   CallbackPace& pace() { return pace_; }
-  const net::PeerAddress& address() const { return address_; }
 
  private:
   void open(const std::shared_ptr<ClientLink>& link);
@@ -57,8 +57,6 @@ class InprocClients {
   std::vector<InprocClient*> next_turn_;  // inside turn(): due, but out of time
   CallbackPace pace_;
   bool opening_ = false;
-  ComposeArea area_;
-  const net::PeerAddress address_{"in-process", 0};
 };
 
 // [any thread] What Server::connect() does with its options, in this order. Checking a password may

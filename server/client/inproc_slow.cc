@@ -20,12 +20,14 @@ bool InprocClient::keep_late(const router::SubRef& ref, const SubscriptionRecord
   return true;
 }
 
-bool InprocClient::is_out_of_time() const { return reactor_.inproc().pace().is_used_up(share_); }
+bool InprocClient::is_out_of_time() const {
+  return InprocClients::of(reactor_).pace().is_used_up(share_);
+}
 
 void InprocClient::run_paced(Inbox::Entry& entry) {
   const int64_t began_ns = reactor_.after(0);
   run_callback(entry);
-  reactor_.inproc().pace().charge(share_, reactor_.after(0) - began_ns);
+  InprocClients::of(reactor_).pace().charge(share_, reactor_.after(0) - began_ns);
 }
 
 void InprocClient::take_late() {

@@ -6,6 +6,7 @@
 #include "server/broker/reactor.h"
 #include "server/client/client_link.h"
 #include "server/client/inproc_client.h"
+#include "server/client/inproc_clients.h"
 
 namespace pipit {
 namespace {
@@ -35,7 +36,7 @@ bool UnseenMessages::all_arrived(Reactor& home, const std::shared_ptr<ClientLink
   const auto arrived = [this, left, link, &home] {
     if (--*left > 0 || link->client == nullptr) return;
     mail_ = Mail::arrived;
-    home.inproc().make_due(*link->client);
+    InprocClients::of(home).make_due(*link->client);
   };
   for (Reactor* const other : home.broker().reactors) {
     if (other == &home) continue;

@@ -9,7 +9,7 @@ namespace pipit {
 
 void validate_abuse(const Options& options, ConfigFaults& faults) {
   for (const std::string& block : options.trusted_proxies)
-    if (block != "unix" && !IpBlock::parse(block))
+    if (block != kUnixPeer && !IpBlock::parse(block))
       faults.errors.push_back(error_at(position_of(options, options.trusted_proxies),
                                        proto::quoted(block) + " is neither an address nor a block "
                                                               "of them, as 10.0.0.0/8"));

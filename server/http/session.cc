@@ -12,7 +12,6 @@
 #include "server/http/answer.h"
 #include "server/http/event_texts.h"
 #include "server/http/lingering_close.h"
-#include "server/nats/connection.h"
 #include "transport/free_text.h"
 #include "transport/handover_stream.h"
 #include "transport/http/response_writer.h"
@@ -29,7 +28,7 @@ constexpr size_t kMaxAhead =
 constexpr size_t kMaxSkipped =
     64 * 1024;  // of a body that nobody wants; beyond it the connection is closed
 constexpr size_t kBatch = 64 * 1024;  // of events, for one call into the kernel
-// The credentials are given to Connection::expect_login(), because a token may be longer than max_control_line.
+// The credentials are given to Admission::expect_login(), because a token may be longer than max_control_line.
 constexpr std::string_view kConnect =
     R"(CONNECT {"verbose":false,"pedantic":false,"headers":true,"no_responders":true,)"
     R"("protocol":1,"lang":"http","version":"1.1"})"
@@ -65,19 +64,14 @@ std::array<uint8_t, 32> digest_of(const PresentedCredentials& shown) {
 
 }  // namespace
 
-void serve(Reactor& reactor, Connection& connection, const net::WsUpgrade& request,
-           const net::WsHandshakeRules& rules, const Shared& shared,
-           BeginWebsocket begin_websocket) {
-  Session* session = nullptr;
-  connection.translate([&](std::unique_ptr<net::ByteStream> below) {
-    auto made =
-        std::make_unique<Session>(reactor, connection, rules, shared, std::move(begin_websocket),
-                                  std::move(below), request.request);
-    session = made.get();
-    return made;
-  });
-  connection.upgraded(request);
-  session->begin();
+RemoteEndpoint& accept(Reactor& reactor, Accepted accepted, Ingress& ingress,
+                       const Shared& shared) {
+  auto made = std::make_unique<Session>(reactor, ingress, shared, accepted);
+  Session& session = *made;
+  accepted.stream = std::move(made);
+  RemoteEndpoint& client = ingress.open(reactor, Protocol::nats, std::move(accepted));
+  session.begin(client);
+  return client;
 }
 
 Shared make_shared_state(const Shared& other) {
@@ -90,20 +84,17 @@ void close_rest(const Shared& shared) {
   if (shared.lingering_close != nullptr) shared.lingering_close->close_all();
 }
 
-Session::Session(Reactor& reactor, Connection& client, const net::WsHandshakeRules& rules,
-                 Shared shared, BeginWebsocket begin_websocket,
-                 std::unique_ptr<net::ByteStream> below, std::string read)
+Session::Session(Reactor& reactor, Ingress& ingress, Shared shared, Accepted& accepted)
     : reactor_(reactor),
-      client_(client),
-      rules_(rules),
+      ingress_(ingress),
+      rules_(*accepted.rules),
       shared_(std::move(shared)),
-      begin_websocket_(std::move(begin_websocket)),
-      below_(std::move(below)),
+      below_(std::move(accepted.stream)),
       peer_(below_->peer()),
       work_timer_(*this, &Session::on_work_timer),
       deadline_(*this, &Session::on_deadline),
       retry_timer_(*this, &Session::on_retry),
-      in_(std::move(read)) {}
+      in_(accepted.request->request) {}
 
 Session::~Session() {
   leave_polls();
@@ -273,12 +264,15 @@ void Session::read_head() {
 
 // The WebSocket reads its request again. It has a Connection of its own, so nothing of an earlier login counts for it.
 void Session::upgrade() {
-  if (below_ended_ || client_.closing()) return end();
+  if (below_ended_ || client_->closing()) return end();
   below_->keep_unsent_below(0);
   auto line = std::make_unique<net::HandoverStream>(std::move(below_));
   line->start(this);
   line->give_back(std::exchange(in_, {}));
-  client_.pass_on([&](Connection& next) { return begin_websocket_(next, std::move(line)); });
+  std::unique_ptr<PeerInfo> tls = client_->admission().release_socket();
+  client_->close(proto::CloseReason::client_closed);
+  ingress_.accept_websocket(reactor_, std::move(line), client_->way().with(Protocol::nats), rules_,
+                            std::move(tls));
 }
 
 Refusal Session::judge(const net::HttpHead& head) {
@@ -303,9 +297,10 @@ Refusal Session::judge(const net::HttpHead& head) {
   net::WsUpgrade client = net::http_request(head, rules_);
   if (!client.accepted) return {431, client.reason};
   if (client.forwarded_chain != forwarded_) {
-    if (client_.change_client(client)) logged_in_ = false;
+    if (client_->admission().change_client(client)) logged_in_ = false;
     forwarded_.reset();
-    if (client_.crowded()) return {429, std::string(proto::err::kMaxAddressConnections)};
+    if (client_->admission().address_is_full())
+      return {429, std::string(proto::err::kMaxAddressConnections)};
     forwarded_ = client.forwarded_chain;
   }
   PresentedCredentials shown{credentials_of(head), std::move(client.headers)};
@@ -321,7 +316,7 @@ Refusal Session::judge(const net::HttpHead& head) {
   if (logged_in_ && login == login_) return {};
   login_ = login;
   logged_in_ = false;
-  client_.expect_login(std::move(shown.credentials), std::move(shown.headers));
+  client_->admission().expect_login(std::move(shown.credentials), std::move(shown.headers));
   return {};
 }
 
@@ -333,8 +328,8 @@ void Session::release_token() {
 void Session::wait_for_turn() {
   if (up_ == nullptr) return;
   const std::optional<int64_t> wait_ns =
-      client_.book(std::max<size_t>(request_.subjects.size(), 1),
-                   static_cast<size_t>(body_.left()) + request_.headers.size());
+      client_->admission().book(std::max<size_t>(request_.subjects.size(), 1),
+                                static_cast<size_t>(body_.left()) + request_.headers.size());
   if (!wait_ns) return refuse(429, "faster than max_msgs_per_second or max_bytes_per_second allow");
   if (*wait_ns == 0) return carry_out();
   step_ = Step::paced;
@@ -495,7 +490,7 @@ void Session::on_pong() {
 
 void Session::answer(std::string_view text) {
   out_.append(text);
-  if (client_.leave_client()) forwarded_.reset();
+  if (client_->admission().leave_client()) forwarded_.reset();
   step_ = !keeps_alive_ ? Step::over : body_.complete() ? Step::head : Step::skip_body;
   set_deadline(keeps_alive_ ? kIdleNs : kHeadNs);
   plan_work();

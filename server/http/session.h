@@ -36,23 +36,20 @@
 #include "transport/http/head.h"
 #include "transport/ws_handshake.h"
 
-namespace pipit {
-class Connection;
-class Reactor;
-}  // namespace pipit
-
 namespace pipit::http_api {
 
 class Session final : public net::ByteStream,
                       private net::StreamHandler,
                       private StreamPolls::Reader {
  public:
-  // `read`: what was read already, a whole head at least.
-  Session(Reactor& reactor, Connection& client, const net::WsHandshakeRules& rules, Shared shared,
-          BeginWebsocket begin_websocket, std::unique_ptr<net::ByteStream> below, std::string read);
+  // Takes the stream and the request of `accepted`.
+  Session(Reactor& reactor, Ingress& ingress, Shared shared, Accepted& accepted);
   ~Session() override;
-  // After INFO has been written, if the client was not refused.
-  void begin() { plan_work(); }
+  // `client` has this session as its stream, and has written INFO.
+  void begin(RemoteEndpoint& client) {
+    client_ = &client;
+    plan_work();
+  }
 
   // ByteStream, for the Connection
   size_t write(std::span<const iovec> parts) override;
@@ -159,10 +156,10 @@ class Session final : public net::ByteStream,
   }
 
   Reactor& reactor_;
-  Connection& client_;
+  Ingress& ingress_;
+  RemoteEndpoint* client_ = nullptr;
   const net::WsHandshakeRules& rules_;
   const Shared shared_;
-  const BeginWebsocket begin_websocket_;
   std::unique_ptr<net::ByteStream> below_;  // null: a WebSocket or the LingeringClose have it
   const net::PeerAddress peer_;
   net::StreamHandler* up_ = nullptr;  // the Connection; null: it has closed the stream

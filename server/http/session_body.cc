@@ -8,7 +8,6 @@
 #include "server/broker/reactor.h"
 #include "server/crypto/identity.h"
 #include "server/http/session.h"
-#include "server/nats/connection.h"
 #include "transport/free_text.h"
 
 namespace pipit::http_api {
@@ -83,7 +82,7 @@ void Session::judge_collected() {
     return body_.fault().empty() ? refuse(413, size_fault()) : refuse(400, body_.fault());
   }
   if (!body_.complete()) return;
-  client_.book_bytes(collected_.size());
+  client_->admission().book_bytes(collected_.size());
   begin_publish(collected_.size());
   tell(std::exchange(collected_, {}));
   if (step_ == Step::body) after_body();

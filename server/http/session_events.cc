@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "protocol/subject.h"
 #include "server/broker/reactor.h"
@@ -11,7 +12,6 @@
 #include "server/http/answer.h"
 #include "server/http/event_texts.h"
 #include "server/http/session.h"
-#include "server/nats/connection.h"
 
 namespace pipit::http_api {
 namespace {
@@ -22,7 +22,13 @@ constexpr uint8_t kStuckMax = 4;
 }  // namespace
 
 void Session::subscribe() {
-  if (request_.slow_consumer) client_.choose_slow_rule(*request_.slow_consumer, request_.subjects);
+  if (request_.slow_consumer) {
+    std::vector<SlowConsumerRule> rules{{.action = *request_.slow_consumer}};
+    // The first rule is for ">", which leaves these out.
+    for (const std::string& subject : request_.subjects)
+      if (subject.starts_with('$')) rules.push_back({subject, *request_.slow_consumer});
+    client_->admission().choose_slow_consumer_rules(std::move(rules));
+  }
   std::string lines;
   size_t subscriptions = 0;
   for (const std::string& subject : request_.subjects) {
@@ -50,7 +56,7 @@ void Session::begin_events() {
   set_deadline(kAwakeNs);
   if (feed_ == nullptr || up_ == nullptr) return;
   const std::string key =
-      client_.account().name + " " + request_.stream + " " + request_.subjects[0];
+      client_->account().name + " " + request_.stream + " " + request_.subjects[0];
   seat_ = shared_.polls->join(reactor_, key, *this);
 }
 

@@ -12,6 +12,7 @@
 #include "jetstream/jetstream.h"
 #include "server/accounts/with_jetstream.h"
 #include "server/auth/jwt/claim_accounts.h"
+#include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/jetstream_host/js_host.h"
@@ -40,7 +41,7 @@ std::map<std::string, js::AccountLimits> tiers_of(const Broker& broker,
                                                   const std::string& account) {
   std::map<std::string, js::AccountLimits> tiers;
   const jwt::ClaimAccounts::Account known =
-      broker.claims == nullptr ? nullptr : broker.claims->known(account);
+      claims_of(broker) == nullptr ? nullptr : claims_of(broker)->known(account);
   if (known != nullptr)
     for (const auto& [name, said] : known->tiers) tiers[name] = limits_of(said);
   return tiers;

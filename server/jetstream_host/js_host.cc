@@ -9,10 +9,10 @@
 #include "protocol/headers.h"
 #include "protocol/jetstream/ack_subject.h"
 #include "server/broker/broker.h"
+#include "server/broker/client_lookup.h"
+#include "server/broker/link_id.h"
 #include "server/broker/reactor.h"
 #include "server/broker/service_latency.h"
-#include "server/leaf/link_id.h"
-#include "server/system/client_lookup.h"
 
 namespace pipit {
 
@@ -26,7 +26,7 @@ JsHost& JsHost::open(Reactor& reactor, std::string_view account) {
 }
 
 JsHost::JsHost(Reactor& reactor, uint32_t slot, uint64_t cid, std::string_view account)
-    : Endpoint(reactor, slot, cid, Wire::internal), wake_timer_(*this, &JsHost::on_wake_timer) {
+    : InternalEndpoint(reactor, slot, cid), wake_timer_(*this, &JsHost::on_wake_timer) {
   // A stream may capture what another one republishes.
   wants_.echo = wants_.headers = true;
   never_stall();
@@ -34,8 +34,6 @@ JsHost::JsHost(Reactor& reactor, uint32_t slot, uint64_t cid, std::string_view a
 }
 
 JsHost::~JsHost() { reactor_.timers().cancel(wake_timer_); }
-
-const net::PeerAddress& JsHost::peer() const { return reactor_.inproc().address(); }
 
 Delivered JsHost::deliver(const router::SubRef& ref, const proto::Message& message,
                           const net::SlabRef&, uint64_t origin_cid) {
@@ -71,10 +69,12 @@ Delivered JsHost::deliver_traced(const router::SubRef& ref, const proto::Message
 
 void JsHost::publish(const js::HostMessage& message) {
   if (closing_) return;
-  Outgoing out{
-      .subject = message.subject, .reply = message.reply, .headers = message.headers, .bytes = message.payload};
+  Outgoing out{.subject = message.subject,
+               .reply = message.reply,
+               .headers = message.headers,
+               .bytes = message.payload};
   // Imports can bring it to a link of any account.
-  if (reactor_.interest_news().has_readers()) [[unlikely]]
+  if (reactor_.interest_observer() != nullptr) [[unlikely]]
     out.to = message.to;
   const bool now = !reactor_.delivery().busy() && waiting_.empty() && !held();
   if (now && in_turn_ && !message.to.empty() && gather(out, message.to)) return;

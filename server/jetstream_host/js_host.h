@@ -13,13 +13,13 @@
 #include <vector>
 
 #include "jetstream/runtime/host.h"
-#include "server/broker/endpoint.h"
+#include "server/broker/internal_endpoint.h"
 #include "server/buffers/outgoing.h"
 #include "server/jetstream_host/message_run.h"
 
 namespace pipit {
 
-class JsHost final : public Endpoint, public js::Host {
+class JsHost final : public InternalEndpoint, public js::Host {
  public:
   // JetStream's end of `account` on `reactor`, which owns it. Once, before that runs.
   static JsHost& open(Reactor& reactor, std::string_view account);
@@ -48,13 +48,10 @@ class JsHost final : public Endpoint, public js::Host {
                     const net::SlabRef& slab, uint64_t origin_cid) override;
   Delivered deliver_traced(const router::SubRef& ref, const proto::Message& message,
                            const net::SlabRef& slab, uint64_t origin_cid) override;
-  bool send_no_responders(const router::SubRef&, const proto::Message&) override { return false; }
-  void flush() override {}
   bool works() const override { return true; }
   void work() override;
   bool busy() const override { return !waiting_.empty() && !held(); }
   bool is_behind() const override { return guest_ != nullptr && guest_->is_behind(); }
-  bool send_lame_duck() override { return false; }
 
  private:
   struct Waiting {
@@ -64,11 +61,7 @@ class JsHost final : public Endpoint, public js::Host {
   };
 
   // Endpoint
-  void on_held() override {}
-  void on_released() override {}
   void on_close() override;
-  size_t pending_bytes() const override { return 0; }
-  const net::PeerAddress& peer() const override;
 
   bool gather(const Outgoing& message, std::string_view to);
   void send_run();

@@ -56,7 +56,7 @@ JsApiClient& JsApiClient::open(Reactor& reactor, const Account& account, const S
 
 JsApiClient::JsApiClient(Reactor& reactor, uint32_t slot, uint64_t cid, const Account& account,
                          const Setup& setup, std::function<void()> closed)
-    : Endpoint(reactor, slot, cid, Wire::internal),
+    : InternalEndpoint(reactor, slot, cid),
       timeout_ns_(setup.timeout_ns),
       inbox_(setup.inbox_prefix + "port." + make_unique_id() + "."),
       many_inbox_(setup.inbox_prefix + "many." + make_unique_id() + "."),
@@ -68,10 +68,6 @@ JsApiClient::JsApiClient(Reactor& reactor, uint32_t slot, uint64_t cid, const Ac
 }
 
 JsApiClient::~JsApiClient() { reactor_.timers().cancel(late_timer_); }
-
-const net::PeerAddress& JsApiClient::peer() const { return reactor_.inproc().address(); }
-
-Origin JsApiClient::origin() const { return {cid_, slot_, reactor_.index()}; }
 
 int64_t JsApiClient::patience_ns() const {
   constexpr int64_t kLeastNs = 60 * kNsPerSecond;

@@ -13,12 +13,12 @@
 
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/jetstream/api_requests.h"
-#include "server/broker/endpoint.h"
+#include "server/broker/internal_endpoint.h"
 #include "server/buffers/outgoing.h"
 
 namespace pipit {
 
-class JsApiClient final : public Endpoint {
+class JsApiClient final : public InternalEndpoint {
  public:
   struct Answer {
     std::string_view subject, reply, headers, body;
@@ -47,7 +47,6 @@ class JsApiClient final : public Endpoint {
   ~JsApiClient() override;
 
   Reactor& reactor() const { return reactor_; }
-  Origin origin() const;
   int64_t timeout_ns() const { return timeout_ns_; }
   // How long an answer is waited for that needs the disk. Whoever gives up earlier cannot know what is stored.
   int64_t patience_ns() const;
@@ -83,8 +82,6 @@ class JsApiClient final : public Endpoint {
   Delivered deliver(const router::SubRef& ref, const proto::Message& message,
                     const net::SlabRef& slab, uint64_t origin_cid) override;
   bool send_no_responders(const router::SubRef& ref, const proto::Message& message) override;
-  void flush() override {}
-  bool send_lame_duck() override { return false; }
 
  private:
   struct Question {
@@ -98,11 +95,7 @@ class JsApiClient final : public Endpoint {
     Done done;
   };
 
-  void on_held() override {}
-  void on_released() override {}
   void on_close() override;
-  size_t pending_bytes() const override { return 0; }
-  const net::PeerAddress& peer() const override;
   void on_late_timer();
   void send_calls();
   void notify(uint64_t number, const Answer& answer);

@@ -58,8 +58,10 @@ int64_t soon(int64_t reconnect_ns) {
 
 }  // namespace
 
-HubRemote::HubRemote(Broker& broker, LeafRemote remote, MakeStream make_stream)
+HubRemote::HubRemote(Broker& broker, LeafDirectory& directory, LeafRemote remote,
+                     MakeStream make_stream)
     : broker_(broker),
+      directory_(directory),
       remote_(std::move(remote)),
       make_stream_(std::move(make_stream)),
       account_(broker.accounts.get(remote_.account)),
@@ -235,8 +237,8 @@ void HubRemote::take(const std::shared_ptr<DialedHub>& dialed, const std::string
     self->on_gone(why, pause_ns);
   };
   std::unique_ptr<net::ByteStream> stream = make_stream_(home_.index(), *dialed);
-  const OutboundLeafLink& link = OutboundLeafLink::open(home_, account_, remote_, *dialed, connect,
-                                                        std::move(stream), std::move(events));
+  const OutboundLeafLink& link = OutboundLeafLink::open(
+      home_, directory_, account_, remote_, *dialed, connect, std::move(stream), std::move(events));
   const std::lock_guard lock(mutex_);
   if (!link.closing()) link_ = {link.cid(), link.slot(), home_.index()};
 }

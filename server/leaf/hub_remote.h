@@ -24,6 +24,7 @@
 
 namespace pipit {
 
+class LeafDirectory;
 struct Account;
 struct Broker;
 struct Settings;
@@ -35,7 +36,7 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
   using MakeStream =
       std::function<std::unique_ptr<net::ByteStream>(uint16_t reactor, DialedHub& dialed)>;
 
-  HubRemote(Broker& broker, LeafRemote remote, MakeStream make_stream);
+  HubRemote(Broker& broker, LeafDirectory& directory, LeafRemote remote, MakeStream make_stream);
 
   const LeafRemote& options() const { return remote_; }
   // Whether the link is established, so that messages pass.
@@ -67,6 +68,7 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
   void say(bool is_error, const std::string& text) const;
 
   Broker& broker_;
+  LeafDirectory& directory_;
   const LeafRemote remote_;
   const MakeStream make_stream_;
   Account& account_;

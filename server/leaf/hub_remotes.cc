@@ -25,7 +25,7 @@ void HubRemotes::take_settings() {
     if ((options.disabled && options.outbox.subjects.empty()) ||
         std::ranges::any_of(remotes_, is_same))
       continue;
-    remotes_.push_back(std::make_shared<HubRemote>(broker_, options, make_stream_));
+    remotes_.push_back(std::make_shared<HubRemote>(broker_, directory_, options, make_stream_));
     remotes_.back()->start();
   }
 }

@@ -12,8 +12,8 @@ namespace pipit {
 
 class HubRemotes {
  public:
-  HubRemotes(Broker& broker, HubRemote::MakeStream make_stream)
-      : broker_(broker), make_stream_(std::move(make_stream)) {}
+  HubRemotes(Broker& broker, LeafDirectory& directory, HubRemote::MakeStream make_stream)
+      : broker_(broker), directory_(directory), make_stream_(std::move(make_stream)) {}
 
   // Applies the current settings: starts new remotes and stops removed ones. Unchanged remotes keep their links.
   void take_settings();
@@ -26,6 +26,7 @@ class HubRemotes {
 
  private:
   Broker& broker_;
+  LeafDirectory& directory_;
   const HubRemote::MakeStream make_stream_;
   std::mutex mutex_;  // of what follows
   std::vector<std::shared_ptr<HubRemote>> remotes_;

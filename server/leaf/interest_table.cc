@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "pipit/result.h"
-#include "server/leaf/link_id.h"
+#include "server/broker/link_id.h"
 
 namespace pipit {
 namespace {

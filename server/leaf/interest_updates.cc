@@ -17,15 +17,20 @@ constexpr uint32_t kIsChange = 0, kIsComplete = 1;
 
 }  // namespace
 
+InterestUpdates& InterestUpdates::of(Reactor& reactor) {
+  std::unique_ptr<InterestObserver>& observer = reactor.interest_observer();
+  if (observer == nullptr) observer = std::make_unique<InterestUpdates>(reactor);
+  return static_cast<InterestUpdates&>(*observer);
+}
+
 InterestTable& InterestUpdates::table(const Account& account) {
   if (tables_.size() <= account.index) tables_.resize(account.index + 1);
   std::unique_ptr<InterestTable>& table = tables_[account.index];
   if (table != nullptr) return *table;
   table = std::make_unique<InterestTable>(reactor_.broker().reactors.size());
   for (Reactor* const other : reactor_.broker().reactors)
-    other->mailbox().post([other, to = reactor_.index(), &account] {
-      other->interest_news().begin_to_tell(to, account);
-    });
+    other->mailbox().post(
+        [other, to = reactor_.index(), &account] { of(*other).begin_to_tell(to, account); });
   return *table;
 }
 
@@ -62,7 +67,7 @@ bool InterestUpdates::scan(Scan& scan, size_t count) {
   return false;
 }
 
-void InterestUpdates::tell(const Account& account, const InterestChange& change) {
+void InterestUpdates::changed(const Account& account, const InterestChange& change) {
   if (account.index >= readers_.size()) return;
   for (uint64_t left = readers_[account.index]; left != 0; left &= left - 1) {
     const auto reader = static_cast<uint16_t>(std::countr_zero(left));
@@ -85,7 +90,7 @@ void InterestUpdates::send(uint16_t reactor, const Account& account, const Inter
   item.origin.cid = change.link;
   item.message.subject = subject;
   item.message.reply = queue;
-  if (reactor == reactor_.index()) return take(item);
+  if (reactor == reactor_.index()) return receive(item);
   item.slab = net::make_slab(static_cast<uint32_t>(subject.size() + queue.size()));
   char* const text = reinterpret_cast<char*>(item.slab.bytes());
   std::memcpy(text, subject.data(), subject.size());
@@ -101,12 +106,12 @@ void InterestUpdates::send_complete(uint16_t reactor, const Account& account) {
   item.tries = kIsComplete;
   item.group = account.index;
   if (reactor == reactor_.index())
-    take(item);
+    receive(item);
   else
     reactor_.mailbox().send(reactor, std::move(item));
 }
 
-void InterestUpdates::take(const MailItem& item) {
+void InterestUpdates::receive(const MailItem& item) {
   InterestTable& table = *tables_[item.group];
   if (item.tries == kIsComplete)
     table.complete_one();

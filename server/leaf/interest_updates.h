@@ -14,7 +14,9 @@
 #include <vector>
 
 #include "server/accounts/account.h"
+#include "server/broker/extensions.h"
 #include "server/leaf/interest_table.h"
+#include "server/leaf/link_pacer.h"
 
 namespace pipit {
 
@@ -22,34 +24,23 @@ class Endpoint;
 struct MailItem;
 class Reactor;
 
-// A subscription that has begun, ended, or changed its number of members.
-struct InterestChange {
-  std::string_view subject, queue;
-  uint32_t endpoint = 0, sub = 0;  // slots on this reactor
-  uint64_t link = 0;               // 0: of a client or stream; else of this leaf link
-  uint32_t members = 0;            // present number; 0: it has ended
-};
-
-class InterestUpdates {
+class InterestUpdates final : public InterestObserver {
  public:
+  // The one of `reactor`. The first call makes it, so a server without leaf links has none.
+  static InterestUpdates& of(Reactor& reactor);
   explicit InterestUpdates(Reactor& reactor) : reactor_(reactor) {}
 
-  // Costs a comparison in a server without leaf links.
-  void changed(const Account& account, const InterestChange& change) {
-    if (!readers_.empty()) [[unlikely]]
-      tell(account, change);
-  }
-  // Whether this server has or had leaf links.
-  bool has_readers() const { return !readers_.empty(); }
-  // Whether any reactor has leaf links of `account`.
-  bool is_read(const Account& account) const {
+  // InterestObserver
+  bool observes(const Account& account) const override {
     return account.index < readers_.size() && readers_[account.index] != 0;
   }
+  void changed(const Account& account, const InterestChange& change) override;
+  void receive(const MailItem& item) override;
+
+  LinkPacer& link_pacer() { return link_pacer_; }
   // The subscriptions of `account` on all reactors. The first call requests them from all reactors, whose answers arrive
   // by mail; see InterestTable::complete(). Do not call it inside a delivery.
   InterestTable& table(const Account& account);
-  // Handles a report of another reactor.
-  void take(const MailItem& item);
 
  private:
   struct Scan {  // of the subscriptions that were there before the first link
@@ -58,7 +49,6 @@ class InterestUpdates {
     uint32_t endpoint = 0, sub = 0;  // the next ones
   };
 
-  void tell(const Account& account, const InterestChange& change);
   void send(uint16_t reactor, const Account& account, const InterestChange& change);
   void send_complete(uint16_t reactor, const Account& account);
   void begin_to_tell(uint16_t reactor, const Account& account);
@@ -69,6 +59,7 @@ class InterestUpdates {
   std::vector<uint64_t> readers_;  // by Account::index: a bit for each reactor that gets reports
   std::vector<std::unique_ptr<InterestTable>> tables_;  // by Account::index
   std::vector<Scan> scans_;
+  LinkPacer link_pacer_;
 };
 
 }  // namespace pipit

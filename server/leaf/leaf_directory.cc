@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "server/leaf/link_id.h"
+#include "server/broker/link_id.h"
 
 namespace pipit {
 
@@ -38,6 +38,12 @@ bool LeafDirectory::join(const Leaf& leaf, int64_t max) {
 void LeafDirectory::leave(const Origin& link) {
   const std::lock_guard lock(mutex_);
   std::erase_if(leaves_, [&](const Leaf& leaf) { return leaf.link.cid == link.cid; });
+}
+
+bool LeafDirectory::leave_if_surplus(const Leaf& leaf, int64_t max) {
+  const std::lock_guard lock(mutex_);
+  if (max < 0 || std::ranges::count(leaves_, leaf.account, &Leaf::account) <= max) return false;
+  return std::erase_if(leaves_, [&](const Leaf& one) { return one.link.cid == leaf.link.cid; }) > 0;
 }
 
 std::optional<LeafDirectory::Leaf> LeafDirectory::twin_of(const Leaf& leaf) {

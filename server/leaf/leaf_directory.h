@@ -1,4 +1,4 @@
-// LeafDirectory: the servers that are connected to this one as leaf nodes. One for each broker. Any thread.
+// LeafDirectory: the servers that are connected to this one as leaf nodes. One for each server. Any thread.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -31,6 +31,8 @@ class LeafDirectory {
   // Adds `leaf`, unless its account has `max` already; -1: no limit.
   bool join(const Leaf& leaf, int64_t max);
   void leave(const Origin& link);
+  // Removes `leaf` if its account has more than `max`, and returns true then.
+  bool leave_if_surplus(const Leaf& leaf, int64_t max);
   // Another connection of the same account of a server with this name to the same account of this server.
   std::optional<Leaf> twin_of(const Leaf& leaf);
   size_t count(const Account& account) const;

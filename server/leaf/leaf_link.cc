@@ -9,11 +9,12 @@
 #include "protocol/writer.h"
 #include "server/accounts/lower_limit.h"
 #include "server/broker/broker.h"
+#include "server/broker/link_id.h"
 #include "server/broker/publishing.h"
 #include "server/broker/reactor.h"
 #include "server/config/config.h"
 #include "server/leaf/account_interest.h"
-#include "server/leaf/link_id.h"
+#include "server/leaf/interest_updates.h"
 #include "server/leaf/request_info.h"
 
 namespace pipit {
@@ -22,7 +23,6 @@ namespace {
 // nats-server's limit for lines between servers.
 constexpr size_t kMaxLeafLine = 64 * 1024;
 constexpr int64_t kFirstPingNs = kNsPerSecond;
-constexpr int64_t kLeafLingerNs = 100 * kNsPerMs;
 // Bytes that the kernel may hold unsent. On a slow line a PONG would else wait behind megabytes there.
 constexpr size_t kLeafUnsent = 64 * 1024;
 constexpr std::string_view kAckReplies = "$JS.ACK.";
@@ -48,34 +48,24 @@ void restore_delivered(proto::Message& message) {
 
 }  // namespace
 
-LeafLink::LeafLink(Reactor& reactor, uint32_t slot, uint64_t cid)
-    : Endpoint(reactor, slot, cid, Wire::leaf),
+LeafLink::LeafLink(Reactor& reactor, uint32_t slot, Accepted&& accepted, LeafDirectory& directory)
+    : SocketEndpoint(reactor, slot, std::move(accepted)),
+      directory_(directory),
       parser_(kMaxLeafLine, connect_line_limit(reactor.settings().options)),
       ping_timer_(*this, &LeafLink::on_ping_timer),
-      write_timer_(*this, &LeafLink::on_write_timer),
       announce_timer_(*this, &LeafLink::announce_more),
-      pace_timer_(*this, &LeafLink::on_pace_timer),
-      last_read_ns_(reactor.now_ns()) {
+      pace_timer_(*this, &LeafLink::on_pace_timer) {
+  stream_->keep_unsent_below(kLeafUnsent);
   wants_.echo = false;
 }
 
 LeafLink::~LeafLink() {
   if (joined_) interest_->remove_reader(*this);
   reactor_.timers().cancel(ping_timer_);
-  reactor_.timers().cancel(write_timer_);
   reactor_.timers().cancel(announce_timer_);
   reactor_.timers().cancel(pace_timer_);
-  outbound_.clear(reactor_.chunks());
-  broker_.leaves.leave_cluster(cluster_of(cid_));
+  directory_.leave_cluster(cluster_of(cid_));
 }
-
-void LeafLink::open(std::unique_ptr<net::ByteStream> stream) {
-  stream_ = std::move(stream);
-  stream_->keep_unsent_below(kLeafUnsent);
-  stream_->start(this);
-}
-
-const net::PeerAddress& LeafLink::peer() const { return stream_->peer(); }
 
 void LeafLink::expect_within(int64_t timeout_ns) {
   reactor_.timers().arm(ping_timer_, reactor_.after(timeout_ns));
@@ -94,7 +84,7 @@ void LeafLink::enter_as(uint64_t cid, const std::string& account) {
   PIPIT_ASSERT(!joined_ && subscriptions_.size() == 0);
   cid_ = cid;
   enter(account);
-  interest_ = &reactor_.interest_news().table(*account_);
+  interest_ = &InterestUpdates::of(reactor_).table(*account_);
 }
 
 void LeafLink::join(Peer peer, LeafRules rules, bool alone) {
@@ -111,7 +101,7 @@ void LeafLink::join(Peer peer, LeafRules rules, bool alone) {
   fixed_ = fixed_interest(*account_, broker_, reactor_.settings().options);
   for (const std::string& subject : fixed_) announce(subject, {}, 1);
   reactor_.timers().arm(ping_timer_, reactor_.after(kFirstPingNs));
-  hold(kHoldAuth);
+  hold(kHoldInterest);
   if (interest_->complete()) interest_complete();
 }
 
@@ -123,10 +113,11 @@ void LeafLink::announce_more() {
   if (interest_->tell_more(*this, kAnnouncedPerTurn))
     return reactor_.timers().arm(announce_timer_, reactor_.now_ns());
   on_announced();
-  release(kHoldAuth);
+  release(kHoldInterest);
 }
 
-void LeafLink::on_settings(const Settings&) {
+void LeafLink::on_settings(const Settings& before) {
+  RemoteEndpoint::on_settings(before);
   if (!joined_ || closing_) return;
   if (subscriptions_.size() > most_subscriptions())
     return fail(proto::err::kMaxSubscriptions, proto::CloseReason::max_subscriptions);
@@ -165,41 +156,12 @@ void LeafLink::announce(std::string_view subject, std::string_view queue, uint64
 
 // ---- What comes.
 
-std::span<std::byte> LeafLink::on_alloc() {
-  reactor_.awake();
-  return inbound_.alloc(reactor_.read_area());
-}
-
-void LeafLink::on_read(size_t n) {
-  // The other side may have seen effects of messages that still wait here for others.
-  reactor_.take_mail();
-  const std::string_view bytes = inbound_.filled(n);
-  if (n > 0) {
-    last_read_ns_ = reactor_.now_ns();
-    silent_pings_ = 0;
-  }
-  allow_stalls();
-  process(bytes);
-}
-
-void LeafLink::on_released() {
-  process(inbound_.kept(reactor_.read_area()));
-  if (!closing_ && !held()) stream_->resume_reading();
-}
-
-void LeafLink::process(std::string_view bytes) {
-  const size_t operation_size = parse(bytes);
-  if (closing_)
-    inbound_.clear();
-  else
-    inbound_.keep(bytes, operation_size, reactor_.read_area());
-}
-
 // Returns the size of the operation at the front of what is left, if its payload is not complete.
 size_t LeafLink::parse(std::string_view& bytes) {
-  while (!closing_ && !held() && !bytes.empty()) {
+  while (may_parse() && !bytes.empty()) {
+    silent_pings_ = 0;
     // The first byte decides, whatever would follow, as for clients.
-    if (!admitted_ && (bytes.front() | 0x20) != 'c') {
+    if (admission_.awaits_login() && (bytes.front() | 0x20) != 'c') {
       fail(proto::err::kAuthorization, proto::CloseReason::auth_violation);
       return 0;
     }
@@ -215,7 +177,7 @@ size_t LeafLink::parse(std::string_view& bytes) {
 void LeafLink::handle(proto::LeafEvent event) {
   using proto::LeafEvent;
   const proto::LeafArgs& args = parser_.args();
-  if (!admitted_ && event != LeafEvent::connect)
+  if (admission_.awaits_login() && event != LeafEvent::connect)
     return fail(proto::err::kAuthorization, proto::CloseReason::auth_violation);
   switch (event) {
     case LeafEvent::message:
@@ -252,7 +214,7 @@ void LeafLink::handle(proto::LeafEvent event) {
 }
 
 int64_t LeafLink::max_taken() const {
-  return lower_limit(reactor_.settings().options.max_payload, own_max_payload_);
+  return lower_limit(reactor_.settings().options.max_payload, max_payload_);
 }
 
 bool LeafLink::check_size() {
@@ -265,8 +227,8 @@ bool LeafLink::check_size() {
 void LeafLink::on_message() {
   if (!check_size()) return;
   const proto::LeafArgs& args = parser_.args();
-  last_activity_ns_ = last_read_ns_;
   count_in(args.size, account_traffic());
+  admission_.pace(args.size);
   proto::Message message = args.message;
   std::string_view to = message.subject;
   if (!joined_) return;
@@ -309,6 +271,7 @@ size_t LeafLink::most_subscriptions() {
 void LeafLink::on_interest(bool begins) {
   const proto::LeafArgs& args = parser_.args();
   last_activity_ns_ = last_read_ns_;
+  if (begins) admission_.pace(0);
   if (begins && is_loop_subject(args.subject) && args.subject == loop_subject(broker_, *account_))
     return on_loop();
   if (begins && joined_ && rules_->enforced() && !is_loop_subject(args.subject) &&
@@ -361,7 +324,8 @@ void LeafLink::on_ping_timer() {
   const int64_t now = reactor_.now_ns();
   // A PING waits behind what else is sent, so it is a sign of life that the other side takes that.
   look_at_progress();
-  if (progress_ns_ > last_ping_ns_) silent_pings_ = 0;
+  // The PONG of a link that is read slowly waits unread.
+  if (progress_ns_ > last_ping_ns_ || (holds_ & kHoldPace) != 0) silent_pings_ = 0;
   if (silent_pings_ >= std::max(options.ping_max, 1U)) {
     ++reactor_.counters().stale_connections;
     return fail(proto::err::kStale, proto::CloseReason::stale_connection);
@@ -371,16 +335,10 @@ void LeafLink::on_ping_timer() {
   if (is_silent) ++silent_pings_;
   // A side that only receives gives such a sign, too: the other's PING may wait in a proxy behind megabytes.
   if (!std::exchange(has_written_, false) || is_silent) ping();
-  int64_t next = options.ping_interval_ns;
-  if (details_ != nullptr && details_->expires_ns != 0) {
-    if (now >= details_->expires_ns)
-      return fail(proto::err::kAuthExpired, proto::CloseReason::auth_expired);
-    next = std::min(next, details_->expires_ns - now);
-  }
-  reactor_.timers().arm(ping_timer_, reactor_.after(next));
+  reactor_.timers().arm(ping_timer_, reactor_.after(options.ping_interval_ns));
 }
 
-void LeafLink::on_close() {
+void LeafLink::before_close() {
   if (joined_) {
     interest_->remove_reader(*this);
     account_->leaf_links.fetch_sub(1, std::memory_order_relaxed);
@@ -391,36 +349,25 @@ void LeafLink::on_close() {
   reactor_.timers().cancel(announce_timer_);
   reactor_.timers().cancel(pace_timer_);
   reactor_.timers().cancel(ping_timer_);
-  reactor_.timers().cancel(write_timer_);
-  stream_->pause_reading();
   if (why_.empty()) why_ = proto::reason_text(reason_);
-  if (!proto::flush_before_close(reason_)) {
-    gathered_ = {};
-    outbound_.clear(reactor_.chunks());
-  } else if (!blocked_) {
-    flush();
-  }
-  if (outbound_.empty())
-    hang_up();
-  else
-    reactor_.timers().arm(write_timer_, reactor_.after(kLeafLingerNs));
+  if (!proto::flush_before_close(reason_)) gathered_ = {};
 }
 
-void LeafLink::hang_up() {
-  if (finished_) return;
-  reactor_.timers().cancel(write_timer_);
-  stream_->close(proto::websocket_close_code(reason_), proto::reason_text(reason_));
+void LeafLink::on_hang_up() {
   gathered_ = {};
-  outbound_.clear(reactor_.chunks());
-  finish();
   on_gone(why_);
 }
 
-void LeafLink::on_end(int sys_errno, uint16_t, std::string_view why) {
-  reactor_.awake();
-  if (closing_) return hang_up();
-  if (sys_errno != 0) why_ = why.empty() ? std::strerror(sys_errno) : std::string(why);
-  close(sys_errno != 0 ? proto::CloseReason::read_error : proto::CloseReason::client_closed);
+void LeafLink::on_end(int sys_errno, uint16_t code, std::string_view why) {
+  if (sys_errno != 0 && !closing_) why_ = why.empty() ? std::strerror(sys_errno) : std::string(why);
+  SocketEndpoint::on_end(sys_errno, code, why);
+}
+
+void LeafLink::reject(proto::CloseReason reason, std::string_view error) {
+  if (error.empty())
+    close(reason);
+  else
+    fail(error, reason);
 }
 
 }  // namespace pipit

@@ -23,21 +23,20 @@
 
 #include "protocol/leaf/leaf_hello.h"
 #include "protocol/leaf/leaf_parser.h"
-#include "server/broker/endpoint.h"
-#include "server/buffers/inbound.h"
 #include "server/buffers/outgoing.h"
+#include "server/ingress/socket_endpoint.h"
 #include "server/leaf/interest_table.h"
+#include "server/leaf/leaf_directory.h"
 #include "server/leaf/leaf_outbound.h"
 #include "server/leaf/leaf_rules.h"
 #include "server/router/match_cache.h"
-#include "transport/byte_stream.h"
 
 namespace pipit {
 
 // To the older one of two connections of the same server.
 inline constexpr std::string_view kDuplicateLeaf = "Duplicate Remote LeafNode Connection";
 
-class LeafLink : public Endpoint, protected net::StreamHandler, private InterestTable::Reader {
+class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private InterestTable::Reader {
  public:
   struct Peer {
     std::string server_name;
@@ -47,9 +46,7 @@ class LeafLink : public Endpoint, protected net::StreamHandler, private Interest
   // Endpoint
   Delivered deliver(const router::SubRef& ref, const proto::Message& message,
                     const net::SlabRef& slab, uint64_t origin_cid) override;
-  bool send_no_responders(const router::SubRef&, const proto::Message&) override { return false; }
-  void flush() override;
-  bool send_lame_duck() override { return false; }
+  void flush() final;
   void on_settings(const Settings& before) override;
 
   // Sends `text` as -ERR, logs it and closes the link.
@@ -68,14 +65,10 @@ class LeafLink : public Endpoint, protected net::StreamHandler, private Interest
   void after_round_trip(std::function<void()> then);
 
  protected:
-  // `cid`: see link_id.h.
-  LeafLink(Reactor& reactor, uint32_t slot, uint64_t cid);
+  // For its `cid` see link_id.h. `directory` outlives the reactor.
+  LeafLink(Reactor& reactor, uint32_t slot, Accepted&& accepted, LeafDirectory& directory);
   ~LeafLink() override;
 
-  // Takes the stream and starts to read.
-  void open(std::unique_ptr<net::ByteStream> stream);
-  // Whether the other side may say more than CONNECT.
-  void admit(bool yes) { admitted_ = yes; }
   // The account on this side, and the final number of the link. Before join().
   void enter_as(uint64_t cid, const std::string& account);
   // From now on the account's interest is announced, and messages pass in both directions. With `alone` the other side
@@ -83,8 +76,7 @@ class LeafLink : public Endpoint, protected net::StreamHandler, private Interest
   void join(Peer peer, LeafRules rules, bool alone = false);
   // What forward() may send: the rules of the other side. Without this call, nothing.
   void allow_forwarding(SubjectPermissions sent);
-  // A limit beside the server's max_payload; -1: none. A larger message of the other side closes the link.
-  void limit_payload(int64_t bytes) { own_max_payload_ = bytes; }
+  // A larger message of the other side closes the link; negative: no limit.
   int64_t max_taken() const;
   // Bytes of headers and payload of the largest message that was sent.
   size_t largest_sent() const { return largest_sent_; }
@@ -97,7 +89,7 @@ class LeafLink : public Endpoint, protected net::StreamHandler, private Interest
   // All interest of the account is on its way to the other side.
   virtual void on_announced() {}
   // The time of expect_within() is over.
-  virtual void on_late() = 0;
+  virtual void on_late() {}
   virtual void on_error(std::string_view text) = 0;
   virtual void on_loop() = 0;                      // this server is part of a loop of leaf nodes
   virtual void on_gone(std::string_view why) = 0;  // the last call, when it is closed
@@ -107,10 +99,12 @@ class LeafLink : public Endpoint, protected net::StreamHandler, private Interest
   void expect_within(int64_t timeout_ns);
   // Closes it before it has joined. `why` is for on_gone().
   void drop(std::string_view why, proto::CloseReason reason);
-  net::ByteStream& stream() { return *stream_; }
 
-  // StreamHandler
-  void on_end(int sys_errno, uint16_t code, std::string_view why) override;
+  // RemoteEndpoint
+  void reject(proto::CloseReason reason, std::string_view error) override;
+  void apply_rights(std::shared_ptr<const PermissionSet>) override {}
+
+  LeafDirectory& directory_;
 
  private:
   // A message that is being delivered.
@@ -123,24 +117,20 @@ class LeafLink : public Endpoint, protected net::StreamHandler, private Interest
     net::SlabRef slab;
   };
 
-  // Endpoint
-  void on_held() override { stream_->pause_reading(); }
-  void on_released() override;
-  void on_close() override;
-  size_t pending_bytes() const override;
-  const net::PeerAddress& peer() const override;
-
-  // StreamHandler
-  std::span<std::byte> on_alloc() override;
-  void on_read(size_t n) override;
-  void on_writable() override;
+  // SocketEndpoint
+  friend SocketEndpoint;
+  size_t parse(std::string_view& bytes);
+  void before_close();
+  void watch_write();
+  void on_write_deadline();
+  void on_room();
+  void on_hang_up();
+  void on_end(int sys_errno, uint16_t code, std::string_view why) override;
 
   // InterestTable::Reader
   void interest_changed(std::string_view subject, std::string_view queue, uint64_t count) override;
   void interest_complete() override;
 
-  void process(std::string_view bytes);
-  size_t parse(std::string_view& bytes);
   void handle(proto::LeafEvent event);
   void on_message();
   void on_interest(bool begins);
@@ -157,24 +147,19 @@ class LeafLink : public Endpoint, protected net::StreamHandler, private Interest
   bool waits_for_more();
   void flush_written();
   bool is_heard(std::string_view subject, std::string& groups);
-  void watch_write();
   int64_t write_deadline_ns() const;
   void look_at_progress();
   void ping();
   void on_pong();
-  void hang_up();
   void announce_more();
   void on_ping_timer();
-  void on_write_timer();
   void on_pace_timer();
 
   static constexpr uint32_t kRefusalsSaid = 16;
+  static constexpr uint8_t kHoldInterest = 64;  // until the interest of the account is announced
 
-  std::unique_ptr<net::ByteStream> stream_;
   InterestTable* interest_ = nullptr;  // of the account; null: enter_as() was not called
   proto::LeafParser parser_;
-  Inbound inbound_;
-  LeafOutbound outbound_;
   Gathered gathered_;
   Peer peer_;
   std::set<std::string, std::less<>> fixed_;       // announced even without a subscription
@@ -183,10 +168,9 @@ class LeafLink : public Endpoint, protected net::StreamHandler, private Interest
   std::unique_ptr<router::MatchCache> forwarded_;  // of the same
   std::unique_ptr<const LeafRules> rules_;         // null: join() was not called
   std::string why_;                                // the reason for closing
-  MemberTimer<LeafLink> ping_timer_, write_timer_, announce_timer_, pace_timer_;
-  int64_t own_max_payload_ = -1;
+  MemberTimer<LeafLink> ping_timer_, announce_timer_, pace_timer_;
   size_t largest_sent_ = 0;
-  int64_t last_read_ns_, last_ping_ns_ = 0;
+  int64_t last_ping_ns_ = 0;
   int64_t progress_ns_ = 0;    // when the other side last took bytes that had to wait
   size_t unsent_ = 0;          // ByteStream::unsent_bytes(), while the stream is blocked
   uint32_t silent_pings_ = 0;  // PINGs since the last sign of life
@@ -198,9 +182,7 @@ class LeafLink : public Endpoint, protected net::StreamHandler, private Interest
   int64_t answers_until_ns_ = 0;  // the other side may be waiting for an answer
   bool is_urgent_ = false;        // something was added since the last write that must not wait
   bool has_written_ = false;      // since the last turn of `ping_timer_`
-  bool admitted_ = true;
   bool joined_ = false;
-  bool blocked_ = false;  // the stream took less than all
 };
 
 }  // namespace pipit

@@ -9,9 +9,10 @@
 #include "protocol/leaf/leaf_writer.h"
 #include "protocol/writer.h"
 #include "server/broker/broker.h"
+#include "server/broker/link_id.h"
 #include "server/broker/reactor.h"
+#include "server/leaf/interest_updates.h"
 #include "server/leaf/leaf_link.h"
-#include "server/leaf/link_id.h"
 
 namespace pipit {
 namespace {
@@ -138,7 +139,7 @@ void LeafLink::write_gathered() {
 }
 
 void LeafLink::send(std::string_view text) {
-  if (closing_) return;
+  if (closing_ || send_before_tls(text)) return;
   write_gathered();
   outbound_.next().append(text, reactor_.chunks());
   flush_urgently();
@@ -177,7 +178,8 @@ bool LeafLink::waits_for_more() {
   const int64_t now = reactor_.now_ns();
   if (is_urgent_ || closing_ || blocked_ || outbound_.empty() || now < answers_until_ns_)
     return false;
-  const int64_t until_ns = reactor_.link_pacer().wait_until_ns(paced_round_, now);
+  const int64_t until_ns =
+      InterestUpdates::of(reactor_).link_pacer().wait_until_ns(paced_round_, now);
   if (until_ns != 0 && !pace_timer_.armed()) reactor_.timers().arm(pace_timer_, until_ns);
   return until_ns != 0;
 }
@@ -187,23 +189,17 @@ void LeafLink::on_pace_timer() { reactor_.mark_dirty(*this); }
 
 void LeafLink::flush_written() {
   if (finished_ || outbound_.empty()) return;
-  reactor_.mailbox().publish();
   has_written_ = true;
-  const bool was_blocked = std::exchange(blocked_, !outbound_.flush(*stream_, reactor_.chunks()));
+  const bool was_blocked = blocked_;
+  write_pending();
   // Only once: look_at_progress() would else miss what the other side takes between two messages.
   if (blocked_ && !was_blocked) unsent_ = stream_->unsent_bytes();
-  watch_write();
 }
 
 // The other side has to take some bytes in time, not a whole message: that may need minutes on a slow line. max_pending
 // limits what waits.
 void LeafLink::watch_write() {
-  if (!blocked_) {
-    if (write_timer_.armed() && !closing_) reactor_.timers().cancel(write_timer_);
-    return;
-  }
-  if (!closing_ && !write_timer_.armed())
-    reactor_.timers().arm(write_timer_, reactor_.after(write_deadline_ns()));
+  if (!write_timer_armed()) arm_write_timer(write_deadline_ns());
 }
 
 int64_t LeafLink::write_deadline_ns() const {
@@ -219,26 +215,18 @@ void LeafLink::look_at_progress() {
   if (unsent < std::exchange(unsent_, unsent)) progress_ns_ = reactor_.now_ns();
 }
 
-void LeafLink::on_writable() {
-  reactor_.awake();
+void LeafLink::on_room() {
   progress_ns_ = reactor_.now_ns();
-  blocked_ = false;
   is_urgent_ = true;
   flush();
-  if (closing_ && outbound_.empty()) hang_up();
 }
 
-void LeafLink::on_write_timer() {
-  if (closing_) return hang_up();
+void LeafLink::on_write_deadline() {
   look_at_progress();
   if (const int64_t left = progress_ns_ + write_deadline_ns() - reactor_.now_ns(); left > 0)
-    return reactor_.timers().arm(write_timer_, reactor_.after(left));
+    return arm_write_timer(left);
   why_ = proto::reason_text(proto::CloseReason::slow_consumer_deadline);
   slow_consumer(proto::CloseReason::slow_consumer_deadline);
-}
-
-size_t LeafLink::pending_bytes() const {
-  return outbound_.pending() + (finished_ ? 0 : stream_->held_bytes());
 }
 
 }  // namespace pipit

@@ -5,8 +5,8 @@
 #include "protocol/errors.h"
 #include "protocol/quote.h"
 #include "server/broker/broker.h"
+#include "server/broker/link_id.h"
 #include "server/broker/reactor.h"
-#include "server/leaf/link_id.h"
 
 namespace pipit {
 namespace {
@@ -29,20 +29,16 @@ SubjectPermissions rules_of_hub(const proto::LeafSubjects& hub,
 
 }  // namespace
 
-OutboundLeafLink& OutboundLeafLink::open(Reactor& reactor, Account& account,
-                                         const LeafRemote& remote, const DialedHub& dialed,
-                                         std::string_view connect,
+OutboundLeafLink& OutboundLeafLink::open(Reactor& reactor, LeafDirectory& directory,
+                                         Account& account, const LeafRemote& remote,
+                                         const DialedHub& dialed, std::string_view connect,
                                          std::unique_ptr<net::ByteStream> stream, Events events) {
   reactor.awake();
-  const uint32_t slot = reactor.take_slot();
   const uint64_t number = reactor.broker().next_cid.fetch_add(1, std::memory_order_relaxed);
-  const uint32_t cluster = reactor.broker().leaves.enter_cluster(dialed.info.cluster, account);
-  auto link =
-      std::make_unique<OutboundLeafLink>(reactor, slot, link_id(number, cluster, !remote.hub),
-                                         account, remote, dialed.info, std::move(events));
-  OutboundLeafLink& opened = *link;
-  reactor.add(std::move(link));
-  opened.LeafLink::open(std::move(stream));
+  const uint32_t cluster = directory.enter_cluster(dialed.info.cluster, account);
+  auto& opened = RemoteEndpoint::open<OutboundLeafLink>(
+      reactor, {kLeafTcp, link_id(number, cluster, !remote.hub), std::move(stream)}, directory,
+      account, remote, dialed.info, std::move(events));
   if (opened.closing()) return opened;
   opened.send(connect);
   opened.expect_within(kJoinTimeoutNs);
@@ -50,14 +46,15 @@ OutboundLeafLink& OutboundLeafLink::open(Reactor& reactor, Account& account,
   return opened;
 }
 
-OutboundLeafLink::OutboundLeafLink(Reactor& reactor, uint32_t slot, uint64_t cid, Account& account,
-                                   LeafRemote remote, proto::LeafInfo first_info, Events events)
-    : LeafLink(reactor, slot, cid),
+OutboundLeafLink::OutboundLeafLink(Reactor& reactor, uint32_t slot, Accepted&& accepted,
+                                   LeafDirectory& directory, Account& account, LeafRemote remote,
+                                   proto::LeafInfo first_info, Events events)
+    : LeafLink(reactor, slot, std::move(accepted), directory),
       remote_(std::move(remote)),
       by_websocket_(parse_leaf_url(remote_.urls.front())->websocket),
       first_info_(std::move(first_info)),
       events_(std::move(events)) {
-  enter_as(cid, account.name);
+  enter_as(cid_, account.name);
 }
 
 void OutboundLeafLink::on_late() {

@@ -36,12 +36,13 @@ class OutboundLeafLink final : public LeafLink {
   };
 
   // `stream` was made of `dialed`. `connect` is this side's CONNECT. `reactor` owns the link.
-  static OutboundLeafLink& open(Reactor& reactor, Account& account, const LeafRemote& remote,
-                                const DialedHub& dialed, std::string_view connect,
-                                std::unique_ptr<net::ByteStream> stream, Events events);
+  static OutboundLeafLink& open(Reactor& reactor, LeafDirectory& directory, Account& account,
+                                const LeafRemote& remote, const DialedHub& dialed,
+                                std::string_view connect, std::unique_ptr<net::ByteStream> stream,
+                                Events events);
 
-  OutboundLeafLink(Reactor& reactor, uint32_t slot, uint64_t cid, Account& account,
-                   LeafRemote remote, proto::LeafInfo first_info, Events events);
+  OutboundLeafLink(Reactor& reactor, uint32_t slot, Accepted&& accepted, LeafDirectory& directory,
+                   Account& account, LeafRemote remote, proto::LeafInfo first_info, Events events);
 
   // The name of the hub's JetStream; empty: it has none.
   const std::string& domain() const { return first_info_.domain; }
@@ -54,6 +55,8 @@ class OutboundLeafLink final : public LeafLink {
   bool hears(std::string_view subject) const;
 
  private:
+  // The hub logs this server in, so no rule of Admission applies.
+  void start() override { stream_->start(this); }
   void on_info(const proto::LeafInfo& info) override;
   void on_announced() override;
   void on_late() override;

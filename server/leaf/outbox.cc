@@ -95,7 +95,7 @@ void Outbox::open() {
   auto made = make_client(broker_, home_, options);
   if (!made.ok()) return set_fault("has no client: " + made.error().text);
   client_ = std::move(made).value();
-  home_.inproc().serve(client_);
+  InprocClients::of(home_).serve(client_);
   answers_ = listen(answer_inbox_, &Outbox::on_answer);
   if (!answers_) return set_fault("cannot subscribe");
   make_stream();

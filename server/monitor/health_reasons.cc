@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "server/broker/broker.h"
+#include "server/ingress/listener.h"
 #include "server/monitor/figure_text.h"
 #include "server/monitor/monitor_jetstream.h"
 
@@ -255,18 +256,14 @@ void judge_clients(const Broker& broker, const HealthFigures& now,
   }
 }
 
-void judge_configuration(const Broker& broker, const HealthFigures& now,
+void judge_configuration(const Listeners& listeners, const HealthFigures& now,
                          std::vector<HealthReason>& reasons) {
   constexpr int64_t kDayNs = 86400 * kNsPerSecond;
-  for (const auto& [port, name] :
-       {std::pair{TlsPort::client, "the client port"},
-        std::pair{TlsPort::websocket, "the WebSocket port"},
-        std::pair{TlsPort::leaf, "the leaf node port"}, std::pair{TlsPort::mqtt, "the MQTT port"},
-        std::pair{TlsPort::monitor, "the monitoring port"}}) {
-    const int64_t end = broker.tls.not_after(port) * kNsPerSecond;
+  for (const Listener& listener : listeners.all()) {
+    const int64_t end = listeners.certificate_end(listener.way()) * kNsPerSecond;
     if (end == 0 || end - now.now_ns >= kCertificateDays * kDayNs) continue;
     const bool over = end <= now.now_ns;
-    const std::string which = std::string("The certificate of ") + name;
+    const std::string which = "The certificate of " + listener.name();
     HealthReason reason{over ? HealthKind::certificate_ended : HealthKind::certificate,
                         which + (over ? " has ended" : " ends soon"),
                         {},
@@ -320,7 +317,8 @@ std::vector<HealthReason> judge_health(const Broker& broker) {
   return reasons;
 }
 
-std::vector<HealthReason> judge_health(const Broker& broker, const HealthFigures& figures) {
+std::vector<HealthReason> judge_health(const Broker& broker, const Listeners& listeners,
+                                       const HealthFigures& figures) {
   std::vector<HealthReason> reasons = judge_health(broker);
   const StreamFigures* const most = largest(figures);
   for (HealthReason& each : reasons)
@@ -337,7 +335,7 @@ std::vector<HealthReason> judge_health(const Broker& broker, const HealthFigures
   judge_streams(figures, reasons);
   for (const ConsumerFigures& each : figures.store.behind) judge_consumer(each, figures, reasons);
   judge_clients(broker, figures, reasons);
-  judge_configuration(broker, figures, reasons);
+  judge_configuration(listeners, figures, reasons);
   std::ranges::stable_sort(reasons, {}, &HealthReason::kind);
   return reasons;
 }

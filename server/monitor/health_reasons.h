@@ -11,6 +11,7 @@
 
 namespace pipit {
 
+class Listeners;
 struct Broker;
 
 struct HealthReason {
@@ -75,6 +76,7 @@ struct HealthFigures {
   std::string reload_error;
 };
 // All reasons, those of judge_health() first. [any thread]
-std::vector<HealthReason> judge_health(const Broker& broker, const HealthFigures& figures);
+std::vector<HealthReason> judge_health(const Broker& broker, const Listeners& listeners,
+                                       const HealthFigures& figures);
 
 }  // namespace pipit

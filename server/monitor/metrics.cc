@@ -170,7 +170,7 @@ std::string labels_of_connection(std::string_view labels, const MonitorInput& in
   const std::string_view account = c.account == Accounts::kGlobal ? "" : c.account;
   return metric_labels(labels, {{"cid", cid},
                                 {"kind", "Client"},
-                                {"type", client_type(c.wire)},
+                                {"type", client_type(c.way)},
                                 {"ip", c.ip},
                                 {"port", port},
                                 {"name", c.name},

@@ -9,6 +9,7 @@
 #include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
 #include "server/auth/jwt/claim_accounts.h"
+#include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/monitor/monitor_borders.h"
 #include "server/monitor/monitor_jetstream.h"
@@ -25,14 +26,14 @@ std::vector<const Account*> accounts_of(const Broker& broker) {
   names.insert({Accounts::kGlobal, settings->system_account()});
   std::erase_if(list, [&](const Account* one) {
     return !names.contains(one->name) &&
-           (broker.claims == nullptr || broker.claims->known(one->name) == nullptr);
+           (claims_of(broker) == nullptr || claims_of(broker)->known(one->name) == nullptr);
   });
   return list;
 }
 
 void write_claims(proto::JsonWriter& w, const Broker& broker, const Account& account) {
-  if (broker.claims == nullptr) return;
-  const jwt::ClaimAccounts::Account known = broker.claims->known(account.name);
+  if (claims_of(broker) == nullptr) return;
+  const jwt::ClaimAccounts::Account known = claims_of(broker)->known(account.name);
   if (known == nullptr) return;
   w.field("jwt", known->token).field("issuer_key", known->claims.issuer);
   if (known->claims.tags.empty()) return;

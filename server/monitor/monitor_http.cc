@@ -282,13 +282,9 @@ struct MonitorHttp::Impl {
   void accept(net::Loop& loop, int fd, net::PeerAddress from) {
     home().awake();
     const uint64_t id = ++last_id;
-    auto stream =
-        broker.tls
-            .wrap(TlsPort::monitor, std::make_unique<net::TcpStream>(loop, fd, std::move(from)),
-                  tls_scratch,
-                  [this](std::function<void()> call) { home().mailbox().post(std::move(call)); },
-                  false, {})
-            .stream;
+    std::unique_ptr<net::ByteStream> stream =
+        std::make_unique<net::TcpStream>(loop, fd, std::move(from));
+    status.listeners.add_tls(kPageClient, stream, tls_scratch, home().mailbox(), false, {});
     auto peer = std::make_unique<Peer>(*this, id, fd,
                                        std::make_unique<net::HandoverStream>(std::move(stream)));
     Peer& started = *peer;

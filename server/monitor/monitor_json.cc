@@ -10,10 +10,11 @@
 #include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
 #include "protocol/subject.h"
+#include "server/auth/logins.h"
 #include "server/broker/broker.h"
+#include "server/broker/link_id.h"
 #include "server/config/leaf_url.h"
 #include "server/https/host_port.h"
-#include "server/leaf/link_id.h"
 #include "server/monitor/cpu_meter.h"
 #include "server/monitor/monitor_jetstream.h"
 #include "server/monitor/process_usage.h"
@@ -57,38 +58,38 @@ void optional_field(DocumentWriter& w, std::string_view name, const T& value) {
   if (value != T{}) w.field(name, value);
 }
 
-void write_certificate_end(DocumentWriter& w, const Broker& broker, TlsPort port) {
-  if (const int64_t end = broker.tls.not_after(port); end != 0)
+void write_certificate_end(DocumentWriter& w, const Listeners& listeners, WayIn way) {
+  if (const int64_t end = listeners.certificate_end(way); end != 0)
     w.field("tls_cert_not_after", proto::format_unix_ns(end * kNsPerSecond));
 }
 
 // How often each limit for an address or a user was met. Absent where there is none.
 void write_abuse(DocumentWriter& w, const Broker& broker, const Settings& now) {
   using Limit = AbuseGuard::Limit;
-  const bool rates = now.users.limit_rates() || broker.abuse.counted(Limit::rate) > 0 ||
-                     RateLimits::merged({}, now.options, Wire::tcp).any() ||
-                     RateLimits::merged({}, now.options, Wire::websocket).any();
+  const bool rates = now.users.limit_rates() || Logins::of(broker).abuse.counted(Limit::rate) > 0 ||
+                     RateLimits::merged({}, now.options, kNatsTcp).any() ||
+                     RateLimits::merged({}, now.options, kNatsWebsocket).any();
   if (!rates && !limits_addresses(now.options)) return;
   w.key("limits_met").begin_object();
-  w.field("connections_per_address", broker.abuse.counted(Limit::connections));
-  w.field("failed_logins", broker.abuse.counted(Limit::logins));
-  w.field("publish_rate", broker.abuse.counted(Limit::rate)).end_object();
+  w.field("connections_per_address", Logins::of(broker).abuse.counted(Limit::connections));
+  w.field("failed_logins", Logins::of(broker).abuse.counted(Limit::logins));
+  w.field("publish_rate", Logins::of(broker).abuse.counted(Limit::rate)).end_object();
 }
 
 double as_seconds(int64_t ns) { return static_cast<double>(ns) / 1e9; }
 
-void write_leafnodes(DocumentWriter& w, const Broker& broker, const Settings& settings) {
+void write_leafnodes(DocumentWriter& w, const Listeners& listeners, const Settings& settings) {
   const LeafnodeOptions& options = settings.options.leafnodes;
   w.key("leaf").begin_object();
   if (options.port != 0) {
     w.field("host", options.host.empty() ? "0.0.0.0" : std::string_view(options.host));
-    w.field("port", broker.leaves.port);
-    w.field("auth_timeout", as_seconds(settings.auth_timeout_ns(Wire::leaf)));
+    w.field("port", listeners.port(kLeafTcp));
+    w.field("auth_timeout", as_seconds(settings.auth_timeout_ns(kLeafTcp)));
     w.field("tls_timeout", as_seconds(options.tls.handshake_timeout_ns()));
     if (PIPIT_TLS && options.tls.enabled()) {
       w.field("tls_required", true);
       optional_field(w, "tls_verify", options.tls.verify);
-      write_certificate_end(w, broker, TlsPort::leaf);
+      write_certificate_end(w, listeners, kLeafTcp);
     }
   }
   if (!options.remotes.empty()) w.key("remotes").begin_array();
@@ -131,7 +132,7 @@ void write_connection(JsonWriter& w, const MonitorInput& in, const ConnectionSna
                       const MonitorQuery& query) {
   const int64_t until = c.stop_ns != 0 ? c.stop_ns : in.now_ns;
   w.begin_object();
-  const std::string_view type = is_leaf(c.wire) ? std::string_view() : client_type(c.wire);
+  const std::string_view type = client_type(c.way);
   w.field("cid", shown_number(c.cid)).field("kind", type.empty() ? "Leafnode" : "Client");
   optional_field(w, "type", type);
   w.field("ip", c.ip);
@@ -242,20 +243,20 @@ std::string uptime_text(int64_t ns) {
 }
 
 // As nats-server has it, and behind that what it does not tell: sessions, retained and dropped messages.
-void write_mqtt(DocumentWriter& w, const Broker& broker, const Settings& settings) {
+void write_mqtt(DocumentWriter& w, const StatusSources& status, const Settings& settings) {
   const MqttOptions& mqtt = settings.options.mqtt;
   w.key("mqtt").begin_object();
-  if (mqtt.enabled()) {
-    const mqtt::Figures now = mqtt::figures(broker);
+  if (status.mqtt != nullptr) {
+    const mqtt::Figures now = mqtt::figures(*status.mqtt);
     w.field("host", mqtt.host).field("port", now.port);
     optional_field(w, "no_auth_user", mqtt.authorization.no_auth_user);
     if (mqtt.authorization.required())
-      w.field("auth_timeout", as_seconds(settings.auth_timeout_ns(Wire::mqtt)));
+      w.field("auth_timeout", as_seconds(settings.auth_timeout_ns(kMqttTcp)));
     optional_field(w, "tls_map", mqtt.tls.verify_and_map);
     if (mqtt.tls.enabled()) w.field("tls_timeout", as_seconds(mqtt.tls.handshake_timeout_ns()));
     optional_field(w, "js_domain", mqtt.js_domain);
     w.field("ack_wait", mqtt.ack_wait_ns).field("max_ack_pending", mqtt.max_ack_pending);
-    write_certificate_end(w, broker, TlsPort::mqtt);
+    write_certificate_end(w, status.listeners, kMqttTcp);
     w.field("clients", now.connected).field("absent_sessions", now.absent);
     w.field("retained_messages", now.retained).field("retained_bytes", now.retained_bytes);
     w.field("dropped_messages", now.dropped);
@@ -269,8 +270,8 @@ void write_varz(DocumentWriter& w, const MonitorInput& in) {
   const Options& o = settings->options;
   const Totals t = sum(in.reactors);
   const int64_t uptime = in.now_ns - broker.start_wall_ns;
-  const auto seconds = [&](Wire wire) {
-    return static_cast<double>(settings->auth_timeout_ns(wire)) / 1e9;
+  const auto seconds = [&](WayIn way) {
+    return static_cast<double>(settings->auth_timeout_ns(way)) / 1e9;
   };
   uint64_t leaf_links = 0;
   for (const ReactorSnapshot& reactor : in.reactors) leaf_links += reactor.leaf_links;
@@ -280,7 +281,7 @@ void write_varz(DocumentWriter& w, const MonitorInput& in) {
       .field("proto", 1)
       .field("go", settings->tcp_info.go);
   w.field("host", settings->tcp_info.host).field("port", settings->tcp_info.port);
-  optional_field(w, "auth_required", settings->login_required(Wire::tcp));
+  optional_field(w, "auth_required", settings->login_required(kNatsTcp));
   optional_field(w, "tls_required", settings->tcp_info.tls_required);
   optional_field(w, "tls_verify", settings->tcp_info.tls_verify);
   if (!settings->tcp_info.connect_urls.empty()) {
@@ -295,20 +296,20 @@ void write_varz(DocumentWriter& w, const MonitorInput& in) {
       .field("http_port", o.http_port != 0 ? in.status.monitor_port : 0);
   w.field("http_base_path", o.http_base_path);
   w.field("https_port", o.https_port != 0 ? in.status.monitor_port : 0);
-  w.field("auth_timeout", seconds(Wire::tcp)).field("max_control_line", o.max_control_line);
+  w.field("auth_timeout", seconds(kNatsTcp)).field("max_control_line", o.max_control_line);
   w.field("max_payload", o.max_payload).field("max_pending", o.max_pending);
   w.key("cluster").begin_object();
   optional_field(w, "name", o.cluster_name);
   w.end_object();
   w.key("gateway").begin_object().end_object();
-  write_leafnodes(w, broker, *settings);
-  write_mqtt(w, broker, *settings);
+  write_leafnodes(w, in.status.listeners, *settings);
+  write_mqtt(w, in.status, *settings);
   w.key("websocket").begin_object();
   if (o.websocket.enabled()) {
     w.field("host", o.websocket.host).field("port", settings->ws_info.port);
     optional_field(w, "advertise", o.websocket.advertise);
     optional_field(w, "handshake_timeout", o.websocket.handshake_timeout_ns);
-    if (o.websocket.authorization.required()) w.field("auth_timeout", seconds(Wire::websocket));
+    if (o.websocket.authorization.required()) w.field("auth_timeout", seconds(kNatsWebsocket));
     optional_field(w, "no_tls", o.websocket.no_tls);
     optional_field(w, "same_origin", o.websocket.same_origin);
     if (!o.websocket.allowed_origins.empty()) {
@@ -317,7 +318,7 @@ void write_varz(DocumentWriter& w, const MonitorInput& in) {
       w.end_array();
     }
     optional_field(w, "compression", o.websocket.compression);
-    write_certificate_end(w, broker, TlsPort::websocket);
+    write_certificate_end(w, in.status.listeners, kNatsWebsocket);
   }
   w.end_object();
   w.key("jetstream");
@@ -373,7 +374,7 @@ void write_varz(DocumentWriter& w, const MonitorInput& in) {
   w.key("disk_io_wait_stats").begin_object().field("waiters", t.disk_waits.waiting);
   w.field("waits", t.disk_waits.ended).field("wait_time", t.disk_waits.total_ns);
   w.field("max_wait_time", t.disk_waits.longest_ns).end_object();
-  write_certificate_end(w, broker, TlsPort::client);
+  write_certificate_end(w, in.status.listeners, kNatsTcp);
   write_abuse(w, broker, *settings);
   w.end_object();
 }
@@ -400,9 +401,8 @@ std::string connz_json(MonitorInput& in, const MonitorQuery& query) {
   keep_latest(closed, in.broker.settings()->options.max_closed_clients);
   list.insert(list.end(), closed.begin(), closed.end());
   std::erase_if(list, [&](const ConnectionSnapshot* c) {
-    const bool is_client =
-        query.mqtt_client.empty() ||
-        (!is_leaf(c->wire) && client_type(c->wire) == "mqtt" && c->name == query.mqtt_client);
+    const bool is_client = query.mqtt_client.empty() ||
+                           (c->way.protocol == Protocol::mqtt && c->name == query.mqtt_client);
     return (query.cid != 0 && shown_number(c->cid) != query.cid) || !is_client ||
            (!query.user.empty() && c->user != query.user) ||
            (!query.account.empty() && c->account != query.account) ||

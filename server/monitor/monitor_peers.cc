@@ -6,7 +6,7 @@
 #include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
 #include "server/broker/broker.h"
-#include "server/leaf/link_id.h"
+#include "server/broker/link_id.h"
 #include "server/monitor/status_sources.h"
 
 namespace pipit {

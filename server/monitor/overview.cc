@@ -97,8 +97,9 @@ std::optional<OverviewQuery> parse_overview_query(std::string_view text, std::st
   return query;
 }
 
-Overview::Overview(Broker& broker)
+Overview::Overview(Broker& broker, const Listeners& listeners)
     : broker_(broker),
+      listeners_(listeners),
       timer_(*this, &Overview::on_timer),
       patience_timer_(*this, &Overview::answer_all),
       cpu_(broker.start_wall_ns, used_cpu_ns()),
@@ -286,7 +287,7 @@ void Overview::note_events(const HealthFigures& figures) {
   }
 
   std::vector<HealthReason> before =
-      std::exchange(picture_.reasons, judge_health(broker_, figures));
+      std::exchange(picture_.reasons, judge_health(broker_, listeners_, figures));
   std::vector<HealthReason>& reasons = picture_.reasons;
   const auto find = [](std::vector<HealthReason>& among, const HealthReason& reason) {
     return std::ranges::find_if(among, [&reason](const HealthReason& each) {

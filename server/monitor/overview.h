@@ -27,6 +27,7 @@
 
 namespace pipit {
 
+class Listeners;
 struct Broker;
 class StreamWatch;
 
@@ -61,7 +62,7 @@ class Overview {
     std::vector<HealthReason> reasons;
   };
 
-  explicit Overview(Broker& broker);
+  Overview(Broker& broker, const Listeners& listeners);
   ~Overview();
 
   void start();  // [reactor 0] Once the reactors run.
@@ -89,6 +90,7 @@ class Overview {
   int64_t now_ns() const;  // Unix time
 
   Broker& broker_;
+  const Listeners& listeners_;
   MemberTimer<Overview> timer_;
   MemberTimer<Overview> patience_timer_;  // those who wait for a look get the last picture then
   CpuMeter cpu_;

@@ -50,7 +50,7 @@ void write_server(JsonWriter& w, const Broker& broker, const Overview::Picture& 
   if (o.websocket.enabled())
     w.field("websocket_port", settings->ws_info.port)
         .field("websocket_tls", o.websocket.tls.enabled());
-  w.field("login", settings->login_required(Wire::tcp));
+  w.field("login", settings->login_required(kNatsTcp));
   w.field("max_pending", o.max_pending).field("max_connections", o.max_connections);
   w.field("mem_limit", now.mem_limit).field("open_files", now.open_files);
   w.field("open_files_limit", now.open_files_limit);
@@ -169,19 +169,11 @@ void write_streams(JsonWriter& w, const std::vector<StreamFigures>& streams) {
   w.end_array();
 }
 
-const char* wire_name(Wire wire) {
-  switch (wire) {
-    case Wire::websocket:
-      return "WebSocket";
-    case Wire::mqtt:
-      return "MQTT";
-    case Wire::mqtt_websocket:
-      return "MQTT, WebSocket";
-    case Wire::inproc:
-      return "this program";
-    default:
-      return "TCP";
-  }
+const char* way_name(WayIn way) {
+  if (way.transport == Transport::in_process) return "this program";
+  const bool websocket = way.transport == Transport::websocket;
+  if (way.protocol == Protocol::mqtt) return websocket ? "MQTT, WebSocket" : "MQTT";
+  return websocket ? "WebSocket" : "TCP";
 }
 
 void write_clients(JsonWriter& w, std::string_view name,
@@ -190,7 +182,7 @@ void write_clients(JsonWriter& w, std::string_view name,
   for (const ConnectionSnapshot& each : clients) {
     w.begin_object().field("cid", each.cid).field("name", each.name).field("user", each.user);
     w.field("account", each.account).field("ip", each.ip);
-    w.field("over", wire_name(each.wire));
+    w.field("over", way_name(each.way));
     w.field("lang", each.lang).field("version", each.version).field("subs", each.subscriptions);
     w.field("in", each.traffic.in_msgs).field("out", each.traffic.out_msgs);
     w.field("unsent", each.pending_bytes).field("pending_peak", each.pending_peak);

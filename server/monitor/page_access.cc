@@ -81,7 +81,7 @@ std::string fault_of_host_name(const Options& options, const net::HttpHead& head
 std::string fault_of_page_client(const Broker& broker, const net::HttpHead& head,
                                  const net::PeerAddress& peer) {
   if (!PIPIT_WEBSOCKET) return "websocket is left out of this build";
-  if (broker.settings()->login_required(Wire::websocket)) return {};
+  if (broker.settings()->login_required(kNatsWebsocket)) return {};
   const std::string_view host = host_of(head.field("Host").value_or(""));
   const bool by_address =
       net::equals_ignoring_case(host, "localhost") || IpAddress::parse(host).has_value();

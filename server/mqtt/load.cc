@@ -25,6 +25,7 @@
 #include "server/mqtt/own_copy.h"
 #include "server/mqtt/service.h"
 #include "server/mqtt/session_record.h"
+#include "transport/loop.h"
 
 namespace pipit::mqtt {
 namespace {
@@ -137,7 +138,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
       const std::string hash = proto::short_hash(session->client_id);
       if (WillMessage* const will = session->will()) {
         // The system's clock may have been set back.
-        const int64_t now_ns = unix_time_ns();
+        const int64_t now_ns = net::Loop::unix_ns();
         will->due_ns = reactor_.now_ns() - now_ns +
                        std::clamp(will->due_unix_ns, now_ns, now_ns + will->delay_s * kNsPerSecond);
       }
@@ -300,7 +301,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
     what.since_unix_ns = copied_until_ns_;
     what.most = static_cast<size_t>(broker_.settings()->options.mqtt.max_queued_messages);
     catch_up(api_, realm_.records(), std::move(what),
-             [self = shared_from_this(), now_ns = unix_time_ns()](bool is_complete) {
+             [self = shared_from_this(), now_ns = net::Loop::unix_ns()](bool is_complete) {
                if (is_complete) Records::save_progress(self->api_, now_ns);
                for (const auto& [hash, session] : std::exchange(self->sessions_, {}))
                  self->realm_.sessions().park(session, self->reactor_.now_ns());

@@ -12,6 +12,7 @@
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
 #include "protocol/mqtt/topics.h"
+#include "transport/loop.h"
 
 namespace pipit::mqtt {
 namespace {
@@ -121,12 +122,7 @@ void append_line(std::string_view line, int64_t now_s, proto::mqtt::PropertyWrit
 
 std::string_view plain_headers(uint8_t qos) { return kPlain[qos]; }
 
-int64_t unix_time_ns() {
-  const auto now = std::chrono::system_clock::now().time_since_epoch();
-  return std::chrono::duration_cast<std::chrono::nanoseconds>(now).count();
-}
-
-int64_t unix_time_s() { return unix_time_ns() / 1'000'000'000; }
+int64_t unix_time_s() { return net::Loop::unix_ns() / 1'000'000'000; }
 
 std::string headers_of(uint8_t qos, const proto::mqtt::Properties& properties, int64_t now_s) {
   std::string block(plain_headers(qos));

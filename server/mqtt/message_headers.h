@@ -32,7 +32,6 @@ std::string_view plain_headers(uint8_t qos);
 inline constexpr std::string_view kPlainHeaderSize = "26";
 
 // The system's clock, by which messages expire and streams date them. Broker::wall_ns() differs from it once it is set.
-int64_t unix_time_ns();
 int64_t unix_time_s();
 // `now_s`: Unix time.
 std::string headers_of(uint8_t qos, const proto::mqtt::Properties& properties, int64_t now_s);

@@ -1,31 +1,25 @@
 #include "server/mqtt/mqtt.h"
 
+#include <utility>
+
 #include "server/broker/broker.h"
+#include "server/config/config_listeners.h"
 #include "server/mqtt/mqtt_connection.h"
 #include "server/mqtt/service.h"
 
 namespace pipit::mqtt {
 
 std::shared_ptr<Service> open_service(Broker& broker, int port) {
-  return broker.options.mqtt.enabled() ? std::make_shared<Service>(broker, port) : nullptr;
+  if (!serves(broker.options, ListenerOptions::Protocol::mqtt)) return nullptr;
+  return std::make_shared<Service>(broker, port);
 }
 
-Figures figures(const Broker& broker) {
-  return broker.mqtt == nullptr ? Figures() : broker.mqtt->figures();
-}
+Figures figures(const Service& service) { return service.figures(); }
 
-void adopt(Reactor& reactor, Wire wire, bool may_be_proxy, const MakeStream& make) {
-  MqttConnection::adopt(reactor, wire, [&](MqttConnection& device) {
-    if (may_be_proxy) device.await_proxy();
-    return make({[] {}, [&device](const net::TlsPeer* peer) { device.tls_open(peer); }},
-                [&device](std::string_view fault) { device.know_proxied(fault); });
-  });
-}
-
-void take_over(Reactor& reactor, Endpoint& former, std::unique_ptr<net::ByteStream> stream) {
-  MqttConnection::adopt(reactor, Wire::mqtt_websocket, [&](MqttConnection& device) {
-    device.know(former);
-    return std::move(stream);
+void serve(Ingress& ingress, Service& service) {
+  ingress.serve(Protocol::mqtt, [&service](Reactor& reactor, Accepted accepted) -> RemoteEndpoint& {
+    accepted.cid |= kStoresOwnMessages;
+    return RemoteEndpoint::open<MqttConnection>(reactor, std::move(accepted), service);
   });
 }
 

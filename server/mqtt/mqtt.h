@@ -1,17 +1,9 @@
 // What the rest of the server uses of MQTT. Without the build option `mqtt`, mqtt_absent.cc takes the place of it all.
 #pragma once
-#include <functional>
+#include <cstdint>
 #include <memory>
-#include <string_view>
 
-#include "server/broker/stats.h"
-#include "transport/tls_stream.h"
-
-namespace pipit {
-struct Broker;
-class Endpoint;
-class Reactor;
-}  // namespace pipit
+#include "server/ingress/ingress.h"
 
 namespace pipit::mqtt {
 
@@ -28,14 +20,9 @@ struct Figures {
   uint64_t dropped = 0;  // messages of absent clients that had too many
 };
 // [any thread]
-Figures figures(const Broker& broker);
+Figures figures(const Service& service);
 
-// Makes the stream of a new client. Null: nothing comes of it. `proxied`: as net::ProxyStream::OnKnown.
-using MakeStream = std::function<std::unique_ptr<net::ByteStream>(
-    net::TlsStream::Events, std::function<void(std::string_view fault)> proxied)>;
-// [the reactor] A new connection of an MQTT client. `may_be_proxy`: `proxied` will be called.
-void adopt(Reactor& reactor, Wire wire, bool may_be_proxy, const MakeStream& make);
-// [the reactor] The same by WebSocket: `former` has its details, and has given its stream away.
-void take_over(Reactor& reactor, Endpoint& former, std::unique_ptr<net::ByteStream> stream);
+// Has `ingress` make the endpoints of MQTT clients. `service` outlives its reactor.
+void serve(Ingress& ingress, Service& service);
 
 }  // namespace pipit::mqtt

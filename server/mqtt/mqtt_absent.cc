@@ -4,8 +4,7 @@
 namespace pipit::mqtt {
 
 std::shared_ptr<Service> open_service(Broker&, int) { return nullptr; }
-Figures figures(const Broker&) { return {}; }
-void adopt(Reactor&, Wire, bool, const MakeStream&) {}
-void take_over(Reactor&, Endpoint&, std::unique_ptr<net::ByteStream>) {}
+Figures figures(const Service&) { return {}; }
+void serve(Ingress&, Service&) {}
 
 }  // namespace pipit::mqtt

@@ -24,39 +24,21 @@
 
 #include "protocol/mqtt/packets.h"
 #include "protocol/mqtt/writer.h"
-#include "server/auth/login.h"
-#include "server/broker/endpoint.h"
-#include "server/buffers/inbound.h"
-#include "server/buffers/outbound.h"
-#include "server/mqtt/device_guard.h"
+#include "server/ingress/socket_endpoint.h"
 #include "server/mqtt/open_session.h"
 #include "server/mqtt/session.h"
 #include "server/mqtt/wills.h"
-#include "transport/byte_stream.h"
-#include "transport/tls_stream.h"
 
 namespace pipit::mqtt {
 
 class MqttAccount;
+class Service;
 struct StoredPublish;
 
-class MqttConnection final : public Endpoint, private net::StreamHandler {
+class MqttConnection final : public SocketEndpoint<MqttConnection> {
  public:
-  // As Connection::adopt().
-  using MakeStream = std::function<std::unique_ptr<net::ByteStream>(MqttConnection&)>;
-  static void adopt(Reactor& reactor, Wire wire, const MakeStream& make);
-
-  MqttConnection(Reactor& reactor, uint32_t slot, uint64_t cid, Wire wire);
+  MqttConnection(Reactor& reactor, uint32_t slot, Accepted&& accepted, Service& service);
   ~MqttConnection() override;
-
-  // It came by WebSocket, which another endpoint has accepted.
-  void know(Endpoint& former) { take_details(former); }
-  // The stream does TLS and the handshake is over; null: the client goes on without TLS.
-  void tls_open(const net::TlsPeer* peer);
-
-  // A PROXY header may name the client first; then know_proxied() follows. `fault`: why the header makes no sense.
-  void await_proxy() { proxied_ = true; }
-  void know_proxied(std::string_view fault);
 
   // [Sessions] Another connection has the same client id.
   void yield_session();
@@ -70,13 +52,8 @@ class MqttConnection final : public Endpoint, private net::StreamHandler {
   // Endpoint
   Delivered deliver(const router::SubRef& ref, const proto::Message& message,
                     const net::SlabRef& slab, uint64_t origin_cid) override;
-  bool send_no_responders(const router::SubRef&, const proto::Message&) override { return false; }
   void flush() override;
-  bool send_lame_duck() override { return false; }
   void on_settings(const Settings& before) override;
-  void check_login() override;
-  void turn_away() override;
-  bool close_as_surplus() override;
 
  private:
   enum class State : uint8_t { expects_connect, logs_in, joins, open };
@@ -147,62 +124,43 @@ class MqttConnection final : public Endpoint, private net::StreamHandler {
   };
 
   // Endpoint
-  void on_held() override { stream_->pause_reading(); }
-  void on_released() override;
-  void on_close() override;
   size_t pending_bytes() const override;
-  const net::PeerAddress& peer() const override { return stream_->peer(); }
 
-  // StreamHandler
-  std::span<std::byte> on_alloc() override;
-  void on_read(size_t n) override;
-  void on_writable() override;
-  void on_end(int sys_errno, uint16_t code, std::string_view why) override;
+  // RemoteEndpoint
+  void greet() override { admission_.await_login(); }
+  void on_logged_in(bool connected) override;
+  void reject(proto::CloseReason reason, std::string_view error) override;
+  void apply_rights(std::shared_ptr<const PermissionSet> rights) override;
+
+  // SocketEndpoint
+  friend SocketEndpoint;
+  size_t parse(std::string_view& bytes);
+  void before_close();
+  int64_t stays_open_ns() const;
+  void on_hang_up();
 
   // mqtt_connection.cc
-  void open(std::unique_ptr<net::ByteStream> stream);
-  void greet();
-  void process(std::string_view bytes);
-  size_t parse(std::string_view& bytes);
   bool fits(const proto::mqtt::Frame& frame);
   void handle(const proto::mqtt::Frame& frame, std::string_view body);
   void on_acknowledgement(proto::mqtt::Packet type, std::string_view body);
   void on_disconnect(std::string_view body);
-  void send(std::string_view packet);
   // Tells a client of version 5 why, and closes the connection. `what` is for the log.
   void fail(Reason why, std::string_view what,
             proto::CloseReason reason = proto::CloseReason::protocol_violation);
-  void watch_write();
-  void hang_up();
   void end_session();
-  Origin origin() const;
   void take_window();
-  void arm_idle_timer(int64_t delay_ns);
   void on_idle_timer();
-  void on_write_timer();
 
   // mqtt_connection_login.cc
   void on_connect(std::string_view body);
   bool take_will(const proto::mqtt::Will& will);
   bool name_client(const proto::mqtt::ConnectPacket& packet);
   void log_in(const proto::mqtt::ConnectPacket& packet);
-  void ask_judges(const std::shared_ptr<const LoginRequest>& request);
-  void finish_login(AuthResult verdict);
-  bool join_account();
-  void take_limits(const AccountLimits& limits);
-  // Limits for addresses and users.
-  DeviceGuard& guard();
-  bool is_one_too_many();
-  bool is_guesser() const;
-  void take_rates(const RateLimits& granted);
-  void pace(size_t size);
-  void on_pace_timer() { release(kHoldPace); }
   void join();
   void claim_session();
   void take_session(const std::shared_ptr<Session>& former, bool is_over);
   void begin(bool resumes);
   void refuse(Reason why, std::string_view what, proto::CloseReason reason);
-  void expire_at(int64_t unix_ns);
 
   // mqtt_connection_publish.cc
   void on_publish(uint8_t flags, std::string_view body);
@@ -312,15 +270,9 @@ class MqttConnection final : public Endpoint, private net::StreamHandler {
   static constexpr uint8_t kHoldSession = 64, kHoldStore = 128;
   static constexpr uint8_t kRefusalsLogged = 16;
 
-  std::unique_ptr<net::ByteStream> stream_;
-  std::unique_ptr<LoginDecision> login_;  // while it is being decided
-  std::unique_ptr<DeviceGuard> guard_;    // null: no limit for addresses and users is set
-  MqttAccount* realm_ = nullptr;          // null: not logged in
-  Inbound inbound_;
-  Outbound outbound_;
-  MemberTimer<MqttConnection> idle_timer_, write_timer_;
-  int64_t last_read_ns_;
-  int64_t max_payload_;
+  Service& service_;
+  MqttAccount* realm_ = nullptr;  // null: not logged in
+  MemberTimer<MqttConnection> idle_timer_;
 
   std::vector<Granted> granted_;
   std::unique_ptr<Kept> kept_;            // null: its session began and ends with the connection
@@ -347,18 +299,14 @@ class MqttConnection final : public Endpoint, private net::StreamHandler {
   uint8_t refusals_ = 0;  // that are in the log
   bool clean_start_ : 1 = true;
   bool holds_session_ : 1 = false;  // as Sessions knows it, or waits for it
-  bool by_settings_ : 1 = true;
-  bool unnamed_ : 1 = false;        // it gave no credentials
   bool is_named_here_ : 1 = false;  // its client id is the server's choice
   bool has_spoken_ : 1 = false;     // it has sent a byte
-  bool blocked_ : 1 = false;
-  bool overlaps_ : 1 = false;      // two filters may match one message
-  bool sends_will_ : 1 = false;    // it closes, and the will is due
-  bool awaits_end_ : 1 = false;    // it has left, and closes the connection itself
-  bool refused_ : 1 = false;       // the message under way
-  bool is_retained_ : 1 = false;   // the message under way has changed Retained
-  bool has_no_local_ : 1 = false;  // one of its subscriptions
-  bool proxied_ : 1 = false;       // the known address may be that of a proxy
+  bool overlaps_ : 1 = false;       // two filters may match one message
+  bool sends_will_ : 1 = false;     // it closes, and the will is due
+  bool awaits_end_ : 1 = false;     // it has left, and closes the connection itself
+  bool refused_ : 1 = false;        // the message under way
+  bool is_retained_ : 1 = false;    // the message under way has changed Retained
+  bool has_no_local_ : 1 = false;   // one of its subscriptions
 };
 
 }  // namespace pipit::mqtt

@@ -44,7 +44,7 @@ Delivered MqttConnection::deliver(const router::SubRef& ref, const proto::Messag
   if (sub == nullptr) return Delivered::no;
   const Granted& granted = granted_[sub->slot];
   if (!is_for(granted, message.subject, origin_cid == cid_)) return Delivered::no;
-  const bool by_device = (origin_cid & kDeviceBit) != 0;
+  const bool by_device = (origin_cid & kStoresOwnMessages) != 0;
   uint8_t published = 0;
   if (by_device)
     published = message.header_size > 0 ? qos_in(message.headers()).value_or(0) : uint8_t{0};
@@ -96,10 +96,7 @@ Delivered MqttConnection::deliver(const router::SubRef& ref, const proto::Messag
   const auto max_pending = static_cast<size_t>(reactor_.settings().options.max_pending);
   if (outbound_.pending() + (waiting_ == nullptr ? 0 : waiting_->bytes) + size >
       max_pending / 4 * 3) [[unlikely]] {
-    if (!blocked_ && !outbound_.empty()) {
-      reactor_.mailbox().publish();
-      blocked_ = !outbound_.flush(*stream_, reactor_.chunks());
-    }
+    if (!blocked_ && !outbound_.empty()) write_pending();
     result = judge(pending_bytes() + size);
     if (result == Delivered::no) return result;
   }
@@ -271,10 +268,7 @@ bool MqttConnection::write_publish(const Sending& sending, uint16_t packet_id) {
   outbound_.commit(static_cast<size_t>(out - begin));
   if (!copy) outbound_.slice(sending.slab, body, chunks);
   reactor_.mark_dirty(*this);
-  if (outbound_.pending() >= kFlushedEarly && !blocked_) {
-    reactor_.mailbox().publish();
-    blocked_ = !outbound_.flush(*stream_, chunks);
-  }
+  if (outbound_.pending() >= kFlushedEarly && !blocked_) write_pending();
   return true;
 }
 

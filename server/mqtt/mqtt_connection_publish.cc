@@ -16,6 +16,7 @@
 #include "server/mqtt/mqtt_connection.h"
 #include "server/mqtt/service.h"
 #include "server/mqtt/stream_queries.h"
+#include "transport/loop.h"
 
 namespace pipit::mqtt {
 
@@ -56,6 +57,8 @@ void MqttConnection::on_publish(uint8_t flags, std::string_view body) {
   PublishPacket packet;
   if (const Reason why = read_publish(flags, body, version_, packet); why != Reason::success)
     return fail(why, "a PUBLISH that is not valid");
+  // Payload and properties, without the topic and the packet id.
+  const size_t charged = body.size() - packet.topic.size() - (packet.qos > 0 ? 4 : 2);
   if (!resolve_topic(packet)) return;
   if (max_payload_ >= 0 && packet.payload.size() > static_cast<size_t>(max_payload_))
     return fail(Reason::packet_too_large,
@@ -66,8 +69,7 @@ void MqttConnection::on_publish(uint8_t flags, std::string_view body) {
   if (packet.qos == 2 && reactor_.settings().options.mqtt.reject_qos2_publish)
     return fail(Reason::unsupported_qos, "a PUBLISH with QoS 2, which reject_qos2_publish forbids");
   count_in(packet.payload.size(), account_traffic());
-  if (guard_ != nullptr && guard_->bucket != nullptr) [[unlikely]]
-    pace(packet.payload.size());
+  admission_.pace(charged);
   publish_packet(packet);
 }
 
@@ -131,9 +133,9 @@ void MqttConnection::publish_packet(const PublishPacket& packet) {
     TextCursor at{reinterpret_cast<char*>(own.bytes())};
     message = out.write(at, true);
   } else {
-    const Composed composed = compose(out, reactor_.inproc().area(), packet.qos == 2);
+    const Composed composed = compose(out, reactor_.compose_area(), packet.qos == 2);
     message = composed.message;
-    own = composed.own ? composed.own.share() : reactor_.inproc().area().slab().share();
+    own = composed.own ? composed.own.share() : reactor_.compose_area().slab().share();
   }
   // Only PUBREC can carry the refusal. With allow_responses the check would use up a reply, so it runs at PUBREL then.
   if (packet.qos == 2 && version_ == Version::v5 && access_ != nullptr &&
@@ -430,14 +432,18 @@ void MqttConnection::refuse_publish(const proto::Message& message, bool) {
 void MqttConnection::publish_will() {
   std::unique_ptr<WillMessage> will = std::move(will_);
   const HeldMessage held = will->message(unix_time_s());
+  const HeldMessage* const other = mapped(held.message, held.slab);
+  const proto::Message& named = other == nullptr ? held.message : other->message;
+  if (admission_.by_settings() && !reactor_.settings().users.empty()) will->user = details().user;
+  will->proof = details().proof;
+  // The connection may be closing because its login was withdrawn.
+  if (!will->is_allowed(reactor_, account(), named.subject)) return refuse_publish(named, true);
   if (will->delay_s > 0 && session_expiry_s_ > 0) {
-    const HeldMessage* const other = mapped(held.message, held.slab);
-    const proto::Message& named = other == nullptr ? held.message : other->message;
     if (judge(named, kByWire) != Refusal::none) return refuse_publish(named, true);
     will->subject = named.subject;
     const int64_t delay_ns = int64_t{std::min(will->delay_s, session_expiry_s_)} * kNsPerSecond;
     will->due_ns = reactor_.now_ns() + delay_ns;
-    will->due_unix_ns = unix_time_ns() + delay_ns;
+    will->due_unix_ns = net::Loop::unix_ns() + delay_ns;
     session().make_unfinished().will = std::move(will);
     return;
   }

@@ -11,6 +11,7 @@
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/mqtt_connection.h"
 #include "server/mqtt/service.h"
+#include "transport/loop.h"
 
 namespace pipit::mqtt {
 
@@ -49,6 +50,7 @@ void MqttConnection::on_subscribe(std::string_view body) {
   last_activity_ns_ = last_read_ns_;
   Subscribing subscribing{packet.packet_id, {}};
   for (const RequestedFilter& requested : packet.filters) {
+    admission_.pace(0);
     const SubscriptionRecord* const known = subscriptions_.find(requested.filter);
     const Way before = known == nullptr ? Way::live : granted_[known->slot].way;
     const bool retained =
@@ -88,7 +90,7 @@ void MqttConnection::remember_filter(std::string_view filter, Way before) {
   sub.by_queue = granted.way != Way::live;
   if (before != Way::live || !sub.by_queue) return;
   sub.after_seq = SessionSubscription::kNotBegun;
-  sub.since_ns = unix_time_ns();
+  sub.since_ns = net::Loop::unix_ns();
   if (kept_->moved == nullptr) kept_->moved = std::make_unique<Moved>();
   kept_->moved->is_open = true;
   kept_->moved->until_seq = UINT64_MAX;

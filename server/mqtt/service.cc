@@ -78,7 +78,7 @@ JsApiClient& MqttAccount::api(Reactor& reactor) {
 JsApiClient& MqttAccount::open_api(Reactor& reactor, std::function<void()> closed) {
   // It publishes for MQTT clients, so subscribers have to honour its header for the QoS.
   return JsApiClient::open(reactor, account_,
-                           {"$MQTT.", broker_.options.mqtt.js_api_timeout_ns, kDeviceBit},
+                           {"$MQTT.", broker_.options.mqtt.js_api_timeout_ns, kStoresOwnMessages},
                            std::move(closed));
 }
 
@@ -97,6 +97,7 @@ void MqttAccount::publish_will(JsApiClient& api, Session& session) {
   if (session.will() == nullptr) return;
   const std::unique_ptr<WillMessage> taken = std::move(session.unfinished->will);
   const WillMessage& will = *taken;
+  if (!will.is_allowed(api.reactor(), account_, will.subject)) return;
   auto publish = std::make_shared<StoredPublish>();
   publish->held = will.message(unix_time_s());
   const proto::Message& message = publish->held.message;

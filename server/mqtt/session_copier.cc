@@ -28,7 +28,7 @@ SessionCopier& SessionCopier::open(Reactor& reactor, MqttAccount& realm, SharedS
 
 SessionCopier::SessionCopier(Reactor& reactor, uint32_t slot, uint64_t cid, MqttAccount& realm,
                              SharedSubscriptions& seats, std::function<void()> closed)
-    : Endpoint(reactor, slot, cid, Wire::internal),
+    : InternalEndpoint(reactor, slot, cid),
       realm_(realm),
       seats_(seats),
       closed_(std::move(closed)),
@@ -38,8 +38,6 @@ SessionCopier::SessionCopier(Reactor& reactor, uint32_t slot, uint64_t cid, Mqtt
   enter(realm.account().name);
   seats_.begin(account(), {slot_, 0, heard_since_, reactor_.index()});
 }
-
-const net::PeerAddress& SessionCopier::peer() const { return reactor_.inproc().address(); }
 
 // A client may publish as soon as it has its SUBACK, so this cannot wait for the reactor. What stays is not interrupted.
 void SessionCopier::change(std::string_view client_id, const std::vector<QueueFilter>& before,
@@ -69,7 +67,7 @@ void SessionCopier::remove(const QueueFilter& wish, const std::string& hash) {
 Delivered SessionCopier::deliver(const router::SubRef& ref, const proto::Message& message,
                                  const net::SlabRef& slab, uint64_t origin_cid) {
   if (closing_) return Delivered::no;
-  const bool by_device = (origin_cid & kDeviceBit) != 0;
+  const bool by_device = (origin_cid & kStoresOwnMessages) != 0;
   if (ref.generation != heard_since_) {
     if (!by_device)
       (void)realm_.records().take_retained(message.subject, message.headers(), message.body());

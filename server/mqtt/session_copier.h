@@ -18,7 +18,7 @@
 #include <utility>
 #include <vector>
 
-#include "server/broker/endpoint.h"
+#include "server/broker/internal_endpoint.h"
 #include "server/mqtt/session.h"
 #include "server/mqtt/shared_subscriptions.h"
 
@@ -26,7 +26,7 @@ namespace pipit::mqtt {
 
 class MqttAccount;
 
-class SessionCopier final : public Endpoint {
+class SessionCopier final : public InternalEndpoint {
  public:
   // `closed` is called when the reactor closes it.
   static SessionCopier& open(Reactor& reactor, MqttAccount& realm, SharedSubscriptions& seats,
@@ -47,9 +47,7 @@ class SessionCopier final : public Endpoint {
   // Endpoint
   Delivered deliver(const router::SubRef& ref, const proto::Message& message,
                     const net::SlabRef& slab, uint64_t origin_cid) override;
-  bool send_no_responders(const router::SubRef&, const proto::Message&) override { return false; }
   void flush() override;
-  bool send_lame_duck() override { return false; }
 
  private:
   struct Collected {
@@ -58,11 +56,7 @@ class SessionCopier final : public Endpoint {
     bool by_device = false;
   };
 
-  void on_held() override {}
-  void on_released() override {}
   void on_close() override;
-  size_t pending_bytes() const override { return 0; }
-  const net::PeerAddress& peer() const override;
   void add(const QueueFilter& wish, const std::string& hash, const Origin* device);
   void remove(const QueueFilter& wish, const std::string& hash);
   Delivered deliver_shared(uint32_t number, const proto::Message& message, const net::SlabRef& slab,

@@ -74,7 +74,7 @@ void SessionMaintenance::remake_streams() {
   is_remaking_ = true;
   // Sessions and message ids still have sequences of the deleted stream, so the new one begins above all of them.
   constexpr int64_t kNsPerSequence = 1000;
-  create_stream(*api_, stream, static_cast<uint64_t>(unix_time_ns() / kNsPerSequence),
+  create_stream(*api_, stream, static_cast<uint64_t>(net::Loop::unix_ns() / kNsPerSequence),
                 [this, stream](const std::string& error) { finish_remake(stream, error); });
 }
 
@@ -142,7 +142,7 @@ void SessionMaintenance::note_progress() {
   if (collector_->has_copied()) progress_writes_ = 2;
   if (progress_writes_ == 0 || collector_->is_copying()) return;
   --progress_writes_;
-  const int64_t turn_began_ns = unix_time_ns() - (net::Loop::now_ns() - reactor_->now_ns());
+  const int64_t turn_began_ns = net::Loop::unix_ns() - (net::Loop::now_ns() - reactor_->now_ns());
   Records::save_progress(*api_, turn_began_ns - kOnItsWayNs);
 }
 

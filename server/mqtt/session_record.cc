@@ -69,6 +69,7 @@ constexpr proto::JsonField<WillMessage> kWillFields[] = {
     {"expiry",
      [](JsonReader& json, WillMessage& w) { w.expiry_s = read_at_most(json, UINT32_MAX); }},
     {"due", [](JsonReader& json, WillMessage& w) { json.read(w.due_unix_ns); }},
+    {"user", [](JsonReader& json, WillMessage& w) { json.read(w.user); }},
 };
 constexpr proto::JsonShape<WillMessage> kWill{"will", kWillFields};
 
@@ -77,6 +78,7 @@ void write_will(proto::JsonWriter& json, const WillMessage& will) {
   json.key("headers").base64(will.headers).key("payload").base64(will.payload);
   json.field("qos", int{will.qos}).field("retain", will.retain).field("delay", will.delay_s);
   if (will.expiry_s) json.field("expiry", *will.expiry_s);
+  if (!will.user.empty()) json.field("user", will.user);
   json.field("due", will.due_unix_ns).end_object();
 }
 

@@ -2,9 +2,13 @@
 // Session stores it until the delay is over.
 #pragma once
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 
+#include "server/broker/login_proof.h"
+#include "server/broker/reactor.h"
 #include "server/buffers/held_message.h"
 
 namespace pipit::mqtt {
@@ -17,7 +21,12 @@ struct WillMessage {
   std::optional<uint32_t> expiry_s;  // counts from when it is published
   // While it waits: when it is due, as Unix time for the record, and by the clock of the reactors.
   int64_t due_unix_ns = 0, due_ns = 0;
+  // Its author, for is_allowed().
+  std::string user;                         // one of the configuration; empty: it is none of them
+  std::shared_ptr<const LoginProof> proof;  // not stored; may be null
 
+  // Whether its author may publish it to `to` by the present rules.
+  bool is_allowed(Reactor& reactor, const Account& account, std::string_view to) const;
   // `now_s`: Unix time.
   HeldMessage message(int64_t now_s) const;
 };

@@ -1,7 +1,6 @@
 #include "server/nats/connection.h"
 
 #include <algorithm>
-#include <cerrno>
 #include <cstring>
 #include <utility>
 
@@ -11,7 +10,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/config/config.h"
-#include "server/nats/connection_guard.h"
+#include "server/crypto/identity.h"
 #include "server/nats/connection_slow.h"
 #include "server/nats/trace.h"
 
@@ -19,11 +18,8 @@ namespace pipit {
 namespace {
 
 constexpr uint8_t kRefusalsSaid = 16;
-// What a closing connection may take to send its last bytes (nats-server's flush on close).
-constexpr int64_t kLingerNs = 100 * kNsPerMs;
 // Proxies cut a WebSocket that is silent for a minute (nginx, HAProxy) or for 30 s.
 constexpr int64_t kWebsocketPingNs = 25 * kNsPerSecond;
-constexpr int64_t kDefaultHandshakeTimeoutNs = 10 * kNsPerSecond;
 
 bool is_http_request(std::string_view bytes) {
   return bytes.substr(0, bytes.find('\n')).find(" HTTP/1.") != std::string_view::npos;
@@ -31,170 +27,56 @@ bool is_http_request(std::string_view bytes) {
 
 }  // namespace
 
-void Connection::adopt(Reactor& reactor, Wire wire, const MakeStream& make) {
-  reactor.awake();
-  Broker& broker = reactor.broker();
-  const uint32_t slot = reactor.take_slot();
-  const uint64_t cid = broker.next_cid.fetch_add(1, std::memory_order_relaxed);
-  auto connection = std::make_unique<Connection>(reactor, slot, cid, wire);
-  std::unique_ptr<net::ByteStream> stream = make(*connection);
-  if (stream == nullptr) return reactor.give_back(slot);
-  broker.total_connections.fetch_add(1, std::memory_order_relaxed);
-  Connection& opened = *connection;
-  reactor.add(std::move(connection));
-  opened.open(std::move(stream));
+RemoteEndpoint& Connection::accept(Reactor& reactor, Accepted accepted) {
+  return open<Connection>(reactor, std::move(accepted));
 }
 
-Connection::Connection(Reactor& reactor, uint32_t slot, uint64_t cid, Wire wire)
-    : Endpoint(reactor, slot, cid, wire),
+Connection::Connection(Reactor& reactor, uint32_t slot, Accepted&& accepted)
+    : SocketEndpoint(reactor, slot, std::move(accepted)),
       parser_(reactor.settings().options.max_control_line,
               connect_line_limit(reactor.settings().options)),
-      liveness_timer_(*this, &Connection::on_liveness_timer),
-      write_timer_(*this, &Connection::on_write_timer),
-      last_read_ns_(reactor.now_ns()) {
+      liveness_timer_(*this, &Connection::on_liveness_timer) {
   wants_.echo = true;
-  take_limits({});
 }
 
 Connection::~Connection() {
   reactor_.timers().cancel(liveness_timer_);
-  reactor_.timers().cancel(write_timer_);
-  if (guard_ != nullptr) reactor_.timers().cancel(guard_->timer);
   if (late_ != nullptr) reactor_.timers().cancel(late_->timer);
-  outbound_.clear(reactor_.chunks());
 }
 
-void Connection::open(std::unique_ptr<net::ByteStream> stream) {
-  stream_ = std::move(stream);
-  if (!proxied_) know_peer();
-  // A handshake is dear: whoever comes on in spite of errors gets none.
-  if (crowd() > 1 && (wire_ == Wire::websocket || tls_ != nullptr)) {
-    met(AbuseGuard::Limit::connections, proto::err::kMaxAddressConnections);
-    return drop();
-  }
-  if (wire_ == Wire::websocket) {
-    const int64_t timeout = reactor_.settings().options.websocket.handshake_timeout_ns;
-    arm_liveness(timeout > 0 ? timeout : kDefaultHandshakeTimeoutNs);
-  }
-  stream_->start(this);
-  if (wire_ != Wire::tcp || closing_ || opened_) return;
-  if (tls_ != nullptr)
-    begin_tls();
-  else
-    greet();
-}
-
-void Connection::upgraded(const net::WsUpgrade& upgrade) {
-  reactor_.awake();
-  if (!upgrade.accepted) {
-    // Without a reason it was refused by admits(), which has told the log.
-    if (!upgrade.reason.empty())
-      say(LogLevel::error, "websocket handshake error: " + upgrade.reason);
-    return;
-  }
-  compresses_ = stream_->compresses();
-  if (!upgrade.headers.empty()) arrival().headers = upgrade.headers;
-  greet();
-}
-
-std::unique_ptr<net::ByteStream> Connection::give_away() {
-  reactor_.awake();
-  reactor_.timers().cancel(liveness_timer_);
-  stop_ns_ = reactor_.now_ns();
-  closing_ = true;
-  finish();
-  return std::move(stream_);
-}
-
-void Connection::translate(const Translate& make) {
-  translated_ = true;
-  stream_ = make(std::move(stream_));
-  stream_->start(this);
-}
-
-void Connection::pass_on(const MakeStream& make) {
-  close(proto::CloseReason::client_closed);
-  if (guard_ != nullptr) guard_->leave();
-  adopt(reactor_, wire_, [&](Connection& next) {
-    if (!of_arrival(&Arrival::tls_version).empty()) {
-      Arrival& tls = next.arrival();
-      tls.tls_version = of_arrival(&Arrival::tls_version);
-      tls.tls_cipher_suite = of_arrival(&Arrival::tls_cipher_suite);
-      tls.tls_pin = of_arrival(&Arrival::tls_pin);
-      tls.certificate = of_arrival(&Arrival::certificate);
-    }
-    return make(next);
-  });
-}
-
-std::span<std::byte> Connection::on_alloc() {
-  reactor_.awake();
-  return inbound_.alloc(reactor_.read_area());
-}
-
-void Connection::on_read(size_t n) {
-  // The client may have seen effects of messages that still wait here for others.
-  reactor_.take_mail();
-  const std::string_view bytes = inbound_.filled(n);
-  const uint64_t had = traffic_.in_msgs;
-  if (n > 0) last_read_ns_ = reactor_.now_ns();
-  allow_stalls();
-  process(bytes);
-  if (traffic_.in_msgs != had) last_activity_ns_ = last_read_ns_;
-  if (n > 0) reactor_.gatherer().read(cid_, n, traffic_.in_msgs - had);
-  if (compresses_) let_others(n);
-}
-
-// The stream's own limit for a turn counts compressed bytes, which may become a thousand times as many.
-void Connection::let_others(size_t n) {
-  inflated_ += static_cast<uint32_t>(n);
-  if (inflated_ < kInflatedAtOnce || closing_) return;
-  inflated_ = 0;
-  // The reactor's next turn ends this pause, unless another reactor is behind with the mail from here.
-  reactor_.hold_congested(*this);
-}
-
-void Connection::process(std::string_view bytes) {
-  size_t operation_size = 0;
-  parse(bytes, operation_size);
-  if (closing_)
-    inbound_.clear();
-  else
-    inbound_.keep(bytes, operation_size, reactor_.read_area());
-}
-
-void Connection::parse(std::string_view& bytes, size_t& operation_size) {
-  while (parsing_allowed() && !bytes.empty()) {
+size_t Connection::parse(std::string_view& bytes) {
+  while (may_parse() && !bytes.empty()) {
     // Before CONNECT the first byte decides, whatever would follow (nats-server does the same).
-    if (awaiting_auth_ && parser_.between_operations() && (bytes.front() | 0x20) != 'c' &&
-        !enter_without_connect()) {
-      if (is_http_request(bytes))
+    if (admission_.awaits_login() && parser_.between_operations() &&
+        (bytes.front() | 0x20) != 'c') {
+      if (admission_.has_default_user()) {
+        admission_.log_in({}, false);
+      } else if (is_http_request(bytes)) {
         say_unexpected(bytes);
-      else
-        say_denied();
-      close_with(proto::err::kAuthorization, proto::CloseReason::auth_violation);
-      return;
+        reject(proto::CloseReason::auth_violation, proto::err::kAuthorization);
+      } else {
+        admission_.deny();
+      }
+      if (!may_parse()) break;
     }
-    if (!parsing_allowed()) return;  // until it is decided who it is
     const std::string_view operation = bytes;
     const proto::Event event = parser_.next(bytes);
     if (event == proto::Event::pub) [[likely]] {
       on_publish(false);
       continue;
     }
-    if (event == proto::Event::need_more) return;
+    if (event == proto::Event::need_more) break;
     if (event == proto::Event::payload_pending) {
-      if (check_publish())
-        operation_size = parser_.operation_size();
-      else
-        trace_surplus(bytes);
-      return;
+      if (check_publish()) return parser_.operation_size();
+      trace_surplus(bytes);
+      break;
     }
     if (event == proto::Event::fault && parser_.fault() == proto::Fault::unknown_operation)
         [[unlikely]]
       say_unexpected(operation);
     handle(event);
   }
+  return 0;
 }
 
 // Most often a browser or a probe on the wrong port. What follows the first word, or the path, may be
@@ -208,11 +90,6 @@ void Connection::say_unexpected(std::string_view operation) const {
   say(LogLevel::error,
       (http ? "an HTTP request on the port for NATS clients: " : "unknown protocol operation: ") +
           proto::quoted(shown));
-}
-
-void Connection::on_released() {
-  process(inbound_.kept(reactor_.read_area()));
-  if (parsing_allowed()) stream_->resume_reading();
 }
 
 Delivered Connection::deliver(const router::SubRef& ref, const proto::Message& message,
@@ -313,26 +190,7 @@ bool Connection::send_no_responders(const router::SubRef& ref, const proto::Mess
 }
 
 size_t Connection::pending_bytes() const {
-  return outbound_.pending() + (finished_ ? 0 : stream_->held_bytes()) +
-         (late_ == nullptr ? 0 : late_->messages.bytes());
-}
-
-void Connection::send(std::string_view text) {
-  if (closing_) return;
-  if (tls_ != nullptr) {  // in the clear, or not at all
-    tls_->greet(text);
-    return;
-  }
-  outbound_.append(text, reactor_.chunks());
-  queued();
-}
-
-void Connection::queued() {
-  reactor_.mark_dirty(*this);
-  // A client that asks and never reads: what we answer is bounded like what we deliver.
-  if (outbound_.pending() > static_cast<size_t>(reactor_.settings().options.max_pending))
-      [[unlikely]]
-    slow_consumer(proto::CloseReason::slow_consumer_pending);
+  return SocketEndpoint::pending_bytes() + (late_ == nullptr ? 0 : late_->messages.bytes());
 }
 
 void Connection::say_ok() {
@@ -345,13 +203,13 @@ void Connection::append_ping() {
   if (reactor_.tracing()) [[unlikely]]
     trace("->>", {"PING"});
   outbound_.append(proto::kPing, reactor_.chunks());
-  if (late_ != nullptr && !translated_)
+  if (late_ != nullptr && !is_http())
     late_->receipts.pinged(outbound_.pending(), reactor_.now_ns());
 }
 
 void Connection::send_error(std::string_view text) {
   if (closing_) return;
-  if (tls_ != nullptr) {
+  if (in_handshake()) {
     std::string line(proto::err_size(text), '\0');
     line.resize(static_cast<size_t>(proto::write_err(line.data(), text) - line.data()));
     return send(line);
@@ -370,25 +228,8 @@ void Connection::refuse(std::string_view text, std::string_view line) {
   send_error(text);
 }
 
-void Connection::say_denied(std::string_view why) const {
-  std::string text = "authentication error";
-  if (details_ != nullptr && !details_->user.empty()) {
-    text += " - User ";
-    proto::append_quoted(text, details_->user);
-  } else if (details_ != nullptr && details_->token) {
-    text += " - Token \"[REDACTED]\"";
-  }
-  if (!why.empty()) text.append(": ").append(why);
-  say(LogLevel::error, text);
-}
-
-void Connection::close_with(std::string_view error, proto::CloseReason reason) {
-  send_error(error);
-  close(reason);
-}
-
 void Connection::send_info(void (*change)(proto::Info&, const Connection&)) {
-  proto::Info info = reactor_.settings().info(wire_);
+  proto::Info info = reactor_.settings().info(way_);
   info.client_id = cid_;
   info.client_ip = stream_->peer().host;
   if (change != nullptr) change(info, *this);
@@ -398,24 +239,51 @@ void Connection::send_info(void (*change)(proto::Info&, const Connection&)) {
 }
 
 void Connection::greet() {
-  const bool room = count_connection();
-  awaiting_auth_ = reactor_.settings().login_required(wire_);
-  if (tls_due())
-    arm_liveness(reactor_.settings().options.tls.handshake_timeout_ns());
+  if (reactor_.settings().login_required(way_))
+    admission_.await_login();
   else
-    arm_first_deadline();
-  say(LogLevel::debug, "Client connection created");
-  // Until a PROXY header arrives, the known address may be that of the proxy.
-  if (reactor_.settings().nonce_required()) arrival().nonce = make_nonce();
+    arm_liveness(ping_interval_ns());
+  if (reactor_.settings().nonce_required()) peer_info().nonce = make_nonce();
   send_info([](proto::Info& info, const Connection& self) {
-    if (self.proxied_) info.client_ip.clear();
-    if (self.details_ != nullptr) info.nonce = self.of_arrival(&Arrival::nonce);
+    if (self.awaits_proxy_header()) info.client_ip.clear();
+    info.nonce = self.of_peer(&PeerInfo::nonce);
   });
-  take_rates();
-  if (!room)
-    close_as_surplus();
-  else
-    refuse_crowd();
+}
+
+void Connection::on_logged_in(bool connected) {
+  using proto::CloseReason;
+  if (protocol_ == 0xff)
+    return reject(CloseReason::bad_client_protocol, proto::err::kInvalidClientProtocol);
+  if (wants_.no_responders && !wants_.headers)
+    return reject(CloseReason::no_responders_needs_headers, proto::err::kNoRespondersNeedsHeaders);
+  if (!admission_.enter()) return;
+  note(ConnectionEvent::Kind::authenticated);
+  // The first PING comes early: it measures the round trip.
+  const int64_t first = std::min(ping_interval_ns(), 2 * kNsPerSecond);
+  const auto jitter = static_cast<int64_t>(
+      reactor_.random().below(static_cast<uint64_t>(std::max<int64_t>(first / 5, 1))));
+  arm_liveness(first + jitter);
+  if (connected) send_ok();
+}
+
+void Connection::reject(proto::CloseReason reason, std::string_view error) {
+  if (!error.empty()) send_error(error);
+  close(reason);
+}
+
+void Connection::apply_rights(std::shared_ptr<const PermissionSet> rights) {
+  for (const std::string& error : set_rights(std::move(rights))) send_error(error);
+}
+
+void Connection::on_limits_changed() {
+  if (accepted_) take_slow_rules();
+  renew_unjudged();
+}
+
+void Connection::on_settings(const Settings& before) {
+  const Options& now = reactor_.settings().options;
+  parser_.set_max_control_line(now.max_control_line, connect_line_limit(now));
+  RemoteEndpoint::on_settings(before);
 }
 
 void Connection::send_connect_info() {
@@ -436,142 +304,60 @@ bool Connection::send_lame_duck() {
   return true;
 }
 
-bool Connection::close_as_surplus() {
-  close_with(proto::err::kMaxConnections, proto::CloseReason::max_connections);
-  return true;
-}
-
 void Connection::flush() {
   if (finished_ || outbound_.empty()) return;
-  // A PONG may be among it: what came before it and goes to others must be on its way by then.
-  reactor_.mailbox().publish();
   if (late_ != nullptr && !closing_) ask_for_receipt();
   const size_t had = outbound_.pending();
-  const bool all = outbound_.flush(*stream_, reactor_.chunks());
-  if (!all && (!blocked_ || outbound_.pending() < had)) [[unlikely]] {
+  const bool was_blocked = blocked_;
+  write_pending();
+  if (blocked_ && (!was_blocked || outbound_.pending() < had)) [[unlikely]] {
     taken_ns_ = reactor_.now_ns();
     unsent_ = stream_->unsent_bytes();
   }
   if (std::exchange(flushed_msgs_, traffic_.out_msgs) != traffic_.out_msgs)
     last_activity_ns_ = reactor_.now_ns();
   reactor_.gatherer().wrote(last_read_ns_, reactor_.now_ns());
-  blocked_ = !all;
   if (late_ != nullptr) {
     late_->receipts.wrote(had - outbound_.pending());
     if (reads_too_slowly()) unjudged_max_ = 0;
   }
-  watch_write();
 }
 
-// nats-server gives each batch of pending bytes write_deadline as a whole; so do we: the bytes that
-// were pending when the stream first took less than all must be gone by then.
-void Connection::watch_write() {
-  if (!blocked_) {
-    if (write_timer_.armed() && !closing_) reactor_.timers().cancel(write_timer_);
-    return;
-  }
-  if (closing_ || (write_timer_.armed() && outbound_.marked())) return;
-  outbound_.mark();
-  reactor_.timers().arm(write_timer_,
-                        reactor_.after(reactor_.settings().options.write_deadline_ns));
-}
-
-void Connection::on_writable() {
-  reactor_.awake();
-  note_pending_peak();
-  blocked_ = false;
+void Connection::on_room() {
   flush();
-  if (closing_ && outbound_.empty()) return hang_up();
   if (late_ != nullptr) catch_up();
 }
 
-void Connection::on_write_timer() {
-  if (closing_) return hang_up();
+void Connection::on_write_deadline() {
   if (late_ != nullptr && !late_->owes) return watch_write();
-  slow_consumer(proto::CloseReason::slow_consumer_deadline);
+  SocketEndpoint::on_write_deadline();
 }
 
-void Connection::on_close() {
-  stream_->pause_reading();
-  if (login_ != nullptr) login_->abandon();
-  reactor_.timers().cancel(liveness_timer_);
-  reactor_.timers().cancel(write_timer_);
-  if (!proto::flush_before_close(reason_))
-    outbound_.clear(reactor_.chunks());
-  else if (!blocked_)
-    flush();
-  if (outbound_.empty())
-    hang_up();
-  else
-    reactor_.timers().arm(write_timer_, reactor_.after(kLingerNs));
-}
-
-void Connection::hang_up() {
-  if (finished_) return;
-  reactor_.timers().cancel(write_timer_);
-  stream_->close(proto::websocket_close_code(reason_), proto::reason_text(reason_));
-  outbound_.clear(reactor_.chunks());
-  finish();
-}
-
-void Connection::drop() {
-  stop_ns_ = reactor_.now_ns();
-  closing_ = true;
-  hang_up();
-}
-
-void Connection::on_end(int sys_errno, uint16_t code, std::string_view why) {
-  reactor_.awake();
-  if (tls_due()) return tls_failed(why);
-  if (wire_ == Wire::websocket && !opened_ && sys_errno == EPROTO)
-    say(LogLevel::error, "TLS handshake error: " + std::string(why));
-  if (sys_errno != 0) {
-    // Nobody is there to read what is pending.
-    outbound_.clear(reactor_.chunks());
-    blocked_ = false;
-    if (closing_) return hang_up();
-    return close(proto::CloseReason::read_error);
-  }
-  if (stream_->faulted()) {
-    say(LogLevel::error, "WebSocket fault: " + std::string(why));
-    return close(code == 1009 ? proto::CloseReason::max_payload
-                              : proto::CloseReason::protocol_violation);
-  }
-  // Its end alone says only that no more will come: it may still read.
-  close(proto::CloseReason::client_closed);
-}
+void Connection::before_close() { reactor_.timers().cancel(liveness_timer_); }
 
 void Connection::arm_liveness(int64_t delay_ns) {
-  if (details_ != nullptr && details_->expires_ns != 0)
-    delay_ns = std::clamp<int64_t>(details_->expires_ns - reactor_.now_ns(), 0, delay_ns);
   reactor_.timers().arm(liveness_timer_, reactor_.after(delay_ns));
-}
-
-// Until CONNECT, or the first PING.
-void Connection::arm_first_deadline() {
-  arm_liveness(awaiting_auth_ ? reactor_.settings().auth_timeout_ns(wire_) : ping_interval_ns());
 }
 
 int64_t Connection::ping_interval_ns() const {
   constexpr int64_t kUnsetNs = 120 * kNsPerSecond;  // the default of Options::ping_interval_ns
   const Options& options = reactor_.settings().options;
-  if (wire_ != Wire::websocket) return options.ping_interval_ns;
+  if (way_.transport != Transport::websocket) return options.ping_interval_ns;
   if (options.websocket.ping_interval_ns > 0) return options.websocket.ping_interval_ns;
   return options.ping_interval_ns == kUnsetNs ? kWebsocketPingNs : options.ping_interval_ns;
 }
 
 void Connection::on_liveness_timer() {
-  if (tls_ != nullptr && on_tls_timer()) return;
-  if (!opened_) return drop();  // the WebSocket handshake took too long
-  if (on_login_timer()) return;
   const int64_t interval = ping_interval_ns();
   const int64_t now = reactor_.now_ns();
-  if ((holds_ & kHoldPace) != 0) return arm_liveness(interval);  // its PONG may wait unread
+  // Its PONG would wait unread, or another deadline applies.
+  if ((holds_ & kHoldPace) != 0 || admission_.awaits_login() || awaits_tls())
+    return arm_liveness(interval);
   const bool rtt_fresh = last_ping_ns_ != 0 && now - last_ping_ns_ < 3600 * kNsPerSecond;
   if (now - last_read_ns_ >= interval || !rtt_fresh) {
     if (pings_out_ + 1 > reactor_.settings().options.ping_max) {
       ++reactor_.counters().stale_connections;
-      return close_with(proto::err::kStale, proto::CloseReason::stale_connection);
+      return reject(proto::CloseReason::stale_connection, proto::err::kStale);
     }
     ++pings_out_;
     last_ping_ns_ = now;

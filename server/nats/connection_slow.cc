@@ -18,33 +18,15 @@ constexpr size_t kCaughtUpAtOnce = 1024 * 1024;
 
 }  // namespace
 
-void Connection::choose_slow_rule(SlowConsumer action, const std::vector<std::string>& subjects) {
-  chosen_slow_rules_ = std::make_unique<std::vector<SlowConsumerRule>>(1);
-  chosen_slow_rules_->front().action = action;
-  // The first rule is for ">", which leaves these out.
-  for (const std::string& subject : subjects)
-    if (subject.starts_with('$')) chosen_slow_rules_->push_back({subject, action});
-  take_slow_rules();
-}
-
 void Connection::take_slow_rules() {
   const Settings& now = reactor_.settings();
-  const std::shared_ptr<const AccountOptions> account = broker_.accounts.options(account_->name);
-  const std::vector<SlowConsumerRule>* rules = &now.options.slow_consumer;
-  if (account != nullptr && !account->slow_consumer.empty()) rules = &account->slow_consumer;
-  if (by_settings_ && details_ != nullptr)
-    if (const User* const user = now.users.find_login(details_->user);
-        user != nullptr && !user->slow_consumer.empty())
-      rules = &user->slow_consumer;
-  if (chosen_slow_rules_ != nullptr) rules = chosen_slow_rules_.get();
+  const std::vector<SlowConsumerRule> rules = admission_.slow_consumer_rules();
   if (late_ == nullptr) {
-    if (rules->empty()) return;
+    if (rules.empty()) return;
     late_ = std::make_unique<SlowReader>(*this, &Connection::catch_up);
-    watched_ = true;
   }
-  late_->messages.change_rules(*rules, static_cast<size_t>(now.options.max_pending));
-  stream_->keep_unsent_below(rules->empty() ? 0 : ConflationQueue::kUnsentMax);
-  renew_unjudged();
+  late_->messages.change_rules(rules, static_cast<size_t>(now.options.max_pending));
+  stream_->keep_unsent_below(rules.empty() ? 0 : ConflationQueue::kUnsentMax);
 }
 
 // While the server does not read from the client, its PONG may wait unread.
@@ -52,9 +34,8 @@ bool Connection::reads_too_slowly() const {
   return blocked_ || (!held() && late_->receipts.is_behind(reactor_.now_ns()));
 }
 
-// Over HTTP the server answers the PING itself.
 void Connection::ask_for_receipt() {
-  if (!translated_ && traffic_.out_msgs > 0 && late_->messages.has_rules() &&
+  if (!is_http() && traffic_.out_msgs > 0 && late_->messages.has_rules() &&
       late_->receipts.wants_ping(outbound_.pending(), reactor_.now_ns()))
     append_ping();
 }

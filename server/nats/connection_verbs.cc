@@ -15,7 +15,6 @@
 #include "server/broker/publishing.h"
 #include "server/broker/reactor.h"
 #include "server/nats/connection.h"
-#include "server/nats/connection_guard.h"
 #include "server/nats/connection_slow.h"
 
 namespace pipit {
@@ -61,9 +60,9 @@ void Connection::on_fault() {
   if (parser_.args().size > 0 && !check_publish()) return;
   switch (parser_.fault()) {
     case proto::Fault::unknown_operation:
-      return close_with(proto::err::kUnknownOperation, CloseReason::protocol_violation);
+      return reject(CloseReason::protocol_violation, proto::err::kUnknownOperation);
     case proto::Fault::control_line_exceeded:
-      return close_with(proto::err::kControlLine, CloseReason::max_control_line);
+      return reject(CloseReason::max_control_line, proto::err::kControlLine);
     case proto::Fault::bad_arguments:
     case proto::Fault::none:
       return close(CloseReason::protocol_violation);
@@ -92,12 +91,7 @@ void Connection::on_connect() {
   if (!parsed) return close(CloseReason::protocol_violation);
   if (reactor_.tracing()) trace("<<-", {"CONNECT {...}"});  // credentials stay out of the log
   proto::Connect& c = *parsed;
-  if (const std::unique_ptr<Credentials> shown = std::move(shown_)) {
-    c.user = std::move(shown->user);
-    c.password = std::move(shown->password);
-    c.jwt = c.auth_token = std::move(shown->token);
-  }
-  if (has_arrival() && !details_->arrival->headers.empty()) add_cookies(c);
+  admission_.add_http_credentials(c);
   if (accepted_) drop_subscriptions();
   verbose_ = c.verbose;
   pedantic_ = c.pedantic;
@@ -106,9 +100,9 @@ void Connection::on_connect() {
   wants_.no_responders = c.no_responders;
   protocol_ = static_cast<uint8_t>(c.protocol < 0 || c.protocol > 1 ? 0xff : c.protocol);
   Details& given_details = details();
-  const bool by_token = !reactor_.settings().authorization(wire_).token.empty();
+  const bool by_token = !reactor_.settings().authorization(way_).token.empty();
   const bool same_user = c.user == given_details.user && c.password.empty() && c.nkey.empty() &&
-                         (by_settings_ || (c.auth_token.empty() && c.jwt.empty()));
+                         (admission_.by_settings() || (c.auth_token.empty() && c.jwt.empty()));
   const bool same_login =
       accepted_ && c.proxy_signature.empty() && (by_token ? c.auth_token.empty() : same_user);
   given_details.name = c.name;
@@ -116,7 +110,6 @@ void Connection::on_connect() {
   given_details.version = c.version;
   given_details.user = c.user;
   if (!same_login) {
-    given_details.token = !c.auth_token.empty();
     accepted_ = false;    // nobody is who it says yet
     set_rights(nullptr);  // nor answers the requests that reached another
   }
@@ -124,18 +117,15 @@ void Connection::on_connect() {
   // A first estimate, as nats-server makes it; PINGs give better ones.
   if (rtt_ns_ == 0) rtt_ns_ = std::max<int64_t>(reactor_.now_ns() - start_ns_, 1);
   reactor_.timers().cancel(liveness_timer_);
-  if (!c.account.empty() || c.new_account) {
-    say_denied();
-    return close_with(proto::err::kAuthorization, CloseReason::auth_violation);
-  }
-  if (same_login) return after_connect();
-  log_in(std::move(c), true);
+  if (!c.account.empty() || c.new_account) return admission_.deny();
+  if (same_login) return on_logged_in(true);
+  admission_.log_in(std::move(c));
 }
 
 // From the control line alone, before any payload is kept.
 bool Connection::check_publish() {
   if (max_payload_ >= 0 && parser_.args().size > max_payload_) {
-    close_with(proto::err::kMaxPayload, CloseReason::max_payload);
+    reject(CloseReason::max_payload, proto::err::kMaxPayload);
     return false;
   }
   if (!parser_.args().header_size_text.empty() && !wants_.headers) {
@@ -164,16 +154,12 @@ void Connection::on_publish(bool with_headers) {
     trace_payload("<<-", args.headers(), args.body());
   }
   count_in(args.size, account_traffic());
-  if (watched_) [[unlikely]]
-    watch_publish(args);
+  admission_.pace(args.size);
+  if (late_ != nullptr) [[unlikely]]
+    late_->messages.expect_reply(args.reply);
   if (pedantic_ && !proto::is_valid_literal(args.subject))
     send_error(proto::err::kInvalidPublishSubject);
   publish(*this, args, inbound_.slab());
-}
-
-void Connection::watch_publish(const proto::Args& args) {
-  if (guard_ != nullptr) pace(args.size);
-  if (late_ != nullptr) late_->messages.expect_reply(args.reply);
 }
 
 void Connection::on_mapped(std::string_view from, std::string_view to) {
@@ -193,8 +179,7 @@ void Connection::on_subscribe() {
   const proto::Args& args = parser_.args();
   if (reactor_.tracing()) [[unlikely]]
     trace("<<-", {"SUB", args.subject, args.queue, args.sid});
-  if (guard_ != nullptr) [[unlikely]]
-    pace(0);
+  admission_.pace(0);
   if (const std::string why = subscribe(args.subject, args.queue, args.sid); !why.empty()) {
     std::string line = "Subscription Violation - Subject " + proto::quoted(args.subject);
     if (!args.queue.empty()) line += ", Queue: " + proto::quoted(args.queue);

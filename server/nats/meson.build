@@ -1,5 +1,3 @@
-sources = files('connection.cc', 'connection_alike.cc', 'connection_guard.cc', 'connection_limits.cc',
-  'connection_login.cc', 'connection_slow.cc', 'connection_tls.cc', 'connection_verbs.cc',
-  'trace.cc')
+sources = files('connection.cc', 'connection_alike.cc', 'connection_slow.cc', 'connection_verbs.cc', 'trace.cc')
 server_libs += static_library('pipit_nats', sources, kwargs: for_speed,
   dependencies: server_needs)

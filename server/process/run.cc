@@ -27,9 +27,10 @@
 #include "pipit/server.h"
 #include "pipit_config.h"
 #include "server/broker/settings.h"
-#include "server/broker/tls_listeners.h"
+#include "server/config/config_listeners.h"
 #include "server/config/config_origins.h"
 #include "server/https/host_port.h"
+#include "server/ingress/listener.h"
 #include "server/process/check_store.h"
 #include "server/process/cpu_count.h"
 #include "server/process/export_backup.h"
@@ -190,6 +191,15 @@ void announce(const Server& server, const Options& shown, bool plain_passwords, 
     say(LogLevel::info, std::string("Listening for MQTT clients on ") +
                             (shown.mqtt.tls.enabled() ? "tls://" : "mqtt://") +
                             join_host_port(shown.mqtt.host, server.mqtt_port()));
+  for (size_t i = 0; i < shown.listeners.size(); ++i) {
+    const ListenerOptions& one = shown.listeners[i];
+    const std::string address = one.unix_path.empty()
+                                    ? join_host_port(one.host, server.listener_port(i))
+                                    : "unix:" + one.unix_path;
+    say(LogLevel::info, "Listening for " + std::string(protocol_name(one.protocol)) +
+                            " connections on " + address + " (listeners[" + std::to_string(i) +
+                            "])");
+  }
   if (server.websocket_port() == 0) return;
   const bool wss = shown.websocket.tls.enabled();
   say(LogLevel::info, std::string("Listening for websocket clients on ") +
@@ -503,7 +513,7 @@ int run_program(int argc, char** argv, int64_t health_minute_ns) {
   for (const std::string& text : faults.errors) print_before_log(LogLevel::error, program, text);
   if (!faults.errors.empty() || (flags.test_config && !faults.warnings.empty())) return refused;
   if (flags.test_config) {
-    if (const auto loaded = TlsListeners().load(options); !loaded.ok()) {
+    if (const auto loaded = Listeners(options).load_certificates(options); !loaded.ok()) {
       print_before_log(LogLevel::error, program, loaded.error().text);
       return kExitFailed;
     }

@@ -6,8 +6,8 @@
 #include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
 #include "server/broker/broker.h"
+#include "server/broker/link_id.h"
 #include "server/broker/reactor.h"
-#include "server/leaf/link_id.h"
 #include "server/monitor/monitor_page.h"
 #include "server/monitor/status_sources.h"
 #include "server/system/account_service.h"
@@ -37,8 +37,8 @@ void write_client(proto::JsonWriter& json, const Broker& broker, const Connectio
     json.field("stop", proto::format_unix_ns(client.stop_ns));
   }
   json.field("name_tag", broker.name_tag(client.account));
-  json.field("kind", client.wire == Wire::leaf ? "Leafnode" : "Client");
-  if (client.wire != Wire::leaf) json.field("client_type", client_type(client.wire));
+  json.field("kind", client.way.protocol == Protocol::leaf ? "Leafnode" : "Client");
+  if (client.way.protocol != Protocol::leaf) json.field("client_type", client_type(client.way));
   json.end_object();
 }
 

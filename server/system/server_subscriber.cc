@@ -25,7 +25,7 @@ ServerSubscriber& ServerSubscriber::open(Reactor& reactor, Take take,
 
 ServerSubscriber::ServerSubscriber(Reactor& reactor, uint32_t slot, Take take,
                                    std::function<void()> closed)
-    : Endpoint(reactor, slot, kOwnNumber, Wire::internal),
+    : InternalEndpoint(reactor, slot, kOwnNumber),
       take_(std::move(take)),
       closed_(std::move(closed)),
       heard_since_(reactor.next_generation()) {}
@@ -46,7 +46,5 @@ void ServerSubscriber::on_close() {
   closed_();
   finish();
 }
-
-const net::PeerAddress& ServerSubscriber::peer() const { return reactor_.inproc().address(); }
 
 }  // namespace pipit

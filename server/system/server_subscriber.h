@@ -7,11 +7,11 @@
 #include <string_view>
 
 #include "jetstream/runtime/host.h"
-#include "server/broker/endpoint.h"
+#include "server/broker/internal_endpoint.h"
 
 namespace pipit {
 
-class ServerSubscriber final : public Endpoint {
+class ServerSubscriber final : public InternalEndpoint {
  public:
   // Asked for each message: is it for the server? Inside the delivery: it may keep a copy, and do nothing
   // else. `account` is an Account::index.
@@ -27,17 +27,10 @@ class ServerSubscriber final : public Endpoint {
   // Endpoint
   Delivered deliver(const router::SubRef& ref, const proto::Message& message, const net::SlabRef&,
                     uint64_t origin_cid) override;
-  bool send_no_responders(const router::SubRef&, const proto::Message&) override { return false; }
-  void flush() override {}
-  bool send_lame_duck() override { return false; }
 
  private:
   // Endpoint
-  void on_held() override {}
-  void on_released() override {}
   void on_close() override;
-  size_t pending_bytes() const override { return 0; }
-  const net::PeerAddress& peer() const override;
 
   const Take take_;
   const std::function<void()> closed_;

@@ -10,6 +10,7 @@
 #include "protocol/json_writer.h"
 #include "server/accounts/with_jetstream.h"
 #include "server/broker/broker.h"
+#include "server/broker/client_lookup.h"
 #include "server/broker/reactor.h"
 #include "server/jetstream_host/jetstream_setup.h"
 #include "server/monitor/health.h"
@@ -17,7 +18,6 @@
 #include "server/monitor/monitor_jetstream.h"
 #include "server/monitor/monitor_page.h"
 #include "server/monitor/status_sources.h"
-#include "server/system/client_lookup.h"
 #include "server/system/server_subscriber.h"
 #include "transport/start_thread.h"
 

@@ -4,6 +4,7 @@
 #include <memory>
 #include <string_view>
 
+#include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/nats/connection.h"
@@ -43,6 +44,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   options.max_pending = 64 * 1024;
   if ((how & 0x40) != 0) options.authorization.token = "t";
   Broker broker(std::move(options));
+  Logins logins(broker);
   Reactor reactor(
       broker, 0, 1, [] {}, &fuzz_clock, Random(how));
   reactor.mailbox().connect({&reactor.mailbox()});
@@ -51,8 +53,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
 
   auto pipe = std::make_shared<net::MemoryStream>();
   if ((how & 0x80) != 0) pipe->allow(600);
-  Connection::adopt(reactor, Wire::tcp,
-                    [&](Connection&) { return std::make_unique<FarEnd>(pipe); });
+  Connection::accept(reactor, {kNatsTcp, broker.next_cid++, std::make_unique<FarEnd>(pipe)});
   const size_t step = (how & 0x3f) == 0 ? bytes.size() + 1 : how & 0x3fU;
   while (!bytes.empty() && !pipe->closed()) {
     const std::string_view piece = bytes.substr(0, step);

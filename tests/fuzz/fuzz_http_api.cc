@@ -40,6 +40,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   require(line->pipe.closed());
   require(world.reactor.connection_count() == 0);
   require(world.broker.accounts.subscriptions() == 0);
-  require(world.broker.abuse.addresses() == 0);
+  require(world.logins.abuse.addresses() == 0);
   return 0;
 }

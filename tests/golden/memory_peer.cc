@@ -7,9 +7,11 @@
 #include <vector>
 
 #include "protocol/limits.h"
+#include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/config/config.h"
+#include "server/ingress/ingress.h"
 #include "server/nats/connection.h"
 #include "transport/loop.h"
 #include "transport/memory_stream.h"
@@ -65,6 +67,7 @@ class MemoryPeer::World {
  public:
   explicit World(Options options) : broker_(std::move(options)) {
     broker_.build_infos(kClientPort, kWebsocketPort);
+    ingress_.serve(Protocol::nats, &Connection::accept);
     uint32_t count = broker_.options.reactors;
     std::vector<Mailbox*> mailboxes;
     for (uint32_t i = 0; i < count; ++i) {
@@ -77,7 +80,7 @@ class MemoryPeer::World {
   }
 
   ~World() {
-    broker_.stop_logins();
+    logins_.stop();
     for (auto& reactor : reactors_) {
       reactor->awake();
       reactor->close_all(proto::CloseReason::server_shutdown);
@@ -91,19 +94,10 @@ class MemoryPeer::World {
   }
 
   // Reactors take turns, as the acceptor has them when their loads are equal.
-  std::shared_ptr<FarEnd> connect(pipit::Wire kind) {
+  std::shared_ptr<FarEnd> connect(WayIn way) {
     auto far = std::make_shared<FarEnd>();
     Reactor& reactor = *reactors_[next_++ % reactors_.size()];
-    Connection::adopt(
-        reactor, kind, [&](Connection& connection) -> std::unique_ptr<net::ByteStream> {
-          auto near = std::make_unique<NearEnd>(far);
-          if (kind == pipit::Wire::tcp) return near;
-          const int64_t max = broker_.options.max_payload;
-          max_message_ = static_cast<size_t>(max < 0 ? proto::kMaxSize : max);
-          return std::make_unique<net::WsStream>(
-              std::move(near), net::WsStream::Settings{&broker_.ws_rules, &scratch_, &max_message_},
-              [&connection](const net::WsUpgrade& upgrade) { connection.upgraded(upgrade); });
-        });
+    ingress_.accept(reactor, std::make_unique<NearEnd>(far), way);
     return far;
   }
 
@@ -144,19 +138,19 @@ class MemoryPeer::World {
     woken_.notify_one();
   }
 
-  size_t max_message_ = 0;  // of a WebSocket
   std::mutex mutex_;
   std::condition_variable woken_;
   bool awake_ = false;
-  net::WsScratch scratch_;
   Broker broker_;
+  Logins logins_{broker_};
+  Ingress ingress_;
   std::vector<std::unique_ptr<Reactor>> reactors_;
   size_t next_ = 0;
 };
 
 class MemoryPeer::MemoryWire final : public Wire {
  public:
-  MemoryWire(World& world, pipit::Wire kind, bool split)
+  MemoryWire(World& world, WayIn way, bool split)
       : world_(world), far_(world.connect(kind)), kind_(kind), split_(split) {}
 
   void send(std::string_view bytes) override {
@@ -187,15 +181,13 @@ class MemoryPeer::MemoryWire final : public Wire {
     if (far_->stream) far_->stream->end();
     world_.settle();
   }
-  uint16_t server_port() const override {
-    return kind_ == pipit::Wire::tcp ? kClientPort : kWebsocketPort;
-  }
+  uint16_t server_port() const override { return kind_ == kNatsTcp ? kClientPort : kWebsocketPort; }
   std::optional<Goodbye> goodbye() const override { return far_->goodbye; }
 
  private:
   World& world_;
   std::shared_ptr<FarEnd> far_;
-  pipit::Wire kind_;
+  WayIn way_;
   bool split_;
 };
 
@@ -219,12 +211,12 @@ std::string MemoryPeer::start(const Transcript& transcript, test::Deadline) {
 
 std::unique_ptr<Wire> MemoryPeer::dial_client(test::Deadline) {
   if (world_->refuses()) return nullptr;
-  return std::make_unique<MemoryWire>(*world_, pipit::Wire::tcp, setup_.split);
+  return std::make_unique<MemoryWire>(*world_, kNatsTcp, setup_.split);
 }
 
 std::unique_ptr<Wire> MemoryPeer::dial_websocket(test::Deadline) {
   if (world_->refuses()) return nullptr;
-  return std::make_unique<MemoryWire>(*world_, pipit::Wire::websocket, setup_.split);
+  return std::make_unique<MemoryWire>(*world_, kNatsWebsocket, setup_.split);
 }
 
 void MemoryPeer::lame_duck() { world_->lame_duck(); }

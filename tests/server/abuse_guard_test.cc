@@ -37,18 +37,18 @@ TEST_CASE(
     "limits of a user come before those of the WebSocket port, and these before the general ones") {
   Options options;
   options.max_msgs_per_second = 100;
-  CHECK(RateLimits::merged({}, options, Wire::tcp) == RateLimits{100, 0});
-  CHECK(RateLimits::merged({}, options, Wire::websocket) == RateLimits{100, 0});
+  CHECK(RateLimits::merged({}, options, kNatsTcp) == RateLimits{100, 0});
+  CHECK(RateLimits::merged({}, options, kNatsWebsocket) == RateLimits{100, 0});
   options.websocket.max_msgs_per_second = 0;
   options.websocket.max_bytes_per_second = 5000;
-  CHECK(RateLimits::merged({}, options, Wire::tcp) == RateLimits{100, 0});
-  CHECK(RateLimits::merged({}, options, Wire::websocket) == RateLimits{0, 5000});
+  CHECK(RateLimits::merged({}, options, kNatsTcp) == RateLimits{100, 0});
+  CHECK(RateLimits::merged({}, options, kNatsWebsocket) == RateLimits{0, 5000});
   User user;
-  CHECK(RateLimits::merged(RateLimits::of(user), options, Wire::websocket) == RateLimits{0, 5000});
+  CHECK(RateLimits::merged(RateLimits::of(user), options, kNatsWebsocket) == RateLimits{0, 5000});
   user.max_msgs_per_second = 7;
   user.max_bytes_per_second = 0;
-  CHECK(RateLimits::merged(RateLimits::of(user), options, Wire::websocket) == RateLimits{7, 0});
-  CHECK(RateLimits::merged(RateLimits::of(user), options, Wire::tcp) == RateLimits{7, 0});
+  CHECK(RateLimits::merged(RateLimits::of(user), options, kNatsWebsocket) == RateLimits{7, 0});
+  CHECK(RateLimits::merged(RateLimits::of(user), options, kNatsTcp) == RateLimits{7, 0});
 }
 
 TEST_CASE("an address that fails to log in has to wait, and is forgotten then") {

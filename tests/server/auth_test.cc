@@ -82,9 +82,9 @@ TEST_CASE("what looks like a bcrypt hash") {
   for (std::string_view other :
        {"", "$", "$2", "$2a", "$2a$", "$2c$04$x", "2a$04$x", "$1$x", "secret"})
     CHECK(password_form(other) != PasswordForm::bcrypt);
-  CHECK(needs_bcrypt(user_rules("joe", kHashA)));
-  CHECK(needs_bcrypt(token_rules(kHashB)));
-  CHECK_FALSE(needs_bcrypt(user_rules(kHashA, "plain")));
+  CHECK(is_hashed(user_rules("joe", kHashA)));
+  CHECK(is_hashed(token_rules(kHashB)));
+  CHECK_FALSE(is_hashed(user_rules(kHashA, "plain")));
 }
 
 #if PIPIT_BCRYPT

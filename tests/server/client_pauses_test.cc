@@ -42,7 +42,7 @@ struct PausesWorld {
     small.settle();
   }
   // Calls act at once from now on, as in callbacks; before, they come from another thread.
-  void at_home() { small[0].inproc().doorbell()->settle(); }
+  void at_home() { small[0].doorbell()->settle(); }
   Result<void> publish(std::string_view subject) {
     Outgoing out;
     out.subject = subject;

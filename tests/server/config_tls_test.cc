@@ -4,7 +4,7 @@
 
 #include <doctest/doctest.h>
 
-#include "server/broker/tls_listeners.h"
+#include "server/ingress/listener.h"
 #include "server/process/flags.h"
 
 namespace config_tls_test {
@@ -171,7 +171,7 @@ TEST_CASE("a file of TLS that cannot be had is told at its key, in each block") 
   const auto fault = [](const std::string& text) {
     Read r = read(text);
     REQUIRE(r.faults.errors.empty());
-    const auto loaded = TlsListeners().load(r.options);
+    const auto loaded = Listeners(r.options).load_certificates(r.options);
     REQUIRE_FALSE(loaded.ok());
     return loaded.error().text;
   };

@@ -61,7 +61,7 @@ TEST_CASE("the auth timeout begins when the upgrade comes, however long the reac
   options.websocket.authorization.token = "secret";
   options.websocket.authorization.timeout_ns = kNsPerSecond;
   SmallBroker small(1, options);
-  const SmallBroker::Pipe pipe = small.connect(0, Wire::websocket);
+  const SmallBroker::Pipe pipe = small.connect(0, kNatsWebsocket);
   small.turn(0);
   SmallBroker::now_ns() += 5 * kNsPerSecond;
   pipe->feed(test::upgrade_request("/", ""));
@@ -82,11 +82,11 @@ TEST_CASE("no login is late because others wait for the hashing of their passwor
   options.authorization.timeout_ns = 1;
   SmallBroker small(1, options);
   for (std::ptrdiff_t i = 0; i < threads; ++i)
-    small.broker.auth_worker.post({"", "", "x"}, {"", "", std::to_string(i)}, "others",
-                                  {[&](AuthVerdict) {
-                                    busy.count_down();
-                                    over.wait();
-                                  }});
+    small.logins.worker.post({"", "", "x"}, {"", "", std::to_string(i)}, "others",
+                             {[&](AuthVerdict) {
+                               busy.count_down();
+                               over.wait();
+                             }});
   busy.wait();
   const SmallBroker::Pipe pipe = small.connect(0);
   pipe->feed("CONNECT {\"verbose\":false,\"user\":\"joe\",\"pass\":\"s3cret\"}\r\nPING\r\n");
@@ -371,11 +371,10 @@ TEST_CASE("a reactor does not sleep on publishers that wait for a ring which has
   const SmallBroker::Pipe publisher = small.client(0),
                           first = std::make_shared<net::MemoryStream>();
   bool busy = false;
-  Connection::adopt(small[0], Wire::tcp, [&](Connection&) -> std::unique_ptr<net::ByteStream> {
-    return std::make_unique<Interlude>(first, [&] {
-      if (busy) small[1].turn();
-    });
+  auto interlude = std::make_unique<Interlude>(first, [&] {
+    if (busy) small[1].turn();
   });
+  small.ingress.accept(small[0], std::move(interlude), kNatsTcp);
   const SmallBroker::Pipe second = small.client(0);
   std::string text;
   for (int i = 0; i < 1500; ++i) text += "PUB far 0\r\n\r\n";
@@ -414,17 +413,17 @@ TEST_CASE("others need not wait until the many subscriptions of who left are gon
 }
 
 TEST_CASE("a WebSocket client that is silent for 25 s gets a PING, unless an interval is set") {
-  const auto silence_s = [](const Options& options, Wire wire) {
+  const auto silence_s = [](const Options& options, WayIn way) {
     SmallBroker small(1, options);
-    const SmallBroker::Pipe client = small.connect(0, wire);
+    const SmallBroker::Pipe client = small.connect(0, way);
     const auto say = [&](std::string_view text) {
-      if (wire == Wire::websocket)
+      if (way == kNatsWebsocket)
         client->feed(test::WsFrame{.payload = std::string(text)}.bytes());
       else
         client->feed(text);
       small.turn(0);
     };
-    if (wire == Wire::websocket) client->feed(test::upgrade_request("/", ""));
+    if (way == kNatsWebsocket) client->feed(test::upgrade_request("/", ""));
     say("CONNECT {\"verbose\":false}\r\n");
     SmallBroker::now_ns() += 3 * kNsPerSecond;
     small.turn(0);
@@ -443,14 +442,14 @@ TEST_CASE("a WebSocket client that is silent for 25 s gets a PING, unless an int
     return 0;
   };
   Options options;
-  CHECK(silence_s(options, Wire::websocket) == 25);
-  CHECK(silence_s(options, Wire::tcp) == 120);
+  CHECK(silence_s(options, kNatsWebsocket) == 25);
+  CHECK(silence_s(options, kNatsTcp) == 120);
   options.ping_interval_ns = 40 * kNsPerSecond;
-  CHECK(silence_s(options, Wire::websocket) == 40);
-  CHECK(silence_s(options, Wire::tcp) == 40);
+  CHECK(silence_s(options, kNatsWebsocket) == 40);
+  CHECK(silence_s(options, kNatsTcp) == 40);
   options.websocket.ping_interval_ns = 7 * kNsPerSecond;
-  CHECK(silence_s(options, Wire::websocket) == 7);
-  CHECK(silence_s(options, Wire::tcp) == 40);
+  CHECK(silence_s(options, kNatsWebsocket) == 7);
+  CHECK(silence_s(options, kNatsTcp) == 40);
 }
 
 TEST_CASE("a fault of a WebSocket is in the log, in /connz and in the close frame") {
@@ -459,8 +458,8 @@ TEST_CASE("a fault of a WebSocket is in the log, in /connz and in the close fram
   options.log = [&](LogLevel level, std::string_view line) {
     if (level == LogLevel::error) log.append(line).append("\n");
   };
+  options.websocket.compression = true;
   SmallBroker small(1, options);
-  small.broker.ws_rules.compression = true;
   struct Case {
     test::WsFrame frame;
     std::string_view why, reason;
@@ -480,7 +479,7 @@ TEST_CASE("a fault of a WebSocket is in the log, in /connz and in the close fram
   for (const Case& one : cases) {
     CAPTURE(one.why);
     log.clear();
-    const SmallBroker::Pipe client = small.connect(0, Wire::websocket);
+    const SmallBroker::Pipe client = small.connect(0, kNatsWebsocket);
     client->feed(test::upgrade_request("/", "Sec-WebSocket-Extensions: permessage-deflate\r\n"));
     client->feed(test::WsFrame{.payload = "CONNECT {\"verbose\":false}\r\n"}.bytes());
     small.settle();
@@ -496,7 +495,7 @@ TEST_CASE("a fault of a WebSocket is in the log, in /connz and in the close fram
             return a.cid < b.cid;
           })->reason == one.reason);
     uint16_t code = 0;
-    while (const auto frame = test::take_frame(wire))
+    while (const auto frame = test::take_frame(way))
       if (frame->op == test::kWsClose) code = test::close_code(frame->payload);
     CHECK(code == one.code);
   }
@@ -504,9 +503,10 @@ TEST_CASE("a fault of a WebSocket is in the log, in /connz and in the close fram
 
 TEST_CASE("a small message that inflates to very much leaves other clients their turns") {
   if (!net::kDeflateBuilt) return;
-  SmallBroker broker(1);
-  broker.broker.ws_rules.compression = true;
-  const SmallBroker::Pipe pipe = broker.connect(0, Wire::websocket);
+  Options options;
+  options.websocket.compression = true;
+  SmallBroker broker(1, options);
+  const SmallBroker::Pipe pipe = broker.connect(0, kNatsWebsocket);
   pipe->feed(test::upgrade_request("/", "Sec-WebSocket-Extensions: permessage-deflate\r\n"));
   pipe->feed(test::WsFrame{.payload = "CONNECT {\"verbose\":false}\r\n"}.bytes());
   broker.settle();

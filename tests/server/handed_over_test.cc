@@ -56,10 +56,9 @@ TEST_CASE("64 KiB handed over go to sockets on every reactor without a copy") {
   constexpr size_t kReactors = 3, kSockets = 6;
   std::vector<Watched::Far> far(kSockets);
   SmallBroker world(kReactors);
-  for (size_t i = 0; i < kReactors; ++i) world[i].inproc().doorbell()->settle();
+  for (size_t i = 0; i < kReactors; ++i) world[i].doorbell()->settle();
   for (size_t i = 0; i < kSockets; ++i) {
-    Connection::adopt(world[i % kReactors], Wire::tcp,
-                      [&](Connection&) { return std::make_unique<Watched>(far[i]); });
+    world.ingress.accept(world[i % kReactors], std::make_unique<Watched>(far[i]), kNatsTcp);
     feed(far[i], "CONNECT {\"verbose\":false,\"headers\":true}\r\nSUB big 1\r\n");
   }
   world.settle();
@@ -80,7 +79,7 @@ TEST_CASE("64 KiB handed over go to sockets on every reactor without a copy") {
   out.owned = &payload;
   auto link = make_client(world.broker, world[0], {});
   REQUIRE(link.ok());
-  world[0].inproc().serve(link.value());
+  InprocClients::of(world[0]).serve(link.value());
   REQUIRE(link.value()->publish(out, "test").ok());
   CHECK(payload.size() == 0);
   world.settle();

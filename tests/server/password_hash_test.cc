@@ -28,7 +28,7 @@ const std::string kPbkdf2 = "$7$101" + kSaltAndDigest;
 TEST_CASE("a hash of Mosquitto matches its password and nothing else") {
   for (const std::string& hash : {kSha512, kPbkdf2}) {
     CHECK(mosquitto_hash_error(hash).empty());
-    CHECK(needs_bcrypt({"joe", hash, ""}));
+    CHECK(is_hashed({"joe", hash, ""}));
     CHECK(credentials_match({"joe", hash, ""}, {"joe", "s3cret", ""}));
     CHECK(credentials_match({"", "", hash}, {"", "", "s3cret"}));
     for (const std::string& wrong :

@@ -22,12 +22,13 @@ namespace {
 Options compressing() {
   Options options;
   options.max_pending = 64 << 20;
+  options.websocket.compression = true;
   return options;
 }
 
 // A subscriber over WebSocket.
 SmallBroker::Pipe subscribe(SmallBroker& broker, std::string_view sid, std::string_view fields) {
-  SmallBroker::Pipe pipe = broker.connect(0, Wire::websocket);
+  SmallBroker::Pipe pipe = broker.connect(0, kNatsWebsocket);
   pipe->feed(test::upgrade_request("/", fields));
   const std::string text =
       "CONNECT {\"verbose\":false,\"headers\":true}\r\nSUB a " + std::string(sid) + "\r\nPING\r\n";
@@ -65,17 +66,16 @@ constexpr std::string_view kOffer = "Sec-WebSocket-Extensions: permessage-deflat
 TEST_CASE("what a thousand pages get alike is deflated once") {
   if (!net::kDeflateBuilt) return;
   SmallBroker broker(1, compressing());
-  broker.broker.ws_rules.compression = true;
   SmallBroker::Pipe publisher = broker.client(0);
   std::vector<SmallBroker::Pipe> subscribers;
   for (int i = 0; i < 1000; ++i) subscribers.push_back(subscribe(broker, "7", kOffer));
   const std::string payload = chatter(16 * 1024);
   for (int round = 1; round <= 3; ++round) {
-    const uint64_t before = broker.scratch.messages_deflated();
+    const uint64_t before = broker.ingress.websocket_scratch().messages_deflated();
     publisher->feed("PUB a 16384\r\n" + payload + "\r\n");
     broker.settle();
-    CHECK(broker.scratch.messages_deflated() == before + 1);
-    broker.scratch.forget_shared();
+    CHECK(broker.ingress.websocket_scratch().messages_deflated() == before + 1);
+    broker.ingress.end_turn(broker[0].settings());
     const std::string wanted = "MSG a 7 16384\r\n" + payload + "\r\n";
     // Compared first: a thousand CHECKs of 16 KiB each would be the test's whole time.
     for (const SmallBroker::Pipe& subscriber : subscribers)
@@ -88,7 +88,6 @@ TEST_CASE("whatever is published in a turn reaches a page as one WebSocket messa
   for (const int readers : {1, 2, 12, 20}) {
     for (const bool alike : {true, false}) {
       SmallBroker broker(1, compressing());
-      broker.broker.ws_rules.compression = true;
       SmallBroker::Pipe publisher = broker.client(0);
       std::vector<SmallBroker::Pipe> subscribers;
       for (int i = 0; i < readers; ++i)
@@ -105,7 +104,7 @@ TEST_CASE("whatever is published in a turn reaches a page as one WebSocket messa
         }
         publisher->feed(text);
         broker.settle();
-        broker.scratch.forget_shared();
+        broker.ingress.end_turn(broker[0].settings());
         // zlib's default level leaves less than its fastest, which is the measure.
         const size_t most = test::deflate_message(plain).size() * 5 / 4 + 20;
         for (const SmallBroker::Pipe& subscriber : subscribers) {
@@ -121,7 +120,6 @@ TEST_CASE("whatever is published in a turn reaches a page as one WebSocket messa
 TEST_CASE("each way to agree on compression gets its own form, and all get the same bytes") {
   if (!net::kDeflateBuilt) return;
   SmallBroker broker(1, compressing());
-  broker.broker.ws_rules.compression = true;
   SmallBroker::Pipe publisher = broker.client(0);
   SmallBroker::Pipe tcp = broker.client(0, "SUB a tcp\r\n");
   const std::string browser = std::string(kOffer) + "User-Agent: Mozilla/5.0\r\n";
@@ -135,12 +133,12 @@ TEST_CASE("each way to agree on compression gets its own form, and all get the s
   for (size_t size : {100u, 1023u, 1024u, 5000u, 70000u, 400000u}) {
     CAPTURE(size);
     const std::string payload = chatter(size);
-    const uint64_t before = broker.scratch.messages_deflated();
+    const uint64_t before = broker.ingress.websocket_scratch().messages_deflated();
     const std::string head = "NATS/1.0\r\nA: b\r\n\r\n", total = std::to_string(size + head.size());
     publisher->feed("PUB a " + std::to_string(size) + "\r\n" + payload + "\r\n" + "HPUB a " +
                     std::to_string(head.size()) + " " + total + "\r\n" + head + payload + "\r\n");
     broker.settle();
-    if (size < 100'000) CHECK(broker.scratch.messages_deflated() == before + 3);
+    if (size < 100'000) CHECK(broker.ingress.websocket_scratch().messages_deflated() == before + 3);
     const std::string rest = " " + std::to_string(size) + "\r\n" + payload + "\r\nHMSG a ";
     const std::string end =
         " " + std::to_string(head.size()) + " " + total + "\r\n" + head + payload + "\r\n";
@@ -153,7 +151,6 @@ TEST_CASE(
     "a subscriber that reads slowly gets the shared bytes when it reads, and only they wait") {
   if (!net::kDeflateBuilt) return;
   SmallBroker broker(1, compressing());
-  broker.broker.ws_rules.compression = true;
   SmallBroker::Pipe publisher = broker.client(0);
   SmallBroker::Pipe slow = subscribe(broker, "1", kOffer), quick = subscribe(broker, "2", kOffer);
   slow->allow(100);
@@ -163,7 +160,7 @@ TEST_CASE(
     const std::string line = " " + std::to_string(payload.size()) + "\r\n";
     publisher->feed("PUB a" + line + payload + "\r\n");
     broker.settle();
-    broker.scratch.forget_shared();
+    broker.ingress.end_turn(broker[0].settings());
     wanted += "MSG a 1" + line + payload + "\r\n";
     CHECK(carried(quick) == "MSG a 2" + line + payload + "\r\n");
   }
@@ -179,7 +176,6 @@ TEST_CASE("what compression saves is no progress of a subscriber that has stoppe
   Options options = compressing();
   options.write_deadline_ns = kNsPerSecond;
   SmallBroker broker(1, options);
-  broker.broker.ws_rules.compression = true;
   SmallBroker::Pipe publisher = broker.client(0);
   std::vector<SmallBroker::Pipe> subscribers;
   for (size_t i = 0; i < SharedText::kMany; ++i)

@@ -70,7 +70,6 @@ struct Reader {
 class World {
  public:
   explicit World(uint64_t seed) : random_(seed), broker_(1, options()) {
-    broker_.broker.ws_rules.compression = net::kDeflateBuilt;
     publisher_ = broker_.client(0);
     for (char& c : letters_) c = static_cast<char>('a' + random_.below(26));
   }
@@ -79,7 +78,7 @@ class World {
     Reader reader;
     reader.websocket = random_.below(2) == 0;
     reader.headers = random_.below(4) != 0;
-    reader.pipe = broker_.connect(0, reader.websocket ? Wire::websocket : Wire::tcp);
+    reader.pipe = broker_.connect(0, reader.websocket ? kNatsWebsocket : kNatsTcp);
     if (reader.websocket) {
       std::string fields;
       if (random_.below(2) == 0) fields += "Sec-WebSocket-Extensions: permessage-deflate\r\n";
@@ -150,7 +149,7 @@ class World {
 
   void turn() {
     broker_.settle();
-    broker_.scratch.forget_shared();
+    broker_.ingress.end_turn(broker_[0].settings());
   }
 
   void check() {
@@ -178,6 +177,7 @@ class World {
   static Options options() {
     Options options;
     options.max_pending = 64 << 20;
+    options.websocket.compression = net::kDeflateBuilt;
     return options;
   }
 

@@ -8,12 +8,14 @@
 #include <string_view>
 #include <vector>
 
+#include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/client/inproc_clients.h"
 #include "server/crypto/identity.h"
+#include "server/ingress/ingress.h"
 #include "server/nats/connection.h"
 #include "tests/sim/sim_client.h"
-#include "transport/ws_stream.h"
 
 namespace pipit::test {
 
@@ -27,11 +29,13 @@ class SmallBroker {
     for (uint32_t i = 0; i < reactors; ++i) {
       reactors_.push_back(std::make_unique<Reactor>(
           broker, static_cast<uint16_t>(i), reactors, [] {}, &clock, Random(i + 1)));
+      InprocClients::add_to(*reactors_.back());
       broker.reactors.push_back(reactors_.back().get());
       mailboxes.push_back(&reactors_.back()->mailbox());
     }
     for (Mailbox* mailbox : mailboxes) mailbox->connect(mailboxes);
     broker.build_infos(4222, 8080);
+    ingress.serve(Protocol::nats, &Connection::accept);
   }
   ~SmallBroker() {
     for (auto& reactor : reactors_) {
@@ -48,16 +52,9 @@ class SmallBroker {
   Reactor& operator[](size_t i) { return *reactors_[i]; }
 
   // A connection on that reactor. INFO is out once its reactor has had a turn.
-  Pipe connect(size_t reactor, Wire wire = Wire::tcp) {
+  Pipe connect(size_t reactor, WayIn way = kNatsTcp) {
     auto pipe = std::make_shared<net::MemoryStream>();
-    Connection::adopt(
-        *reactors_[reactor], wire, [&](Connection& connection) -> std::unique_ptr<net::ByteStream> {
-          auto end = std::make_unique<sim::SharedStream>(pipe);
-          if (wire == Wire::tcp) return end;
-          return std::make_unique<net::WsStream>(
-              std::move(end), net::WsStream::Settings{&broker.ws_rules, &scratch, &kMaxMessage},
-              [&connection](const net::WsUpgrade& upgrade) { connection.upgraded(upgrade); });
-        });
+    ingress.accept(*reactors_[reactor], std::make_unique<sim::SharedStream>(pipe), way);
     return pipe;
   }
   // A client that has said CONNECT and whatever `text` says, and was answered.
@@ -84,10 +81,10 @@ class SmallBroker {
   }
 
   Broker broker;
-  net::WsScratch scratch;  // of all reactors
+  Logins logins{broker};
+  Ingress ingress;  // of all reactors
 
  private:
-  static constexpr size_t kMaxMessage = SIZE_MAX;
   static int64_t clock() { return now_ns(); }
 
   std::vector<std::unique_ptr<Reactor>> reactors_;

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/crypto/identity.h"
@@ -123,10 +124,9 @@ class Simulation {
         std::string(client->echo ? "true" : "false") + "}\r\n";
     Lane& lane = *lanes_[client->reactor];
     lane.reactor->mailbox().post([this, &lane, told = client.get()] {
-      Connection::adopt(
-          *lane.reactor, Wire::tcp, [&](Connection&) -> std::unique_ptr<net::ByteStream> {
-            return std::make_unique<SharedStream>(told->pipe, [this, told] { on_written(*told); });
-          });
+      Connection::accept(*lane.reactor, {kNatsTcp, broker_.next_cid++,
+                                         std::make_unique<SharedStream>(
+                                             told->pipe, [this, told] { on_written(*told); })});
     });
     clients_.push_back(std::move(client));
     SimClient& connected = *clients_.back();
@@ -363,6 +363,7 @@ class Simulation {
   bool settling_ = false;
   const bool asks_ = random_.below(2) == 0;  // then nobody hears everything
   Broker broker_;
+  Logins logins_{broker_};
   std::vector<std::unique_ptr<Lane>> lanes_;
   std::vector<std::unique_ptr<SimClient>> clients_;
   Oracle oracle_;

@@ -7,9 +7,11 @@
 #include <string_view>
 #include <utility>
 
+#include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/http/http_api.h"
+#include "server/ingress/ingress.h"
 #include "server/nats/connection.h"
 #include "transport/memory_stream.h"
 #include "transport/ws_stream.h"
@@ -44,10 +46,16 @@ class HttpLine {
 class HttpWorld {
  public:
   explicit HttpWorld(Options options)
-      : broker(with_api(std::move(options))), reactor(broker, 0, 1, [] {}, &clock, Random(1)) {
+      : broker(with_api(std::move(options))),
+        reactor(
+            broker, 0, 1, [] {}, &clock, Random(1)) {
     reactor.mailbox().connect({&reactor.mailbox()});
     broker.reactors = {&reactor};
     broker.build_infos(4222, 0);
+    ingress.serve(Protocol::nats, &Connection::accept);
+    ingress.serve(Protocol::http, [this](Reactor& home, Accepted accepted) -> RemoteEndpoint& {
+      return http_api::accept(home, std::move(accepted), ingress, shared_);
+    });
     pass(0);
   }
   ~HttpWorld() {
@@ -60,9 +68,7 @@ class HttpWorld {
   // A new connection from `host`, which has sent `text`.
   std::shared_ptr<HttpLine> connect(std::string_view text, std::string host = "127.0.0.1") {
     auto line = std::make_shared<HttpLine>(std::move(host));
-    Connection::adopt(reactor, Wire::websocket, [&](Connection& connection) {
-      return begin_websocket(connection, std::make_unique<ServerEnd>(line));
-    });
+    ingress.accept(reactor, std::make_unique<ServerEnd>(line), kNatsWebsocket);
     send(*line, text);
     return line;
   }
@@ -77,6 +83,8 @@ class HttpWorld {
   }
 
   Broker broker;
+  Logins logins{broker};
+  Ingress ingress;
   Reactor reactor;
 
  private:
@@ -104,22 +112,7 @@ class HttpWorld {
   }
   static int64_t clock() { return now_ns; }
 
-  std::unique_ptr<net::ByteStream> begin_websocket(Connection& connection,
-                                                   std::unique_ptr<net::ByteStream> below) {
-    return std::make_unique<net::WsStream>(
-        std::move(below), net::WsStream::Settings{&broker.ws_rules, &scratch_, &max_message_},
-        [this, &connection](const net::WsUpgrade& upgrade) {
-          if (!upgrade.accepted || !upgrade.http) return connection.upgraded(upgrade);
-          http_api::serve(reactor, connection, upgrade, broker.ws_rules, shared_,
-                          [this](Connection& next, std::unique_ptr<net::ByteStream> line) {
-                            return begin_websocket(next, std::move(line));
-                          });
-        });
-  }
-
   static inline int64_t now_ns = kNsPerSecond;
-  net::WsScratch scratch_;
-  const size_t max_message_ = 64 * 1024;
   const http_api::Shared shared_ = http_api::make_shared_state({});
 };
 

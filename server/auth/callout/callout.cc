@@ -9,6 +9,7 @@
 #include "protocol/quote.h"
 #include "server/accounts/certificate_names.h"
 #include "server/auth/jwt/user_terms.h"
+#include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/crypto/nkey.h"
@@ -60,7 +61,7 @@ struct Callout::Asked {
 void Callout::ask(Question question, const LoginDecision& decision, Weigh weigh) {
   Mailbox& reactor = broker_.reactors[question.request->reactor]->mailbox();
   const auto asked = std::make_shared<Asked>(
-      Asked{std::move(question), decision, std::move(weigh), broker_.login_answers, reactor});
+      Asked{std::move(question), decision, std::move(weigh), Logins::of(broker_).answers, reactor});
   thread_.post([this, asked] { compose(asked); });
 }
 
@@ -87,10 +88,10 @@ void Callout::compose(const AskedRef& asked) {
   claims.subject = question.subject;
   claims.audience = "nats-authorization-request";
   claims.expires =
-      jwt::unix_seconds() + std::max<int64_t>(now.auth_timeout_ns(request.wire) / kNsPerSecond, 1);
+      jwt::unix_seconds() + std::max<int64_t>(now.auth_timeout_ns(request.way) / kNsPerSecond, 1);
   claims.nats.clear();
   proto::JsonWriter w(claims.nats);
-  const proto::Info& info = now.info(request.wire);
+  const proto::Info info = now.info(request.way);
   w.begin_object().key("server_id").begin_object();
   w.field("name", info.server_name).field("host", info.host).field("id", info.server_id);
   w.field("version", info.version);
@@ -100,7 +101,6 @@ void Callout::compose(const AskedRef& asked) {
   w.end_object();
   w.field("user_nkey", asked->user_key);
 
-  const bool websocket = request.wire == Wire::websocket;
   w.key("client_info").begin_object();
   w.field("host", request.host).field("id", request.cid);
   field_unless_empty(w, "user",
@@ -112,7 +112,11 @@ void Callout::compose(const AskedRef& asked) {
   field_unless_empty(w, "name", given.name);
   field_unless_empty(w, "tags", question.tags);
   field_unless_empty(w, "name_tag", question.name);
-  w.field("kind", "Client").field("type", client_type(request.wire));
+  if (request.way.protocol == Protocol::leaf)
+    w.field("kind", "Leafnode");
+  else
+    w.field("kind", "Client").field("type", client_type(request.way));
+  if (request.way.protocol == Protocol::mqtt) field_unless_empty(w, "mqtt_id", given.name);
   if (!given.signature.empty()) field_unless_empty(w, "nonce", request.nonce);
   w.end_object();
 
@@ -126,14 +130,16 @@ void Callout::compose(const AskedRef& asked) {
     field_unless_empty(w, name, *text);
   w.field("protocol", given.protocol).end_object();
 
-  if (!request.certificate.empty()) {
-    const TlsOptions& tls = websocket ? now.options.websocket.tls : now.options.tls;
-    const std::string pem = pem_certificate(request.certificate);
+  if (!request.tls_version.empty()) {
     w.key("client_tls").begin_object();
-    if (tls.verify || tls.verify_optional)
-      w.key("verified_chains").begin_array().begin_array().value(pem).end_array().end_array();
-    else
-      w.key("certs").begin_array().value(pem).end_array();
+    w.field("version", request.tls_version).field("cipher", request.tls_cipher_suite);
+    if (!request.chain.empty()) {
+      w.key("verified_chains").begin_array().begin_array();
+      for (const std::string& certificate : request.chain) w.value(pem_certificate(certificate));
+      w.end_array().end_array();
+    } else if (!request.certificate.empty()) {
+      w.key("certs").begin_array().value(pem_certificate(request.certificate)).end_array();
+    }
     w.end_object();
   }
   w.end_object();
@@ -158,7 +164,7 @@ void Callout::send(const AskedRef& asked, const std::string& headers, const std:
     port = &CalloutClient::open(
         *broker_.reactors[reactor], question.account,
         [this, reactor, account = question.account] { ports_[reactor].erase(account); });
-  port->ask(headers, payload, question.settings->auth_timeout_ns(question.request->wire),
+  port->ask(headers, payload, question.settings->auth_timeout_ns(question.request->way),
             [this, asked](const std::string* body) {
               if (body == nullptr)
                 return asked->decision.give_up("the service of the auth callout did not answer");

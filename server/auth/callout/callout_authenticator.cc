@@ -8,6 +8,7 @@
 #include "protocol/quote.h"
 #include "server/accounts/account.h"
 #include "server/auth/jwt/user_terms.h"
+#include "server/auth/logins.h"
 #include "server/broker/broker.h"
 
 namespace pipit {
@@ -37,11 +38,7 @@ bool CalloutAuthenticator::authenticate(const Settings& now,
   decision.keep_time();  // the others have limits of their own, and so has the question
   const LoginDecision first(
       [this, waiting](const AuthResult& verdict) { consider(waiting, verdict); });
-  bool behind = false;
-  for (const auto& other : broker_.authenticators) {
-    if (behind && other->authenticate(now, request, first)) break;
-    behind |= other.get() == this;
-  }
+  Logins::of(broker_).authenticate(now, request, first, AuthMethod::jwt);
   AuthResult verdict;
   if (first.settle(verdict)) consider(waiting, verdict);
   return true;

@@ -25,7 +25,7 @@ CalloutClient& CalloutClient::open(Reactor& reactor, const std::string& account,
 
 CalloutClient::CalloutClient(Reactor& reactor, uint32_t slot, uint64_t cid,
                              const std::string& account, std::function<void()> closed)
-    : Endpoint(reactor, slot, cid, Wire::internal),
+    : InternalEndpoint(reactor, slot, cid),
       inbox_(std::string(kInboxes) + make_unique_id() + "."),
       closed_(std::move(closed)),
       late_timer_(*this, &CalloutClient::on_late_timer) {
@@ -35,8 +35,6 @@ CalloutClient::CalloutClient(Reactor& reactor, uint32_t slot, uint64_t cid,
 }
 
 CalloutClient::~CalloutClient() { reactor_.timers().cancel(late_timer_); }
-
-const net::PeerAddress& CalloutClient::peer() const { return reactor_.inproc().address(); }
 
 void CalloutClient::ask(std::string_view headers, std::string_view payload, int64_t timeout_ns,
                         Answered answered) {

@@ -8,12 +8,12 @@
 #include <string>
 #include <string_view>
 
-#include "server/broker/endpoint.h"
+#include "server/broker/internal_endpoint.h"
 #include "server/buffers/outgoing.h"
 
 namespace pipit {
 
-class CalloutClient final : public Endpoint {
+class CalloutClient final : public InternalEndpoint {
  public:
   static constexpr std::string_view kRequests = "$SYS.REQ.USER.AUTH";
   static constexpr std::string_view kInboxes = "$SYS._INBOX.";
@@ -35,9 +35,6 @@ class CalloutClient final : public Endpoint {
   // Endpoint
   Delivered deliver(const router::SubRef& ref, const proto::Message& message,
                     const net::SlabRef& slab, uint64_t origin_cid) override;
-  bool send_no_responders(const router::SubRef&, const proto::Message&) override { return false; }
-  void flush() override {}
-  bool send_lame_duck() override { return false; }
 
  private:
   struct Question {
@@ -45,11 +42,7 @@ class CalloutClient final : public Endpoint {
     int64_t until_ns;
   };
 
-  void on_held() override {}
-  void on_released() override {}
   void on_close() override;
-  size_t pending_bytes() const override { return 0; }
-  const net::PeerAddress& peer() const override;
   void on_late_timer();
   void arm();
 

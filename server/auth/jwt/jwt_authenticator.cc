@@ -11,6 +11,7 @@
 #include "server/auth/jwt/claim_accounts.h"
 #include "server/auth/jwt/nkey_authenticator.h"
 #include "server/auth/jwt/user_terms.h"
+#include "server/auth/logins.h"
 #include "server/broker/broker.h"
 
 namespace pipit {
@@ -100,7 +101,7 @@ bool JwtAuthenticator::authenticate(const Settings& now,
 void JwtAuthenticator::stop() {
   thread_.stop();
   callout_.stop();
-  if (broker_.claims != nullptr) broker_.claims->stop();
+  if (claims_of(broker_) != nullptr) claims_of(broker_)->stop();
 }
 
 void JwtAuthenticator::check(const RequestRef& request, const LoginDecision& decision) {
@@ -114,7 +115,7 @@ void JwtAuthenticator::check(const RequestRef& request, const LoginDecision& dec
   }
   if (!decoded)
     return decision.deny(request->connect.jwt.empty() ? "a JWT is due" : decoded.error().text);
-  if (const Result<void> allowed = broker_.claims->check_algorithm(token); !allowed)
+  if (const Result<void> allowed = claims_of(broker_)->check_algorithm(token); !allowed)
     return decision.deny(allowed.error().text);
   if (!jwt::holds_at(decoded.value().claims, jwt::unix_seconds()))
     return decision.deny("the JWT of the user has expired, or is not valid yet", false);
@@ -145,7 +146,7 @@ void JwtAuthenticator::find_account(const jwt::UserClaims& user, const LoginDeci
   const std::string& name = user.account();
   if (!passes_pinned_accounts(*broker_.settings(), name))
     return decision.deny("the account is none of resolver_pinned_accounts");
-  broker_.claims->find(
+  claims_of(broker_)->find(
       name,
       [decision, found = std::move(found)](const Result<AccountRef>& account) {
         if (account) return found(account.value());
@@ -165,7 +166,7 @@ std::string JwtAuthenticator::signature_of(const jwt::AccountClaims& account,
                                            const jwt::UserClaims& user,
                                            const LoginRequest& request) const {
   const std::optional<jwt::UserTerms>* scope = nullptr;
-  (void)broker_.claims->may_sign(account, user.claims.issuer, &scope);
+  (void)claims_of(broker_)->may_sign(account, user.claims.issuer, &scope);
   if (scope != nullptr && *scope ? (*scope)->bearer : user.terms.bearer)
     return account.disallow_bearer ? "the account allows no bearer tokens" : "";
   const std::optional<nkey::PublicKey> key = nkey::parse_public(user.claims.subject);
@@ -177,7 +178,7 @@ std::string JwtAuthenticator::signature_of(const jwt::AccountClaims& account,
 std::string JwtAuthenticator::admit(const AccountRef& account, jwt::UserClaims user,
                                     const LoginRequest& request, LoginGrant& grant) {
   const std::optional<jwt::UserTerms>* scope = nullptr;
-  if (!broker_.claims->may_sign(*account, user.claims.issuer, &scope))
+  if (!claims_of(broker_)->may_sign(*account, user.claims.issuer, &scope))
     return "the JWT of the user is signed by no key of the account";
   if (scope != nullptr && *scope) {
     if (user.terms != jwt::UserTerms()) return "a user of a scoped key has terms of his own";
@@ -200,7 +201,7 @@ std::string JwtAuthenticator::admit(const AccountRef& account, jwt::UserClaims u
   grant.user = user.claims.subject;
   grant.account = account->claims.subject;
   if (permissions) grant.rights = sets_.get(*permissions);
-  grant.proof = std::make_shared<JwtProof>(*broker_.claims, account, user, grant.expires_ns);
+  grant.proof = std::make_shared<JwtProof>(*claims_of(broker_), account, user, grant.expires_ns);
   grant.expires_ns = jwt::earlier_end(grant.expires_ns, jwt::end_ns(account->claims.expires));
   return {};
 }
@@ -214,7 +215,7 @@ void JwtAuthenticator::weigh(const AccountRef& asker, const Callout::Answer& ans
   if (!answer.issuer_account.empty() && answer.issuer_account != own)
     return decision.deny("auth callout: the answer is from another account");
   if (!answer.signer.empty() && (answer.signer != own || asker->strict) &&
-      !broker_.claims->may_sign(*asker, answer.signer))
+      !claims_of(broker_)->may_sign(*asker, answer.signer))
     return decision.deny("auth callout: the answer is signed by no key of the account");
   if (target != own && !is_listed(others, target) && !is_listed(others, "*"))
     return decision.deny("auth callout: " + proto::quoted(target) +

@@ -22,7 +22,7 @@ namespace pipit {
 
 class JwtAuthenticator final : public Authenticator {
  public:
-  // `broker.claims` outlives this; without it no login is decided here.
+  // `claims_of(broker)` outlives this; without it no login is decided here.
   explicit JwtAuthenticator(Broker& broker) : broker_(broker), callout_(broker) {}
 
   bool authenticate(const Settings& now, const std::shared_ptr<const LoginRequest>& request,

@@ -7,10 +7,10 @@
 namespace pipit {
 
 void add_key_authenticators(Broker& broker, Authenticators& authenticators) {
-  authenticators.push_back(
-      std::make_unique<CalloutAuthenticator>(broker));  // which asks those behind it
-  authenticators.push_back(std::make_unique<JwtAuthenticator>(broker));
-  authenticators.push_back(std::make_unique<NkeyAuthenticator>());
+  authenticators.emplace_back(AuthMethod::callout, std::make_unique<CalloutAuthenticator>(
+                                                       broker));  // which asks those behind it
+  authenticators.emplace_back(AuthMethod::jwt, std::make_unique<JwtAuthenticator>(broker));
+  authenticators.emplace_back(AuthMethod::nkey, std::make_unique<NkeyAuthenticator>());
 }
 
 }  // namespace pipit

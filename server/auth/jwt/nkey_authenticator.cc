@@ -21,9 +21,8 @@ std::string signature_fault(const nkey::PublicKey& key, std::string_view nonce,
 bool NkeyAuthenticator::authenticate(const Settings& now,
                                      const std::shared_ptr<const LoginRequest>& request,
                                      const LoginDecision& decision) {
-  if (request->connect.nkey.empty() || !(now.users.has_keys() || now.has_leaf_users(request->wire)))
-    return false;
-  Login login = now.login(request->wire, {{}, {}, {}, request->connect.nkey});
+  if (request->connect.nkey.empty() || !now.users_of(request->way).has_keys()) return false;
+  Login login = now.login(request->way, {{}, {}, {}, request->connect.nkey});
   if (!login.known) {
     decision.deny();
     return true;

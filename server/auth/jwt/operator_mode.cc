@@ -9,8 +9,8 @@
 
 #include "server/accounts/import_rules.h"
 #include "server/auth/jwt/claim_accounts.h"
-#include "server/auth/jwt/claims_service.h"
 #include "server/auth/jwt/resolver.h"
+#include "server/auth/logins.h"
 #include "server/broker/broker.h"
 
 namespace pipit {
@@ -20,19 +20,19 @@ Result<void> begin_operator_mode(Broker& broker) {
   if (!options.enabled()) return {};
   Result<std::unique_ptr<jwt::Resolver>> resolver = jwt::make_resolver(options.resolver);
   if (!resolver) return resolver.take_error();
-  broker.claims = std::make_shared<jwt::ClaimAccounts>(
+  Logins::of(broker).claims = std::make_shared<jwt::ClaimAccounts>(
       broker.options, std::move(resolver).value(),
       [&broker](const AccountOptions& now) {
         // Nobody is logged in to one that is new: there is nobody to ask.
         const bool known = broker.accounts.options(now.name) != nullptr;
         for (const std::string& line : broker.accounts.configure({now}))
           broker.log.line(LogLevel::warning, line);
-        if (broker.on_accounts) broker.on_accounts();
-        if (known) broker.check_logins();
+        if (broker.owner != nullptr) broker.owner->on_accounts_changed();
+        if (known) Logins::of(broker).apply_account_change();
       },
       [&broker](const std::string& line) { broker.log.line(LogLevel::warning, line); });
   broker.accounts.check_tokens_by([&broker](const ImportRules::Activation& a) {
-    return broker.claims
+    return claims_of(broker)
         ->activation_fault(std::string(a.importer), std::string(a.exporter), a.subject, a.token,
                            !a.service)
         .empty();
@@ -43,7 +43,7 @@ Result<void> begin_operator_mode(Broker& broker) {
     if (remote.outbox.subjects.empty()) continue;
     const auto found = std::make_shared<std::promise<void>>();
     answers.push_back(found->get_future());
-    broker.claims->find(remote.account, [found](const auto&) { found->set_value(); });
+    claims_of(broker)->find(remote.account, [found](const auto&) { found->set_value(); });
   }
   const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(5);
   for (const std::future<void>& answer : answers) answer.wait_until(end);
@@ -51,11 +51,7 @@ Result<void> begin_operator_mode(Broker& broker) {
 }
 
 void fetch_account(Broker& broker, const std::string& account) {
-  if (broker.claims != nullptr) broker.claims->find(account, [](const auto&) {});
-}
-
-std::shared_ptr<ClaimsService> open_claims_service(Broker& broker) {
-  return broker.claims == nullptr ? nullptr : std::make_shared<ClaimsService>(broker);
+  if (claims_of(broker) != nullptr) claims_of(broker)->find(account, [](const auto&) {});
 }
 
 }  // namespace pipit

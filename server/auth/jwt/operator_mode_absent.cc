@@ -1,4 +1,4 @@
-// A build without nkeys: left_out() has refused whoever asks for what rests on them, so Broker::claims stays null.
+// A build without nkeys: left_out() has refused whoever asks for what rests on them, so Logins::claims stays null.
 #include "server/auth/authenticators.h"
 #include "server/auth/jwt/claim_accounts.h"
 #include "server/auth/jwt/operator_mode.h"
@@ -7,7 +7,6 @@ namespace pipit {
 
 Result<void> begin_operator_mode(Broker&) { return {}; }
 void fetch_account(Broker&, const std::string&) {}
-std::shared_ptr<ClaimsService> open_claims_service(Broker&) { return nullptr; }
 void add_key_authenticators(Broker&, Authenticators&) {}
 
 namespace jwt {

@@ -25,7 +25,7 @@ std::string apply_user_terms(const UserClaims& user, const LoginRequest& request
     std::ranges::transform(type, type.begin(), [](char c) {
       return c >= 'a' && c <= 'z' ? static_cast<char>(c - 32) : c;
     });
-  if (!connection_allowed(types, request.wire)) return "the user may not connect this way";
+  if (!connection_allowed(types, request.way)) return "the user may not connect this way";
   if (!source_allowed(terms, request.host)) return "the user may not connect from there";
   const int64_t now = unix_seconds();
   const std::optional<int64_t> until = allowed_until(terms, now);

@@ -70,7 +70,7 @@ bool OpenIdAuthenticator::authenticate(const Settings& now,
   if (now.options.authorization.openid.empty()) return false;
   const std::string_view token = token_in(request->connect);
   if (token.empty()) return false;
-  const std::chrono::nanoseconds time(std::min(now.auth_timeout_ns(request->wire), kLongestWaitNs));
+  const std::chrono::nanoseconds time(std::min(now.auth_timeout_ns(request->way), kLongestWaitNs));
   const LoginRef login = std::make_shared<Login>(
       Login{std::string(token), decision, std::chrono::steady_clock::now() + time});
   thread_.post([this, login] { check(login); });
@@ -261,7 +261,7 @@ bool OpenIdAuthenticator::is_signed(std::string_view text, const openid::OpenIdT
 }
 
 void add_openid_authenticator(const Broker& broker, Authenticators& authenticators) {
-  authenticators.push_back(std::make_unique<OpenIdAuthenticator>(broker));
+  authenticators.emplace_back(AuthMethod::openid, std::make_unique<OpenIdAuthenticator>(broker));
 }
 
 }  // namespace pipit

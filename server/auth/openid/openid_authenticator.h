@@ -35,7 +35,6 @@ class OpenIdAuthenticator final : public Authenticator {
 
   bool authenticate(const Settings& now, const std::shared_ptr<const LoginRequest>& request,
                     const LoginDecision& decision) override;
-  bool is_for_program() const override { return true; }
   void prepare(const Settings& now) override;
   void stop() override { halt(); }
 

@@ -132,11 +132,13 @@ class PIPIT_API Server {
   void reload_failed(std::string why) noexcept;
 
   // The ports that are open, also if the options say -1 (any free port). 0: this port is off.
-  int client_port() const noexcept;        // [any]
-  int websocket_port() const noexcept;     // [any]
-  int monitor_port() const noexcept;       // [any]
-  int leafnode_port() const noexcept;      // [any]
-  int mqtt_port() const noexcept;          // [any]
+  int client_port() const noexcept;     // [any]
+  int websocket_port() const noexcept;  // [any]
+  int monitor_port() const noexcept;    // [any]
+  int leafnode_port() const noexcept;   // [any]
+  int mqtt_port() const noexcept;       // [any]
+  // [any] Of Options::listeners[index]. 0: that is a Unix socket, or there is no such listener.
+  int listener_port(size_t index) const noexcept;
   const std::string& id() const noexcept;  // [any] 56 characters; the first is N
 
   // For a server that is run by poll(): wait until fd() is readable or timeout() has passed, then

@@ -1,4 +1,4 @@
-#include "server/system/client_lookup.h"
+#include "server/broker/client_lookup.h"
 
 #include <atomic>
 #include <memory>

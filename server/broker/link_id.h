@@ -1,6 +1,7 @@
 // The number of a leaf link (Endpoint::cid), which tells other links what may pass to them. Messages and reports of
 // interest carry the number of the link that has brought them.
 //
+//   bit 63       kStoresOwnMessages; never set for a link
 //   bit 62       the other server is a hub of this one
 //   bits 40-61   the cluster of the other server, as LeafDirectory::enter_cluster() numbers it; 0: none
 //   bits 0-39    the number that people see
@@ -8,8 +9,15 @@
 // Numbers of clients have only the lowest bits, and 0 stands for the clients of this server together.
 #pragma once
 #include <cstdint>
+#include <string_view>
 
 namespace pipit {
+
+// The endpoint stores its messages for the offline subscribers of its account itself, as an MQTT client does. Receivers
+// know its messages by this bit.
+inline constexpr uint64_t kStoresOwnMessages = uint64_t{1} << 63;
+// An import adds this header to such a message, because nothing has stored it in the other account.
+inline constexpr std::string_view kImportedHeader = "Nmqtt-Imported";
 
 inline constexpr uint64_t kOfHub = uint64_t{1} << 62;
 inline constexpr int kClusterShift = 40;

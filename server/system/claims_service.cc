@@ -1,10 +1,11 @@
-#include "server/auth/jwt/claims_service.h"
+#include "server/system/claims_service.h"
 
 #include <memory>
 #include <utility>
 
 #include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
+#include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/jetstream_host/js_host.h"
@@ -13,8 +14,8 @@ namespace pipit {
 
 ClaimsService::ClaimsService(Broker& broker)
     : broker_(broker),
-      requests_(*broker.claims, broker.options.operators, broker.settings()->system_account()) {
-  PIPIT_ASSERT(broker.claims != nullptr);
+      requests_(*claims_of(broker), broker.options.operators, broker.settings()->system_account()) {
+  PIPIT_ASSERT(claims_of(broker) != nullptr);
   JsHost& host = JsHost::open(*broker.reactors[0], broker.settings()->system_account());
   host.take_in(*this);
   host_ = &host;
@@ -25,11 +26,12 @@ ClaimsService::ClaimsService(Broker& broker)
 
 bool ClaimsService::receive(const js::HostMessage& message) {
   if (!requests_.takes(message.subject)) return false;
-  broker_.claims->post([this, subject = std::string(message.subject),
-                        reply = std::string(message.reply), body = std::string(message.payload)] {
+  claims_of(broker_)->post([this, subject = std::string(message.subject),
+                            reply = std::string(message.reply),
+                            body = std::string(message.payload)] {
     requests_.answer(subject, body, [this, &reply](jwt::ClaimsRequests::Reply answer) {
       if (reply.empty()) return;
-      broker_.login_answers->post(
+      Logins::of(broker_).answers->post(
           broker_.reactors[0]->mailbox(),
           [this, reply, answer = std::move(answer)] { publish(reply, answer); });
     });
@@ -55,6 +57,10 @@ std::string ClaimsService::stamp() {
   w.field("time", proto::format_unix_ns(broker_.wall_ns(broker_.reactors[0]->now_ns())));
   w.end_object();
   return text;
+}
+
+std::shared_ptr<ClaimsService> open_claims_service(Broker& broker) {
+  return claims_of(broker) == nullptr ? nullptr : std::make_shared<ClaimsService>(broker);
 }
 
 }  // namespace pipit

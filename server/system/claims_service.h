@@ -1,6 +1,7 @@
 // ClaimsService: where ClaimsRequests hear and answer: in the system account. One for a server, on reactor 0.
 #pragma once
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 
@@ -13,7 +14,7 @@ struct Broker;
 
 class ClaimsService final : js::Guest, js::Receiver {
  public:
-  // Requires: Broker::claims. Before the reactors run.
+  // Requires: Logins::claims. Before the reactors run.
   explicit ClaimsService(Broker& broker);
   ClaimsService(const ClaimsService&) = delete;
 
@@ -31,5 +32,8 @@ class ClaimsService final : js::Guest, js::Receiver {
   js::Host* host_;
   uint64_t seq_ = 0;
 };
+
+// Null without operators. Call it before the reactors run.
+std::shared_ptr<ClaimsService> open_claims_service(Broker& broker);
 
 }  // namespace pipit

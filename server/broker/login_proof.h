@@ -1,0 +1,33 @@
+// LoginProof: the part of a login that others can revoke while the client is connected.
+#pragma once
+#include <cstdint>
+#include <string_view>
+
+#include "protocol/errors.h"
+
+namespace pipit {
+
+struct Settings;
+
+class LoginProof {
+ public:
+  struct State {
+    bool holds = true;
+    std::string_view error;  // told to the client if it is over, a static text; empty: nothing
+    proto::CloseReason reason = proto::CloseReason::client_closed;
+    int64_t expires_ns = 0;                               // Unix time; 0: never
+    std::string_view expired = proto::err::kAuthExpired;  // told to the client at that time
+  };
+  LoginProof() = default;
+  virtual ~LoginProof() = default;
+  LoginProof(const LoginProof&) = delete;
+  // [any reactor] At this Unix time. Asked again after Reactor::check_logins().
+  virtual State now(int64_t unix_ns) const = 0;
+  // The name of a user who logs in by a key; empty: the key is all there is.
+  virtual std::string_view user_name() const { return {}; }
+  // [any reactor] After a reload: whether the new settings would accept the client with the same
+  // rights.
+  virtual bool holds_with(const Settings&) const { return true; }
+};
+
+}  // namespace pipit

@@ -1,0 +1,24 @@
+// PeerInfo: what the handshake has learnt of a client that comes by TLS, WebSocket or a proxy, or that has to sign a
+// nonce. Other clients have none.
+#pragma once
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace pipit {
+
+struct PeerInfo {
+  using Headers = std::vector<std::pair<std::string, std::string>>;
+
+  // The client that X-Forwarded-For names. Only Settings::client_host() says whether that may be believed.
+  std::string forwarded_for;
+  std::string tls_version, tls_cipher_suite, tls_pin;  // as in net::TlsPeer; empty: no TLS
+  std::string certificate;                             // of the client, as DER
+  std::string nonce;                                   // of the INFO that it was sent
+  std::string proxy;                                   // as in LoginRequest
+  // These two are kept until the login only.
+  std::vector<std::string> chain;  // as in net::TlsPeer
+  Headers headers;                 // of its HTTP request, as far as logins need them
+};
+
+}  // namespace pipit

@@ -1,0 +1,574 @@
+#include "server/ingress/admission.h"
+
+#include <algorithm>
+#include <atomic>
+#include <utility>
+
+#include "protocol/quote.h"
+#include "server/accounts/lower_limit.h"
+#include "server/auth/logins.h"
+#include "server/broker/broker.h"
+#include "server/ingress/handshake.h"
+#include "server/ingress/remote_endpoint.h"
+#include "transport/http/head.h"
+#include "transport/loop.h"
+
+namespace pipit {
+
+using proto::CloseReason;
+
+namespace {
+
+constexpr std::string_view kProxyNotTrusted = "proxy is not trusted";
+// Each HTTP request that waits for its turn holds a connection.
+constexpr int64_t kLongestTurnNs = 10 * kNsPerSecond;
+
+}  // namespace
+
+struct Admission::Limits {
+  Limits(Admission& owner, AddressSlot slot)
+      : address(std::move(slot)), pace_timer(owner, &Admission::on_pace_timer) {}
+
+  AddressSlot address;
+  RateLimits granted;                  // LoginGrant::rates
+  RateLimits rates{0, 0};              // those that apply now
+  std::shared_ptr<RateBucket> bucket;  // null: not looked up since the login
+  MemberTimer<Admission> pace_timer;
+  std::unique_ptr<Credentials> presented;  // see expect_login()
+  std::vector<SlowConsumerRule> chosen_slow_rules;
+};
+
+Admission::Admission(RemoteEndpoint& client, AddressSlot address) : client_(client) {
+  if (address.counted()) limits_ = std::make_unique<Limits>(*this, std::move(address));
+}
+
+Admission::~Admission() { stop(); }
+
+Reactor& Admission::reactor() const { return client_.reactor_; }
+const Settings& Admission::settings() const { return reactor().settings(); }
+
+Admission::Limits& Admission::limits() {
+  if (limits_ == nullptr) limits_ = std::make_unique<Limits>(*this, AddressSlot());
+  return *limits_;
+}
+
+std::string_view Admission::client_host() const {
+  return settings().client_host(client_.peer().host, client_.find_peer_info());
+}
+
+void Admission::open() {
+  is_open_ = true;
+  const bool has_room = !client_.is_client() || client_.count_connection();
+  if (client_.is_client()) client_.say(LogLevel::debug, "Client connection created");
+  apply_account_limits();
+  client_.greet();
+  apply_rates();
+  if (has_room)
+    refuse_full_address();
+  else
+    client_.close_as_surplus();
+}
+
+void Admission::stop() {
+  if (decision_ != nullptr) decision_->abandon();
+  reactor().timers().cancel(*this);
+  if (limits_ != nullptr) reactor().timers().cancel(limits_->pace_timer);
+}
+
+// ---- The address.
+
+void Admission::log_limit(AbuseGuard::Limit limit) {
+  const std::string line = limits().address.count_limit(reactor(), limit);
+  if (!line.empty()) client_.say(LogLevel::warning, line);
+}
+
+void Admission::count_address() {
+  if (limits_addresses(settings().options)) limits().address.enter(reactor(), client_host());
+}
+
+bool Admission::address_is_full() const {
+  return limits_ != nullptr && limits_->address.excess(reactor()) > 0;
+}
+
+void Admission::refuse_full_address() {
+  if (!address_is_full()) return;
+  log_limit(AbuseGuard::Limit::connections);
+  client_.reject(CloseReason::address_limit, proto::err::kMaxAddressConnections);
+}
+
+void Admission::on_address_known() {
+  count_address();
+  refuse_full_address();
+}
+
+bool Admission::change_client(const net::WsUpgrade& request) {
+  leave_client();
+  std::string client = limits().address.enter_forwarded(reactor(), client_.peer().host, request);
+  if (client == client_.of_peer(&PeerInfo::forwarded_for)) return false;
+  client_.peer_info().forwarded_for = std::move(client);
+  return true;
+}
+
+bool Admission::leave_client() {
+  if (limits_ == nullptr || !limits_->address.counted() ||
+      !settings().proxies.contain(client_.peer().host))
+    return false;
+  limits_->address.leave();
+  return true;
+}
+
+std::unique_ptr<PeerInfo> Admission::release_socket() {
+  if (limits_ != nullptr) limits_->address.leave();
+  if (client_.of_peer(&PeerInfo::tls_version).empty()) return nullptr;
+  const PeerInfo& own = client_.peer_info();
+  return std::make_unique<PeerInfo>(PeerInfo{.tls_version = own.tls_version,
+                                             .tls_cipher_suite = own.tls_cipher_suite,
+                                             .tls_pin = own.tls_pin,
+                                             .certificate = own.certificate,
+                                             .chain = own.chain});
+}
+
+// ---- The login.
+
+void Admission::await_login() {
+  awaits_login_ = true;
+  reactor().timers().arm(*this, reactor().after(settings().auth_timeout_ns(client_.way_)));
+}
+
+bool Admission::has_default_user() const {
+  return client_.way_ != kPageClient && !settings().no_auth_user(client_.way_).empty();
+}
+
+// The live page needs a real user wherever the server has any.
+bool Admission::lacks_name() const {
+  return client_.way_ == kPageClient && unnamed_ && settings().login_required(kPageClient);
+}
+
+void Admission::expect_login(Credentials credentials, PeerInfo::Headers headers) {
+  limits().presented = std::make_unique<Credentials>(std::move(credentials));
+  client_.drop_subscriptions();
+  client_.accepted_ = false;
+  client_.peer_info().headers = std::move(headers);
+}
+
+void Admission::add_http_credentials(proto::Connect& connect) {
+  if (limits_ != nullptr)
+    if (const std::unique_ptr<Credentials> presented = std::move(limits_->presented)) {
+      connect.user = std::move(presented->user);
+      connect.password = std::move(presented->password);
+      connect.jwt = connect.auth_token = std::move(presented->token);
+    }
+  const PeerInfo* const info = client_.find_peer_info();
+  if (info == nullptr) return;
+  const WebsocketOptions& names = settings().options.websocket;
+  for (const auto& [cookie, field] :
+       {std::pair(&names.jwt_cookie, &connect.jwt), std::pair(&names.user_cookie, &connect.user),
+        std::pair(&names.pass_cookie, &connect.password),
+        std::pair(&names.token_cookie, &connect.auth_token)}) {
+    if (cookie->empty() || !field->empty()) continue;
+    for (const auto& [name, value] : info->headers)
+      if (net::equals_ignoring_case(name, "Cookie"))
+        if (const std::optional<std::string_view> one = net::cookie_in(value, *cookie))
+          *field = *one;
+  }
+}
+
+void Admission::log_in(proto::Connect&& connect, bool connected) {
+  auto request = std::make_shared<LoginRequest>();
+  request->connect = std::move(connect);
+  request->connected = connected;
+  request->cid = client_.number();
+  request->reactor = reactor().index();
+  request->way = client_.way_;
+  request->host = client_host();
+  request->port = client_.peer().port;
+  if (client_.find_peer_info() != nullptr) {
+    PeerInfo& info = client_.peer_info();
+    request->nonce = info.nonce;
+    request->headers = std::exchange(info.headers, {});
+    request->tls_version = info.tls_version;
+    request->tls_cipher_suite = info.tls_cipher_suite;
+    request->certificate = info.certificate;
+    // Each HTTP request may log in again.
+    request->chain =
+        request->way.protocol == Protocol::http ? info.chain : std::exchange(info.chain, {});
+    // An earlier CONNECT may have named the proxy.
+    if (request->connect.proxy_signature.empty()) request->proxy = info.proxy;
+  }
+  const proto::Connect& given = request->connect;
+  // A leaf node sends a token as its user name, too. The log and monitoring must not show it.
+  client_.details().user = given.user == given.auth_token ? std::string() : given.user;
+  client_.details().token = !given.auth_token.empty();
+  unnamed_ = request->unnamed();
+  if (lacks_name()) return deny("no_auth_user does not count on the monitoring port");
+  if (!unnamed_ && limits_ != nullptr && limits_->address.is_blocked(reactor())) {
+    log_limit(AbuseGuard::Limit::logins);
+    return client_.reject(CloseReason::auth_violation, proto::err::kMaxFailedLogins);
+  }
+  authenticate(request);
+}
+
+void Admission::authenticate(const RequestRef& request) {
+  Reactor& home = reactor();
+  const Logins& logins = Logins::of(home.broker());
+  // `home` may be gone once `answers` are closed.
+  const LoginDecision decision([&home, origin = client_.origin(), request,
+                                version = settings().login_version,
+                                answers = logins.answers](const AuthResult& result) {
+    answers->post(home.mailbox(), [&home, origin, request, version, result] {
+      auto* const client = static_cast<RemoteEndpoint*>(home.find(origin));
+      if (client == nullptr) return;
+      // After a reload the answer rests on rules that are gone.
+      if (home.settings().login_version == version)
+        client->admission().finish_login(*request, result);
+      else
+        client->admission().authenticate(request);
+    });
+  });
+  logins.authenticate(settings(), request, decision);
+  AuthResult result;
+  if (decision.settle(result)) return finish_login(*request, std::move(result));
+  decision_ = std::make_unique<LoginDecision>(decision);
+  client_.hold(RemoteEndpoint::kHoldAuth);
+  home.timers().arm(*this, home.after(settings().auth_timeout_ns(client_.way_)));
+}
+
+void Admission::finish_login(const LoginRequest& request, AuthResult result) {
+  using Kind = AuthResult::Kind;
+  if (client_.closing_) return;
+  decision_.reset();
+  if (result.kind == Kind::undecided) {
+    log_denial(result.reason);
+    return client_.reject(CloseReason::auth_timeout, {});
+  }
+  if (result.kind == Kind::proxy_trusted) {
+    auto behind = std::make_shared<LoginRequest>(request);
+    behind->proxy = std::move(result.proxy);
+    return authenticate(behind);
+  }
+  // A reload may have come in between.
+  if (result.kind == Kind::proxy_not_trusted || !settings().trusts_proxy(request.proxy))
+    return deny(kProxyNotTrusted, CloseReason::proxy_not_trusted);
+  const bool lacks_proxy = result.grant.proxy_required && request.proxy.empty();
+  if (result.kind != Kind::accepted || lacks_proxy) {
+    if (!unnamed_ && result.guess) {
+      if (limits_ != nullptr) limits_->address.count_failed_login(reactor());
+      Broker& broker = client_.broker_;
+      broker.incidents.login_failed(request.host, client_.details().user,
+                                    broker.wall_ns(reactor().now_ns()));
+    }
+    return lacks_proxy ? deny("proxy connection required", CloseReason::proxy_required)
+                       : deny(result.reason);
+  }
+  // A client also becomes no_auth_user if it sends that name, or an unknown JWT or nkey. Only a password rules that out.
+  if (client_.way_ == kPageClient && result.grant.by_settings && !settings().users.empty() &&
+      (request.connect.password.empty() || !request.connect.nkey.empty()))
+    return deny("the monitoring port lets in users with a password only");
+  apply_grant(request, std::move(result.grant));
+  client_.on_logged_in(request.connected);
+  check_proof();  // it may have changed while the answer was on its way
+  client_.release(RemoteEndpoint::kHoldAuth);
+}
+
+void Admission::apply_grant(const LoginRequest& request, LoginGrant grant) {
+  has_account_ = true;
+  by_settings_ = grant.by_settings;
+  auto& details = client_.details();
+  details.user = std::move(grant.user);
+  details.proof = std::move(grant.proof);
+  details.given = std::move(grant.given);
+  client_.set_own_limits(grant.limits);
+  if (limits_ != nullptr || grant.rates != RateLimits()) limits().granted = grant.rates;
+  if (!request.proxy.empty()) client_.peer_info().proxy = request.proxy;
+  set_expiry(grant.expires_ns);
+  client_.enter(grant.account);
+  client_.apply_rights(std::move(grant.rights));
+  apply_account_limits();
+}
+
+void Admission::log_denial(std::string_view why) const {
+  std::string text = "authentication error";
+  if (const auto& details = client_.details_) {
+    const char* separator = " - ";
+    if (client_.way_.protocol == Protocol::mqtt)
+      text += std::exchange(separator, ", ") + ("Client ID " + proto::quoted(details->name));
+    if (!details->user.empty())
+      text += separator + ("User " + proto::quoted(details->user));
+    else if (details->token)
+      text.append(separator).append("Token \"[REDACTED]\"");
+  }
+  if (!why.empty()) text.append(": ").append(why);
+  client_.say(LogLevel::error, text);
+}
+
+void Admission::deny(std::string_view why, CloseReason reason) {
+  log_denial(why);
+  client_.reject(reason, proto::err::kAuthorization);
+}
+
+bool Admission::enter() {
+  // Leaf nodes have a limit of their own.
+  if (client_.is_client() && client_.admitted_to_ != client_.account_) {
+    client_.leave_account();
+    client_.admitted_to_ = client_.account_;
+    const int64_t others = client_.account_->admitted.fetch_add(1, std::memory_order_relaxed);
+    const int64_t max = client_.broker_.limits_of(client_.account()).max_connections;
+    if (max >= 0 && others >= max) {
+      client_.leave_account();
+      client_.reject(CloseReason::max_account_connections, proto::err::kMaxAccountConnections);
+      return false;
+    }
+  }
+  awaits_login_ = false;
+  client_.accepted_ = true;
+  if (limits_ != nullptr) limits_->bucket = nullptr;  // it may be that of another user
+  apply_rates();
+  client_.on_limits_changed();
+  client_.stream_->trust();
+  return true;
+}
+
+// ---- Expiry.
+
+// Logins end by the system's clock, which may have been set since the server's start. 0: never.
+void Admission::set_expiry(int64_t unix_ns) {
+  int64_t& expires_ns = client_.details().expires_ns;
+  expires_ns =
+      unix_ns == 0 ? 0 : std::max<int64_t>(reactor().now_ns() + unix_ns - net::Loop::unix_ns(), 1);
+  if (expires_ns == 0)
+    reactor().timers().cancel(*this);
+  else
+    reactor().timers().arm(*this, expires_ns);
+}
+
+void Admission::check_proof() {
+  if (client_.closing_ || !client_.accepted_ || client_.details().proof == nullptr) return;
+  const LoginProof::State state = client_.details().proof->now(net::Loop::unix_ns());
+  if (state.holds)
+    set_expiry(state.expires_ns);
+  else
+    client_.reject(state.reason, state.error);
+}
+
+void Admission::on_timer(int64_t) {
+  if (decision_ != nullptr) {
+    if (!decision_->timed()) return;  // its authenticator has a deadline of its own
+    // The client has done all that it can, so it gets no error and comes back.
+    log_denial("nobody has decided about the login in time");
+    return client_.reject(CloseReason::auth_timeout, {});
+  }
+  if (awaits_login_) {
+    // The handshake has its own deadline, and starts this one again.
+    if (client_.awaits_tls()) return;
+    return client_.reject(CloseReason::auth_timeout, proto::err::kAuthTimeout);
+  }
+  std::string_view error = proto::err::kAuthExpired;
+  if (const auto& proof = client_.details().proof) {
+    const LoginProof::State state = proof->now(net::Loop::unix_ns());
+    if (!state.holds) return client_.reject(state.reason, state.error);
+    error = state.expired;
+  }
+  client_.reject(CloseReason::auth_expired, error);
+}
+
+// ---- Limits of the account and the user. They are merged here, so that a publish compares one number.
+
+void Admission::apply_account_limits() {
+  const Options& options = settings().options;
+  const AccountLimits account =
+      has_account_ ? client_.broker_.limits_of(client_.account()) : AccountLimits();
+  const AccountLimits own = client_.own_limits();
+  client_.max_payload_ =
+      lower_limit(options.max_payload, lower_limit(account.max_payload, own.max_payload));
+  client_.max_subscriptions_ =
+      lower_limit(options.max_subscriptions > 0 ? options.max_subscriptions : -1,
+                  lower_limit(account.max_subscriptions, own.max_subscriptions));
+  client_.on_limits_changed();
+}
+
+// Closes clients above a lowered limit, as nats-server does.
+void Admission::enforce_account_limits() {
+  apply_account_limits();
+  if (client_.closing_ || !client_.accepted_) return;
+  const int64_t max = client_.broker_.limits_of(client_.account()).max_connections;
+  if (max >= 0 && client_.admitted_to_ != nullptr) {
+    std::atomic<int64_t>& admitted = client_.admitted_to_->admitted;
+    for (int64_t all = admitted.load(std::memory_order_relaxed); all > max;)
+      // The next client, on whatever reactor, finds one less.
+      if (admitted.compare_exchange_weak(all, all - 1, std::memory_order_relaxed)) {
+        client_.admitted_to_ = nullptr;
+        return client_.reject(CloseReason::max_account_connections,
+                              proto::err::kMaxAccountConnections);
+      }
+  }
+  if (client_.max_subscriptions_ >= 0 &&
+      client_.subscriptions_.size() > static_cast<size_t>(client_.max_subscriptions_))
+    client_.reject(CloseReason::max_subscriptions, proto::err::kMaxSubscriptions);
+}
+
+const User* Admission::configured_user() const {
+  if (!client_.accepted_ || !by_settings_) return nullptr;
+  return settings().users_of(client_.way_).find_login(client_.details().user);
+}
+
+void Admission::choose_slow_consumer_rules(std::vector<SlowConsumerRule> rules) {
+  limits().chosen_slow_rules = std::move(rules);
+  client_.on_limits_changed();
+}
+
+std::vector<SlowConsumerRule> Admission::slow_consumer_rules() const {
+  if (limits_ != nullptr && !limits_->chosen_slow_rules.empty()) return limits_->chosen_slow_rules;
+  if (const User* const user = configured_user(); user != nullptr && !user->slow_consumer.empty())
+    return user->slow_consumer;
+  const auto account = client_.broker_.accounts.options(client_.account().name);
+  if (account != nullptr && !account->slow_consumer.empty()) return account->slow_consumer;
+  return settings().options.slow_consumer;
+}
+
+// ---- The rate.
+
+void Admission::apply_rates() {
+  RateLimits own;
+  if (const User* const user = configured_user())
+    own = RateLimits::of(*user);
+  else if (client_.accepted_ && limits_ != nullptr)
+    own = limits_->granted;
+  const RateLimits rates = RateLimits::merged(own, settings().options, client_.way_);
+  if (limits_ != nullptr || rates.any()) limits().rates = rates;
+  paces_ = rates.any() && client_.way_.protocol != Protocol::http;  // see book()
+}
+
+RateBucket& Admission::bucket() {
+  std::shared_ptr<RateBucket>& own = limits_->bucket;
+  if (own != nullptr) return *own;
+  AbuseGuard& guard = Logins::of(client_.broker_).abuse;
+  if (client_.accepted_ && !unnamed_ && !client_.details().user.empty()) {
+    // Configured users, leaf users and those of tokens do not share a bucket by having the same name.
+    const char kind = has_leaf_users(settings().options, client_.way_) ? '\t'
+                      : by_settings_                                   ? '/'
+                                                                       : '\n';
+    own =
+        guard.bucket_of(client_.account().name + kind + client_.details().user, reactor().now_ns());
+  } else if (client_.way_.protocol == Protocol::http) {
+    // Such a client may open a connection for each request.
+    const IpAddress address = IpAddress::parse(client_host()).value_or(IpAddress());
+    own = guard.bucket_of(address.network(), reactor().now_ns());
+  } else {
+    own = std::make_shared<RateBucket>();
+  }
+  return *own;
+}
+
+void Admission::charge(size_t size) {
+  const int64_t wait_ns = bucket().take(limits_->rates, size, reactor().now_ns());
+  if (wait_ns == 0 || client_.closing_) return;
+  if (!limits_->pace_timer.armed()) log_limit(AbuseGuard::Limit::rate);
+  client_.hold(RemoteEndpoint::kHoldPace);
+  reactor().timers().arm(limits_->pace_timer, reactor().after(wait_ns));
+}
+
+void Admission::on_pace_timer() { client_.release(RemoteEndpoint::kHoldPace); }
+
+std::optional<int64_t> Admission::book(size_t messages, size_t bytes) {
+  if (limits_ == nullptr || !limits_->rates.any()) return 0;
+  const int64_t now_ns = reactor().now_ns();
+  std::optional<int64_t> wait_ns;
+  if (bucket().debt_ns(now_ns) <= kLongestTurnNs)
+    wait_ns = bucket().take(limits_->rates, bytes, now_ns, messages);
+  if (wait_ns != 0) log_limit(AbuseGuard::Limit::rate);
+  return wait_ns;
+}
+
+void Admission::book_bytes(size_t bytes) {
+  if (limits_ != nullptr && limits_->rates.any())
+    bucket().take(limits_->rates, bytes, reactor().now_ns(), 0);
+}
+
+// ---- Changes.
+
+void Admission::on_account_changed() {
+  if (!is_open_) return;
+  check_proof();
+  if (!client_.closing_) enforce_account_limits();
+}
+
+// After a reload a client is closed without an error text. The reload may have found half of a change, and the client
+// may have other credentials when it comes back.
+void Admission::on_reload(const Settings& before) {
+  if (!is_open_) return;
+  const Settings& now = settings();
+  if (!client_.awaits_proxy_header()) count_address();
+  if (!now.trusts_proxy(std::string(client_.of_peer(&PeerInfo::proxy)))) {
+    log_denial(kProxyNotTrusted);
+    return client_.reject(CloseReason::proxy_not_trusted, {});
+  }
+  if (!client_.of_peer(&PeerInfo::tls_version).empty() &&
+      !is_pinned(now.tls(client_.way_), client_.of_peer(&PeerInfo::tls_pin))) {
+    client_.say(LogLevel::debug, "The certificate is none of pinned_certs any more");
+    return client_.reject(CloseReason::tls_handshake_error, {});
+  }
+  enforce_account_limits();
+  if (now.login_version != before.login_version && !client_.closing_) check_login_again(before);
+  apply_rates();
+}
+
+void Admission::turn_away() {
+  log_denial("its login does not hold after the reload");
+  client_.reject(CloseReason::auth_violation, {});
+}
+
+void Admission::check_login_again(const Settings& before) {
+  const Settings& now = settings();
+  const WayIn way = client_.way_;
+  if (decision_ != nullptr) return;  // authenticate() asks again when the answer comes
+  if (!client_.accepted_) {
+    // It has not sent a CONNECT, because it needed none.
+    if (awaits_login_ || !now.login_required(way)) return;
+    client_.drop_subscriptions();
+    return await_login();
+  }
+  auto& details = client_.details();
+  if (lacks_name()) return turn_away();
+  if (!by_settings_) {
+    // An auth callout was asked about the user that no_auth_user named.
+    const bool same_name = !unnamed_ || before.no_auth_user(way) == now.no_auth_user(way);
+    const bool holds = same_name && !has_leaf_users(now.options, way) &&
+                       client_.broker_.has_account(client_.account().name) &&
+                       (details.proof == nullptr || details.proof->holds_with(now));
+    if (!holds) client_.reject(CloseReason::client_closed, {});
+    return;
+  }
+  // A client without credentials is the user that no_auth_user names now.
+  Credentials shown;
+  if (!unnamed_) shown = {details.user, {}, details.token ? "a token" : "", details.user};
+  const std::string_view certificate = client_.of_peer(&PeerInfo::certificate);
+  Login login = now.login(way, shown, certificate);
+  const Login former = before.login(way, shown, certificate);
+  // With a key that is new, the client has only sent its name, and no signature.
+  if (!login.known || (login.key && !former.key) ||
+      (login.proxy_required && client_.of_peer(&PeerInfo::proxy).empty()))
+    return turn_away();
+  if (&client_.broker_.accounts.get(login.account) != client_.account_)
+    return client_.reject(CloseReason::client_closed, {});
+  if (login.secret && !secret_still_matches(*login.secret, former.secret)) return turn_away();
+  if (!login.user.empty()) details.user = login.user;
+  client_.apply_rights(std::move(login.rights));
+  if (!client_.closing_) client_.on_limits_changed();
+}
+
+// A slow check may still close the client after this has returned true.
+bool Admission::secret_still_matches(const Secret& now, const std::optional<Secret>& before) {
+  if (now == before) return true;
+  Logins& logins = Logins::of(client_.broker_);
+  std::shared_ptr<const Credentials> given = std::move(client_.details().given);
+  // A client that matched a password in plain text has sent that password.
+  if (given == nullptr && before && !is_hashed(*before))
+    given = logins.worker.shared({before->user, before->password, before->token});
+  if (given == nullptr) return false;
+  if (!is_hashed(now)) return credentials_match(now, *given);
+  logins.check_again(client_, now, *given);
+  client_.details().given = std::move(given);
+  return true;
+}
+
+}  // namespace pipit

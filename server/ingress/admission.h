@@ -1,0 +1,139 @@
+// Admission: applies the rules of logins and limits to one connection, whatever protocol it speaks.
+//
+//   open() -> [await_login()] -> log_in() -> RemoteEndpoint::on_logged_in() -> enter() -> pace() for each message
+//
+// It checks the limits of the address, the login, the limits of the account and the rate. It checks them again after a
+// reload and after a new JWT of the account, and it ends the login when that expires. In each case a refusal goes to
+// RemoteEndpoint::reject(), which only has to put it into the words of its protocol.
+//
+// A member of its RemoteEndpoint, and used on that reactor.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "protocol/connect_info.h"
+#include "protocol/errors.h"
+#include "server/auth/login.h"
+#include "server/broker/peer_info.h"
+#include "server/broker/settings.h"
+#include "server/ingress/address_slot.h"
+#include "transport/timer_heap.h"
+#include "transport/ws_handshake.h"
+
+namespace pipit {
+
+class RemoteEndpoint;
+
+class Admission final : private net::Timer {
+ public:
+  Admission(RemoteEndpoint& client, AddressSlot address);
+  ~Admission() override;
+
+  // Counts the connection, has it greeted, and refuses it if it is one too many. Without this call no rule applies, as
+  // on a link that this server has dialled.
+  void open();
+  // The connection closes: no answer and no timer reaches it any more.
+  void stop();
+
+  // ---- The login.
+  // Starts the time in which the client has to log in, or starts it again.
+  void await_login();
+  bool awaits_login() const { return awaits_login_; }
+  // True if a client that sends no credentials becomes a configured user.
+  bool has_default_user() const;
+  // Fills in the credentials that came by HTTP: those of expect_login(), and cookies.
+  void add_http_credentials(proto::Connect& connect);
+  // Has the authenticators decide, and pauses reading meanwhile. `connected`: see LoginRequest.
+  void log_in(proto::Connect&& connect, bool connected = true);
+  // Logs the refusal of a login, and rejects the client. `why` is for the log only.
+  void deny(std::string_view why = {},
+            proto::CloseReason reason = proto::CloseReason::auth_violation);
+  // Counts the client in its account, and starts its rate and expiry. False: the account is full, and it was rejected.
+  bool enter();
+  // See LoginGrant::by_settings.
+  bool by_settings() const { return by_settings_; }
+  // The rules of the server, the account, the user, or the client's own choice.
+  std::vector<SlowConsumerRule> slow_consumer_rules() const;
+
+  // ---- The rate.
+  // Charges one operation of `size` bytes. Beyond the rate, reading pauses: the client's socket fills, and nothing is lost.
+  void pace(size_t size) {
+    if (paces_) [[unlikely]]
+      charge(size);
+  }
+
+  // ---- Changes.
+  void on_reload(const Settings& before);
+  void on_account_changed();
+  // Closes the client, because its login does not hold after a reload.
+  void turn_away();
+  // A PROXY header has named the client after it was greeted.
+  void on_address_known();
+
+  // ---- For a connection that carries HTTP requests, which a proxy may share among its clients.
+  // The next CONNECT logs in with these, whatever it says itself.
+  void expect_login(Credentials credentials, PeerInfo::Headers headers);
+  // A request has another X-Forwarded-For. True: the client's address has changed, so it has to log in again.
+  bool change_client(const net::WsUpgrade& request);
+  // After an answer, the connection of a trusted proxy counts for no address. False: it is no such connection.
+  bool leave_client();
+  bool address_is_full() const;
+  // Charges a request in place of the operations that it becomes. Returns the nanoseconds that it has to wait.
+  // Nothing: too many requests wait already, and this one was not charged.
+  std::optional<int64_t> book(size_t messages, size_t bytes);
+  // Charges a body whose size was not known to book(). The next request waits for it.
+  void book_bytes(size_t bytes);
+  void choose_slow_consumer_rules(std::vector<SlowConsumerRule> rules);
+  // The socket goes to a new connection. Frees the slot of the address, and returns the TLS facts; null: there are none.
+  std::unique_ptr<PeerInfo> release_socket();
+
+ private:
+  using RequestRef = std::shared_ptr<const LoginRequest>;
+  struct Limits;
+
+  Reactor& reactor() const;
+  const Settings& settings() const;
+  Limits& limits();
+  std::string_view client_host() const;
+  void log_limit(AbuseGuard::Limit limit);
+  void log_denial(std::string_view why) const;
+
+  void count_address();
+  void refuse_full_address();
+  void authenticate(const RequestRef& request);
+  void finish_login(const LoginRequest& request, AuthResult result);
+  void apply_grant(const LoginRequest& request, LoginGrant grant);
+  bool lacks_name() const;
+
+  void set_expiry(int64_t unix_ns);
+  void check_proof();
+  void on_timer(int64_t now_ns) override;
+
+  void apply_account_limits();
+  void enforce_account_limits();
+  const User* configured_user() const;
+  void apply_rates();
+  RateBucket& bucket();
+  void charge(size_t size);
+  void on_pace_timer();
+
+  void check_login_again(const Settings& before);
+  bool secret_still_matches(const Secret& now, const std::optional<Secret>& before);
+
+  RemoteEndpoint& client_;
+  std::unique_ptr<Limits> limits_;           // null: no limit for its address or its rate applies
+  std::unique_ptr<LoginDecision> decision_;  // while the login is being decided
+  bool is_open_ : 1 = false;
+  bool awaits_login_ : 1 = false;
+  bool has_account_ : 1 = false;  // a login has named one, so its limits apply
+  bool unnamed_ : 1 = false;      // it gave no credentials, whatever name it has now
+  bool by_settings_ : 1 = true;
+  bool paces_ : 1 = false;
+};
+
+}  // namespace pipit

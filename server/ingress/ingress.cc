@@ -1,0 +1,95 @@
+#include "server/ingress/ingress.h"
+
+#include <string>
+
+#include "protocol/limits.h"
+#include "server/config/config.h"
+#include "server/config/config_listeners.h"
+#include "server/ingress/handshake.h"
+
+namespace pipit {
+
+void Ingress::serve(Protocol protocol, OpenEndpoint open_endpoint) {
+  protocols_[static_cast<size_t>(protocol)] = std::move(open_endpoint);
+}
+
+RemoteEndpoint& Ingress::open(Reactor& reactor, Protocol protocol, Accepted accepted) {
+  return protocols_[static_cast<size_t>(protocol)](reactor, std::move(accepted));
+}
+
+Handshake& Ingress::add_handshake(Reactor& reactor, std::unique_ptr<net::ByteStream> stream,
+                                  WayIn way, std::unique_ptr<PeerInfo> peer) {
+  reactor.awake();
+  auto made = std::make_unique<Handshake>(reactor, reactor.take_slot(), *this, way,
+                                          std::move(stream), std::move(peer));
+  Handshake& handshake = *made;
+  reactor.add(std::move(made));
+  return handshake;
+}
+
+void Ingress::accept(Reactor& reactor, std::unique_ptr<net::ByteStream> stream, WayIn way) {
+  add_handshake(reactor, std::move(stream), way, nullptr).start();
+}
+
+void Ingress::accept_websocket(Reactor& reactor, std::unique_ptr<net::ByteStream> stream, WayIn way,
+                               const net::WsHandshakeRules& rules, std::unique_ptr<PeerInfo> peer) {
+  add_handshake(reactor, std::move(stream), way, std::move(peer)).start_websocket(rules);
+}
+
+net::TlsStream* Ingress::add_tls(Reactor& reactor, WayIn way,
+                                 std::unique_ptr<net::ByteStream>& stream, bool allow_plain,
+                                 net::TlsStream::Events events) {
+  if (listeners_ == nullptr) return nullptr;
+  return listeners_->add_tls(way, stream, tls_scratch_, reactor.mailbox(), allow_plain,
+                             std::move(events));
+}
+
+std::unique_ptr<net::ByteStream> Ingress::add_websocket(const Settings& now,
+                                                        std::unique_ptr<net::ByteStream> below,
+                                                        const net::WsHandshakeRules& rules,
+                                                        net::WsStream::OnOpen on_open) {
+  follow_max_payload(now);
+  return std::make_unique<net::WsStream>(
+      std::move(below),
+      net::WsStream::Settings{.rules = &rules,
+                              .scratch = &ws_scratch_,
+                              .max_message = &ws_max_message_,
+                              .untrusted_max = connect_line_limit(now.options)},
+      std::move(on_open));
+}
+
+// A reload changes none of them.
+const net::WsHandshakeRules& Ingress::websocket_rules(const Options& options, WayIn way,
+                                                      bool proxied) {
+  const auto [found, is_new] = ws_rules_.try_emplace({way.listener, proxied});
+  net::WsHandshakeRules& rules = found->second;
+  if (!is_new) return rules;
+  const WebsocketOptions& websocket = options.websocket;
+  rules.same_origin = websocket.same_origin;
+  rules.tls = tls_of(options, way).enabled();
+  rules.compression = websocket.compression;
+  rules.headers = websocket.headers;
+  rules.proxied = proxied;
+  rules.mqtt = serves(options, ListenerOptions::Protocol::mqtt);
+  rules.leafnodes = serves(options, ListenerOptions::Protocol::leaf);
+  rules.http_api = websocket.http_api;
+  rules.kept_headers = options.login_headers;
+  if (websocket.reads_cookies()) rules.kept_headers.emplace_back("Cookie");
+  for (const std::string& text : websocket.allowed_origins)
+    if (net::WsOrigin origin; net::parse_origin(text, origin))
+      rules.allowed_origins.push_back(origin);
+  return rules;
+}
+
+// A compressed message is cut at the present max_payload, as any other is.
+void Ingress::follow_max_payload(const Settings& now) {
+  const int64_t max = now.options.max_payload;
+  ws_max_message_ = static_cast<size_t>(max < 0 ? proto::kMaxSize : max);
+}
+
+void Ingress::end_turn(const Settings& now) {
+  follow_max_payload(now);
+  ws_scratch_.forget_shared();
+}
+
+}  // namespace pipit

@@ -1,0 +1,186 @@
+#include "server/ingress/listener.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "server/accounts/abuse_address.h"
+#include "server/config/config_origins.h"
+
+namespace pipit {
+namespace {
+
+constexpr uint32_t kMaxHandshakeThreads = 4;
+
+// For a client that speaks HTTP to a port of HTTPS, as Go's server has it.
+constexpr std::string_view kPlainHttpAnswer =
+    "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
+
+std::pair<const std::string&, const int&> host_and_port(const Options& options, WayIn way) {
+  if (way.is_further_listener())
+    return {options.listeners[way.listener].host, options.listeners[way.listener].port};
+  if (way == kNatsWebsocket) return {options.websocket.host, options.websocket.port};
+  if (way == kMqttTcp) return {options.mqtt.host, options.mqtt.port};
+  if (way == kLeafTcp) return {options.leafnodes.host, options.leafnodes.port};
+  return {options.host, options.port};
+}
+
+// In the words of nats-server.
+std::string accept_error_line(WayIn way, const std::string& what) {
+  if (way.transport == Transport::websocket)
+    return "websocket: Accept error: " + what + "; closing";
+  const char* const kind = way.protocol == Protocol::mqtt   ? "MQTT"
+                           : way.protocol == Protocol::leaf ? "Leafnode"
+                                                            : "Client";
+  return std::string("Temporary ") + kind + " Accept Error(" + what + "), closing";
+}
+
+}  // namespace
+
+Result<void> with_place_of_address(Result<void> bound, const Options& options,
+                                   const std::string& host, const int& port) {
+  if (bound.ok()) return bound;
+  Error error = bound.take_error();
+  const bool of_port = error.sys_errno == EADDRINUSE || error.sys_errno == EACCES;
+  error.text = (of_port ? place_of(options, port) : place_of(options, host)) + error.text;
+  return error;
+}
+
+Result<void> Listener::bind(const Options& options) {
+  if (way_.is_further_listener())
+    if (const ListenerOptions& own = options.listeners[way_.listener]; !own.unix_path.empty()) {
+      Result<int> fd = file_.listen(own.unix_path, own.mode);
+      if (!fd.ok()) {
+        Error error = fd.take_error();
+        error.text = place_of(options, own.unix_path) + error.text;
+        return error;
+      }
+      socket_.adopt(fd.value(), own.unix_path);
+      address_ = "unix " + own.unix_path;
+      return {};
+    }
+  const auto [host, port] = host_and_port(options, way_);
+  PIPIT_TRY(with_place_of_address(socket_.bind(host, port), options, host, port));
+  address_ = "tcp " + host + ":" + std::to_string(socket_.port());
+  return {};
+}
+
+Result<void> Listener::start(net::Loop& loop, Broker& broker, const OnAccept& on_accept) {
+  if (address_.empty()) return {};
+  return socket_.start(
+      loop,
+      [this, on_accept](int fd, net::PeerAddress peer) {
+        if (port() == 0) peer.host = kUnixPeer;
+        on_accept(fd, std::move(peer), way_);
+      },
+      [this, &broker](int sys_errno) {
+        broker.incidents.accept_failed(sys_errno, broker.wall_ns(net::Loop::now_ns()));
+        broker.log.line(LogLevel::error,
+                        accept_error_line(
+                            way_, "accept " + address_ + ": accept4: " + std::strerror(sys_errno)));
+      });
+}
+
+void Listener::close() {
+  file_.remove();
+  socket_.close();
+}
+
+std::string Listener::name() const {
+  if (way_.is_further_listener()) return "listeners[" + std::to_string(way_.listener) + "]";
+  return way_ == kPageClient        ? "the monitoring port"
+         : way_ == kNatsWebsocket ? "the WebSocket port"
+         : way_ == kMqttTcp       ? "the MQTT port"
+         : way_ == kLeafTcp       ? "the leaf node port"
+                                  : "the client port";
+}
+
+Listeners::Listeners(const Options& options) {
+  all_.emplace_back(kNatsTcp);
+  all_.emplace_back(kNatsWebsocket);
+  for (const WayIn way : open_listeners(options))
+    if (way != kNatsTcp && way != kNatsWebsocket) all_.emplace_back(way);
+  if (options.https_port != 0) all_.emplace_back(kPageClient);
+}
+
+Result<void> Listeners::bind(const Options& options) {
+  for (const WayIn way : open_listeners(options))
+    PIPIT_TRY(std::ranges::find(all_, way, &Listener::way)->bind(options));
+  return {};
+}
+
+Result<void> Listeners::start(net::Loop& loop, Broker& broker,
+                              const Listener::OnAccept& on_accept) {
+  for (Listener& listener : all_) PIPIT_TRY(listener.start(loop, broker, on_accept));
+  return {};
+}
+
+void Listeners::close() {
+  for (Listener& listener : all_) listener.close();
+}
+
+int Listeners::port(WayIn way) const {
+  const auto found = std::ranges::find(all_, way, &Listener::way);
+  return found == all_.end() ? 0 : found->port();
+}
+
+Result<void> Listeners::load_certificates(const Options& options) {
+  // The monitoring port has the certificate of the client port, and asks for none.
+  TlsOptions monitor = options.tls;
+  monitor.verify = monitor.verify_optional = false;
+  monitor.pinned_certs.clear();
+  std::vector<std::shared_ptr<const net::TlsContext>> loaded(all_.size());
+  for (size_t i = 0; i < all_.size(); ++i) {
+    const TlsOptions& tls = all_[i].way() == kPageClient ? monitor : tls_of(options, all_[i].way());
+    if (!tls.enabled()) continue;
+    auto context = net::TlsContext::load(
+        tls, [&options](const std::string& file) { return place_of(options, file); });
+    if (!context.ok()) return context.take_error();
+    loaded[i] = std::move(context).value();
+    // A reload cannot switch TLS on, so this happens before the reactors run.
+    if (handshakes_ == nullptr)
+      handshakes_ = std::make_unique<net::TlsHandshakes>(
+          std::clamp<uint32_t>(options.reactors, 1, kMaxHandshakeThreads));
+  }
+  const std::lock_guard lock(mutex_);
+  for (size_t i = 0; i < all_.size(); ++i) all_[i].tls_.swap(loaded[i]);
+  return {};
+}
+
+std::shared_ptr<const net::TlsContext> Listeners::context(WayIn way) const {
+  if (handshakes_ == nullptr) return nullptr;
+  const auto found = std::ranges::find(all_, way, &Listener::way);
+  const std::lock_guard lock(mutex_);
+  return found == all_.end() ? nullptr : found->tls_;
+}
+
+net::TlsStream* Listeners::add_tls(WayIn way, std::unique_ptr<net::ByteStream>& stream,
+                                   net::TlsScratch& scratch, Mailbox& home, bool allow_plain,
+                                   net::TlsStream::Events events) const {
+  std::shared_ptr<const net::TlsContext> own = context(way);
+  if (own == nullptr) return nullptr;
+  auto tls = std::make_unique<net::TlsStream>(
+      std::move(stream),
+      net::TlsStream::Settings{std::move(own), handshakes_.get(), &scratch,
+                               [&home](std::function<void()> call) { home.post(std::move(call)); },
+                               allow_plain,
+                               way.transport == Transport::websocket ? kPlainHttpAnswer : ""},
+      std::move(events));
+  net::TlsStream* const added = tls.get();
+  stream = std::move(tls);
+  return added;
+}
+
+int64_t Listeners::certificate_end(WayIn way) const {
+  const std::shared_ptr<const net::TlsContext> own = context(way);
+  return own == nullptr ? 0 : own->not_after();
+}
+
+void Listeners::stop_handshakes() {
+  if (handshakes_ != nullptr) handshakes_->stop();
+}
+
+}  // namespace pipit

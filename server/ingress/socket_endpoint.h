@@ -1,0 +1,205 @@
+// SocketEndpoint: the reading, writing and closing that all protocols share. `P` derives from it, so these calls of P are
+// not virtual:
+//
+//   size_t parse(std::string_view& bytes)   Handles whole operations while may_parse(), and removes them from `bytes`.
+//                                           Returns the size of the incomplete one at the front, or 0 if it is not known.
+//   void before_close()                     Cancels the timers of P.
+//
+// P may also replace the functions in the section "Defaults". `Out` is the buffer of pending bytes.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "protocol/errors.h"
+#include "server/broker/reactor.h"
+#include "server/buffers/inbound.h"
+#include "server/buffers/outbound.h"
+#include "server/ingress/remote_endpoint.h"
+
+namespace pipit {
+
+template <class P, class Out = Outbound>
+class SocketEndpoint : public RemoteEndpoint {
+ protected:
+  // The time that a closing connection has for its last bytes, as in nats-server.
+  static constexpr int64_t kLingerNs = 100 * kNsPerMs;
+
+  // NOLINTNEXTLINE(bugprone-crtp-constructor-accessibility): LeafLink, a P, has classes below it.
+  SocketEndpoint(Reactor& reactor, uint32_t slot, Accepted&& accepted)
+      : RemoteEndpoint(reactor, slot, std::move(accepted)),
+        last_read_ns_(reactor.now_ns()),
+        compresses_(stream_->compresses()) {}
+  ~SocketEndpoint() override {
+    reactor_.timers().cancel(write_timer_);
+    outbound_.clear(reactor_.chunks());
+  }
+
+  bool may_parse() const { return !closing_ && !held(); }
+
+  // Queues a text of the server's own, which is written at the end of the turn.
+  void send(std::string_view text) {
+    if (closing_ || send_before_tls(text)) return;
+    outbound_.append(text, reactor_.chunks());
+    queued();
+  }
+  // The answers to a client that never reads are bounded like its messages.
+  void queued() {
+    reactor_.mark_dirty(*this);
+    if (outbound_.pending() > static_cast<size_t>(reactor_.settings().options.max_pending))
+        [[unlikely]]
+      slow_consumer(proto::CloseReason::slow_consumer_pending);
+  }
+  // Offers all pending bytes to the stream, and sets blocked_.
+  void write_pending() {
+    // A PONG may be among them: the messages that came before it must be on their way to other reactors first.
+    reactor_.mailbox().publish();
+    blocked_ = !outbound_.flush(*stream_, reactor_.chunks());
+    if (closing_) return;
+    if (blocked_)
+      self().watch_write();
+    else if (write_timer_.armed())
+      reactor_.timers().cancel(write_timer_);
+  }
+  void arm_write_timer(int64_t delay_ns) {
+    reactor_.timers().arm(write_timer_, reactor_.after(delay_ns));
+  }
+  bool write_timer_armed() const { return write_timer_.armed(); }
+
+  // ---- Defaults.
+  // As in nats-server, the bytes that were pending when the stream first took less than all must be gone in time.
+  void watch_write() {
+    if (write_timer_.armed() && outbound_.marked()) return;
+    outbound_.mark();
+    arm_write_timer(reactor_.settings().options.write_deadline_ns);
+  }
+  void on_write_deadline() { slow_consumer(proto::CloseReason::slow_consumer_deadline); }
+  // The stream has room again.
+  void on_room() { self().flush(); }
+  // How long a closing connection stays open even without pending bytes.
+  int64_t stays_open_ns() const { return 0; }
+  // The stream is closed.
+  void on_hang_up() {}
+
+  // Endpoint
+  size_t pending_bytes() const override {
+    return outbound_.pending() + (finished_ ? 0 : stream_->held_bytes());
+  }
+  // StreamHandler
+  void on_end(int sys_errno, uint16_t code, std::string_view why) override {
+    using proto::CloseReason;
+    reactor_.awake();
+    if (end_during_tls(why)) return;
+    if (sys_errno != 0) {
+      outbound_.clear(reactor_.chunks());
+      blocked_ = false;
+    }
+    // A peer that has ended only its own side may still read.
+    if (closing_) return outbound_.empty() ? hang_up() : void();
+    if (sys_errno != 0) return close(CloseReason::read_error);
+    if (!stream_->faulted()) return close(CloseReason::client_closed);
+    say(LogLevel::error, "WebSocket fault: " + std::string(why));
+    close(code == 1009 ? CloseReason::max_payload : CloseReason::protocol_violation);
+  }
+
+  Inbound inbound_;
+  Out outbound_;
+  int64_t last_read_ns_;   // of any bytes
+  bool blocked_ = false;   // the stream took less than all
+  const bool compresses_;  // the stream does
+
+ private:
+  // After so many inflated bytes a client waits for the reactor's next turn. A plain socket reads as much.
+  static constexpr uint32_t kInflatedAtOnce = 256 * 1024;
+
+  struct WriteTimer final : net::Timer {
+    explicit WriteTimer(SocketEndpoint& endpoint) : owner(endpoint) {}
+    void on_timer(int64_t) override {
+      if (owner.closing_) return owner.hang_up();
+      owner.self().on_write_deadline();
+    }
+    SocketEndpoint& owner;
+  };
+
+  P& self() { return static_cast<P&>(*this); }
+
+  // StreamHandler
+  std::span<std::byte> on_alloc() final {
+    reactor_.awake();
+    return inbound_.alloc(reactor_.read_area());
+  }
+  void on_read(size_t n) final {
+    // The client may have seen effects of messages that still wait here for others.
+    reactor_.take_mail();
+    const std::string_view bytes = inbound_.filled(n);
+    const uint64_t had = traffic_.in_msgs;
+    if (n > 0) last_read_ns_ = reactor_.now_ns();
+    allow_stalls();
+    process(bytes);
+    if (traffic_.in_msgs != had) last_activity_ns_ = last_read_ns_;
+    if (n > 0 && is_client()) reactor_.gatherer().read(cid_, n, traffic_.in_msgs - had);
+    if (compresses_) let_others_read(n);
+  }
+  void on_writable() final {
+    reactor_.awake();
+    note_pending_peak();
+    blocked_ = false;
+    self().on_room();
+    if (closing_ && outbound_.empty() && self().stays_open_ns() == 0) hang_up();
+  }
+
+  // Endpoint
+  void on_held() final { stream_->pause_reading(); }
+  void on_released() final {
+    process(inbound_.kept(reactor_.read_area()));
+    if (may_parse()) stream_->resume_reading();
+  }
+  void on_close() final {
+    stop_admission();
+    reactor_.timers().cancel(write_timer_);
+    self().before_close();
+    // One that stays open has to see the end of its peer.
+    if (self().stays_open_ns() == 0) stream_->pause_reading();
+    if (!proto::flush_before_close(reason_))
+      outbound_.clear(reactor_.chunks());
+    else if (!blocked_)
+      self().flush();
+    const int64_t stay_ns = self().stays_open_ns();
+    if (outbound_.empty() && stay_ns == 0)
+      hang_up();
+    else
+      arm_write_timer(stay_ns > 0 ? stay_ns : kLingerNs);
+  }
+
+  void process(std::string_view bytes) {
+    const size_t operation_size = self().parse(bytes);
+    if (closing_)
+      inbound_.clear();
+    else
+      inbound_.keep(bytes, operation_size, reactor_.read_area());
+  }
+  // The stream's own limit for a turn counts compressed bytes, which may become a thousand times as many.
+  void let_others_read(size_t n) {
+    inflated_ += static_cast<uint32_t>(n);
+    if (inflated_ < kInflatedAtOnce || closing_) return;
+    inflated_ = 0;
+    // The reactor's next turn ends this pause, unless another reactor is behind with the mail from here.
+    reactor_.hold_congested(*this);
+  }
+  void hang_up() {
+    if (finished_) return;
+    reactor_.timers().cancel(write_timer_);
+    stream_->close(proto::websocket_close_code(reason_), proto::reason_text(reason_));
+    outbound_.clear(reactor_.chunks());
+    finish();
+    self().on_hang_up();
+  }
+
+  uint32_t inflated_ = 0;  // bytes read since the last pause for other clients
+  WriteTimer write_timer_{*this};
+};
+
+}  // namespace pipit

@@ -1,0 +1,32 @@
+// UnixSocketFile: the file of a listening Unix socket. It removes the file again, unless another one has replaced it.
+// One thread at a time.
+#pragma once
+#include <sys/types.h>
+
+#include <cstdint>
+#include <string>
+
+#include "pipit/result.h"
+
+namespace pipit::net {
+
+class UnixSocketFile {
+ public:
+  UnixSocketFile() = default;
+  ~UnixSocketFile() { remove(); }
+  UnixSocketFile(const UnixSocketFile&) = delete;
+
+  // Returns a listening, non-blocking socket, which the caller closes after remove(). `mode`: the permission bits; 0: as
+  // the umask says. A socket file on which nothing listens is replaced. Errc::address: the file is in use, is no socket,
+  // or cannot be made.
+  Result<int> listen(const std::string& path, uint32_t mode);
+  void remove();  // idempotent
+
+ private:
+  std::string path_;  // empty: there is no file
+  dev_t device_ = 0;
+  ino_t inode_ = 0;
+  pid_t owner_ = 0;  // a forked child leaves the file to its parent
+};
+
+}  // namespace pipit::net
