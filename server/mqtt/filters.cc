@@ -39,7 +39,10 @@ std::vector<QueueFilter> wishes_of(const Session& session) {
   std::vector<QueueFilter> wishes;
   for (const SessionSubscription& sub : session.subscriptions)
     if (sub.by_queue)
-      for (QueueFilter& wish : wishes_of(sub.filter)) wishes.push_back(std::move(wish));
+      for (QueueFilter& wish : wishes_of(sub.filter)) {
+        wishes.push_back(std::move(wish));
+        if (sub.without_parent) break;
+      }
   return wishes;
 }
 

@@ -27,6 +27,11 @@ constexpr size_t kOverlapsLookedFor = 256;
 // The id of the second record of a filter that ends in "/#". No filter has a zero byte.
 std::string parent_id(std::string_view filter) { return std::string(filter) + '\0'; }
 
+bool lacks_shared_parent(Subscriptions& records, std::string_view filter) {
+  return filter.starts_with("$share/") && !parent_of(filter).empty() &&
+         records.find(parent_id(filter)) == nullptr;
+}
+
 // Dashboards ask for all below $SYS, and get the part that every client may read.
 constexpr std::string_view kAllOfSystem = "$SYS/#", kAllFigures = "$SYS/broker/#";
 
@@ -88,6 +93,7 @@ void MqttConnection::remember_filter(std::string_view filter, Way before) {
   sub.no_local = granted.no_local;
   sub.retain_as_published = granted.retain_as_published;
   sub.by_queue = granted.way != Way::live;
+  sub.without_parent = lacks_shared_parent(subscriptions_, filter);
   if (before != Way::live || !sub.by_queue) return;
   sub.after_seq = SessionSubscription::kNotBegun;
   sub.since_ns = net::Loop::unix_ns();
@@ -239,10 +245,18 @@ void MqttConnection::on_unsubscribe(std::string_view body) {
 
 // A member of a group that may not subscribe any more would else take its share of the messages, and drop it.
 bool MqttConnection::leave_denied_groups() {
-  return std::erase_if(session().subscriptions, [this](const SessionSubscription& sub) {
-           const std::optional<SharedFilter> split = split_shared(sub.filter);
-           return split && !split->group.empty() && subscriptions_.find(sub.filter) == nullptr;
-         }) > 0;
+  bool is_changed = false;
+  for (SessionSubscription& sub : session().subscriptions) {
+    const bool lacks = lacks_shared_parent(subscriptions_, sub.filter);
+    is_changed |= std::exchange(sub.without_parent, lacks) != lacks;
+  }
+  return std::erase_if(session().subscriptions,
+                       [this](const SessionSubscription& sub) {
+                         const std::optional<SharedFilter> split = split_shared(sub.filter);
+                         return split && !split->group.empty() &&
+                                subscriptions_.find(sub.filter) == nullptr;
+                       }) > 0 ||
+         is_changed;
 }
 
 // The session may have a filter that the user has no right to any more.

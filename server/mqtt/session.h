@@ -27,6 +27,8 @@ struct SessionSubscription {
   uint64_t after_seq =
       0;  // of $MQTT_msgs. OpenSession::save() replaces kNotBegun, by way of kBeginning
   int64_t since_ns = 0;  // Unix time; for what catch_up() copies
+  // The filter is a shared "a/#", and the user may not read "a". Not stored: each connection finds it out.
+  bool without_parent = false;
 };
 
 // A subject pattern whose messages a session wants in its queue.

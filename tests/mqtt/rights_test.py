@@ -322,6 +322,23 @@ def case_a_filter_brings_its_parent_only_to_users_who_may_read_it():
                 equal(reader.waiting(), [])
 
 
+def case_a_member_of_a_group_takes_no_share_of_a_parent_that_it_may_not_read():
+    users = """mqtt { listen: 127.0.0.1:-1 }, authorization { users: [ { user: all, password: x }
+        { user: below, password: x, permissions { subscribe: "home.>" } } ] }"""
+    with server(users) as home:
+        writer = device(home, "writer", user="all", password="x")
+        reader, below = (device(home, user, clean=False, user=user, password="x") for user in ("all", "below"))
+        for member in (reader, below):
+            equal(member.subscribe("$share/group/home/#", qos=1), [1])
+        for _ in range(2):
+            for number in range(20):
+                writer.publish("home", str(number), qos=1)
+            equal([int(message.payload) for message in reader.take(20)], list(range(20)))
+            below.goodbye()
+            below = device(home, "below", clean=False, user="below", password="x")
+            equal(below.waiting(), [])
+
+
 def main():
     cases = [(name[5:].replace("_", " "), case) for name, case in globals().items() if name.startswith("case_")]
     tap([(name, case) for name, case in cases if len(sys.argv) < 3 or sys.argv[2] in name], at_once=2)
