@@ -83,7 +83,7 @@ js::Settings jetstream_settings(const Broker& broker) {
   s.request_queue_limit = o.request_queue_limit;
   s.max_buffered_msgs = o.max_buffered_msgs;
   s.max_buffered_bytes = o.max_buffered_size;
-  s.max->batch = broker.options.max_pending;
+  s.max->batch = broker.settings()->options.max_pending;
   s.new_id = &make_unique_id;
   s.log = [&broker](js::Settings::Say say, const std::string& line) {
     using Say = js::Settings::Say;

@@ -118,7 +118,9 @@ def case_a_strict_account_signs_only_by_its_signing_keys():
     with ServerProcess(PIPIT, config=config({WREN: account_jwt(OPERATOR, WREN, keys)})) as server:
         client = Client(server.ready().port())
         equal(log_in(client, user_jwt(WREN, JOE)), "PONG")
-        equal(push(server, account_jwt(OPERATOR, WREN, {**keys, "strict_signing_key_usage": True}))["data"]["code"], 200)
+        equal(
+            push(server, account_jwt(OPERATOR, WREN, {**keys, "strict_signing_key_usage": True}))["data"]["code"], 200
+        )
         equal(client.line(), None)
         equal(answer(server, user_jwt(WREN, JOE)), REFUSED)
         equal(answer(server, user_jwt(WREN_KEY, JOE, {"issuer_account": WREN.public})), "PONG")
@@ -134,7 +136,9 @@ def case_a_strict_account_activates_imports_only_by_its_signing_keys():
         importer = account_jwt(OPERATOR, ROBIN, {"imports": [{**prices, "account": WREN.public, "token": token}]})
         with ServerProcess(PIPIT, config=config({WREN: exporter, ROBIN: importer})) as server:
             reader, writer = Client(server.ready().port()), Client(server.port())
-            equal([log_in(reader, user_jwt(ROBIN, JOE)), log_in(writer, user_jwt(WREN_KEY, JOE, of_wren))], ["PONG"] * 2)
+            equal(
+                [log_in(reader, user_jwt(ROBIN, JOE)), log_in(writer, user_jwt(WREN_KEY, JOE, of_wren))], ["PONG"] * 2
+            )
             reader.send("SUB prices 1")
             reader.flush()
             writer.send("PUB prices 0\r\n")
@@ -143,7 +147,10 @@ def case_a_strict_account_activates_imports_only_by_its_signing_keys():
 
 
 def case_allowed_algorithms_can_exclude_the_first_version():
-    accounts = {WREN: account_jwt(OPERATOR, WREN), ROBIN: jwt_v1("account", OPERATOR, ROBIN.public, {"limits": {"conn": -1}})}
+    accounts = {
+        WREN: account_jwt(OPERATOR, WREN),
+        ROBIN: jwt_v1("account", OPERATOR, ROBIN.public, {"limits": {"conn": -1}}),
+    }
     for algorithm, of_first in (("ed25519", "PONG"), ("ed25519-nkey", REFUSED)):
         with ServerProcess(PIPIT, config=config(accounts) + f'allowed_algorithms: [ "{algorithm}" ]') as server:
             equal(answer(server.ready(), user_jwt(WREN, JOE)), "PONG")

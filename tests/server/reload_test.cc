@@ -110,6 +110,9 @@ TEST_CASE("what a running server cannot change is named, and nothing is changed"
   const std::string cannot = "a running server cannot change ";
   CHECK(fault([](Options& o) { o.host = "0.0.0.0"; }) == cannot + "host");
   CHECK(fault([](Options& o) { o.port = 4333; }) == cannot + "port");
+  CHECK(fault([](Options& o) { o.dont_listen = true; }) == cannot + "dont_listen");
+  uv_loop_t loop;
+  CHECK(fault([&loop](Options& o) { o.loop = &loop; }).ends_with("loop"));
   CHECK(fault([](Options& o) { o.server_name = "x"; }) == cannot + "server_name");
   CHECK(fault([](Options& o) { o.reactors = 2; }) == cannot + "reactors");
   CHECK(fault([](Options& o) { o.http_port = -1; }) == cannot + "http_port");
