@@ -1,4 +1,4 @@
-// Login: whether a client on a wire may come in, and as whom. One path for every way to log in.
+// Login: whether a client may come in, and as whom. One path for every way to log in.
 //
 //   CONNECT -> LoginRequest -> Logins::authenticate() -> LoginDecision::accept() or deny()
 //

@@ -1,5 +1,5 @@
 // ProgramAuthenticator: logins that the program decides which embeds the server, by Options::on_login. It takes
-// every client on a wire.
+// every client on a socket.
 #pragma once
 #include <memory>
 

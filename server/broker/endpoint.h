@@ -125,7 +125,7 @@ class Endpoint {
   virtual void turn_away() { close(proto::CloseReason::auth_violation); }
   // Messages for it were dropped, as it reads too slowly: see ConflationQueue.
   void count_dropped(uint64_t messages);
-  // Closes a client on a wire, and says that there are too many. False: it is none, and stays.
+  // Closes a client on a socket, and says that there are too many. False: it is none, and stays.
   virtual bool close_as_surplus() { return false; }
 
   uint64_t cid() const { return cid_; }

@@ -50,7 +50,7 @@ class Floor:
 THREADS = ("atomic", "condition_variable", "mutex", "thread")
 FLOORS = (
     Floor(VOCABULARY, world=("chrono",)),
-    Floor("protocol/", third_party=("simdjson.h", "sha2.h")),
+    Floor("protocol/", third_party=("sha2.h",)),
     Floor("transport/", ours=("protocol/base64.h",),
           third_party=("uv.h", "sha1.h", "wslay/", "zlib.h", "mbedtls/", "openssl/"), system=True, world=THREADS + ("chrono",)),
     Floor("server/router/", ours=("protocol/subject.h",), third_party=("xxhash.h",), world=THREADS,
