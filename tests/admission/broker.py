@@ -64,7 +64,7 @@ class Broker:
 
     def reload(self, config: Config) -> None:
         self.config = merged(ALL_PORTS, config)
-        self.server.config.write_text(json.dumps(self.config, indent=1).replace("@DIR@", str(self.server.folder)))
+        self.server.config.write_text(json.dumps(self.config).replace("@DIR@", str(self.server.folder)))
         check(self.command("reload") is not None, self.last_answer)
 
     def route(self, way: Way, certificate: str = "ann", **origin: Any) -> Route:
@@ -92,7 +92,7 @@ class Broker:
 def running(host: str, config: Config, *flags: str) -> Iterator[Broker]:
     """`config` is added to ALL_PORTS. The server has to stop without an error."""
     config = merged(ALL_PORTS, config)
-    with ServerProcess(host, json.dumps(config, indent=1), flags, stdin=subprocess.PIPE,
+    with ServerProcess(host, json.dumps(config), flags, stdin=subprocess.PIPE,
                        stdout=subprocess.PIPE) as server:
         assert server.process.stdin and server.process.stdout
         broker = Broker(server.ready(), config)

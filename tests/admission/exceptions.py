@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 from enum import Enum
 from fnmatch import fnmatchcase
+from functools import cache
 
 from tests.admission.logins import Login
 from tests.admission.rules import Rule
@@ -62,17 +63,18 @@ EXEMPTIONS = [
               rules="server_max_connections account_max_connections"),
     Exemption(EXEMPT, "max_leafnodes counts only leaf nodes", CLIENTS, rules="account_max_leafnodes"),
     Exemption(EXEMPT, "a leaf node passes on subscriptions that its own server has accepted", "leaf*",
-              rules="max_sub_tokens subscriptions_per_second"),
+              rules="max_sub_tokens"),
     Exemption(EXEMPT, "a lower limit closes no client of the program that runs the server", "in_process",
               rules="change_account_max_connections change_account_max_subscriptions reload_server_max_subscriptions"),
     # Rates.
     Exemption(EXEMPT, "the server cannot read more slowly from its own process", "in_process", rules="*_per_second"),
     Exemption(EXEMPT, "users of `leafnodes` inherit no rate", "leaf*", "leaf_users blocks",
-              "*server_*_per_second websocket_*_per_second"),
+              "*server_*_per_second websocket_*_per_second subscriptions_per_second"),
     Exemption(EXEMPT, "the rates of `websocket` are for its clients", "tcp mqtt leaf", rules="websocket_*_per_second"),
 ]
 
 
+@cache
 def _matches(patterns: str, name: str) -> bool:
     return any(fnmatchcase(name, pattern) for pattern in patterns.split())
 

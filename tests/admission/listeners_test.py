@@ -43,8 +43,8 @@ def listener(kind, name="pipit", **more):
     return {"protocol": protocol, **address, **more}
 
 
-def ways_of(kind):
-    return WAYS_OF[kind.split()[0]]
+def ways_of(kind, without=()):
+    return [way for way in WAYS_OF[kind.split()[0]] if way not in without]
 
 
 class Listening(Broker):
@@ -132,8 +132,9 @@ def a_listener_does_not_take_the_tls_of_the_usual_port(kind):
     config = merged(ALL_PORTS, USERS, tls, {"websocket": {**tls, "no_tls": False}, "mqtt": tls, "leafnodes": tls})
     with serving(listener(kind), config=config) as broker:
         for way in ways_of(kind):
-            attempts = (ANN, Credentials("mapped"), NOBODY)
-            equal((way, [broker.enter_by(0, way, each).admitted for each in attempts]), (way, [True, False, False]))
+            # verify_and_map of `leafnodes` is also for leaf nodes that come by WebSocket, as in nats-server.
+            admitted = [broker.enter_by(0, way, each).admitted for each in (ANN, Credentials("mapped"), NOBODY)]
+            equal((way, admitted), (way, [way != "leaf_ws", False, False]))
 
 
 @case("nats", "leaf")
@@ -162,8 +163,9 @@ def certificates_are_mapped_on_their_listener_only(kind):
     mapping, verifying = ({**server_tls(), key: True} for key in ("verify_and_map", "verify"))
     with serving(listener(kind, tls=mapping), listener(kind, "other", tls=verifying)) as broker:
         for way in ways_of(kind):
+            # A certificate for a WebSocket makes no leaf node, unless `leafnodes` has verify_and_map.
             equal((way, [broker.enter_by(0, way, NOBODY, name).admitted for name in ("mapped", "stranger", "")]),
-                  (way, [True, False, False]))
+                  (way, [way != "leaf_ws", False, False]))
             for credentials in (NOBODY, Credentials("mapped")):
                 check(not broker.enter_by(1, way, credentials, "mapped").admitted, way, "on the other listener")
         equal([way for way in WAYS if WAYS[way].client and broker.enter(way, Credentials("mapped")).admitted], [])
@@ -173,7 +175,7 @@ def certificates_are_mapped_on_their_listener_only(kind):
 def each_listener_has_its_own_no_auth_user(kind):
     names = ("first", "second")
     with serving(*(listener(kind, name, no_auth_user=name) for name in names), listener(kind)) as broker:
-        for way in (way for way in ways_of(kind) if way != "events"):
+        for way in ways_of(kind, without=("events", "leaf_ws")):
             for index, name in enumerate(names):
                 watcher, visitor = broker.watcher(), broker.enter_by(index, way, NOBODY)
                 visitor.publish(name)
@@ -183,6 +185,8 @@ def each_listener_has_its_own_no_auth_user(kind):
                 check(not watcher.has_received(names[1 - index]), way, "has the rights of the other user")
             check(not broker.enter_by(2, way, NOBODY).admitted, way, "on a listener without no_auth_user")
             check(not broker.enter(way, NOBODY).admitted, way, "on the usual port")
+        if "leaf_ws" in ways_of(kind):
+            check(not broker.enter_by(0, "leaf_ws", NOBODY).admitted, "the user for pages makes a leaf node")
 
 
 @case(*(kind for kind in KINDS if kind.endswith("port")))
@@ -243,7 +247,8 @@ def lame_duck_mode_closes_all_listeners():
         clients = [broker.enter_by(KINDS.index(kind), "tcp", ANN) for kind in ("nats on a port", "nats on a socket")]
         broker.server.send(signal.SIGUSR2)
         for visitor in clients:
-            equal(json.loads(visitor.client.expect("INFO ")[5:]).get("ldm"), True)
+            while not json.loads(visitor.client.expect("INFO ")[5:]).get("ldm"):
+                pass
         for route in routes:
             wait_until(lambda route=route: not accepts(route))
         check(all(visitor.flush() for visitor in clients), "a client is closed before the grace period is over")

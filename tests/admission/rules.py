@@ -201,12 +201,17 @@ def is_slowed(cell: Cell, visitor: Visitor, operation: Callable[[int], None]) ->
     """
     broker = cell.scene.broker
     before, began, count = broker.times_slowed(), time.monotonic(), 0
-    while count < 2 * MESSAGES_PER_S * (1 + time.monotonic() - began):
+
+    def is_counted() -> bool:
+        return broker.times_slowed() > before
+
+    while count < 2 * MESSAGES_PER_S * (1 + (now := time.monotonic()) - began) and now < cell.scene.deadline:
         operation(count)
         count += 1
-        if not visitor.flush(lambda: broker.times_slowed() > before) or time.monotonic() > cell.scene.deadline:
+        # Reading the counter costs more than an operation, so it is read only after a wait.
+        if not visitor.flush(is_counted) or (time.monotonic() > now + 0.02 and is_counted()):
             break
-    return broker.times_slowed() > before
+    return is_counted()
 
 
 @rule("server_max_msgs_per_second", {"server.max_msgs_per_second": MESSAGES_PER_S}, needs="publish")
