@@ -121,19 +121,6 @@ constexpr JsonField<StoredConsumer> kStoredConsumerFields[] = {
 };
 constexpr JsonShape<StoredConsumer> kStoredConsumer{"FileConsumerInfo", kStoredConsumerFields};
 
-void write_consumer_metadata(JsonWriter& json, const ConsumerConfig& config,
-                             const ServerIdentity* server) {
-  if (config.metadata.empty() && server == nullptr) return;
-  json.key("metadata").begin_object();
-  auto shown = config.metadata;
-  if (server != nullptr) {
-    shown.insert_or_assign(std::string(kServerVersionKey), std::string(server->version));
-    shown.insert_or_assign(std::string(kServerLevelKey), std::to_string(server->api_level));
-  }
-  for (const auto& [key, value] : shown) json.field(key, value);
-  json.end_object();
-}
-
 }  // namespace
 
 std::string read_consumer_request(std::string_view body, bool strict, ConsumerConfigRequest& out) {
@@ -178,7 +165,7 @@ void write_consumer_config(JsonWriter& json, const ConsumerConfig& config,
   json.field_if_set("mem_storage", config.mem_storage);
   json.field_if_set("direct", config.direct);
   json.field_if_set("sourcing", config.sourcing);
-  write_consumer_metadata(json, config, server);
+  write_metadata(json, config.metadata, server);
   if (config.pause_until) json.field("pause_until", proto::format_rfc3339(*config.pause_until));
   json.field_if_set("priority_groups", config.priority_groups);
   if (config.priority_policy != PriorityPolicy::none)

@@ -217,20 +217,6 @@ void write_source(JsonWriter& json, const StreamSource& source) {
   json.end_object();
 }
 
-void write_metadata(JsonWriter& json, const StreamConfig& config, const ServerIdentity* server) {
-  if (config.metadata.empty() && server == nullptr) return;
-  json.key("metadata").begin_object();
-  if (server == nullptr) {
-    for (const auto& [key, value] : config.metadata) json.field(key, value);
-  } else {
-    auto shown = config.metadata;
-    shown.insert_or_assign(std::string(kServerVersionKey), std::string(server->version));
-    shown.insert_or_assign(std::string(kServerLevelKey), std::to_string(server->api_level));
-    for (const auto& [key, value] : shown) json.field(key, value);
-  }
-  json.end_object();
-}
-
 // The members, without the braces.
 void write_members(JsonWriter& json, const StreamConfig& config, const ServerIdentity* server) {
   json.field("name", config.name);
@@ -297,7 +283,7 @@ void write_members(JsonWriter& json, const StreamConfig& config, const ServerIde
   if (config.persist_mode != PersistMode::standard)
     json.field("persist_mode", word(config.persist_mode, kPersistWords));
   json.field_if_set("allow_batched", config.allow_batched);
-  write_metadata(json, config, server);
+  write_metadata(json, config.metadata, server);
 }
 
 }  // namespace
@@ -324,6 +310,18 @@ void write_transforms(JsonWriter& json, const std::vector<SubjectTransformConfig
 
 std::string read_stream_request(std::string_view body, bool strict, StreamConfigRequest& out) {
   return proto::read_json_request(body, strict, out, kRequest);
+}
+
+void write_metadata(JsonWriter& json, std::map<std::string, std::string, std::less<>> metadata,
+                    const ServerIdentity* server) {
+  if (server != nullptr) {
+    metadata.insert_or_assign(std::string(kServerVersionKey), std::string(server->version));
+    metadata.insert_or_assign(std::string(kServerLevelKey), std::to_string(server->api_level));
+  }
+  if (metadata.empty()) return;
+  json.key("metadata").begin_object();
+  for (const auto& [key, value] : metadata) json.field(key, value);
+  json.end_object();
 }
 
 void write_stream_config(JsonWriter& json, const StreamConfig& config,

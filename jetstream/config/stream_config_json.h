@@ -2,6 +2,7 @@
 // as nats-server 2.14 does (order of the fields, which of them are left out when empty). Any
 // thread.
 #pragma once
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -28,6 +29,9 @@ struct ServerIdentity {
   std::string_view version;
   int api_level = 0;
 };
+void write_metadata(proto::JsonWriter& json,
+                    std::map<std::string, std::string, std::less<>> metadata,
+                    const ServerIdentity* server);
 
 // The object as it is stored, or as responses show it if `server` is given.
 void write_stream_config(proto::JsonWriter& json, const StreamConfig& config,
