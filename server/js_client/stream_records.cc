@@ -118,6 +118,15 @@ Result<Members> open_answer(std::string_view body, const char* where) {
   return Members(body.substr(0, scan.size));
 }
 
+template <class T>
+Result<T> read_member(std::string_view body, std::string_view name, const char* where) {
+  auto answer = open_answer(body, where);
+  if (!answer.ok()) return answer.take_error();
+  T value{};
+  answer.value().take(name, value);
+  return value;
+}
+
 // Ends an object with its metadata, and with `more`: the members for which the record has no field.
 void end_record(JsonWriter& json, const std::map<std::string, std::string>& metadata,
                 const std::string& more) {
@@ -374,11 +383,10 @@ Result<void> read_success(std::string_view body, const char* where) {
 }
 
 Result<uint64_t> read_purged(std::string_view body, const char* where) {
-  auto answer = open_answer(body, where);
-  if (!answer.ok()) return answer.take_error();
-  uint64_t purged = 0;
-  answer.value().take("purged", purged);
-  return purged;
+  return read_member<uint64_t>(body, "purged", where);
+}
+Result<std::string> read_deliver_subject(std::string_view body, const char* where) {
+  return read_member<std::string>(body, "deliver_subject", where);
 }
 
 Result<StoredMessage> read_stored_message(std::string_view body, const char* where) {

@@ -1,6 +1,5 @@
 #include "server/process/import_store.h"
 
-#include <simdjson.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -26,7 +25,6 @@
 namespace pipit {
 namespace {
 
-namespace dom = simdjson::dom;
 using std::chrono::milliseconds;
 
 constexpr int kAllThere = 0, kSomeNot = 1, kNothing = 2;
@@ -68,16 +66,6 @@ class ProgressBar {
   std::string name_;
 };
 
-std::string text_in(std::string_view response, const char* name) {
-  dom::parser parser;
-  dom::object object;
-  std::string_view text;
-  const bool there =
-      parser.parse(response.data(), response.size()).get(object) == simdjson::SUCCESS &&
-      object.at_key(name).get(text) == simdjson::SUCCESS;
-  return there ? std::string(text) : std::string();
-}
-
 // Hands a backup to the server, which answers each piece. It begins with the first one: the server gives up whoever
 // sends nothing for 5 s, and files are read for longer than that before there is anything to send.
 class Upload final : public js::archive::ByteSink {
@@ -98,7 +86,7 @@ class Upload final : public js::archive::ByteSink {
     if (!gathered_.empty()) PIPIT_TRY(send());
     const auto last = client_.request(subject_, "", kAnswerWithin);
     if (!last) return last.error();
-    return outcome(last.value()->payload);
+    return read_success(last.value()->payload, "import");
   }
 
  private:
@@ -109,8 +97,9 @@ class Upload final : public js::archive::ByteSink {
     const js::api::Request request = js::api::restore_stream(config_.name, config);
     const auto answer = client_.request(request.subject(), request.body, kAnswerWithin);
     if (!answer) return answer.error();
-    PIPIT_TRY(outcome(answer.value()->payload));
-    subject_ = text_in(answer.value()->payload, "deliver_subject");
+    const auto subject = read_deliver_subject(answer.value()->payload, "import");
+    if (!subject) return subject.error();
+    subject_ = subject.value();
     return {};
   }
   Result<void> send() {
@@ -118,10 +107,8 @@ class Upload final : public js::archive::ByteSink {
     const auto answer = client_.request(subject_, gathered_, kAnswerWithin);
     gathered_.clear();
     if (!answer) return answer.error();
-    return answer.value()->payload.empty() ? Result<void>() : outcome(answer.value()->payload);
-  }
-  static Result<void> outcome(std::string_view response) {
-    return read_success(response, "import");
+    return answer.value()->payload.empty() ? Result<void>()
+                                           : read_success(answer.value()->payload, "import");
   }
 
   Client& client_;
