@@ -17,4 +17,10 @@ Result<JetStreamOwner> open_jetstream(Broker&) {
   return Error{Errc::not_built, 0, "jetstream", "jetstream is left out of this build"};
 }
 
+bool has_jetstream(const Broker&, std::string_view) { return false; }
+bool has_stream(const Broker&, std::string_view, std::string_view) { return false; }
+bool has_consumer(const Broker&, std::string_view, std::string_view, std::string_view) {
+  return false;
+}
+
 }  // namespace pipit

@@ -197,4 +197,20 @@ Result<JetStreamOwner> open_jetstream(Broker& broker) {
   return jetstream;
 }
 
+bool has_jetstream(const Broker& broker, std::string_view account) {
+  return broker.jetstream != nullptr && broker.jetstream->find(account) != nullptr;
+}
+
+bool has_consumer(const Broker& broker, std::string_view account, std::string_view stream,
+                  std::string_view name) {
+  if (!has_jetstream(broker, account)) return false;
+  const js::SetupRef there = broker.jetstream->find(account)->catalogue().find(stream);
+  return there != nullptr && there->consumers->find(name) != nullptr;
+}
+
+bool has_stream(const Broker& broker, std::string_view account, std::string_view name) {
+  return has_jetstream(broker, account) &&
+         broker.jetstream->find(account)->catalogue().find(name) != nullptr;
+}
+
 }  // namespace pipit

@@ -34,4 +34,10 @@ std::string refuse_jetstream(std::string_view endpoint, bool in_system_account);
 // No client is left, and the reactors still run.
 void begin_stop_jetstream(js::JetStream& jetstream);
 
+// [a reactor]
+bool has_jetstream(const Broker& broker, std::string_view account);
+bool has_stream(const Broker& broker, std::string_view account, std::string_view name);
+bool has_consumer(const Broker& broker, std::string_view account, std::string_view stream,
+                  std::string_view name);
+
 }  // namespace pipit

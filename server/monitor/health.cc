@@ -7,8 +7,8 @@
 #include "protocol/json_writer.h"
 #include "protocol/quote.h"
 #include "server/broker/broker.h"
+#include "server/jetstream_host/jetstream_setup.h"
 #include "server/monitor/health_reasons.h"
-#include "server/monitor/monitor_jetstream.h"
 #include "server/monitor/status_sources.h"
 
 namespace pipit {

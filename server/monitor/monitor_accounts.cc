@@ -11,8 +11,8 @@
 #include "server/auth/jwt/claim_accounts.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
+#include "server/jetstream_host/jetstream_setup.h"
 #include "server/monitor/monitor_borders.h"
-#include "server/monitor/monitor_jetstream.h"
 
 namespace pipit {
 namespace {

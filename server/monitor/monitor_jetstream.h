@@ -34,9 +34,4 @@ struct StreamOfAccount {
 };
 std::vector<StreamOfAccount> unopened_streams(const Broker& broker);
 
-bool has_jetstream(const Broker& broker, std::string_view account);
-bool has_stream(const Broker& broker, std::string_view account, std::string_view name);
-bool has_consumer(const Broker& broker, std::string_view account, std::string_view stream,
-                  std::string_view name);
-
 }  // namespace pipit

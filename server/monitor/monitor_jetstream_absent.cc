@@ -45,10 +45,4 @@ void look_at_streams(Broker&, const std::shared_ptr<StreamWatch>&, StreamsWanted
 std::optional<Error> store_fault(const Broker&) { return {}; }
 std::vector<StreamOfAccount> unopened_streams(const Broker&) { return {}; }
 
-bool has_jetstream(const Broker&, std::string_view) { return false; }
-bool has_stream(const Broker&, std::string_view, std::string_view) { return false; }
-bool has_consumer(const Broker&, std::string_view, std::string_view, std::string_view) {
-  return false;
-}
-
 }  // namespace pipit

@@ -16,6 +16,7 @@
 #include "protocol/short_hash.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/jetstream_host/jetstream_setup.h"
 #include "server/js_client/stream_reader.h"
 #include "server/js_client/stream_records.h"
 #include "server/mqtt/catch_up.h"
@@ -71,7 +72,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
   void create(size_t which) {
     if (which == std::size(kStreams)) return read(0);
     const StreamSettings& stream = kStreams[which];
-    if (has_stream(broker_, api_.account(), stream.name)) return create(which + 1);
+    if (has_stream(broker_, api_.account().name, stream.name)) return create(which + 1);
     create_stream(api_, stream.name, 0,
                   [self = shared_from_this(), which](const std::string& error) {
                     if (error.empty()) return self->create(which + 1);
@@ -88,7 +89,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
   };
 
   void not_created(std::string_view stream, const std::string& error) {
-    const bool has_queues = has_stream(broker_, api_.account(), kQueueStream);
+    const bool has_queues = has_stream(broker_, api_.account().name, kQueueStream);
     if (has_queues || (may_pass(error) && !is_lack_of_room(error)))
       return fail(std::string(stream) + " cannot be created: " + error);
     broker_.log.line(LogLevel::warning, "MQTT sessions of account " + api_.account().name +
@@ -342,9 +343,9 @@ void if_load_is_urgent(const Broker& broker, const Account& account, std::functi
 }
 
 std::string_view missing_stream(const Broker& broker, const Account& account) {
-  if (!has_jetstream(broker, account)) return {};
+  if (!has_jetstream(broker, account.name)) return {};
   for (size_t which = std::size(kStreams); which-- > 0;)
-    if (!has_stream(broker, account, kStreams[which].name)) return kStreams[which].name;
+    if (!has_stream(broker, account.name, kStreams[which].name)) return kStreams[which].name;
   return {};
 }
 
@@ -355,7 +356,7 @@ void create_stream(JsApiClient& api, std::string_view name, uint64_t first_seq,
 }
 
 void load_realm(MqttAccount& realm, Reactor& reactor, std::function<void(Loaded)> done) {
-  if (!has_jetstream(reactor.broker(), realm.account())) return done(Loaded::in_memory);
+  if (!has_jetstream(reactor.broker(), realm.account().name)) return done(Loaded::in_memory);
   std::make_shared<Loader>(realm, reactor, std::move(done))->create(0);
 }
 

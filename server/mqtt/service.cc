@@ -4,6 +4,7 @@
 
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/jetstream_host/jetstream_setup.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/mqtt_connection.h"
 
@@ -47,7 +48,7 @@ bool MqttAccount::load(Reactor& reactor, std::function<void(bool is_ready)> read
   if (loaded_ == Loaded::kept) return true;
   if (loaded_ == Loaded::in_memory && waiting_.empty()) {
     const Sessions::Counts counts = sessions_.counts();
-    if (counts.connected + counts.absent > 0 || !has_jetstream(broker_, account_)) return true;
+    if (counts.connected + counts.absent > 0 || !has_jetstream(broker_, account_.name)) return true;
   }
   waiting_.emplace_back(&reactor, std::move(ready));
   if (waiting_.size() > 1) return false;

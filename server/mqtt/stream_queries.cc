@@ -8,6 +8,7 @@
 #include "protocol/subject.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/jetstream_host/jetstream_setup.h"
 #include "server/js_client/js_api_client.h"
 #if PIPIT_JETSTREAM
 #include "jetstream/jetstream.h"
@@ -22,7 +23,7 @@ const QueueState* QueueStats::find(std::string_view name) const {
 }
 
 bool awaits_stream(const JsApiClient& api, std::string_view error) {
-  return error == kNoJetStream && has_jetstream(api.reactor().broker(), api.account());
+  return error == kNoJetStream && has_jetstream(api.reactor().broker(), api.account().name);
 }
 
 #if PIPIT_JETSTREAM
@@ -69,15 +70,6 @@ bool look_here(Reactor& here, const Account& account, const std::vector<std::str
 }
 
 }  // namespace
-
-bool has_jetstream(const Broker& broker, const Account& account) {
-  return manager_of(broker, account) != nullptr;
-}
-
-bool has_stream(const Broker& broker, const Account& account, std::string_view name) {
-  const js::Manager* const manager = manager_of(broker, account);
-  return manager != nullptr && manager->catalogue().find(name) != nullptr;
-}
 
 std::vector<std::string> queue_names(const Broker& broker, const Account& account) {
   std::vector<std::string> names;
@@ -158,8 +150,6 @@ bool look_here(Reactor&, const Account&, const std::vector<std::string>&, QueueS
 }
 }  // namespace
 
-bool has_jetstream(const Broker&, const Account&) { return false; }
-bool has_stream(const Broker&, const Account&, std::string_view) { return false; }
 std::vector<std::string> queue_names(const Broker&, const Account&) { return {}; }
 void look_at_queued_ids(const Broker&, const Account&, std::function<void(const HasQueuedId&)>,
                         std::function<void()>) {}

@@ -24,8 +24,6 @@ namespace pipit::mqtt {
 inline constexpr std::string_view kQueueStream = "$MQTT_msgs", kQueueSubjects = "$MQTT.msgs.";
 inline constexpr std::string_view kSessionStream = "$MQTT_sess";
 
-bool has_jetstream(const Broker& broker, const Account& account);
-bool has_stream(const Broker& broker, const Account& account, std::string_view name);
 // True if a write failed because its stream is missing. SessionMaintenance recreates the stream, so the caller should retry.
 bool awaits_stream(const JsApiClient& api, std::string_view error);
 // The names of the consumers of $MQTT_msgs, sorted.

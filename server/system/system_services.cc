@@ -15,7 +15,6 @@
 #include "server/jetstream_host/jetstream_setup.h"
 #include "server/monitor/health.h"
 #include "server/monitor/monitor_accounts.h"
-#include "server/monitor/monitor_jetstream.h"
 #include "server/monitor/monitor_page.h"
 #include "server/monitor/status_sources.h"
 #include "server/system/server_subscriber.h"
