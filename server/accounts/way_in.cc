@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "pipit/result.h"
+#include "server/accounts/users.h"
 
 namespace pipit {
 namespace {
@@ -69,11 +70,15 @@ std::vector<WayIn> open_listeners(const Options& options) {
   return ways;
 }
 
+bool passes_websockets(const Options& options, Protocol protocol) {
+  return protocol == Protocol::mqtt ? options.mqtt.enabled() : options.leafnodes.port != 0;
+}
+
 std::vector<WayIn> open_ways(const Options& options) {
   const std::vector<WayIn> listeners = open_listeners(options);
   std::vector<WayIn> ways = listeners;
   for (const Protocol other : {Protocol::mqtt, Protocol::leaf}) {
-    if (std::ranges::find(listeners, other, &WayIn::protocol) == listeners.end()) continue;
+    if (!passes_websockets(options, other)) continue;
     for (const WayIn way : listeners)
       if (way.transport == Transport::websocket) ways.push_back(way.with(other));
   }
@@ -102,14 +107,19 @@ std::string_view no_auth_user_of(const Options& options, WayIn way) {
   if (has_leaf_users(options, way)) return {};
   const WayRules& rules = rules_of(way);
   const Authorization& block = authorization_of(options, way);
+  if (!way.is_further_listener()) return block.no_auth_user;
   // The user of a WebSocket listener counts for another protocol only where the `websocket` block would.
   const bool of_listener =
       rules.own_block == rules.port_block ||
       (rules.own_block == ConfigBlock::mqtt && &block != &options.mqtt.authorization);
-  if (way.is_further_listener() && of_listener)
-    if (const std::string& own = options.listeners[way.listener].no_auth_user; !own.empty())
-      return own;
-  return block.no_auth_user;
+  const std::string& own = options.listeners[way.listener].no_auth_user;
+  if (of_listener && !own.empty()) return own;
+  return block.no_auth_user == kGlobalUser ? kGlobalUser : std::string_view();
+}
+
+bool is_user_of_a_listener(const Options& options, std::string_view name) {
+  return std::ranges::find(options.listeners, name, &ListenerOptions::no_auth_user) !=
+         options.listeners.end();
 }
 
 const TlsOptions& tls_of(const Options& options, WayIn way) {

@@ -60,7 +60,10 @@ inline const char* transport_name(WayIn way) { return rules_of(way).name; }
 
 // One way for each port and Unix socket that `options` open, without the monitoring port.
 std::vector<WayIn> open_listeners(const Options& options);
-// The same, and the other protocols that each WebSocket port accepts.
+// Whether the ports for WebSockets also accept MQTT or leaf nodes. Only the usual port of that protocol turns it on: an
+// entry of Options::listeners may be private, and must not open a second way in.
+bool passes_websockets(const Options& options, Protocol protocol);
+// open_listeners(), and the other protocols that each WebSocket port accepts.
 std::vector<WayIn> open_ways(const Options& options);
 
 // True if only LeafnodeOptions::users may log in this way.
@@ -71,8 +74,10 @@ inline bool has_leaf_users(const Options& options, WayIn way) {
 bool may_decide(const Options& options, WayIn way, AuthMethod method);
 // The block of logins. Its users are always those of Options::authorization.
 const Authorization& authorization_of(const Options& options, WayIn way);
-// The user for clients without credentials; empty: there is none.
+// The user for clients without credentials; empty: there is none. A further listener inherits none.
 std::string_view no_auth_user_of(const Options& options, WayIn way);
+// True if `name` is the no_auth_user of an entry of Options::listeners.
+bool is_user_of_a_listener(const Options& options, std::string_view name);
 const TlsOptions& tls_of(const Options& options, WayIn way);
 // True if the certificate of a client names its user.
 bool maps_certificates(const Options& options, WayIn way);

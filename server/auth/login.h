@@ -62,6 +62,8 @@ struct LoginRequest {
   std::string tls_version, tls_cipher_suite;
 
   Credentials credentials() const { return {connect.user, connect.password, connect.auth_token}; }
+  // The name for the log and monitoring. A leaf node sends a token as its user name, too, which must not be shown.
+  std::string shown_user() const { return connect.user == connect.auth_token ? "" : connect.user; }
   // Showed nothing at all that could say who it is.
   bool unnamed() const {
     return nobody(credentials()) && connect.nkey.empty() && connect.jwt.empty();

@@ -125,8 +125,10 @@ Login Settings::login(WayIn way, const Credentials& given) const {
   if (unnamed && user == nullptr) user = known.find_key(login.user);
   login.known = user != nullptr && !login.user.empty() && may_use(*user, way) &&
                 !(in_process && user->proxy_required);
+  // A user that a certificate or a listener stands for has no password, and must not log in by its name alone.
   if (!by_key && !unnamed && login.known && login.user != default_user)
-    login.known = !certificate_users_of(way).alone_vouch_for(*user);
+    login.known = !certificate_users_of(way).alone_vouch_for(*user) &&
+                  !(user->password.empty() && is_user_of_a_listener(options, login.user));
   if (!login.known) return login;
   if (by_key && login.user != default_user)
     login.key = nkey::parse_public(user->nkey);
@@ -184,8 +186,9 @@ proto::Info Settings::info(WayIn way) const {
   own.tls_required = tls(way).enabled();
   own.tls_available = websocket && own.tls_required;
   own.tls_verify = own.tls_required && tls(way).verify;
-  if (!websocket && !options.listeners[way.listener].no_auth_user.empty())
-    own.auth_required = false;
+  const std::string_view default_user = no_auth_user(way);
+  own.auth_required =
+      login_required(way) && (websocket || default_user.empty() || default_user == kGlobalUser);
   return own;
 }
 

@@ -28,9 +28,9 @@ std::vector<std::string> left_out(const Options& options) {
        options.leafnodes.tls.certificates, options.mqtt.tls.certificates);
   want(options.mqtt.enabled(), PIPIT_MQTT, "mqtt", options.mqtt.port);
   for (const ListenerOptions& listener : options.listeners) {
-    using Protocol = ListenerOptions::Protocol;
-    want(listener.protocol == Protocol::websocket, PIPIT_WEBSOCKET, "websocket", listener.protocol);
-    want(listener.protocol == Protocol::mqtt, PIPIT_MQTT, "mqtt", listener.protocol);
+    using Kind = ListenerOptions::Protocol;
+    want(listener.protocol == Kind::websocket, PIPIT_WEBSOCKET, "websocket", listener.protocol);
+    want(listener.protocol == Kind::mqtt, PIPIT_MQTT, "mqtt", listener.protocol);
     want(listener.tls.enabled(), PIPIT_TLS, "tls", listener.tls.certificates);
   }
   want(options.jetstream.enabled, PIPIT_JETSTREAM, "jetstream", options.jetstream.enabled);

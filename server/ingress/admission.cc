@@ -195,10 +195,8 @@ void Admission::log_in(proto::Connect&& connect, bool connected) {
     // An earlier CONNECT may have named the proxy.
     if (request->connect.proxy_signature.empty()) request->proxy = info.proxy;
   }
-  const proto::Connect& given = request->connect;
-  // A leaf node sends a token as its user name, too. The log and monitoring must not show it.
-  client_.details().user = given.user == given.auth_token ? std::string() : given.user;
-  client_.details().token = !given.auth_token.empty();
+  client_.details().user = request->shown_user();
+  client_.details().token = !request->connect.auth_token.empty();
   unnamed_ = request->unnamed();
   if (lacks_name()) return deny("no_auth_user does not count on the monitoring port");
   if (!unnamed_ && limits_ != nullptr && limits_->address.is_blocked(reactor())) {

@@ -48,7 +48,8 @@ Handshake::~Handshake() {
 void Handshake::start() {
   const Settings& now = reactor_.settings();
   const std::string host = stream_->peer().host;
-  if (now.may_be_proxy(host)) {
+  // nats-server takes no header on the port for leaf nodes, so there only trusted_proxies may send one.
+  if (now.may_be_proxy(host) && (client_way_.protocol != Protocol::leaf || !now.proxies.empty())) {
     awaits_proxy_header_ = true;
     stream_ = std::make_unique<net::ProxyStream>(
         std::move(stream_), [this](std::string_view error) { on_proxy_header(error); });
@@ -247,6 +248,12 @@ void Handshake::fail(proto::CloseReason reason) {
   if (stream_ != nullptr) stream_->close(0, {});
   address_.leave();
   end();
+}
+
+// Lame duck closes only the clients that it finds, and would wait for ever for one that came later.
+bool Handshake::send_lame_duck() {
+  if (client_ == nullptr) fail(proto::CloseReason::server_shutdown);
+  return false;
 }
 
 void Handshake::on_close() { fail(reason_); }

@@ -54,6 +54,7 @@ class Handshake final : public InternalEndpoint, private net::StreamHandler {
                     uint64_t) override {
     return Delivered::no;
   }
+  bool send_lame_duck() override;
 
  private:
   // StreamHandler. No bytes come before the endpoint is made.

@@ -4,7 +4,6 @@
 
 #include "protocol/limits.h"
 #include "server/config/config.h"
-#include "server/config/config_listeners.h"
 #include "server/ingress/handshake.h"
 
 namespace pipit {
@@ -70,8 +69,8 @@ const net::WsHandshakeRules& Ingress::websocket_rules(const Options& options, Wa
   rules.compression = websocket.compression;
   rules.headers = websocket.headers;
   rules.proxied = proxied;
-  rules.mqtt = serves(options, ListenerOptions::Protocol::mqtt);
-  rules.leafnodes = serves(options, ListenerOptions::Protocol::leaf);
+  rules.mqtt = passes_websockets(options, Protocol::mqtt);
+  rules.leafnodes = passes_websockets(options, Protocol::leaf);
   rules.http_api = websocket.http_api;
   rules.kept_headers = options.login_headers;
   if (websocket.reads_cookies()) rules.kept_headers.emplace_back("Cookie");

@@ -158,6 +158,8 @@ class SocketEndpoint : public RemoteEndpoint {
     if (may_parse()) stream_->resume_reading();
   }
   void on_close() final {
+    // Callbacks of the stream lead to the handshake, which ends now. So the stream must not stay open.
+    const bool may_linger = !in_handshake();
     stop_admission();
     reactor_.timers().cancel(write_timer_);
     self().before_close();
@@ -168,7 +170,7 @@ class SocketEndpoint : public RemoteEndpoint {
     else if (!blocked_)
       self().flush();
     const int64_t stay_ns = self().stays_open_ns();
-    if (outbound_.empty() && stay_ns == 0)
+    if (!may_linger || (outbound_.empty() && stay_ns == 0))
       hang_up();
     else
       arm_write_timer(stay_ns > 0 ? stay_ns : kLingerNs);

@@ -6,6 +6,7 @@
 #include <netdb.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <vector>
@@ -35,7 +36,6 @@ Result<void> write_whole(const std::string& path, const std::string& text, mode_
 // A listener on every interface has one URL for each address.
 std::vector<std::string> urls(const char* scheme, const std::string& host, int port) {
   std::vector<std::string> out;
-  if (port == 0) return out;
   if (host != "0.0.0.0" && host != "::" && !host.empty()) {
     out.push_back(scheme + join_host_port(host, port));
     return out;
@@ -76,22 +76,22 @@ Result<void> write_pid_file(const std::string& path) {
 }
 
 Result<std::string> write_ports_file(const std::string& folder, const std::string& exe,
-                                     const Ports& ports) {
+                                     const std::vector<OpenPort>& ports) {
   const std::string path = folder + "/" + exe + "_" + std::to_string(getpid()) + ".ports";
   std::string text;
   proto::JsonWriter w(text);
   w.begin_object();
-  const auto list = [&w](const char* name, const std::vector<std::string>& all) {
-    if (all.empty()) return;
-    w.key(name).begin_array();
-    for (const std::string& url : all) w.value(url);
+  for (const std::string_view list : {"nats", "monitoring", "leafnodes", "websocket", "mqtt"}) {
+    const auto is_listed = [list](const OpenPort& one) {
+      return one.list == list && one.port != 0;
+    };
+    if (std::ranges::none_of(ports, is_listed)) continue;
+    w.key(list).begin_array();
+    for (const OpenPort& one : ports)
+      if (is_listed(one))
+        for (const std::string& url : urls(one.scheme, one.host, one.port)) w.value(url);
     w.end_array();
-  };
-  list("nats", urls(ports.tls ? "tls://" : "nats://", ports.client_host, ports.client));
-  list("monitoring", urls(ports.https ? "https://" : "http://", ports.monitor_host, ports.monitor));
-  list("leafnodes", urls("nats-leaf://", ports.leafnode_host, ports.leafnode));
-  list("websocket", urls(ports.wss ? "wss://" : "ws://", ports.websocket_host, ports.websocket));
-  list("mqtt", urls(ports.mqtts ? "mqtts://" : "mqtt://", ports.mqtt_host, ports.mqtt));
+  }
   w.end_object();
   PIPIT_TRY(write_whole(path, text, 0644));
   return path;

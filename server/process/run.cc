@@ -208,6 +208,30 @@ void announce(const Server& server, const Options& shown, bool plain_passwords, 
   if (!wss) say(LogLevel::warning, "Websocket not configured with TLS. DO NOT USE IN PRODUCTION!");
 }
 
+// The usual port of each protocol comes first.
+std::vector<OpenPort> open_ports(const Server& server, const Options& shown) {
+  std::vector<OpenPort> ports{{"monitoring", shown.https_port != 0 ? "https://" : "http://",
+                               shown.monitor_host(), server.monitor_port()}};
+  using Kind = ListenerOptions::Protocol;
+  const auto add = [&ports](Kind kind, const TlsOptions& tls, const std::string& host, int port) {
+    const bool secure = tls.enabled();
+    if (kind == Kind::nats) ports.push_back({"nats", secure ? "tls://" : "nats://", host, port});
+    if (kind == Kind::leaf) ports.push_back({"leafnodes", "nats-leaf://", host, port});
+    if (kind == Kind::mqtt) ports.push_back({"mqtt", secure ? "mqtts://" : "mqtt://", host, port});
+    if (kind == Kind::websocket)
+      ports.push_back({"websocket", secure ? "wss://" : "ws://", host, port});
+  };
+  add(Kind::nats, shown.tls, shown.host, server.client_port());
+  add(Kind::leaf, shown.leafnodes.tls, shown.leafnodes.host, server.leafnode_port());
+  add(Kind::mqtt, shown.mqtt.tls, shown.mqtt.host, server.mqtt_port());
+  add(Kind::websocket, shown.websocket.tls, shown.websocket.host, server.websocket_port());
+  for (size_t i = 0; i < shown.listeners.size(); ++i) {
+    const ListenerOptions& one = shown.listeners[i];
+    add(one.protocol, one.tls, one.host, server.listener_port(i));
+  }
+  return ports;
+}
+
 void announce_clients(const Server& server, const Options& shown, const Say& say) {
   say(LogLevel::info,
       "Listening for client connections on " + join_host_port(shown.host, server.client_port()));
@@ -378,12 +402,8 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
 
   std::string ports_path;
   if (!process.ports_file_dir.empty()) {
-    const auto written = write_ports_file(
-        process.ports_file_dir, program,
-        {shown.host, shown.websocket.host, shown.monitor_host(), server.client_port(),
-         server.websocket_port(), server.monitor_port(), shown.tls.enabled(),
-         shown.websocket.tls.enabled(), shown.https_port != 0, shown.leafnodes.host,
-         server.leafnode_port(), shown.mqtt.host, server.mqtt_port(), shown.mqtt.tls.enabled()});
+    const auto written =
+        write_ports_file(process.ports_file_dir, program, open_ports(server, shown));
     if (written.ok())
       ports_path = written.value();
     else

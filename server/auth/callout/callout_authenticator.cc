@@ -98,7 +98,7 @@ Result<LoginGrant> CalloutAuthenticator::weigh(const Case& waiting,
   Permissions permissions = user.terms.permissions().value_or(Permissions());
   if (account == rules.account) Callout::keep_out(permissions, false);
   grant.user = !user.claims.name.empty()                ? user.claims.name
-               : !waiting.request->connect.user.empty() ? waiting.request->connect.user
+               : !waiting.request->shown_user().empty() ? waiting.request->shown_user()
                                                         : user.claims.subject;
   grant.account = account;
   grant.rights = broker_.permission_sets->get(permissions);

@@ -229,8 +229,8 @@ void JwtAuthenticator::weigh(const AccountRef& asker, const Callout::Answer& ans
                  grant.proxy_required |= by_proxy;
                  if (!user.claims.name.empty())
                    grant.user = user.claims.name;
-                 else if (!request->connect.user.empty())
-                   grant.user = request->connect.user;
+                 else if (!request->shown_user().empty())
+                   grant.user = request->shown_user();
                  decision.accept(std::move(grant));
                });
 }

@@ -102,7 +102,7 @@ struct ListenerOptions {
   uint32_t mode = 0;           // permission bits of that file, such as 0660; 0: as the umask says
   TlsOptions tls = {};         // of this listener alone; the default is no TLS
   // Clients without credentials log in as this one of Authorization::users. Empty: they are
-  // treated as on the usual port of the protocol.
+  // refused if a login is required, whatever no_auth_user the usual port has.
   std::string no_auth_user = {};
   bool operator==(const ListenerOptions&) const = default;
 };
