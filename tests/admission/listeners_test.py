@@ -112,12 +112,39 @@ def the_usual_port_is_not_needed(kind):
 
 
 @case()
-def mqtt_and_leaf_nodes_by_websocket_need_only_listeners():
-    listeners = [listener(f"{protocol} on a port") for protocol in ("websocket", "mqtt", "leaf")]
-    with serving(*listeners, config={**ONLY_CLIENTS, **USERS, "websocket": {"http_api": True}}) as broker:
-        watcher = broker.watcher()
-        for way in WAYS_OF["websocket"]:
-            exchanges_messages(broker.enter_by(0, way, ANN), watcher, way)
+def a_private_listener_opens_no_path_on_websocket_ports():
+    listeners = [listener(kind, str(index)) for index, kind in enumerate(KINDS) if kind.endswith("socket")]
+    config = {**ONLY_CLIENTS, **USERS, "websocket": ALL_PORTS["websocket"]}
+    with serving(*listeners, config=config) as broker:
+        ways = ("websocket", "mqtt_ws", "leaf_ws")
+        equal([way for way in ways if broker.enter(way, ANN).admitted], ["websocket"])
+        equal([way for way in ways if broker.enter_by(1, way, ANN).admitted], ["websocket"])
+
+
+@case(*KINDS)
+def a_listener_inherits_no_no_auth_user(kind):
+    open_block = {"no_auth_user": "first"}
+    config = merged(ALL_PORTS, USERS, open_block, {"websocket": open_block, "mqtt": open_block})
+    with serving(listener(kind), config=config) as broker:
+        for way in ways_of(kind):
+            equal((way, broker.enter(way, NOBODY).admitted, broker.enter_by(0, way, NOBODY).admitted), (way, True, False))
+
+
+@case(*KINDS)
+def the_user_of_a_listener_does_not_log_in_elsewhere_by_its_name(kind):
+    with serving(listener(kind, no_auth_user="mapped")) as broker:
+        check(broker.enter_by(0, ways_of(kind)[0], NOBODY).admitted)
+        equal([way for way in WAYS if WAYS[way].client and broker.enter(way, Credentials("mapped")).admitted], [])
+
+
+@case()
+def the_ports_file_names_listeners():
+    listeners = [listener("mqtt on a port"), listener("nats on a socket"), listener("nats on a port", tls=server_tls())]
+    with serving(*listeners, config={**ONLY_CLIENTS, "ports_file_dir": "@DIR@"}) as broker:
+        wait_until(lambda: list(broker.server.folder.glob("*.ports")))
+        equal(json.loads(next(broker.server.folder.glob("*.ports")).read_text()),
+              {"nats": [f"nats://127.0.0.1:{broker.server.port()}", f"tls://127.0.0.1:{broker.route_to(2).target}"],
+               "mqtt": [f"mqtt://127.0.0.1:{broker.route_to(0).target}"]})
 
 
 @case()
@@ -254,6 +281,38 @@ def lame_duck_mode_closes_all_listeners():
         check(all(visitor.flush() for visitor in clients), "a client is closed before the grace period is over")
         equal(broker.server.stop()[0], 0)
         equal(list(broker.server.folder.glob("*.sock")), [])
+
+
+@case()
+def lame_duck_mode_ends_handshakes():
+    times = {"lame_duck_duration": "2m", "lame_duck_grace_period": "1m", "websocket": {"handshake_timeout": "2m"}}
+    with serving(listener("websocket on a port"), config=merged(ALL_PORTS, USERS, times)) as broker:
+        staying = broker.enter("tcp", ANN)
+        with broker.route_to(0).connect() as silent:
+            wait_until(lambda: broker.server.json("/varz")["total_connections"] == 2)
+            broker.server.send(signal.SIGUSR2)
+            check(receive(silent).startswith(b"HTTP/1.1 408"))
+        check(staying.flush())
+
+
+@case()
+def a_client_that_is_closed_before_its_first_byte_may_still_send_it():
+    """A PING waits for it, because the server does not know yet whether it speaks TLS."""
+    config = {**ONLY_CLIENTS, "tls": server_tls(), "allow_non_tls": True, "debug": True, "ping_interval": "100ms",
+              "ping_max": 1}
+    with ServerProcess(PROGRAM, json.dumps(config)) as server, Route(server.ready().port()).connect() as silent:
+        server.wait_log("Client connection closed: Stale Connection")
+        with contextlib.suppress(ConnectionError):
+            silent.sendall(b"PING\r\n")
+        check(b"PONG" not in b"".join(iter(lambda: receive(silent), b"")))
+        equal(server.stop()[0], 0)
+
+
+@case()
+def only_trusted_proxies_name_the_address_of_a_leaf_node():
+    with serving(listener("leaf on a port"), config={**ONLY_CLIENTS, **USERS, "proxy_protocol": True}) as broker:
+        check(broker.enter_by(0, "leaf", ANN).admitted)
+        check(not broker.enter_by(0, "leaf", ANN, proxy_header="198.18.0.1").admitted)
 
 
 def accepts(route):

@@ -151,7 +151,7 @@ class MemoryPeer::World {
 class MemoryPeer::MemoryWire final : public Wire {
  public:
   MemoryWire(World& world, WayIn way, bool split)
-      : world_(world), far_(world.connect(kind)), kind_(kind), split_(split) {}
+      : world_(world), far_(world.connect(way)), way_(way), split_(split) {}
 
   void send(std::string_view bytes) override {
     while (!bytes.empty() && far_->stream) {
@@ -181,7 +181,7 @@ class MemoryPeer::MemoryWire final : public Wire {
     if (far_->stream) far_->stream->end();
     world_.settle();
   }
-  uint16_t server_port() const override { return kind_ == kNatsTcp ? kClientPort : kWebsocketPort; }
+  uint16_t server_port() const override { return way_ == kNatsTcp ? kClientPort : kWebsocketPort; }
   std::optional<Goodbye> goodbye() const override { return far_->goodbye; }
 
  private:

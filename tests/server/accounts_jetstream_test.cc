@@ -294,7 +294,8 @@ TEST_CASE("the server may stop while the streams of an account come back") {
 
 TEST_CASE("JetStream that begins while the server stops does not keep it") {
   Broker broker{Options()};
-  ReactorLoop loop(broker, 0, 1, nullptr);
+  const Listeners listeners(broker.options);
+  ReactorLoop loop(broker, listeners, 0, 1, nullptr);
   broker.reactors = {&loop.reactor()};
   loop.reactor().mailbox().connect({&loop.reactor().mailbox()});
   loop.settle();
@@ -309,10 +310,11 @@ TEST_CASE("accounts that nobody uses cost the reactor nothing") {
   Options options;
   for (int i = 0; i < 100; ++i) options.accounts.push_back("A" + std::to_string(i));
   Broker broker{options};
-  ReactorLoop loop(broker, 0, 1, nullptr);
+  const Listeners listeners(broker.options);
+  ReactorLoop loop(broker, listeners, 0, 1, nullptr);
   broker.reactors = {&loop.reactor()};
   loop.reactor().mailbox().connect({&loop.reactor().mailbox()});
-  StatusSources status{broker};
+  StatusSources status{broker, listeners};
   const SystemAccount system(status);
   CHECK(loop.reactor().connection_count() == 1);  // which hears for all of them
   CHECK(broker.accounts.subscriptions() == 102);  // and for the global and the system account

@@ -495,7 +495,7 @@ TEST_CASE("a fault of a WebSocket is in the log, in /connz and in the close fram
             return a.cid < b.cid;
           })->reason == one.reason);
     uint16_t code = 0;
-    while (const auto frame = test::take_frame(way))
+    while (const auto frame = test::take_frame(wire))
       if (frame->op == test::kWsClose) code = test::close_code(frame->payload);
     CHECK(code == one.code);
   }
