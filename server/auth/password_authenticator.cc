@@ -13,7 +13,8 @@ bool PasswordAuthenticator::authenticate(const Settings& now,
   Login login = now.login(request->way, given, request->certificate);
   if (now.mapped(request->way)) given.user = login.user;
   if (!login.known || (!request->connected && login.secret)) {
-    decision.deny();
+    const bool by_certificate = !login.known && now.mapped(request->way);
+    decision.deny(by_certificate ? "its certificate names no user" : "");
     return true;
   }
   LoginGrant grant{std::move(login.user), std::move(login.account), std::move(login.rights)};

@@ -201,6 +201,8 @@ void MqttConnection::reject(CloseReason reason, std::string_view error) {
                                        : "nothing came in time: " + std::string(kWrongPort));
     return close(reason);
   }
+  // A CONNACK with an error would keep some clients from coming back.
+  if (state_ == State::joins && error.empty()) return close(reason);
   Reason why = Reason::not_authorized;
   if (reason == CloseReason::auth_timeout)
     why = Reason::server_unavailable;

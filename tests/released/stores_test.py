@@ -119,7 +119,8 @@ def main():
             told = json.dumps(describe(client), indent=1, sort_keys=True)
         (HERE / (sys.argv[3] + ".json")).write_text(told + "\n")
         return
-    archives = sorted(path for path in HERE.glob("store-*.tar.gz") if "accounts" not in path.name)
+    with_own_test = ("store-1-accounts.tar.gz", "store-1-edge.tar.gz")
+    archives = sorted(path for path in HERE.glob("store-*.tar.gz") if path.name not in with_own_test)
     check(archives, "no store beside", HERE)
     tap([(f"{archive.name} opens whole, twice", lambda archive=archive: opens_whole(pipit, archive))
          for archive in archives])

@@ -12,7 +12,7 @@ CLEAN = {
     "README.md": "",
     "server/include/pipit/result.h": "#include <string>\n",
     "server/include/pipit/server.h": "#include <pipit/result.h>\n",
-    "protocol/subject.h": '#include <simdjson.h>\n#include "pipit/result.h"\n#include <span>\n',
+    "protocol/subject.h": '#include <sha2.h>\n#include "pipit/result.h"\n#include <span>\n',
     "protocol/parser.cc": '#include "protocol/parser.h"\n#include "protocol/subject.h"\n',
     "protocol/parser.h": "",
     "transport/loop.h": "#include <uv.h>\n#include <sys/socket.h>\n#include <atomic>\n",
