@@ -78,7 +78,11 @@ TEST_CASE("a trace does not name the client that has got the place of a subscrib
   publisher->feed(kTraced);  // which the other reactor does not see before the end of this turn
   subscriber->end(ECONNRESET);
   small.turn(1);
-  const SmallBroker::Pipe other = small.connect(1);
+  // Without a Handshake, which would take that place itself.
+  const auto other = std::make_shared<net::MemoryStream>();
+  small[1].awake();
+  Connection::accept(
+      small[1], {kNatsTcp, small.broker.next_cid++, std::make_unique<sim::SharedStream>(other)});
   other->feed("CONNECT {\"verbose\":false,\"name\":\"somebody\"}\r\n");
   small.settle();
   const std::string got = take(listener);
