@@ -185,7 +185,8 @@ class LeafnodesReader : private ConfigReader {
     const Table table = {{"subjects", subjects(out.subjects)},
                          {"max_bytes", integer(out.max_bytes, int64_t{0}, INT64_MAX)},
                          {"max_age", quoted_duration(out.max_age_ns)},
-                         {"stream", text(out.stream)}};
+                         {"stream", text(out.stream)},
+                         {"ordered", boolean(out.ordered)}};
     walk(v, table, {}, "the outbox of a remote of leafnodes");
     if (out.subjects.empty()) error(v.at, "the outbox of a remote of leafnodes needs subjects");
   }

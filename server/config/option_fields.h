@@ -258,7 +258,8 @@ inline constexpr auto kTableFor<LeafTls> = all<LeafTls>(
 template <>
 inline constexpr auto kTableFor<LeafOutbox> = all<LeafOutbox>(
     taken("subjects", &LeafOutbox::subjects), taken("max_bytes", &LeafOutbox::max_bytes),
-    taken("max_age", &LeafOutbox::max_age_ns), taken("stream", &LeafOutbox::stream));
+    taken("max_age", &LeafOutbox::max_age_ns), taken("stream", &LeafOutbox::stream),
+    taken("ordered", &LeafOutbox::ordered));
 
 template <>
 inline constexpr auto kTableFor<LeafProxy> = all<LeafProxy>(
