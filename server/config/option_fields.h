@@ -377,7 +377,8 @@ inline constexpr auto kTableFor<Options> = all<Options>(
     taken("slow_consumer", &Options::slow_consumer),
     taken("monitor_hosts", &Options::monitor_hosts), refused("listeners", &Options::listeners),
     taken("max_connect_line", &Options::max_connect_line),
-    refused("allowed_algorithms", &Options::allowed_algorithms));
+    refused("allowed_algorithms", &Options::allowed_algorithms),
+    refused("default_js_domain", &Options::default_js_domain));
 
 template <>
 inline constexpr auto kTableFor<ProcessOptions> = all<ProcessOptions>(

@@ -248,6 +248,9 @@ struct Options {
   // Algorithms of JWTs. Empty, or with "ed25519": all that Pipit has. With "ed25519-nkey" alone, JWTs
   // of the first version of the format are refused.
   std::vector<std::string> allowed_algorithms = {};
+  // Account -> domain. Clients of an account without JetStream use that of this domain, behind a leaf
+  // node link, without naming it. An empty domain: that of a hub that has none.
+  std::map<std::string, std::string> default_js_domain = {};
 };
 
 // Reads the text of a nats-server configuration. Errc::invalid_config: the text of the error has
