@@ -1,5 +1,6 @@
 #include "server/broker/broker.h"
 
+#include <algorithm>
 #include <string_view>
 #include <unordered_map>
 #include <utility>
@@ -7,6 +8,7 @@
 #include "jetstream/config/settings.h"
 #include "pipit/result.h"
 #include "pipit_config.h"
+#include "server/broker/domain_prefix.h"
 #include "server/broker/reactor.h"
 #include "server/config/reload_check.h"
 #include "server/crypto/identity.h"
@@ -40,7 +42,14 @@ Broker::Broker(Options given, int64_t minute_ns)
       reactor->mailbox().post([reactor, &account] { reactor->take_imports(account); });
   });
   for (const std::string& name : settings_->options.accounts) accounts.get(name);
-  accounts.configure(settings_->options.account_options);
+  std::vector<AccountOptions> first = settings_->options.account_options;
+  // In operator mode an account gets its options from its JWT.
+  if (!options.operators.enabled())
+    for (const auto& [name, domain] : options.default_js_domain)
+      if (std::ranges::find(first, name, &AccountOptions::name) == first.end())
+        first.push_back({.name = name});
+  for (AccountOptions& account : first) add_default_domain(options, account);
+  accounts.configure(std::move(first));
 }
 
 void Broker::build_infos(int client_port, int websocket_port) {
@@ -111,6 +120,7 @@ void Broker::configure_accounts(const std::vector<AccountOptions>& before,
     if (old != former.end()) former.erase(old);
   }
   for (const auto& [name, gone] : former) changed.push_back({.name = gone->name});
+  for (AccountOptions& account : changed) add_default_domain(options, account);
   if (!changed.empty()) accounts.configure(std::move(changed));
 }
 

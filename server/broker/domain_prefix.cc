@@ -1,6 +1,7 @@
 #include "server/broker/domain_prefix.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "pipit/result.h"
 
@@ -45,6 +46,33 @@ std::string DomainPrefix::resolved(std::string_view subject) const {
   proto::Message message;
   message.subject = text;
   return std::string(resolve(message).subject);
+}
+
+std::vector<SubjectMapping> mappings_into_domain(std::string_view domain) {
+  std::vector<SubjectMapping> all;
+  const auto add = [&](std::string_view real_prefix, const std::string& rest) {
+    SubjectMapping& mapping = all.emplace_back();
+    mapping.from = std::string(real_prefix) + rest;
+    mapping.targets.emplace_back().subject = "$JS." + std::string(domain) + ".API." + rest;
+  };
+  add(kReal, "INFO");
+  for (const std::string_view endpoint : kEndpoints) add(kReal, std::string(endpoint) + '>');
+  for (const std::string_view store : kStores) add({}, std::string(store) + '>');
+  return all;
+}
+
+void add_default_domain(const Options& options, AccountOptions& account) {
+  const auto found = options.default_js_domain.find(account.name);
+  if (found == options.default_js_domain.end() || found->second.empty()) return;
+  // The JWT of an account allows JetStream on all servers, also on those that have none.
+  if (options.jetstream.enabled && account.jetstream.enabled) return;
+  for (SubjectMapping& mapping : mappings_into_domain(found->second))
+    account.mappings.push_back(std::move(mapping));
+}
+
+bool shares_api_with_hub(const Options& options, const std::string& account) {
+  const auto found = options.default_js_domain.find(account);
+  return found != options.default_js_domain.end() && found->second.empty();
 }
 
 }  // namespace pipit

@@ -4,7 +4,9 @@
 #pragma once
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "pipit/options.h"
 #include "protocol/message.h"
 
 namespace pipit {
@@ -25,5 +27,12 @@ class DomainPrefix {
  private:
   std::string prefix_;
 };
+
+// One mapping for each part of the API, from its real subjects to their names in `domain`.
+std::vector<SubjectMapping> mappings_into_domain(std::string_view domain);
+// Appends those mappings to `account` if `default_js_domain` names a domain for it, and it has no JetStream here.
+void add_default_domain(const Options& options, AccountOptions& account);
+// Whether `default_js_domain` lets the API pass the leaf links of `account` under its real subjects.
+bool shares_api_with_hub(const Options& options, const std::string& account);
 
 }  // namespace pipit

@@ -14,6 +14,7 @@
 #include "server/config/config_authorization.h"
 #include "server/config/config_cluster.h"
 #include "server/config/config_digest.h"
+#include "server/config/config_domains.h"
 #include "server/config/config_jetstream.h"
 #include "server/config/config_leafnodes.h"
 #include "server/config/config_listeners.h"
@@ -38,8 +39,8 @@ namespace {
 using Type = ConfigValue::Type;
 
 // What nats-server knows and Pipit does not have yet.
-constexpr std::string_view kTopNotBuilt[] = {
-    "gateway", "ocsp", "ocsp_cache", "write_timeout", "default_js_domain", "trace_headers"};
+constexpr std::string_view kTopNotBuilt[] = {"gateway", "ocsp", "ocsp_cache", "write_timeout",
+                                             "trace_headers"};
 
 constexpr const char* kNameWithSpaces = "server name cannot contain spaces";
 bool is_valid_name(std::string_view name) {
@@ -169,10 +170,13 @@ void OptionsReader::top(ConfigValue& root) {
   const auto tls = [this](const ConfigValue& v) { read_tls(v, true, o_.tls, origins_, faults_); };
   const auto ws = [this](const ConfigValue& v) { websocket(v); };
   const auto tags = [this](const ConfigValue& v) { strings(v, o_.server_tags); };
-  const auto metadata = [this](const ConfigValue& v) {
-    if (!expect(v, Type::map)) return;
-    for (const ConfigEntry& e : v.entries)
-      if (expect(e.value, Type::string)) o_.server_metadata[e.key] = e.value.text;
+  const auto texts_by_key = [this](std::map<std::string, std::string>& out) {
+    return [this, &out](const ConfigValue& v) {
+      if (!expect(v, Type::map)) return;
+      origins_.noted.push_back({&out, v.at});
+      for (const ConfigEntry& e : v.entries)
+        if (expect(e.value, Type::string)) out[e.key] = e.value.text;
+    };
   };
   const auto server_name = [this](const ConfigValue& v) {
     text(o_.server_name)(v);
@@ -294,7 +298,8 @@ void OptionsReader::top(ConfigValue& root) {
       {"mqtt", mqtt},
       {"listeners", [this](const ConfigValue& v) { read_listeners(v, origins_, faults_); }},
       {"server_tags", tags},
-      {"server_metadata", metadata},
+      {"server_metadata", texts_by_key(o_.server_metadata)},
+      {"default_js_domain", texts_by_key(o_.default_js_domain)},
       {"connect_error_reports", reports},
       {"reconnect_error_reports", reports},
       // There is no system account to leave out.
@@ -432,6 +437,7 @@ void validate(const Options& options, ConfigFaults& faults) {
     if (const std::string text = fault_of_header(name, value); !text.empty()) fault(nullptr, text);
   validate_tls(options, faults);
   validate_jetstream(options, faults);
+  validate_domains(options, faults);
   validate_leafnodes(options, faults);
   validate_mqtt(options, faults);
   validate_listeners(options, faults);

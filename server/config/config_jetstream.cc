@@ -4,7 +4,6 @@
 #include <charconv>
 
 #include "protocol/ascii.h"
-#include "protocol/subject.h"
 #include "server/config/config_reader.h"
 
 namespace pipit {
@@ -178,15 +177,6 @@ void read_jetstream(const ConfigValue& v, ConfigOrigins& origins, ConfigFaults& 
 void validate_jetstream(const Options& options, ConfigFaults& faults) {
   const JetStreamOptions& js = options.jetstream;
   if (!js.enabled) return;
-  if (!js.domain.empty() &&
-      (!proto::is_valid_literal(js.domain) || proto::count_tokens(js.domain) != 1))
-    faults.errors.push_back(error_at(position_of(options, js.domain),
-                                     "invalid domain name: may not contain \".\", \"*\" or \">\""));
-  // Else the domain's API would answer on subjects that belong to JetStream itself.
-  for (const char* reserved : {"ACK", "FC", "SNAPSHOT", "EVENT"})
-    if (js.domain == reserved)
-      faults.errors.push_back(error_at(position_of(options, js.domain),
-                                       "invalid domain name: \"" + js.domain + "\" is reserved"));
   validate_claims(options, js.max_file_store, "max_file_store", &AccountJetStream::max_store,
                   faults);
   validate_claims(options, js.max_memory_store, "max_memory_store", &AccountJetStream::max_memory,

@@ -3,6 +3,7 @@
 #include "protocol/sha256.h"
 #include "server/accounts/account.h"
 #include "server/broker/broker.h"
+#include "server/broker/domain_prefix.h"
 
 namespace pipit {
 namespace {
@@ -13,9 +14,6 @@ constexpr const char* kServices[] = {"$SYS.REQ.USER.INFO", "$SYS.REQ.ACCOUNT.PIN
 // In the system account.
 constexpr const char* kSystemServices[] = {"$SYS.REQ.SERVER.PING", "$SYS.REQ.SERVER.PING.*",
                                            "$SYS.REQ.ACCOUNT.*.*"};
-constexpr const char* kDomainSubjects[] = {"INFO",      "STREAM.>", "CONSUMER.>",
-                                           "DIRECT.>",  "META.>",   "SERVER.>",
-                                           "ACCOUNT.>", "$KV.>",    "$OBJ.>"};
 
 }  // namespace
 
@@ -38,8 +36,8 @@ std::set<std::string, std::less<>> fixed_interest(const Account& account, const 
       borders->mappings->for_each_pattern([&](std::string_view from) { all.emplace(from); });
   }
   if (options.jetstream.enabled && !options.jetstream.domain.empty())
-    for (const char* const subject : kDomainSubjects)
-      all.insert("$JS." + options.jetstream.domain + ".API." + subject);
+    for (const SubjectMapping& mapping : mappings_into_domain(options.jetstream.domain))
+      all.insert(mapping.targets.front().subject);
   return all;
 }
 

@@ -6,6 +6,7 @@
 #include "protocol/quote.h"
 #include "protocol/writer.h"
 #include "server/broker/broker.h"
+#include "server/broker/domain_prefix.h"
 #include "server/broker/link_id.h"
 #include "server/broker/reactor.h"
 #include "server/config/version.h"
@@ -167,7 +168,7 @@ void InboundLeafLink::on_logged_in(bool) {
   SubjectPermissions sent{second.import_rules.allow, second.import_rules.deny};
   SubjectPermissions taken{second.export_rules.allow, second.export_rules.deny};
   sent.deny.insert(sent.deny.end(), connect_.deny_publish.begin(), connect_.deny_publish.end());
-  if (connect_.is_hub) {
+  if (connect_.is_hub && !shares_api_with_hub(options, account().name)) {
     keep_apis_apart(sent);
     keep_apis_apart(taken);
   }

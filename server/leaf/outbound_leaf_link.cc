@@ -5,6 +5,7 @@
 #include "protocol/errors.h"
 #include "protocol/quote.h"
 #include "server/broker/broker.h"
+#include "server/broker/domain_prefix.h"
 #include "server/broker/link_id.h"
 #include "server/broker/reactor.h"
 
@@ -19,11 +20,12 @@ constexpr int64_t kVersionPauseNs = 5 * kNsPerSecond;
 
 // Messages on subjects of the outbox pass the link by forward() only.
 SubjectPermissions rules_of_hub(const proto::LeafSubjects& hub,
-                                const std::vector<std::string>& denied, const LeafRemote& remote) {
+                                const std::vector<std::string>& denied, const LeafRemote& remote,
+                                bool shares_api) {
   SubjectPermissions rules{hub.allow, hub.deny};
   rules.deny.insert(rules.deny.end(), denied.begin(), denied.end());
   rules.deny.insert(rules.deny.end(), remote.outbox.subjects.begin(), remote.outbox.subjects.end());
-  if (!remote.hub) keep_apis_apart(rules);
+  if (!remote.hub && !shares_api) keep_apis_apart(rules);
   return rules;
 }
 
@@ -75,9 +77,10 @@ void OutboundLeafLink::join_hub(const proto::LeafInfo& info) {
   int64_t max_payload = 0;
   for (const int64_t max : {first_info_.max_payload, info.max_payload, events_.max_payload})
     if (max > 0 && (max_payload == 0 || max < max_payload)) max_payload = max;
+  const bool shares_api = shares_api_with_hub(broker_.options, account().name);
   join({hub, first_info_.headers, max_payload},
-       LeafRules(rules_of_hub(info.export_rules, remote_.deny_exports, remote_),
-                 rules_of_hub(info.import_rules, remote_.deny_imports, remote_), false,
+       LeafRules(rules_of_hub(info.export_rules, remote_.deny_exports, remote_, shares_api),
+                 rules_of_hub(info.import_rules, remote_.deny_imports, remote_, shares_api), false,
                  hears(events_.inbox + "1") ? events_.inbox : ""),
        remote_.isolate);
   allow_forwarding({info.export_rules.allow, info.export_rules.deny});

@@ -312,7 +312,7 @@ TEST_CASE("keys count in any case, and of equal ones the last alone is looked at
 TEST_CASE("what is not built is refused by name and never ignored") {
   std::istringstream keys(
       "gateway ocsp ocsp_cache "
-      "write_timeout default_js_domain trace_headers");
+      "write_timeout trace_headers");
   for (std::string key; keys >> key;)
     for (const char* value : {"{ a: b }", "[ a ]", "text", "7", "true"})
       CHECK(error_of("\n" + key + ": " + value) ==

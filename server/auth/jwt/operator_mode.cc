@@ -12,6 +12,7 @@
 #include "server/auth/jwt/resolver.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
+#include "server/broker/domain_prefix.h"
 
 namespace pipit {
 
@@ -22,7 +23,8 @@ Result<void> begin_operator_mode(Broker& broker) {
   if (!resolver) return resolver.take_error();
   Logins::of(broker).claims = std::make_shared<jwt::ClaimAccounts>(
       broker.options, std::move(resolver).value(),
-      [&broker](const AccountOptions& now) {
+      [&broker](AccountOptions now) {
+        add_default_domain(broker.options, now);
         // Nobody is logged in to one that is new: there is nobody to ask.
         const bool known = broker.accounts.options(now.name) != nullptr;
         for (const std::string& line : broker.accounts.configure({now}))
