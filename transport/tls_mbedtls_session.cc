@@ -30,15 +30,16 @@ std::string address_of(const std::string& host) {
   return {};
 }
 
-// Before 3.6 the library compares names only.
-int accept_address(void* context, mbedtls_x509_crt* certificate, int depth, uint32_t* faults) {
+// The library is not told an address, because it would send it as SNI, which RFC 6066 forbids.
+int check_address(void* context, mbedtls_x509_crt* certificate, int depth, uint32_t* faults) {
   constexpr int kIpAddress = MBEDTLS_ASN1_CONTEXT_SPECIFIC | 7;
   const std::string& wanted = *static_cast<const std::string*>(context);
   if (depth != 0 || wanted.empty()) return 0;
   for (const mbedtls_x509_sequence* i = &certificate->subject_alt_names; i != nullptr; i = i->next)
     if ((i->buf.tag & (MBEDTLS_ASN1_TAG_CLASS_MASK | MBEDTLS_ASN1_TAG_VALUE_MASK)) == kIpAddress &&
         std::string_view(reinterpret_cast<const char*>(i->buf.p), i->buf.len) == wanted)
-      *faults &= ~uint32_t{MBEDTLS_X509_BADCERT_CN_MISMATCH};
+      return 0;
+  *faults |= MBEDTLS_X509_BADCERT_CN_MISMATCH;
   return 0;
 }
 
@@ -164,12 +165,13 @@ std::unique_ptr<TlsSession> TlsSession::make(std::shared_ptr<const TlsContext> c
 std::unique_ptr<TlsSession> TlsSession::make_client(std::shared_ptr<const TlsContext> context,
                                                     const std::string& host) {
   std::unique_ptr<TlsSession> session = make(std::move(context));
-  if (session == nullptr || mbedtls_ssl_set_hostname(session->impl_->ssl.get(), host.c_str()) != 0)
-    return nullptr;
+  if (session == nullptr) return nullptr;
   Impl& impl = *session->impl_;
   impl.client = true;
   impl.address = address_of(host);
-  mbedtls_ssl_set_verify(impl.ssl.get(), &accept_address, &impl.address);
+  if (mbedtls_ssl_set_hostname(impl.ssl.get(), impl.address.empty() ? host.c_str() : nullptr) != 0)
+    return nullptr;
+  mbedtls_ssl_set_verify(impl.ssl.get(), &check_address, &impl.address);
   return session;
 }
 

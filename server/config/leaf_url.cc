@@ -64,8 +64,13 @@ std::optional<LeafUrl> parse_leaf_url(std::string_view text) {
       return std::nullopt;
     if (url.websocket) url.port = url.secure ? 443 : 80;
   }
-  if (const size_t slash = text.find_first_of("/?#"); slash != text.npos) {
-    if (text[slash] == '/') url.path = text.substr(slash);
+  text = text.substr(0, text.find('#'));
+  if (const size_t mark = text.find('?'); mark != text.npos) {
+    url.query = text.substr(mark);
+    text = text.substr(0, mark);
+  }
+  if (const size_t slash = text.find('/'); slash != text.npos) {
+    url.path = text.substr(slash);
     text = text.substr(0, slash);
   }
   if (const size_t at = text.rfind('@'); at != text.npos) {

@@ -14,6 +14,7 @@ struct LeafUrl {
   std::string user;        // empty: none
   std::string password;    // empty: none
   std::string path = "/";  // of a WebSocket
+  std::string query;       // of a WebSocket, with its '?'; empty: none
   std::string tls_name;    // that the certificate must have; empty: `host`
 
   const std::string& tls_host() const { return tls_name.empty() ? host : tls_name; }

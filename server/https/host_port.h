@@ -14,5 +14,7 @@ struct HostPort {
 // Nothing if `text` is no such address.
 std::optional<HostPort> parse_host_port(std::string_view text);
 std::string join_host_port(std::string_view host, int port);
+// Whether `host` is an address, and not a name.
+bool is_ip_address(std::string_view host);
 
 }  // namespace pipit

@@ -10,7 +10,10 @@ using net::TlsSession;
 
 std::string SecureSocket::secure(std::shared_ptr<const net::TlsContext> context,
                                  const std::string& host) {
-  session_ = TlsSession::make_client(std::move(context), host);
+  // Certificates and SNI have neither the final dot of an absolute name nor the zone of an IPv6 address.
+  std::string name = host.substr(0, host.find('%'));
+  if (name.size() > 1 && name.ends_with('.')) name.pop_back();
+  session_ = TlsSession::make_client(std::move(context), name);
   if (session_ == nullptr) return "no memory for TLS";
   while (true) {
     std::string_view in = sealed_;

@@ -15,9 +15,8 @@ class SecureSocket {
       : socket_(deadline, cancelled) {}
 
   // These functions return an error text, or an empty string. timed_out(): whether the cause was the deadline.
-  std::string connect_to(const std::string& host, int port) {
-    return socket_.connect_to(host, port);
-  }
+  std::string find_host(const std::string& host, int port) { return socket_.find_host(host, port); }
+  std::string connect_to_host() { return socket_.connect_to_host(); }
   // Makes a TLS handshake as the client. The server's certificate has to be valid for `host`.
   std::string secure(std::shared_ptr<const net::TlsContext> context, const std::string& host);
   std::string send_all(std::string_view bytes);

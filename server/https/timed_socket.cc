@@ -9,30 +9,31 @@
 #include <cstdint>
 #include <cstring>
 
-#include "server/https/name_lookup.h"
-
 namespace pipit::web {
 
 TimedSocket::~TimedSocket() {
   if (fd_ >= 0) close(fd_);
 }
 
-std::string TimedSocket::connect_to(const std::string& host, int port) {
+std::string TimedSocket::find_host(const std::string& host, int port) {
   std::string fault;
-  const Addresses found = look_up(
+  addresses_ = look_up(
       host, port, deadline_,
       [this] {
         pollfd entry{cancelled_, POLLIN, 0};
         return poll(&entry, 1, 0) > 0;
       },
       fault);
-  timed_out_ = found == nullptr && Clock::now() >= deadline_;
-  if (found == nullptr) return fault;
+  timed_out_ = addresses_ == nullptr && Clock::now() >= deadline_;
+  return fault;
+}
+
+std::string TimedSocket::connect_to_host() {
   // They share the time: a machine may have a route for IPv6 on which nothing answers.
   int left = 0;
-  for (const addrinfo* at = found.get(); at != nullptr; at = at->ai_next) ++left;
+  for (const addrinfo* at = addresses_.get(); at != nullptr; at = at->ai_next) ++left;
   int last = ECONNREFUSED;
-  for (const addrinfo* at = found.get(); at != nullptr; at = at->ai_next, --left) {
+  for (const addrinfo* at = addresses_.get(); at != nullptr; at = at->ai_next, --left) {
     const Clock::time_point now = Clock::now();
     last = try_address(*at, now + (deadline_ - now) / left);
     if (last == 0 || last == ECANCELED) break;

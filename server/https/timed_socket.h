@@ -9,7 +9,7 @@
 #include <string_view>
 #include <utility>
 
-struct addrinfo;
+#include "server/https/name_lookup.h"
 
 namespace pipit::web {
 
@@ -23,7 +23,9 @@ class TimedSocket {
   TimedSocket(const TimedSocket&) = delete;
 
   // All return nothing, or why they failed; timed_out() tells more.
-  std::string connect_to(const std::string& host, int port);
+  std::string find_host(const std::string& host, int port);
+  // Connects to one of the addresses that find_host() has found.
+  std::string connect_to_host();
   std::string send_all(std::string_view bytes);
   // Appends what has come to `out`; nothing, if the other side has ended the connection.
   std::string receive(std::string& out);
@@ -43,6 +45,7 @@ class TimedSocket {
 
   Clock::time_point deadline_;
   const int cancelled_;
+  Addresses addresses_;
   int fd_ = -1;
   bool timed_out_ = false;
 };

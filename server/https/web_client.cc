@@ -60,8 +60,9 @@ Result<std::string> WebClient::try_get(const WebAddress& address, Clock::time_po
   const auto broken = [&](const std::string& why) {
     return failed(channel.timed_out() ? Errc::timeout : Errc::io, address, why);
   };
-  if (std::string why = channel.connect_to(address.host, address.port); !why.empty())
+  if (std::string why = channel.find_host(address.host, address.port); !why.empty())
     return broken(why);
+  if (std::string why = channel.connect_to_host(); !why.empty()) return broken(why);
   if (address.secure) {
     auto trust = context();
     if (!trust.ok()) return failed(Errc::io, address, trust.error().text);

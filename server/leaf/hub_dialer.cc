@@ -18,6 +18,7 @@
 #include "server/https/secure_socket.h"
 #include "transport/http/response_parser.h"
 #include "transport/tcp_listener.h"
+#include "transport/tls_certificate.h"
 #include "transport/tls_context.h"
 #include "transport/ws_handshake.h"
 
@@ -29,6 +30,8 @@ using web::TimedSocket;
 
 // A first INFO is some hundred bytes, and longer by the addresses of a large cluster.
 constexpr size_t kMaxFirstLine = 64 * 1024;
+// glibc waits 5 s for a name server that is down, and asks up to three of them twice.
+constexpr int64_t kNameLookupNs = 40'000'000'000;
 
 TimedSocket::Clock::time_point within(int64_t ns) {
   return TimedSocket::Clock::now() + std::chrono::nanoseconds(ns);
@@ -101,10 +104,10 @@ std::string upgrade(SecureSocket& socket, bool compresses, DialedHub& dialed) {
   std::array<uint8_t, 16> random;
   fill_random(random.data(), random.size());
   const std::string key = proto::base64_encode(random);
-  std::string path = url.path;
-  if (!path.ends_with('/')) path += '/';
+  const std::string target =
+      url.path + (url.path.ends_with('/') ? "leafnode" : "/leafnode") + url.query;
   const std::string request =
-      "GET " + path + "leafnode HTTP/1.1\r\nHost: " + join_host_port(url.host, url.port) +
+      "GET " + target + " HTTP/1.1\r\nHost: " + join_host_port(url.host, url.port) +
       "\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Key: " + key +
       "\r\nSec-WebSocket-Version: 13\r\n" +
       (compresses ? "Sec-WebSocket-Extensions: permessage-deflate; server_no_context_takeover; "
@@ -152,12 +155,14 @@ std::string begin_tls(SecureSocket& socket, DialedHub& dialed, const LeafTls& tl
 
 // Up to the point where this side has to say who it is. Returns a fault, or nothing.
 std::string greet(SecureSocket& socket, const LeafRemote& remote, DialedHub& dialed,
-                  std::string_view early) {
+                  int64_t dial_timeout_ns, std::string_view early) {
   const LeafUrl& url = dialed.url;
   const std::optional<LeafUrl> proxy = parse_proxy_url(remote.proxy.url);
   const LeafUrl& next = proxy ? *proxy : url;
+  if (std::string fault = socket.find_host(next.host, next.port); !fault.empty()) return fault;
   const TimedSocket::Clock::time_point begin = TimedSocket::Clock::now();
-  if (std::string fault = socket.connect_to(next.host, next.port); !fault.empty())
+  socket.extend(within(dial_timeout_ns));
+  if (std::string fault = socket.connect_to_host(); !fault.empty())
     return socket.timed_out() ? "no connection in time" : fault;
   if (proxy)
     if (std::string fault = pass_proxy(socket, remote.proxy, dialed); !fault.empty()) return fault;
@@ -203,8 +208,8 @@ std::shared_ptr<DialedHub> HubDialer::dial(const LeafUrl& url, const LeafRemote&
                                            int64_t dial_timeout_ns, std::string_view early) {
   auto dialed = std::make_shared<DialedHub>();
   dialed->url = url;
-  SecureSocket socket(within(dial_timeout_ns), cancelled_);
-  dialed->fault = greet(socket, remote, *dialed, early);
+  SecureSocket socket(within(kNameLookupNs), cancelled_);
+  dialed->fault = greet(socket, remote, *dialed, dial_timeout_ns, early);
   if (!dialed->fault.empty()) return dialed;
   sockaddr_storage address{};
   socklen_t size = sizeof address;
@@ -212,6 +217,10 @@ std::shared_ptr<DialedHub> HubDialer::dial(const LeafUrl& url, const LeafRemote&
   dialed->fd = parts.fd;
   dialed->session = std::move(parts.session);
   dialed->sealed = std::move(parts.sealed);
+  if (dialed->session != nullptr && !remote.tls.insecure && !is_ip_address(url.tls_host())) {
+    const auto names = net::parse_certificate_fields(dialed->session->peer().certificate);
+    dialed->has_only_common_name = names && names->dns_names.empty();
+  }
   if (getpeername(dialed->fd, reinterpret_cast<sockaddr*>(&address), &size) == 0)
     dialed->peer = net::peer_address(address);
   return dialed;

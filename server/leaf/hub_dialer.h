@@ -31,7 +31,8 @@ struct DialedHub {
   std::optional<net::WsClientFrames> websocket;  // nullopt: no WebSocket
   std::string fault;                             // why dialing failed; empty: it succeeded
   int64_t connect_ns = 0;                        // until the hub's INFO had arrived, or TLS began
-  bool was_hung_up = false;                      // `fault` is that the handshake of TLS was not finished
+  bool was_hung_up = false;           // `fault` is that the handshake of TLS was not finished
+  bool has_only_common_name = false;  // the verified certificate has no DNS name in subjectAltName
 };
 
 class HubDialer {
@@ -41,7 +42,7 @@ class HubDialer {
   HubDialer(const HubDialer&) = delete;
 
   // `early`: a CONNECT that is sent in the clear before the hub's INFO has arrived, which saves a round trip; empty:
-  // none. dial() fails if the hub then asks for TLS.
+  // none. dial() fails if the hub then asks for TLS. `dial_timeout_ns` begins when the host's name has been looked up.
   std::shared_ptr<DialedHub> dial(const LeafUrl& url, const LeafRemote& remote,
                                   int64_t dial_timeout_ns, std::string_view early = {});
   // [any thread] Ends the running dial(), and lets all later ones fail.

@@ -47,10 +47,6 @@ Reactor& home_of(Broker& broker, const LeafRemote& remote, const Account& accoun
   return *broker.reactors[number % broker.reactors.size()];
 }
 
-bool is_ip_address(const std::string& host) {
-  return host.find(':') != host.npos || host.find_first_not_of("0123456789.") == host.npos;
-}
-
 // The pause between attempts in the first minute. A configured `reconnect` above 1 s is not shortened.
 int64_t soon(int64_t reconnect_ns) {
   return reconnect_ns > kNsPerSecond ? reconnect_ns : reconnect_ns / 4;
@@ -141,6 +137,11 @@ void HubRemote::dial() {
     if (dialed->connect_ns > kSlowNs && dialed->session == nullptr) slow_plain_.insert(url.shown());
     dialed->fault = say_hello(broker_, *settings, account_, announced_, *dialed, connect);
   }
+  if (dialed->has_only_common_name && !std::exchange(warned_of_common_name_, true))
+    broker_.log.line(LogLevel::warning,
+                     "The certificate of the hub " + proto::quoted(url.shown()) +
+                         " has its host only as the common name, which nats-server refuses. "
+                         "Issue one with a subjectAltName");
   if (dialed->fault.empty()) {
     home_.mailbox().post(
         [self = shared_from_this(), dialed, connect] { self->take(dialed, connect); });

@@ -86,6 +86,7 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
   // Of the thread that dials:
   size_t turn_ = 0;  // of the next url
   Random random_;
+  bool warned_of_common_name_ = false;
   std::set<std::string> slow_plain_;  // hubs that are far away and do not ask for TLS
 
   std::mutex mutex_;                 // of what follows

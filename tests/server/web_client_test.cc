@@ -107,7 +107,8 @@ TEST_CASE("an address at which nothing answers leaves time for the next") {
   const DeadFirstAddress host;
   if (host.port == 0) return;  // there is no IPv6 here
   pipit::web::TimedSocket socket(std::chrono::steady_clock::now() + std::chrono::seconds(2), -1);
-  CHECK(socket.connect_to("localhost", host.port) == "");
+  REQUIRE(socket.find_host("localhost", host.port) == "");
+  CHECK(socket.connect_to_host() == "");
 }
 
 }  // namespace web_client_test

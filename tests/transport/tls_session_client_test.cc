@@ -82,4 +82,19 @@ TEST_CASE("a client trusts the authorities it is given, for the host that it ask
   CHECK_FALSE(TlsContext::load_client("/nowhere/ca.pem").ok());
 }
 
+TEST_CASE("a client sends a name as SNI, and never an address") {
+  TlsFiles files;
+  const auto trust = TlsContext::load_client(files.authority_file());
+  REQUIRE(trust.ok());
+  const auto hello_has = [&trust](const std::string& host) {
+    End client{TlsSession::make_client(trust.value(), host), {}, {}};
+    client.step();
+    REQUIRE_FALSE(client.out.empty());
+    return client.out.find(host) != std::string::npos;
+  };
+  CHECK(hello_has("localhost"));
+  CHECK_FALSE(hello_has("127.0.0.1"));
+  CHECK_FALSE(hello_has("::ffff:127.0.0.1"));
+}
+
 }  // namespace tls_session_client_test
