@@ -8,6 +8,7 @@
 #include "protocol/errors.h"
 #include "protocol/quote.h"
 #include "protocol/subject.h"
+#include "server/auth/jwt/operator_mode.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/https/host_port.h"
@@ -229,6 +230,11 @@ void HubRemote::take(const std::shared_ptr<DialedHub>& dialed, const std::string
     events.on_open = [outbox = outbox_](OutboundLeafLink& link) { outbox->link_up(link); };
     events.inbox = outbox_->inbox();
   }
+  if (account_.name == broker_.settings()->system_account())
+    events.on_open = [&broker = broker_, for_outbox = events.on_open](OutboundLeafLink& link) {
+      catch_up_with_hub(broker);
+      if (for_outbox) for_outbox(link);
+    };
   // nats-server does not announce the limit of an account or a user. Without it, an outbox would repeat a large message.
   events.max_payload = max_payload_;
   events.on_too_large = [self = shared_from_this()](size_t size) { self->lower_max_payload(size); };

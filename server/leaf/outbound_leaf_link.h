@@ -21,9 +21,9 @@ class OutboundLeafLink final : public LeafLink {
   // Callbacks are called on the reactor of the link.
   struct Events {
     std::function<void(const std::string& hub)> on_joined;
-    // For an outbox: both sides know each other's interest.
+    // Both sides know each other's interest.
     std::function<void(OutboundLeafLink& link)> on_open = {};
-    // Of the same: messages whose subjects begin so are taken despite `deny_imports`.
+    // For an outbox: messages whose subjects begin so are taken despite `deny_imports`.
     std::string inbox = {};
     // The hub has refused a message, and closes the link. It takes fewer bytes than `size`.
     std::function<void(size_t size)> on_too_large;

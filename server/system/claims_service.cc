@@ -1,5 +1,6 @@
 #include "server/system/claims_service.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
@@ -7,6 +8,7 @@
 #include "protocol/rfc3339.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
+#include "server/broker/link_id.h"
 #include "server/broker/reactor.h"
 #include "server/jetstream_host/js_host.h"
 
@@ -14,7 +16,8 @@ namespace pipit {
 
 ClaimsService::ClaimsService(Broker& broker)
     : broker_(broker),
-      requests_(*claims_of(broker), broker.options.operators, broker.settings()->system_account()) {
+      requests_(*claims_of(broker), broker.options.operators, broker.settings()->system_account()),
+      hub_(*claims_of(broker), broker.options.operators.resolver, link_to_hub()) {
   PIPIT_ASSERT(claims_of(broker) != nullptr);
   JsHost& host = JsHost::open(*broker.reactors[0], broker.settings()->system_account());
   host.take_in(*this);
@@ -22,10 +25,41 @@ ClaimsService::ClaimsService(Broker& broker)
   for (const char* subject :
        {"$SYS.REQ.CLAIMS.*", "$SYS.REQ.ACCOUNT.*.CLAIMS.*", "$SYS.ACCOUNT.*.CLAIMS.UPDATE"})
     host.subscribe(subject, "", *this);
+  if (!jwt::has_directory(broker.options.operators.resolver)) return;
+  host.subscribe(hub_.inbox() + '*', "", *this);
+  claims_of(broker)->learn_from(hub_);
+}
+
+jwt::HubAccounts::Link ClaimsService::link_to_hub() {
+  jwt::HubAccounts::Link link;
+  link.configured = [this] {
+    const std::shared_ptr<const Settings> settings = broker_.settings();
+    return std::ranges::any_of(settings->options.leafnodes.remotes, [&](const LeafRemote& remote) {
+      return !remote.disabled && remote.account == settings->system_account();
+    });
+  };
+  link.publish = [this](std::string subject, std::string reply, std::string body) {
+    Logins::of(broker_).answers->post(
+        broker_.reactors[0]->mailbox(),
+        [this, subject = std::move(subject), reply = std::move(reply), body = std::move(body)] {
+          if (host_ != nullptr) host_->publish({subject, reply, {}, body});
+        });
+  };
+  link.inbox = "$SYS._INBOX." + broker_.server_id + ".claims.";
+  return link;
 }
 
 bool ClaimsService::receive(const js::HostMessage& message) {
-  if (!requests_.takes(message.subject)) return false;
+  if (message.subject.starts_with(hub_.inbox())) {
+    // A status, such as "no responders", is not an answer of a resolver.
+    if (message.headers.empty())
+      claims_of(broker_)->post(
+          [this, topic = std::string(message.subject.substr(hub_.inbox().size())),
+           body = std::string(message.payload)] { hub_.take_answer(topic, body); });
+    return true;
+  }
+  const bool is_own = message.reply.starts_with(hub_.inbox());
+  if (is_own || !requests_.takes(message.subject, (message.from & kOfHub) != 0)) return false;
   claims_of(broker_)->post([this, subject = std::string(message.subject),
                             reply = std::string(message.reply),
                             body = std::string(message.payload)] {

@@ -1,4 +1,4 @@
-// ClaimsService: where ClaimsRequests hear and answer: in the system account. One for a server, on reactor 0.
+// ClaimsService: connects ClaimsRequests and HubAccounts to the system account. One for a server, on reactor 0.
 #pragma once
 #include <cstdint>
 #include <memory>
@@ -7,6 +7,7 @@
 
 #include "jetstream/runtime/host.h"
 #include "server/auth/jwt/claims_requests.h"
+#include "server/auth/jwt/hub_accounts.h"
 
 namespace pipit {
 
@@ -24,11 +25,13 @@ class ClaimsService final : js::Guest, js::Receiver {
   void turn() override {}
   void closed() override { host_ = nullptr; }
   void publish(std::string_view reply, const jwt::ClaimsRequests::Reply& answer);
+  jwt::HubAccounts::Link link_to_hub();
   // Which server answers.
   std::string stamp();
 
   Broker& broker_;
   jwt::ClaimsRequests requests_;
+  jwt::HubAccounts hub_;
   js::Host* host_;
   uint64_t seq_ = 0;
 };

@@ -13,7 +13,20 @@ test('leaf node by its settings', python, args: [files('remotes_test.py'), pipit
   suite: 'genuine', protocol: 'tap', timeout: 120)
 test('ways to a hub', python, args: [files('ways_test.py'), pipit], env: python_env, suite: 'genuine',
   protocol: 'tap', timeout: 240)
+if tls_found
+  slow_lookup = shared_module('slow_lookup', 'slow_lookup.c', name_prefix: '', dependencies: dependency('dl'),
+    override_options: ['c_std=gnu11'])
+  test('address of a hub', python, args: [files('hub_address_test.py'), pipit], depends: slow_lookup,
+    env: python_env + (sanitized ? {} : {'SLOW_LOOKUP': slow_lookup.full_path()}), suite: 'process', protocol: 'tap',
+    timeout: 120)
+endif
+if sodium.found()
+  test('accounts from a hub', python, args: [files('hub_accounts_test.py'), pipit], env: python_env, suite: 'genuine',
+    protocol: 'tap', timeout: 180)
+endif
 if get_option('jetstream')
+  test('default domain', python, args: [files('default_domain_test.py'), pipit], env: python_env, suite: 'genuine',
+    protocol: 'tap', timeout: 120)
   test('order of an outbox', executable('outbox_window_tests', 'outbox_window_test.cc',
       include_directories: build_root, dependencies: [server, test_main], override_options: light),
     suite: ['fast', 'unit'])

@@ -16,7 +16,27 @@ Error bad_account(const char* text) {
   return {Errc::invalid_argument, 0, "jwt::ClaimAccounts", text};
 }
 
+std::vector<std::string> sources_of(const AccountClaims& account) {
+  std::vector<std::string> all;
+  const auto add = [&all](const auto& imports) {
+    for (const auto& one : imports)
+      if (nkey::is_public(one.account, nkey::Kind::account)) all.push_back(one.account);
+  };
+  add(account.options.stream_imports);
+  add(account.options.service_imports);
+  return all;
+}
+
 }  // namespace
+
+// Brings an account, and all that it imports from, into the resolver before its first user is let in.
+struct ClaimAccounts::Search {
+  std::string account;
+  std::function<void(Result<Account>)> done;
+  std::set<std::string> seen;
+  size_t open_steps = 1;       // the start, and each lookup
+  std::optional<Error> error;  // of the lookup of `account`
+};
 
 ClaimAccounts::ClaimAccounts(const Options& options, std::unique_ptr<Resolver> resolver,
                              Changed changed, Warn warn)
@@ -74,21 +94,84 @@ ClaimAccounts::Account ClaimAccounts::known(const std::string& account) const {
   return found == known_.end() ? nullptr : found->second;
 }
 
+// One that has expired may have a newer JWT.
+ClaimAccounts::Account ClaimAccounts::unexpired(const std::string& account) const {
+  const Account found = known(account);
+  return found && holds_at(found->claims, unix_seconds()) ? found : nullptr;
+}
+
+std::set<std::string> ClaimAccounts::held() const {
+  const std::vector<std::string> listed = resolver_->list();
+  std::set<std::string> all(listed.begin(), listed.end());
+  const std::lock_guard lock(mutex_);
+  for (const auto& [name, account] : known_) all.insert(name);
+  return all;
+}
+
+void ClaimAccounts::post_after(int64_t delay_ns, std::function<void()> task) {
+  thread_.post_at(std::chrono::steady_clock::now() + std::chrono::nanoseconds(delay_ns),
+                  std::move(task));
+}
+
+void ClaimAccounts::learn_from(Hub& hub) {
+  thread_.post([this, &hub] { hub_ = &hub; });
+}
+
+void ClaimAccounts::catch_up() {
+  thread_.post([this] {
+    if (hub_ == nullptr) return;
+    hub_->catch_up();
+    for (const std::string& name : held())
+      if (const Account account = known(name)) load_sources(*account);
+  });
+}
+
 void ClaimAccounts::find(const std::string& account, std::function<void(Result<Account>)> done,
                          std::function<bool()> over) {
   if (!nkey::is_public(account, nkey::Kind::account))
     return done(bad_account("the account has no valid public key"));
-  // One that has expired may have a newer JWT.
-  if (const Account found = known(account); found && holds_at(found->claims, unix_seconds()))
-    return done(found);
+  if (const Account found = unexpired(account)) return done(found);
   if (resolver_->remote()) return ask(account, std::move(done), std::move(over));
   thread_.post([this, account, done = std::move(done), over = std::move(over)] {
     // Anybody can name accounts that nobody has, and leave.
     if (over != nullptr && over()) return;
-    const Account found = known(account);
-    done(found && holds_at(found->claims, unix_seconds()) ? Result<Account>(found)
-                                                          : fetch(account));
+    const auto search = std::make_shared<Search>();
+    search->account = account;
+    search->done = done;
+    if (has_hub()) gather(search, account);
+    end_step(*search);
   });
+}
+
+void ClaimAccounts::gather(const std::shared_ptr<Search>& search, const std::string& account) {
+  if (!search->seen.insert(account).second || unexpired(account) != nullptr) return;
+  if (gather_sources(search, account) || refused_.find(account)) return;
+  ++search->open_steps;
+  hub_->look_up(account, [this, search, account](const Result<void>& answer) {
+    if (!gather_sources(search, account)) {
+      const Error why = answer ? bad_account("the account has expired") : answer.error();
+      if (why.code != Errc::timeout && why.code != Errc::slow_consumer) refused_.add(account, why);
+      if (account == search->account) search->error = why;
+    }
+    end_step(*search);
+  });
+}
+
+// False: the resolver has no valid JWT of `account`.
+bool ClaimAccounts::gather_sources(const std::shared_ptr<Search>& search,
+                                   const std::string& account) {
+  const Result<std::string> token = resolver_->fetch(account);
+  if (!token) return false;
+  const Result<Account> judged = judge(token.value(), account);
+  if (!judged || !holds_at(judged.value()->claims, unix_seconds())) return false;
+  for (const std::string& source : sources_of(*judged.value())) gather(search, source);
+  return true;
+}
+
+void ClaimAccounts::end_step(Search& search) {
+  if (--search.open_steps > 0) return;
+  if (const Account found = unexpired(search.account)) return search.done(found);
+  search.done(search.error ? Result<Account>(Error(*search.error)) : fetch(search.account));
 }
 
 // Many accounts at a time, so that those which nobody has do not delay the others.
@@ -96,8 +179,7 @@ void ClaimAccounts::ask(const std::string& account, std::function<void(Result<Ac
                         std::function<bool()> over) {
   if (std::optional<Error> why = refused_.find(account)) return done(*std::move(why));
   const auto taken = [this, account, done = std::move(done)](const Result<std::string>& token) {
-    const Account found = known(account);
-    if (found && holds_at(found->claims, unix_seconds())) return done(found);
+    if (const Account found = unexpired(account)) return done(found);
     const Result<Account> judged = take(token, account);
     if (!judged && judged.error().code != Errc::slow_consumer)
       refused_.add(account, judged.error());
@@ -154,26 +236,33 @@ Result<ClaimAccounts::Account> ClaimAccounts::take(const Result<std::string>& to
 }
 
 void ClaimAccounts::install(const Account& account) {
-  const std::string& name = account->claims.subject;
-  std::vector<std::string> sources;
   {
     const std::lock_guard lock(mutex_);
-    known_[name] = account;
-    for (const StreamImport& i : account->options.stream_imports) sources.push_back(i.account);
-    for (const ServiceImport& i : account->options.service_imports) sources.push_back(i.account);
+    known_[account->claims.subject] = account;
   }
-  // Those come first that it imports from. Circles end at those that are known.
-  for (const std::string& source : sources) {
-    if (known(source) != nullptr || !nkey::is_public(source, nkey::Kind::account)) continue;
-    if (const Result<Account> found = fetch(source); !found)
-      warn_(std::string("the account ")
-                .append(name)
-                .append(" imports from ")
-                .append(source)
-                .append(": ")
-                .append(found.error().text));
-  }
+  load_sources(*account);
   apply(account);
+}
+
+// Circles end at accounts that are known. An import begins to work when its source is applied, also if that is later.
+void ClaimAccounts::load_sources(const AccountClaims& account) {
+  for (const std::string& source : sources_of(account)) {
+    if (known(source) != nullptr) continue;
+    const auto report = [this, name = account.claims.subject,
+                         source](const Result<Account>& found) {
+      if (!found)
+        warn_(std::string("the account ")
+                  .append(name)
+                  .append(" imports from ")
+                  .append(source)
+                  .append(": ")
+                  .append(found.error().text));
+    };
+    if (const Result<Account> found = fetch(source); !found && has_hub())
+      find(source, report);
+    else
+      report(found);
+  }
 }
 
 // And again when an activation expires, unless there is a newer JWT by then.
@@ -181,9 +270,8 @@ void ClaimAccounts::apply(const Account& account) {
   changed_(account->options);
   const int64_t now = unix_seconds(), end = next_expiry(*account, now);
   if (end == 0) return;
-  const auto due = std::chrono::steady_clock::now() +
-                   std::chrono::seconds(std::min<int64_t>(end - now + 1, kLongestWaitS));
-  thread_.post_at(due, [this, account] {
+  const std::chrono::seconds delay(std::min<int64_t>(end - now + 1, kLongestWaitS));
+  post_after(std::chrono::nanoseconds(delay).count(), [this, account] {
     if (known(account->claims.subject) == account) apply(account);
   });
 }
@@ -197,8 +285,9 @@ std::string ClaimAccounts::activation_fault(const std::string& importer,
   return import_fault(*from, *to, subject, token, stream, unix_seconds());
 }
 
-Result<ClaimAccounts::Account> ClaimAccounts::store(const std::string& token) {
-  Result<Account> judged = judge(token, {});
+Result<ClaimAccounts::Account> ClaimAccounts::store(const std::string& token,
+                                                    const std::string& account) {
+  Result<Account> judged = judge(token, account);
   if (!judged) return judged;
   const std::string& name = judged.value()->claims.subject;
   if (has_newer(judged.value()->claims)) return bad_account(kOlderJwt);

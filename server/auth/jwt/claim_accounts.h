@@ -10,6 +10,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -33,6 +34,20 @@ class ClaimAccounts {
   using Changed = std::function<void(const AccountOptions& now)>;
   using Warn = std::function<void(const std::string& line)>;
 
+  // Other servers, which may have JWTs that the resolver has not, or newer ones. Called on the resolver's thread.
+  class Hub {
+   public:
+    using Done = std::function<void(const Result<void>&)>;
+    virtual ~Hub() = default;
+    // Whether the configuration names one. It may be out of reach.
+    virtual bool exists() const = 0;
+    // Calls `done` once, perhaps at once: when the resolver has the hub's JWT, or with Errc::not_found, Errc::timeout,
+    // Errc::slow_consumer (too many wait), or an error of store().
+    virtual void look_up(const std::string& account, Done done) = 0;
+    // Asks for all JWTs that may have changed.
+    virtual void catch_up() = 0;
+  };
+
   // `options`: as validate_operators() accepts them.
   ClaimAccounts(const Options& options, std::unique_ptr<Resolver> resolver, Changed changed,
                 Warn warn);
@@ -47,6 +62,11 @@ class ClaimAccounts {
   // loses the accounts that are missing.
   void preload(const std::map<std::string, std::string>& tokens);
 
+  // [any thread] From now on `hub` is asked for accounts that the resolver lacks. It has to live until stop().
+  void learn_from(Hub& hub);
+  // [any thread] A link to the hub has begun, so changes of JWTs may have been missed.
+  void catch_up();
+
   // [any thread] Null: not heard of yet, or deleted.
   Account known(const std::string& account) const;
   // [any thread] `done` is called with it, at once if it is known, else on the resolver's thread.
@@ -57,11 +77,15 @@ class ClaimAccounts {
 
   // [any thread] Runs `task` on the resolver's thread, where the following may be called.
   void post(std::function<void()> task) { thread_.post(std::move(task)); }
-  // Stores and applies a new JWT of an account. Errc::invalid_argument: it is not valid, not trusted,
+  void post_after(int64_t delay_ns, std::function<void()> task);
+  // Stores and applies a new JWT of `account`; empty: of any account. Errc::invalid_argument: it is not valid, not trusted,
   // or older than the present one. Other errors are those of the resolver.
-  Result<Account> store(const std::string& token);
+  Result<Account> store(const std::string& token, const std::string& account = {});
   Result<void> remove(const std::string& account);
   Resolver& resolver() { return *resolver_; }
+  // The accounts that are known, and those that the resolver lists.
+  std::set<std::string> held() const;
+  void warn(const std::string& line) const { warn_(line); }
 
   // [any thread] Empty, or why `token` does not let one account import `subject` of the other.
   std::string activation_fault(const std::string& importer, const std::string& exporter,
@@ -76,6 +100,14 @@ class ClaimAccounts {
                 const std::optional<UserTerms>** terms = nullptr) const;
 
  private:
+  struct Search;
+
+  Account unexpired(const std::string& account) const;
+  bool has_hub() const { return hub_ != nullptr && hub_->exists(); }
+  void gather(const std::shared_ptr<Search>& search, const std::string& account);
+  bool gather_sources(const std::shared_ptr<Search>& search, const std::string& account);
+  void end_step(Search& search);
+  void load_sources(const AccountClaims& account);
   void ask(const std::string& account, std::function<void(Result<Account>)> done,
            std::function<bool()> over);
   void apply_preload(const std::map<std::string, std::string>& tokens);
@@ -92,7 +124,8 @@ class ClaimAccounts {
   const std::unique_ptr<Resolver> resolver_;
   const Changed changed_;
   const Warn warn_;
-  RecentRefusals refused_;  // of a resolver that asks another machine
+  RecentRefusals refused_;  // by another machine
+  Hub* hub_ = nullptr;      // used on the resolver's thread
   mutable std::mutex mutex_;
   std::map<std::string, Account> known_;  // null: being fetched, or deleted
   net::WorkerPool thread_;                // last: its task may use everything above

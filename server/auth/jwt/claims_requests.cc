@@ -1,6 +1,5 @@
 #include "server/auth/jwt/claims_requests.h"
 
-#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -59,21 +58,41 @@ std::string_view account_in(std::string_view subject, std::string_view what) {
 }
 
 constexpr std::string_view kUpdate = "$SYS.REQ.CLAIMS.UPDATE", kList = "$SYS.REQ.CLAIMS.LIST",
-                           kPack = "$SYS.REQ.CLAIMS.PACK", kDelete = "$SYS.REQ.CLAIMS.DELETE";
+                           kDelete = "$SYS.REQ.CLAIMS.DELETE";
 constexpr std::string_view kUpdateOf = ".CLAIMS.UPDATE", kLookupOf = ".CLAIMS.LOOKUP";
 
 }  // namespace
 
-bool ClaimsRequests::takes(std::string_view subject) const {
+std::string lookup_subject(std::string_view account) {
+  return std::string("$SYS.REQ.ACCOUNT.").append(account).append(kLookupOf);
+}
+
+Pack pack_of(Resolver& resolver) {
+  Pack pack;
+  std::array<uint8_t, 32> hash{};
+  for (const std::string& account : resolver.list()) {
+    const Result<std::string> token = resolver.fetch(account);
+    if (!token) continue;
+    const std::array<uint8_t, 32> one = proto::sha256(token.value());
+    for (size_t i = 0; i < hash.size(); ++i) hash[i] ^= one[i];
+    pack.lines.push_back(account + '|' + token.value());
+  }
+  pack.hash.assign(hash.begin(), hash.end());
+  return pack;
+}
+
+bool ClaimsRequests::takes(std::string_view subject, bool from_hub) const {
   if (!account_in(subject, kUpdateOf).empty()) return true;
-  return keeps() && (subject == kUpdate || subject == kList || subject == kPack ||
-                     subject == kDelete || !account_in(subject, kLookupOf).empty());
+  if (!has_directory(options_.resolver)) return false;
+  if (subject == kPackSubject || !account_in(subject, kLookupOf).empty())
+    return !(from_hub && is_cache());
+  return subject == kUpdate || subject == kList || subject == kDelete;
 }
 
 void ClaimsRequests::answer(std::string_view subject, const std::string& body, const Send& send) {
   if (subject == kUpdate) return send(update({}, body));
   if (subject == kDelete) return send(remove(body));
-  if (subject == kPack) return pack(body, send);
+  if (subject == kPackSubject) return pack(body, send);
   if (const std::string_view account = account_in(subject, kUpdateOf); !account.empty())
     return send(update(account, body));
   if (const std::string account(account_in(subject, kLookupOf)); !account.empty()) {
@@ -91,7 +110,7 @@ void ClaimsRequests::answer(std::string_view subject, const std::string& body, c
 }
 
 Reply ClaimsRequests::update(std::string_view account, const std::string& token) {
-  const bool cache = options_.resolver.type == ResolverOptions::Type::cache;
+  const bool cache = is_cache();
   const std::string_view wrong =
       cache ? "jwt update cache resulted in error" : "jwt update resulted in error";
   const Result<Claims> claims = decode(token, kAccount);
@@ -100,7 +119,10 @@ Reply ClaimsRequests::update(std::string_view account, const std::string& token)
   if (!account.empty() && subject != account)
     return failed(account, wrong, "subject does not match jwt content");
   // Only a full directory keeps what nobody has asked for.
-  if (options_.resolver.type != ResolverOptions::Type::full && accounts_.known(subject) == nullptr)
+  if (options_.resolver.type != ResolverOptions::Type::full &&
+      accounts_.known(subject) == nullptr &&
+      !(cache && nkey::is_public(subject, nkey::Kind::account) &&
+        accounts_.resolver().fetch(subject)))
     return done(subject, cache ? "jwt update cache skipped" : "jwt update skipped");
   const Result<ClaimAccounts::Account> stored = accounts_.store(token);
   if (!stored) return failed(subject, wrong, stored.error().text);
@@ -114,7 +136,7 @@ Reply ClaimsRequests::remove(const std::string& token) {
   if (!claims) return failed({}, wrong, claims.error().text);
   if (const Result<void> allowed = accounts_.check_algorithm(token); !allowed)
     return failed({}, wrong, allowed.error().text);
-  if (!options_.resolver.allow_delete)
+  if (!options_.resolver.allow_delete && !is_cache())
     return failed({}, wrong, "delete must be enabled in server config");
   if (claims.value().issuer != asker) return failed({}, wrong, "not self signed");
   if (!accounts_.trust().trusts(asker)) return failed({}, wrong, "not trusted");
@@ -144,20 +166,11 @@ Reply ClaimsRequests::remove(const std::string& token) {
                 faults);
 }
 
-// An empty message is the end. Who has the same already, by the digests of all JWTs xored, gets that alone.
+// An empty message is the end. An asker that has the same JWTs already gets only that.
 void ClaimsRequests::pack(const std::string& their_hash, const Send& send) {
-  std::array<uint8_t, 32> hash{};
-  std::vector<std::string> lines;
-  for (const std::string& account : accounts_.resolver().list()) {
-    const Result<std::string> token = accounts_.resolver().fetch(account);
-    if (!token) continue;
-    const std::array<uint8_t, 32> one = proto::sha256(token.value());
-    for (size_t i = 0; i < hash.size(); ++i) hash[i] ^= one[i];
-    lines.push_back(account + '|' + token.value());
-  }
-  if (!std::equal(hash.begin(), hash.end(), their_hash.begin(), their_hash.end(),
-                  [](uint8_t a, char b) { return a == static_cast<uint8_t>(b); }))
-    for (std::string& line : lines) send({false, std::move(line)});
+  Pack ours = pack_of(accounts_.resolver());
+  if (ours.hash != their_hash)
+    for (std::string& line : ours.lines) send({false, std::move(line)});
   send({false, {}});
 }
 

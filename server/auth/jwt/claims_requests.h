@@ -11,11 +11,22 @@
 #include <functional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "pipit/operators.h"
 #include "server/auth/jwt/claim_accounts.h"
 
 namespace pipit::jwt {
+
+inline constexpr std::string_view kPackSubject = "$SYS.REQ.CLAIMS.PACK";
+std::string lookup_subject(std::string_view account);
+
+// All JWTs of a resolver.
+struct Pack {
+  std::vector<std::string> lines;  // "ACCOUNT|JWT"
+  std::string hash;                // 32 bytes: the SHA-256 digests of the JWTs, combined by xor
+};
+Pack pack_of(Resolver& resolver);
 
 class ClaimsRequests {
  public:
@@ -30,16 +41,13 @@ class ClaimsRequests {
                  std::string_view system_account)
       : accounts_(accounts), options_(options), system_account_(system_account) {}
 
-  // [any thread] Is this one of the above?
-  bool takes(std::string_view subject) const;
+  // [any thread] Is this one of the above? A cache gives no JWTs to a hub, which would get deleted accounts back that way.
+  bool takes(std::string_view subject, bool from_hub) const;
   // [the resolver's thread] Any number of answers.
   void answer(std::string_view subject, const std::string& body, const Send& send);
 
  private:
-  bool keeps() const {
-    return options_.resolver.type == ResolverOptions::Type::full ||
-           options_.resolver.type == ResolverOptions::Type::cache;
-  }
+  bool is_cache() const { return options_.resolver.type == ResolverOptions::Type::cache; }
   Reply update(std::string_view account, const std::string& token);
   Reply remove(const std::string& token);
   void pack(const std::string& their_hash, const Send& send);

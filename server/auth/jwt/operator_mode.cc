@@ -56,4 +56,12 @@ void fetch_account(Broker& broker, const std::string& account) {
   if (claims_of(broker) != nullptr) claims_of(broker)->find(account, [](const auto&) {});
 }
 
+void catch_up_with_hub(Broker& broker) {
+  if (claims_of(broker) == nullptr) return;
+  claims_of(broker)->catch_up();
+  const std::shared_ptr<const Settings> settings = broker.settings();
+  for (const LeafRemote& remote : settings->options.leafnodes.remotes)
+    if (!remote.outbox.subjects.empty()) fetch_account(broker, remote.account);
+}
+
 }  // namespace pipit

@@ -7,6 +7,7 @@ namespace pipit {
 
 Result<void> begin_operator_mode(Broker&) { return {}; }
 void fetch_account(Broker&, const std::string&) {}
+void catch_up_with_hub(Broker&) {}
 void add_key_authenticators(Broker&, Authenticators&) {}
 
 namespace jwt {

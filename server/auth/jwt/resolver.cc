@@ -55,6 +55,7 @@ class DirectoryResolver final : public Resolver {
  public:
   explicit DirectoryResolver(const ResolverOptions& options) : options_(options) {
     if (options_.type != ResolverOptions::Type::cache) return;
+    options_.hard_delete = true;
     if (options_.limit == 0) options_.limit = 1000;
     if (options_.ttl_ns == 0) options_.ttl_ns = 3600 * int64_t{1'000'000'000};
   }
@@ -149,11 +150,9 @@ class DirectoryResolver final : public Resolver {
 }  // namespace
 
 Result<std::unique_ptr<Resolver>> make_resolver(const ResolverOptions& options) {
-  using Type = ResolverOptions::Type;
-  if (options.type == Type::url)
+  if (options.type == ResolverOptions::Type::url)
     return std::unique_ptr<Resolver>(std::make_unique<UrlResolver>(options));
-  if (options.type != Type::full && options.type != Type::cache)
-    return std::unique_ptr<Resolver>(std::make_unique<MemoryResolver>());
+  if (!has_directory(options)) return std::unique_ptr<Resolver>(std::make_unique<MemoryResolver>());
   std::error_code fault;
   fs::create_directories(options.dir, fault);
   if (fault || access(options.dir.c_str(), R_OK | W_OK | X_OK) != 0)

@@ -40,6 +40,11 @@ class Resolver {
   virtual std::vector<std::string> list() const { return {}; }
 };
 
+inline bool has_directory(const ResolverOptions& options) {
+  return options.type == ResolverOptions::Type::full ||
+         options.type == ResolverOptions::Type::cache;
+}
+
 // Errc::io: the directory cannot be made or read.
 Result<std::unique_ptr<Resolver>> make_resolver(const ResolverOptions& options);
 

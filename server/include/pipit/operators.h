@@ -24,9 +24,9 @@ struct ResolverOptions {
   bool hard_delete = false;   // full: deleted JWTs are not kept as a copy
   int64_t limit = 0;          // number of JWTs; 0: no limit for full, 1000 for cache
   int64_t ttl_ns = 0;         // cache: a JWT is removed this time after its last use; 0: one hour
-  int64_t interval_ns =
-      0;                   // accepted and has no effect: there are no other servers to compare with
-  int64_t timeout_ns = 0;  // of a request to `url`; 0: 2 s
+  // full: the time between two comparisons with the JWTs of a hub; 0: one minute
+  int64_t interval_ns = 0;
+  int64_t timeout_ns = 0;  // of a request to `url`, or to a hub; 0: 2 s
   std::string ca_file =
       {};  // url: PEM file with certificate authorities; empty: those of the system
   bool operator==(const ResolverOptions&) const = default;
