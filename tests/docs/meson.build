@@ -7,6 +7,8 @@ if not sanitized
   test('manual for devices', python, args: [files('mqtt_test.py'), pipit], env: python_env, suite: 'genuine',
     protocol: 'tap', timeout: 120)
   if node.found()
+    test('manual for more than one machine', python, args: [files('fronts_test.py'), pipit], env: python_env,
+      suite: 'genuine', protocol: 'tap', timeout: 200)
     test('manual for browsers', python, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 200, env: python_env,
       args: [files('sandbox.py'), pipit, 'env', 'PIPIT_SERVER=/usr/bin/pipit', node.full_path(),
              '--test-reporter=tap', files('../interop/manual.test.mjs')])
