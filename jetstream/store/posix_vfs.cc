@@ -185,14 +185,20 @@ Result<void> make_directories(const std::string& path) {
   return {};
 }
 
-Result<std::unique_ptr<PosixVfs>> PosixVfs::open_directory(const std::string& path) {
-  PIPIT_TRY(make_directories(path));
+Result<std::unique_ptr<PosixVfs>> PosixVfs::open_unlocked(const std::string& path) {
   const int fd = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (fd < 0) return os_error("open", path);
-  std::unique_ptr<PosixVfs> vfs(new PosixVfs(fd));
+  return std::unique_ptr<PosixVfs>(new PosixVfs(fd));
+}
+
+Result<std::unique_ptr<PosixVfs>> PosixVfs::open_directory(const std::string& path) {
+  PIPIT_TRY(make_directories(path));
+  auto opened = open_unlocked(path);
+  if (!opened) return opened;
+  std::unique_ptr<PosixVfs> vfs = std::move(opened).value();
   vfs->remember_place(path);
   PIPIT_TRY(vfs->lock(path));
-  auto synced = sync_directory(fd);
+  auto synced = sync_directory(vfs->directory_);
   if (!synced) return synced.take_error();
   if (!synced.value())
     vfs->warnings_.push_back("the file system of " + path +

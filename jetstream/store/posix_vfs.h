@@ -17,6 +17,8 @@ class PosixVfs final : public Vfs {
   // system is shared and has locks, on another, is refused, and so is a second PosixVfs. Files that
   // root creates in the directory get the owner of the directory.
   static Result<std::unique_ptr<PosixVfs>> open_directory(const std::string& path);
+  // Takes no lock and makes nothing, so another process may be using the directory. Only for reading.
+  static Result<std::unique_ptr<PosixVfs>> open_unlocked(const std::string& path);
   ~PosixVfs() override;
   PosixVfs(const PosixVfs&) = delete;
   PosixVfs& operator=(const PosixVfs&) = delete;

@@ -50,13 +50,6 @@ js::DiskSpace disk_space(const std::string& folder) {
   return disk;
 }
 
-// As nats-server's, which is not on a disk that survives a restart of every machine.
-std::string default_folder() {
-  std::error_code error;
-  const auto folder = std::filesystem::temp_directory_path(error);
-  return ((error ? std::filesystem::path("/tmp") : folder) / "nats").string();
-}
-
 // What `options.jetstream` says, with what it leaves to the server filled in.
 js::Settings jetstream_settings(const Broker& broker) {
   const JetStreamOptions& o = broker.options.jetstream;
@@ -65,7 +58,7 @@ js::Settings jetstream_settings(const Broker& broker) {
   s.server_name = broker.settings()->tcp_info.server_name;
   s.server_id = broker.server_id;
   s.server_version = broker.settings()->tcp_info.version;
-  s.folder = find_jetstream_folder(o.store_dir.empty() ? default_folder() : o.store_dir);
+  s.folder = find_jetstream_folder(o.store_dir.empty() ? default_store_dir(o.domain) : o.store_dir);
   s.sync_always = o.sync_always;
   s.sync_interval_ns = o.sync_interval_ns;
   s.strict = o.strict;

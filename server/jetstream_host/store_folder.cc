@@ -17,10 +17,10 @@ bool has_store(const std::string& folder) {
          std::filesystem::exists(store + "/checkpoint.b", ignored);
 }
 
-// True as well if it cannot be read: opening it gives the reason.
+// True as well if it cannot be read: opening it gives the reason. Another server may be using the store, or starting on it.
 bool may_have_streams(const std::string& folder) {
   namespace store = js::store;
-  auto vfs = store::PosixVfs::open_directory(js::Storage::store_folder(folder));
+  auto vfs = store::PosixVfs::open_unlocked(js::Storage::store_folder(folder));
   if (!vfs) return true;
   const auto streams = store::read_stream_list(*vfs.value());
   if (!streams) return true;
@@ -35,6 +35,18 @@ std::string find_jetstream_folder(const std::string& store_dir) {
   std::string below = store_dir + "/jetstream";
   if (!has_store(store_dir)) return below;
   return has_store(below) && may_have_streams(below) ? below : store_dir;
+}
+
+std::string default_store_dir(std::string domain) {
+  std::error_code error;
+  const std::filesystem::path temporary = std::filesystem::temp_directory_path(error);
+  std::string common = ((error ? std::filesystem::path("/tmp") : temporary) / "nats").string();
+  if (domain.empty()) return common;
+  std::ranges::replace(domain, '/', '.');  // no domain has a dot
+  std::string own = common + "-" + domain;
+  if (std::filesystem::exists(own, error)) return own;
+  const std::string folder = find_jetstream_folder(common);
+  return has_store(folder) && may_have_streams(folder) ? common : own;
 }
 
 }  // namespace pipit

@@ -110,7 +110,7 @@ struct ListenerOptions {
 // JetStream: stored messages. The names are those of a `jetstream` block.
 struct JetStreamOptions {
   bool enabled = false;
-  std::string store_dir = {};  // empty: "nats" in the folder for temporary files
+  std::string store_dir = {};  // empty: "nats" or "nats-<domain>" in the temporary folder
   // Bytes of all streams in memory; -1: three quarters of the machine's memory.
   int64_t max_memory_store = -1;
   // Bytes of all streams on disk; -1: three quarters of the space that is free or used by the store

@@ -9,6 +9,7 @@ import os
 import re
 import shutil
 import sys
+import tempfile
 from functools import partial
 
 from tests.jetstream.api.backup_test import api
@@ -25,6 +26,27 @@ def start(pipit, folder, *streams):
         for name in streams:
             api(client, f"STREAM.CREATE.{name}", {"name": name, "subjects": [name]})
         return api(client, "STREAM.NAMES")["streams"] or [], server.json("/jsz")["config"]["store_dir"]
+
+
+def by_domain(pipit):
+    def start_in(temporary, domain=""):
+        config = CONFIG.replace('store_dir: "@DIR@/js"', domain and f'domain: "{domain}"')
+        return ServerProcess(pipit, config, env={**os.environ, "TMPDIR": temporary})
+
+    def folder_of(server):
+        return server.ready().json("/jsz")["config"]["store_dir"].removesuffix("/jetstream").rpartition("/")[2]
+
+    with tempfile.TemporaryDirectory() as temporary:
+        with start_in(temporary, "early") as early, start_in(temporary) as hub:
+            equal([folder_of(early), folder_of(hub)], ["nats-early", "nats"])
+            with start_in(temporary, "late/1") as late:
+                equal(folder_of(late), "nats-late.1")
+            with NatsClient(hub.port()) as client:
+                api(client, "STREAM.CREATE.A", {"name": "A"})
+            with start_in(temporary, "new") as new:
+                check("nats/jetstream/pipit is in use by another broker" in new.end()[1])
+        with start_in(temporary, "new") as new, start_in(temporary, "early") as early:
+            equal([folder_of(new), folder_of(early)], ["nats", "nats-early"])
 
 
 def as_shown(pipit):
@@ -124,6 +146,7 @@ def main():
     removed = "the folder of the store was removed, renamed or unmounted"
     other = "another folder is in the place of the store's"
     tap([("the store is found where monitoring shows it", partial(as_shown, pipit)),
+         ("without store_dir a domain has a folder of its own", partial(by_domain, pipit)),
          ("a removed folder is noticed", partial(displaced, pipit, shutil.rmtree, None, removed)),
          ("a renamed folder is noticed, and when it is back", partial(displaced, pipit, move, move_back, removed)),
          ("another folder in its place is noticed", partial(displaced, pipit, replace, move_back, other)),
