@@ -328,8 +328,10 @@ void Server::Impl::begin_stop(std::function<void()> done) {
 void Server::Impl::stop_serving() {
   close_listeners(true);
   if (overview_ != nullptr) overview_->stop();
-  remotes_->stop();
+  // The event has to reach the links to hubs, on whatever reactor, before they close.
   system_->tell_end("SHUTDOWN");
+  loops_[0]->reactor().mailbox().publish();
+  remotes_->stop();
   logins_.stop();
   listeners_.stop_handshakes();
   bool all_run = false;

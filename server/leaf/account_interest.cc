@@ -13,7 +13,8 @@ constexpr const char* kServices[] = {"$SYS.REQ.USER.INFO", "$SYS.REQ.ACCOUNT.PIN
                                      "$SYS.REQ.ACCOUNT.PING.STATZ", "$SYS.REQ.SERVER.PING.CONNZ"};
 // In the system account.
 constexpr const char* kSystemServices[] = {"$SYS.REQ.SERVER.PING", "$SYS.REQ.SERVER.PING.*",
-                                           "$SYS.REQ.ACCOUNT.*.*"};
+                                           "$SYS.REQ.ACCOUNT.*.*", "$SYS.SERVER.*.STATSZ",
+                                           "$SYS.SERVER.*.SHUTDOWN"};
 
 }  // namespace
 

@@ -51,7 +51,7 @@ std::string statsz_json(const MonitorInput& in) {
   if (stale > 0) w.field("stale_connections", stale);
   if (stale > 0) write_clients("stale_connection_stats", stale);
   if (stalled > 0) w.field("stalled_clients", stalled);
-  w.field("active_servers", 1);
+  w.field("active_servers", 1 + in.status.other_servers());
   if (broker.jetstream != nullptr) {
     w.key("jetstream");
     write_jetstream_varz(w, in);

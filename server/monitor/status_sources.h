@@ -25,6 +25,7 @@ struct StatusSources {
   // Returns a sentence for each remote of `leafnodes` that has no connection.
   std::function<std::vector<std::string>()> lost_remotes = nullptr;
   std::function<std::vector<OutboxInfo>()> outboxes = nullptr;
+  std::function<size_t()> other_servers = nullptr;        // that the system account hears from
   int monitor_port = 0;                                   // 0: there is none
   std::map<std::string, uint64_t> monitor_requests = {};  // the number of requests for each path
   CpuMeter cpu{broker.start_wall_ns, used_cpu_ns()};

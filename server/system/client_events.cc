@@ -17,7 +17,7 @@ namespace {
 
 using Kind = ConnectionEvent::Kind;
 
-// nats-server's intervals: short after the first client of the system account, then doubling.
+// nats-server's intervals: short after the first client or link of the system account, then doubling.
 constexpr int64_t kFirstStatsNs = 250 * kNsPerMs, kStatsNs = 10 * kNsPerSecond;
 constexpr int64_t kAccountsNs = 30 * kNsPerSecond;
 
@@ -48,7 +48,10 @@ ClientEvents::ClientEvents(StatusSources& status, ServerStamp& stamp)
     : status_(status),
       broker_(status.broker),
       stamp_(stamp),
-      timer_(*this, &ClientEvents::on_timer) {}
+      timer_(*this, &ClientEvents::on_timer),
+      others_(broker_.server_id) {
+  status.other_servers = [this] { return others_.count(broker_.reactors[0]->now_ns()); };
+}
 
 ClientEvents::~ClientEvents() {
   if (!broker_.reactors.empty()) broker_.reactors[0]->timers().cancel(timer_);
@@ -73,15 +76,36 @@ void ClientEvents::account_changed(const Account& account) {
   const bool listener = responder != nullptr && &account == &responder->account();
   if (!listener && (&account == &broker_.accounts.global() || !wanted())) return;
   broker_.reactors[0]->mailbox().post([this, &account, listener] {
-    if (listener && interval_ns_ == 0) {
-      interval_ns_ = kFirstStatsNs;
-      Reactor& home = *broker_.reactors[0];
-      home.timers().arm(timer_, home.after(interval_ns_));
-    }
+    if (listener) on_listeners_changed();
     if (!wanted()) return;
     if (changed_.empty()) broker_.reactors[0]->mailbox().post([this] { tell_accounts(); });
     changed_.insert(&account);
   });
+}
+
+// Servers count each other by their statistics.
+void ClientEvents::on_listeners_changed() {
+  AccountService& responder = *system_;
+  const int64_t links_before =
+      std::exchange(links_, responder.account().leaf_links.load(std::memory_order_relaxed));
+  if (links_ > 0) {
+    responder.listen("$SYS.SERVER.*.STATSZ");
+    responder.listen("$SYS.SERVER.*.SHUTDOWN");
+  }
+  const bool begins = interval_ns_ == 0 || (links_before == 0 && links_ > 0);
+  if (begins) interval_ns_ = kFirstStatsNs;
+  if (begins || links_ > links_before) tell_stats_soon();
+}
+
+void ClientEvents::note_event(std::string_view subject) {
+  // A new server does not know this one either.
+  if (others_.note(subject, broker_.reactors[0]->now_ns())) tell_stats_soon();
+}
+
+void ClientEvents::tell_stats_soon() {
+  if (std::exchange(are_stats_due_, true)) return;
+  Reactor& home = *broker_.reactors[0];
+  home.timers().arm(timer_, home.after(kFirstStatsNs));
 }
 
 void ClientEvents::tell_client(Kind kind, const ConnectionSnapshot& client) {
@@ -137,11 +161,12 @@ void ClientEvents::tell_stats() {
   });
 }
 
-// Runs while the system account has clients.
+// Runs while the system account has clients or links.
 void ClientEvents::on_timer() {
   Reactor& home = *broker_.reactors[0];
   const AccountService& responder = *system_;
-  if (responder.account().connections.load(std::memory_order_relaxed) <= 0) {
+  are_stats_due_ = false;
+  if (responder.account().connections.load(std::memory_order_relaxed) <= 0 && links_ == 0) {
     interval_ns_ = 0;
     return;
   }
@@ -155,7 +180,7 @@ void ClientEvents::on_timer() {
         changed_.insert(account);
     tell_accounts();
   }
-  interval_ns_ = std::min(interval_ns_ * 2, kStatsNs);
+  interval_ns_ = std::clamp(interval_ns_ * 2, kFirstStatsNs, kStatsNs);
   home.timers().arm(timer_, home.after(interval_ns_));
 }
 

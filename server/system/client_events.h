@@ -9,6 +9,7 @@
 
 #include "server/broker/endpoint.h"
 #include "server/broker/system_events.h"
+#include "server/system/other_servers.h"
 #include "server/system/server_stamp.h"
 
 namespace pipit {
@@ -25,6 +26,8 @@ class ClientEvents final : public SystemEvents {
   void use(AccountService& responder);
   // [reactor 0] The server goes: "LAMEDUCK" or "SHUTDOWN".
   void tell_end(std::string_view what);
+  // [reactor 0, also inside a delivery] The system account has got this event, perhaps from another server.
+  void note_event(std::string_view subject);
 
   // SystemEvents [any reactor]
   bool wanted() const override;
@@ -36,6 +39,8 @@ class ClientEvents final : public SystemEvents {
   void tell_client(ConnectionEvent::Kind kind, const ConnectionSnapshot& client);
   void tell_accounts();
   void tell_stats();
+  void tell_stats_soon();
+  void on_listeners_changed();
   void on_timer();
 
   StatusSources& status_;
@@ -46,6 +51,9 @@ class ClientEvents final : public SystemEvents {
   MemberTimer<ClientEvents> timer_;
   int64_t interval_ns_ = 0;  // of statistics; 0: nobody is there to listen
   int64_t told_accounts_ns_ = 0;
+  bool are_stats_due_ = false;  // tell_stats_soon() has armed the timer
+  int64_t links_ = 0;           // of the system account, at its last change
+  OtherServers others_;
 };
 
 }  // namespace pipit

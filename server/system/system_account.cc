@@ -6,7 +6,10 @@
 namespace pipit {
 
 SystemAccount::SystemAccount(StatusSources& status)
-    : broker_(status.broker), stamp_(broker_), events_(status, stamp_), services_(status, stamp_) {
+    : broker_(status.broker),
+      stamp_(broker_),
+      events_(status, stamp_),
+      services_(status, stamp_, events_) {
   take_settings();
   broker_.system = &events_;
 }

@@ -17,6 +17,7 @@
 #include "server/monitor/monitor_accounts.h"
 #include "server/monitor/monitor_page.h"
 #include "server/monitor/status_sources.h"
+#include "server/system/client_events.h"
 #include "server/system/server_subscriber.h"
 #include "transport/start_thread.h"
 
@@ -84,10 +85,11 @@ struct SystemServices::Table {
   }
 };
 
-SystemServices::SystemServices(StatusSources& status, ServerStamp& stamp)
+SystemServices::SystemServices(StatusSources& status, ServerStamp& stamp, ClientEvents& events)
     : status_(status),
       broker_(status.broker),
       stamp_(stamp),
+      events_(events),
       subscriber_(&ServerSubscriber::open(
           *broker_.reactors[0],
           [this](uint32_t account, const js::HostMessage& message) {
@@ -168,6 +170,7 @@ bool SystemServices::take(AccountService& responder, const js::HostMessage& mess
       });
     return true;
   }
+  if (&responder == system_) events_.note_event(message.subject);
   Route route = find(responder, &responder == system_, broker_.server_id, message.subject);
   if (route.service == nullptr) return false;
   SystemRequest request{std::string(message.reply), std::string(message.payload), message.from};

@@ -21,6 +21,7 @@ namespace pipit {
 
 struct Broker;
 struct StatusSources;
+class ClientEvents;
 class ServerSubscriber;
 namespace js {
 struct HostMessage;
@@ -28,7 +29,7 @@ struct HostMessage;
 
 class SystemServices {
  public:
-  SystemServices(StatusSources& status, ServerStamp& stamp);
+  SystemServices(StatusSources& status, ServerStamp& stamp, ClientEvents& events);
   // Waits for a reload under way.
   ~SystemServices();
   SystemServices(const SystemServices&) = delete;
@@ -71,6 +72,7 @@ class SystemServices {
   StatusSources& status_;
   Broker& broker_;
   ServerStamp& stamp_;
+  ClientEvents& events_;
   ServerSubscriber* subscriber_;                             // null: the reactor closes
   std::vector<std::unique_ptr<AccountService>> by_account_;  // by Account::index
   AccountService* system_ = nullptr;

@@ -11,6 +11,8 @@ test('leaf node', python, args: [files('spoke_test.py'), pipit], env: python_env
   protocol: 'tap', timeout: 120)
 test('leaf node by its settings', python, args: [files('remotes_test.py'), pipit], env: python_env,
   suite: 'genuine', protocol: 'tap', timeout: 120)
+test('servers count each other', python, args: [files('server_count_test.py'), pipit], env: python_env,
+  suite: 'genuine', protocol: 'tap', timeout: 120)
 test('ways to a hub', python, args: [files('ways_test.py'), pipit], env: python_env, suite: 'genuine',
   protocol: 'tap', timeout: 240)
 if tls_found
