@@ -24,6 +24,8 @@ bool names_group(std::string_view names, std::string_view name) {
   return false;
 }
 
+bool is_of_link(const router::SubRef& ref) { return ref.import >= router::kByLink; }
+
 }  // namespace
 
 Delivery::Delivery(Reactor& reactor)
@@ -136,6 +138,36 @@ void Delivery::publish_by_link(std::string_view to, Endpoint& link, const proto:
     return route_from(link, resolved.subject, resolved, slab, nullptr);
   }
   route_from(link, to, message, slab, groups);
+}
+
+void Delivery::publish_to_links(Endpoint& publisher, const proto::Message& message,
+                                const net::SlabRef& slab) {
+  busy_ = true;
+  const router::MatchResult& match = *cache_of(publisher.account()).find(message.subject);
+  RequestPiece request;
+  const Origin origin = origin_of(&publisher);
+  const Parcel parcel{message, slab, origin, request};
+  std::span<const router::SubRef> here;
+  for (uint32_t index = 0; index < match.slices.size(); ++index) {
+    const router::ReactorSlice& slice = match.slices[index];
+    if (slice.reactor == router::kBorder) break;
+    if (slice.reactor == reactor_.index()) {
+      here = match.plain_on(slice);
+    } else if (std::ranges::any_of(match.plain_on(slice), is_of_link)) {
+      MailItem item = mail(MailItem::Kind::links, match, parcel);
+      item.slice = index;
+      reactor_.mailbox().send(slice.reactor, std::move(item));
+    }
+  }
+  to_links(here, parcel);
+  reactor_.mailbox().end_message();
+  if (reactor_.mailbox().congested()) reactor_.hold_congested(publisher);
+  busy_ = false;
+}
+
+void Delivery::to_links(std::span<const router::SubRef> refs, const Parcel& parcel) {
+  for (const router::SubRef& ref : refs)
+    if (is_of_link(ref)) to_one(ref, parcel);
 }
 
 bool Delivery::is_elsewhere(const router::MatchResult& match) const {
@@ -283,6 +315,8 @@ void Delivery::dispatch(MailItem& item) {
       taken = to_plain(*item.match, item.match->slices[item.slice], parcel);
       if (item.request.end(taken)) found_nobody(parcel);
       return;
+    case MailItem::Kind::links:
+      return to_links(item.match->plain_on(item.match->slices[item.slice]), parcel);
     case MailItem::Kind::run: {
       const auto* const messages =
           reinterpret_cast<const proto::Message*>(item.message.payload.data());

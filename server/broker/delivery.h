@@ -85,6 +85,9 @@ class Delivery {
   // unless `groups` is null.
   void publish_by_link(std::string_view to, Endpoint& link, const proto::Message& message,
                        const net::SlabRef& slab, const std::string_view* groups);
+  // Only for the leaf links of the publisher's account, and for no queue group.
+  void publish_to_links(Endpoint& publisher, const proto::Message& message,
+                        const net::SlabRef& slab);
   // publish() of a message that is traced, or with MessageTrace::only() its trace alone. The answer is how many
   // subscribers the trace may name.
   size_t publish_traced(Endpoint& publisher, const proto::Message& message, MessageTrace& trace);
@@ -202,6 +205,7 @@ class Delivery {
   void dispatch(MailItem& item);
   bool to_plain(const router::MatchResult& match, const router::ReactorSlice& slice,
                 const Parcel& parcel);
+  void to_links(std::span<const router::SubRef> refs, const Parcel& parcel);
   bool to_many(std::span<const router::SubRef> refs, const Parcel& parcel);
   bool to_group(const router::MatchResult& match, uint32_t group, uint32_t member, uint32_t tries,
                 const Parcel& parcel);

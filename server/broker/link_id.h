@@ -3,7 +3,8 @@
 //
 //   bit 63       kStoresOwnMessages; never set for a link
 //   bit 62       the other server is a hub of this one
-//   bits 40-61   the cluster of the other server, as LeafDirectory::enter_cluster() numbers it; 0: none
+//   bit 61       always set
+//   bits 40-60   the cluster of the other server, as LeafDirectory::enter_cluster() numbers it; 0: none
 //   bits 0-39    the number that people see
 //
 // Numbers of clients have only the lowest bits, and 0 stands for the clients of this server together.
@@ -19,12 +20,12 @@ inline constexpr uint64_t kStoresOwnMessages = uint64_t{1} << 63;
 // An import adds this header to such a message, because nothing has stored it in the other account.
 inline constexpr std::string_view kImportedHeader = "Nmqtt-Imported";
 
-inline constexpr uint64_t kOfHub = uint64_t{1} << 62;
+inline constexpr uint64_t kOfHub = uint64_t{1} << 62, kOfLink = uint64_t{1} << 61;
 inline constexpr int kClusterShift = 40;
-inline constexpr uint32_t kMaxClusters = (uint32_t{1} << 22) - 1;
+inline constexpr uint32_t kMaxClusters = (uint32_t{1} << 21) - 1;
 
 constexpr uint64_t link_id(uint64_t number, uint32_t cluster, bool of_hub) {
-  return number | uint64_t{cluster} << kClusterShift | (of_hub ? kOfHub : 0);
+  return number | kOfLink | uint64_t{cluster} << kClusterShift | (of_hub ? kOfHub : 0);
 }
 // What monitoring and the log show.
 constexpr uint64_t shown_number(uint64_t cid) { return cid & ((uint64_t{1} << kClusterShift) - 1); }

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "server/broker/broker.h"
+#include "server/broker/mqtt_subjects.h"
 #include "server/broker/reactor.h"
 
 namespace pipit {
@@ -82,6 +83,8 @@ void InterestUpdates::changed(const Account& account, const InterestChange& chan
 
 void InterestUpdates::send(uint16_t reactor, const Account& account, const InterestChange& change) {
   const std::string_view subject = change.subject, queue = change.queue;
+  // Only other links get such copies from a link.
+  if (change.link == 0 && subject.starts_with(kMqttQueued)) return;
   MailItem item;
   item.kind = MailItem::Kind::interest;
   item.tries = kIsChange;

@@ -5,11 +5,15 @@
 #include <utility>
 
 #include "protocol/errors.h"
+#include "protocol/header_edit.h"
+#include "protocol/headers.h"
 #include "protocol/leaf/leaf_writer.h"
+#include "protocol/short_hash.h"
 #include "protocol/writer.h"
 #include "server/accounts/lower_limit.h"
 #include "server/broker/broker.h"
 #include "server/broker/link_id.h"
+#include "server/broker/mqtt_subjects.h"
 #include "server/broker/publishing.h"
 #include "server/broker/reactor.h"
 #include "server/config/config.h"
@@ -234,6 +238,7 @@ void LeafLink::on_message() {
   if (!joined_) return;
   answers_until_ns_ = std::max(
       answers_until_ns_, last_read_ns_ + (message.reply.empty() ? kLeafEchoNs : kLeafAnswerNs));
+  if (to.starts_with(kMqttSubjects)) return on_mqtt_copy(message);
   if (!rules_->takes(to)) {
     if (rules_->enforced())
       fail(proto::err::publish_violation(to), proto::CloseReason::protocol_violation);
@@ -258,6 +263,24 @@ void LeafLink::on_message() {
                                                other->slab, nullptr);
   restore_delivered(message);
   reactor_.delivery().publish_by_link(to, *this, message, *slab, &args.groups);
+}
+
+// A nats-server sends these by itself, so a denied one is no violation.
+void LeafLink::on_mqtt_copy(proto::Message message) {
+  if (!rules_->takes(message.subject)) return;
+  message.reply = {};  // the sender's own stream acknowledges it
+  Delivery& delivery = reactor_.delivery();
+  if (message.subject.starts_with(kMqttRetained))
+    return delivery.publish_by_link(message.subject, *this, message, inbound_.slab(), nullptr);
+  constexpr std::string_view kId = "Nats-Msg-Id";
+  const auto id = proto::header_value(message.headers(), kId);
+  if (!id) return delivery.publish_to_links(*this, message, inbound_.slab());
+  // Each nats-server numbers its messages with QoS 2 from 1, so the next one would drop this as a duplicate of its own.
+  std::string headers(message.headers());
+  proto::set_header(headers, kId, std::string(*id) + '-' + proto::short_hash(peer_.server_name));
+  ComposeArea area;
+  const Composed renamed = compose({message.subject, {}, headers, message.body()}, area, false);
+  delivery.publish_to_links(*this, renamed.message, renamed.own ? renamed.own : area.slab());
 }
 
 // The lowest limit of the server, the account and the user. Without one, -1 becomes the highest number.

@@ -133,6 +133,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
 
   void handle(proto::LeafEvent event);
   void on_message();
+  void on_mqtt_copy(proto::Message message);
   void on_interest(bool begins);
   bool check_size();
   size_t most_subscriptions();

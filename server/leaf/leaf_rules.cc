@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "protocol/subject.h"
+#include "server/broker/mqtt_subjects.h"
 
 namespace pipit {
 
@@ -12,14 +13,13 @@ void keep_apis_apart(SubjectPermissions& rules) {
 }
 
 LeafRules::LeafRules(SubjectPermissions sent, SubjectPermissions taken, bool enforced,
-                     std::string inbox)
+                     std::string inbox, std::vector<std::string> forwarded)
     : allowed_(taken.allow),
       sends_ordinary_(allows_ordinary(sent)),
       takes_ordinary_(allows_ordinary(taken)),
       enforced_(enforced),
-      inbox_(std::move(inbox)) {
-  // Each server keeps the sessions of its own MQTT clients.
-  for (SubjectPermissions* const rules : {&sent, &taken}) rules->deny.emplace_back("$MQTT.>");
+      inbox_(std::move(inbox)),
+      forwarded_(std::move(forwarded)) {
   Permissions rights;
   rights.publish = std::move(sent);
   sent_ = std::make_unique<const PermissionSet>(rights);
@@ -32,12 +32,29 @@ bool LeafRules::allows_ordinary(const SubjectPermissions& rules) {
   return rules.allow.empty() && std::ranges::none_of(rules.deny, is_ordinary);
 }
 
+bool LeafRules::may_send_mqtt(std::string_view subject, PermissionCache& verdicts) const {
+  if (!subject.starts_with(kMqttSubjects)) return true;
+  const std::string_view original = original_of_mqtt_copy(subject);
+  if (original.empty()) return false;
+  return (sends_ordinary_ && is_ordinary(original)) || verdicts.allowed(*sent_, original) ||
+         std::ranges::any_of(forwarded_, [&](const std::string& pattern) {
+           return proto::matches(pattern, original);
+         });
+}
+
+bool LeafRules::may_take_mqtt(std::string_view subject) const {
+  if (!subject.starts_with(kMqttSubjects)) return true;
+  const std::string_view original = original_of_mqtt_copy(subject);
+  return !original.empty() && taken_->may_publish(original);
+}
+
 bool LeafRules::may_want(std::string_view pattern) const {
   return !proto::is_valid_literal(pattern) || sent_->may_publish(pattern) || is_answer(pattern);
 }
 
 bool LeafRules::announces(std::string_view pattern) const {
   if (is_answer(pattern) || is_for_inbox(pattern)) return true;
+  if (pattern.starts_with(kMqttSubjects) && original_of_mqtt_copy(pattern).empty()) return false;
   if (!taken_->may_subscribe(pattern, {})) return false;
   return allowed_.empty() || std::ranges::any_of(allowed_, [&](const std::string& allowed) {
            return proto::collide(allowed, pattern);

@@ -10,6 +10,7 @@
 #include "protocol/writer.h"
 #include "server/broker/broker.h"
 #include "server/broker/link_id.h"
+#include "server/broker/mqtt_subjects.h"
 #include "server/broker/reactor.h"
 #include "server/leaf/interest_updates.h"
 #include "server/leaf/leaf_link.h"
@@ -25,6 +26,14 @@ bool lies_in(const net::SlabRef& slab, std::string_view text) {
          slab.capacity();
 }
 
+// A copy of an MQTT message is not for subscribers of ">". The writes of this server to its own streams have the same
+// subjects, but ask for an acknowledgement. They are repeated after an error, and their ids are unique only here.
+bool is_wanted_copy(const SubscriptionRecord& sub, const proto::Message& message,
+                    uint64_t origin_cid) {
+  return sub.subject().starts_with(kMqttSubjects) &&
+         ((origin_cid & kStoresOwnMessages) == 0 || message.reply.empty());
+}
+
 }  // namespace
 
 Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& message,
@@ -33,6 +42,8 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
   const SubscriptionRecord* const sub = wanted(ref, message.subject, origin_cid);
   const std::string_view to = message.to.empty() ? message.subject : message.to;
   if (sub == nullptr || !joined_ || !rules_->sends(to, reactor_.verdicts())) return Delivered::no;
+  if (to.starts_with(kMqttSubjects) && !is_wanted_copy(*sub, message, origin_cid))
+    return Delivered::no;
   const size_t size = message.header_size + message.body().size();
   if (peer_.max_payload > 0 && size > static_cast<size_t>(peer_.max_payload)) [[unlikely]] {
     say_too_large(message.subject, size);

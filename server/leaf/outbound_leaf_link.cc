@@ -81,7 +81,7 @@ void OutboundLeafLink::join_hub(const proto::LeafInfo& info) {
   join({hub, first_info_.headers, max_payload},
        LeafRules(rules_of_hub(info.export_rules, remote_.deny_exports, remote_, shares_api),
                  rules_of_hub(info.import_rules, remote_.deny_imports, remote_, shares_api), false,
-                 hears(events_.inbox + "1") ? events_.inbox : ""),
+                 hears(events_.inbox + "1") ? events_.inbox : "", remote_.outbox.subjects),
        remote_.isolate);
   allow_forwarding({info.export_rules.allow, info.export_rules.deny});
 }

@@ -124,16 +124,16 @@ void read_next(const CatchingUpRef& work) {
 
 std::shared_ptr<StoredPublish> copy_of_missed(std::string_view subject, std::string_view headers,
                                               std::string_view payload, int64_t stored_ns,
-                                              Share share) {
+                                              Share share, uint8_t qos) {
   auto copy = std::make_shared<StoredPublish>();
   // What its stream takes once is copied once.
   if (const auto id = proto::header_value(headers, "Nats-Msg-Id"); id && !id->empty())
     copy->id = std::string(*id).append(" ").append(subject);
   std::string marked(headers);
-  mark_missed(marked, stored_ns);
+  mark_missed(marked, stored_ns, qos);
   copy->held = own_copy(subject, {}, marked, payload);
   copy->subject = subject;
-  copy->qos = 1;
+  copy->qos = qos;
   copy->insists = true;
   copy->to_queues = share.hash.empty();
   if (copy->to_queues) return copy;

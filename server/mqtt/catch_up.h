@@ -14,11 +14,11 @@
 
 namespace pipit::mqtt {
 
-// A message of a stream as one with QoS 1 for the queues. `stored_ns`: when its stream got it, Unix time; 0: just now.
+// A message of a stream as one with `qos` for the queues. `stored_ns`: when its stream got it, Unix time; 0: just now.
 // `share`: the one session that gets it; without a hash, all do that want it.
 std::shared_ptr<StoredPublish> copy_of_missed(std::string_view subject, std::string_view headers,
                                               std::string_view payload, int64_t stored_ns,
-                                              Share share);
+                                              Share share, uint8_t qos = 1);
 
 struct CatchUp {
   // A shared subscription with QoS 1 or 2.

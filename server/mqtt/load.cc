@@ -19,6 +19,7 @@
 #include "server/jetstream_host/jetstream_setup.h"
 #include "server/js_client/stream_reader.h"
 #include "server/js_client/stream_records.h"
+#include "server/mqtt/across_links.h"
 #include "server/mqtt/catch_up.h"
 #include "server/mqtt/filters.h"
 #include "server/mqtt/message_headers.h"
@@ -339,7 +340,10 @@ bool is_urgent(std::string_view record) {
 }  // namespace
 
 void if_load_is_urgent(const Broker& broker, const Account& account, std::function<void()> then) {
-  if_any_session_record(broker, account, &is_urgent, std::move(then));
+  // Other servers send the messages for a session only while this one announces its subscriptions.
+  const auto is_any = [](std::string_view) { return true; };
+  if_any_session_record(broker, account, may_have_links(broker.options) ? +is_any : &is_urgent,
+                        std::move(then));
 }
 
 std::string_view missing_stream(const Broker& broker, const Account& account) {

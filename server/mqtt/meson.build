@@ -1,6 +1,6 @@
 sources = []
 if get_option('mqtt').allowed()
-  sources += files('catch_up.cc', 'filters.cc', 'load.cc', 'memory_queues.cc', 'message_headers.cc', 'mqtt.cc',
+  sources += files('across_links.cc', 'catch_up.cc', 'filters.cc', 'load.cc', 'memory_queues.cc', 'message_headers.cc', 'mqtt.cc',
     'mqtt_connection.cc', 'mqtt_connection_deliver.cc', 'mqtt_connection_login.cc', 'mqtt_connection_publish.cc',
     'mqtt_connection_queue.cc', 'mqtt_connection_subscribe.cc', 'open_session.cc', 'open_session_releases.cc',
     'queues.cc', 'records.cc', 'retained.cc', 'service.cc', 'session_copier.cc', 'session_maintenance.cc',

@@ -203,8 +203,8 @@ std::string_view sender_in(std::string_view headers) {
                            : proto::header_value(headers, kSender).value_or(std::string_view());
 }
 
-void mark_missed(std::string& headers, int64_t stored_ns) {
-  proto::set_header(headers, kPub, "1");
+void mark_missed(std::string& headers, int64_t stored_ns, uint8_t qos) {
+  proto::set_header(headers, kPub, std::to_string(qos));
   proto::set_header(headers, kMissed, std::to_string(std::max<int64_t>(stored_ns, 1)));
 }
 

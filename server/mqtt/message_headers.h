@@ -54,7 +54,7 @@ void mark_sender(std::string& headers, std::string_view hash);
 // Empty: it is not marked.
 std::string_view sender_in(std::string_view headers);
 // `stored_ns`: 0 for a message that its stream gets just now; missed_at() is 0 then, too.
-void mark_missed(std::string& headers, int64_t stored_ns);
+void mark_missed(std::string& headers, int64_t stored_ns, uint8_t qos);
 std::optional<int64_t> missed_at(std::string_view headers);
 // Is the same for a message and its stored copy.
 size_t content_key(std::string_view subject, std::string_view payload);

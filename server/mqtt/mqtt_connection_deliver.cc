@@ -11,6 +11,7 @@
 #include "protocol/subject.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/mqtt/across_links.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/mqtt_connection.h"
 #include "server/mqtt/own_copy.h"
@@ -45,11 +46,11 @@ Delivered MqttConnection::deliver(const router::SubRef& ref, const proto::Messag
   const Granted& granted = granted_[sub->slot];
   if (!is_for(granted, message.subject, origin_cid == cid_)) return Delivered::no;
   const bool by_device = (origin_cid & kStoresOwnMessages) != 0;
-  uint8_t published = 0;
+  uint8_t published = qos_by_link(message, origin_cid);
   if (by_device)
     published = message.header_size > 0 ? qos_in(message.headers()).value_or(0) : uint8_t{0};
-  else if ((granted.qos > 0 || granted.way != Way::live || overlaps_) && ref.import == 0 &&
-           realm_->is_in_stream(reactor_, message))
+  else if (published == 0 && (granted.qos > 0 || granted.way != Way::live || overlaps_) &&
+           ref.import == 0 && realm_->is_in_stream(reactor_, message))
     published = 1;
   // The queues of an account have only what is published in it.
   const bool is_queued =
@@ -66,8 +67,9 @@ Delivered MqttConnection::deliver(const router::SubRef& ref, const proto::Messag
     if (way == Way::queue || (way == Way::joins && !each.shared)) return false;
     is_wanted = true;
     if (way == Way::live) sending.qos = std::max(sending.qos, std::min(published, each.qos));
-    sending.retain = sending.retain || (each.retain_as_published && by_device &&
-                                        is_marked_retained(message.headers()));
+    sending.retain =
+        sending.retain || (each.retain_as_published && (by_device || (origin_cid & kOfLink) != 0) &&
+                           is_marked_retained(message.headers()));
     return each.id != 0;
   };
   std::vector<uint32_t> ids;

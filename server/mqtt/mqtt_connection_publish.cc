@@ -12,6 +12,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/publishing.h"
 #include "server/broker/reactor.h"
+#include "server/mqtt/across_links.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/mqtt_connection.h"
 #include "server/mqtt/service.h"
@@ -384,6 +385,9 @@ void MqttConnection::publish_one(const proto::Message& message, const net::SlabR
     choosing.emplace(seats, reactor_, cid_, shares);
   publish(*this, message, slab);
   publishing_ = nullptr;
+  if (refused_ || (qos == 0 && !retain)) return;
+  send_copies(reactor_, *this, realm_->records(),
+              mapped_subject().empty() ? message.subject : mapped_subject(), message, qos, retain);
 }
 
 void MqttConnection::on_mapped(std::string_view, std::string_view to) { set_mapped(to); }

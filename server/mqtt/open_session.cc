@@ -102,8 +102,6 @@ void OpenSession::inherit(const QueueStats& look, uint64_t& start_seq) {
 }
 
 void OpenSession::collect(std::vector<QueueFilter> wishes) {
-  if (!realm_.queues().is_kept())
-    std::erase_if(wishes, [](const QueueFilter& wish) { return wish.group.empty(); });
   if (wishes == session_->collected) return;
   realm_.upkeep().collect(session_->client_id, session_->collected, wishes,
                           has_ended_ || holder_.cid == 0 ? nullptr : &holder_);

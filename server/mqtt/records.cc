@@ -214,16 +214,22 @@ void Records::write_queued(JsApiClient& api, const std::shared_ptr<StoredPublish
   part_done(api, publish, part, {});
 }
 
+std::string Records::retained_headers(std::string_view subject, const proto::Message& message,
+                                      uint8_t qos) const {
+  const bool deletes = message.body().empty();
+  std::string headers = deletes ? std::string() : stored_headers(message.headers(), message.reply);
+  proto::append_header(headers, kRetainedTopic, proto::mqtt::topic_of_subject(subject));
+  proto::append_header(headers, kRetainedFlags, deletes ? "-1" : std::to_string(1 + 2 * qos));
+  proto::append_header(headers, kRetainedOrigin, origin_);
+  return headers;
+}
+
 // It writes what the topic has now: a newer message may have come since an attempt before.
 void Records::write_retained(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
   const std::vector<RetainedRef> now = retained_.find(publish->subject);
   if (now.empty()) return remove_retained(api, publish);
   const proto::Message& message = now.front()->held.message;
-  std::string headers = stored_headers(message.headers(), message.reply);
-  proto::append_header(headers, kRetainedTopic, proto::mqtt::topic_of_subject(publish->subject));
-  proto::append_header(headers, kRetainedFlags,
-                       std::string(1, static_cast<char>('1' + 2 * now.front()->qos)));
-  proto::append_header(headers, kRetainedOrigin, origin_);
+  std::string headers = retained_headers(publish->subject, message, now.front()->qos);
   if (!publish->user.empty() && proto::is_header_value(publish->user))
     proto::append_header(headers, kRetainedSource, publish->user);
   api.ask(std::string(kRetained) + publish->subject, headers, message.body(), api.patience_ns(),
@@ -236,11 +242,7 @@ void Records::write_retained(JsApiClient& api, const std::shared_ptr<StoredPubli
 // executed later, and could take a newer message.
 void Records::remove_retained(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
   const std::string subject = std::string(kRetained) + publish->subject;
-  std::string headers;
-  proto::append_header(headers, kRetainedTopic, proto::mqtt::topic_of_subject(publish->subject));
-  proto::append_header(headers, kRetainedFlags, "-1");
-  proto::append_header(headers, kRetainedOrigin, origin_);
-  api.write(subject, headers, {},
+  api.write(subject, retained_headers(publish->subject, {}, 0), {},
             [this, &api, publish, subject](const std::string& error, uint64_t seq) {
               if (error.empty()) drop_marker(api, seq);
               if (!is_lack_of_room(error)) return retained_done(api, publish, error);

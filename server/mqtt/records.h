@@ -19,6 +19,7 @@
 #include <string_view>
 #include <vector>
 
+#include "server/broker/mqtt_subjects.h"
 #include "server/js_client/js_api_client.h"
 #include "server/mqtt/handovers.h"
 #include "server/mqtt/queues.h"
@@ -63,7 +64,7 @@ struct StoredPublish {
 class Records {
  public:
   using Done = JsApiClient::Done;
-  static constexpr std::string_view kRetained = "$MQTT.rmsgs.", kReceived = "$MQTT.qos2.in.";
+  static constexpr std::string_view kRetained = kMqttRetained, kReceived = "$MQTT.qos2.in.";
   // What $MQTT_sess has beside the records of sessions, whose subjects end with a hash.
   static constexpr std::string_view kReleasedToken = ".released", kProgressToken = "copied_until";
 
@@ -80,6 +81,9 @@ class Records {
   static std::vector<Release> read_releases(std::string_view text);
 
   void store(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
+  // [any thread] The headers of a retained message in $MQTT_rmsgs. Without a body, it deletes that of its subject.
+  std::string retained_headers(std::string_view subject, const proto::Message& message,
+                               uint8_t qos) const;
   // [any thread] A retained message as $MQTT_rmsgs has it. False: it says that there is none.
   bool take_retained(std::string_view subject, std::string_view headers, std::string_view payload);
   // A message of $MQTT_rmsgs that says that there is none.

@@ -5,6 +5,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/jetstream_host/jetstream_setup.h"
+#include "server/mqtt/across_links.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/mqtt_connection.h"
 
@@ -111,6 +112,7 @@ void MqttAccount::publish_will(JsApiClient& api, Session& session) {
         retained_.set(will.subject, will.reply, message.headers(), will.payload, will.qos,
                       {options.max_retained_messages, options.max_retained_bytes});
   api.publish(will.subject, message.headers(), will.payload, will.reply);
+  send_copies(api.reactor(), api, records_, will.subject, message, will.qos, will.retain);
   publish->subject = will.subject;
   publish->qos = will.qos;
   publish->to_queues = will.qos > 0;

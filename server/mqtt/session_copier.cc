@@ -6,7 +6,9 @@
 
 #include "protocol/short_hash.h"
 #include "server/broker/broker.h"
+#include "server/broker/mqtt_subjects.h"
 #include "server/broker/reactor.h"
+#include "server/mqtt/across_links.h"
 #include "server/mqtt/catch_up.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/service.h"
@@ -23,6 +25,7 @@ SessionCopier& SessionCopier::open(Reactor& reactor, MqttAccount& realm, SharedS
   reactor.add(std::move(collector));
   const std::string subjects = std::string(Records::kRetained) + ">";
   (void)opened.subscribe(subjects, {}, subjects);
+  opened.retained_since_ = opened.subscriptions_.find(subjects)->generation;
   return opened;
 }
 
@@ -53,6 +56,7 @@ void SessionCopier::add(const QueueFilter& wish, const std::string& hash, const 
   if (!wish.group.empty()) return seats_.add(wish, hash, device);
   if (wanted_by_[wish.pattern]++ > 0) return;
   account().interest.insert(wish.pattern, {}, {slot_, 0, heard_since_, reactor_.index()});
+  announce_later(wish.pattern);
 }
 
 void SessionCopier::remove(const QueueFilter& wish, const std::string& hash) {
@@ -61,6 +65,33 @@ void SessionCopier::remove(const QueueFilter& wish, const std::string& hash) {
   if (found == wanted_by_.end() || --found->second > 0) return;
   wanted_by_.erase(found);
   account().interest.remove(wish.pattern, {}, {slot_, 0, heard_since_, reactor_.index()});
+  announce_later(wish.pattern);
+}
+
+void SessionCopier::announce_later(const std::string& pattern) {
+  if (!may_have_links(broker_.settings()->options)) return;
+  reactor_.mailbox().post([home = &reactor_, self = origin(), pattern] {
+    if (Endpoint* const found = home->find(self))
+      static_cast<SessionCopier*>(found)->announce(pattern);
+  });
+}
+
+// Links announce subscriptions, not entries of the trie. deliver() ignores what comes by these subscriptions.
+void SessionCopier::announce(const std::string& pattern) {
+  if (closing_ || pattern.starts_with(kMqttSubjects)) return;
+  std::unique_lock lock(mutex_);
+  const bool is_wanted = wanted_by_.contains(pattern);
+  lock.unlock();
+  if (is_wanted)
+    (void)subscribe(pattern, {}, pattern);
+  else if (SubscriptionRecord* const sub = subscriptions_.find(pattern))
+    remove_subscription(*sub);
+}
+
+void SessionCopier::on_settings(const Settings& before) {
+  if (may_have_links(before.options)) return;
+  const std::lock_guard lock(mutex_);
+  for (const auto& [pattern, count] : wanted_by_) announce_later(pattern);
 }
 
 // Returns no for a message that it copies for all sessions: the stream answers requests, not the collector.
@@ -68,32 +99,29 @@ Delivered SessionCopier::deliver(const router::SubRef& ref, const proto::Message
                                  const net::SlabRef& slab, uint64_t origin_cid) {
   if (closing_) return Delivered::no;
   const bool by_device = (origin_cid & kStoresOwnMessages) != 0;
-  if (ref.generation != heard_since_) {
-    if (!by_device)
-      (void)realm_.records().take_retained(message.subject, message.headers(), message.body());
-    return Delivered::no;
+  if (ref.generation == retained_since_ && !by_device)
+    (void)realm_.records().take_retained(message.subject, message.headers(), message.body());
+  const bool is_for_seat = ref.sub != 0;
+  if (ref.generation != heard_since_ || (by_device && !is_for_seat)) return Delivered::no;
+  const bool is_in_stream = !by_device && realm_.is_in_stream(reactor_, message);
+  uint8_t qos =
+      by_device ? qos_in(message.headers()).value_or(0) : qos_by_link(message, origin_cid);
+  if (qos == 0 && is_in_stream) qos = 1;
+  if (qos == 0) return Delivered::no;
+  Share share;
+  if (is_for_seat) {
+    share = seats_.taker(ref.sub, message.subject);
+    if (share.hash.empty()) return Delivered::no;
+  } else if (!collected_.empty()) {
+    // Several patterns may match it.
+    const HeldMessage& last = collected_.back().held;
+    if (last.slab.get() == slab.get() && last.message.subject.data() == message.subject.data() &&
+        last.message.payload.data() == message.payload.data())
+      return Delivered::no;
   }
-  if (!by_device && !realm_.is_in_stream(reactor_, message)) return Delivered::no;
-  if (ref.sub != 0) return deliver_shared(ref.sub, message, slab, by_device);
-  if (by_device) return Delivered::no;
-  // Several patterns may match it.
-  const HeldMessage* const last = collected_.empty() ? nullptr : &collected_.back().held;
-  if (last == nullptr || last->slab.get() != slab.get() ||
-      last->message.subject.data() != message.subject.data() ||
-      last->message.payload.data() != message.payload.data())
-    collected_.push_back({{message, slab.share()}, {}});
+  collected_.push_back({{message, slab.share()}, std::move(share), qos, is_in_stream});
   reactor_.mark_dirty(*this);
-  return Delivered::no;
-}
-
-Delivered SessionCopier::deliver_shared(uint32_t number, const proto::Message& message,
-                                        const net::SlabRef& slab, bool by_device) {
-  if (by_device && qos_in(message.headers()).value_or(0) == 0) return Delivered::no;
-  Share share = seats_.taker(number, message.subject);
-  if (share.hash.empty()) return Delivered::no;
-  collected_.push_back({{message, slab.share()}, std::move(share), by_device});
-  reactor_.mark_dirty(*this);
-  return Delivered::yes;
+  return is_for_seat ? Delivered::yes : Delivered::no;
 }
 
 void SessionCopier::flush() {
@@ -101,15 +129,16 @@ void SessionCopier::flush() {
   for (Collected& each : std::exchange(collected_, {})) {
     const proto::Message& message = each.held.message;
     std::shared_ptr<StoredPublish> copy;
-    if (!each.by_device) {
+    if (each.is_in_stream) {
       copy = copy_of_missed(message.subject, message.headers(), message.body(), 0,
-                            std::move(each.share));
+                            std::move(each.share), each.qos);
       has_copied_ = true;
     } else {
       copy = std::make_shared<StoredPublish>();
       copy->subject = message.subject;
-      copy->shares.push_back(std::move(each.share));
-      copy->qos = qos_in(message.headers()).value_or(1);
+      copy->to_queues = each.share.hash.empty();
+      if (!copy->to_queues) copy->shares.push_back(std::move(each.share));
+      copy->qos = each.qos;
       copy->insists = true;
       copy->held = std::move(each.held);
     }

@@ -2,6 +2,7 @@
 //
 // - What a NATS client publishes to a stream. It is as safe as an MQTT message with QoS 1, so it takes the same way to each
 //   session with such a subscription, whether its client is connected or not.
+// - Messages with QoS 1 and 2 of other servers (across_links.h).
 // - Messages with QoS 1 and 2 that Delivery brings to a seat (shared_subscriptions.h): delayed wills, messages of streams and of other accounts, and those
 //   that the chosen member of a queue group could not take.
 //
@@ -48,26 +49,29 @@ class SessionCopier final : public InternalEndpoint {
   Delivered deliver(const router::SubRef& ref, const proto::Message& message,
                     const net::SlabRef& slab, uint64_t origin_cid) override;
   void flush() override;
+  void on_settings(const Settings& before) override;
 
  private:
   struct Collected {
     HeldMessage held;
     Share share;  // the one session that gets it; without a hash: all do that want it
-    bool by_device = false;
+    uint8_t qos = 1;
+    bool is_in_stream = false;
   };
 
   void on_close() override;
   void add(const QueueFilter& wish, const std::string& hash, const Origin* device);
   void remove(const QueueFilter& wish, const std::string& hash);
-  Delivered deliver_shared(uint32_t number, const proto::Message& message, const net::SlabRef& slab,
-                           bool by_device);
+  void announce_later(const std::string& pattern);
+  void announce(const std::string& pattern);
 
   MqttAccount& realm_;
   SharedSubscriptions& seats_;
   const std::function<void()> closed_;
   // The generation of its SubRefs, which have no subscriptions here. SubRef::sub is the number of a seat, or 0.
   const uint32_t heard_since_;
-  std::mutex mutex_;                                        // of what follows
+  uint32_t retained_since_ = 0;  // the generation of its subscription to $MQTT.rmsgs
+  std::mutex mutex_;             // of what follows
   std::map<std::string, uint32_t, std::less<>> wanted_by_;  // patterns, and how many have them
   // Of the reactor:
   std::vector<Collected> collected_;

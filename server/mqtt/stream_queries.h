@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "protocol/message.h"
+#include "server/broker/mqtt_subjects.h"
 
 namespace pipit {
 struct Account;
@@ -21,7 +22,7 @@ class Reactor;
 
 namespace pipit::mqtt {
 
-inline constexpr std::string_view kQueueStream = "$MQTT_msgs", kQueueSubjects = "$MQTT.msgs.";
+inline constexpr std::string_view kQueueStream = "$MQTT_msgs", kQueueSubjects = kMqttQueued;
 inline constexpr std::string_view kSessionStream = "$MQTT_sess";
 
 // True if a write failed because its stream is missing. SessionMaintenance recreates the stream, so the caller should retry.

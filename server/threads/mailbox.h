@@ -55,6 +55,7 @@ struct MailItem {
   enum class Kind : uint8_t {
     none,
     plain,
+    links,  // as `plain`, but only for the leaf links among the subscribers
     queue,
     run,     // several for the same: `message.payload` is a list of proto::Message, the oldest last
     stall,   // to the publisher: pause; `tries` contains the reason, a Delivered

@@ -16,7 +16,7 @@ if get_option('mqtt').allowed()
     suite: 'genuine', protocol: 'tap', timeout: 200)
   test('mqtt, sessions of a nats-server', python, args: [files('inherited_test.py'), pipit], env: python_env,
     suite: 'genuine', protocol: 'tap', timeout: 200)
-  foreach name, what : {'export': 'sessions for a nats-server', 'genuine': 'beside a nats-server'}
+  foreach name, what : {'export': 'sessions for a nats-server', 'genuine': 'beside a nats-server', 'links': 'across leaf links'}
     test('mqtt, ' + what, python, args: [files(name + '_test.py'), pipit], env: python_env, suite: 'genuine',
       protocol: 'tap', timeout: 200)
   endforeach

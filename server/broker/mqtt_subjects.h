@@ -1,0 +1,22 @@
+// The subjects below $MQTT, and which of them cross leaf links. Each server keeps the sessions of its own MQTT clients, so
+// only two kinds of copies of a published message do:
+//
+//   $MQTT.msgs.<subject>   a message with QoS 1 or 2. A nats-server serves subscriptions with QoS 1 or 2 from this copy
+//                          alone. Pipit serves them from the message itself, so it only passes such copies on.
+//   $MQTT.rmsgs.<subject>  a retained message, or its deletion
+#pragma once
+#include <string_view>
+
+namespace pipit {
+
+inline constexpr std::string_view kMqttSubjects = "$MQTT.", kMqttQueued = "$MQTT.msgs.",
+                                  kMqttRetained = "$MQTT.rmsgs.";
+
+// The subject of the message that `subject` is a copy of. Empty: it is no copy.
+constexpr std::string_view original_of_mqtt_copy(std::string_view subject) {
+  if (subject.starts_with(kMqttQueued)) return subject.substr(kMqttQueued.size());
+  if (subject.starts_with(kMqttRetained)) return subject.substr(kMqttRetained.size());
+  return {};
+}
+
+}  // namespace pipit
