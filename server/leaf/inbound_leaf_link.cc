@@ -177,7 +177,7 @@ void InboundLeafLink::on_logged_in(bool) {
                           proto::quoted(connect_.server_name) + ")");
   if (!admission_.enter()) return;
   join({connect_.server_name, connect_.headers && reactor_.settings().tcp_info.headers, 0},
-       LeafRules(std::move(sent), std::move(taken), true),
+       LeafRules(std::move(sent), std::move(taken), !connect_.is_hub),
        options.leafnodes.isolate || connect_.isolate);
 }
 

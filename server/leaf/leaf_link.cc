@@ -16,6 +16,7 @@
 #include "server/broker/mqtt_subjects.h"
 #include "server/broker/publishing.h"
 #include "server/broker/reactor.h"
+#include "server/broker/trace_request.h"
 #include "server/config/config.h"
 #include "server/leaf/account_interest.h"
 #include "server/leaf/interest_updates.h"
@@ -48,6 +49,11 @@ void restore_delivered(proto::Message& message) {
     message.reply = message.reply.substr(0, i);
     return;
   }
+}
+
+// Traces end at a link, as this server's INFO and CONNECT say. A message that is only traced must never be delivered.
+bool is_dry_run(std::string_view headers) {
+  return headers.find(TraceRequest::kDestination) != headers.npos && TraceRequest(headers).only;
 }
 
 }  // namespace
@@ -244,6 +250,7 @@ void LeafLink::on_message() {
       fail(proto::err::publish_violation(to), proto::CloseReason::protocol_violation);
     return;
   }
+  if (message.header_size > 0 && is_dry_run(message.headers())) return;
   const net::SlabRef* slab = &inbound_.slab();
   Composed bound;
   // A link speaks for its own account only.
@@ -297,10 +304,7 @@ void LeafLink::on_interest(bool begins) {
   if (begins) admission_.pace(0);
   if (begins && is_loop_subject(args.subject) && args.subject == loop_subject(broker_, *account_))
     return on_loop();
-  if (begins && joined_ && rules_->enforced() && !is_loop_subject(args.subject) &&
-      !rules_->may_want(args.subject))
-    return fail(proto::err::subscribe_violation(args.subject, args.queue),
-                proto::CloseReason::protocol_violation);
+  if (begins && joined_ && !is_loop_subject(args.subject) && rules_->ignores(args.subject)) return;
   std::string sid(args.subject);
   if (!args.queue.empty()) sid.append(" ").append(args.queue);
   SubscriptionRecord* sub = subscriptions_.find(sid);

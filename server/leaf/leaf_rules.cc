@@ -48,8 +48,9 @@ bool LeafRules::may_take_mqtt(std::string_view subject) const {
   return !original.empty() && taken_->may_publish(original);
 }
 
-bool LeafRules::may_want(std::string_view pattern) const {
-  return !proto::is_valid_literal(pattern) || sent_->may_publish(pattern) || is_answer(pattern);
+bool LeafRules::ignores(std::string_view pattern) const {
+  return enforced_ && proto::is_valid_literal(pattern) && !sent_->may_publish(pattern) &&
+         !is_answer(pattern);
 }
 
 bool LeafRules::announces(std::string_view pattern) const {

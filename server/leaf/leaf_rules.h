@@ -18,7 +18,7 @@ void keep_apis_apart(SubjectPermissions& rules);
 class LeafRules {
  public:
   // `sent`: subjects that may pass to the other side; `taken`: subjects accepted from it. With `enforced` the link is
-  // closed if the other side does not keep to them. Subjects that begin with `inbox` are always accepted; empty: none.
+  // closed for a message that is not accepted. Subjects that begin with `inbox` are always accepted; empty: none.
   // `forwarded`: the subjects of an outbox. `sent` denies them, but their MQTT copies pass.
   LeafRules(SubjectPermissions sent, SubjectPermissions taken, bool enforced = false,
             std::string inbox = {}, std::vector<std::string> forwarded = {});
@@ -30,8 +30,8 @@ class LeafRules {
            (verdicts.allowed(*sent_, subject) && may_send_mqtt(subject, verdicts)) ||
            is_answer(subject);
   }
-  // Whether the other side may announce interest in `pattern`. Of wildcards only the messages are checked.
-  bool may_want(std::string_view pattern) const;
+  // Whether interest of the other side in `pattern` is ignored. Of wildcards only the messages are checked.
+  bool ignores(std::string_view pattern) const;
   // Whether a message with this literal subject is accepted from the other side.
   bool takes(std::string_view subject) const {
     return (takes_ordinary_ && is_ordinary(subject)) ||

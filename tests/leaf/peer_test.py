@@ -160,7 +160,28 @@ def test_rights():
     with peer(**login) as one:
         one.joined()
         one.send("LS+ other")
-        equal(one.ends()[-1:], ["""-ERR 'Permissions Violation for Subscription to "other"'"""])
+        equal([line for line in one.flush() if not line.startswith("LS")], [])
+
+
+def test_subjects_of_mqtt_sessions():
+    """A nats-server with MQTT clients announces and sends them, as nothing tells it that they are not wanted."""
+    with peer("gateway") as one, NatsClient(WORLD["hub"].port()) as client:
+        one.joined()
+        client.subscribe("*.sess.x")
+        client.flush()
+        one.send("LS+ $MQTT.sub.abc\r\nLMSG $MQTT.sess.x 0\r\n\r\nLMSG other.sess.x 0\r\n")
+        equal(client.next().subject, b"other.sess.x")
+
+
+def test_a_message_that_is_only_traced():
+    with peer("tracer") as one, NatsClient(WORLD["hub"].port()) as client:
+        equal(one.joined().info["proto"] < 3, True)
+        client.subscribe("traced.*")
+        client.flush()
+        for only in ("true", "false"):
+            block = f"NATS/1.0\r\nNats-Trace-Dest: trace\r\nNats-Trace-Only: {only}\r\n\r\n"
+            one.send(f"HMSG traced.{only} {len(block)} {len(block)}\r\n{block}")
+        equal(client.next().subject, b"traced.false")
 
 
 def test_a_second_connection():
