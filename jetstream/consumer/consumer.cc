@@ -259,6 +259,7 @@ bool Consumer::is_unused() {
 void Consumer::free_transient() {
   if (searching_ || has_arrived() || !transient_->events.empty() || !transient_->again.empty())
     return;
+  if (transient_->line_pause != 0) return;
   if (transient_->retry_ns == 0 || transient_->retry_ns <= world_.now_ns()) transient_.reset();
 }
 

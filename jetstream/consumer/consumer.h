@@ -57,6 +57,9 @@ class Consumer final : private PullQueue::Wire {
     virtual bool is_heard(std::string_view subject) = 0;
     // Does somebody listen where this push consumer delivers? With a group: one of its members.
     virtual bool is_bound(const ConsumerRules& push) { return is_heard(push.deliver_subject); }
+    // As in Host.
+    virtual uint64_t pause_of(std::string_view) { return 0; }
+    virtual bool lasts(uint64_t) { return false; }
     virtual RecentMessages& recent() = 0;
     // Reads elsewhere, and calls found() if the consumer is still there.
     virtual void search(Consumer& consumer, MessageSearch search) = 0;
@@ -175,6 +178,7 @@ class Consumer final : private PullQueue::Wire {
     uint64_t sought_again = 0;          // as search() was told
     int64_t searched_ns = 0;            // when the search began
     int64_t retry_ns = 0;               // no search before that: the last one failed
+    uint64_t line_pause = 0;            // Host::pause_of() where the last message went
   };
 
   // PullQueue::Wire
@@ -210,6 +214,7 @@ class Consumer final : private PullQueue::Wire {
   bool has_none(uint64_t through) const;
   std::optional<uint64_t> looked_through(Stop stop, int64_t now_ns) const;
   Stop deliver();
+  bool waits_for_line();
   Stop next_again(uint64_t seq, MessageRef& message);
   Stop next_new(size_t wanted);
   bool send(const store::MessageView& message, bool again);

@@ -36,6 +36,18 @@ bool Consumer::is_paused() {
   return paused;
 }
 
+// After each pause a consumer sends at least one message, so that all consumers share the line.
+bool Consumer::waits_for_line() {
+  if (!transient_ || transient_->line_pause == 0) return false;
+  if (!world_.lasts(transient_->line_pause)) {
+    transient_->line_pause = 0;
+    return false;
+  }
+  constexpr int64_t kLookAgainNs = 10'000'000;
+  plan(turn_ns_ + kLookAgainNs);
+  return true;
+}
+
 Consumer::Stop Consumer::deliver() {
   if (is_paused()) {
     plan(config().pause_until->unix_ns());
@@ -49,6 +61,7 @@ Consumer::Stop Consumer::deliver() {
   for (size_t count = 0; count < kTurnMessages && bytes < kTurnBytes; ++count) {
     const size_t most = wanted();
     if (most == 0) return Stop::nobody;
+    if (waits_for_line()) return Stop::stalled;
     MessageRef held;  // of one that is delivered again
     const auto again = state_.next_again();
     if (again)
@@ -269,6 +282,8 @@ bool Consumer::send(const store::MessageView& message, bool again) {
       expire_ns_ = later(now, wait_ns);
   }
   world_.publish(out);
+  if (const uint64_t pause = world_.pause_of(out.to); pause != 0) [[unlikely]]
+    transient_.make().line_pause = pause;
   if (pace()) pace()->sent(config(), size, message.ts_ns, now);
   if (taker && taker->ends_early())
     send_status(taker->reply,

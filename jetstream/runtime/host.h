@@ -77,6 +77,11 @@ class Host {
   // Only inside Receiver::receive(): whoever published that message pauses until Guest::is_behind()
   // says no, on whatever reactor it lives.
   virtual void hold_back() {}
+  // Messages to `subject` have to pause, as they wait for a slow line. Returns a number for this pause; 0: there is none.
+  // Not inside Receiver::receive().
+  virtual uint64_t pause_of([[maybe_unused]] std::string_view subject) { return 0; }
+  // Whether that pause goes on. Nothing tells of its end.
+  virtual bool lasts([[maybe_unused]] uint64_t pause) { return false; }
   // Does anybody listen to `subject`, at this moment? Not inside Receiver::receive().
   virtual bool has_interest(std::string_view subject) = 0;
   // The same for `subject` itself: who has only a pattern that it matches does not count.

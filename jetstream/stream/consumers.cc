@@ -56,6 +56,14 @@ bool Consumers::is_heard(std::string_view subject) {
   return shard_.host() != nullptr && shard_.host()->has_interest(subject);
 }
 
+uint64_t Consumers::pause_of(std::string_view subject) {
+  return shard_.host() == nullptr ? 0 : shard_.host()->pause_of(subject);
+}
+
+bool Consumers::lasts(uint64_t pause) {
+  return shard_.host() != nullptr && shard_.host()->lasts(pause);
+}
+
 bool Consumers::is_bound(const ConsumerRules& push) {
   if (push.deliver_group.empty()) return is_heard(push.deliver_subject);
   return shard_.host() != nullptr &&

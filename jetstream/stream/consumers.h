@@ -109,6 +109,8 @@ class Consumers final : public Receiver, public Consumer::World {
   int64_t now_ns() override;
   void publish(const HostMessage& message) override;
   bool is_heard(std::string_view subject) override;
+  uint64_t pause_of(std::string_view subject) override;
+  bool lasts(uint64_t pause) override;
   RecentMessages& recent() override { return recent_; }
   void search(Consumer& consumer, MessageSearch search) override;
   void wake(Consumer& consumer) override;

@@ -99,7 +99,7 @@ router::CacheStats Delivery::cache_stats() const {
       continue;
     }
     const Delivered result = target->deliver(ref, message, slab, publisher.cid());
-    taken |= result == Delivered::yes || taken_with(result, origin_of(&publisher));
+    taken |= result == Delivered::yes || taken_with(*target, result, origin_of(&publisher));
   }
   reactor_.counters().count_fanout(match->plain.size());
   if (reactor_.mailbox().congested()) [[unlikely]]
@@ -364,7 +364,7 @@ bool Delivery::to_many(std::span<const router::SubRef> refs, const Parcel& parce
       continue;
     }
     delivered |= taken_with(
-        target->deliver_alike(ref, parcel.message, parcel.slab, parcel.origin.cid, texts),
+        *target, target->deliver_alike(ref, parcel.message, parcel.slab, parcel.origin.cid, texts),
         parcel.origin);
   }
   texts.end();
@@ -404,12 +404,16 @@ bool Delivery::hand_over(Endpoint& target, const router::SubRef& ref, const Parc
   if (ref.import != 0) [[unlikely]]
     return to_importer(target, ref, parcel);
   const Delivered result = target.deliver(ref, parcel.message, parcel.slab, parcel.origin.cid);
-  return result == Delivered::yes || taken_with(result, parcel.origin);
+  return result == Delivered::yes || taken_with(target, result, parcel.origin);
 }
 
-bool Delivery::taken_with(Delivered result, const Origin& origin) {
-  if (result > Delivered::yes) hold_back(origin, result);
-  return result != Delivered::no;
+bool Delivery::taken_with(Endpoint& target, Delivered result, const Origin& origin) {
+  if (result <= Delivered::yes) return result == Delivered::yes;
+  if (result == Delivered::link_full)
+    target.pause_publisher(origin);
+  else
+    hold_back(origin, result);
+  return true;
 }
 
 void Delivery::hold_back(const Origin& origin, Delivered why) {

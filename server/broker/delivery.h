@@ -215,7 +215,7 @@ class Delivery {
                         const proto::Message& message, const net::SlabRef& slab);
   // Holds the publisher back if the subscriber is behind. True: the subscriber has the
   // message.
-  bool taken_with(Delivered result, const Origin& origin);
+  bool taken_with(Endpoint& target, Delivered result, const Origin& origin);
   void hold_back(const Origin& origin, Delivered why);
   void found_nobody(const Parcel& parcel);
   void answer_no_responders(Endpoint& publisher, const proto::Message& request);

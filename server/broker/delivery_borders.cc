@@ -290,7 +290,7 @@ std::shared_ptr<const StreamImports> Delivery::change_imports(const Account& acc
 // Small payloads are copied together with their names, so the name need not lie in a slab.
 bool Delivery::to_importer(Endpoint& target, const router::SubRef& ref, const Parcel& parcel) {
   if (ref.import >= router::kByLink)
-    return taken_with(target.deliver(ref, parcel.message, parcel.slab, parcel.origin.cid),
+    return taken_with(target, target.deliver(ref, parcel.message, parcel.slab, parcel.origin.cid),
                       parcel.origin);
   const StreamImports* const all = imports(target.account());
   const StreamRoute* const route = all == nullptr ? nullptr : all->find(ref.import);
@@ -304,10 +304,11 @@ bool Delivery::to_importer(Endpoint& target, const router::SubRef& ref, const Pa
   if (!local_name_.empty()) name = local_name_;
   if (!keeps_subject && message.header_size + message.body().size() > kInlinePayloadMax) {
     const Named large = named(message, parcel.slab, name, message.reply, message.headers());
-    return taken_with(target.deliver(ref, large.message, large.slab, parcel.origin.cid),
+    return taken_with(target, target.deliver(ref, large.message, large.slab, parcel.origin.cid),
                       parcel.origin);
   }
-  return taken_with(target.deliver(ref, small, parcel.slab, parcel.origin.cid), parcel.origin);
+  return taken_with(target, target.deliver(ref, small, parcel.slab, parcel.origin.cid),
+                    parcel.origin);
 }
 
 }  // namespace pipit

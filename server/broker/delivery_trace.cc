@@ -108,7 +108,7 @@ bool Delivery::traced_to_server(Endpoint& target, const router::SubRef& ref, con
   std::string headers(parcel.message.headers());
   proto::set_header(headers, TraceRequest::kDestination, TraceRequest::kDisabled);
   const MessageTrace::Named held = trace.hold(parcel.message, headers);
-  return taken_with(target.deliver_traced(ref, held.message, held.slab, parcel.origin.cid),
+  return taken_with(target, target.deliver_traced(ref, held.message, held.slab, parcel.origin.cid),
                     parcel.origin);
 }
 

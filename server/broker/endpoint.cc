@@ -100,6 +100,18 @@ void Endpoint::wait_for_disk() {
   if (!stall_timer_.armed()) reactor_.timers().arm(stall_timer_, reactor_.after(kStallNs));
 }
 
+// The server's own endpoints would only queue what they publish.
+void Endpoint::wait_for_link(const Origin&) {
+  if (way_ == kInternal) return;
+  ++reactor_.counters().stalled_clients;
+  ++details().full_links;
+  hold(kHoldLink);
+}
+
+void Endpoint::link_has_room(const Origin&) {
+  if (way_ != kInternal && --details().full_links == 0) release(kHoldLink);
+}
+
 void Endpoint::on_stall_timer() {
   if ((holds_ & kHoldDisk) != 0) {
     if (reactor_.disk_is_behind())

@@ -64,6 +64,8 @@ enum class Delivered : uint8_t {
   stopped,      // it has read nothing for a while
   // Delivered, and the publisher has to pause until fewer messages wait for the disk.
   flooding,
+  // Delivered to a link that is full. The publisher is passed to Endpoint::pause_publisher().
+  link_full,
 };
 
 // The beginning of a line of the log about a connection: "203.0.113.7/127.0.0.1:4711 - wid:7 - ". `info` may be null.
@@ -90,6 +92,11 @@ class Endpoint {
   virtual void stall(Delivered why);
   // Publishes to streams exceed what the disk takes: pauses until that has caught up.
   void wait_for_disk();
+  // Of a link whose deliver() has said link_full: calls wait_for_link() of the publisher, and later link_has_room().
+  virtual void pause_publisher(const Origin&) {}
+  // Pauses until link_has_room() of the same link. May be called inside a delivery, unlike the latter.
+  virtual void wait_for_link(const Origin& link);
+  virtual void link_has_room(const Origin& link);
   // Another reactor is behind with the mail from here: it pauses until release_congested().
   void hold_congested() { hold(kHoldCongested); }
   void release_congested() { release(kHoldCongested); }
@@ -283,6 +290,8 @@ class Endpoint {
   void hold(uint8_t why);
   void release(uint8_t why);
   bool held() const { return holds_ != 0; }
+  // A pause that may last long, during which the PONG of its peer waits unread.
+  bool held_for_long() const { return (holds_ & (kHoldPace | kHoldLink)) != 0; }
   // Allows kStalls further stalls.
   void allow_stalls() { stalls_taken_ = 0; }
   void never_stall();
@@ -292,7 +301,7 @@ class Endpoint {
   void say(LogLevel level, std::string_view what) const;
 
   static constexpr uint8_t kHoldAuth = 1, kHoldStall = 2, kHoldCongested = 4, kHoldDisk = 8,
-                           kHoldPace = 16, kHoldTrace = 32;
+                           kHoldPace = 16, kHoldTrace = 32, kHoldLink = 128;
   // The length of the pause of stall().
   static constexpr int64_t kStallNs = 5'000'000;
 
@@ -304,6 +313,7 @@ class Endpoint {
     std::unique_ptr<AccountLimits> limits;     // its own, by its login; null: it has none
     int64_t expires_ns = 0;  // when its login ends, by the reactor's clock; 0: never
     PendingPeak pending_peak;
+    uint32_t full_links = 0;  // that it waits for
     bool tls_first = false;
     bool token = false;  // it showed one
   };

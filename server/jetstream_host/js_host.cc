@@ -124,6 +124,36 @@ void JsHost::send(const proto::Message& message, const net::SlabRef& slab, std::
   reactor_.delivery().publish_to(to, *this, message, slab);
 }
 
+void JsHost::wait_for_link(const Origin& link) { full_links_.push_back({link, ++last_pause_}); }
+
+void JsHost::link_has_room(const Origin& link) {
+  std::erase_if(full_links_, [&link](const FullLink& full) { return full.link.cid == link.cid; });
+}
+
+uint64_t JsHost::pause_of(std::string_view subject) {
+  if (full_links_.empty()) [[likely]]
+    return 0;
+  const router::MatchRef found = account().interest.match(subject);
+  if (!found) return 0;
+  for (const FullLink& full : full_links_) {
+    const auto is_link = [&full](const router::SubRef& ref) {
+      return ref.reactor == full.link.reactor && ref.connection == full.link.slot;
+    };
+    const auto has_link = [&is_link](const router::QueueGroup& group) {
+      return std::ranges::any_of(group.members, is_link);
+    };
+    // In another account the message may reach any link.
+    if (found->crosses_border() || std::ranges::any_of(found->plain, is_link) ||
+        std::ranges::any_of(found->groups, has_link))
+      return full.pause;
+  }
+  return 0;
+}
+
+bool JsHost::lasts(uint64_t pause) {
+  return std::ranges::find(full_links_, pause, &FullLink::pause) != full_links_.end();
+}
+
 bool JsHost::has_interest(std::string_view subject) {
   return reactor_.delivery().has_interest(account(), subject);
 }

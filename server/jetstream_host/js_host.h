@@ -4,7 +4,7 @@
 //
 // It is no client: not counted, not listed, not closed by lame duck, never a slow consumer, and not
 // held back for a subscriber who is far behind (that one is closed in the end), only for full
-// rings.
+// rings. While a link is full, only the consumers that deliver to it pause.
 #pragma once
 #include <deque>
 #include <functional>
@@ -32,6 +32,8 @@ class JsHost final : public InternalEndpoint, public js::Host {
   // js::Host
   void publish(const js::HostMessage& message) override;
   void hold_back() override { hold_back_ = true; }
+  uint64_t pause_of(std::string_view subject) override;
+  bool lasts(uint64_t pause) override;
   bool has_interest(std::string_view subject) override;
   bool has_own_interest(std::string_view subject) override;
   bool has_group_interest(std::string_view subject, std::string_view group) override;
@@ -48,6 +50,8 @@ class JsHost final : public InternalEndpoint, public js::Host {
                     const net::SlabRef& slab, uint64_t origin_cid) override;
   Delivered deliver_traced(const router::SubRef& ref, const proto::Message& message,
                            const net::SlabRef& slab, uint64_t origin_cid) override;
+  void wait_for_link(const Origin& link) override;
+  void link_has_room(const Origin& link) override;
   bool works() const override { return true; }
   void work() override;
   bool busy() const override { return !waiting_.empty() && !held(); }
@@ -58,6 +62,11 @@ class JsHost final : public InternalEndpoint, public js::Host {
     proto::Message message;
     net::SlabRef slab;
     std::string to;  // as in js::HostMessage
+  };
+
+  struct FullLink {
+    Origin link;
+    uint64_t pause = 0;
   };
 
   // Endpoint
@@ -77,6 +86,8 @@ class JsHost final : public InternalEndpoint, public js::Host {
   js::Guest* guest_ = nullptr;
   std::vector<js::Receiver*> receivers_;  // by slot of the subscription's record
   std::deque<Waiting> waiting_;
+  std::vector<FullLink> full_links_;
+  uint64_t last_pause_ = 0;
   ComposeArea area_;
   // Messages that consumers deliver in this turn one after another to the same subject, for other reactors.
   MessageRun run_;

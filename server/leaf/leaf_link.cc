@@ -373,6 +373,7 @@ void LeafLink::before_close() {
     note(ConnectionEvent::Kind::disconnected, proto::reason_text(reason_));
   }
   joined_ = false;
+  resume_publishers();
   reactor_.timers().cancel(announce_timer_);
   reactor_.timers().cancel(pace_timer_);
   reactor_.timers().cancel(ping_timer_);

@@ -11,10 +11,14 @@
 // While many links of the reactor are busy, messages may wait for more (link_pacer.h). Requests, what may be an answer, and
 // lines of the protocol never do, and take along what has waited.
 //
+// A link is not closed for max_pending. From three quarters of it on, whoever publishes to the link pauses until the other
+// side has taken some bytes. If it takes none, the write deadline closes the link.
+//
 // OutboundLeafLink adds the tasks of the side that has opened the connection, InboundLeafLink those of the side that has accepted it.
 #pragma once
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -46,6 +50,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   // Endpoint
   Delivered deliver(const router::SubRef& ref, const proto::Message& message,
                     const net::SlabRef& slab, uint64_t origin_cid) override;
+  void pause_publisher(const Origin& publisher) final;
   void flush() final;
   void on_settings(const Settings& before) override;
 
@@ -141,6 +146,9 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   void announce_answers(std::string_view reply);
   void announce(std::string_view subject, std::string_view queue, uint64_t count);
   void say_too_large(std::string_view subject, size_t size);
+  size_t pause_limit() const;
+  Delivered judge_full(size_t size);
+  void resume_publishers();
   void gather(const proto::Message& message, const net::SlabRef& slab);
   void copy_names();
   void write_gathered();
@@ -163,6 +171,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   proto::LeafParser parser_;
   Gathered gathered_;
   Peer peer_;
+  std::map<uint64_t, Origin> paused_;              // publishers, by their cid
   std::set<std::string, std::less<>> fixed_;       // announced even without a subscription
   std::set<std::string, std::less<>> answers_;     // announced: "_R_.<6>.>", see ReplyMap::root()
   std::unique_ptr<const PermissionSet> forwards_;  // null: allow_forwarding() was not called
@@ -183,6 +192,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   int64_t answers_until_ns_ = 0;  // the other side may be waiting for an answer
   bool is_urgent_ = false;        // something was added since the last write that must not wait
   bool has_written_ = false;      // since the last turn of `ping_timer_`
+  bool overflows_ = false;        // messages were dropped since the link last had room
   bool joined_ = false;
 };
 

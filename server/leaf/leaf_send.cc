@@ -20,6 +20,8 @@ namespace {
 
 // Bytes pending after which a link is flushed within a turn.
 constexpr size_t kLeafEarlyFlush = 64 * 1024;
+// Bytes beyond max_pending for the last message of each publisher that pauses, and for messages of the server itself.
+constexpr size_t kLeafReserve = size_t{128} << 20;
 
 bool lies_in(const net::SlabRef& slab, std::string_view text) {
   return reinterpret_cast<uintptr_t>(text.data()) - reinterpret_cast<uintptr_t>(slab.bytes()) <
@@ -49,12 +51,11 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
     say_too_large(message.subject, size);
     return Delivered::no;
   }
-  const auto max_pending = static_cast<size_t>(reactor_.settings().options.max_pending);
   Delivered result = Delivered::yes;
-  if (outbound_.pending() + size > max_pending / 4 * 3) [[unlikely]] {
+  if (outbound_.pending() + size > pause_limit()) [[unlikely]] {
     // What is gathered stays: it may be this very message, for another subscription.
     if (!blocked_) flush_written();
-    result = judge(pending_bytes() + size);
+    result = judge_full(size);
     if (result == Delivered::no) return result;
   }
   gather(message, slab);
@@ -63,6 +64,49 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
     gathered_.groups += queue;
   }
   return result;
+}
+
+size_t LeafLink::pause_limit() const {
+  return static_cast<size_t>(reactor_.settings().options.max_pending) / 4 * 3;
+}
+
+Delivered LeafLink::judge_full(size_t size) {
+  const Options& options = reactor_.settings().options;
+  const size_t pending = outbound_.pending() + size;
+  if (outbound_.empty() || pending <= pause_limit()) return Delivered::yes;
+  if (options.no_fast_producer_stall) return Delivered::no;
+  if (pending <= static_cast<size_t>(options.max_pending) + kLeafReserve)
+    return Delivered::link_full;
+  ++reactor_.counters().dropped_msgs;
+  if (!std::exchange(overflows_, true))
+    say(LogLevel::warning, "messages for \"" + peer_.server_name + "\" are dropped: " +
+                               std::to_string(outbound_.pending()) + " bytes wait for the line");
+  return Delivered::no;
+}
+
+void LeafLink::pause_publisher(const Origin& publisher) {
+  if (closing_ || publisher.cid == 0 || !paused_.emplace(publisher.cid, publisher).second) return;
+  ++stalls_;
+  flush_urgently();
+  Reactor& home = *broker_.reactors[publisher.reactor];
+  const auto pause = [&home, publisher, link = origin()] {
+    if (Endpoint* const found = home.find(publisher)) found->wait_for_link(link);
+  };
+  if (&home == &reactor_)
+    pause();
+  else
+    home.mailbox().post(pause);
+}
+
+// By a task even on this reactor: a publisher goes on at once, which it must not do inside a delivery.
+void LeafLink::resume_publishers() {
+  overflows_ = false;
+  for (const auto& paused : std::exchange(paused_, {})) {
+    Reactor& home = *broker_.reactors[paused.second.reactor];
+    home.mailbox().post([&home, publisher = paused.second, link = origin()] {
+      if (Endpoint* const found = home.find(publisher)) found->link_has_room(link);
+    });
+  }
 }
 
 void LeafLink::say_too_large(std::string_view subject, size_t size) {
@@ -183,6 +227,7 @@ void LeafLink::flush() {
   if (waits_for_more()) return;
   is_urgent_ = false;
   flush_written();
+  if (!paused_.empty() && outbound_.pending() <= pause_limit()) resume_publishers();
 }
 
 bool LeafLink::waits_for_more() {
@@ -207,8 +252,7 @@ void LeafLink::flush_written() {
   if (blocked_ && !was_blocked) unsent_ = stream_->unsent_bytes();
 }
 
-// The other side has to take some bytes in time, not a whole message: that may need minutes on a slow line. max_pending
-// limits what waits.
+// The other side has to take some bytes in time, not a whole message: that may need minutes on a slow line.
 void LeafLink::watch_write() {
   if (!write_timer_armed()) arm_write_timer(write_deadline_ns());
 }

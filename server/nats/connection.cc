@@ -351,8 +351,7 @@ void Connection::on_liveness_timer() {
   const int64_t interval = ping_interval_ns();
   const int64_t now = reactor_.now_ns();
   // Its PONG would wait unread, or another deadline applies.
-  if ((holds_ & kHoldPace) != 0 || admission_.awaits_login() || awaits_tls())
-    return arm_liveness(interval);
+  if (held_for_long() || admission_.awaits_login() || awaits_tls()) return arm_liveness(interval);
   const bool rtt_fresh = last_ping_ns_ != 0 && now - last_ping_ns_ < 3600 * kNsPerSecond;
   if (now - last_read_ns_ >= interval || !rtt_fresh) {
     if (pings_out_ + 1 > reactor_.settings().options.ping_max) {

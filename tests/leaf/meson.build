@@ -32,6 +32,8 @@ if get_option('jetstream')
   test('order of an outbox', executable('outbox_window_tests', 'outbox_window_test.cc',
       include_directories: build_root, dependencies: [server, test_main], override_options: light),
     suite: ['fast', 'unit'])
+  test('full leaf link', python, args: [files('full_link_test.py'), pipit], env: python_env, protocol: 'tap',
+    timeout: 180)
   test('streams over a leaf link', python, args: [files('external_test.py'), pipit], env: python_env,
     suite: 'genuine', protocol: 'tap', timeout: 240)
   test('outbox over kills and power cuts', python, args: [files('outbox_once_test.py'), pipit], env: python_env,
