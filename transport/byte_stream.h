@@ -8,6 +8,8 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
@@ -68,6 +70,10 @@ class ByteStream {
   virtual bool faulted() const { return false; }
   // The peer has logged in: the stream may spend more memory on it from now on.
   virtual void trust() {}
+  // Of an open WebSocket: replaces the stream that carries its frames by `wrap` of that, and starts the new one. May be
+  // called inside on_read(). False: this is no WebSocket, and nothing was done.
+  using Wrap = std::function<std::unique_ptr<ByteStream>(std::unique_ptr<ByteStream>)>;
+  virtual bool wrap_below_frames(const Wrap&) { return false; }
   // Starts to call `handler`.
   virtual void start(StreamHandler* handler) = 0;
   // Says good-bye as the transport does (WebSocket: a close frame with `code` and `why`; TCP:

@@ -44,6 +44,7 @@ void WsStream::resume_reading() {}
 void WsStream::trust() {}
 bool WsStream::compresses() const { return false; }
 bool WsStream::faulted() const { return false; }
+bool WsStream::wrap_below_frames(const Wrap&) { return false; }
 void WsStream::start(StreamHandler* handler) { handler->on_end(0, 0, "WebSocket is not built in"); }
 void WsStream::close(uint16_t code, std::string_view why) { impl_->below->close(code, why); }
 const PeerAddress& WsStream::peer() const { return impl_->below->peer(); }

@@ -141,6 +141,12 @@ void WsClientStream::start(StreamHandler* handler) {
   pass_on();
 }
 
+bool WsClientStream::wrap_below_frames(const Wrap& wrap) {
+  below_ = wrap(std::move(below_));
+  below_->start(this);
+  return true;
+}
+
 // What was read before, or decompressed.
 void WsClientStream::pass_on() {
   const std::string payload = std::exchange(payload_, {});

@@ -63,6 +63,8 @@ class WsClientStream final : public ByteStream, private StreamHandler {
   void keep_unsent_below(size_t bytes) override { below_->keep_unsent_below(bytes); }
   void pause_reading() override { below_->pause_reading(); }
   void resume_reading() override { below_->resume_reading(); }
+  bool compresses() const override { return frames_.compresses(); }
+  bool wrap_below_frames(const Wrap& wrap) override;
   void start(StreamHandler* handler) override;
   void close(uint16_t code, std::string_view why) override;
   const PeerAddress& peer() const override { return below_->peer(); }

@@ -55,6 +55,11 @@ class WsStream::Impl final : public StreamHandler {
   void pause();
   void resume();
   void close(uint16_t code, std::string_view why);
+  void wrap_below(const Wrap& wrap) {
+    below_ = wrap(std::move(below_));
+    writer_.write_to(*below_);
+    below_->start(this);
+  }
   void trust() { reader_.trust(); }
   bool compresses() const { return writer_.compresses(); }
   bool faulted() const { return reader_.end() && reader_.end()->fault; }
@@ -301,6 +306,10 @@ void WsStream::resume_reading() { impl_->resume(); }
 void WsStream::trust() { impl_->trust(); }
 bool WsStream::compresses() const { return impl_->compresses(); }
 bool WsStream::faulted() const { return impl_->faulted(); }
+bool WsStream::wrap_below_frames(const Wrap& wrap) {
+  impl_->wrap_below(wrap);
+  return true;
+}
 void WsStream::start(StreamHandler* handler) { impl_->start(handler); }
 void WsStream::close(uint16_t code, std::string_view why) { impl_->close(code, why); }
 const PeerAddress& WsStream::peer() const { return impl_->peer(); }

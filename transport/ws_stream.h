@@ -72,6 +72,7 @@ class WsStream final : public ByteStream {
   void trust() override;
   bool compresses() const override;
   bool faulted() const override;
+  bool wrap_below_frames(const Wrap& wrap) override;
   // Before on_open the handler gets no bytes, only on_end() if the peer goes away or is refused. In on_open another
   // handler may take the stream over, by calling this again.
   void start(StreamHandler* handler) override;

@@ -98,7 +98,7 @@ size_t WsWriter::write_plain(std::span<const iovec> parts) {
     take(size, size);
     rest -= size;
   }
-  return account(below_.write(out));
+  return account(below_->write(out));
 }
 
 // Counts how many of the `taken` bytes of scratch_.parts that have left were the caller's.
@@ -160,7 +160,7 @@ size_t WsWriter::write_compressed(Cursor& cursor, size_t total) {
     const std::string_view frames = compressed(message, size);
     size_t whole = control_.size() + frames.size();
     iovec out[] = {part_of(control_), part_of(frames)};
-    size_t taken = below_.write(out);
+    size_t taken = below_->write(out);
     if (taken < whole) {
       owed_ = std::move(control_);
       owed_ += frames;
@@ -215,7 +215,7 @@ void WsWriter::frame(WsCompressed::Entry& entry) const {
 
 void WsWriter::write_raw(std::string_view bytes) {
   iovec part = part_of(bytes);
-  owed_ = bytes.substr(below_.write({&part, 1}));
+  owed_ = bytes.substr(below_->write({&part, 1}));
 }
 
 void WsWriter::control(std::string_view frame) {
@@ -230,7 +230,7 @@ bool WsWriter::flush() {
   bool between = frame_left_ == 0;
   if (owed_.empty() && (control_.empty() || !between)) return owed_.empty();
   iovec parts[] = {part_of(owed_), part_of(between ? control_ : std::string_view())};
-  size_t taken = below_.write(parts);
+  size_t taken = below_->write(parts);
   size_t count = std::min(taken, owed_.size());
   drop_front(owed_, count);
   taken -= count;
@@ -248,7 +248,7 @@ void WsWriter::close(std::string_view payload) {
   std::string frame(head, write_ws_head(head, kWsFin | kWsClose, payload.size()));
   frame.append(payload);
   iovec parts[] = {part_of(owed_), part_of(control_), part_of(frame)};
-  below_.write(parts);
+  below_->write(parts);
   free_text(owed_);
   free_text(control_);
 }

@@ -34,7 +34,8 @@ class WsWriter {
     bool browser = false, safari = false;
   };
 
-  WsWriter(ByteStream& below, WsScratch::Impl& scratch) : below_(below), scratch_(scratch) {}
+  WsWriter(ByteStream& below, WsScratch::Impl& scratch) : below_(&below), scratch_(scratch) {}
+  void write_to(ByteStream& below) { below_ = &below; }
   void set_rules(const Rules& rules) { rules_ = rules; }
 
   size_t write(std::span<const iovec> parts);
@@ -59,7 +60,7 @@ class WsWriter {
   std::string_view compressed(std::span<const iovec> text, size_t size);
   void frame(WsCompressed::Entry& entry) const;
 
-  ByteStream& below_;
+  ByteStream* below_;
   WsScratch::Impl& scratch_;
   Rules rules_;
   std::string owed_, control_;

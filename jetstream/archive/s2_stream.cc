@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <cstring>
+#include <utility>
 
 #include "jetstream/archive/crc32c.h"
 #include "jetstream/archive/s2_block.h"
@@ -12,10 +13,9 @@
 namespace pipit::js::archive {
 namespace {
 
-constexpr std::string_view kS2Begin("\xff\x06\x00\x00S2sTwO", 10);
 constexpr std::string_view kSnappyName = "sNaPpY", kS2Name = "S2sTwO";
 constexpr size_t kChunkBytes = 1u << 20;  // as S2 itself writes them
-constexpr size_t kChunkHead = 4, kChecksum = 4;
+constexpr size_t kChunkHead = S2Decoder::kHeadSize, kChecksum = 4;
 
 enum ChunkKind : uint8_t {
   kCompressed = 0x00,
@@ -42,6 +42,57 @@ uint32_t little_endian(const char* in, size_t bytes) {
 
 }  // namespace
 
+void append_s2_chunk(std::string_view bytes, bool compress, std::string& out) {
+  const size_t head = out.size(), content = head + kChunkHead + kChecksum;
+  size_t size = compress ? snappy_max_compressed_length(bytes.size()) : 0;
+  out.resize(content + size);
+  const bool compressed =
+      compress &&
+      snappy_compress(bytes.data(), bytes.size(), out.data() + content, &size) == SNAPPY_OK &&
+      size < bytes.size() - bytes.size() / 8;
+  out.resize(content + (compressed ? size : 0));
+  if (!compressed) out += bytes;
+  out[head] = static_cast<char>(compressed ? kCompressed : kPlain);
+  put_little_endian(out.data() + head + 1, out.size() - head - kChunkHead, 3);
+  put_little_endian(out.data() + head + kChunkHead, masked_checksum(bytes), kChecksum);
+}
+
+Result<size_t> S2Decoder::read_head(std::string_view head, size_t most) {
+  kind_ = static_cast<uint8_t>(head[0]);
+  most_ = most;
+  const size_t size = little_endian(head.data() + 1, 3);
+  if (kind_ == kBegins ? size != kS2Name.size() : !begun_)
+    return archive_fault("it is not compressed with S2 or Snappy");
+  const bool has_content = kind_ == kCompressed || kind_ == kPlain;
+  if (!has_content && kind_ <= kLastUnknown)
+    return archive_fault("it has a chunk of an unknown kind");
+  if ((has_content && size < kChecksum) ||
+      size > (kind_ == kPlain ? most + kChecksum : most + most / 4))
+    return archive_fault("it has a chunk of an impossible size");
+  return size;
+}
+
+Result<void> S2Decoder::read_body(std::string_view body, std::string& out) {
+  out.clear();
+  if (kind_ == kBegins) {
+    if (body != kS2Name && body != kSnappyName)
+      return archive_fault("it is not compressed with S2 or Snappy");
+    begun_ = true;
+  }
+  // Others are padding, or an index for readers that seek.
+  if (kind_ != kCompressed && kind_ != kPlain) return {};
+  const std::string_view content = body.substr(kChecksum);
+  if (kind_ == kPlain) {
+    out.assign(content);
+  } else if (auto decoded = decode_s2_block(content, most_, out); !decoded) {
+    out.clear();
+    return decoded.take_error();
+  }
+  if (masked_checksum(out) == little_endian(body.data(), kChecksum)) return {};
+  out.clear();
+  return archive_fault("a checksum is wrong: it was changed or damaged");
+}
+
 Result<void> S2Writer::write(std::string_view bytes) {
   while (!bytes.empty()) {
     const std::string_view part = bytes.substr(0, kChunkBytes - gathered_.size());
@@ -59,21 +110,8 @@ Result<void> S2Writer::end() {
 
 Result<void> S2Writer::write_chunk() {
   if (!std::exchange(begun_, true)) PIPIT_TRY(to_.write(kS2Begin));
-  const uint32_t checksum = masked_checksum(gathered_);
-  size_t size = snappy_max_compressed_length(gathered_.size());
-  constexpr size_t kFront = kChunkHead + kChecksum;
-  chunk_.resize(kFront + size);
-  const bool compressed = snappy_compress(gathered_.data(), gathered_.size(),
-                                          chunk_.data() + kFront, &size) == SNAPPY_OK &&
-                          size < gathered_.size() - gathered_.size() / 8;
-  if (!compressed) {
-    size = gathered_.size();
-    std::memcpy(chunk_.data() + kFront, gathered_.data(), size);
-  }
-  chunk_.resize(kFront + size);
-  chunk_[0] = static_cast<char>(compressed ? kCompressed : kPlain);
-  put_little_endian(chunk_.data() + 1, size + kChecksum, 3);
-  put_little_endian(chunk_.data() + kChunkHead, checksum, kChecksum);
+  chunk_.clear();
+  append_s2_chunk(gathered_, true, chunk_);
   gathered_.clear();
   return to_.write(chunk_);
 }
@@ -106,38 +144,12 @@ Result<bool> S2Reader::next_chunk() {
   if (!have) return have.error();
   if (have.value() == 0) return false;
   if (have.value() < sizeof head) return archive_fault("it ends in the middle of a chunk");
-  const auto kind = static_cast<uint8_t>(head[0]);
-  const size_t size = little_endian(head + 1, 3);
-  if (!begun_ && kind != kBegins) return archive_fault("it is not compressed with S2 or Snappy");
-  if (kind == kBegins) {
-    PIPIT_TRY(take(size));
-    if (chunk_ != kS2Name && chunk_ != kSnappyName)
-      return archive_fault("it is not compressed with S2 or Snappy");
-    begun_ = true;
-    return true;
-  }
-  if (kind != kCompressed && kind != kPlain) {
-    if (kind <= kLastUnknown) return archive_fault("it has a chunk of an unknown kind");
-    PIPIT_TRY(take(size));  // padding, or an index for who reads here and there
-    return true;
-  }
-  if (size < kChecksum || size > kS2ChunkMax + kS2ChunkMax / 4)
-    return archive_fault("it has a chunk of an impossible size");
-  PIPIT_TRY(take(size));
-  const uint32_t checksum = little_endian(chunk_.data(), kChecksum);
-  const std::string_view content = std::string_view(chunk_).substr(kChecksum);
-  if (kind == kPlain && content.size() > kS2ChunkMax)
-    return archive_fault("it has a chunk of an impossible size");
+  const auto size = decoder_.read_head({head, sizeof head}, kS2ChunkMax);
+  if (!size) return size.error();
+  PIPIT_TRY(take(size.value()));
   at_ = 0;
-  if (kind == kPlain) {
-    bytes_.assign(content);
-  } else if (auto decoded = decode_s2_block(content, kS2ChunkMax, bytes_); !decoded) {
-    bytes_.clear();
-    return decoded.take_error();
-  }
-  if (masked_checksum(bytes_) == checksum) return true;
-  bytes_.clear();
-  return archive_fault("a checksum is wrong: it was changed or damaged");
+  PIPIT_TRY(decoder_.read_body(chunk_, bytes_));
+  return true;
 }
 
 }  // namespace pipit::js::archive

@@ -2,6 +2,7 @@
 // holds. Written with libsnappy, whose blocks are S2's too; read whoever wrote it.
 #pragma once
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -11,6 +12,29 @@ namespace pipit::js::archive {
 
 // Uncompressed bytes of one chunk at most, by the format.
 inline constexpr size_t kS2ChunkMax = 4u << 20;
+
+// The first chunk of a stream.
+inline constexpr std::string_view kS2Begin("\xff\x06\x00\x00S2sTwO", 10);
+
+// Appends a chunk that holds `bytes`, at most kS2ChunkMax. They stay as they are without `compress`, or if that saves little.
+void append_s2_chunk(std::string_view bytes, bool compress, std::string& out);
+
+// Decodes the chunks of a stream in their order. Errors are Errc::invalid_argument.
+class S2Decoder {
+ public:
+  static constexpr size_t kHeadSize = 4;
+
+  // Reads the head of the next chunk, and returns the size of the body that follows it. `most`: the uncompressed bytes
+  // that the chunk may hold, at most kS2ChunkMax.
+  Result<size_t> read_head(std::string_view head, size_t most);
+  // Replaces `out` by what that body holds, which may be nothing. After an error `out` is empty.
+  Result<void> read_body(std::string_view body, std::string& out);
+
+ private:
+  size_t most_ = 0;
+  uint8_t kind_ = 0;
+  bool begun_ = false;
+};
 
 // Compresses what is written, in chunks of 1 MiB. Not safe at the destructor: end() writes the rest.
 class S2Writer final : public ByteSink {
@@ -44,7 +68,7 @@ class S2Reader final : public ByteSource {
   ByteSource& from_;
   std::string chunk_, bytes_;
   size_t at_ = 0;  // of bytes_
-  bool begun_ = false;
+  S2Decoder decoder_;
 };
 
 }  // namespace pipit::js::archive

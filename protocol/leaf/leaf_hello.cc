@@ -123,6 +123,7 @@ void write_leaf_info(std::string& out, const LeafInfo& info) {
   text("nonce", info.nonce);
   text("cluster", info.cluster);
   text("domain", info.domain);
+  text("compression", info.compression);
   json.field("api_lvl", info.api_level);
   flag("info_on_connect", info.info_on_connect);
   flag("connect_info", info.connect_info);
@@ -137,6 +138,12 @@ void write_leaf_info(std::string& out, const LeafInfo& info) {
   write_subjects(json, "import", info.import_rules);
   write_subjects(json, "export", info.export_rules);
   json.end_object();
+  out += "\r\n";
+}
+
+void write_compression_request(std::string& out, std::string_view mode) {
+  out += "INFO ";
+  JsonWriter(out).begin_object().field("compression", mode).end_object();
   out += "\r\n";
 }
 

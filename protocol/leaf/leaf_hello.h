@@ -21,7 +21,7 @@ struct LeafInfo {
   int port = 0;
   int api_level = 0;  // of JetStream
   std::string remote_account;  // connect_info: the account there
-  std::string compression;
+  std::string compression;     // the name of a mode; empty: the server knows none
   bool headers = false;
   bool tls_required = false;
   bool tls_verify = false;
@@ -41,6 +41,10 @@ struct LeafInfo {
 std::optional<LeafInfo> read_leaf_info(std::string_view json);
 // "INFO {...}" and its line end. Appends.
 void write_leaf_info(std::string& out, const LeafInfo& info);
+
+// The INFO by which the side that connects asks for compression, before its CONNECT. All that follows is compressed in both
+// directions, and the other side begins by repeating its first INFO. Appends.
+void write_compression_request(std::string& out, std::string_view mode);
 
 struct LeafConnect {
   std::string user, password, token, nkey, jwt, signature;

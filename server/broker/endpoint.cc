@@ -489,6 +489,7 @@ ConnectionSnapshot Endpoint::snapshot(bool with_subscriptions) const {
     s.tls_cipher_suite = of_peer(&PeerInfo::tls_cipher_suite);
     s.tls_first = details_->tls_first;
     s.proxy = of_peer(&PeerInfo::proxy);
+    if (details_->peer_info != nullptr) s.compression = details_->peer_info->compression;
   }
   if (with_subscriptions)
     subscriptions_.for_each([&](const SubscriptionRecord& sub) {

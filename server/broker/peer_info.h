@@ -2,6 +2,7 @@
 // nonce. Other clients have none.
 #pragma once
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -16,6 +17,7 @@ struct PeerInfo {
   std::string certificate;                             // of the client, as DER
   std::string nonce;                                   // of the INFO that it was sent
   std::string proxy;                                   // as in LoginRequest
+  std::string_view compression;  // of a link: its present mode, a static text; empty: none
   // These two are kept until the login only.
   std::vector<std::string> chain;  // as in net::TlsPeer
   Headers headers;                 // of its HTTP request, as far as logins need them

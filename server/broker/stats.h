@@ -77,6 +77,7 @@ struct ConnectionSnapshot {
   std::string_view account;                   // which outlives this
   std::string tls_version, tls_cipher_suite;  // empty: no TLS
   std::string proxy;                          // the key of the one it comes by; empty: none
+  std::string_view compression;               // as in PeerInfo
   bool tls_first = false;
   std::vector<SubscriptionSnapshot> subscriptions_list;
 

@@ -2,17 +2,20 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "protocol/ascii.h"
 #include "protocol/quote.h"
 #include "protocol/subject.h"
 #include "server/accounts/account.h"
 #include "server/config/config_listeners.h"
 #include "server/config/config_reader.h"
 #include "server/config/config_tls.h"
+#include "server/config/leaf_compression.h"
 #include "server/config/leaf_url.h"
 #include "server/config/version.h"
 #include "server/crypto/nkey.h"
@@ -33,7 +36,7 @@ class LeafnodesReader : private ConfigReader {
         {"dial_timeout", quoted_duration(o_.dial_timeout_ns)},
         {"ping_interval", quoted_duration(o_.ping_interval_ns)},
         {"ping_max", integer(o_.ping_max, 0, INT32_MAX)},
-        {"compression", compression()},
+        {"compression", compression(o_.compression)},
         {"listen", listen(o_.host, o_.port)},
         {"host", text(o_.host)},
         {"net", text(o_.host)},
@@ -107,11 +110,30 @@ class LeafnodesReader : private ConfigReader {
             {"max_msgs_per_second", integer(user.max_msgs_per_second, 0, kNsPerSecond)},
             {"max_bytes_per_second", integer(user.max_bytes_per_second, 0, int64_t{1} << 40)}};
   }
-  // Links are not compressed, which every hub accepts.
-  Handler compression() {
-    return [this](const ConfigValue& v) {
-      if (!asks_for_nothing(v) && !(v.type == Type::string && v.text == "off"))
-        faults_.notices.push_back(v.at.error("connections to leaf nodes are not compressed"));
+  // A mode, or a block with `mode` and `rtt_thresholds`.
+  Handler compression(LeafCompression& out) {
+    const Handler mode = [this, &out](const ConfigValue& v) {
+      using Mode = LeafCompression::Mode;
+      if (v.type == Type::boolean)
+        return set(out.mode, v.boolean ? Mode::s2_auto : Mode::off, v.at);
+      if (!expect(v, Type::string)) return;
+      const std::optional<Mode> named = parse_compression_mode(proto::lowered(v.text));
+      if (!named) return error(v.at, "unsupported compression mode " + proto::quoted(v.text));
+      set(out.mode, *named, v.at);
+    };
+    const Handler thresholds = [this, &out](const ConfigValue& v) {
+      if (!expect(v, Type::array)) return;
+      out.rtt_thresholds_ns.resize(v.items.size());
+      note(&out.rtt_thresholds_ns, v.at);
+      for (size_t i = 0; i < v.items.size(); ++i) duration(out.rtt_thresholds_ns[i])(v.items[i]);
+    };
+    return [this, &out, mode, thresholds](const ConfigValue& v) {
+      if (asks_for_nothing(v)) return set(out.mode, LeafCompression::Mode::off, v.at);
+      if (v.type != Type::map) return mode(v);
+      Table table = {{"mode", mode}};
+      for (const char* key : {"rtt_thresholds", "thresholds", "rtts", "rtt"})
+        table[key] = thresholds;
+      walk(v, table, {}, "compression of leafnodes");
     };
   }
   void remotes(const ConfigValue& v) {
@@ -153,7 +175,7 @@ class LeafnodesReader : private ConfigReader {
         {"hub", boolean(out.hub)},
         {"first_info_timeout", quoted_duration(out.first_info_timeout_ns)},
         {"dial_timeout", quoted_duration(out.dial_timeout_ns)},
-        {"compression", compression()},
+        {"compression", compression(out.compression)},
         {"outbox", [this, &out](const ConfigValue& value) { outbox(value, out.outbox); }},
         // Of clusters, and of servers that have leaf nodes of their own.
         {"jetstream_cluster_migrate", no_effect},
@@ -224,6 +246,13 @@ bool has_local_account(const Options& options, const std::string& name) {
          std::ranges::find(options.accounts, name) != options.accounts.end();
 }
 
+void validate_compression(const Options& options, const LeafCompression& compression,
+                          ConfigFaults& faults) {
+  if (const std::string_view fault = fault_of_thresholds(compression.rtt_thresholds_ns);
+      !fault.empty())
+    faults.errors.push_back(error_at(position_of(options, compression.rtt_thresholds_ns), fault));
+}
+
 void validate_hub(const Options& options, ConfigFaults& faults) {
   const LeafnodeOptions& hub = options.leafnodes;
   const auto fault = [&](const ConfigPosition* at, std::string_view text) {
@@ -280,6 +309,7 @@ std::string fault_of_outbox_subject(const std::string& subject,
 
 void validate_leafnodes(const Options& options, ConfigFaults& faults) {
   validate_hub(options, faults);
+  validate_compression(options, options.leafnodes.compression, faults);
   std::set<std::string> seen, outboxes;
   std::map<std::string, std::vector<std::string>> outbox_subjects;  // by account
   for (const LeafRemote& remote : options.leafnodes.remotes) {
@@ -287,6 +317,7 @@ void validate_leafnodes(const Options& options, ConfigFaults& faults) {
       faults.errors.push_back(error_at(
           position_of(options, remote.urls, remote.account, options.leafnodes.remotes), text));
     };
+    validate_compression(options, remote.compression, faults);
     if (remote.urls.empty()) fault("a remote of leafnodes needs a url");
     if (const LeafProxy& proxy = remote.proxy; !proxy.url.empty()) {
       if (!parse_proxy_url(proxy.url)) fault("proxy URL scheme must be http, and a host is needed");

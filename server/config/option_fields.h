@@ -267,6 +267,11 @@ inline constexpr auto kTableFor<LeafProxy> = all<LeafProxy>(
     taken("password", &LeafProxy::password), taken("timeout", &LeafProxy::timeout_ns));
 
 template <>
+inline constexpr auto kTableFor<LeafCompression> =
+    all<LeafCompression>(taken("mode", &LeafCompression::mode),
+                         taken("rtt_thresholds", &LeafCompression::rtt_thresholds_ns));
+
+template <>
 inline constexpr auto kTableFor<LeafRemote> = all<LeafRemote>(
     taken("urls", &LeafRemote::urls), taken("account", &LeafRemote::account),
     taken("credentials", &LeafRemote::credentials), taken("nkey", &LeafRemote::nkey),
@@ -278,7 +283,8 @@ inline constexpr auto kTableFor<LeafRemote> = all<LeafRemote>(
     taken("dial_timeout", &LeafRemote::dial_timeout_ns),
     taken("first_info_timeout", &LeafRemote::first_info_timeout_ns), taken("hub", &LeafRemote::hub),
     taken("isolate", &LeafRemote::isolate), taken("proxy", &LeafRemote::proxy),
-    taken("outbox", &LeafRemote::outbox), taken("ws_compression", &LeafRemote::ws_compression));
+    taken("outbox", &LeafRemote::outbox), taken("ws_compression", &LeafRemote::ws_compression),
+    taken("compression", &LeafRemote::compression));
 
 template <>
 inline constexpr auto kTableFor<LeafUser> =
@@ -301,7 +307,8 @@ inline constexpr auto kTableFor<LeafnodeOptions> = all<LeafnodeOptions>(
     taken("min_version", &LeafnodeOptions::min_version),
     taken("isolate", &LeafnodeOptions::isolate),
     taken("write_deadline", &LeafnodeOptions::write_deadline_ns),
-    taken("account", &LeafnodeOptions::account));
+    taken("account", &LeafnodeOptions::account),
+    taken("compression", &LeafnodeOptions::compression));
 
 template <>
 inline constexpr auto kTableFor<MqttOptions> = all<MqttOptions>(

@@ -109,7 +109,7 @@ class SocketEndpoint : public RemoteEndpoint {
   Out outbound_;
   int64_t last_read_ns_;   // of any bytes
   bool blocked_ = false;   // the stream took less than all
-  const bool compresses_;  // the stream does
+  bool compresses_;        // the stream does
 
  private:
   // After so many inflated bytes a client waits for the reactor's next turn. A plain socket reads as much.

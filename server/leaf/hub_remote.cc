@@ -174,6 +174,7 @@ void HubRemote::advise_timeout() {
 // Far away a hub may give up before the answer to its INFO arrives. Passwords are sent in the clear only where the hub
 // has wanted that before.
 bool HubRemote::early_hello(const Settings& settings, const LeafUrl& url, std::string& connect) {
+  if (compression_ == Compression::used) return false;  // it cannot begin after the CONNECT
   if (!slow_plain_.contains(url.shown()) || !may_say_early(url)) return false;
   DialedHub hub;
   hub.url = url;
@@ -238,6 +239,13 @@ void HubRemote::take(const std::shared_ptr<DialedHub>& dialed, const std::string
   // nats-server does not announce the limit of an account or a user. Without it, an outbox would repeat a large message.
   events.max_payload = max_payload_;
   events.on_too_large = [self = shared_from_this()](size_t size) { self->lower_max_payload(size); };
+  events.may_compress = compression_ != Compression::skipped;
+  events.on_compressed_end = [self = shared_from_this()](bool too_slow) {
+    self->compression_ = too_slow ? Compression::skipped : Compression::used;
+    if (too_slow)
+      self->say(false, "The next attempt of the " + self->shown() +
+                           " is made without compression, which saves a round trip");
+  };
   events.on_urls = [self = shared_from_this(), url = dialed->url](
                        const std::vector<std::string>& urls) { self->discover(url, urls); };
   events.on_gone = [self = shared_from_this()](std::string_view why, int64_t pause_ns) {
@@ -289,6 +297,7 @@ void HubRemote::on_gone(std::string_view why, int64_t pause_ns) {
     // The hub may have raised its limit meanwhile.
     const bool lasted = was_joined && std::chrono::steady_clock::now() - changed_ > kLongOutage;
     if (!std::exchange(was_lowered_, false) && lasted) max_payload_ = 0;
+    if (lasted && compression_ == Compression::skipped) compression_ = Compression::used;
   }
   say(false, "Leafnode connection closed: " + std::string(why) + " - Account: " + account_.name);
   if (stopped_.load()) return;

@@ -80,6 +80,9 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
   std::atomic<uint32_t> attempts_{0};  // since the last link
   std::atomic<bool> is_far_{false};    // the last INFO took long, and the login had to wait for it
   std::atomic<bool> advised_{false};   // see advise_timeout(); since the last link
+  // `skipped`: the last compressed link was too slow for the hub's time limit.
+  enum class Compression : uint8_t { unused, used, skipped };
+  std::atomic<Compression> compression_{Compression::unused};
   // Of the reactor:
   int64_t max_payload_ = 0;   // see OutboundLeafLink::Events
   bool was_lowered_ = false;  // by the present link

@@ -9,6 +9,7 @@
 #include "server/broker/domain_prefix.h"
 #include "server/broker/link_id.h"
 #include "server/broker/reactor.h"
+#include "server/config/leaf_compression.h"
 #include "server/config/version.h"
 #include "server/crypto/identity.h"
 #include "server/https/host_port.h"
@@ -64,12 +65,40 @@ proto::LeafInfo InboundLeafLink::info() const {
 }
 
 void InboundLeafLink::greet() {
+  peer_info().nonce = make_nonce();
+  offered_ = own_compression(reactor_.settings().options.leafnodes.compression,
+                             way_.transport == Transport::websocket);
+  send_first_info();
+  admission_.await_login();
+}
+
+void InboundLeafLink::send_first_info() {
   proto::LeafInfo first = info();
-  first.nonce = peer_info().nonce = make_nonce();
+  first.nonce = peer_info().nonce;
+  first.compression = name_of(offered_);
   std::string text;
   proto::write_leaf_info(text, first);
   send(text);
+}
+
+void InboundLeafLink::on_info(const proto::LeafInfo& info) {
+  if (!admission_.awaits_login()) return;
+  const LeafCompression::Mode mode = agree_on_compression(offered_, info.compression);
+  if (mode == LeafCompression::Mode::off || is_compressed())
+    return fail(proto::err::kAuthorization, CloseReason::auth_violation);
+  compress(mode, reactor_.settings().options.leafnodes.compression);
+  adapt_compression(reactor_.now_ns() - start_ns_);
+  send_first_info();
+  // The exchange has cost the leaf node a round trip.
   admission_.await_login();
+}
+
+// The two sides agree on compression only when they connect.
+void InboundLeafLink::on_settings(const Settings& before) {
+  LeafLink::on_settings(before);
+  if (!closing_ &&
+      before.options.leafnodes.compression != reactor_.settings().options.leafnodes.compression)
+    drop("the compression has changed", CloseReason::client_closed);
 }
 
 // ---- Login.

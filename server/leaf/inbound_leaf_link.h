@@ -1,6 +1,6 @@
 // InboundLeafLink: a link that a leaf node has opened to this server.
 //
-//   INFO -> [TLS] -> CONNECT -> login (Admission) -> second INFO -> join()
+//   INFO -> [TLS] -> [INFO that asks for compression -> INFO again] -> CONNECT -> login (Admission) -> second INFO -> join()
 //
 // If the leaf node says that it is the hub, this server takes the part of the spoke.
 #pragma once
@@ -20,6 +20,9 @@ class InboundLeafLink final : public LeafLink {
   ~InboundLeafLink() override;
 
  private:
+  // Endpoint
+  void on_settings(const Settings& before) override;
+
   // RemoteEndpoint
   void greet() override;
   void on_logged_in(bool connected) override;
@@ -27,18 +30,21 @@ class InboundLeafLink final : public LeafLink {
   void on_limits_changed() override;
 
   // LeafLink
+  void on_info(const proto::LeafInfo& info) override;
   void on_connect(std::string_view json) override;
   void on_error(std::string_view text) override;
   void on_loop() override;
   void on_gone(std::string_view why) override;
 
   proto::LeafInfo info() const;
+  void send_first_info();
   std::string fault_of_connect() const;
   void settle_twin(const LeafDirectory::Leaf& joining);
 
   proto::LeafConnect connect_;  // without its secrets
   LeafDirectory::Leaf leaf_;    // account: null until it has logged in
   Permissions rights_;
+  LeafCompression::Mode offered_ = LeafCompression::Mode::off;
 };
 
 }  // namespace pipit

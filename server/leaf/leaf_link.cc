@@ -4,6 +4,7 @@
 #include <cstring>
 #include <utility>
 
+#include "pipit_config.h"
 #include "protocol/errors.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
@@ -18,7 +19,9 @@
 #include "server/broker/reactor.h"
 #include "server/broker/trace_request.h"
 #include "server/config/config.h"
+#include "server/config/leaf_compression.h"
 #include "server/leaf/account_interest.h"
+#include "server/leaf/compressed_stream.h"
 #include "server/leaf/interest_updates.h"
 #include "server/leaf/request_info.h"
 
@@ -102,6 +105,7 @@ void LeafLink::join(Peer peer, LeafRules rules, bool alone) {
   peer_ = std::move(peer);
   rules_ = std::make_unique<const LeafRules>(std::move(rules));
   joined_ = accepted_ = true;
+  if (compressed_ != nullptr) compressed_->trust();
   details().name = peer_.server_name;
   account_->leaf_links.fetch_add(1, std::memory_order_relaxed);
   tell_account();
@@ -164,6 +168,45 @@ void LeafLink::announce(std::string_view subject, std::string_view queue, uint64
   flush_urgently();
 }
 
+// ---- Compression.
+
+LeafCompression::Mode LeafLink::own_compression(const LeafCompression& settings,
+                                                bool by_websocket) const {
+  using Mode = LeafCompression::Mode;
+  // The code for S2 is a part of JetStream.
+  if (!PIPIT_JETSTREAM || compresses_) return Mode::off;
+  if (settings.mode != Mode::standard) return settings.mode;
+  return by_websocket ? Mode::off : Mode::s2_auto;
+}
+
+void LeafLink::compress([[maybe_unused]] LeafCompression::Mode mode,
+                        [[maybe_unused]] const LeafCompression& settings) {
+#if PIPIT_JETSTREAM
+  flush_written();
+  compression_ = {mode, settings.rtt_thresholds_ns};
+  const size_t longest_login =
+      std::max<size_t>(kMaxLeafLine, connect_line_limit(reactor_.settings().options));
+  const auto wrap = [&](std::unique_ptr<net::ByteStream> below) {
+    auto stream = std::make_unique<CompressedStream>(std::move(below), longest_login);
+    compressed_ = stream.get();
+    return stream;
+  };
+  if (!stream_->wrap_below_frames(wrap)) {
+    stream_ = wrap(std::move(stream_));
+    stream_->start(this);
+  }
+  // A hub may send all its interest in one chunk with its answer to the login.
+  if (!admission_.awaits_login()) compressed_->trust();
+  compresses_ = true;
+#endif
+}
+
+void LeafLink::adapt_compression(int64_t rtt_ns) {
+  if (compressed_ == nullptr) return;
+  peer_info().compression = compression_level(compression_, rtt_ns);
+  compressed_->set_compressing(peer_info().compression != kUncompressedLevel);
+}
+
 // ---- What comes.
 
 // Returns the size of the operation at the front of what is left, if its payload is not complete.
@@ -171,7 +214,8 @@ size_t LeafLink::parse(std::string_view& bytes) {
   while (may_parse() && !bytes.empty()) {
     silent_pings_ = 0;
     // The first byte decides, whatever would follow, as for clients.
-    if (admission_.awaits_login() && (bytes.front() | 0x20) != 'c') {
+    if (admission_.awaits_login() && (bytes.front() | 0x20) != 'c' &&
+        (bytes.front() | 0x20) != 'i') {
       fail(proto::err::kAuthorization, proto::CloseReason::auth_violation);
       return 0;
     }
@@ -187,7 +231,7 @@ size_t LeafLink::parse(std::string_view& bytes) {
 void LeafLink::handle(proto::LeafEvent event) {
   using proto::LeafEvent;
   const proto::LeafArgs& args = parser_.args();
-  if (admission_.awaits_login() && event != LeafEvent::connect)
+  if (admission_.awaits_login() && event != LeafEvent::connect && event != LeafEvent::info)
     return fail(proto::err::kAuthorization, proto::CloseReason::auth_violation);
   switch (event) {
     case LeafEvent::message:
@@ -338,7 +382,10 @@ void LeafLink::after_round_trip(std::function<void()> then) {
 
 void LeafLink::on_pong() {
   if (pongs_ == pings_) return;
-  if (++pongs_ == pings_) rtt_ns_ = std::max<int64_t>(reactor_.now_ns() - last_ping_ns_, 1);
+  if (++pongs_ == pings_) {
+    rtt_ns_ = std::max<int64_t>(reactor_.now_ns() - last_ping_ns_, 1);
+    adapt_compression(rtt_ns_);
+  }
   if (round_trips_.empty() || round_trips_.front().first != pongs_) return;
   const std::function<void()> then = std::move(round_trips_.front().second);
   round_trips_.pop_front();
@@ -351,8 +398,10 @@ void LeafLink::on_ping_timer() {
   const int64_t now = reactor_.now_ns();
   // A PING waits behind what else is sent, so it is a sign of life that the other side takes that.
   look_at_progress();
+  // A chunk of a megabyte is read only when it is complete.
+  if (compressed_ != nullptr && compressed_->has_received()) silent_pings_ = 0;
   // The PONG of a link that is read slowly waits unread.
-  if (progress_ns_ > last_ping_ns_ || (holds_ & kHoldPace) != 0) silent_pings_ = 0;
+  if (progress_ns_ > last_ping_ns_ || held_for_long()) silent_pings_ = 0;
   if (silent_pings_ >= std::max(options.ping_max, 1U)) {
     ++reactor_.counters().stale_connections;
     return fail(proto::err::kStale, proto::CloseReason::stale_connection);

@@ -25,6 +25,7 @@
 #include <string_view>
 #include <utility>
 
+#include "pipit/leafnodes.h"
 #include "protocol/leaf/leaf_hello.h"
 #include "protocol/leaf/leaf_parser.h"
 #include "server/buffers/outgoing.h"
@@ -39,6 +40,8 @@ namespace pipit {
 
 // To the older one of two connections of the same server.
 inline constexpr std::string_view kDuplicateLeaf = "Duplicate Remote LeafNode Connection";
+
+class CompressedStream;
 
 class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private InterestTable::Reader {
  public:
@@ -87,6 +90,14 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   size_t largest_sent() const { return largest_sent_; }
   bool joined() const { return joined_; }
   const Peer& other_side() const { return peer_; }
+
+  // The mode that this side offers with these settings, on this kind of connection.
+  LeafCompression::Mode own_compression(const LeafCompression& settings, bool by_websocket) const;
+  // Sends what is pending as it is, and compresses from then on, in both directions. `mode` is from agree_on_compression().
+  void compress(LeafCompression::Mode mode, const LeafCompression& settings);
+  bool is_compressed() const { return compressed_ != nullptr; }
+  // Chooses the level of s2_auto.
+  void adapt_compression(int64_t rtt_ns);
 
   // The events that hubs and leaf nodes handle differently.
   virtual void on_info(const proto::LeafInfo&) {}
@@ -169,6 +180,8 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
 
   InterestTable* interest_ = nullptr;  // of the account; null: enter_as() was not called
   proto::LeafParser parser_;
+  CompressedStream* compressed_ = nullptr;  // is, or lies inside, `stream_`; null: no compression
+  LeafCompression compression_;             // as agreed
   Gathered gathered_;
   Peer peer_;
   std::map<uint64_t, Origin> paused_;              // publishers, by their cid

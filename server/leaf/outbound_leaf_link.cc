@@ -8,12 +8,15 @@
 #include "server/broker/domain_prefix.h"
 #include "server/broker/link_id.h"
 #include "server/broker/reactor.h"
+#include "server/config/leaf_compression.h"
 
 namespace pipit {
 namespace {
 
 // The hub checks the login meanwhile, and the line may be slow.
 constexpr int64_t kJoinTimeoutNs = 10 * kNsPerSecond;
+// A link that ends sooner has not met a time limit of the hub.
+constexpr int64_t kLongLoginNs = 100 * kNsPerMs;
 // After these a new attempt at once would end the same way.
 constexpr int64_t kLoopPauseNs = 30 * kNsPerSecond;
 constexpr int64_t kVersionPauseNs = 5 * kNsPerSecond;
@@ -41,10 +44,7 @@ OutboundLeafLink& OutboundLeafLink::open(Reactor& reactor, LeafDirectory& direct
   auto& opened = RemoteEndpoint::open<OutboundLeafLink>(
       reactor, {kLeafTcp, link_id(number, cluster, !remote.hub), std::move(stream)}, directory,
       account, remote, dialed.info, std::move(events));
-  if (opened.closing()) return opened;
-  opened.send(connect);
-  opened.expect_within(kJoinTimeoutNs);
-  if (!dialed.info.info_on_connect) opened.join_hub(dialed.info);
+  if (!opened.closing()) opened.begin(connect);
   return opened;
 }
 
@@ -59,6 +59,25 @@ OutboundLeafLink::OutboundLeafLink(Reactor& reactor, uint32_t slot, Accepted&& a
   enter_as(cid_, account.name);
 }
 
+void OutboundLeafLink::begin(std::string_view connect) {
+  expect_within(kJoinTimeoutNs);
+  const LeafCompression::Mode mode = agree_on_compression(
+      own_compression(remote_.compression, by_websocket_), first_info_.compression);
+  if (mode == LeafCompression::Mode::off || connect.empty() || !events_.may_compress)
+    return log_in(connect);
+  std::string request;
+  proto::write_compression_request(request, name_of(mode));
+  send(request);
+  compress(mode, remote_.compression);
+  // nats-server would take bytes that arrive together with the request for plain text.
+  connect_ = connect;
+}
+
+void OutboundLeafLink::log_in(std::string_view connect) {
+  send(connect);
+  if (!first_info_.info_on_connect) join_hub(first_info_);
+}
+
 void OutboundLeafLink::on_late() {
   fail("Stale Leaf Node Connection - Closing", proto::CloseReason::stale_connection);
 }
@@ -66,12 +85,17 @@ void OutboundLeafLink::on_late() {
 void OutboundLeafLink::on_info(const proto::LeafInfo& info) {
   const std::vector<std::string>& urls = by_websocket_ ? info.websocket_urls : info.leaf_urls;
   if (!urls.empty()) events_.on_urls(urls);
+  if (!connect_.empty()) {
+    adapt_compression(reactor_.now_ns() - start_ns_);
+    return log_in(std::exchange(connect_, {}));
+  }
   if (!joined() && info.connect_info) join_hub(info);
 }
 
 void OutboundLeafLink::join_hub(const proto::LeafInfo& info) {
   const std::string hub =
       first_info_.server_name.empty() ? first_info_.server_id : first_info_.server_name;
+  was_accepted_ = true;
   events_.on_joined(hub);
   imports_ = info.import_rules;
   int64_t max_payload = 0;
@@ -117,6 +141,9 @@ void OutboundLeafLink::on_loop() {
 }
 
 void OutboundLeafLink::on_gone(std::string_view why) {
+  if (is_compressed())
+    events_.on_compressed_end(!was_accepted_ && error_ != proto::err::kAuthorization &&
+                              reactor_.now_ns() - start_ns_ > kLongLoginNs);
   events_.on_gone(error_.empty() ? why : std::string_view(error_), pause_ns_);
 }
 

@@ -29,13 +29,18 @@ class OutboundLeafLink final : public LeafLink {
     std::function<void(size_t size)> on_too_large;
     // What earlier links have found out that way: the hub takes no more bytes than these. 0: nothing.
     int64_t max_payload = 0;
+    // Compression costs a round trip before the login. False: the hub has no time for that.
+    bool may_compress = true;
+    // Before on_gone() of a compressed link. `too_slow`: it has waited for its login in vain.
+    std::function<void(bool too_slow)> on_compressed_end;
     // Other addresses of the hub: "host:port".
     std::function<void(const std::vector<std::string>& urls)> on_urls;
     // The last call. A new attempt may be made after `pause_ns`.
     std::function<void(std::string_view why, int64_t pause_ns)> on_gone;
   };
 
-  // `stream` was made of `dialed`. `connect` is this side's CONNECT. `reactor` owns the link.
+  // `stream` was made of `dialed`. `connect` is this side's CONNECT; empty: it is sent already.
+  // `reactor` owns the link.
   static OutboundLeafLink& open(Reactor& reactor, LeafDirectory& directory, Account& account,
                                 const LeafRemote& remote, const DialedHub& dialed,
                                 std::string_view connect, std::unique_ptr<net::ByteStream> stream,
@@ -63,6 +68,8 @@ class OutboundLeafLink final : public LeafLink {
   void on_error(std::string_view text) override;
   void on_loop() override;
   void on_gone(std::string_view why) override;
+  void begin(std::string_view connect);
+  void log_in(std::string_view connect);
   void join_hub(const proto::LeafInfo& info);
 
   const LeafRemote remote_;
@@ -70,8 +77,10 @@ class OutboundLeafLink final : public LeafLink {
   const proto::LeafInfo first_info_;
   const Events events_;
   proto::LeafSubjects imports_;  // the rules of the hub
+  std::string connect_;          // while it waits for the first compressed INFO
   std::string error_;            // the last one that the hub has sent
   int64_t pause_ns_ = 0;
+  bool was_accepted_ = false;
 };
 
 }  // namespace pipit

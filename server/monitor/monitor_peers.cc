@@ -47,7 +47,7 @@ void write_leaf(proto::JsonWriter& w, const ConnectionSnapshot& link, bool with_
     for (const SubscriptionSnapshot& sub : link.subscriptions_list) w.value(sub.subject);
     w.end_array();
   }
-  w.field("compression", "off").end_object();
+  w.field("compression", link.compression.empty() ? "off" : link.compression).end_object();
 }
 
 void write_outboxes(proto::JsonWriter& w, const StatusSources& status) {

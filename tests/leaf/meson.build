@@ -34,6 +34,8 @@ if get_option('jetstream')
     suite: ['fast', 'unit'])
   test('full leaf link', python, args: [files('full_link_test.py'), pipit], env: python_env, protocol: 'tap',
     timeout: 180)
+  test('compressed leaf link', python, args: [files('compression_test.py'), pipit], env: python_env,
+    suite: 'genuine', protocol: 'tap', timeout: 240)
   test('streams over a leaf link', python, args: [files('external_test.py'), pipit], env: python_env,
     suite: 'genuine', protocol: 'tap', timeout: 240)
   test('outbox over kills and power cuts', python, args: [files('outbox_once_test.py'), pipit], env: python_env,

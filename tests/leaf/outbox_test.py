@@ -269,7 +269,7 @@ def test_two_streams_at_the_hub():
 def test_two_edges_on_one_stream():
     """Subscribers at the hub get each message once. The line is slow, so that it mixes what the edges send."""
     with (
-        edge(rate=64_000) as (_, far, here, there, line),
+        edge(OUTBOX + ", compression: off", rate=64_000) as (_, far, here, there, line),
         ServerProcess(PIPIT, config=edge_config(line).replace("name: spoke", "name: second")) as second,
     ):
         edges = {"telemetry.a": here, "telemetry.b": NatsClient(second.port())}

@@ -95,7 +95,7 @@ def test_info():
         first = one.info
         one.joined()
         equal([first[key] for key in ("server_name", "headers", "info_on_connect")], ["hub", True, True])
-        equal(len(first["nonce"]) > 10 and first["client_id"] > 0 and "compression" not in first, True)
+        equal(len(first["nonce"]) > 10 and first["client_id"] > 0, True)
         equal([one.second[key] for key in ("connect_info", "remote_account")], [True, "APP"])
         equal(next(line for line in one.told if line.startswith("LS+ $LDS."))[:9], "LS+ $LDS.")
         equal("LS+ $SYS.REQ.USER.INFO" in one.told, True)

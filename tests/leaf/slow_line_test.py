@@ -6,6 +6,7 @@ the deadline for writing. Times are shorter than the defaults, and so are the am
 """
 
 import contextlib
+import os
 import tempfile
 
 from tests.leaf.external_test import JETSTREAM_HUB, add_stream, numbers, wait_messages
@@ -16,6 +17,7 @@ from tests.leaf.joined import (
     alone,
     await_links,
     cases,
+    is_older,
     leaf_port,
     meet,
     pipit_hub,
@@ -26,9 +28,10 @@ from tests.leaf.remotes_test import make_certificate
 from tests.support.line import Line
 from tests.support.nats_client import NatsClient
 from tests.support.nkeys import Key
-from tests.support.server_process import ServerProcess, equal, tap
+from tests.support.server_process import ServerProcess, Skipped, equal, tap
 
 RATE = 64_000
+UNCOMPRESSED = ", compression: off"  # the payloads would not fill the line
 IMPATIENT = 'ping_interval: "3s", ping_max: 2, write_deadline: "6s"'
 
 
@@ -37,7 +40,7 @@ def slow_edge(outbox):
     with alone(JETSTREAM_HUB, rate=RATE) as (far, line):
         there = NatsClient(far.ready().port())
         add_stream(there, "telemetry", subjects=["telemetry.>"])
-        config = edge_config(line, outbox).replace("leafnodes {", f"leafnodes {{ {IMPATIENT},")
+        config = edge_config(line, outbox + UNCOMPRESSED).replace("leafnodes {", f"leafnodes {{ {IMPATIENT},")
         with ServerProcess(PIPIT, config=config) as near:
             here = NatsClient(near.port())
             meet(there, here)
@@ -50,6 +53,22 @@ def test_a_busy_line_is_alive():
     with slow_edge("") as (_, here, there):
         here.send(here.frame("telemetry.a", b"x" * 1000) * 1000)
         wait_messages(there, "telemetry", 1000)
+
+
+def test_a_compressed_chunk_that_takes_long_is_a_sign_of_life():
+    """nats-server sends a megabyte as one chunk, which needs longer here than the PINGs allow."""
+    if is_older(10):
+        raise Skipped("nats-server compresses from 2.10 on")
+    with alone(rate=RATE) as (far, line):
+        limits = 'leafnodes { ping_interval: "3s", ping_max: 2,'
+        config = spoke_config(line.port, BY_THE_LINE).replace("leafnodes {", limits)
+        with ServerProcess(PIPIT, config=config) as near:
+            listener, speaker = NatsClient(near.port()), NatsClient(far.port())
+            listener.subscribe("x")
+            meet(listener, speaker)
+            accepted = line.accepted
+            speaker.publish("x", os.urandom(900_000))
+            equal([len(listener.next().data), line.accepted], [900_000, accepted])
 
 
 def test_a_large_message_of_an_outbox():
@@ -74,7 +93,7 @@ def test_a_pong_does_not_wait_behind_a_hubs_messages():
         with pipit_hub(config='websocket { listen: "127.0.0.1:-1", no_tls: true }\n') as hub:
             port = leaf_port(hub) if scheme == "nats" else hub.port("websocket clients")
             with Line(port) as line:
-                config = spoke_config(line.port, BY_THE_LINE).replace("nats://", f"{scheme}://")
+                config = spoke_config(line.port, BY_THE_LINE + UNCOMPRESSED).replace("nats://", f"{scheme}://")
                 with ServerProcess(PIPIT, config=config) as near:
                     listener, speaker = NatsClient(near.port()), NatsClient(hub.port())
                     listener.subscribe("x")
@@ -89,7 +108,8 @@ def test_a_pong_does_not_wait_behind_a_hubs_messages():
 
 def test_a_line_that_takes_nothing():
     with alone() as (far, line):
-        config = spoke_config(line.port).replace("leafnodes {", 'leafnodes { write_deadline: "1s", ping_interval: "2m",')
+        limits = 'leafnodes { write_deadline: "1s", ping_interval: "2m",'
+        config = spoke_config(line.port, UNCOMPRESSED).replace("leafnodes {", limits)
         with ServerProcess(PIPIT, config=config) as near:
             await_links(near)
             listener, speaker = NatsClient(far.port()), NatsClient(near.port())
@@ -132,4 +152,4 @@ def test_a_message_that_is_larger_than_the_hub_takes():
 
 
 if __name__ == "__main__":
-    tap(cases(globals()), at_once=7)
+    tap(cases(globals()), at_once=8)

@@ -16,6 +16,7 @@ class Line:
         self.target = target
         self._rate, self._delay_s = rate, delay_s
         self.accepted = 0
+        self.moved = 0  # bytes in both directions
         self._down = False
         self._moving = threading.Event()
         self._moving.set()
@@ -91,6 +92,8 @@ class Line:
                 if self._delay_s:
                     time.sleep(self._delay_s)
                 self._moving.wait()
+                with self._lock:
+                    self.moved += len(piece)
                 target.sendall(piece)
                 if self._rate:
                     time.sleep(len(piece) / self._rate)

@@ -61,6 +61,27 @@ struct LeafProxy {
   bool operator==(const LeafProxy&) const = default;
 };
 
+// Compression of a connection by S2. Each side compresses what it sends by its own mode, unless the
+// other side has `off`. A WebSocket that has its own compression gets no S2.
+struct LeafCompression {
+  enum class Mode : uint8_t {
+    // s2_auto, but off on a WebSocket, where S2 encloses the frames and some proxies refuse it.
+    standard,
+    off,
+    accept,   // compress only if the other side asks for it
+    s2_auto,  // by the round trip, see rtt_thresholds_ns
+    // Pipit compresses alike in these three. A nats-server with `accept` takes over the mode.
+    s2_fast,
+    s2_better,
+    s2_best,
+  };
+  Mode mode = Mode::standard;
+  // For s2_auto: the longest round trips without compression, with s2_fast and with s2_better, in
+  // ascending order. 0 leaves a step out. Empty: 10, 50 and 100 ms.
+  std::vector<int64_t> rtt_thresholds_ns = {};
+  bool operator==(const LeafCompression&) const = default;
+};
+
 struct LeafRemote {
   // Servers of one hub, such as "nats://user:password@host:7422". Schemes: nats, nats-leaf, leaf;
   // tls for TLS; ws and wss for WebSocket. Default ports: 80 for ws, 443 for wss, 7422 for the
@@ -86,6 +107,7 @@ struct LeafRemote {
   bool isolate = false;  // the hub is not told of the interest of this server's other leaf nodes
   LeafProxy proxy = {};
   bool ws_compression = false;  // compress a WebSocket, if the hub agrees
+  LeafCompression compression = {};
   bool operator==(const LeafRemote&) const = default;
 };
 
@@ -128,6 +150,7 @@ struct LeafnodeOptions {
   int64_t write_deadline_ns = 0;
   // Without `users`: the account that leaf nodes join. Empty: the account of their login.
   std::string account = {};
+  LeafCompression compression = {};  // of leaf nodes that connect; a remote has its own
   bool operator==(const LeafnodeOptions&) const = default;
 };
 
