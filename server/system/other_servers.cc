@@ -1,6 +1,11 @@
 #include "server/system/other_servers.h"
 
 namespace pipit {
+namespace {
+
+constexpr int64_t kServerSilenceNs = 90'000'000'000;
+
+}  // namespace
 
 bool OtherServers::note(std::string_view subject, int64_t now_ns) {
   constexpr std::string_view kEvents = "$SYS.SERVER.";
@@ -13,9 +18,8 @@ bool OtherServers::note(std::string_view subject, int64_t now_ns) {
 }
 
 size_t OtherServers::count(int64_t now_ns) {
-  constexpr int64_t kSilenceNs = 90'000'000'000;
   std::erase_if(last_heard_ns_,
-                [now_ns](const auto& server) { return now_ns - server.second > kSilenceNs; });
+                [now_ns](const auto& server) { return now_ns - server.second > kServerSilenceNs; });
   return last_heard_ns_.size();
 }
 
