@@ -33,9 +33,8 @@ class Receiver {
   // may learn that there are no responders.
   virtual bool receive(const HostMessage& message) = 0;
 
-  // Whether it wants messages that come from a hub of this server. The stream of an outbox does not: they would go from
-  // one hub to another.
-  virtual bool takes_from_hubs() const { return true; }
+  // True for the stream of an outbox, to which the host does not pass all messages.
+  virtual bool is_outbox() const { return false; }
 
   // For a trace: how a stream judges a message.
   struct Outcome {

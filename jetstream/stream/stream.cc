@@ -8,6 +8,7 @@
 #include "jetstream/stream/room.h"
 #include "jetstream/stream/shard.h"
 #include "protocol/headers.h"
+#include "protocol/jetstream/outbox_copy.h"
 #include "protocol/subject.h"
 
 namespace pipit::js {
@@ -56,6 +57,7 @@ bool Stream::open(const RestoredConsumers* restored) {
 std::vector<Stream::Ear> Stream::wanted() {
   std::vector<Ear> ears;
   for (const std::string& subject : setup_->config.subjects) ears.push_back({subject, this});
+  if (is_outbox()) ears.push_back({outbox_copy_subject(setup_->name(), ">"), this});
   return ears;
 }
 

@@ -44,7 +44,7 @@ class Stream final : public Receiver, private Schedules::Sink {
 
   bool receive(const HostMessage& message) override;
   bool receive_traced(const HostMessage& message, bool only, const Tell& tell) override;
-  bool takes_from_hubs() const override { return !setup_->config.metadata.contains(kOutboxKey); }
+  bool is_outbox() const override { return setup_->config.metadata.contains(kOutboxKey); }
   // Does something wait for a search? Then what comes next waits behind it (stream_defer.cc).
   bool defers() const { return !deferred_.empty(); }
   void defer(const HostMessage& message, std::function<void(const HostMessage&)> take);

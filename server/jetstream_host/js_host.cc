@@ -8,6 +8,7 @@
 
 #include "protocol/headers.h"
 #include "protocol/jetstream/ack_subject.h"
+#include "protocol/jetstream/outbox_copy.h"
 #include "server/broker/broker.h"
 #include "server/broker/client_lookup.h"
 #include "server/broker/link_id.h"
@@ -15,6 +16,31 @@
 #include "server/broker/service_latency.h"
 
 namespace pipit {
+namespace {
+
+// What `receiver` gets of a message; nullopt: nothing.
+std::optional<js::HostMessage> message_for(const js::Receiver& receiver, const router::SubRef& ref,
+                                           const proto::Message& message, uint64_t origin_cid) {
+  js::HostMessage passed{message.subject, message.reply, message.headers(), message.body(), {},
+                         origin_cid};
+  // An outbox takes nothing from a hub, because that would go from one hub to another. For MQTT see outbox_copy.h.
+  const bool is_special =
+      (origin_cid & (kOfHub | kStoresOwnMessages)) != 0 || message.subject.starts_with('$');
+  if (!is_special || !receiver.is_outbox()) [[likely]]
+    return passed;
+  if ((origin_cid & kOfHub) != 0) return std::nullopt;
+  const bool by_mqtt = (origin_cid & kStoresOwnMessages) != 0 && ref.import == 0 &&
+                       !proto::header_value(passed.headers, kImportedHeader);
+  if (const auto subject = js::subject_in_outbox_copy(message.subject)) {
+    passed.subject = *subject;
+    return by_mqtt ? std::optional(passed) : std::nullopt;
+  }
+  if (by_mqtt && proto::header_value(passed.headers, "Nmqtt-Pub").value_or("0") != "0")
+    return std::nullopt;
+  return passed;
+}
+
+}  // namespace
 
 JsHost& JsHost::open(Reactor& reactor, std::string_view account) {
   const uint32_t slot = reactor.take_slot();
@@ -40,9 +66,9 @@ Delivered JsHost::deliver(const router::SubRef& ref, const proto::Message& messa
   SubscriptionRecord* const sub = wanted(ref, message.subject, origin_cid);
   if (sub == nullptr) return Delivered::no;
   js::Receiver& receiver = *receivers_[sub->slot];
-  if ((origin_cid & kOfHub) != 0 && !receiver.takes_from_hubs()) return Delivered::no;
-  const bool taken = receiver.receive(
-      {message.subject, message.reply, message.headers(), message.body(), {}, origin_cid});
+  const auto passed = message_for(receiver, ref, message, origin_cid);
+  if (!passed) return Delivered::no;
+  const bool taken = receiver.receive(*passed);
   if (std::exchange(hold_back_, false)) [[unlikely]]
     return Delivered::flooding;
   return taken ? Delivered::yes : Delivered::no;
@@ -52,6 +78,9 @@ Delivered JsHost::deliver_traced(const router::SubRef& ref, const proto::Message
                                  const net::SlabRef& slab, uint64_t origin_cid) {
   SubscriptionRecord* const sub = wanted(ref, message.subject, origin_cid);
   if (sub == nullptr) return Delivered::no;
+  js::Receiver& receiver = *receivers_[sub->slot];
+  const auto passed = message_for(receiver, ref, message, origin_cid);
+  if (!passed) return Delivered::no;
   MessageTrace& trace = MessageTrace::of(slab);
   // Whoever is not a stream, or is gone before it can tell, lets go of this instead.
   trace.expect();
@@ -60,9 +89,7 @@ Delivered JsHost::deliver_traced(const router::SubRef& ref, const proto::Message
   const auto tell = [pending](const js::Receiver::Outcome& outcome) {
     pending->stored(outcome.stream, outcome.subject, outcome.no_interest, outcome.error);
   };
-  const bool taken = receivers_[sub->slot]->receive_traced(
-      {message.subject, message.reply, message.headers(), message.body(), {}, origin_cid},
-      trace.only(), tell);
+  const bool taken = receiver.receive_traced(*passed, trace.only(), tell);
   if (std::exchange(hold_back_, false)) return Delivered::flooding;
   return taken ? Delivered::yes : Delivered::no;
 }

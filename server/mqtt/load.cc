@@ -44,8 +44,8 @@ constexpr StreamSettings kStreams[] = {{kSessionStream, "$MQTT.sess.>", false, t
                                        {"$MQTT_qos2in", "$MQTT.qos2.in.>", false, true},
                                        {kQueueStream, "$MQTT.msgs.>", true, false}};
 // A header of a message in $MQTT_qos2in: which of its copies the queues have got. The value has the names of queue groups,
-// and kCommonCopy for the copy of all other subscriptions, with blanks between them.
-constexpr std::string_view kQueuedCopies = "Nmqtt-Queued", kCommonCopy = "+";
+// kCommonCopy for the copy of all other subscriptions, and kOutboxCopy for that of an outbox, with blanks between them.
+constexpr std::string_view kQueuedCopies = "Nmqtt-Queued", kCommonCopy = "+", kOutboxCopy = "#";
 constexpr size_t kSessions = 0, kReceivedMessages = 2, kReadAtStart = 3;
 
 std::string stream_json(const StreamSettings& stream, uint64_t first_seq) {
@@ -188,6 +188,8 @@ class Loader : public std::enable_shared_from_this<Loader> {
       names.remove_prefix(std::min(names.size(), name.size() + 1));
       if (name == kCommonCopy)
         received.is_queued = true;
+      else if (name == kOutboxCopy)
+        received.is_in_outbox = true;
       else
         received.shares.push_back({std::string(name), {}, false});
     }
@@ -215,6 +217,8 @@ class Loader : public std::enable_shared_from_this<Loader> {
       const uint64_t seq = received->stored_seq;
       if (!received->is_queued && has_id(Records::id_of_copy(seq, {}), record.stored_ns))
         received->is_queued = record.is_outdated = true;
+      if (!received->is_in_outbox && has_id(Records::id_of_outbox_copy(seq), record.stored_ns))
+        received->is_in_outbox = record.is_outdated = true;
       for (const std::string& group : groups) {
         if (!has_id(Records::id_of_copy(seq, group), record.stored_ns)) continue;
         received->shares.push_back({group, {}, false});
@@ -226,6 +230,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
   // The new record replaces the old one. If there is no room for it, the session knows the copies until the server ends.
   void save_copies(ReceivedPublish& received, const std::string& subject) {
     std::string names(received.is_queued ? kCommonCopy : std::string_view());
+    if (received.is_in_outbox) names.append(names.empty() ? "" : " ").append(kOutboxCopy);
     for (const Share& share : received.shares)
       names.append(names.empty() ? "" : " ").append(share.group);
     const proto::Message& message = received.held.message;

@@ -194,7 +194,7 @@ std::shared_ptr<StoredPublish> MqttConnection::to_store(const proto::Message& me
   if (is_retained_) publish->user = details().user;
   if (has_no_local_ && qos > 0) publish->from = proto::short_hash(details().name);
   publish->qos = qos;
-  publish->to_queues = qos > 0;
+  publish->to_queues = publish->to_outbox = qos > 0;
   publish->shares = std::move(shares);
   publish->to_retained = is_retained_;
   publish->insists = true;
@@ -348,6 +348,7 @@ void MqttConnection::on_release(uint16_t packet_id) {
   std::shared_ptr<StoredPublish> publish = to_store(message, known.held.slab, 2, known.shares);
   if (publish == nullptr) publish = std::make_shared<StoredPublish>();
   if (known.is_queued) publish->to_queues = false;
+  if (known.is_in_outbox) publish->to_outbox = false;
   publish->received_seq = known.stored_seq;
   // The client sends PUBREL again when it is back.
   if (open != nullptr) publish->gives_up = [open] { return open->has_ended(); };
@@ -356,6 +357,7 @@ void MqttConnection::on_release(uint16_t packet_id) {
     if (open != nullptr && !error.empty()) {
       ReceivedPublish& left = open->session().make_unfinished().received[packet_id];
       left.is_queued = !stored->to_queues;
+      left.is_in_outbox = !stored->to_outbox;
       left.shares = stored->shares;
     }
     to->later([finish, error] { finish(error); });

@@ -7,8 +7,10 @@
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/api_requests.h"
+#include "protocol/jetstream/outbox_copy.h"
 #include "protocol/mqtt/topics.h"
 #include "protocol/short_hash.h"
+#include "protocol/subject.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/mqtt/filters.h"
@@ -30,6 +32,17 @@ std::string received_subject(std::string_view client) {
 bool is_final_for_deletion(std::string_view error) {
   return error.ends_with(" found") || error == "stream store EOF" ||
          error == "message delete not permitted";
+}
+
+// Null: no outbox of the account has this subject.
+const LeafOutbox* outbox_of(const JsApiClient& api, std::string_view subject) {
+  Reactor& reactor = api.reactor();
+  for (const LeafRemote& remote : reactor.settings().options.leafnodes.remotes)
+    for (const std::string& pattern : remote.outbox.subjects)
+      if (proto::matches(pattern, subject) &&
+          &reactor.broker().accounts.get(remote.account) == &api.account())
+        return &remote.outbox;
+  return nullptr;
 }
 
 // Calls `done` of this message, and of the finished messages that waited for it.
@@ -149,6 +162,10 @@ std::string Records::id_of_copy(uint64_t received_seq, std::string_view group) {
   return ("q2-" + std::to_string(received_seq)).append(group.empty() ? "" : "-").append(group);
 }
 
+std::string Records::id_of_outbox_copy(uint64_t received_seq) {
+  return std::string(js::kOutboxCopyId) + std::to_string(received_seq);
+}
+
 void Records::after_handovers(JsApiClient& api, const std::function<void()>& task) {
   const bool waits =
       handovers_.wait([home = &api.reactor(), self = api.origin(), later = task]() mutable {
@@ -164,11 +181,15 @@ void Records::after_handovers(JsApiClient& api, const std::function<void()>& tas
 void Records::store(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
   publish->error.clear();
   if (!queues_.is_kept()) publish->to_retained = false;
+  const LeafOutbox* const outbox = publish->to_outbox ? outbox_of(api, publish->subject) : nullptr;
+  publish->to_outbox = outbox != nullptr;
   const bool to_queues = publish->to_queues, to_retained = publish->to_retained;
-  publish->left = int{to_queues} + int{to_retained};
+  publish->left = int{to_queues} + int{to_retained} + int{publish->to_outbox};
   for (const Share& share : publish->shares) publish->left += int{share.is_due};
   if (publish->received_seq != 0) publish->handover = handovers_.begin();
   if (publish->left == 0) return parts_done(api, publish);
+  // First, so that the other copies do not take the last room of the store.
+  if (outbox != nullptr) write_to_outbox(api, publish, outbox->stream);
   if (to_retained) {
     retained_writes_.begin(publish->subject, api.reactor().index());
     write_retained(api, publish);
@@ -222,6 +243,18 @@ std::string Records::retained_headers(std::string_view subject, const proto::Mes
   proto::append_header(headers, kRetainedFlags, deletes ? "-1" : std::to_string(1 + 2 * qos));
   proto::append_header(headers, kRetainedOrigin, origin_);
   return headers;
+}
+
+void Records::write_to_outbox(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish,
+                              std::string_view stream) {
+  const proto::Message& message = publish->held.message;
+  std::string headers(message.headers());
+  if (publish->received_seq != 0 && !proto::header_value(headers, "Nats-Msg-Id"))
+    proto::append_header(headers, "Nats-Msg-Id", id_of_outbox_copy(publish->received_seq));
+  api.ask(js::outbox_copy_subject(stream, publish->subject), headers, message.body(),
+          api.patience_ns(), [this, &api, publish](const JsApiClient::Answer* answer) {
+            part_done(api, publish, publish->to_outbox, error_in(answer));
+          });
 }
 
 // It writes what the topic has now: a newer message may have come since an attempt before.

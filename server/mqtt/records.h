@@ -29,7 +29,7 @@
 
 namespace pipit::mqtt {
 
-// A message on its way into the queues, or to the retained messages on the disk, or both.
+// A message on its way into the queues, into an outbox, or to the retained messages on the disk.
 struct StoredPublish {
   HeldMessage held;
   std::string subject;  // under which it was routed
@@ -39,6 +39,7 @@ struct StoredPublish {
   uint8_t qos = 0;
   // What is still to be written.
   bool to_queues = false, to_retained = false;
+  bool to_outbox = false;  // if an outbox has its subject
   std::vector<Share> shares;
   // Its sequence in $MQTT_qos2in, where it is deleted when all else is written; 0: it is not there. It replaces `id`.
   uint64_t received_seq = 0;
@@ -95,6 +96,7 @@ class Records {
   static void drop_received(JsApiClient& api, uint64_t seq, Done done);
   // The message id of a copy of such a message. `group`: of a share; else empty.
   static std::string id_of_copy(uint64_t received_seq, std::string_view group);
+  static std::string id_of_outbox_copy(uint64_t received_seq);
   // Runs `task`, now or later, when a queue may forget the messages with QoS 2 that it has sent by now: see Handovers.
   void after_handovers(JsApiClient& api, const std::function<void()>& task);
 
@@ -109,6 +111,8 @@ class Records {
   void note(const std::string& error);
   // `share`: null for the copy that all other subscriptions have in common.
   void write_queued(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish, Share* share);
+  void write_to_outbox(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish,
+                       std::string_view stream);
   void write_retained(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
   void remove_retained(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
   void retained_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish,

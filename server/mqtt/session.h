@@ -82,6 +82,7 @@ struct ReceivedPublish {
   bool is_published = false;  // PUBREL has come, but the message is not in the queues yet
   bool is_refused = false;    // then, for lack of the right
   bool is_queued = false;     // the queues have got its copy for subscriptions that are not shared
+  bool is_in_outbox = false;
   std::vector<Share> shares = {};
   std::string mapped = {};   // its subject then, if a mapping has changed it
   uint32_t answers_due = 0;  // PUBCOMP packets that wait for the disk

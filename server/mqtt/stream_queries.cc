@@ -85,11 +85,16 @@ void look_at_queued_ids(const Broker& broker, const Account& account,
   Reactor* const first = broker.reactors[0];
   if (manager == nullptr) return void(first->mailbox().post(std::move(then)));
   manager->run_on_worker([manager, first, look = std::move(look), then = std::move(then)] {
-    if (const js::SetupRef stream = manager->catalogue().find(kQueueStream))
-      look([&stream](std::string_view id, int64_t since_unix_ns) {
+    std::vector<js::SetupRef> streams = manager->catalogue().all();
+    std::erase_if(streams, [](const js::SetupRef& stream) {
+      return stream->name() != kQueueStream && !stream->config.metadata.contains(js::kOutboxKey);
+    });
+    look([&streams](std::string_view id, int64_t since_unix_ns) {
+      return std::ranges::any_of(streams, [&](const js::SetupRef& stream) {
         const auto seq = stream->store->find_id(stream->id, id, since_unix_ns);
         return seq && seq.value() != 0;
       });
+    });
     first->mailbox().post(then);
   });
 }

@@ -33,7 +33,7 @@ std::vector<std::string> queue_names(const Broker& broker, const Account& accoun
 // The two that follow read the disk. So they call `look` and `test` on the thread of JetStream's API, and `then` on the first
 // reactor, unless the server stops. They may be called before the reactors run.
 
-// Whether $MQTT_msgs has a message with this id that it has got at `since_unix_ns` or later. Of messages that it has deleted
+// Whether $MQTT_msgs or an outbox has a message with this id that it has got at `since_unix_ns` or later. Of messages that it has deleted
 // it knows only the latest.
 using HasQueuedId = std::function<bool(std::string_view id, int64_t since_unix_ns)>;
 void look_at_queued_ids(const Broker& broker, const Account& account,
