@@ -111,6 +111,12 @@ std::vector<Manager*> JetStream::all() const {
   return all;
 }
 
+SetupRef JetStream::find_stream(std::string_view account, std::string_view stream) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = managers_.find(account);
+  return found == managers_.end() ? nullptr : found->second->catalogue().find(stream);
+}
+
 Usage JetStream::usage() const {
   Usage sum;
   for (const Shared& each : share_all()) {

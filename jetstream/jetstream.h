@@ -54,6 +54,8 @@ class JetStream {
   const Settings& settings() const { return storage_->settings(); }
   const Storage& storage() const { return *storage_; }
   Usage usage() const;  // [any thread] of all accounts
+  // [any thread] Null: the account has no such stream.
+  SetupRef find_stream(std::string_view account, std::string_view stream) const;
 
  private:
   // Another thread may destroy a Manager that nobody shares.

@@ -2,12 +2,14 @@
 
 #include <fcntl.h>
 
+#include <algorithm>
 #include <thread>
 
 #include "pipit_config.h"
 #include "server/auth/logins.h"
 #include "server/config/config_origins.h"
 #include "server/config/reload_check.h"
+#include "server/jetstream_host/jetstream_accounts.h"
 #include "server/leaf/leaf_address.h"
 #include "server/mqtt/mqtt.h"
 #include "server/threads/callback_scope.h"
@@ -15,6 +17,15 @@
 #include "transport/start_thread.h"
 
 namespace pipit {
+namespace {
+
+bool has_outbox(const Options& options) {
+  return std::ranges::any_of(options.leafnodes.remotes, [](const LeafRemote& remote) {
+    return !remote.outbox.subjects.empty();
+  });
+}
+
+}  // namespace
 
 Result<void> Server::Impl::bind() {
   const Options& options = broker_.options;
@@ -252,6 +263,7 @@ Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
   const int64_t limit = std::max<int64_t>(options.max_connections, 0);
   const bool lowered = limit < broker_.settings()->options.max_connections;
   if (logins_.claims != nullptr) logins_.claims->preload(options.operators.preload);
+  const bool with_outboxes = has_outbox(options) || has_outbox(broker_.settings()->options);
   broker_.change_settings(std::move(options));
   logins_.prepare();
   with_jetstream([this](js::JetStream& jetstream) { take_jetstream_options(broker_, jetstream); });
@@ -267,8 +279,9 @@ Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
         loops_[i]->reactor().take_settings();
         if (i == 0) system_->take_settings();
       },
-      [done = std::move(done)] {
-        if (done) done();
+      [this, with_outboxes, done = done ? std::move(done) : std::function([] {})] {
+        if (with_outboxes) return change_outbox_streams(broker_, done);
+        done();
       });
   return {};
 }

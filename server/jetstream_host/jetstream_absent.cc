@@ -1,5 +1,8 @@
 // A build without JetStream: left_out() has refused whoever asks for it, so there is none to open.
+#include <functional>
+
 #include "server/broker/broker.h"
+#include "server/jetstream_host/jetstream_accounts.h"
 #include "server/jetstream_host/jetstream_setup.h"
 #include "server/jetstream_host/outbox_stream.h"
 
@@ -11,7 +14,8 @@ void start_jetstream(js::JetStream&) {}
 void tell_jetstream_clients(js::JetStream&, size_t) {}
 void take_jetstream_options(Broker&, js::JetStream&) {}
 void begin_stop_jetstream(js::JetStream&) {}
-void settle_outbox_streams(Broker&) {}
+void change_outbox_streams(Broker&, const std::function<void()>& done) { done(); }
+void count_waiting(const Broker&, OutboxInfo&) {}
 
 Result<JetStreamOwner> open_jetstream(Broker&) {
   return Error{Errc::not_built, 0, "jetstream", "jetstream is left out of this build"};

@@ -159,4 +159,28 @@ void change_jetstream_accounts(Broker& broker, js::JetStream& jetstream) {
   jetstream.later([&broker, &jetstream] { follow_options(broker, jetstream); });
 }
 
+void change_outbox_streams(Broker& broker, const std::function<void()>& done) {
+  js::JetStream* const jetstream = broker.jetstream;
+  if (jetstream == nullptr) return done();
+  const auto settle_all = [&broker, jetstream, done] {
+    const std::vector<js::Manager*> managers = jetstream->all();
+    const auto left = std::make_shared<std::atomic<size_t>>(managers.size() + 1);
+    const auto count_down = [&broker, left, done] {
+      if (left->fetch_sub(1, std::memory_order_acq_rel) == 1)
+        broker.reactors[0]->mailbox().post(done);
+    };
+    for (js::Manager* const manager : managers)
+      manager->run_on_worker([&broker, manager, count_down] {
+        settle_outbox_streams(broker, *manager);
+        count_down();
+      });
+    count_down();
+  };
+  // A new account has its Manager after one round of the reactors: see begin().
+  jetstream->later([&broker, jetstream, settle_all] {
+    on_reactors(
+        broker, *jetstream, [](size_t) {}, settle_all);
+  });
+}
+
 }  // namespace pipit

@@ -1,5 +1,7 @@
 // Which accounts have JetStream, at the start and after each reload.
 #pragma once
+#include <functional>
+
 #include "pipit/result.h"
 
 namespace pipit {
@@ -13,5 +15,8 @@ class JetStream;
 Result<void> open_jetstream_accounts(Broker& broker, js::JetStream& jetstream);
 // [any thread] Those that have it now get it soon; others lose it, and their streams stay on the disk.
 void change_jetstream_accounts(Broker& broker, js::JetStream& jetstream);
+// [a reactor] Gives all accounts the streams of the outboxes in the current settings, also those accounts that
+// change_jetstream_accounts() is just adding. Then calls `done` on reactor 0, unless the server stops first.
+void change_outbox_streams(Broker& broker, const std::function<void()>& done);
 
 }  // namespace pipit

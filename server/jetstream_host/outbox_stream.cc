@@ -87,13 +87,14 @@ void settle_outbox_streams(Broker& broker, js::Manager& manager) {
   }
 }
 
-void settle_outbox_streams(Broker& broker) {
-  js::JetStream* const jetstream = broker.jetstream;
-  if (jetstream == nullptr) return;
-  jetstream->later([&broker, jetstream] {
-    for (js::Manager* const manager : jetstream->all())
-      manager->run_on_worker([&broker, manager] { settle_outbox_streams(broker, *manager); });
-  });
+void count_waiting(const Broker& broker, OutboxInfo& outbox) {
+  if (broker.jetstream == nullptr) return;
+  const js::SetupRef stream = broker.jetstream->find_stream(outbox.account, outbox.stream);
+  if (stream == nullptr || !is_marked_as_outbox(*stream)) return;
+  if (const auto state = stream->store->state(stream->id)) {
+    outbox.waiting = state.value().messages;
+    outbox.waiting_bytes = state.value().bytes;
+  }
 }
 
 }  // namespace pipit

@@ -18,7 +18,8 @@ bool is_outbox_stream(const StreamConfig& config);
 // no more messages, and is deleted if it is empty. Outbox reports a stream that cannot be made.
 // [before the reactors run, so that no publish comes too early, or on the worker of `manager`]
 void settle_outbox_streams(Broker& broker, js::Manager& manager);
-// [any thread, while JetStream is open] The same for all accounts, soon.
-void settle_outbox_streams(Broker& broker);
+
+// [any thread, while JetStream is open] Sets the numbers of waiting messages to what the stream of the outbox has now.
+void count_waiting(const Broker& broker, OutboxInfo& outbox);
 
 }  // namespace pipit

@@ -12,14 +12,11 @@ void HubRemotes::take_settings() {
   if (stopped_) return;
   const std::shared_ptr<const Settings> settings = broker_.settings();
   const std::vector<LeafRemote>& wanted = settings->options.leafnodes.remotes;
-  bool had_outbox = false;
   std::erase_if(remotes_, [&](const std::shared_ptr<HubRemote>& remote) {
     if (std::ranges::find(wanted, remote->options()) != wanted.end()) return false;
-    had_outbox = had_outbox || remote->outbox();
     remote->stop();
     return true;
   });
-  if (had_outbox) settle_outbox_streams(broker_);
   for (const LeafRemote& options : wanted) {
     const auto is_same = [&](const auto& remote) { return remote->options() == options; };
     if ((options.disabled && options.outbox.subjects.empty()) ||
@@ -44,7 +41,7 @@ std::vector<OutboxInfo> HubRemotes::outboxes() {
   const std::lock_guard lock(mutex_);
   std::vector<OutboxInfo> all;
   for (const auto& remote : remotes_)
-    if (remote->outbox()) all.push_back(remote->outbox()->status());
+    if (remote->outbox()) count_waiting(broker_, all.emplace_back(remote->outbox()->status()));
   return all;
 }
 

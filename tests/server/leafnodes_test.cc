@@ -63,7 +63,8 @@ TEST_CASE("a program is told when its leaf node joins a hub and loses it") {
 
 TEST_CASE("a program sees the state of its outbox") {
   Options edge = local_options();
-  edge.leafnodes.remotes = {{.urls = {"nats://127.0.0.1:1"}, .outbox = {.subjects = {"telemetry.>"}}}};
+  edge.leafnodes.remotes = {
+      {.urls = {"nats://127.0.0.1:1"}, .outbox = {.subjects = {"telemetry.>"}}}};
   edge.jetstream.enabled = true;
   const TempDir folder;
   edge.jetstream.store_dir = folder.path().string();
@@ -73,6 +74,31 @@ TEST_CASE("a program sees the state of its outbox") {
   CHECK(all[0].stream == "OUTBOX");
   CHECK(all[0].account == "$G");
   CHECK(all[0].sent == 0);
+}
+
+TEST_CASE("an outbox stores and counts messages at once after a reload and a start") {
+  constexpr uint64_t kCount = 20;
+  Options edge = local_options();
+  edge.leafnodes.remotes = {
+      {.urls = {"nats://127.0.0.1:1"}, .disabled = true, .outbox = {.subjects = {"telemetry.>"}}}};
+  edge.jetstream.enabled = true;
+  const TempDir folder;
+  edge.jetstream.store_dir = folder.path().string();
+  {
+    ThreadsHost near(edge);
+    auto client = near.server->connect().value();
+    for (uint64_t count = 1; count <= kCount; ++count) {
+      const std::string subject = "more." + std::to_string(count);
+      edge.leafnodes.remotes[0].outbox.subjects.push_back(subject);
+      std::promise<void> applied;
+      REQUIRE(near.server->reload(edge, [&applied] { applied.set_value(); }).ok());
+      REQUIRE(applied.get_future().wait_for(kPatience) == std::future_status::ready);
+      REQUIRE(client->request(subject, "x", kPatience).ok());
+      CHECK(near.server->outboxes().at(0).waiting == count);
+    }
+  }
+  ThreadsHost near(edge);
+  CHECK(near.server->outboxes().at(0).waiting == kCount);
 }
 
 }  // namespace leafnodes_test
