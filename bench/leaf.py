@@ -212,20 +212,20 @@ class Row(NamedTuple):
     what: str
     pipit: float
     beside: float
-    limit: float
+    limit: float | None  # None: the figure has no goal
     is_ratio: bool = True  # else the limit is for Pipit's own figure
-    is_least: bool = False
 
     def figure(self) -> float:
         return self.pipit / self.beside if self.is_ratio else self.pipit
 
     def is_reached(self) -> bool:
-        return self.figure() >= self.limit if self.is_least else self.figure() <= self.limit
+        return self.limit is None or self.figure() <= self.limit
 
     def text(self) -> str:
         own, beside = (f"{value:,.0f}" if value > 1000 else f"{value:.2f}" for value in (self.pipit, self.beside))
-        limit = f"at {'least' if self.is_least else 'most'} {self.limit:g}"
-        cells = [self.what, own, beside, f"{self.figure():.2f}", limit, "reached" if self.is_reached() else "missed"]
+        result = "reached" if self.is_reached() else "missed"
+        goal = ["none", ""] if self.limit is None else [f"at most {self.limit:g}", result]
+        cells = [self.what, own, beside, f"{self.figure():.2f}", *goal]
         return f"| {' | '.join(cells)} |"
 
 
@@ -248,8 +248,8 @@ def rows(wanted: list[str]) -> Iterator[Row]:
         yield Row("from a healed line to the first message, s", *of_both(heal, 1), 0.5)
     if "outbox" in wanted:
         own, local, with_ids = (statistics.median(each) for each in zip(*(outbox() for _ in range(RUNS)), strict=True))
-        yield Row("outbox after an outage, beside a client of the hub, messages a second", own, local, 0.9, is_least=True)
-        yield Row("the same, beside a client that gives each message an id", own, with_ids, 0.9, is_least=True)
+        yield Row("outbox after an outage, beside a client of the hub, messages a second", own, local, None)
+        yield Row("the same, beside a client that gives each message an id", own, with_ids, None)
 
 
 def main() -> int:

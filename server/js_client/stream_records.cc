@@ -353,6 +353,15 @@ std::string write_consumer_config(const ConsumerConfig& config) {
   return out;
 }
 
+std::string republished_subjects(const StreamConfig& config) {
+  const std::string object = "{" + config.more + "}";
+  const auto republish = Members(object).text_of("republish");
+  if (!republish) return {};
+  std::string source;
+  Members(republish->text).take("src", source);
+  return source.empty() ? ">" : source;
+}
+
 Result<PubAck> read_pub_ack(std::string_view body, const char* where) {
   auto answer = open_answer(body, where);
   if (!answer.ok()) return answer.take_error();

@@ -21,6 +21,8 @@ Error to_error(js::ApiError error, const char* where);
 
 std::string write_stream_config(const StreamConfig& config);
 std::string write_consumer_config(const ConsumerConfig& config);
+// The pattern of the messages that the stream republishes; empty: it has no `republish`.
+std::string republished_subjects(const StreamConfig& config);
 
 Result<PubAck> read_pub_ack(std::string_view body, const char* where);
 Result<StreamInfo> read_stream_info(std::string_view body, const char* where);

@@ -20,22 +20,35 @@ class HubStreams {
     std::vector<std::string> subjects;
     bool keeps = true;       // messages stay there under their subjects until a limit is reached
     size_t max_message = 0;  // bytes, with headers; 0: no limit
+    size_t max_per_subject = 0;    // messages; 0: no limit
+    std::string republished = {};  // the pattern of `republish`; empty: none
+    uint64_t last_seq = 0;
   };
 
   void set(std::vector<Stream> list);
+  bool was_set() const { return was_set_; }
   // Null: the list has none for it. Valid until set().
   const Stream* listed(std::string_view subject) const;
   // Whether the list has a stream of another name.
   bool lists_other_than(std::string_view name) const;
+  // A stream that republishes messages on one of these patterns; null: none does. Valid until set().
+  const Stream* republishing(const std::vector<std::string>& patterns) const;
+  // The stream of `subject` stores new messages after this sequence; 0: not known.
+  uint64_t last_seq(std::string_view subject) const;
+  // The stream with this number has stored a message at `seq`.
+  void set_last_seq(uint32_t number, uint64_t seq);
   // A small number for each stream, which stays. Subjects that are not known count for the first one.
   uint32_t number_of(const std::string& subject) const;
   uint32_t number_by_name(std::string_view name);
+  bool has_number(std::string_view name) const;
+  const std::string& name_of(uint32_t number) const { return names_[number]; }
   // The stream with this number has answered a message on `subject`. True: number_of() has changed.
   bool learn(const std::string& subject, uint32_t number);
 
  private:
   static constexpr size_t kMostLearned = 16'384;
 
+  bool was_set_ = false;
   std::vector<std::string> names_;  // by number
   std::vector<std::pair<Stream, uint32_t>> list_;
   std::unordered_map<std::string, uint32_t> learned_;

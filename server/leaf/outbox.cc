@@ -3,9 +3,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "protocol/header_edit.h"
 #include "protocol/headers.h"
+#include "protocol/jetstream/outbox_copy.h"
 #include "protocol/json_writer.h"
 #include "protocol/sha256.h"
+#include "protocol/subject.h"
 #include "server/auth/jwt/operator_mode.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
@@ -15,6 +18,7 @@
 #include "server/crypto/identity.h"
 #include "server/jetstream_host/outbox_stream.h"
 #include "server/js_client/stream_records.h"
+#include "server/leaf/hub_lookup.h"
 
 namespace pipit {
 namespace {
@@ -25,6 +29,21 @@ constexpr std::chrono::milliseconds kAgain{1000}, kTick{250}, kIdleTick{1000};
 constexpr std::chrono::seconds kPullExpires{30};
 constexpr int64_t kLookEveryNs = 2 * kNsPerSecond;
 
+// Names the first subject of the outbox whose messages can never reach the hub; empty: there is none.
+std::string warning_of(const LeafRemote& remote) {
+  for (const std::string& subject : remote.outbox.subjects) {
+    const std::string never = "messages on " + subject + " can never pass the connection";
+    if (proto::collide(subject, "$KV.>") || proto::collide(subject, "$OBJ.>"))
+      return never +
+             ". Remove it from the outbox, and copy the bucket by a mirror or source at the hub";
+    if (proto::collide(subject, "$MQTT.>"))
+      return never + ". Give the outbox the subjects to which devices publish";
+    for (const std::string& denied : remote.deny_exports)
+      if (proto::is_subset(subject, denied)) return never + ", because deny_exports forbids them";
+  }
+  return {};
+}
+
 }  // namespace
 
 Outbox::Outbox(Broker& broker, Reactor& home, const LeafRemote& remote)
@@ -33,7 +52,10 @@ Outbox::Outbox(Broker& broker, Reactor& home, const LeafRemote& remote)
       account_(remote.account),
       options_(remote.outbox),
       deny_exports_(remote.deny_exports),
-      answer_inbox_("_INBOX." + make_unique_id() + ".") {
+      answer_inbox_("_INBOX." + make_unique_id() + "."),
+      lookup_(make_lookup()) {
+  window_.set_ordered(options_.ordered);
+  status_.warning = warning_of(remote);
   status_.stream = options_.stream;
   status_.account = account_.empty() ? "$G" : account_;
 }
@@ -53,6 +75,7 @@ void Outbox::stop() {
   home_.mailbox().post([self = shared_from_this()] {
     self->stopped_ = true;
     self->link_ = nullptr;
+    self->lookup_->set_link(nullptr);
     if (self->client_) self->client_->close();
   });
 }
@@ -89,6 +112,7 @@ void Outbox::tell(std::string_view what, uint64_t count, const std::string& why)
 
 void Outbox::open() {
   if (stopped_) return;
+  if (!status_.warning.empty()) say(true, status_.warning);
   ClientOptions options;
   options.name = "outbox " + options_.stream;
   options.account = account_;
@@ -124,7 +148,7 @@ void Outbox::ask(const js::api::Request& request, const Then& then) {
 // All that was read and not acknowledged comes again after make_stream().
 void Outbox::stop_reading() {
   if (pulled_) client_->close_subscription(std::exchange(pulled_, nullptr));
-  end_lookup();
+  lookup_->cancel();
   for (const Entry* const entry : window_.all())
     if (entry->attempt > 0 && (entry->state != Entry::State::waiting || entry->may_repeat))
       marks_.suspect(entry->message);
@@ -296,6 +320,10 @@ void Outbox::on_pulled(const MessageView& message) {
   taken.payload = message.payload;
   taken.taken = message.reply;
   taken.id = message.header("Nats-Msg-Id").value_or("");
+  if (taken.id.starts_with(js::kOutboxCopyId)) {
+    proto::remove_header(taken.headers, "Nats-Msg-Id");
+    taken.id.clear();
+  }
   if (taken.id.empty()) taken.id = marks_.id_of(taken);
   using Verdict = OutboxMarks::Verdict;
   // One that comes again was refused.
@@ -303,6 +331,9 @@ void Outbox::on_pulled(const MessageView& message) {
       place.value().attempt <= 1 && (taken.seq <= sent_before_ || marks_.is_suspect(taken));
   const Verdict verdict = may_be_sent ? marks_.judge(taken) : Verdict::missing;
   if (verdict == Verdict::stored) return done(taken);
+  if (may_be_sent && verdict == Verdict::missing)
+    if (const auto unchecked = not_found_.find(taken.subject); unchecked != not_found_.end())
+      ++unchecked->second.messages;
   window_.add(std::move(taken), verdict == Verdict::unasked, home_.now_ns()).may_repeat =
       verdict == Verdict::unknown;
 }
@@ -322,7 +353,7 @@ void Outbox::tick() {
     constexpr size_t kProbed = 1000;
     look_for_late();
     look_at_aside(kProbed);
-    if (rewinds_ && window_.on_way() == 0 && !looks_) rewind();
+    if (rewinds_ && window_.on_way() == 0 && !lookup_->is_running()) rewind();
     pump();
   }
   if (pulled_ && home_.now_ns() - looked_ns_ > kLookEveryNs) look_at_stream();
@@ -344,25 +375,27 @@ void Outbox::tick() {
 
 void Outbox::look_at_stream() {
   looked_ns_ = home_.now_ns();
-  ask(js::api::stream_info(options_.stream),
-      [this, pulled = pulled_](const Result<MessageView>& answer) {
-        if (!answer.ok() || pulled != pulled_) return;
-        const auto stream = read_stream_info(answer.value().payload, kOutbox);
-        if (!stream.ok()) return open_later("its stream is gone");
-        count_deleted(stream.value());
-        if (!unchanged_.empty())
-          change_stream([this](const Result<StreamInfo>& changed) {
-            set_unchanged(changed.ok() ? "" : changed.error().text);
-          });
-        marks_.forget_before(stream.value().first_seq);
-        if (stream.value().first_seq > sent_before_ && !looks_) marks_.forget_answers();
-        // Subjects whose messages are deleted. Ever new ones would else fill the memory.
-        const size_t ended = std::erase_if(aside_, [&](const auto& each) {
-          return each.second.last_seq < stream.value().first_seq;
-        });
-        if ((ended > 0 || stream.value().messages == 0) && holds_nothing_back() && !is_deaf_)
-          set_fault({});
+  ask(js::api::stream_info(options_.stream), [this,
+                                              pulled = pulled_](const Result<MessageView>& answer) {
+    if (!answer.ok() || pulled != pulled_) return;
+    const auto stream = read_stream_info(answer.value().payload, kOutbox);
+    if (!stream.ok()) return open_later("its stream is gone");
+    count_deleted(stream.value());
+    if (!unchanged_.empty())
+      change_stream([this](const Result<StreamInfo>& changed) {
+        set_unchanged(changed.ok() ? "" : changed.error().text);
       });
+    // The window still sends messages that the stream has deleted.
+    const std::vector<const Entry*> read = window_.all();
+    marks_.forget_before(
+        std::min(stream.value().first_seq, read.empty() ? UINT64_MAX : read.front()->message.seq));
+    if (stream.value().first_seq > sent_before_ && !lookup_->is_running()) marks_.forget_answers();
+    // Subjects whose messages are deleted. Ever new ones would else fill the memory.
+    const size_t ended = std::erase_if(
+        aside_, [&](const auto& each) { return each.second.last_seq < stream.value().first_seq; });
+    if ((ended > 0 || stream.value().messages == 0) && holds_nothing_back() && !is_deaf_)
+      set_fault({});
+  });
 }
 
 // A full stream deletes its oldest messages without an event. So this counts the messages that have left the stream, and

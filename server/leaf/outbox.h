@@ -8,7 +8,7 @@
 //   outbox.cc           the stream, its consumer, and what is read ahead
 //   outbox_delivery.cc  messages on their way, and the answers of the hub
 //   outbox_aside.cc     subjects that the hub does not take
-//   outbox_lookup.cc    asks the hub which messages it has, where that is not known
+//   outbox_lookup.cc    settles messages of which it is not known whether the hub has them
 //
 // Lives on the reactor of the link. start(), stop(), status() and inbox() are for any thread.
 #pragma once
@@ -39,6 +39,7 @@
 namespace pipit {
 
 struct Broker;
+class HubLookup;
 class OutboundLeafLink;
 class Reactor;
 
@@ -99,6 +100,7 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   size_t room_for(const std::string& subject) const;
   bool can_follow(const OutboxMessage& message, const OutboxMessage& before);
   void count_repeated(const Entry& entry);
+  void add_repeated(size_t count);
   void look_for_late();
   void on_answer(const MessageView& message);
   void on_stored(const OutboxWindow::Answer& answer);
@@ -112,6 +114,7 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   Obstacle obstacle_of(const std::string& subject);
   bool waits_for(const std::string& subject, Obstacle obstacle);
   void set_aside(const std::string& subject, Obstacle obstacle, uint64_t seq);
+  void report_unacknowledged(const std::string& subject);
   bool pass_full_stream(const std::string& subject);
   void stream_has_room(const std::string& subject);
   bool leave_aside(const std::string& subject, uint64_t seq);
@@ -122,14 +125,13 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   bool holds_nothing_back() const { return aside_.empty() && full_.empty(); }
 
   // outbox_lookup.cc
-  void look_up();
-  void take_streams(const Result<MessageView>& answer);
-  void look_up_messages();
-  bool try_again(const Error& error);
-  void found(const std::string& subject, bool keeps, const Result<MessageView>& answer);
-  void settle(const std::string& subject, std::optional<std::string_view> newest, bool is_complete);
-  void ask_hub(const js::api::Request& request, Then then);
-  void end_lookup();
+  std::shared_ptr<HubLookup> make_lookup();
+  std::vector<std::string> on_listed();
+  void on_lookup_failed(const Error& error, int64_t failing_for_ns);
+  // Neither a list nor an acknowledgement has come. nats-server does not answer for an account without JetStream.
+  bool hub_was_always_silent() const { return !streams_.was_set() && status_.sent == 0; }
+  void settle(const std::string& subject, OutboxMarks::Findings findings);
+  void check_mapping(const std::string& subject, uint32_t stream, uint64_t hub_seq);
 
   Broker& broker_;
   Reactor& home_;
@@ -195,20 +197,16 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   // Messages that the outbox reads before it tries a full stream again, so that it reaches those after a long backlog.
   uint64_t to_read_ = 0;
 
-  // A lookup:
-  bool looks_ = false;
+  // Lookups:
+  std::shared_ptr<HubLookup> lookup_;
   bool wants_list_ = false;  // one is due, although no message is in doubt
-  bool is_told_ = false;     // the hub has listed its streams
-  int64_t listed_ns_ = 0;
-  int64_t heard_ns_ = 0;       // when it began, or got its last answer
-  int64_t failing_ns_ = 0;     // since when lookups fail; 0: they do not
-  int64_t mute_until_ns_ = 0;  // the hub is not asked, because it did not answer for long
-  std::vector<HubStreams::Stream> listing_;
   std::map<std::string, std::vector<uint64_t>> sought_;  // sequences by subject
-  std::vector<std::string> to_ask_;                      // subjects
-  std::map<std::string, Then, std::less<>>
-      questions_;  // to the hub, by the end of their reply subject
-  uint64_t question_ = 0;
+  // Messages that are sent again because a lookup did not find them, until check_mapping() has its answer.
+  struct NotFound {
+    size_t messages = 0;
+    bool is_checked = false;
+  };
+  std::map<std::string, NotFound> not_found_;  // by subject
 };
 
 }  // namespace pipit

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "server/broker/reactor.h"
+#include "server/leaf/hub_lookup.h"
 #include "server/leaf/outbound_leaf_link.h"
 #include "server/leaf/outbox.h"
 
@@ -64,8 +65,19 @@ void Outbox::set_aside(const std::string& subject, Obstacle obstacle, uint64_t s
     set_fault("deny_exports of the remote does not allow to send " + subject, "DENIED");
   else if (obstacle == Obstacle::no_right)
     set_fault("the hub does not allow to publish to " + subject, "DENIED");
+  else if (obstacle == Obstacle::no_answer)
+    report_unacknowledged(subject);
   else if (obstacle != Obstacle::full)
     set_fault("the hub has no stream for the subject " + subject, "NO_STREAM");
+}
+
+void Outbox::report_unacknowledged(const std::string& subject) {
+  set_fault("the hub takes messages on " + subject +
+                ", but no stream acknowledges them. If their stream is behind a stream "
+                "import, no acknowledgement can return: use a service import. Otherwise the hub "
+                "has no stream for the subject " +
+                subject,
+            "NO_STREAM");
 }
 
 // The stream for `subject` has no room. True: its subjects are set aside as their messages come up, so that other streams get
@@ -119,7 +131,8 @@ void Outbox::look_at_aside(size_t most) {
     const int64_t not_before_ns = each->second.not_before_ns;
     if (may_return(each->first, not_before_ns)) rewinds_ = true;
     // Only the list shows a new stream for a subject that has a subscriber anyway.
-    if (not_before_ns > now && is_told_ && now - listed_ns_ > kListEveryNs) wants_list_ = true;
+    if (not_before_ns > now && lookup_->hub_lists() && now - lookup_->begun_ns() > kListEveryNs)
+      wants_list_ = true;
     if (left == 1) probed_ = each->first;
   }
 }

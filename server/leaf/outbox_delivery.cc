@@ -5,10 +5,12 @@
 
 #include "jetstream/formats/publish_headers.h"
 #include "protocol/header_edit.h"
+#include "protocol/headers.h"
 #include "protocol/jetstream/pub_ack_text.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/js_client/stream_records.h"
+#include "server/leaf/hub_lookup.h"
 #include "server/leaf/outbound_leaf_link.h"
 #include "server/leaf/outbox.h"
 
@@ -19,6 +21,8 @@ constexpr const char* kDelivery = "outbox";
 // The hub answers at once what it has read, unless its stream has no leader or its disk is slow.
 constexpr int64_t kLongestAnswerNs = 5 * kNsPerSecond, kQuickAnswerNs = kNsPerSecond;
 constexpr int64_t kPauseNs = kNsPerSecond;
+// A chain needs a list of the hub's streams that is not older than this.
+constexpr int64_t kListAgeNs = 60 * kNsPerSecond;
 constexpr size_t kMostOnWay = 16u << 20;
 // More than the outbox adds to a message, apart from ids that publishers have given.
 constexpr size_t kAddedBytes = 256;
@@ -63,7 +67,8 @@ void Outbox::link_up(OutboundLeafLink& link) {
   }
   if (std::exchange(is_deaf_, false)) set_fault({});
   link_ = &link;
-  paused_until_ns_ = pinged_ns_ = ponged_ns_ = stuck_ns_ = failing_ns_ = mute_until_ns_ = 0;
+  paused_until_ns_ = pinged_ns_ = ponged_ns_ = stuck_ns_ = 0;
+  lookup_->set_link(link_);
   most_on_way_ = 4 * kLeastOnWay;
   answers_come_ = false;
   wants_list_ = true;
@@ -72,7 +77,8 @@ void Outbox::link_up(OutboundLeafLink& link) {
 
 void Outbox::link_down() {
   link_ = nullptr;
-  end_lookup();
+  lookup_->set_link(nullptr);
+  not_found_.clear();
   window_.doubt();
 }
 
@@ -85,9 +91,9 @@ void Outbox::pause(int64_t span_ns) {
 void Outbox::pump() {
   const int64_t now = home_.now_ns();
   pull();
-  if (link_ == nullptr || !pulled_ || looks_ || now < paused_until_ns_) return;
+  if (link_ == nullptr || !pulled_ || lookup_->is_running() || now < paused_until_ns_) return;
   if (window_.has_doubts() || (wants_list_ && (window_.count() > 0 || !aside_.empty()))) {
-    if (window_.on_way() == 0) look_up();
+    if (window_.on_way() == 0) lookup_->begin(options_.subjects);
     return;
   }
   // A subject that can pass again is not overtaken by others.
@@ -99,7 +105,12 @@ void Outbox::pump() {
   while (link_ != nullptr && window_.on_way_bytes() < most_on_way_ &&
          (answers_come_ || window_.on_way() == 0)) {
     Entry* const entry = window_.next(behind, now);
-    if (entry == nullptr || !send(*entry, behind)) break;
+    if (entry == nullptr) break;
+    // A stream may have got `republish` since the last list.
+    if (!behind.empty() && streams_.was_set() && lookup_->hub_lists() &&
+        now - lookup_->begun_ns() > kListAgeNs)
+      wants_list_ = true;
+    if (wants_list_ || !send(*entry, behind)) break;
   }
   pull();
 }
@@ -140,7 +151,10 @@ bool Outbox::send(Entry& entry, const std::string& behind) {
   if (!behind.empty()) proto::append_header(headers, "Nats-Expected-Last-Msg-Id", behind);
   // Without the headers of the outbox only its being alone keeps a message in its place.
   const bool is_bare = headers.size() + message.payload.size() > room_for(message.subject);
-  const bool is_alone = is_bare || marks_.is_overtaken(message);
+  // A rollup that arrived after later messages would delete them.
+  const bool is_alone =
+      is_bare || marks_.is_overtaken(message) ||
+      (!window_.is_ordered() && proto::header_value(message.headers, "Nats-Rollup"));
   if (is_alone && window_.on_way() > 0) return false;
   if (is_bare) headers = own_headers(message, options_.stream, marks_);
   if (headers.size() + message.payload.size() > link_->max_message()) {
@@ -155,6 +169,7 @@ bool Outbox::send(Entry& entry, const std::string& behind) {
   link_->forward(
       {.subject = message.subject, .reply = reply, .headers = headers, .bytes = message.payload});
   if (entry.may_repeat) count_repeated(entry);
+  marks_.sent(message, streams_.last_seq(message.subject), window_.is_ordered());
   window_.sent(entry, home_.now_ns(), is_silent);
   if (is_alone) window_.hold();
   return true;
@@ -165,17 +180,22 @@ void Outbox::count_repeated(const Entry& entry) {
     if (may_be_repeated_ == 0) return;
     --may_be_repeated_;
   }
-  ++repeated_;
-  note([](OutboxInfo& status) { ++status.repeated; });
+  add_repeated(1);
+}
+
+void Outbox::add_repeated(size_t count) {
+  repeated_ += count;
+  note([count](OutboxInfo& status) { status.repeated += count; });
   window_.ask_always();
 }
 
 // A slow line may need minutes for a message. So an answer is only late some time after the hub has answered a PING that
 // was sent behind the question.
 void Outbox::look_for_late() {
-  const int64_t now = home_.now_ns(), since = looks_ ? heard_ns_ : window_.oldest_ns();
+  const bool looks = lookup_->is_running();
+  const int64_t now = home_.now_ns(), since = looks ? lookup_->answered_ns() : window_.oldest_ns();
   const int64_t patience =
-      looks_ ? kLongestAnswerNs : std::clamp(10 * latency_ns_, kQuickAnswerNs, kLongestAnswerNs);
+      looks ? kLongestAnswerNs : std::clamp(10 * latency_ns_, kQuickAnswerNs, kLongestAnswerNs);
   if (since == 0 || (pinged_ns_ != 0 && ponged_ns_ == 0)) return;
   if (pinged_ns_ <= since) {
     if (now - since < kQuickAnswerNs) return;
@@ -187,36 +207,33 @@ void Outbox::look_for_late() {
   }
   if (now - ponged_ns_ < patience) return;
   answers_come_ = false;
-  if (looks_)
-    try_again(Error{Errc::timeout, 0, kDelivery, "its JetStream does not answer"});
-  else
-    window_.doubt_unanswered(pinged_ns_);
+  if (looks) return lookup_->time_out();
+  if (hub_was_always_silent()) report_unacknowledged(window_.all().front()->message.subject);
+  window_.doubt_unanswered(pinged_ns_);
 }
 
 // The end of the reply subject: "SEQ-ATTEMPT" of a message, or "?NUMBER" of a question.
 void Outbox::on_answer(const MessageView& message) {
   if (stopped_ || link_ == nullptr) return;
   const std::string_view about = message.subject.substr(answer_inbox_.size());
-  if (const auto question = questions_.find(about); question != questions_.end()) {
-    // Subscribers of all subjects get the questions, too.
-    if (message.payload.find("io.nats.jetstream.api") == message.payload.npos) return;
-    const Then then = std::move(question->second);
-    questions_.erase(question);
-    heard_ns_ = home_.now_ns();
-    return then(message);
-  }
+  if (lookup_->on_answer(about, message)) return;
   OutboxWindow::Answer answer;
   const char* const end = about.data() + about.size();
   const auto first = std::from_chars(about.data(), end, answer.seq);
   if (first.ptr == end || *first.ptr != '-') return;
   std::from_chars(first.ptr + 1, end, answer.attempt);
   const js::PubAckText receipt = js::scan_pub_ack(message.payload);
-  if (is_of_stream(receipt)) answer.stream = streams_.number_by_name(receipt.stream);
+  if (is_of_stream(receipt)) {
+    // The last list has failed, or is older than this stream, which may republish.
+    if (lookup_->hub_lists() && !streams_.has_number(receipt.stream)) wants_list_ = true;
+    answer.stream = streams_.number_by_name(receipt.stream);
+  }
   if (!is_of_stream(receipt)) {
     if (message.status() != "503") return;
     on_refusal(answer, Error{Errc::no_responders, 0, kDelivery, "no stream answers"});
   } else if (!receipt.error) {
     answer.hub_seq = receipt.is_duplicate ? 0 : receipt.seq;
+    if (answer.hub_seq != 0) streams_.set_last_seq(answer.stream, answer.hub_seq);
     on_stored(answer);
   } else if (receipt.error->code != 0) {
     on_refusal(answer, to_error(*receipt.error, kDelivery));
@@ -231,7 +248,11 @@ void Outbox::on_stored(const OutboxWindow::Answer& answer) {
   if (stored_.empty()) return;
   answers_come_ = true;
   size_t size = 0;
+  size_t following = stored_.size();
   for (const OutboxMessage& taken : stored_) {
+    // The messages of one answer have consecutive sequences at the hub.
+    if (--following < answer.hub_seq)
+      check_mapping(taken.subject, answer.stream, answer.hub_seq - following);
     size += taken.size();
     stream_has_room(taken.subject);
     done(taken);

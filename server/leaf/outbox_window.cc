@@ -30,8 +30,8 @@ OutboxWindow::Entry& OutboxWindow::add(OutboxMessage message, bool doubtful, int
 }
 
 size_t OutboxWindow::place_of(uint64_t seq) const {
-  const auto found = std::ranges::lower_bound(
-      entries_, seq, {}, [](const Entry& entry) { return entry.message.seq; });
+  const auto found = std::ranges::lower_bound(entries_, seq, {},
+                                              [](const Entry& entry) { return entry.message.seq; });
   return static_cast<size_t>(found - entries_.begin());
 }
 
@@ -108,6 +108,7 @@ void OutboxWindow::resume(int64_t now_ns) {
 
 // Requires: the entry at `from_` waits.
 OutboxWindow::Pace OutboxWindow::wanted_pace(int64_t now_ns) {
+  if (!is_ordered_) return Pace::unordered;
   if (now_ns - others_ns_ > kOthersNs) has_others_ = false;
   if (now_ns < short_runs_until_ns_) return Pace::by_subject;
   const int64_t waited_ns = now_ns - std::max(entries_[from_].added_ns, resumed_ns_);
@@ -134,6 +135,10 @@ OutboxWindow::Entry* OutboxWindow::next(std::string& behind, int64_t now_ns) {
   if (pace_ == Pace::single && wanted == Pace::chain) pace_ = wanted;
   if (holds_ || pace_ != wanted || pace_ == Pace::single) return nullptr;
   if (pace_ == Pace::by_subject) return next_by_subject();
+  if (pace_ == Pace::unordered) {
+    next_ = from_;
+    return next_ < kMostAhead ? &entries_[next_] : nullptr;
+  }
   behind = last_id_;
   return next_in_chain();
 }

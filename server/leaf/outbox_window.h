@@ -17,6 +17,9 @@
 // In a chain the answer to one message is an answer to those before it. So most are sent silently, without asking for an
 // answer, as long as nobody else publishes. If something then goes wrong, it is looked up which of them the hub has.
 //
+// A condition stays with a message that the hub passes on to a second stream, which then refuses it. So a window that is not
+// ordered has a fourth pace: many messages are on their way, each without a condition and with an answer of its own.
+//
 // No I/O. One thread.
 #pragma once
 #include <cstdint>
@@ -60,6 +63,10 @@ class OutboxWindow {
 
   // `streams` outlives this.
   explicit OutboxWindow(HubStreams& streams) : streams_(streams) {}
+
+  // Takes effect when nothing is on its way.
+  void set_ordered(bool is_ordered) { is_ordered_ = is_ordered; }
+  bool is_ordered() const { return is_ordered_; }
 
   // `doubtful`: it may have been sent before. One that comes again takes its old place. Entries are valid until the next
   // call that adds or removes one.
@@ -107,10 +114,12 @@ class OutboxWindow {
   void clear();
 
  private:
-  enum class Pace : uint8_t { single, by_subject, chain };
+  enum class Pace : uint8_t { single, by_subject, chain, unordered };
+  // How far unordered messages may be ahead of the oldest one. A lookup has to read about so many from the hub.
+  static constexpr size_t kMostAhead = 512;
   static constexpr size_t kRemembered = 256;
-  static constexpr size_t kLookedAt = 512;  // waiting messages
-  static constexpr size_t kLeastRun = 8;    // messages that the hub stores one behind the other
+  static constexpr size_t kLookedAt = 512;   // waiting messages
+  static constexpr size_t kLeastRun = 8;     // messages that the hub stores one behind the other
   static constexpr size_t kMisledMost = 16;  // count as much as one message of another publisher
   static constexpr size_t kSilentMost = 31, kSilentBytes = 32u << 10;  // until an answer is due
   // Chains begin when so many messages are here, or when one has waited for so long: alone, and beside others.
@@ -138,8 +147,10 @@ class OutboxWindow {
   size_t bytes_ = 0, on_way_ = 0, on_way_bytes_ = 0, silent_on_way_ = 0, doubtful_ = 0;
   size_t from_ = 0;  // no entry before this one is waiting
   size_t next_ = 0;  // the place of the entry that next() has returned
-  std::deque<std::pair<uint64_t, uint32_t>> asked_;  // sequence and attempt, in the order of sending
+  std::deque<std::pair<uint64_t, uint32_t>>
+      asked_;                             // sequence and attempt, in the order of sending
   size_t silent_ = 0, silent_bytes_ = 0;  // sent since the last one that the hub has to answer
+  bool is_ordered_ = true;
   bool asks_always_ = false;
   bool holds_ = false;
   Pace pace_ = Pace::single;
@@ -160,7 +171,8 @@ class OutboxWindow {
   std::map<uint32_t, uint64_t> hub_seqs_;    // of the last answer, by stream
   // Messages that the hub has stored since somebody else's last broke a chain, and how many that usually are.
   size_t run_ = 0, usual_run_ = 256;
-  std::unordered_set<std::string> busy_;  // subjects with a message on its way, at the pace by_subject
+  std::unordered_set<std::string>
+      busy_;  // subjects with a message on its way, at the pace by_subject
 };
 
 }  // namespace pipit

@@ -63,6 +63,7 @@ void write_outboxes(proto::JsonWriter& w, const StatusSources& status) {
     w.field("repeated", outbox.repeated).field("refused", outbox.refused);
     w.field("deleted", outbox.deleted);
     if (!outbox.fault.empty()) w.field("error", outbox.fault);
+    w.field_if_set("warning", outbox.warning);
     w.end_object();
   }
   w.end_array();

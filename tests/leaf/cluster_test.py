@@ -58,8 +58,8 @@ class Cluster:
         self.process.stdin.flush()
         equal(json.loads(self.process.stdout.readline()), {"done": command})
 
-    def client(self, number=1):
-        return NatsClient(self.places["clients"][number - 1], user="app", **{"pass": "app"})
+    def client(self, number=1, user="app"):
+        return NatsClient(self.places["clients"][number - 1], user=user, **{"pass": user})
 
 
 @contextlib.contextmanager

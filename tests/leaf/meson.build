@@ -40,6 +40,12 @@ if get_option('jetstream')
     suite: 'genuine', protocol: 'tap', timeout: 240)
   test('outbox over kills and power cuts', python, args: [files('outbox_once_test.py'), pipit], env: python_env,
     suite: 'genuine', protocol: 'tap', timeout: 400)
+  test('outbox unordered', python, args: [files('outbox_unordered_test.py'), pipit], env: python_env,
+    suite: 'genuine', protocol: 'tap', timeout: 400)
+  if get_option('mqtt').allowed()
+    test('outbox mqtt', python, args: [files('outbox_mqtt_test.py'), pipit], env: python_env, protocol: 'tap',
+      timeout: 120)
+  endif
   if not sanitized
     test('outbox on a simulated disk', python, args: [files('outbox_power_test.py'), pipit],
       env: python_env + {'SEED': '1'}, depends: [disk_journal, power_cut], suite: 'genuine', protocol: 'tap', timeout: 400)

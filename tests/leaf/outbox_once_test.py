@@ -118,21 +118,28 @@ def test_more_removals_are_lost_than_messages_are_read_ahead():
         equal([at_hub(there), state(near)["repeated"]], [done, 0])
 
 
-def test_power_cuts_at_any_moment():
-    """The disk is as it was at one random moment of the sending, and the hub has what was sent until a later one."""
+def cut_power_at_random(near, far, here, there, line):
+    """The disk is as it was at one random moment of the sending, and the hub has what was sent until a later one.
+    Returns a client of the last process, and the number of messages.
+    """
     dice, done, each = random.Random(SEED), 0, 300
     print("# seed of the power cuts:", SEED)
+    for _ in range(int(os.environ.get("POWER_CUTS", "12"))):
+        cut(near, line)
+        done = backlog(here, done, each, SUBJECTS)
+        line.heal()
+        first, second = sorted(done - dice.randrange(each) for _ in range(2))
+        wait_at_hub(there, first)
+        time.sleep(dice.random() / 200)
+        keep_disk(near)
+        wait_at_hub(there, second)
+        here = lose_power(near, far, there)
+    return here, done
+
+
+def test_power_cuts_at_any_moment():
     with forgetful_edge() as (near, far, here, there, line):
-        for _ in range(int(os.environ.get("POWER_CUTS", "12"))):
-            cut(near, line)
-            done = backlog(here, done, each, SUBJECTS)
-            line.heal()
-            first, second = sorted(done - dice.randrange(each) for _ in range(2))
-            wait_at_hub(there, first)
-            time.sleep(dice.random() / 200)
-            keep_disk(near)
-            wait_at_hub(there, second)
-            here = lose_power(near, far, there)
+        here, done = cut_power_at_random(near, far, here, there, line)
         check_once(near, here, there, done)
 
 
@@ -214,6 +221,22 @@ def test_a_hub_that_cannot_tell():
             near.wait_log("messages are sent again, though the hub may have had them")
             wait_empty(here)
             equal([set(numbers(there, "telemetry")), state(near)["repeated"]], [{*range(5), 100}, 5])
+
+
+def test_a_hub_that_maps_the_subjects():
+    """Its stream has both subjects, and a lookup finds nothing under the first."""
+    hub = JETSTREAM_HUB.replace("APP {", 'APP { mappings: { "telemetry.a": "telemetry.mapped" },')
+    with forgetful_edge(hub=hub) as (near, far, here, there, line):
+        cut(near, line)
+        store(here, 0, 5)
+        keep_disk(near)
+        line.heal()
+        wait_empty(here)
+        here = lose_power(near, far, there)
+        near.wait_log("the hub maps telemetry.a to telemetry.mapped")
+        wait_empty(here)
+        wait_until(lambda: state(near)["repeated"] == 5)
+        equal(numbers(there, "telemetry"), 2 * list(range(5)))
 
 
 if __name__ == "__main__":

@@ -252,6 +252,41 @@ def test_a_subject_with_a_subscriber_and_no_stream():
         equal(numbers(there, "late"), [0, 1, 2])
 
 
+@contextlib.contextmanager
+def stream_in_another_account(of_the_edge, of_the_stream):
+    """The account of the edge has no JetStream at the hub. The arguments are more settings of the two accounts."""
+    hub = JETSTREAM_HUB.replace("APP { jetstream: enabled,", f"APP {{ {of_the_edge},")
+    with alone(hub.replace("OTHER {", f"OTHER {{ jetstream: enabled, {of_the_stream},")) as (far, line):
+        there = NatsClient(far.ready().port(), user="other", **{"pass": "other"})
+        add_stream(there, "telemetry", subjects=["telemetry.>"])
+        with ServerProcess(PIPIT, config=edge_config(line)) as near:
+            near.wait_log(READY)
+            yield near, NatsClient(near.port()), there
+
+
+def test_a_stream_import_is_named():
+    imports = 'imports: [ { stream: { account: APP, subject: "telemetry.>" } } ]'
+    with stream_in_another_account('exports: [ { stream: "telemetry.>" } ]', imports) as (near, here, _):
+        store(here, 0, 3)
+        near.wait_log("behind a stream import, no acknowledgement can return: use a service import")
+
+
+def test_a_service_import_works():
+    imports = 'imports: [ { service: { account: OTHER, subject: "telemetry.>" } } ]'
+    with stream_in_another_account(imports, 'exports: [ { service: "telemetry.>" } ]') as (_, here, there):
+        done = backlog(here, 0, 1500)
+        wait_empty(here)
+        equal(numbers(there, "telemetry"), list(range(done)))
+
+
+def test_a_subject_that_can_never_pass():
+    with edge(OUTBOX.replace('"telemetry.>"', '"telemetry.>", "$KV.B.>"')) as (near, _, here, there, __):
+        near.wait_log(r"WRN.*messages on \$KV\.B\.> can never pass the connection.*mirror or source")
+        check("$KV.B.>" in state(near)["warning"], state(near))
+        store(here, 0, 3)
+        wait_messages(there, "telemetry", 3)
+
+
 def test_two_streams_at_the_hub():
     """Messages are not sent again and again, also if the edge may not list the streams."""
     for rights in (None, 'publish: ["telemetry.>"]'):

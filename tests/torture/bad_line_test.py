@@ -65,17 +65,24 @@ class Trial:
                     return
                 time.sleep(PAUSE_S)
 
+    def write_backlog(self):
+        subjects = ("telemetry.a", "telemetry.b")
+        self.written["telemetry"] = backlog(self.here, self.written["telemetry"], BACKLOG, subjects)
+
     def begin_to_drain(self):
         """Returns while a backlog is on its way, or a little later."""
         self.hub.trouble("cut", self.dice)
-        subjects = ("telemetry.a", "telemetry.b")
-        self.written["telemetry"] = backlog(self.here, self.written["telemetry"], BACKLOG, subjects)
+        self.write_backlog()
         self.hub.heal()
         left = self.dice.randrange(BACKLOG // 2, BACKLOG)
         for _ in attempts():
             if api(self.here, "STREAM.INFO.OUTBOX")["state"]["messages"] < left:
                 return
         raise AssertionError(f"the backlog stays: {state(self.near)}")
+
+    def start_edge(self):
+        self.here.close()
+        self.here = start(self.near)
 
     def run(self, troubles):
         end = time.monotonic() + SECONDS
@@ -87,8 +94,7 @@ class Trial:
                 equal(state(self.near)["repeated"], 0)
                 kill(self.near)
                 time.sleep(seconds)
-                self.here.close()
-                self.here = start(self.near)
+                self.start_edge()
             else:
                 self.hub.trouble(kind, self.dice)
                 self.write_for(seconds)

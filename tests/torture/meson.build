@@ -40,6 +40,8 @@ endif
 if get_option('jetstream')
   test('torture, a bad line to the hub', python, args: [files('bad_line_test.py'), pipit, '60'], env: torture_env,
     suite: ['torture', 'genuine'], protocol: 'tap', timeout: 500)
+endif
+if get_option('jetstream') and get_option('mqtt').allowed()
   test('torture, a bad line to a cluster', python, args: [files('bad_cluster_test.py'), pipit, '60'], env: torture_env,
     suite: ['torture', 'genuine'], protocol: 'tap', timeout: 600)
 endif
