@@ -10,6 +10,7 @@
 #include <random>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "protocol/header_edit.h"
@@ -142,13 +143,17 @@ OutboxMessage marked(const OutboxMarks& marks, uint64_t seq, uint64_t time_ms = 
 }
 
 // The marks of another process, which has asked a hub whose newest message is this one.
-OutboxMarks after_lookup(const OutboxMarks& marks, const OutboxMessage& newest) {
+// `before`: the sequences of earlier messages that it has found.
+OutboxMarks after_lookup(const OutboxMarks& marks, const OutboxMessage& newest,
+                         const std::vector<uint64_t>& before = {}) {
   std::string headers;
   proto::append_header(headers, "Nats-Msg-Id", newest.id);
   if (const std::string mark = marks.header_of(newest); !mark.empty())
     proto::append_header(headers, OutboxMarks::kHeader, mark);
   OutboxMarks next("edge");
-  next.learn("a", headers, true);
+  OutboxMarks::Findings findings{headers, true, {newest.id}, true};
+  for (const uint64_t seq : before) findings.ids.insert(marked(marks, seq).id);
+  next.learn("a", std::move(findings));
   return next;
 }
 
@@ -254,6 +259,25 @@ TEST_CASE("a refused message is not taken for stored, and hides nothing when it 
   CHECK(third.judge(marked(marks, 9)) == Verdict::stored);
   marks.forget_before(4);
   CHECK(marks.header_of(marked(marks, 10)).empty());
+}
+
+TEST_CASE("without a chain a mark covers acknowledged messages only") {
+  OutboxMarks marks("edge");
+  for (uint64_t seq = 1; seq <= 4; ++seq) marks.sent(marked(marks, seq), 100, false);
+  marks.stored(marked(marks, 1));
+  // The hub has dropped 2 and 4.
+  OutboxMarks next = after_lookup(marks, marked(marks, 5), {3});
+  for (const uint64_t seq : {1U, 3U, 5U}) CHECK(next.judge(marked(marks, seq)) == Verdict::stored);
+  for (const uint64_t seq : {2U, 4U, 6U}) CHECK(next.judge(marked(marks, seq)) == Verdict::missing);
+  // The next process sends 2, and ends before it has read 4.
+  const OutboxMarks third = after_lookup(next, marked(marks, 2), {3, 5});
+  CHECK(third.judge(marked(marks, 4)) == Verdict::missing);
+  CHECK(third.judge(marked(marks, 5)) == Verdict::stored);
+  for (const uint64_t seq : {2U, 4U, 6U}) {
+    next.sent(marked(marks, seq), 200, false);
+    next.stored(marked(marks, seq));
+  }
+  CHECK(next.header_of(marked(marks, 7)).empty());
 }
 
 }  // namespace pipit
