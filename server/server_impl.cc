@@ -6,10 +6,12 @@
 #include <thread>
 
 #include "pipit_config.h"
+#include "protocol/quote.h"
 #include "server/auth/logins.h"
 #include "server/config/config_origins.h"
 #include "server/config/reload_check.h"
 #include "server/jetstream_host/jetstream_accounts.h"
+#include "server/jetstream_host/outbox_stream.h"
 #include "server/leaf/leaf_address.h"
 #include "server/mqtt/mqtt.h"
 #include "server/threads/callback_scope.h"
@@ -85,6 +87,23 @@ int Server::Impl::listener_port(size_t index) const {
 void Server::Impl::on_accounts_changed() {
   with_jetstream([this](js::JetStream& jetstream) { take_jetstream_options(broker_, jetstream); });
   loops_[0]->reactor().mailbox().post([this] { system_->take_settings(); });
+}
+
+std::string Server::Impl::guard_consumer(const std::string& account, std::string_view stream,
+                                         std::string_view consumer, std::string_view reply) {
+  const std::shared_ptr<const Settings> settings = broker_.settings();
+  for (const LeafRemote& remote : settings->options.leafnodes.remotes)
+    if (consumer == kOutboxConsumer && !remote.outbox.subjects.empty() &&
+        remote.outbox.stream == stream && broker_.accounts.get(remote.account).name == account)
+      return "consumer belongs to the outbox " + proto::quoted(stream) +
+             "; remove the outbox from the configuration first";
+  if (mqtt_ == nullptr || !mqtt::is_queue(stream, consumer) ||
+      reply.starts_with(mqtt::kInboxPrefix))
+    return {};
+  const std::string client = mqtt::clients_of_queues(*mqtt_, account, {consumer}).front().id;
+  return "consumer belongs to the session of " +
+         (client.empty() ? "an MQTT client" : "the MQTT client " + proto::quoted(client)) +
+         "; to end the session, connect with its client id and a clean session";
 }
 
 void Server::Impl::on_last_client_gone() {

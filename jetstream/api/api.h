@@ -27,6 +27,7 @@ struct ApiCall {
   std::string_view body, headers;
   proto::JsonWriter& json;    // inside the response's object, behind its type
   std::string_view endpoint;  // the subject behind api::kPrefix
+  std::string_view reply;
 };
 
 // Nothing: it went well and the response is written.

@@ -238,6 +238,12 @@ ApiOutcome Api::consumer_delete(ApiCall& call) {
   SetupRef stream;
   ConsumerRef consumer;
   if (ApiOutcome missing = find(call, stream, consumer)) return missing;
+  if (settings_.consumer_guard) {
+    ApiError refusal = api_error(JsErr::bad_request);
+    refusal.description =
+        settings_.consumer_guard(settings_.account, call.stream, call.consumer, call.reply);
+    if (!refusal.description.empty()) return refusal;
+  }
   if (ApiOutcome fault = consumers_.remove(stream, consumer)) return fault;
   call.json.field("success", true);
   return {};

@@ -19,6 +19,9 @@ class BrokerOwner {
   virtual void on_accounts_changed() = 0;
   // [any reactor] Broker::connections has fallen to 0.
   virtual void on_last_client_gone() = 0;
+  // [not a reactor] See js::Settings::consumer_guard.
+  virtual std::string guard_consumer(const std::string& account, std::string_view stream,
+                                     std::string_view consumer, std::string_view reply) = 0;
 };
 
 // The part of a server that decides about logins.

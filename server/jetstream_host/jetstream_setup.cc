@@ -86,6 +86,9 @@ js::Settings jetstream_settings(const Broker& broker) {
                     line);
   };
   s.read_time_zone = system_time_zone;
+  s.consumer_guard = [&broker](const auto&... request) {
+    return broker.owner == nullptr ? std::string() : broker.owner->guard_consumer(request...);
+  };
   return s;
 }
 

@@ -1,5 +1,7 @@
 // The streams of outboxes: their settings, and what happens to one whose outbox is not configured any more.
 #pragma once
+#include <string_view>
+
 #include "pipit/jetstream.h"
 #include "pipit/leafnodes.h"
 
@@ -9,6 +11,9 @@ struct Broker;
 namespace js {
 class Manager;
 }
+
+// The consumer by which an outbox reads its stream.
+inline constexpr std::string_view kOutboxConsumer = "hub";
 
 // Any thread.
 StreamConfig outbox_stream(const LeafOutbox& outbox);

@@ -24,7 +24,7 @@ namespace pipit {
 namespace {
 
 constexpr const char* kOutbox = "outbox";
-constexpr std::string_view kConsumer = "hub";
+constexpr std::string_view kConsumer = kOutboxConsumer;
 constexpr std::chrono::milliseconds kAgain{1000}, kTick{250}, kIdleTick{1000};
 constexpr std::chrono::seconds kPullExpires{30};
 constexpr int64_t kLookEveryNs = 2 * kNsPerSecond;

@@ -79,9 +79,10 @@ JsApiClient& MqttAccount::api(Reactor& reactor) {
 
 JsApiClient& MqttAccount::open_api(Reactor& reactor, std::function<void()> closed) {
   // It publishes for MQTT clients, so subscribers have to honour its header for the QoS.
-  return JsApiClient::open(reactor, account_,
-                           {"$MQTT.", broker_.options.mqtt.js_api_timeout_ns, kStoresOwnMessages},
-                           std::move(closed));
+  return JsApiClient::open(
+      reactor, account_,
+      {std::string(kInboxPrefix), broker_.options.mqtt.js_api_timeout_ns, kStoresOwnMessages},
+      std::move(closed));
 }
 
 bool MqttAccount::is_in_stream(Reactor& reactor, const proto::Message& message) {
@@ -132,6 +133,14 @@ MqttAccount& Service::realm(const Account& account) {
   std::unique_ptr<MqttAccount>& realm = realms_[account.index];
   if (realm == nullptr) realm = std::make_unique<MqttAccount>(broker_, account);
   return *realm;
+}
+
+std::vector<MqttAccount*> Service::realms() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<MqttAccount*> all;
+  all.reserve(realms_.size());
+  for (const auto& [account, realm] : realms_) all.push_back(realm.get());
+  return all;
 }
 
 Figures Service::figures() const {

@@ -81,6 +81,7 @@ class Service {
 
   // Made when it is first asked for.
   MqttAccount& realm(const Account& account);
+  std::vector<MqttAccount*> realms() const;  // those that were made so far
   Figures figures() const;
 
  private:

@@ -129,6 +129,14 @@ Sessions::Counts Sessions::counts() const {
   return {entries_.size() - absent_ - with_server_, absent_};
 }
 
+void Sessions::for_each_absent(
+    const std::function<void(const Session&, int64_t since_ns)>& visit) const {
+  const std::lock_guard lock(mutex_);
+  if (absent_ == 0) return;
+  for (const auto& [client_id, entry] : entries_)
+    if (!entry.holder && entry.parked != nullptr) visit(*entry.parked, entry.parked_ns);
+}
+
 std::map<std::string, Sessions::Client, std::less<>> Sessions::clients() const {
   std::vector<Client> all;
   {

@@ -71,6 +71,8 @@ class Sessions {
   };
   // By the hash of the client id. It takes a moment for each.
   std::map<std::string, Client, std::less<>> clients() const;
+  // Calls `visit` with the lock held, and with the time since which the client is absent.
+  void for_each_absent(const std::function<void(const Session&, int64_t since_ns)>& visit) const;
 
  private:
   struct Entry {

@@ -173,7 +173,10 @@ def case_one_that_is_missing_is_made_anew():
         for is_there in (True, False):
             if not is_there:
                 lamp.goodbye()
-            home.api("CONSUMER.DELETE.$MQTT_msgs." + home.queues()[0])
+            with home.program() as program:  # with the reply subject of a server's MQTT, because clients are refused
+                program.subscribe("$MQTT.JSA.test")
+                program.publish("$JS.API.CONSUMER.DELETE.$MQTT_msgs." + home.queues()[0], reply="$MQTT.JSA.test")
+                check(b'"success":true' in program.next().data)
             if not is_there:
                 lamp = home.keeper("lamp")
             wait_until(home.queues)
