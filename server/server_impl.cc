@@ -67,9 +67,10 @@ Result<void> Server::Impl::bind() {
       broker_, leaves_,
       [this](uint16_t reactor, DialedHub& dialed) { return loops_[reactor]->join(dialed); });
   status_.lost_remotes = [this] { return remotes_->lost(); };
+  status_.unconnected_remotes = [this] { return remotes_->unconnected(); };
   status_.outboxes = [this] { return remotes_->outboxes(); };
   if (options.monitor_port() != 0 || options.log) {
-    overview_ = std::make_unique<Overview>(broker_, listeners_);
+    overview_ = std::make_unique<Overview>(status_);
     status_.overview = overview_.get();
   }
   broker_.owner = this;

@@ -322,6 +322,12 @@ Delivered Endpoint::judge(size_t pending) {
 void Endpoint::count_dropped(uint64_t messages) {
   dropped_ += messages;
   reactor_.counters().dropped_msgs += messages;
+  details().dropped_ns = reactor_.now_ns();
+}
+
+bool Endpoint::has_dropped_lately() const {
+  return dropped_ > 0 && details_ != nullptr &&
+         reactor_.now_ns() - details_->dropped_ns < broker_.health_minute_ns;
 }
 
 void Endpoint::slow_consumer(proto::CloseReason reason) {

@@ -166,6 +166,8 @@ class Endpoint {
   void add_to_sums(ReactorSnapshot& sums) const;
   // The most of pending_bytes() lately: see PendingPeak. `pending`: what it is now.
   uint64_t pending_peak(uint64_t pending) const;
+  // Whether count_dropped() was called in the last minute.
+  bool has_dropped_lately() const;
   // The part of snapshot() that costs next to nothing.
   struct Figures {
     Traffic traffic;
@@ -312,6 +314,7 @@ class Endpoint {
     std::shared_ptr<const Credentials> given;  // LoginGrant::given
     std::unique_ptr<AccountLimits> limits;     // its own, by its login; null: it has none
     int64_t expires_ns = 0;  // when its login ends, by the reactor's clock; 0: never
+    int64_t dropped_ns = 0;  // the latest count_dropped(), by the same clock
     PendingPeak pending_peak;
     uint32_t full_links = 0;  // that it waits for
     bool tls_first = false;

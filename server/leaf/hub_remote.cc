@@ -14,6 +14,7 @@
 #include "server/https/host_port.h"
 #include "server/leaf/hub_login.h"
 #include "server/leaf/outbound_leaf_link.h"
+#include "transport/loop.h"
 
 namespace pipit {
 namespace {
@@ -70,6 +71,7 @@ HubRemote::HubRemote(Broker& broker, LeafDirectory& directory, LeafRemote remote
   for (const std::string& text : remote_.urls)
     if (auto url = parse_leaf_url(text)) urls_.push_back(std::move(*url));
   PIPIT_ASSERT(!urls_.empty());
+  lost_ns_ = broker_.wall_ns(net::Loop::now_ns());
   if (!remote_.no_randomize)
     for (size_t i = urls_.size(); i > 1; --i) std::swap(urls_[i - 1], urls_[random_.below(i)]);
 }
@@ -289,6 +291,7 @@ void HubRemote::discover(const LeafUrl& by, const std::vector<std::string>& urls
 }
 
 void HubRemote::on_gone(std::string_view why, int64_t pause_ns) {
+  if (connected_.load()) lost_ns_ = broker_.wall_ns(net::Loop::now_ns());
   const bool was_joined = connected_.exchange(false);
   if (outbox_) outbox_->link_down();
   {

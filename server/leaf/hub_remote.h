@@ -41,6 +41,8 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
   const LeafRemote& options() const { return remote_; }
   // Whether the link is established, so that messages pass.
   bool connected() const { return connected_.load(); }
+  // Unix time at which the last established link has ended; before the first one, at which this was made.
+  int64_t lost_ns() const { return lost_ns_.load(); }
   // Null: this remote has none.
   const std::shared_ptr<Outbox>& outbox() const { return outbox_; }
   // Why the last attempt has failed, or the last link has ended.
@@ -77,6 +79,7 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
   const LeafRemote announced_;  // `remote_` as the hub is told of it
   HubDialer dialer_;
   std::atomic<bool> stopped_{false}, connected_{false};
+  std::atomic<int64_t> lost_ns_{0};
   std::atomic<uint32_t> attempts_{0};  // since the last link
   std::atomic<bool> is_far_{false};    // the last INFO took long, and the login had to wait for it
   std::atomic<bool> advised_{false};   // see advise_timeout(); since the last link

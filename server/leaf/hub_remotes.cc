@@ -56,6 +56,8 @@ std::vector<LeafnodeInfo> HubRemotes::unconnected() {
     for (const std::string& url : remote->options().urls)
       if (const auto parsed = parse_leaf_url(url)) info.urls.push_back(parsed->shown());
     info.fault = remote->fault();
+    info.start_ns = remote->lost_ns();
+    if (remote->outbox()) info.outbox = remote->options().outbox.stream;
   }
   return all;
 }

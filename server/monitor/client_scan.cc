@@ -35,13 +35,6 @@ uint64_t rank_of(const Endpoint::Figures& client, uint64_t peak, ClientOrder ord
   return client.pending_bytes;
 }
 
-bool has_text(const ConnectionSnapshot& client, const std::string& text) {
-  for (const std::string_view each : {std::string_view(client.name), std::string_view(client.user),
-                                      client.account, std::string_view(client.ip)})
-    if (proto::lowered(each).find(text) != std::string::npos) return true;
-  return false;
-}
-
 // One look at all reactors. Each has a part of its own, which it alone touches until all have ended.
 struct ClientScan {
   struct Ranked {
@@ -68,7 +61,7 @@ struct ClientScan {
     ++part.seen.clients;
     const Endpoint::Figures figures = client.figures();
     const uint64_t peak = client.pending_peak(figures.pending_bytes);
-    if (peak < wanted.peak_from) return;
+    if (peak < wanted.peak_from && !client.has_dropped_lately()) return;
     const uint64_t rank = rank_of(figures, peak, wanted.order);
     const bool full = part.top.size() == wanted.most;
     if (wanted.most == 0 || (full && rank <= part.top.front().rank)) return;
@@ -123,6 +116,13 @@ void scan_some(const std::shared_ptr<ClientScan>& scan, Reactor& reactor) {
 }
 
 }  // namespace
+
+bool has_text(const ConnectionSnapshot& client, const std::string& text) {
+  for (const std::string_view each : {std::string_view(client.name), std::string_view(client.user),
+                                      client.account, std::string_view(client.ip)})
+    if (proto::lowered(each).find(text) != std::string::npos) return true;
+  return false;
+}
 
 std::optional<ClientOrder> client_order(std::string_view name) {
   constexpr std::pair<std::string_view, ClientOrder> kNames[] = {

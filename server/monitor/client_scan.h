@@ -22,10 +22,13 @@ std::optional<ClientOrder> client_order(std::string_view name);
 struct ClientsWanted {
   ClientOrder order = ClientOrder::unsent;
   size_t most = 10;
-  uint64_t peak_from =
-      0;             // only clients for which this many bytes have waited in the server lately
+  // Only clients for which this many bytes have waited in the server lately, or for which messages were dropped.
+  uint64_t peak_from = 0;
   std::string text;  // only clients with this in their name, user, account or address; empty: all
 };
+
+// Whether the name, user, account or address of a client or link contains `text`, which is in lower case.
+bool has_text(const ConnectionSnapshot& client, const std::string& text);
 
 struct ClientsSeen {
   uint64_t clients = 0;                      // all, not only those in `top`

@@ -20,13 +20,12 @@ using HealthKind = HealthReason::Kind;
 using Show = HealthReason::Show;
 
 // Both kinds of a certificate have one name, so that an alert on it does not end when the certificate does.
-constexpr std::array<std::string_view, 18> kKindNames = {
-    "store",          "stream_not_opened", "disk_full_soon",
-    "storage_limit",  "stream_full",       "damaged",
-    "no_connections", "certificate",       "stopped",
-    "will_miss",      "disk_full_later",   "unread",
-    "slower",         "gave_up",           "cut_off",
-    "failed_logins",  "certificate",       "reload"};
+constexpr auto kKindNames = std::to_array<std::string_view>(
+    {"store",     "stream_not_opened", "disk_full_soon", "storage_limit",  "stream_full",
+     "damaged",   "no_connections",    "certificate",    "link_lost",      "stopped",
+     "will_miss", "disk_full_later",   "link_lost",      "outbox_stalled", "unread",
+     "slower",    "gave_up",           "cut_off",        "failed_logins",  "certificate",
+     "reload"});
 static_assert(kKindNames.size() == static_cast<size_t>(HealthKind::reload) + 1);
 
 constexpr uint64_t kFailedLogins = 30;  // from one address in ten minutes
@@ -41,6 +40,17 @@ std::string joined(const std::vector<std::string>& names) {
 
 const StreamFigures* largest(const HealthFigures& now) {
   return now.store.largest.empty() ? nullptr : &now.store.largest.front();
+}
+
+// How a stream of the server's own becomes smaller, in place of the advice to purge it.
+std::string advice_for_own(const StreamFigures& stream) {
+  return stream.owner == StreamOwner::outbox
+             ? "The outbox " + name_text(stream.name) +
+                   " becomes smaller when the hub takes its messages, or by its max_bytes and "
+                   "max_age. "
+             : name_text(stream.name) +
+                   " belongs to MQTT: max_queued_messages, max_retained_bytes and "
+                   "consumer_inactive_threshold limit what that stores. ";
 }
 
 void judge_disk(const HealthFigures& now, std::vector<HealthReason>& reasons) {
@@ -62,7 +72,9 @@ void judge_disk(const HealthFigures& now, std::vector<HealthReason>& reasons) {
     reason.more += " The largest stream is " + name_text(stream->name) + " with " +
                    size_text(stream->bytes) + ".";
     reason.todo =
-        "Give " + name_text(stream->name) + " a limit (max_bytes or max_age), or purge it. ";
+        stream->owner != StreamOwner::none
+            ? advice_for_own(*stream)
+            : "Give " + name_text(stream->name) + " a limit (max_bytes or max_age), or purge it. ";
     reason.account = stream->account;
     reason.stream = stream->name;
     reason.show = Show::stream;
@@ -95,13 +107,15 @@ void judge_storage_limit(const HealthFigures& now, std::vector<HealthReason>& re
     if (!full) reason.more += " Messages were refused in the last minute.";
     reason.todo = "Raise " + key;
   }
-  reason.todo += ", or purge a stream. Until then new messages are refused.";
   // The largest stream may be in another account, or may not count for this limit.
   const auto most = std::ranges::find_if(store.largest, [&](const StreamFigures& stream) {
     return stream.memory == memory &&
            (full || !refusal.account_limits || stream.account == refusal.account);
   });
   const bool found = most != store.largest.end();
+  reason.todo += found && most->owner != StreamOwner::none
+                     ? ". Until then new messages are refused. " + advice_for_own(*most)
+                     : ", or purge a stream. Until then new messages are refused.";
   if (found || refused) {
     reason.account = found ? most->account : refusal.account;
     reason.stream = found ? most->name : refusal.stream;
@@ -137,8 +151,118 @@ void judge_streams(const HealthFigures& now, std::vector<HealthReason>& reasons)
   }
 }
 
+const OutboxInfo* find_outbox(const HealthFigures& now, std::string_view account,
+                              std::string_view stream) {
+  const auto found = std::ranges::find_if(now.outboxes, [&](const OutboxInfo& each) {
+    return each.account == account && each.stream == stream;
+  });
+  return found == now.outboxes.end() ? nullptr : &*found;
+}
+
+bool has_lost_link(const HealthFigures& now, const OutboxInfo& outbox) {
+  return std::ranges::any_of(now.unconnected, [&](const LeafnodeInfo& remote) {
+    return remote.account == outbox.account && remote.outbox == outbox.stream;
+  });
+}
+
+HealthReason stalled_outbox(const std::string& account, const std::string& stream, std::string more,
+                            std::string todo) {
+  HealthReason reason{HealthKind::outbox_stalled,
+                      "Messages of the outbox " + name_text(stream) + " do not reach the hub",
+                      account, stream};
+  reason.what = reason.text;
+  reason.more = std::move(more);
+  reason.todo = std::move(todo);
+  reason.show = Show::links;
+  return reason;
+}
+
+void judge_lost_link(const LeafnodeInfo& remote, const HealthFigures& now,
+                     std::vector<HealthReason>& reasons) {
+  // A start, or a hub that restarts, is no reason.
+  if (now.now_ns - remote.start_ns < now.minute_ns / 2 || remote.urls.empty()) return;
+  const OutboxInfo* const outbox = find_outbox(now, remote.account, remote.outbox);
+  HealthReason reason{outbox != nullptr ? HealthKind::link_lost_with_outbox : HealthKind::link_lost,
+                      "The link to " + name_text(remote.urls.front()) + " is down", remote.account,
+                      remote.outbox};
+  const auto is_same = [&reason](const HealthReason& each) {
+    return each.kind == reason.kind && each.text == reason.text && each.account == reason.account;
+  };
+  if (std::ranges::any_of(reasons, is_same)) return;
+  reason.what = reason.text;
+  reason.more = "For " + span_text(now.now_ns - remote.start_ns) +
+                (remote.fault.empty() ? "" : ": " + name_text(remote.fault)) + ". ";
+  reason.more += outbox == nullptr ? "Messages for the other server are lost meanwhile."
+                                   : count_text(outbox->waiting, "message waits", "messages wait") +
+                                         " in the outbox " + name_text(outbox->stream) + ".";
+  reason.todo =
+      "Check the other server, the network, and the address and login of the remote. The broker "
+      "keeps trying to connect.";
+  reason.show = Show::links;
+  reasons.push_back(std::move(reason));
+}
+
+void judge_links(const HealthFigures& now, std::vector<HealthReason>& reasons) {
+  for (const LeafnodeInfo& remote : now.unconnected) judge_lost_link(remote, now, reasons);
+  for (const OutboxInfo& outbox : now.outboxes)
+    if (!outbox.fault.empty() && !has_lost_link(now, outbox))
+      reasons.push_back(
+          stalled_outbox(outbox.account, outbox.stream,
+                         count_text(outbox.waiting, "message waits", "messages wait") +
+                             ". The reason: " + name_text(outbox.fault) + ".",
+                         "Remove the cause. The outbox keeps its messages, and tries again."));
+}
+
+// The consumer of an outbox or an MQTT session. It has no program that somebody could start or change.
+void judge_own_consumer(const ConsumerFigures& consumer, const HealthFigures& now,
+                        std::vector<HealthReason>& reasons) {
+  using Trouble = ConsumerFigures::Trouble;
+  if (consumer.trouble == Trouble::none) return;
+  const std::string waits =
+      count_text(consumer.waiting + consumer.ack_pending, "message waits", "messages wait");
+  const auto say = [&](HealthKind kind, const std::string& what, std::string more,
+                       std::string todo) {
+    HealthReason reason{kind, what, consumer.account, consumer.stream, consumer.name};
+    reason.what = what;
+    reason.more = std::move(more);
+    reason.todo = std::move(todo);
+    reason.show = Show::stream;
+    reasons.push_back(std::move(reason));
+  };
+  const std::string stream = name_text(consumer.stream);
+  if (consumer.owner == StreamOwner::mqtt) {
+    const std::string client =
+        "The MQTT client " +
+        name_text(consumer.mqtt_client.empty() ? consumer.name : consumer.mqtt_client);
+    if (consumer.trouble == Trouble::will_miss)
+      say(HealthKind::will_miss, client + " will miss messages",
+          waits + ", and " + stream + " removes them before they are sent.",
+          "Raise the limits of " + stream + ".");
+    else if (!consumer.is_absent)
+      say(HealthKind::slower, client + " is slower than its messages",
+          waits + ", and they become more.", "Let it acknowledge faster, or subscribe to less.");
+    return;
+  }
+  const OutboxInfo* const outbox = find_outbox(now, consumer.account, consumer.stream);
+  if (outbox == nullptr)
+    reasons.push_back(stalled_outbox(consumer.account, consumer.stream,
+                                     waits + ", and the outbox is not configured any more.",
+                                     "Configure it again to send them."));
+  else if (consumer.trouble == Trouble::will_miss)
+    say(HealthKind::will_miss, "The hub will miss messages of the outbox " + stream,
+        waits + ", and the outbox deletes the oldest before they are sent.",
+        "Raise max_bytes or max_age of the outbox, unless the hub can take them soon.");
+  else if (outbox->fault.empty() &&
+           !has_lost_link(now, *outbox))  // else judge_links() names the cause
+    reasons.push_back(stalled_outbox(consumer.account, consumer.stream,
+                                     waits + ", some for more than five minutes.",
+                                     "Check that the remote is not disabled, and that the line "
+                                     "carries as much as is published."));
+}
+
 void judge_consumer(const ConsumerFigures& consumer, const HealthFigures& now,
                     std::vector<HealthReason>& reasons) {
+  if (consumer.owner != StreamOwner::none) return judge_own_consumer(consumer, now, reasons);
   const std::string name = name_text(consumer.name), stream = name_text(consumer.stream);
   const std::string waits = count_text(consumer.waiting, "message waits", "messages wait");
   const std::string since = span_text(now.now_ns - consumer.oldest_ns);
@@ -311,7 +435,14 @@ std::vector<HealthReason> judge_health(const Broker& broker) {
     HealthReason reason{HealthKind::stream, std::move(text), account, stream};
     reason.what = name_text(stream) + " could not be opened";
     reason.more = "Its data is untouched. The reason: " + why + ".";
-    reason.todo = "Restore a backup, or delete the stream to free its name.";
+    const auto is_its_outbox = [&](const LeafRemote& remote) {
+      return !remote.outbox.subjects.empty() && remote.outbox.stream == reason.stream;
+    };
+    const bool is_own =
+        stream.starts_with(kMqttStreamPrefix) ||
+        std::ranges::any_of(broker.settings()->options.leafnodes.remotes, is_its_outbox);
+    reason.todo =
+        is_own ? "Restore a backup." : "Restore a backup, or delete the stream to free its name.";
     reasons.push_back(std::move(reason));
   }
   return reasons;
@@ -323,9 +454,11 @@ std::vector<HealthReason> judge_health(const Broker& broker, const Listeners& li
   const StreamFigures* const most = largest(figures);
   for (HealthReason& each : reasons)
     if (each.kind == HealthKind::store && each.what == "The disk is full" && most != nullptr) {
-      each.todo = "Purge or delete a stream (" + name_text(most->name) +
-                  " is the largest), or make room in " + figures.store.folder +
-                  ". Publishing then goes on by itself.";
+      each.todo = most->owner != StreamOwner::none
+                      ? advice_for_own(*most) + "Make room in "
+                      : "Purge or delete a stream (" + name_text(most->name) +
+                            " is the largest), or make room in ";
+      each.todo += figures.store.folder + ". Publishing then goes on by itself.";
       each.account = most->account;
       each.stream = most->name;
       each.show = Show::stream;
@@ -334,6 +467,7 @@ std::vector<HealthReason> judge_health(const Broker& broker, const Listeners& li
   judge_storage_limit(figures, reasons);
   judge_streams(figures, reasons);
   for (const ConsumerFigures& each : figures.store.behind) judge_consumer(each, figures, reasons);
+  judge_links(figures, reasons);
   judge_clients(broker, figures, reasons);
   judge_configuration(listeners, figures, reasons);
   std::ranges::stable_sort(reasons, {}, &HealthReason::kind);

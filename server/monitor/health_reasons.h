@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "pipit/leafnodes.h"
 #include "server/broker/incidents.h"
 #include "server/monitor/stream_figures.h"
 
@@ -27,20 +28,23 @@ struct HealthReason {
     damaged,            // the disk has damaged messages of this stream
     no_connections,     // no client can connect
     certificate_ended,  // clients refuse to connect
+    link_lost,          // a remote of `leafnodes` has no connection
     stopped,            // a consumer gets no more messages, because its clients do not acknowledge
     will_miss,          // the stream soon removes messages that a consumer has not delivered
     // Something will go wrong, or one client suffers:
-    disk_full_later,  // within a day
-    unread,           // no client reads for a consumer
-    slower,           // a consumer is slower than its stream
-    gave_up,          // a consumer has given up messages
-    cut_off,          // a client did not read fast enough
-    failed_logins,    // from one address
-    certificate,      // it ends soon
-    reload,           // the new configuration was not taken
+    disk_full_later,        // within a day
+    link_lost_with_outbox,  // as link_lost, but its messages are stored
+    outbox_stalled,         // the hub does not take the messages of an outbox
+    unread,                 // no client reads for a consumer
+    slower,                 // a consumer is slower than its stream
+    gave_up,                // a consumer has given up messages
+    cut_off,                // a client did not read fast enough
+    failed_logins,          // from one address
+    certificate,            // it ends soon
+    reload,                 // the new configuration was not taken
   };
   // What to show of it.
-  enum class Show : uint8_t { nothing, stream, clients };
+  enum class Show : uint8_t { nothing, stream, clients, links };
 
   Kind kind;
   std::string
@@ -74,6 +78,8 @@ struct HealthFigures {
   std::vector<Incidents::Guesser> guessers;
   Incidents::Refusal refusal;
   std::string reload_error;
+  std::vector<LeafnodeInfo> unconnected;  // remotes of `leafnodes`
+  std::vector<OutboxInfo> outboxes;
 };
 // All reasons, those of judge_health() first. [any thread]
 std::vector<HealthReason> judge_health(const Broker& broker, const Listeners& listeners,

@@ -64,10 +64,11 @@ std::string metric_labels(std::string_view labels, std::initializer_list<MetricL
 }
 
 void MetricWriter::begin(std::string_view system, std::string_view part, std::string_view name,
-                         std::string_view help) {
+                         std::string_view help, MetricType type) {
   name_.assign(system).append("_").append(part).append("_").append(name);
   out_.append("# HELP ").append(name_).append(" ").append(help);
-  out_.append("\n# TYPE ").append(name_).append(" gauge\n");
+  out_.append("\n# TYPE ").append(name_);
+  out_.append(type == MetricType::counter ? " counter\n" : " gauge\n");
 }
 
 void MetricWriter::sample(std::string_view labels, uint64_t value) {

@@ -1,5 +1,5 @@
-// MetricWriter: writes metrics as OpenMetrics text, which Prometheus reads. All are gauges, as
-// prometheus-nats-exporter has them.
+// MetricWriter: writes metrics in the text format of Prometheus. It is not OpenMetrics, which allows a counter only
+// with a name that ends in "_total".
 //
 // The samples of a metric stand together: begin() opens a metric, and each sample() belongs to the
 // latest one.
@@ -20,6 +20,9 @@ std::string metric_labels(std::initializer_list<MetricLabel> labels);
 // `labels` with `more` behind them. Requires: `labels` has at least one.
 std::string metric_labels(std::string_view labels, std::initializer_list<MetricLabel> more);
 
+// The metrics of prometheus-nats-exporter are all gauges, as they are there.
+enum class MetricType : uint8_t { gauge, counter };
+
 class MetricWriter {
  public:
   // Continues `text`, a result of text().
@@ -29,7 +32,7 @@ class MetricWriter {
   void reserve(size_t more) { out_.reserve(out_.size() + more); }
   // Begins the metric `system`_`part`_`name`, such as gnatsd_varz_mem.
   void begin(std::string_view system, std::string_view part, std::string_view name,
-             std::string_view help);
+             std::string_view help, MetricType type = MetricType::gauge);
   // `labels`: a result of metric_labels().
   void sample(std::string_view labels, uint64_t value);
   void sample(std::string_view labels, int64_t value);

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
+#include <map>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -208,13 +210,14 @@ void write_connection_metrics(MetricWriter& out, std::string_view system, std::s
     out.sample(labels, connections);
   }
   out.begin("pipit", "clients", "dropped_messages",
-            "Messages that `slow_consumer` has dropped for clients that read too slowly");
+            "Messages that `slow_consumer` has dropped for clients that read too slowly",
+            MetricType::counter);
   out.sample(labels, dropped);
   out.begin("pipit", "clients", "unheard_messages",
-            "Messages of clients that no subscription or stream matched");
+            "Messages of clients that no subscription or stream matched", MetricType::counter);
   out.sample(labels, unheard);
   out.begin("pipit", "clients", "permission_violations",
-            "Publishes and subscriptions that permissions did not allow");
+            "Publishes and subscriptions that permissions did not allow", MetricType::counter);
   out.sample(labels, violations);
   out.begin(system, "connz", "offset", "offset");
   out.sample(labels, uint64_t{0});
@@ -232,6 +235,67 @@ void write_connection_metrics(MetricWriter& out, std::string_view system, std::s
     for (size_t i = 0; i < single.size(); ++i)
       out.sample(of_each[i], metric.value(*single[i], in.now_ns));
   }
+}
+
+void write_link_metrics(MetricWriter& out, std::string_view system, std::string_view labels,
+                        const MonitorInput& in) {
+  // By their labels. Two remotes to one hub may have the same, and Prometheus takes a series only once.
+  std::map<std::string, ConnectionSnapshot> links;
+  uint64_t total = 0;
+  for (const ReactorSnapshot& reactor : in.reactors)
+    for (const ConnectionSnapshot& link : reactor.links) {
+      ++total;
+      ConnectionSnapshot& sum = links[metric_labels(labels, {{"account", link.account},
+                                                             {"account_id", link.account},
+                                                             {"ip", link.ip},
+                                                             {"port", std::to_string(link.port)},
+                                                             {"name", link.name}})];
+      sum.traffic += link.traffic;
+      sum.subscriptions += link.subscriptions;
+      sum.rtt_ns = std::max(sum.rtt_ns, link.rtt_ns);
+    }
+  out.begin(system, "leafz", "conn_nodes_total", "Connections to leaf nodes and hubs");
+  out.sample(labels, total);
+  if (links.empty()) return;
+  const auto write = [&](const char* name, const char* help, auto value) {
+    out.begin(system, "leafz", name, help);
+    for (const auto& [its_labels, link] : links) out.sample(its_labels, value(link));
+  };
+  using Link = const ConnectionSnapshot&;
+  write("info", "1 for each connection", [](Link) { return uint64_t{1}; });
+  write("conn_rtt", "Round trip in seconds",
+        [](Link l) { return static_cast<double>(l.rtt_ns) / 1e9; });
+  write("conn_in_msgs", "Messages received", [](Link l) { return l.traffic.in_msgs; });
+  write("conn_out_msgs", "Messages sent", [](Link l) { return l.traffic.out_msgs; });
+  write("conn_in_bytes", "Bytes received", [](Link l) { return l.traffic.in_bytes; });
+  write("conn_out_bytes", "Bytes sent", [](Link l) { return l.traffic.out_bytes; });
+  write("conn_subscriptions_total", "Subscriptions of the other server",
+        [](Link l) { return l.subscriptions; });
+}
+
+void write_outbox_metrics(MetricWriter& out, std::string_view labels,
+                          const std::vector<OutboxInfo>& outboxes) {
+  if (outboxes.empty()) return;
+  const auto write = [&](const char* name, const char* help, MetricType type,
+                         uint64_t OutboxInfo::*value) {
+    out.begin("pipit", "outbox", name, help, type);
+    for (const OutboxInfo& each : outboxes)
+      out.sample(metric_labels(labels, {{"account", each.account}, {"stream_name", each.stream}}),
+                 each.*value);
+  };
+  using enum MetricType;
+  write("waiting_messages", "Messages that the hub has not acknowledged", gauge,
+        &OutboxInfo::waiting);
+  write("waiting_bytes", "Bytes of these messages", gauge, &OutboxInfo::waiting_bytes);
+  write("sent_messages_total", "Messages that the hub has acknowledged", counter,
+        &OutboxInfo::sent);
+  write("repeated_messages_total", "Messages that were sent again although the hub may have them",
+        counter, &OutboxInfo::repeated);
+  write("refused_messages_total", "Messages that the hub has refused; they are sent again", counter,
+        &OutboxInfo::refused);
+  write("deleted_messages_total",
+        "Messages that max_bytes or max_age has deleted before the hub had them", counter,
+        &OutboxInfo::deleted);
 }
 
 void write_process_metrics(MetricWriter& out, std::string_view labels,
@@ -285,6 +349,8 @@ std::string metrics_text(MonitorInput& in, const MonitorQuery& query) {
   write_subsz(subsz, in, {});
   write_connection_metrics(out, system, labels, in, query);
   write_account_metrics(out, system, labels, in);
+  write_link_metrics(out, system, labels, in);
+  if (in.status.outboxes) write_outbox_metrics(out, labels, in.status.outboxes());
   write_health_metrics(out, system, labels, in.status);
   if (in.status.overview != nullptr)
     write_process_metrics(out, labels, in.status.overview->latest());

@@ -234,22 +234,26 @@ void write_consumers(MetricWriter& out, std::string_view system, const AllOfJetS
 
 // What only Pipit tells: of the store, its disk, and the messages that streams have refused.
 void write_store(MetricWriter& out, const MonitorInput& in, const std::string& labels) {
-  const auto write = [&](const char* name, const char* help, auto value) {
-    out.begin("pipit", "jetstream", name, help);
+  const auto write = [&](const char* name, const char* help, auto value,
+                         MetricType type = MetricType::gauge) {
+    out.begin("pipit", "jetstream", name, help, type);
     out.sample(labels, value);
   };
+  const auto count = [&](const char* name, const char* help, auto value) {
+    write(name, help, value, MetricType::counter);
+  };
   const js::store::CommitCounts& counts = in.broker.jetstream->storage().commit_counts();
-  write("commits", "Batches of messages that were written together, since the start",
+  count("commits", "Batches of messages that were written together, since the start",
         counts.commits.load());
-  write("commit_bytes", "Bytes of these batches", counts.bytes.load());
-  write("syncs", "Times that the disk was told to keep what was written, since the start",
+  count("commit_bytes", "Bytes of these batches", counts.bytes.load());
+  count("syncs", "Times that the disk was told to keep what was written, since the start",
         counts.syncs.load());
-  write("sync_seconds", "Seconds that all syncs took",
+  count("sync_seconds", "Seconds that all syncs took",
         static_cast<double>(counts.sync_ns.load()) / 1e9);
   uint64_t waits = 0;
   for (const ReactorSnapshot& reactor : in.reactors)
     waits += reactor.disk_waits.ended + reactor.disk_waits.waiting;
-  write("paused_publishers", "Times that a client was read no further until the disk had caught up",
+  count("paused_publishers", "Times that a client was read no further until the disk had caught up",
         waits);
   if (in.status.overview == nullptr) return;
   const Overview::Picture& seen = in.status.overview->latest();
@@ -262,9 +266,9 @@ void write_store(MetricWriter& out, const MonitorInput& in, const std::string& l
           "not fill up",
           static_cast<double>(seen.disk_full_in_ns) / 1e9);
   out.begin("pipit", "jetstream", "refused_publishes",
-            "Messages that the streams of today have refused, by reason");
+            "Messages that streams have refused, by reason", MetricType::counter);
   for (size_t i = 0; i < kRefusals.size(); ++i)
-    out.sample(metric_labels(labels, {{"reason", kRefusals[i]}}), seen.store.refused[i]);
+    out.sample(metric_labels(labels, {{"reason", kRefusals[i]}}), seen.refused[i]);
   out.begin("pipit", "jetstream", "waiting_messages",
             "Messages that consumers have still to deliver");
   out.sample(labels, seen.waiting);
@@ -308,7 +312,8 @@ void write_jetstream_metrics(MetricWriter& out, const MonitorInput& in, const Mo
   server("max_storage", "Most bytes in files that all streams may use",
          static_cast<uint64_t>(jetstream->settings().max->file.load()));
   out.begin("pipit", "jetstream", "lost_messages",
-            "Messages that could not be read since the start, because the disk has damaged them");
+            "Messages that could not be read since the start, because the disk has damaged them",
+            MetricType::counter);
   out.sample(labels, jetstream->storage().lost_messages());
 
   write_store(out, in, labels);

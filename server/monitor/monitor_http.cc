@@ -91,8 +91,6 @@ std::string response(int status, std::string_view type, std::string_view body,
 constexpr std::string_view kText = net::kPlainTextType;
 constexpr std::string_view kHtml = "text/html; charset=utf-8";
 constexpr std::string_view kPrometheusText = "text/plain; version=0.0.4; charset=utf-8";
-constexpr std::string_view kOpenMetrics =
-    "application/openmetrics-text; version=1.0.0; charset=utf-8";
 constexpr std::array<std::pair<std::string_view, MonitorPage>, 11> kPages = {{
     {"/varz", MonitorPage::varz},
     {"/connz", MonitorPage::connz},
@@ -438,12 +436,7 @@ void MonitorHttp::Impl::serve(uint64_t id, const net::HttpHead& head) {
     return reply(id, response(health.status, "application/json", health.json,
                               "Access-Control-Allow-Origin: *\r\n", head_only));
   }
-  // The text is valid in both formats.
-  const bool open_metrics =
-      head.field("Accept").value_or("").find("application/openmetrics-text") != std::string::npos;
-  const std::string_view type = page != MonitorPage::metrics ? "application/json"
-                                : open_metrics               ? kOpenMetrics
-                                                             : kPrometheusText;
+  const std::string_view type = page == MonitorPage::metrics ? kPrometheusText : "application/json";
   const auto [entry, is_first] = gatherings.try_emplace(
       std::string(path) + '?' + std::string(query_text), Gathering{page, query});
   std::vector<Reader>& next = entry->second.next_readers;

@@ -75,7 +75,7 @@ SnapshotRequest snapshots_for(MonitorPage page, const MonitorQuery& query) {
     request.links = true;
     request.subscriptions = query.subs;
   } else if (page == MonitorPage::metrics) {
-    request.sums = true;
+    request.sums = request.links = true;
     request.open = query.connections;
   }
   return request;

@@ -2,16 +2,22 @@
 
 #include <algorithm>
 #include <charconv>
+#include <iterator>
 #include <utility>
 
+#include "protocol/ascii.h"
 #include "protocol/quote.h"
 #include "server/broker/broker.h"
+#include "server/broker/client_lookup.h"
 #include "server/broker/reactor.h"
+#include "server/broker/reactor_snapshots.h"
+#include "server/config/config_listeners.h"
 #include "server/monitor/control_groups.h"
 #include "server/monitor/figure_text.h"
 #include "server/monitor/overview_json.h"
 #include "server/monitor/process_usage.h"
 #include "server/monitor/reader_names.h"
+#include "server/monitor/status_sources.h"
 #include "server/monitor/stream_survey.h"
 #include "transport/http/head.h"
 
@@ -55,16 +61,28 @@ std::string logged_text(const HealthReason& reason) {
   return proto::quoted(reason.text) + (named ? " in account " + proto::quoted(reason.account) : "");
 }
 
+std::vector<mqtt::AbsentSession> absent_sessions(const StatusSources& status,
+                                                 const std::string& text) {
+  if (status.mqtt == nullptr) return {};
+  const auto has = [wanted = proto::lowered(text)](std::string_view where) {
+    return wanted.empty() || proto::lowered(where).find(wanted) != std::string::npos;
+  };
+  return mqtt::absent_sessions(*status.mqtt, kClientsShown,
+                               [&has](std::string_view account, std::string_view client_id) {
+                                 return has(client_id) || has(account);
+                               });
+}
+
 }  // namespace
 
 std::optional<OverviewQuery> parse_overview_query(std::string_view text, std::string& error) {
   OverviewQuery query;
   for (const auto& [name, value] : net::parse_query(text)) {
-    if (name == "since") {
-      const auto [end, status] =
-          std::from_chars(value.data(), value.data() + value.size(), query.since);
+    if (name == "since" || name == "cid") {
+      const auto [end, status] = std::from_chars(value.data(), value.data() + value.size(),
+                                                 name == "cid" ? query.cid : query.since);
       if (status != std::errc() || end != value.data() + value.size())
-        error = "invalid number for 'since': " + value;
+        error.assign("invalid number for '").append(name).append("': ").append(value);
     } else if (name == "view") {
       using View = OverviewQuery::View;
       if (value == "streams")
@@ -73,6 +91,10 @@ std::optional<OverviewQuery> parse_overview_query(std::string_view text, std::st
         query.view = View::stream;
       else if (value == "clients")
         query.view = View::clients;
+      else if (value == "client")
+        query.view = View::client;
+      else if (value == "links")
+        query.view = View::links;
       else if (value != "overview")
         error = "invalid view: " + value;
     } else if (name == "sort") {
@@ -97,14 +119,14 @@ std::optional<OverviewQuery> parse_overview_query(std::string_view text, std::st
   return query;
 }
 
-Overview::Overview(Broker& broker, const Listeners& listeners)
-    : broker_(broker),
-      listeners_(listeners),
+Overview::Overview(const StatusSources& status)
+    : status_(status),
+      broker_(status.broker),
       timer_(*this, &Overview::on_timer),
       patience_timer_(*this, &Overview::answer_all),
-      cpu_(broker.start_wall_ns, used_cpu_ns()),
-      streams_(make_stream_watch(broker.health_minute_ns)),
-      settings_since_ns_(broker.settings()->since_wall_ns) {}
+      cpu_(broker_.start_wall_ns, used_cpu_ns()),
+      streams_(make_stream_watch(broker_.health_minute_ns)),
+      settings_since_ns_(broker_.settings()->since_wall_ns) {}
 
 Overview::~Overview() { stop(); }
 
@@ -152,6 +174,25 @@ void Overview::look() {
   if (looking_ || stopped_) return;
   looking_ = true;
   if (broker_.options.monitor_port() == 0) return look_at_store({});
+  const std::shared_ptr<const Settings> settings = broker_.settings();
+  const Options& options = settings->options;
+  if (options.leafnodes.remotes.empty() && !serves(options, ListenerOptions::Protocol::leaf)) {
+    picture_.links.clear();
+    return look_at_clients();
+  }
+  collect_snapshots(broker_, {.links = true}, [this](std::vector<ReactorSnapshot> reactors) {
+    if (stopped_) return;
+    picture_.links.clear();
+    for (ReactorSnapshot& each : reactors)
+      std::ranges::move(each.links, std::back_inserter(picture_.links));
+    std::ranges::sort(picture_.links, std::greater(), [](const ConnectionSnapshot& link) {
+      return std::pair(link.cid & kOfHub, link.start_ns);
+    });
+    look_at_clients();
+  });
+}
+
+void Overview::look_at_clients() {
   ClientsWanted slow;
   slow.most = kSlowClients;
   slow.order = ClientOrder::peak;
@@ -161,15 +202,22 @@ void Overview::look() {
 
 void Overview::look_at_store(ClientsSeen clients) {
   if (stopped_) return;
-  if (now_ns() < rest_until_ns_) return take(std::move(clients), std::move(picture_.store));
-  look_at_streams(broker_, streams_, {},
-                  [this, clients = std::move(clients)](StoreFigures store) mutable {
-                    if (stopped_) return;
-                    rest_until_ns_ = now_ns() + std::min(kRestFactor * store.took_ns, kRestMostNs);
-                    name_readers(broker_, std::move(store),
-                                 [this, clients = std::move(clients)](StoreFigures named) mutable {
-                                   take(std::move(clients), std::move(named));
-                                 });
+  if (now_ns() < rest_until_ns_) return take(std::move(clients), picture_.store);
+  survey({}, [this, clients = std::move(clients)](StoreFigures store) mutable {
+    rest_until_ns_ = now_ns() + std::min(kRestFactor * store.took_ns, kRestMostNs);
+    take(std::move(clients), std::move(store));
+  });
+}
+
+// Looks at the streams, and finds the clients of their consumers.
+void Overview::survey(StreamsWanted wanted, std::function<void(StoreFigures)> then) {
+  if (status_.mqtt != nullptr && !wanted.finish)
+    wanted.finish = [service = status_.mqtt](StoreFigures& store) {
+      name_sessions(*service, store);
+    };
+  look_at_streams(broker_, streams_, std::move(wanted),
+                  [this, then = std::move(then)](StoreFigures store) {
+                    if (!stopped_) name_readers(broker_, std::move(store), then);
                   });
 }
 
@@ -178,7 +226,11 @@ void Overview::take(ClientsSeen clients, StoreFigures store) {
   looking_ = false;
   Picture& now = picture_;
   now.at_ns = now_ns();
+  for (size_t i = 0; i < store.refused.size(); ++i)
+    now.refused[i] += store.refused[i] - std::min(store.refused[i], now.store.refused[i]);
   now.store = std::move(store);
+  now.unconnected = status_.unconnected_remotes();
+  now.outboxes = status_.outboxes();
   now.clients = clients.clients;
   now.waiting = now.store.waiting;
   note_point(clients);
@@ -196,6 +248,8 @@ void Overview::take(ClientsSeen clients, StoreFigures store) {
   // The limit of open files is also reached while no client tries to connect.
   if (const int lack = lack_of_descriptors(); lack != 0) figures.refusal = {lack, now.at_ns};
   figures.reload_error = broker_.incidents.reload_error();
+  figures.unconnected = now.unconnected;
+  figures.outboxes = now.outboxes;
   judge_growth(figures);
   now.disk_full_in_ns = figures.disk_full_in_ns;
   note_events(figures);
@@ -287,7 +341,7 @@ void Overview::note_events(const HealthFigures& figures) {
   }
 
   std::vector<HealthReason> before =
-      std::exchange(picture_.reasons, judge_health(broker_, listeners_, figures));
+      std::exchange(picture_.reasons, judge_health(broker_, status_.listeners, figures));
   std::vector<HealthReason>& reasons = picture_.reasons;
   const auto find = [](std::vector<HealthReason>& among, const HealthReason& reason) {
     return std::ranges::find_if(among, [&reason](const HealthReason& each) {
@@ -332,18 +386,27 @@ void Overview::ask(const OverviewQuery& query, std::function<void(std::string js
 void Overview::answer(const OverviewQuery& query,
                       const std::function<void(std::string json)>& then) {
   const auto write = [this, query, then](const OverviewList& list) {
-    if (!stopped_) then(overview_json(broker_, *this, query, list));
+    if (!stopped_) then(overview_json(status_, *this, query, list));
   };
   StreamsWanted streams;
   streams.text = query.text;
   switch (query.view) {
     case OverviewQuery::View::overview:
+    case OverviewQuery::View::links:
       return write({});
+    case OverviewQuery::View::client:
+      return with_client(
+          broker_, query.cid,
+          [now = now_ns()](const Endpoint& client) { return client_json(client, now); },
+          [write](std::optional<std::string> json) {
+            write({.json = std::move(json).value_or("{}")});
+          });
     case OverviewQuery::View::clients:
-      return scan_clients(broker_, {query.order, kClientsShown, 0, query.text},
-                          [write](ClientsSeen clients) {
-                            write({std::move(clients), {}});
-                          });
+      return scan_clients(
+          broker_, {query.order, kClientsShown, 0, query.text},
+          [this, write, text = query.text](ClientsSeen clients) {
+            write({.clients = std::move(clients), .absent = absent_sessions(status_, text)});
+          });
     case OverviewQuery::View::streams:
       streams.streams = kStreamsShown;
       streams.consumers = 0;
@@ -356,10 +419,9 @@ void Overview::answer(const OverviewQuery& query,
       streams.stream = query.stream;
       break;
   }
-  look_at_streams(broker_, streams_, streams, [this, write](StoreFigures store) {
-    name_readers(broker_, std::move(store), [write](StoreFigures named) {
-      write({{}, std::move(named)});
-    });
+  survey(std::move(streams), [write](StoreFigures store) {
+    std::string json = std::move(store.list_json);
+    write({.store = std::move(store), .json = std::move(json)});
   });
 }
 

@@ -6,6 +6,7 @@
 //
 // Lives on reactor 0, which outlives it.
 #pragma once
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -27,18 +28,19 @@
 
 namespace pipit {
 
-class Listeners;
 struct Broker;
+struct StatusSources;
 class StreamWatch;
 
 // What the page shows; everything else is in each answer.
 struct OverviewQuery {
-  enum class View : uint8_t { overview, streams, stream, clients };
+  enum class View : uint8_t { overview, streams, stream, clients, client, links };
   View view = View::overview;
   uint64_t since = 0;  // points of the history after this one
   ClientOrder order = ClientOrder::unsent;
-  std::string text = {};                  // of streams and clients: only those with this text
+  std::string text = {};  // of streams, clients and links: only those with this text
   std::string account = {}, stream = {};  // of View::stream
+  uint64_t cid = 0;                       // of View::client, which may be a link
 };
 // Nothing, and why not in `error`, if a value makes no sense.
 std::optional<OverviewQuery> parse_overview_query(std::string_view query, std::string& error);
@@ -56,13 +58,18 @@ class Overview {
     HistoryPoint now;
     uint64_t clients = 0, waiting = 0;
     int64_t disk_full_in_ns = -1;  // as HealthFigures has it
-    ClientsSeen seen;              // its `top` are clients for which very much was unsent lately
+    ClientsSeen seen;              // its `top` are the clients that were slow lately
     StoreFigures store;
     uint64_t mem_limit = 0, open_files = 0, open_files_limit = 0;  // as of the latest timer
+    std::vector<ConnectionSnapshot> links;  // those to hubs first, then the newest
+    std::vector<LeafnodeInfo> unconnected;  // remotes of `leafnodes`
+    std::vector<OutboxInfo> outboxes;
+    // Since the start. Unlike `store.refused`, it does not fall when a stream is deleted.
+    std::array<uint64_t, kRefusals.size()> refused{};
     std::vector<HealthReason> reasons;
   };
 
-  Overview(Broker& broker, const Listeners& listeners);
+  explicit Overview(const StatusSources& status);  // which outlives this
   ~Overview();
 
   void start();  // [reactor 0] Once the reactors run.
@@ -81,7 +88,9 @@ class Overview {
   void count_open_files(OpenFileCount count);
   void answer_all();
   void look();
+  void look_at_clients();
   void look_at_store(ClientsSeen clients);
+  void survey(StreamsWanted wanted, std::function<void(StoreFigures)> then);
   void take(ClientsSeen clients, StoreFigures store);
   void note_point(const ClientsSeen& clients);
   void note_events(const HealthFigures& figures);
@@ -89,8 +98,8 @@ class Overview {
   void answer(const OverviewQuery& query, const std::function<void(std::string json)>& then);
   int64_t now_ns() const;  // Unix time
 
+  const StatusSources& status_;
   Broker& broker_;
-  const Listeners& listeners_;
   MemberTimer<Overview> timer_;
   MemberTimer<Overview> patience_timer_;  // those who wait for a look get the last picture then
   CpuMeter cpu_;

@@ -1,14 +1,17 @@
 #include "server/monitor/overview_json.h"
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 #include <thread>
 #include <utility>
 
 #include "pipit_config.h"
+#include "protocol/ascii.h"
 #include "protocol/json_writer.h"
 #include "server/broker/broker.h"
 #include "server/monitor/monitor_accounts.h"
+#include "server/monitor/status_sources.h"
 
 namespace pipit {
 namespace {
@@ -16,7 +19,8 @@ namespace {
 using proto::JsonWriter;
 using View = OverviewQuery::View;
 
-constexpr size_t kAccountsShown = 50;
+constexpr size_t kAccountsShown = 50, kSubscriptionsShown = 200;
+constexpr size_t kLinksInOverview = 6, kLinksShown = 200;
 
 int64_t ms(int64_t ns) { return ns / 1'000'000; }
 
@@ -84,8 +88,9 @@ void write_reasons(JsonWriter& w, const std::vector<HealthReason>& reasons) {
     if (!each.account.empty()) w.field("account", each.account);
     if (!each.stream.empty()) w.field("stream", each.stream);
     if (!each.consumer.empty()) w.field("consumer", each.consumer);
+    constexpr std::array<std::string_view, 4> kShown = {"", "stream", "clients", "links"};
     if (each.show != HealthReason::Show::nothing)
-      w.field("show", each.show == HealthReason::Show::stream ? "stream" : "clients");
+      w.field("show", kShown[static_cast<size_t>(each.show)]);
     w.end_object();
   }
   w.end_array();
@@ -114,6 +119,10 @@ void write_history(JsonWriter& w, const Overview& overview, uint64_t since) {
   w.end_object();
 }
 
+void write_owner(JsonWriter& w, StreamOwner owner) {
+  if (owner != StreamOwner::none) w.field("owner", owner == StreamOwner::mqtt ? "mqtt" : "outbox");
+}
+
 void write_consumers(JsonWriter& w, const std::vector<ConsumerFigures>& consumers) {
   w.key("consumers").begin_array();
   for (const ConsumerFigures& each : consumers) {
@@ -129,6 +138,9 @@ void write_consumers(JsonWriter& w, const std::vector<ConsumerFigures>& consumer
     w.field("delivered_at", ms(each.delivered_ns)).field("acked_at", ms(each.acked_ns));
     w.field("read", each.is_read);
     if (each.paused) w.field("paused", true);
+    write_owner(w, each.owner);
+    if (!each.mqtt_client.empty())
+      w.field("mqtt_client", each.mqtt_client).field("absent", each.is_absent);
     w.key("readers").begin_array();
     for (const std::string& reader : each.readers) w.value(reader);
     w.end_array().end_object();
@@ -152,6 +164,7 @@ void write_streams(JsonWriter& w, const std::vector<StreamFigures>& streams) {
     if (each.max_age_ns > 0) w.field("max_age", ms(each.max_age_ns));
     if (each.discard_new) w.field("discard_new", true);
     if (each.memory) w.field("in_memory", true);
+    write_owner(w, each.owner);
     w.field("consumers", each.consumers).field("waiting", each.waiting);
     if (each.unread_consumers > 0) w.field("unread_consumers", each.unread_consumers);
     if (!each.furthest.empty())
@@ -172,6 +185,7 @@ void write_streams(JsonWriter& w, const std::vector<StreamFigures>& streams) {
 const char* way_name(WayIn way) {
   if (way.transport == Transport::in_process) return "this program";
   const bool websocket = way.transport == Transport::websocket;
+  if (way.protocol == Protocol::leaf) return websocket ? "link, WebSocket" : "link";
   if (way.protocol == Protocol::mqtt) return websocket ? "MQTT, WebSocket" : "MQTT";
   return websocket ? "WebSocket" : "TCP";
 }
@@ -180,14 +194,60 @@ void write_clients(JsonWriter& w, std::string_view name,
                    const std::vector<ConnectionSnapshot>& clients, int64_t now_ns) {
   w.key(name).begin_array();
   for (const ConnectionSnapshot& each : clients) {
-    w.begin_object().field("cid", each.cid).field("name", each.name).field("user", each.user);
+    w.begin_object()
+        .field("cid", shown_number(each.cid))
+        .field("name", each.name)
+        .field("user", each.user);
     w.field("account", each.account).field("ip", each.ip);
     w.field("over", way_name(each.way));
     w.field("lang", each.lang).field("version", each.version).field("subs", each.subscriptions);
     w.field("in", each.traffic.in_msgs).field("out", each.traffic.out_msgs);
     w.field("unsent", each.pending_bytes).field("pending_peak", each.pending_peak);
+    if (each.way.protocol == Protocol::leaf)
+      w.field("is_hub", (each.cid & kOfHub) != 0);
+    else
+      w.field("dropped", each.dropped_msgs);
     w.field("rtt", static_cast<double>(each.rtt_ns) / kNsPerMs);
     w.field("age", ms(now_ns - each.start_ns)).end_object();
+  }
+  w.end_array();
+}
+
+// Links, remotes without one, and outboxes.
+void write_links(JsonWriter& w, const Overview::Picture& now, size_t most,
+                 const std::string& text) {
+  std::vector<ConnectionSnapshot> shown;
+  for (const ConnectionSnapshot& each : now.links)
+    if (shown.size() < most && (text.empty() || has_text(each, text))) shown.push_back(each);
+  write_clients(w, "links", shown, now.at_ns);
+  w.key("lost_links").begin_array();
+  for (const LeafnodeInfo& each : now.unconnected) {
+    w.begin_object().field("name", each.urls.empty() ? "" : each.urls.front());
+    w.field("account", each.account).field("age", ms(now.at_ns - each.start_ns));
+    w.field("fault", each.fault).field("outbox", each.outbox).end_object();
+  }
+  w.end_array();
+  w.key("outboxes").begin_array();
+  for (const OutboxInfo& each : now.outboxes) {
+    w.begin_object().field("account", each.account).field("name", each.stream);
+    w.field("waiting", each.waiting).field("bytes", each.waiting_bytes);
+    for (const StreamFigures& stream : now.store.outboxes)
+      if (stream.account == each.account && stream.name == each.stream && stream.messages > 0)
+        w.field("oldest", ms(stream.first_ns));
+    w.field("sent", each.sent).field("repeated", each.repeated).field("deleted", each.deleted);
+    w.field("fault", each.fault).end_object();
+  }
+  w.end_array();
+}
+
+void write_absent(JsonWriter& w, const StatusSources& status,
+                  const std::vector<mqtt::AbsentSession>& sessions) {
+  if (status.mqtt == nullptr) return;
+  w.field("absent_total", mqtt::figures(*status.mqtt).absent).key("absent").begin_array();
+  for (const mqtt::AbsentSession& each : sessions) {
+    w.begin_object().field("name", each.client_id).field("account", each.account);
+    w.field("since", ms(status.broker.wall_ns(each.since_ns)));
+    w.field("subs", each.subscriptions).field("filter", each.first_filter).end_object();
   }
   w.end_array();
 }
@@ -238,14 +298,17 @@ void write_found_streams(JsonWriter& w, const StoreFigures& store) {
   write_streams(w, store.largest);
 }
 
-void write_list(JsonWriter& w, const Broker& broker, const OverviewQuery& query,
-                const OverviewList& list, int64_t now_ns) {
-  if (query.view == View::overview || !list.store.list_json.empty()) return;
+void write_list(JsonWriter& w, const StatusSources& status, const OverviewQuery& query,
+                const OverviewList& list, const Overview::Picture& now) {
+  if (query.view == View::overview || !list.json.empty()) return;
   w.key("list").begin_object();
   if (query.view == View::clients) {
-    write_clients(w, "clients", list.clients.top, now_ns);
-    write_accounts(w, broker, list.clients);
-    write_incidents(w, broker);
+    write_clients(w, "clients", list.clients.top, now.at_ns);
+    write_absent(w, status, list.absent);
+    write_accounts(w, status.broker, list.clients);
+    write_incidents(w, status.broker);
+  } else if (query.view == View::links) {
+    write_links(w, now, kLinksShown, proto::lowered(query.text));
   } else {
     write_found_streams(w, list.store);
     if (query.view == View::stream) write_consumers(w, list.store.behind);
@@ -263,8 +326,28 @@ void write_list_of_streams(StoreFigures& store) {
   store.largest.clear();
 }
 
-std::string overview_json(const Broker& broker, const Overview& overview,
+std::string client_json(const Endpoint& client, int64_t now_ns) {
+  std::vector<ConnectionSnapshot> one;
+  one.push_back(client.snapshot(true));
+  std::vector<SubscriptionSnapshot>& all = one.front().subscriptions_list;
+  const auto end = all.begin() + static_cast<ptrdiff_t>(std::min(all.size(), kSubscriptionsShown));
+  std::ranges::partial_sort(all, end, std::greater(), &SubscriptionSnapshot::delivered);
+  all.erase(end, all.end());
+  std::string out;
+  JsonWriter w(out);
+  write_clients(w.begin_object(), "clients", one, now_ns);
+  w.key("subscriptions").begin_array();
+  for (const SubscriptionSnapshot& each : all) {
+    w.begin_object().field("subject", each.subject).field("queue", each.queue);
+    w.field("sid", each.sid).field("delivered", each.delivered).end_object();
+  }
+  w.end_array().end_object();
+  return out;
+}
+
+std::string overview_json(const StatusSources& status, const Overview& overview,
                           const OverviewQuery& query, const OverviewList& list) {
+  const Broker& broker = status.broker;
   const Overview::Picture& now = overview.latest();
   std::string out;
   JsonWriter w(out);
@@ -274,6 +357,8 @@ std::string overview_json(const Broker& broker, const Overview& overview,
   write_history(w, overview, query.since);
   w.field("clients", now.clients).field("streams_total", now.store.streams);
   w.field("consumers_total", now.store.consumers);
+  w.field("links_total", now.links.size() + now.unconnected.size());
+  w.field("outboxes_total", now.outboxes.size());
   write_tally(w, "unheard_msgs", broker, now.seen.unheard);
   write_tally(w, "permission_violations", broker, now.seen.forbidden);
   if (query.view == View::overview) {
@@ -281,6 +366,7 @@ std::string overview_json(const Broker& broker, const Overview& overview,
     write_consumers(w, now.store.behind);
     write_streams(w, now.store.largest);
     write_clients(w, "slow", now.seen.top, now.at_ns);
+    write_links(w, now, kLinksInOverview, "");
     w.key("events").begin_array();
     for (const RecentEvents::Event& each : overview.events().newest_first()) {
       using Level = RecentEvents::Level;
@@ -292,8 +378,8 @@ std::string overview_json(const Broker& broker, const Overview& overview,
     }
     w.end_array();
   }
-  write_list(w, broker, query, list, now.at_ns);
-  if (!list.store.list_json.empty()) out.append(",\"list\":").append(list.store.list_json);
+  write_list(w, status, query, list, now);
+  if (!list.json.empty()) out.append(",\"list\":").append(list.json);
   w.end_object();
   return out;
 }

@@ -1,19 +1,25 @@
 // The JSON of /overviewz.
 #pragma once
 #include <string>
+#include <vector>
 
 #include "server/monitor/overview.h"
+#include "server/mqtt/mqtt.h"
 
 namespace pipit {
 
 // `list`: what query.view shows besides.
 struct OverviewList {
   ClientsSeen clients{};
+  std::vector<mqtt::AbsentSession> absent{};
   StoreFigures store{};
+  std::string json{};  // if another thread has written the list
 };
 // [any thread] Replaces `store.largest` by its JSON, for the view of all streams. That may be hundreds of kilobytes.
 void write_list_of_streams(StoreFigures& store);
-std::string overview_json(const Broker& broker, const Overview& overview,
+// [the reactor of `client`] The list for the view of one client or link, with its first subscriptions.
+std::string client_json(const Endpoint& client, int64_t now_ns);
+std::string overview_json(const StatusSources& status, const Overview& overview,
                           const OverviewQuery& query, const OverviewList& list);
 
 }  // namespace pipit

@@ -4,13 +4,16 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/mqtt/mqtt.h"
 
 namespace pipit {
 namespace {
@@ -94,6 +97,22 @@ void name_readers(Broker& broker, StoreFigures store, std::function<void(StoreFi
       if (search->missing.fetch_sub(1, std::memory_order_acq_rel) == 1)
         broker.reactors[0]->mailbox().post([search] { finish_search(*search); });
     });
+  }
+}
+
+void name_sessions(const mqtt::Service& service, StoreFigures& store) {
+  std::map<std::string_view, std::vector<ConsumerFigures*>> of_accounts;
+  for (ConsumerFigures& each : store.behind)
+    if (each.owner == StreamOwner::mqtt) of_accounts[each.account].push_back(&each);
+  for (const auto& [account, consumers] : of_accounts) {
+    std::vector<std::string_view> queues;
+    queues.reserve(consumers.size());
+    for (const ConsumerFigures* const each : consumers) queues.emplace_back(each->name);
+    std::vector<mqtt::SessionClient> clients = mqtt::clients_of_queues(service, account, queues);
+    for (size_t i = 0; i < consumers.size(); ++i) {
+      consumers[i]->mqtt_client = std::move(clients[i].id);
+      consumers[i]->is_absent = clients[i].is_absent;
+    }
   }
 }
 

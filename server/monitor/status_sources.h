@@ -24,6 +24,8 @@ struct StatusSources {
   Overview* overview = nullptr;  // null if the server has neither a monitoring port nor a log
   // Returns a sentence for each remote of `leafnodes` that has no connection.
   std::function<std::vector<std::string>()> lost_remotes = nullptr;
+  std::function<std::vector<LeafnodeInfo>()> unconnected_remotes =
+      nullptr;  // the same, with details
   std::function<std::vector<OutboxInfo>()> outboxes = nullptr;
   std::function<size_t()> other_servers = nullptr;        // that the system account hears from
   int monitor_port = 0;                                   // 0: there is none

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace pipit {
@@ -12,6 +13,10 @@ namespace pipit {
 // The names of js::RefusedPublishes::Why, by its value.
 inline constexpr std::array<const char*, 5> kRefusals = {"disk", "storage_limit", "stream_limit",
                                                          "too_large", "other"};
+
+// The part of the server that a stream or consumer belongs to. People must not be advised to delete or purge these.
+enum class StreamOwner : uint8_t { none, outbox, mqtt };
+inline constexpr std::string_view kMqttStreamPrefix = "$MQTT_";
 
 struct ConsumerFigures {
   // What is wrong. Each but the last two has lasted for five minutes.
@@ -39,6 +44,9 @@ struct ConsumerFigures {
   std::vector<std::string> reader_subjects{};  // where its clients receive
   bool has_listener = false;                   // a subscription matches one of these subjects
   std::vector<std::string> readers{};          // names of its clients
+  StreamOwner owner = StreamOwner::none;
+  std::string mqtt_client{};  // the id of the client whose session it belongs to; empty: not known
+  bool is_absent = false;     // that client
 };
 
 struct StreamFigures {
@@ -50,14 +58,15 @@ struct StreamFigures {
   int64_t max_bytes = 0, max_msgs = 0, max_age_ns = 0;
   bool discard_new = false, memory = false;
   uint64_t consumers = 0;
-  uint64_t waiting = 0;               // messages, over all consumers
-  uint64_t unread_consumers = 0;      // for which messages wait that no client asks for
-  uint64_t without_reader = 0;  // the same, however short the time that the messages have waited
-  std::string furthest;               // the consumer that is furthest behind; empty: none is
-  int64_t furthest_ns = 0;            // the time of its first message
-  uint64_t lost = 0;                  // messages that the disk has damaged
+  uint64_t waiting = 0;           // messages, over all consumers
+  uint64_t unread_consumers = 0;  // for which messages wait that no client asks for
+  uint64_t without_reader = 0;    // the same, however short the time that the messages have waited
+  std::string furthest;           // the consumer that is furthest behind; empty: none is
+  int64_t furthest_ns = 0;        // the time of its first message
+  uint64_t lost = 0;              // messages that the disk has damaged
   std::array<uint64_t, 5> refused{};  // publishes, by js::RefusedPublishes::Why
   int64_t refused_full_ns = 0;        // the latest one, because the stream was full
+  StreamOwner owner = StreamOwner::none;
 };
 
 // A publish that was refused because the server or the account stores as much as it may.
@@ -95,6 +104,7 @@ struct StoreFigures {
   std::vector<ConsumerFigures> behind{};  // the furthest first; those in trouble are among them
   std::vector<StreamFigures> largest{};   // the largest first
   std::vector<StreamFigures> troubled{};  // full ones that refuse messages, and damaged ones
+  std::vector<StreamFigures> outboxes{};  // the streams of outboxes
   std::string list_json = {};             // see write_list_of_streams()
 
   void add(const StreamFigures& stream) {

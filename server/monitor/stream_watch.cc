@@ -14,7 +14,9 @@
 #include "protocol/ascii.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/jetstream_host/outbox_stream.h"
 #include "server/monitor/forecast.h"
+#include "server/mqtt/mqtt.h"
 
 namespace pipit {
 namespace {
@@ -52,6 +54,8 @@ StreamFigures figures_of(const js::StreamSetup& stream, const js::store::StreamS
   f.subjects.assign(config.subjects.begin(),
                     config.subjects.begin() + static_cast<ptrdiff_t>(shown));
   f.more_subjects = config.subjects.size() - shown;
+  if (config.metadata.contains(js::kOutboxKey)) f.owner = StreamOwner::outbox;
+  if (f.name.starts_with(kMqttStreamPrefix)) f.owner = StreamOwner::mqtt;
   f.messages = state.messages;
   f.bytes = state.bytes;
   f.first_seq = state.first_seq;
@@ -233,10 +237,12 @@ void StreamWatch::judge(Candidate& candidate, Note& note, int64_t now_ns) const 
 
   if (consumer.paused) return;
   if (consumer.trouble != ConsumerTrouble::stopped && lag >= 5 * minute_ns_) {
-    if (!consumer.is_read && now_ns - candidate.active_ns >= 5 * minute_ns_)
-      consumer.trouble = ConsumerTrouble::unread;
-    else if (before.at_ns != 0 && consumer.waiting > before.waiting)
+    if (!consumer.is_read && now_ns - candidate.active_ns >= 5 * minute_ns_) {
+      // A session is meant to keep messages while its client is away.
+      if (consumer.owner != StreamOwner::mqtt) consumer.trouble = ConsumerTrouble::unread;
+    } else if (before.at_ns != 0 && consumer.waiting > before.waiting) {
       consumer.trouble = ConsumerTrouble::slower;
+    }
   }
   if (keeps_missing(candidate, note, now_ns)) {
     consumer.trouble = ConsumerTrouble::will_miss;
@@ -272,6 +278,9 @@ ConsumerFigures StreamWatch::take(const js::ConsumerStats& stats, const StreamFi
   f.account = stream.account;
   f.stream = stream.name;
   f.name = stats.consumer->name();
+  if ((stream.owner == StreamOwner::outbox && f.name == kOutboxConsumer) ||
+      mqtt::is_queue(stream.name, f.name))
+    f.owner = stream.owner;
   f.waiting = waiting;
   f.oldest_ns = waiting > 0 ? estimated_ns(stream, stats.next_seq) : 0;
   f.delivered = stats.delivered;
@@ -386,6 +395,7 @@ StoreFigures StreamWatch::look(const js::JetStream& jetstream, const StreamsWant
   let_reactors_run();
   for (const auto& each : streams) {
     all.add(*each);
+    if (each->owner == StreamOwner::outbox) all.outboxes.push_back(*each);
     if (each->lost > 0 || (each->discard_new && now_ns - each->refused_full_ns < minute_ns_))
       all.troubled.push_back(*each);
   }

@@ -305,6 +305,7 @@ def a_full_disk_is_freed():
 
 # Only there while something is wrong.
 SELDOM = {"pipit_health_reason", "pipit_jetstream_disk_full_seconds"}
+WITH_OUTBOX = 'leafnodes { remotes [ { url: "nats-leaf://127.0.0.1:7422", disabled: true, outbox { subjects: [out] } } ] }'
 
 
 def metrics_exist():
@@ -312,7 +313,7 @@ def metrics_exist():
     [alerts] = [block.text for block in OPERATING.blocks if block.path == "pipit-alerts.yml"]
     text = "\n".join([alerts, *(line for page in PAGES.values() for line in page.prose)])
     named = set(METRIC.findall(text)) - SELDOM
-    Path("/etc/pipit/pipit.conf").write_text(PLAIN + "max_connections_per_address: 50")
+    Path("/etc/pipit/pipit.conf").write_text(PLAIN + "max_connections_per_address: 50\n" + WITH_OUTBOX)
     with pipit():
         store_orders(4222, 1)
         with NatsClient(4222) as client:

@@ -27,6 +27,7 @@ from tests.jetstream.api.backup_test import api
 from tests.jetstream.api.damage_test import flip
 from tests.monitor.spoil_stream import spoil_streams
 from tests.mqtt.device import Device
+from tests.support.line import Line
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import PATIENCE_S, ServerProcess, Skipped, check, equal, tap, wait_until
 
@@ -527,11 +528,71 @@ def consumers_that_hold_all_they_may():
         wait_until(lambda: told() == [("Nobody reads S for c0", more)])
 
 
+@contextlib.contextmanager
+def edge_behind_a_cut_line(outbox=""):
+    with ServerProcess(PIPIT, CONFIG.replace('js"', 'js", domain: hub') + 'leafnodes { listen: "127.0.0.1:-1" }\n') as hub, \
+         Line(hub.ready().port("leafnode connections")) as line:
+        line.cut()
+        with start(f'leafnodes {{ remotes [ {{ url: "nats-leaf://van:secret@127.0.0.1:{line.port}"\n{outbox} }} ] }}') as edge:
+            yield hub, line, edge
+
+
+def await_unread_beside(server, client):
+    """The reasons, when a consumer whose messages are younger than all others has become one."""
+    add_stream(client)
+    add_consumer(client)
+    publish(client)
+    await_reason(server, "unread", "attention")
+    told = [(each["kind"], each["stream"]) for each in server.json("/overviewz")["reasons"]]
+    api(client, "STREAM.DELETE.S")
+    return [each for each in told if not each[0].startswith("disk_full_")]
+
+
+def a_lost_link():
+    with edge_behind_a_cut_line() as (_, line, edge):
+        reason = await_reason(edge, "link_lost", "trouble")
+        check(re.fullmatch(rf"The link to \S*127.0.0.1:{line.port} is down", reason["what"]), reason)
+        check("are lost" in reason["more"] and "secret" not in str(reason), reason)
+        line.heal()
+        await_end(edge, "link_lost")
+
+
+def an_outbox_that_waits():
+    with edge_behind_a_cut_line('outbox { subjects: ["T"] }') as (hub, line, edge), NatsClient(edge.port()) as client:
+        publish(client, "T", 2)
+        await_reason(edge, "link_lost", "attention")
+        wait_until(lambda: "2 messages wait in the outbox OUTBOX" in reasons(edge)["link_lost"]["more"])
+        equal(await_unread_beside(edge, client), [("link_lost", "OUTBOX"), ("unread", "S")])
+        line.heal()
+        await_end(edge, "link_lost")
+        reason = await_reason(edge, "outbox_stalled", "attention")  # the hub has no stream
+        equal(reason["what"], "Messages of the outbox OUTBOX do not reach the hub")
+        with NatsClient(hub.port()) as there:
+            add_stream(there, "T")
+        await_end(edge, "outbox_stalled")
+
+
+def a_device_that_sleeps():
+    config = CONFIG.replace('js"', 'js", max_file_store: 100000') + 'mqtt { listen: "127.0.0.1:-1" }\n'
+    with ServerProcess(PIPIT, config) as server, NatsClient(server.ready().port()) as client:
+        valve, app = Device(server.port("MQTT clients"), "valve", clean=False), Device(server.port("MQTT clients"), "app")
+        valve.subscribe("cmd", qos=1)
+        valve.goodbye()
+        app.publish("cmd", b"x" * 60_000, qos=1)
+        app.close()
+        equal(await_unread_beside(server, client), [("unread", "S")])
+        # Its stream is the largest one, and is not offered for a purge.
+        add_stream(client)
+        reason = await_reason(server, "storage_limit", "trouble", cause=partial(publish, client, data=b"x" * 50_000))
+        check(reason["stream"] == "$MQTT_msgs" and "purge" not in reason["todo"], reason)
+
+
 tap([(case.__name__.replace("_", " "), case) for case in (
     consumers_that_do_not_read, consumers_that_are_too_slow, messages_that_are_given_up, full_streams, storage_limits,
     consumers_among_many_that_are_further_behind, the_log_without_a_monitoring_port,
     clients_that_are_cut_off, failed_logins, no_room_for_clients, no_open_files_left, damaged_messages,
     configurations_that_are_not_taken, certificates_that_end, a_stream_that_cannot_be_opened, a_full_disk,
     a_disk_with_room_for_small_messages_only, consumers_of_short_streams, failed_logins_of_devices_and_leaf_nodes,
-    no_open_files_left_and_no_attempt, a_disk_that_other_files_fill, consumers_that_hold_all_they_may)],
+    no_open_files_left_and_no_attempt, a_disk_that_other_files_fill, consumers_that_hold_all_they_may,
+    a_lost_link, an_outbox_that_waits, a_device_that_sleeps)],
     at_once=1 if BROWSER else 4)

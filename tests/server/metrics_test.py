@@ -27,6 +27,10 @@ LABEL = re.compile(r'(\w+)="((?:[^"\\]|\\.)*)"')
 # The exporter takes these texts, with the value as a label.
 TEXTS = ("server_id", "server_name", "version", "domain", "leader", "name")
 OF_THE_SERVER = {"cluster": "", "domain": "", "is_meta_leader": "true", "meta_leader": "", "server_name": "edge"}
+COUNTERS = {"pipit_" + name for name in (
+    "clients_dropped_messages", "clients_permission_violations", "clients_unheard_messages", "jetstream_commit_bytes",
+    "jetstream_commits", "jetstream_lost_messages", "jetstream_paused_publishers", "jetstream_refused_publishes",
+    "jetstream_sync_seconds", "jetstream_syncs")}
 OF_THE_ACCOUNT = {"account": "$G", "account_id": "$G", "account_name": "$G"}
 OF_A_STREAM = {"is_stream_leader": "true", "stream_leader": "edge", "stream_raft_group": ""}
 OF_A_CONSUMER = {"consumer_desc": "", "consumer_leader": "", "is_consumer_leader": "true"}
@@ -39,7 +43,7 @@ def get(server, path, **headers):
 
 
 def metrics(server, query=""):
-    """{name: [(labels without the server's id, value)]}, of a text that keeps the rules of OpenMetrics."""
+    """{name: [(labels without the server's id, value)]}, of a text that keeps the rules of Prometheus."""
     lines = get(server, "/metrics" + query)[1].split("\n")
     equal(lines[-2:], ["# EOF", ""])
     found, identity = {}, server.json("/varz")["server_id"]
@@ -49,7 +53,7 @@ def metrics(server, query=""):
             check(name not in found, "written in two places:", name)
             found[name] = []
         elif line.startswith("# TYPE "):
-            equal(line, f"# TYPE {name} gauge")
+            equal(line, f"# TYPE {name} {'counter' if name in COUNTERS else 'gauge'}")
         else:
             sample = SAMPLE.fullmatch(line)
             check(sample and sample[1] == name, "no sample of", name, line)
@@ -161,10 +165,11 @@ def another_prefix(server):
         raise AssertionError("a name with a blank")
 
 
-def the_type_that_was_asked_for(server):
+def the_format_of_prometheus(server):
+    """OpenMetrics has no counters whose names do not end in _total."""
     equal(get(server, "/metrics")[0], "text/plain; version=0.0.4; charset=utf-8")
     equal(get(server, "/metrics", Accept="application/openmetrics-text;version=1.0.0,text/plain;q=0.5")[0],
-          "application/openmetrics-text; version=1.0.0; charset=utf-8")
+          "text/plain; version=0.0.4; charset=utf-8")
 
 
 def main():
@@ -182,7 +187,7 @@ def main():
             wait_until(lambda: b'"seq":3' in client.request("$JS.API.STREAM.MSG.GET.COPY", b'{"seq":3}').data)
             tap([(case.__name__, lambda case=case: case(server))
                  for case in (pages_become_metrics, streams_become_metrics, origins_with_one_name, names_that_are_not_utf8,
-                              connections_on_request, sums_of_many_connections, another_prefix, the_type_that_was_asked_for)])
+                              connections_on_request, sums_of_many_connections, another_prefix, the_format_of_prometheus)])
         server.stop()
 
 

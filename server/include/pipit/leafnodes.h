@@ -166,12 +166,14 @@ struct LeafnodeInfo {
   std::vector<std::string> urls = {};  // of a remote without a connection, without passwords
   std::string fault = {};              // of such a remote: why the last attempt has failed
   uint64_t id = 0;                     // as in ConnectionEvent and /leafz
-  int64_t start_ns = 0;
-  int64_t round_trip_ns = 0;                   // 0: not measured yet
-  uint64_t pending_bytes = 0;                  // waiting to be sent
-  uint64_t subscriptions = 0;                  // subjects in which the other side is interested
+  int64_t start_ns = 0;        // Unix time: since when it is connected, or has no connection
+  int64_t round_trip_ns = 0;   // 0: not measured yet
+  uint64_t pending_bytes = 0;  // waiting to be sent
+  uint64_t subscriptions = 0;  // subjects in which the other side is interested
   uint64_t sent_messages = 0, sent_bytes = 0;  // to the other side
   uint64_t received_messages = 0, received_bytes = 0;
+  // Of a remote without a connection: the stream of its outbox; empty: it has none.
+  std::string outbox = {};
 };
 
 // How a LeafOutbox is doing: Server::outboxes(). Numbers of messages, since the start of the server
