@@ -1,7 +1,7 @@
 # The page of the monitoring port.
 live_page = custom_target('live_page', input: ['page/embed_page.py', 'page/page.html'],
-  depend_files: files('page/live.js', 'page/main.js', 'page/nats.js', 'page/page.css', 'page/parts.js', 'page/text.js',
-                      'page/views.js'),
+  depend_files: files('page/keys.js', 'page/links.js', 'page/live.js', 'page/main.js', 'page/nats.js', 'page/page.css',
+                      'page/parts.js', 'page/text.js', 'page/views.js'),
   output: 'live_page_data.h', command: [find_program('python3'), '@INPUT0@', '@INPUT1@', '@OUTPUT@'])
 sources = files('client_scan.cc', 'control_groups.cc', 'cpu_meter.cc', 'figure_text.cc', 'health.cc', 'health_reasons.cc',
   'live_page.cc', 'metric_writer.cc', 'metrics.cc', 'monitor_accounts.cc', 'monitor_borders.cc', 'monitor_http.cc',

@@ -65,6 +65,15 @@ export class Broker {
   }
   get monitorUrl() { return `http${this.#options.https ? "s" : ""}://127.0.0.1:${this.#ports.monitor}`; }
 
+  // The port for "MQTT clients" or "leafnode connections", as the log names it.
+  async portFor(what) {
+    for (;;) {
+      const found = new RegExp(`Listening for ${what} on \\S*:(\\d+)\\s`).exec(this.#log);
+      if (found) return Number(found[1]);
+      await within(once(this.#child.stderr, "data"), `the port for ${what}`);
+    }
+  }
+
   // Until restart().
   async stop() {
     await this.#terminate();

@@ -7,12 +7,14 @@ export class Line {
   #server;
   #sockets = new Set();
   #frozen = false;
+  #cut = false;
 
   // To the WebSocket port that `url` names.
   static async to(url) {
     const line = new Line();
     const { hostname, port } = new URL(url);
     line.#server = createServer({ allowHalfOpen: true }, (near) => {
+      if (line.#cut) return near.destroy();
       const far = connect({ host: hostname, port, allowHalfOpen: true });
       for (const [from, to] of [[near, far], [far, near]]) {
         line.#sockets.add(from);
@@ -38,6 +40,12 @@ export class Line {
   thaw() {
     this.#frozen = false;
     for (const socket of this.#sockets) socket.resume();
+  }
+
+  // Ends all connections, and each new one at once.
+  cut() {
+    this.#cut = true;
+    for (const socket of this.#sockets) socket.destroy();
   }
 
   close() {

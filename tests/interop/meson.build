@@ -57,6 +57,8 @@ if node.found()
   test('interop page_live', node, args: ['--test-reporter=tap', files('page_live.test.mjs')], env: interop_env,
     depends: pipit, suite: 'interop', protocol: 'tap', timeout: 200)
   if get_option('mqtt').allowed()
+    test('interop page_edge', node, args: ['--test-reporter=tap', files('page_edge.test.mjs')], env: interop_env,
+      depends: pipit, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 200)
     test('interop mqtt_browser', node, args: ['--test-reporter=tap', files('mqtt_browser.test.mjs')], env: interop_env,
       depends: pipit, suite: 'interop', protocol: 'tap', timeout: 200)
   endif

@@ -20,7 +20,7 @@ async function signIn(credentials) {
     url.protocol = url.protocol.replace("http", "ws");
     nats = await Nats.open(url, credentials);
     const user = who = { user: credentials.user };  // the page may be drawn before the broker has said more
-    nats.onend = () => { nats = who = null; live.sid = 0; draw(); };
+    nats.onend = () => { nats = who = null; live.sid = 0; keys.of = ""; draw(); };
     nats.onerror = tellError;
     const [answer] = await nats.ask("$SYS.REQ.USER.INFO");
     if (answer && !status(answer)) Object.assign(user, JSON.parse(decode(answer.data)).data);
@@ -33,7 +33,7 @@ function signOut() {
   nats?.close();
   nats = who = result = null;
   Object.assign(live, { sid: 0, messages: [], error: "" });
-  stored.of = "";
+  stored.of = keys.of = "";
   draw();
 }
 const status = message => /^NATS\/1\.0 (\d+)/.exec(message.headers)?.[1];
@@ -179,14 +179,19 @@ views.live = () => {
 };
 
 // ---- messages of a stream, by number: that takes them from nobody
+const kNoMessage = 10037;
+async function askJetStream(what, body) {
+  const { 0: answer, refused } = await nats.ask(`$JS.API.${what}`, JSON.stringify(body));
+  return answer && decode(answer.data) ? JSON.parse(decode(answer.data)) : { error: { description: refused ?? "no answer" } };
+}
+async function getMessage(stream, which) {
+  const { error, message: m } = await askJetStream(`STREAM.MSG.GET.${stream}`, which);
+  if (error) return { error };
+  const raw = text => Uint8Array.from(atob(text ?? ""), c => c.charCodeAt(0));
+  return { seq: m.seq, subject: m.subject, at: Date.parse(m.time), data: raw(m.data), headers: new TextDecoder().decode(raw(m.hdrs)) };
+}
 async function getMessages(stream, from, subject) {
-  const get = async ask => {
-    const { 0: answer, refused } = await nats.ask(`$JS.API.STREAM.MSG.GET.${stream}`, JSON.stringify(ask));
-    const told = answer && decode(answer.data) ? JSON.parse(decode(answer.data)) : { error: { description: refused ?? "no answer" } };
-    if (told.error) return { error: told.error };
-    const m = told.message, raw = text => Uint8Array.from(atob(text ?? ""), c => c.charCodeAt(0));
-    return { seq: m.seq, subject: m.subject, at: Date.parse(m.time), data: raw(m.data), headers: new TextDecoder().decode(raw(m.hdrs)) };
-  };
+  const get = which => getMessage(stream, which);
   const found = [];
   if (subject) {
     for (let seq = from; found.length < 8;) {
@@ -200,7 +205,7 @@ async function getMessages(stream, from, subject) {
     for (let seq = from, tries = 0; seq > 0 && tries < 8 && found.length < 8; seq -= 8, ++tries) {
       const some = await Promise.all(Array.from({ length: Math.min(8, seq) }, (_, i) => get({ seq: seq - i })));
       found.push(...some.filter(m => !m.error));
-      if (some.every(m => m.error) && some[0].error.err_code !== 10037) { stored.error = some[0].error.description; break; }
+      if (some.every(m => m.error) && some[0].error.err_code !== kNoMessage) { stored.error = some[0].error.description; break; }
     }
   }
   return found.slice(0, 8);

@@ -1,7 +1,7 @@
 "use strict";
 // Asks the broker, draws, and listens to the person in front.
 const base = () => location.pathname.replace(/\/*$/, "/");
-const kListEvery = { streams: 10000, stream: 2000, clients: 5000 };
+const kListEvery = { streams: 10000, stream: 2000, clients: 5000, client: 2000, links: 2000 };
 
 // ---- draw: nodes stay where they are, so that focus, selection and scrolling do
 function morph(into, from) {
@@ -31,7 +31,7 @@ function header() {
   const user = who ? `<span class="soft">${who.user ? own(who.user) + " in " : ""}${own(who.account ?? "")}</span><button id="out">Sign out</button>`
     : data.server.login ? `<a href="${href("live")}">Sign in</a>` : '<span class="soft">everybody may connect</span>';
   return `<h1 title="${esc(data.server.name)}">${own(data.server.name)}</h1><nav aria-label="Views">${tab("overview", "Overview")}${data.server.jetstream ? tab("streams", "Streams", data.streams_total) : ""}${
-    tab("clients", "Clients", data.clients)}${tab("live", "Live")}</nav>${user}<button id="theme">${isDark() ? "Light" : "Dark"}</button>`;
+    tab("clients", "Clients", data.clients)}${data.links_total || data.outboxes_total ? tab("links", "Links", data.links_total) : ""}${tab("live", "Live")}</nav>${user}<button id="theme">${isDark() ? "Light" : "Dark"}</button>`;
 }
 function draw() {
   if (!data) return;
@@ -61,6 +61,7 @@ async function ask() {
   if (wanted) {
     query.set("view", view);
     if (view === "stream") { query.set("account", at.args[0]); query.set("stream", at.args[1]); }
+    else if (view === "client") query.set("cid", /^\d{1,15}$/.test(at.args[0]) ? at.args[0] : 0);
     else if (filter) query.set("text", filter);
     if (view === "clients") query.set("sort", ["", "", "", "", "in", "out", "unsent", "rtt", "age"][(sorts.clients ?? { column: 6 }).column] || "unsent");
   }
@@ -82,7 +83,7 @@ async function ask() {
 }
 // A broker with many streams looks at them less often than it is asked, so rates go by the time of that look.
 function stamp(part) {
-  for (const key of ["streams", "consumers", "clients", "accounts"])
+  for (const key of ["streams", "consumers", "clients", "accounts", "links"])
     if (Array.isArray(part[key])) for (const row of part[key]) row.seen = part.store_at ?? data.at;
 }
 function take(answer, withList) {
@@ -106,7 +107,7 @@ function go() {
   at = { view: Object.hasOwn(views, view) ? view : "overview", args };
   list = {};
   listAt = lists = 0;
-  filter = "";
+  filter = keys.of = "";
   if (at.view === "live" && args[0] && args[0] !== live.subject) watch(args[0]);
   draw();
   const field = document.querySelector("#watch");
@@ -149,6 +150,7 @@ document.addEventListener("submit", event => {
   if (event.target.id === "login") signIn(value("user") ? { user: value("user"), pass: value("password") } : { auth_token: value("password") });
   if (event.target.id === "publish") send("publish");
   if (event.target.id === "stored") showStored(Math.max(1, parseInt(value("from").replace(/\D/g, ""), 10) || 1), value("of-subject").trim() || ">");
+  if (event.target.id === "which-keys") showKeys(value("key-pattern").trim() || ">");
   if (event.target.id === "watching") {
     const subject = value("watch").trim();
     if (!valid(subject, true)) { live.error = "A subject has no blanks."; return draw(); }

@@ -46,6 +46,8 @@ function keepHour(history) {
 function why(c) {
   const read = reading(c), lag = c.oldest ? ago(c.oldest) : 0;
   if (c.paused) return ["", "paused"];
+  if (c.absent) return ["soft", "the client is absent"];
+  if (c.owner === "outbox" && (c.waiting || c.ack_pending) && !(read > 0)) return [lag > 300000 ? "warn" : "", "waits for the hub"];
   const named = data.reasons.some(r => /^(stopped|unread)$/.test(r.kind) && r.consumer === c.name && r.stream === c.stream && r.account === c.account);
   if (!c.waiting && !named) {
     const idle = c.delivered_at ? ago(c.delivered_at) : 0;
@@ -113,7 +115,7 @@ function state() {
       : `${esc(reasons[0].what)}${n > 1 ? `, and ${n - 1} more` : ""}. <a href="${href()}">What to do</a>`}</span></div>`;
   const item = r => `<li>${sign(r.level === "trouble" ? "bad" : "warn")}<div><b>${esc(r.what)}</b><br><small>${esc(r.more)}</small></div><div>${
     esc(r.todo)}${r.show === "stream" && r.stream ? ` <a href="${href("stream", r.account, r.stream)}">Show ${own(r.stream)}${inAccount(r.account)}</a>`
-      : r.show === "clients" ? ` <a href="${href("clients")}">Show clients</a>` : ""}</div></li>`;
+      : /^(clients|links)$/.test(r.show) ? ` <a href="${href(r.show)}">Show ${r.show}</a>` : ""}</div></li>`;
   const shown = reasons.slice(0, 5), rest = n - shown.length;
   return `<div id="state" class="${worst}">${sign(worst)}${word}<span>${text}</span></div>${worst === "gone" || !n ? "" :
     `<ol id="reasons">${shown.map(item).join("")}${rest > 0 ? `<li><span></span><div>and ${num(rest)} more</div></li>` : ""}</ol>`}`;

@@ -40,7 +40,10 @@ const consumerColumns = (...more) => [
   column("New /s", arriving, c => num(arriving(c)), "n wideonly"), ...more,
   column("Why", c => why(c)[1], c => { const [css, text] = why(c); return `<span class="${css}">${text}</span>`; })];
 const clientName = column("Client", c => c.name || c.user || c.ip,
-  c => `${own(c.name || "without a name")}<small>${c.user ? own(c.user) + " in " : ""}${own(c.account)}</small>`);
+  c => `${c.cid ? `<a href="${href("client", c.cid)}">${own(c.name || "without a name")}</a>` : own(c.name || "without a name")}<small>${c.user ? own(c.user) + " in " : ""}${own(c.account)}</small>`);
+// The consumer of an MQTT session is named by a hash, which means nothing to people.
+const consumerName = c => c.mqtt_client ?? c.name;
+const dropped = column("Dropped", c => c.dropped, c => num(c.dropped), "n");
 const unsent = column("Unsent", c => c.unsent, c => c.unsent ? bytes(c.unsent, "MB") : "0", "n");
 const ofLimit = column("Of its limit", c => c.pending_peak, c => share(c.pending_peak, data.server.max_pending), "n");
 const peak = column("Peak", c => c.pending_peak, c => bytes(c.pending_peak, "MB"), "n");
@@ -85,18 +88,25 @@ function noStreams() {
     : "<p>JetStream is off, so no message is stored. <code>jetstream: enabled</code> in the configuration switches it on.</p>");
 }
 
+function absentSessions() {
+  if (!list.absent_total) return "";
+  return section("Absent MQTT clients", `${list.absent.length < list.absent_total ? `${num(list.absent.length)} of ${num(list.absent_total)}; ` : ""}their sessions keep messages for them`,
+    table("absent", "Absent MQTT clients", [clientName, column("Subscribed to", c => c.filter, c => c.subs ? own(c.filter) + (c.subs > 1 ? ` and ${num(c.subs - 1)} more` : "") : "–"),
+      column("Absent for", c => ago(c.since), c => span(ago(c.since)), "n")], list.absent, { column: 2, way: -1 }));
+}
+
 const asked = () => state() + '<p class="soft">Asking the broker …</p>';
 
 const views = {
   overview() {
     if (!data.events) return asked();  // the page was opened at another view
     if (!data.clients && !data.streams_total)
-      return `${state()}<div class="two">${hourTable()}<div class="stack">${welcome()}${noStreams()}</div></div>`;
+      return `${state()}<div class="two">${hourTable()}<div class="stack">${linksInOverview()}${welcome()}${noStreams()}</div></div>`;
     const consumers = data.consumers.slice(0, 6), n = data.consumers_total;
-    return `${state()}<div class="two"><div class="stack">${hourTable()}${happened()}</div><div class="stack">${
+    return `${state()}<div class="two"><div class="stack">${hourTable()}${happened()}</div><div class="stack">${linksInOverview()}${
       n ? section("Consumers", consumers.length < n ? `the ${consumers.length} furthest behind of ${num(n)}` : "", table("behind", "Consumers furthest behind", [
-        column("Consumer", c => c.name, c => `<a href="${href("stream", c.account, c.stream)}">${own(c.name)}</a><small>${own(c.stream)}${inAccount(c.account)}</small>`), ...consumerColumns()], consumers, { column: 2, way: -1 })) : ""}${
-      section("Slow clients", data.slow.length ? "more than 1 MB has waited for them in the last minute" : "", data.slow.length ? table("slow", "Slow clients", [clientName, column("Address", c => c.ip, null, "wideonly"), { ...unsent, css: "n wideonly" }, peak, ofLimit, trip], data.slow, { column: 3, way: -1 }) : "<p>None.</p>")}${
+        column("Consumer", consumerName, c => `<a href="${href("stream", c.account, c.stream)}">${own(consumerName(c))}</a><small>${c.owner === "mqtt" ? "MQTT session" : own(c.stream)}${inAccount(c.account)}</small>`), ...consumerColumns()], consumers, { column: 2, way: -1 })) : ""}${
+      section("Slow clients", data.slow.length ? "in the last minute, more than 1 MB has waited for them or messages were dropped" : "", data.slow.length ? table("slow", "Slow clients", [clientName, column("Address", c => c.ip, null, "wideonly"), { ...unsent, css: "n wideonly" }, peak, ...(data.slow.some(c => c.dropped) ? [dropped] : [ofLimit]), trip], data.slow, { column: 3, way: -1 }) : "<p>None.</p>")}${
       data.streams_total ? section("Streams", data.streams_total > 4 ? `the 4 largest of ${num(data.streams_total)}` : "", table("largest", "The largest streams", [column("Stream", s => s.name, s => `${streamLink(s)}<small>${inAccount(s.account)}</small>`),
         column("New /s", newRate, s => num(newRate(s)), "n"), column("Size", s => s.bytes, s => bytes(s.bytes), "n"), ofStreamLimit], data.streams, { column: 2, way: -1 })) : noStreams()}</div></div>`;
   },
@@ -109,7 +119,7 @@ const views = {
       column("Messages", s => s.messages, s => num(s.messages), "n wideonly"), column("New /s", newRate, s => num(newRate(s)), "n wideonly"),
       column("Size", s => s.bytes, s => bytes(s.bytes), "n"), ofStreamLimit,
       column("Goes back", s => s.messages ? ago(s.first_at) : 0, s => s.messages ? span(ago(s.first_at)) : "–", "n wideonly"), column("Consumers", s => s.consumers, s => num(s.consumers), "n wideonly"),
-      column("Furthest behind", s => s.furthest ? ago(s.furthest.oldest) : 0, s => !s.consumers ? "–" : !s.furthest || ago(s.furthest.oldest) < 5000 ? "up to date" : `${own(s.furthest.name)}, <span style="white-space:nowrap">${span(ago(s.furthest.oldest))}</span>`)],
+      column("Furthest behind", s => s.furthest ? ago(s.furthest.oldest) : 0, s => !s.consumers ? "–" : !s.furthest || ago(s.furthest.oldest) < 5000 ? "up to date" : `${s.owner === "mqtt" ? "an MQTT client" : own(s.furthest.name)}, <span style="white-space:nowrap">${span(ago(s.furthest.oldest))}</span>`)],
       all, { column: 4, way: -1 })}</section>`;
   },
 
@@ -120,14 +130,27 @@ const views = {
     const rate = newRate(s), left = s.max_bytes && rate > 0 && s.messages ? (s.max_bytes - s.bytes) / (rate * s.bytes / s.messages) * 1000 : 0;
     const then = s.discard_new ? "then new messages are refused" : "then the oldest messages go";
     const refused = Object.entries(s.refused).map(([reason, n]) => `${num(n)} ${kRefused[reason]}`).join(", ");
-    return `${state()}<section><div class="head"><h2>${own(s.name)}</h2><span class="soft">${subjects(s)} in ${own(s.account)}</span><a href="${href("streams")}">all streams</a></div><dl class="facts">${
+    return `${state()}<section><div class="head"><h2>${own(s.name)}</h2><span class="soft">${subjects(s)} in ${own(s.account)}${s.owner ? `; the broker uses it for ${s.owner === "mqtt" ? "MQTT" : "an outbox"}` : ""}</span><a href="${href("streams")}">all streams</a></div><dl class="facts">${
       fact("Messages", num(s.messages), s.max_msgs ? `of ${num(s.max_msgs)}; ${then}` : "")}${fact("New", num(rate), "/s")}${fact("Size", bytes(s.bytes), s.max_bytes ? `of ${bytes(s.max_bytes)}; ${then}` : "no limit")}${
       s.messages ? fact("Goes back", span(ago(s.first_at)), s.max_age ? `of ${span(s.max_age)}` : "") : ""}${left > 0 ? fact("Reaches its limit", "in " + span(left)) : ""}${
       refused ? fact("Refused", refused) : ""}${s.damaged ? fact("Damaged", num(s.damaged)) : ""}</dl></section>${
-      section("Consumers", s.consumers > list.consumers.length ? `the ${num(list.consumers.length)} furthest behind of ${num(s.consumers)}` : "", list.consumers.length ? table("of", "Consumers", [column("Consumer", c => c.name), ...consumerColumns(
+      section("Consumers", s.consumers > list.consumers.length ? `the ${num(list.consumers.length)} furthest behind of ${num(s.consumers)}` : "", list.consumers.length ? table("of", "Consumers", [column("Consumer", consumerName), ...consumerColumns(
         column("Unacknowledged", c => c.ack_pending, c => c.max_ack_pending > 0 ? `${num(c.ack_pending)} of ${num(c.max_ack_pending)}` : num(c.ack_pending), "n wideonly"),
         column("Delivered again", c => c.redelivered, c => num(c.redelivered), "n wideonly"), column("Given up", c => c.given_up, c => num(c.given_up), "n wideonly"),
-        column("Read by", c => c.readers.join(), c => c.readers.map(own).join(", ") || "–", "wideonly"))], list.consumers, { column: 2, way: -1 }) : "<p>None.</p>")}${lastMessages(s)}`;
+        column("Read by", c => c.readers.join(), c => c.readers.map(own).join(", ") || "–", "wideonly"))], list.consumers, { column: 2, way: -1 }) : "<p>None.</p>")}${bucketKeys(s)}${lastMessages(s)}`;
+  },
+
+  // One client or link, with its subscriptions.
+  client() {
+    if (!listAt) return asked();
+    const c = list.clients?.[0];
+    if (!c) return state() + section("No such client", "", `<p>It may have disconnected. <a href="${href("clients")}">All clients</a></p>`);
+    const all = list.subscriptions, others = c.is_hub === undefined ? "clients" : "links";
+    return `${state()}<section><div class="head"><h2>${own(c.name || "Client " + c.cid)}</h2><span class="soft">${c.user ? own(c.user) + " " : ""}in ${own(c.account)}, ${own(c.ip)}, ${own(c.over)}</span><a href="${href(others)}">all ${others}</a></div><dl class="facts">${
+      fact("Connected for", span(c.age))}${fact("Round trip", c.rtt.toFixed(1), "ms")}${fact("Messages in", num(c.in))}${fact("Messages out", num(c.out))}${fact("Unsent", bytes(c.unsent))}${
+      c.dropped ? fact("Dropped", num(c.dropped), "because it reads too slowly") : ""}</dl></section>${
+      section("Subscriptions", all.length < c.subs ? `the ${num(all.length)} with most messages of ${num(c.subs)}` : "", all.length ? table("subs", "Subscriptions", [column("Subject", s => s.subject),
+        column("Queue group", s => s.queue, s => s.queue ? own(s.queue) : "–"), column("Messages", s => s.delivered, s => num(s.delivered), "n")], all, { column: 2, way: -1 }, s => s.sid) : "<p>None.</p>")}`;
   },
 
   clients() {
@@ -139,7 +162,7 @@ const views = {
     return `${state()}${facts(limits + strayFacts())}<section><div class="head"><h2>Clients</h2><span class="soft">${all.length < data.clients ? `${num(all.length)} of ${num(data.clients)}; the broker has sorted them` : ""}</span>${filterBox}</div>${
       table("clients", "Clients", [clientName, column("Address", c => c.ip), column("Over", c => c.over, null, "wideonly"), column("Library", c => `${c.lang} ${c.version}`.trim(), null, "wideonly"),
         column("In /s", c => rate(c, "in"), c => num(rate(c, "in")), "n wideonly"), column("Out /s", c => rate(c, "out"), c => num(rate(c, "out")), "n wideonly"), unsent, trip,
-        column("Connected for", c => c.age, c => span(c.age), "n wideonly")], all, { column: 6, way: -1 })}</section><div class="two">${
+        column("Connected for", c => c.age, c => span(c.age), "n wideonly")], all, { column: 6, way: -1 })}</section>${absentSessions()}<div class="two">${
       section("Cut off", "", list.cut_off?.length ? table("cut", "Clients that were cut off", [clientName, column("Address", c => c.ip), column("Unsent", c => c.unsent, c => bytes(c.unsent), "n"), column("At", c => c.at, c => time(c.at), "n")], list.cut_off, { column: 3, way: -1 }, r => r.at + r.name) : "<p>None.</p>")}${
       section("Failed logins", "", list.failed_logins?.length ? table("logins", "Failed logins by address", [column("Address", l => l.ip), column("As", l => l.users.join(), l => l.users.map(own).join(", ")), column("How many", l => l.count, l => num(l.count), "n"), column("Last", l => l.at, l => time(l.at), "n")], list.failed_logins, { column: 2, way: -1 }) : "<p>None.</p>")}</div>${
       section("Accounts", (list.accounts_total ?? 0) > (list.accounts?.length ?? 0) ? `the ${list.accounts.length} with most clients of ${num(list.accounts_total)}` : "", table("accounts", "Accounts", [column("Account", a => a.name), column("Clients", a => a.clients, a => num(a.clients), "n"),
