@@ -572,6 +572,11 @@ def an_outbox_that_waits():
         await_end(edge, "outbox_stalled")
 
 
+def an_outbox_for_a_bucket():
+    with edge_behind_a_cut_line('outbox { subjects: ["$KV.B.>"] }') as (_, __, edge):
+        check("mirror or source" in await_reason(edge, "outbox_stalled", "attention")["more"])
+
+
 def a_device_that_sleeps():
     config = CONFIG.replace('js"', 'js", max_file_store: 100000') + 'mqtt { listen: "127.0.0.1:-1" }\n'
     with ServerProcess(PIPIT, config) as server, NatsClient(server.ready().port()) as client:
@@ -594,5 +599,5 @@ tap([(case.__name__.replace("_", " "), case) for case in (
     configurations_that_are_not_taken, certificates_that_end, a_stream_that_cannot_be_opened, a_full_disk,
     a_disk_with_room_for_small_messages_only, consumers_of_short_streams, failed_logins_of_devices_and_leaf_nodes,
     no_open_files_left_and_no_attempt, a_disk_that_other_files_fill, consumers_that_hold_all_they_may,
-    a_lost_link, an_outbox_that_waits, a_device_that_sleeps)],
+    a_lost_link, an_outbox_that_waits, an_outbox_for_a_bucket, a_device_that_sleeps)],
     at_once=1 if BROWSER else 4)
