@@ -9,6 +9,7 @@ import sys
 from functools import partial
 
 from tests.leaf.joined import PIPIT, is_older, leaf_port
+from tests.mqtt.device import packet
 from tests.mqtt.home import MEMORY, STORE, Home, payloads, run_cases
 from tests.support.server_process import Skipped, equal, genuine_server, wait_until
 
@@ -57,7 +58,10 @@ def await_retained(home, topics, wanted):
         device.subscribe(topics, qos=1)
         device.publish(topics.replace("#", "end"), "end")
         got = until_the_end(device)
-        device.goodbye()
+        # A message that is just crossing the link may still follow.
+        device.send(packet(0xE0))
+        while device.read():
+            pass
         return sorted(got)
 
     wait_until(lambda: retained() == wanted)
