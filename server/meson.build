@@ -24,7 +24,7 @@ subdir('monitor')
 subdir('system')
 subdir('c_api')
 sources = files('connected_clients.cc', 'drive.cc', 'handover.cc', 'reactor_loop.cc', 'server.cc', 'server_impl.cc')
-server_libs += static_library('pipit_server', sources, kwargs: for_speed,
+server_libs += static_library('pipit_server', sources, kwargs: for_size,
   dependencies: server_needs)
 subdir('process')
 server_without_tls = declare_dependency(link_with: [process_lib, server_libs],

@@ -22,7 +22,7 @@
 #include "server/handover.h"
 #include "server/ingress/listener.h"
 #include "server/jetstream_host/jetstream_setup.h"
-#include "server/leaf/hub_remotes.h"
+#include "server/leaf/remotes/hub_remotes.h"
 #include "server/monitor/monitor_http.h"
 #include "server/monitor/overview.h"
 #include "server/monitor/page_access.h"

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "server/broker/delivery.h"
-#include "server/broker/service_latency.h"
+#include "server/broker/trace/service_latency.h"
 
 namespace pipit {
 

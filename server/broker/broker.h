@@ -23,6 +23,7 @@
 #include "server/broker/system_events.h"
 #include "server/crypto/nkey.h"
 #include "server/router/epoch.h"
+#include "transport/byte_stream.h"
 #include "transport/start_thread.h"
 
 namespace pipit {
@@ -58,7 +59,8 @@ struct Broker {
   const Options options;
   // The server's keys to sign and to seal; nothing without nkey::built().
   const std::optional<nkey::KeyPair> server_key, curve_key;
-  const std::string server_id;  // the public half of server_key
+  const std::string server_id;                          // the public half of server_key
+  const net::PeerAddress own_address{"in-process", 0};  // of endpoints without a socket
   Log log;
   const net::ThreadAlarm thread_alarm{
       [this](const std::string& line) { log.line(LogLevel::error, line); }};

@@ -4,8 +4,8 @@
 
 #include "server/broker/broker.h"
 #include "server/broker/endpoint.h"
-#include "server/broker/message_trace.h"
 #include "server/broker/reactor.h"
+#include "server/broker/trace/message_trace.h"
 
 namespace pipit {
 namespace {

@@ -10,7 +10,7 @@
 #include "server/broker/delivery.h"
 #include "server/broker/endpoint.h"
 #include "server/broker/reactor.h"
-#include "server/broker/service_latency.h"
+#include "server/broker/trace/service_latency.h"
 #include "server/buffers/outbound.h"
 
 namespace pipit {

@@ -65,10 +65,7 @@ Endpoint::~Endpoint() {
 
 Origin Endpoint::origin() const { return {cid_, slot_, reactor_.index()}; }
 
-const net::PeerAddress& Endpoint::peer() const {
-  static const net::PeerAddress kNoSocket{"in-process", 0};
-  return kNoSocket;
-}
+const net::PeerAddress& Endpoint::peer() const { return broker_.own_address; }
 
 void Endpoint::hold(uint8_t why) {
   if (holds_ == 0) on_held();

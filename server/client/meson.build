@@ -1,10 +1,8 @@
 sources = files('api_window.cc', 'call_queue.cc', 'client.cc', 'client_link.cc', 'inproc_client.cc',
   'inproc_clients.cc', 'inproc_slow.cc', 'message.cc', 'unseen_messages.cc')
 if get_option('jetstream')
-  sources += files('consumption.cc', 'deliveries.cc', 'jetstream.cc', 'jetstream_calls.cc', 'key_value.cc',
-    'key_watch.cc')
-else
-  sources += files('jetstream_absent.cc')
+  sources += files('consumption.cc', 'deliveries.cc', 'jetstream_calls.cc')
 endif
 server_libs += static_library('pipit_client', sources, kwargs: for_speed,
   dependencies: server_needs)
+subdir('streams')

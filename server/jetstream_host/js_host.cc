@@ -13,7 +13,7 @@
 #include "server/broker/client_lookup.h"
 #include "server/broker/link_id.h"
 #include "server/broker/reactor.h"
-#include "server/broker/service_latency.h"
+#include "server/broker/trace/service_latency.h"
 
 namespace pipit {
 namespace {

@@ -17,7 +17,7 @@
 #include "server/broker/mqtt_subjects.h"
 #include "server/broker/publishing.h"
 #include "server/broker/reactor.h"
-#include "server/broker/trace_request.h"
+#include "server/broker/trace/trace_request.h"
 #include "server/config/config.h"
 #include "server/config/leaf_compression.h"
 #include "server/leaf/account_interest.h"

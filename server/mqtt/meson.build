@@ -1,12 +1,14 @@
 sources = []
 if get_option('mqtt').allowed()
-  sources += files('across_links.cc', 'catch_up.cc', 'filters.cc', 'load.cc', 'memory_queues.cc', 'message_headers.cc', 'mqtt.cc',
-    'mqtt_connection.cc', 'mqtt_connection_deliver.cc', 'mqtt_connection_login.cc', 'mqtt_connection_publish.cc',
-    'mqtt_connection_queue.cc', 'mqtt_connection_subscribe.cc', 'open_session.cc', 'open_session_releases.cc',
-    'queues.cc', 'records.cc', 'retained.cc', 'service.cc', 'session_copier.cc', 'session_maintenance.cc',
-    'session_record.cc', 'sessions.cc', 'shared_subscriptions.cc', 'stream_queries.cc', 'wills.cc')
+  sources += files('across_links.cc', 'memory_queues.cc', 'message_headers.cc', 'mqtt.cc', 'mqtt_connection.cc',
+    'mqtt_connection_deliver.cc', 'mqtt_connection_login.cc', 'mqtt_connection_publish.cc',
+    'mqtt_connection_queue.cc', 'mqtt_connection_subscribe.cc', 'queues.cc', 'records.cc', 'retained.cc',
+    'service.cc', 'session_copier.cc', 'shared_subscriptions.cc', 'stream_queries.cc')
 else
   sources += files('mqtt_absent.cc')
 endif
 server_libs += static_library('pipit_mqtt', sources, kwargs: for_speed,
   dependencies: server_needs)
+if get_option('mqtt').allowed()
+  subdir('sessions')
+endif

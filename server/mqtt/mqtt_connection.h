@@ -25,9 +25,9 @@
 #include "protocol/mqtt/packets.h"
 #include "protocol/mqtt/writer.h"
 #include "server/ingress/socket_endpoint.h"
-#include "server/mqtt/open_session.h"
-#include "server/mqtt/session.h"
-#include "server/mqtt/wills.h"
+#include "server/mqtt/sessions/open_session.h"
+#include "server/mqtt/sessions/session.h"
+#include "server/mqtt/sessions/wills.h"
 
 namespace pipit::mqtt {
 

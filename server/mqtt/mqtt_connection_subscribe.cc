@@ -7,10 +7,10 @@
 #include "protocol/subject.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
-#include "server/mqtt/filters.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/mqtt_connection.h"
 #include "server/mqtt/service.h"
+#include "server/mqtt/sessions/filters.h"
 #include "transport/loop.h"
 
 namespace pipit::mqtt {

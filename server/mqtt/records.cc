@@ -13,9 +13,9 @@
 #include "protocol/subject.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
-#include "server/mqtt/filters.h"
 #include "server/mqtt/message_headers.h"
-#include "server/mqtt/session_record.h"
+#include "server/mqtt/sessions/filters.h"
+#include "server/mqtt/sessions/session_record.h"
 #include "server/mqtt/stream_queries.h"
 
 namespace pipit::mqtt {

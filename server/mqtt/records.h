@@ -25,7 +25,7 @@
 #include "server/mqtt/queues.h"
 #include "server/mqtt/retained.h"
 #include "server/mqtt/retained_writes.h"
-#include "server/mqtt/session.h"
+#include "server/mqtt/sessions/session.h"
 
 namespace pipit::mqtt {
 

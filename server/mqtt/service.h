@@ -11,13 +11,13 @@
 #include <vector>
 
 #include "server/accounts/account.h"
-#include "server/mqtt/load.h"
 #include "server/mqtt/mqtt.h"
 #include "server/mqtt/queues.h"
 #include "server/mqtt/records.h"
 #include "server/mqtt/retained.h"
-#include "server/mqtt/session_maintenance.h"
-#include "server/mqtt/sessions.h"
+#include "server/mqtt/sessions/load.h"
+#include "server/mqtt/sessions/session_maintenance.h"
+#include "server/mqtt/sessions/sessions.h"
 
 namespace pipit {
 struct Broker;

@@ -9,9 +9,9 @@
 #include "server/broker/mqtt_subjects.h"
 #include "server/broker/reactor.h"
 #include "server/mqtt/across_links.h"
-#include "server/mqtt/catch_up.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/service.h"
+#include "server/mqtt/sessions/catch_up.h"
 
 namespace pipit::mqtt {
 

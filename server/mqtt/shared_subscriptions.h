@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "server/broker/delivery.h"
-#include "server/mqtt/session.h"
+#include "server/mqtt/sessions/session.h"
 
 namespace pipit::mqtt {
 

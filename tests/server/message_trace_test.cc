@@ -1,6 +1,6 @@
 // Proves that traces cannot fill the memory: one has a limit, and who asks for many waits until they are sent. And
 // that they name nobody who has nothing to do with the message.
-#include "server/broker/message_trace.h"
+#include "server/broker/trace/message_trace.h"
 
 #include <doctest/doctest.h>
 

@@ -1,5 +1,5 @@
 // Proves which headers ask for a trace.
-#include "server/broker/trace_request.h"
+#include "server/broker/trace/trace_request.h"
 
 #include <doctest/doctest.h>
 

@@ -1,0 +1,437 @@
+#include "pipit/key_value.h"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "protocol/json_writer.h"
+#include "server/client/client_link.h"
+#include "server/client/consumption.h"
+#include "server/client/jetstream_calls.h"
+#include "server/client/streams/key_watch.h"
+#include "server/js_client/stream_records.h"
+
+namespace pipit {
+namespace {
+
+using std::chrono::nanoseconds;
+
+constexpr std::string_view kStreamPrefix = "KV_", kSubjectPrefix = "$KV.";
+constexpr uint8_t kMostHistory = 64;
+constexpr std::chrono::minutes kDuplicateWindow{2};
+
+bool is_word(char c) {
+  return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_' ||
+         c == '-';
+}
+
+Result<void> check_bucket(std::string_view bucket, const char* where) {
+  if (!bucket.empty() && std::ranges::all_of(bucket, is_word)) return {};
+  return Error{Errc::invalid_argument, 0, where,
+               "a bucket's name consists of letters, digits, '-' and '_'"};
+}
+
+// `pattern`: it may have wildcards, as the official clients allow them.
+Result<void> check_key(std::string_view key, bool pattern, const char* where) {
+  const auto invalid = [&](const char* text) {
+    return Error{Errc::invalid_argument, 0, where, text};
+  };
+  if (key.empty()) return invalid("a key cannot be empty");
+  if (key.front() == '.' || key.back() == '.' || key.find("..") != std::string_view::npos)
+    return invalid("a key has no empty token: no '.' at its ends, nor two together");
+  for (size_t i = 0; i < key.size(); ++i) {
+    const char c = key[i];
+    if (is_word(c) || c == '/' || c == '=' || c == '.') continue;
+    if (pattern && (c == '*' || (c == '>' && i + 1 == key.size()))) continue;
+    return invalid("a key consists of letters, digits, '-', '_', '/', '=' and '.'");
+  }
+  return {};
+}
+
+std::string stream_of(std::string_view bucket) { return std::string(kStreamPrefix).append(bucket); }
+std::string subjects_of(std::string_view bucket) {
+  return std::string(kSubjectPrefix).append(bucket).append(".>");
+}
+
+// The stream that official clients make for a bucket.
+StreamConfig stream_config(const BucketConfig& bucket) {
+  StreamConfig config;
+  config.name = stream_of(bucket.bucket);
+  config.description = bucket.description;
+  config.storage = bucket.storage;
+  config.max_msgs_per_subject = bucket.history;
+  config.max_bytes = bucket.max_bytes;
+  config.max_msg_size = bucket.max_value_size;
+  config.max_age = bucket.ttl;
+  config.duplicate_window = kDuplicateWindow;
+  if (bucket.ttl.count() > 0)
+    config.duplicate_window = std::min<nanoseconds>(bucket.ttl, kDuplicateWindow);
+  config.discard_new = config.allow_rollup = config.deny_delete = config.allow_direct = true;
+  config.compress = bucket.compress;
+  config.metadata = bucket.metadata;
+  config.allow_msg_ttl = bucket.marker_ttl.count() > 0;
+  config.delete_marker_ttl = bucket.marker_ttl;
+  if (!bucket.mirror.empty()) {
+    config.mirror = StreamOrigin{stream_of(bucket.mirror), "", 0, ""};
+    config.more = "\"mirror_direct\":true";
+    return config;
+  }
+  config.subjects.push_back(subjects_of(bucket.bucket));
+  for (const std::string& source : bucket.sources) {
+    std::string transform = "\"subject_transforms\":[";
+    proto::JsonWriter(transform)
+        .begin_object()
+        .field("src", subjects_of(source))
+        .field("dest", subjects_of(bucket.bucket))
+        .end_object();
+    config.sources.push_back({stream_of(source), "", 0, transform + ']'});
+  }
+  return config;
+}
+
+Result<void> check_bucket(const BucketConfig& bucket, const char* where) {
+  const auto invalid = [&](const char* text) {
+    return Error{Errc::invalid_argument, 0, where, text};
+  };
+  PIPIT_TRY(check_bucket(bucket.bucket, where));
+  if (!bucket.mirror.empty()) PIPIT_TRY(check_bucket(bucket.mirror, where));
+  for (const std::string& source : bucket.sources) PIPIT_TRY(check_bucket(source, where));
+  if (bucket.history < 1 || bucket.history > kMostHistory)
+    return invalid("a bucket keeps 1 to 64 values of a key");
+  if (!bucket.mirror.empty() && !bucket.sources.empty())
+    return invalid("a mirror has no other sources");
+  return {};
+}
+
+BucketInfo bucket_info(const StreamInfo& stream) {
+  const auto name_of = [](std::string_view name) {
+    return std::string(name.starts_with(kStreamPrefix) ? name.substr(kStreamPrefix.size()) : name);
+  };
+  const StreamConfig& from = stream.config;
+  BucketInfo info;
+  BucketConfig& config = info.config;
+  config.bucket = name_of(from.name);
+  config.description = from.description;
+  config.history = static_cast<uint8_t>(std::clamp<int64_t>(from.max_msgs_per_subject, 0, 255));
+  config.ttl = from.max_age;
+  config.max_bytes = from.max_bytes;
+  config.max_value_size = from.max_msg_size;
+  config.storage = from.storage;
+  config.compress = from.compress;
+  config.marker_ttl = from.delete_marker_ttl;
+  if (from.mirror) config.mirror = name_of(from.mirror->name);
+  for (const StreamOrigin& source : from.sources) config.sources.push_back(name_of(source.name));
+  config.metadata = from.metadata;
+  info.values = stream.messages;
+  info.bytes = stream.bytes;
+  return info;
+}
+
+Error no_value(const char* where) {
+  return {Errc::not_found, 0, where, "the key has no value", 404, kNoMessageFound};
+}
+
+}  // namespace
+
+KeyValue::KeyValue(const JetStream& js, std::shared_ptr<const Names> names)
+    : js_(js), names_(std::move(names)) {}
+
+Result<KeyValue> KeyValue::of(const JetStream& js, const StreamInfo& stream) {
+  const BucketInfo info = bucket_info(stream);
+  if (info.config.history < 1)
+    return Error{Errc::refused, 0, "KeyValue::open", "the stream of that name is no bucket"};
+  auto names = std::make_shared<Names>();
+  names->bucket = info.config.bucket;
+  names->stream = stream.config.name;
+  // A mirror has the subjects of its origin, and what is written goes there.
+  const std::string& origin = info.config.mirror.empty() ? names->bucket : info.config.mirror;
+  names->prefix = std::string(kSubjectPrefix).append(origin).append(".");
+  return KeyValue(js, std::move(names));
+}
+
+// -- Buckets
+
+JetStream::OnStream KeyValue::opening(const JetStream& js, OnBucket then) {
+  return [js, then = std::move(then)](const Result<StreamInfo>& info) {
+    then(info.ok() ? of(js, info.value()) : info.error());
+  };
+}
+
+Result<KeyValue> KeyValue::create_bucket(JetStream& js, const BucketConfig& config) noexcept {
+  return wait_for<KeyValue>(*js.link_, js.timeout_, "KeyValue::create_bucket", [&](OnBucket then) {
+    return create_bucket(js, config, std::move(then));
+  });
+}
+
+Result<void> KeyValue::create_bucket(JetStream& js, const BucketConfig& config,
+                                     OnBucket on_created) noexcept {
+  constexpr const char* kWhere = "KeyValue::create_bucket";
+  PIPIT_TRY(check_bucket(config, kWhere));
+  if (!on_created) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
+  const StreamConfig stream = stream_config(config);
+  return ask<StreamInfo>(*js.link_,
+                         js::api::create_stream(stream.name, write_stream_config(stream)),
+                         js.timeout_, read_stream_info, opening(js, std::move(on_created)), kWhere);
+}
+
+Result<KeyValue> KeyValue::create_or_update_bucket(JetStream& js,
+                                                   const BucketConfig& config) noexcept {
+  return wait_for<KeyValue>(
+      *js.link_, js.timeout_, "KeyValue::create_or_update_bucket",
+      [&](OnBucket then) { return create_or_update_bucket(js, config, std::move(then)); });
+}
+
+Result<void> KeyValue::create_or_update_bucket(JetStream& js, const BucketConfig& config,
+                                               OnBucket on_done) noexcept {
+  constexpr const char* kWhere = "KeyValue::create_or_update_bucket";
+  PIPIT_TRY(check_bucket(config, kWhere));
+  if (!on_done) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
+  return update_or_create(*js.link_, stream_config(config), js.timeout_,
+                          opening(js, std::move(on_done)), kWhere);
+}
+
+Result<KeyValue> KeyValue::open(JetStream& js, std::string_view bucket) noexcept {
+  return wait_for<KeyValue>(*js.link_, js.timeout_, "KeyValue::open",
+                            [&](OnBucket then) { return open(js, bucket, std::move(then)); });
+}
+
+Result<void> KeyValue::open(JetStream& js, std::string_view bucket, OnBucket on_open) noexcept {
+  constexpr const char* kWhere = "KeyValue::open";
+  PIPIT_TRY(check_bucket(bucket, kWhere));
+  if (!on_open) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
+  return ask<StreamInfo>(*js.link_, js::api::stream_info(stream_of(bucket)), js.timeout_,
+                         read_stream_info, opening(js, std::move(on_open)), kWhere);
+}
+
+Result<void> KeyValue::delete_bucket(JetStream& js, std::string_view bucket) noexcept {
+  PIPIT_TRY(check_bucket(bucket, "KeyValue::delete_bucket"));
+  return js.delete_stream(stream_of(bucket));
+}
+Result<void> KeyValue::delete_bucket(JetStream& js, std::string_view bucket,
+                                     JetStream::OnDone on_deleted) noexcept {
+  PIPIT_TRY(check_bucket(bucket, "KeyValue::delete_bucket"));
+  return js.delete_stream(stream_of(bucket), std::move(on_deleted));
+}
+
+Result<std::vector<std::string>> KeyValue::buckets(JetStream& js) noexcept {
+  auto streams = js.streams();
+  if (!streams.ok()) return streams.take_error();
+  std::vector<std::string> names;
+  for (const StreamInfo& stream : streams.value())
+    if (stream.config.name.starts_with(kStreamPrefix))
+      names.push_back(stream.config.name.substr(kStreamPrefix.size()));
+  return names;
+}
+
+Result<BucketInfo> KeyValue::info() noexcept {
+  auto stream = js_.stream(names_->stream);
+  if (!stream.ok()) return stream.take_error();
+  return bucket_info(stream.value());
+}
+
+// -- Reading
+
+Result<void> KeyValue::read(std::string_view key, uint64_t revision, bool deleted_too,
+                            OnValue on_value, const char* where) {
+  PIPIT_TRY(check_key(key, false, where));
+  if (!on_value) return Error{Errc::invalid_argument, 0, where, "no callback"};
+  const std::string subject = names_->prefix + std::string(key);
+  return read_from_stream(
+      *js_.link_, names_->stream, revision, subject, FirstGet::direct, js_.timeout_,
+      [names = names_, subject, deleted_too, then = std::move(on_value),
+       where](Result<StoredMessage> read) {
+        if (!read.ok()) {
+          const bool none = read.error().api_error == kNoMessageFound;
+          return then(none ? no_value(where) : read.take_error());
+        }
+        const StoredMessage& message = read.value();
+        KeyValueEntry entry;
+        fill_entry(entry, names->prefix, message.subject, message.headers, message.payload);
+        entry.revision = message.seq;
+        entry.time = message.time;
+        const bool wanted = deleted_too || entry.operation == KeyOperation::put;
+        if (message.subject != subject || !wanted) return then(no_value(where));
+        then(std::move(entry));
+      },
+      where);
+}
+
+Result<void> KeyValue::get(std::string_view key, OnValue on_value) noexcept {
+  return read(key, 0, false, std::move(on_value), "KeyValue::get");
+}
+Result<KeyValueEntry> KeyValue::get(std::string_view key) noexcept {
+  return wait_for<KeyValueEntry>(*js_.link_, js_.timeout_, "KeyValue::get",
+                                 [&](OnValue then) { return get(key, std::move(then)); });
+}
+Result<KeyValueEntry> KeyValue::get(std::string_view key, uint64_t revision) noexcept {
+  constexpr const char* kWhere = "KeyValue::get";
+  if (revision == 0) return Error{Errc::invalid_argument, 0, kWhere, "revisions begin with 1"};
+  return wait_for<KeyValueEntry>(*js_.link_, js_.timeout_, kWhere, [&](OnValue then) {
+    return read(key, revision, true, std::move(then), kWhere);
+  });
+}
+
+// -- Writing
+
+Result<void> KeyValue::write(std::string_view key, std::string_view value,
+                             const PublishOptions& options, OnRevision on_done, const char* where) {
+  PIPIT_TRY(check_key(key, false, where));
+  if (!on_done) return Error{Errc::invalid_argument, 0, where, "no callback"};
+  return publish_to_stream(
+      *js_.link_, names_->prefix + std::string(key), value, nullptr, options, js_.timeout_,
+      [then = std::move(on_done)](Result<PubAck> ack) {
+        if (!ack.ok()) return then(ack.take_error());
+        then(ack.value().seq);
+      },
+      where);
+}
+
+Result<void> KeyValue::put(std::string_view key, std::string_view value,
+                           OnRevision on_done) noexcept {
+  return write(key, value, {}, std::move(on_done), "KeyValue::put");
+}
+Result<uint64_t> KeyValue::put(std::string_view key, std::string_view value) noexcept {
+  return wait_for<uint64_t>(*js_.link_, js_.timeout_, "KeyValue::put",
+                            [&](OnRevision then) { return put(key, value, std::move(then)); });
+}
+
+Result<void> KeyValue::update(std::string_view key, std::string_view value, uint64_t revision,
+                              OnRevision on_done) noexcept {
+  PublishOptions options;
+  options.expect_last_subject_seq = revision;
+  return write(key, value, options, std::move(on_done), "KeyValue::update");
+}
+Result<uint64_t> KeyValue::update(std::string_view key, std::string_view value,
+                                  uint64_t revision) noexcept {
+  return wait_for<uint64_t>(*js_.link_, js_.timeout_, "KeyValue::update", [&](OnRevision then) {
+    return update(key, value, revision, std::move(then));
+  });
+}
+
+// A key that was deleted has a message still: the new value takes the place of that one.
+Result<void> KeyValue::create(std::string_view key, std::string_view value,
+                              std::chrono::seconds ttl, OnRevision on_done) noexcept {
+  constexpr const char* kWhere = "KeyValue::create";
+  if (!on_done) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
+  PublishOptions options;
+  options.expect_last_subject_seq = 0;
+  options.ttl = ttl;
+  auto retry = [bucket = *this, key = std::string(key), value = std::string(value), options,
+                then = std::move(on_done)](Result<uint64_t> created) mutable {
+    if (created.ok() || created.error().code != Errc::conflict) return then(std::move(created));
+    const Error exists = created.take_error();
+    auto asked = bucket.read(
+        key, 0, true,
+        [bucket, key, value, options, then, exists](Result<KeyValueEntry> entry) mutable {
+          if (!entry.ok() || entry.value().operation == KeyOperation::put) return then(exists);
+          options.expect_last_subject_seq = entry.value().revision;
+          auto written = bucket.write(key, value, options, then, kWhere);
+          if (!written.ok()) then(written.take_error());
+        },
+        kWhere);
+    if (!asked.ok()) then(asked.take_error());
+  };
+  return write(key, value, options, std::move(retry), kWhere);
+}
+Result<uint64_t> KeyValue::create(std::string_view key, std::string_view value,
+                                  std::chrono::seconds ttl) noexcept {
+  return wait_for<uint64_t>(*js_.link_, js_.timeout_, "KeyValue::create", [&](OnRevision then) {
+    return create(key, value, ttl, std::move(then));
+  });
+}
+
+Result<void> KeyValue::remove(std::string_view key, bool with_history, uint64_t revision,
+                              OnRevision on_done, const char* where) {
+  PublishOptions options;
+  if (revision > 0) options.expect_last_subject_seq = revision;
+  PIPIT_TRY(options.headers.add(kKeyOperation, with_history ? "PURGE" : "DEL"));
+  if (with_history) PIPIT_TRY(options.headers.add("Nats-Rollup", "sub"));
+  return write(key, {}, options, std::move(on_done), where);
+}
+
+Result<void> KeyValue::erase(std::string_view key, uint64_t revision, OnRevision on_done) noexcept {
+  return remove(key, false, revision, std::move(on_done), "KeyValue::erase");
+}
+Result<uint64_t> KeyValue::erase(std::string_view key, uint64_t revision) noexcept {
+  return wait_for<uint64_t>(*js_.link_, js_.timeout_, "KeyValue::erase",
+                            [&](OnRevision then) { return erase(key, revision, std::move(then)); });
+}
+Result<void> KeyValue::purge(std::string_view key, uint64_t revision, OnRevision on_done) noexcept {
+  return remove(key, true, revision, std::move(on_done), "KeyValue::purge");
+}
+Result<uint64_t> KeyValue::purge(std::string_view key, uint64_t revision) noexcept {
+  return wait_for<uint64_t>(*js_.link_, js_.timeout_, "KeyValue::purge",
+                            [&](OnRevision then) { return purge(key, revision, std::move(then)); });
+}
+
+// -- Many keys
+
+Result<Subscription> KeyValue::watch(WatchOptions options, OnEntry on_entry) noexcept {
+  constexpr const char* kWhere = "KeyValue::watch";
+  if (!on_entry) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
+  if (int{options.history} + int{options.updates_only} + int{options.from_revision > 0} > 1)
+    return Error{Errc::invalid_argument, 0, kWhere,
+                 "history, updates_only and from_revision exclude each other"};
+  for (const std::string& key : options.keys) PIPIT_TRY(check_key(key, true, kWhere));
+  const auto watch =
+      std::make_shared<KeyWatch>(names_->prefix, std::move(options), std::move(on_entry));
+  Consumption::Order order;
+  order.stream = names_->stream;
+  order.ordered = watch->consumer();
+  order.on_end = watch->on_end();
+  order.on_message = [watch](const MessageView& message) { watch->receive(message); };
+  order.on_begin = [watch](const Consumption::Beginning& beginning) { watch->begin(beginning); };
+  order.on_taken = [watch] { watch->taken(); };
+  order.on_read = [watch] { watch->become_current(); };
+  return Consumption::begin_and_wait(js_.link_, std::move(order), js_.timeout_, kWhere);
+}
+
+namespace {
+
+WatchOptions all_keys(std::string_view pattern) {
+  WatchOptions options;
+  options.keys.emplace_back(pattern);
+  options.without_values = true;
+  return options;
+}
+
+WatchOptions all_of(std::string_view key) {
+  WatchOptions options;
+  options.keys.emplace_back(key);
+  options.history = true;
+  return options;
+}
+
+}  // namespace
+
+Result<std::vector<std::string>> KeyValue::keys(std::string_view pattern) noexcept {
+  auto found =
+      read_entries_and_wait(*this, *js_.link_, all_keys(pattern), js_.timeout_, "KeyValue::keys");
+  if (!found.ok()) return found.take_error();
+  return keys_with_value(std::move(found).value());
+}
+Result<void> KeyValue::keys(std::string_view pattern, OnKeys on_keys) noexcept {
+  constexpr const char* kWhere = "KeyValue::keys";
+  if (!on_keys) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
+  return read_entries_once(
+      *this, *js_.link_, all_keys(pattern),
+      [then = std::move(on_keys)](Result<std::vector<KeyValueEntry>> found) {
+        if (!found.ok()) return then(found.take_error());
+        then(keys_with_value(std::move(found).value()));
+      },
+      kWhere);
+}
+
+Result<std::vector<KeyValueEntry>> KeyValue::history(std::string_view key) noexcept {
+  constexpr const char* kWhere = "KeyValue::history";
+  PIPIT_TRY(check_key(key, false, kWhere));
+  return read_entries_and_wait(*this, *js_.link_, all_of(key), js_.timeout_, kWhere);
+}
+Result<void> KeyValue::history(std::string_view key, OnEntries on_entries) noexcept {
+  constexpr const char* kWhere = "KeyValue::history";
+  PIPIT_TRY(check_key(key, false, kWhere));
+  return read_entries_once(*this, *js_.link_, all_of(key), std::move(on_entries), kWhere);
+}
+
+}  // namespace pipit

@@ -1,0 +1,424 @@
+#include "server/leaf/outbox/outbox.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "protocol/header_edit.h"
+#include "protocol/headers.h"
+#include "protocol/jetstream/outbox_copy.h"
+#include "protocol/json_writer.h"
+#include "protocol/sha256.h"
+#include "protocol/subject.h"
+#include "server/auth/jwt/operator_mode.h"
+#include "server/broker/broker.h"
+#include "server/broker/reactor.h"
+#include "server/client/consumption.h"
+#include "server/client/inproc_clients.h"
+#include "server/client/jetstream_calls.h"
+#include "server/crypto/identity.h"
+#include "server/jetstream_host/outbox_stream.h"
+#include "server/js_client/stream_records.h"
+#include "server/leaf/outbox/hub_lookup.h"
+
+namespace pipit {
+namespace {
+
+constexpr const char* kOutbox = "outbox";
+constexpr std::string_view kConsumer = kOutboxConsumer;
+constexpr std::chrono::milliseconds kAgain{1000}, kTick{250}, kIdleTick{1000};
+constexpr std::chrono::seconds kPullExpires{30};
+constexpr int64_t kLookEveryNs = 2 * kNsPerSecond;
+
+// Names the first subject of the outbox whose messages can never reach the hub; empty: there is none.
+std::string warning_of(const LeafRemote& remote) {
+  for (const std::string& subject : remote.outbox.subjects) {
+    const std::string never = "messages on " + subject + " can never pass the connection";
+    if (proto::collide(subject, "$KV.>") || proto::collide(subject, "$OBJ.>"))
+      return never +
+             ". Remove it from the outbox, and copy the bucket by a mirror or source at the hub";
+    if (proto::collide(subject, "$MQTT.>"))
+      return never + ". Give the outbox the subjects to which devices publish";
+    for (const std::string& denied : remote.deny_exports)
+      if (proto::is_subset(subject, denied)) return never + ", because deny_exports forbids them";
+  }
+  return {};
+}
+
+}  // namespace
+
+Outbox::Outbox(Broker& broker, Reactor& home, const LeafRemote& remote)
+    : broker_(broker),
+      home_(home),
+      account_(remote.account),
+      options_(remote.outbox),
+      deny_exports_(remote.deny_exports),
+      answer_inbox_("_INBOX." + make_unique_id() + "."),
+      lookup_(make_lookup()) {
+  window_.set_ordered(options_.ordered);
+  status_.warning = warning_of(remote);
+  status_.stream = options_.stream;
+  status_.account = account_.empty() ? "$G" : account_;
+}
+
+OutboxInfo Outbox::status() const {
+  const std::lock_guard lock(mutex_);
+  OutboxInfo status = status_;
+  if (status.fault.empty()) status.fault = unchanged_;
+  return status;
+}
+
+void Outbox::start() {
+  home_.mailbox().post([self = shared_from_this()] { self->open(); });
+}
+
+void Outbox::stop() {
+  home_.mailbox().post([self = shared_from_this()] {
+    self->stopped_ = true;
+    self->link_ = nullptr;
+    self->lookup_->set_link(nullptr);
+    if (self->client_) self->client_->close();
+  });
+}
+
+// Once, until all is well again. False: it was said before.
+bool Outbox::say(bool is_bad, const std::string& text, const std::string& once) {
+  constexpr size_t kSaid = 100;  // subjects may be many
+  if (said_.size() >= kSaid || !said_.insert(once.empty() ? text : once).second) return false;
+  broker_.log.line(is_bad ? LogLevel::warning : LogLevel::info,
+                   "Outbox '" + options_.stream + "': " + text);
+  return true;
+}
+
+void Outbox::set_fault(const std::string& why, std::string_view event) {
+  if (why.empty() && !status_.fault.empty()) said_.clear();
+  note([&](OutboxInfo& status) { status.fault = why; });
+  if (!why.empty() && say(true, why) && !event.empty()) tell(event, status_.waiting, why);
+}
+
+// For programs that watch the outbox.
+void Outbox::tell(std::string_view what, uint64_t count, const std::string& why) {
+  if (!client_ || client_->closed()) return;
+  std::string text;
+  proto::JsonWriter json(text);
+  json.begin_object().field("type", "io.pipit.advisory.v1.outbox").field("id", make_unique_id());
+  json.field("stream", options_.stream).field("event", what).field("messages", count);
+  json.field("reason", why).end_object();
+  const std::string subject =
+      "$JS.EVENT.ADVISORY.OUTBOX." + std::string(what) + "." + options_.stream;
+  (void)client_->publish({.subject = subject, .bytes = text}, kOutbox);
+}
+
+// ---- The stream and its consumer.
+
+void Outbox::open() {
+  if (stopped_) return;
+  if (!status_.warning.empty()) say(true, status_.warning);
+  ClientOptions options;
+  options.name = "outbox " + options_.stream;
+  options.account = account_;
+  auto made = make_client(broker_, home_, options);
+  if (!made.ok()) return set_fault("has no client: " + made.error().text);
+  client_ = std::move(made).value();
+  InprocClients::of(home_).serve(client_);
+  answers_ = listen(answer_inbox_, &Outbox::on_answer);
+  if (!answers_) return set_fault("cannot subscribe");
+  make_stream();
+  tick();
+}
+
+std::shared_ptr<SubscriptionState> Outbox::listen(const std::string& inbox,
+                                                  void (Outbox::*take)(const MessageView&)) {
+  auto made = client_->subscribe(inbox + "*", {}, [weak = weak_from_this(), take](const auto& m) {
+    if (const auto self = weak.lock()) (self.get()->*take)(m);
+  });
+  return made.ok() ? std::move(made).value() : nullptr;
+}
+
+void Outbox::ask(const js::api::Request& request, const Then& then) {
+  const auto asked = pipit::ask(
+      *client_, request, kTimeout,
+      [weak = weak_from_this(), then](Result<MessageView> answer) {
+        const auto self = weak.lock();
+        if (self && !self->stopped_) then(std::move(answer));
+      },
+      kOutbox);
+  if (!asked.ok()) then(asked.error());
+}
+
+// All that was read and not acknowledged comes again after make_stream().
+void Outbox::stop_reading() {
+  if (pulled_) client_->close_subscription(std::exchange(pulled_, nullptr));
+  lookup_->cancel();
+  for (const Entry* const entry : window_.all())
+    if (entry->attempt > 0 && (entry->state != Entry::State::waiting || entry->may_repeat))
+      marks_.suspect(entry->message);
+  window_.clear();
+  marks_.forget_answers();
+}
+
+void Outbox::open_later(const std::string& why) {
+  stop_reading();
+  set_fault(why);
+  fetch_account(broker_, account_);
+  (void)client_->call_later(
+      answers_, kAgain,
+      [weak = weak_from_this()](const auto&) {
+        const auto self = weak.lock();
+        if (self && !self->stopped_) self->make_stream();
+      },
+      kOutbox);
+}
+
+void Outbox::make_stream() {
+  ask(js::api::stream_info(options_.stream), [this](Result<MessageView> answer) {
+    if (!answer.ok()) return open_later(answer.error().text);
+    const auto there = read_stream_info(answer.value().payload, kOutbox);
+    if (!there.ok() && there.error().code != Errc::not_found) return open_later(there.error().text);
+    if (there.ok() && !is_outbox_stream(there.value().config))
+      return open_later("there is another stream of this name; set `stream` of the outbox");
+    if (there.ok()) return take_stream(there.value());
+    change_stream([this](const Result<StreamInfo>& stream) {
+      if (!stream.ok()) return open_later("its stream cannot be made: " + stream.error().text);
+      take_stream(stream.value());
+    });
+  });
+}
+
+// Gives it the settings of this outbox, or makes it.
+void Outbox::change_stream(const std::function<void(const Result<StreamInfo>&)>& then) {
+  const auto asked = update_or_create(
+      *client_, outbox_stream(options_), kTimeout,
+      [weak = weak_from_this(), then](const Result<StreamInfo>& stream) {
+        const auto self = weak.lock();
+        if (self && !self->stopped_) then(stream);
+      },
+      kOutbox);
+  if (!asked.ok()) then(asked.error());
+}
+
+void Outbox::set_unchanged(const std::string& why) {
+  const std::string text = why.empty() ? "" : "its stream keeps its earlier settings: " + why;
+  if (text == unchanged_) return;
+  note([&](OutboxInfo&) { unchanged_ = text; });
+  say(!text.empty(), text.empty() ? "its stream has the new settings" : text);
+}
+
+void Outbox::take_stream(const StreamInfo& stream) {
+  // This name is the same after each start. It includes the server's name, as devices may have copies of one disk.
+  std::string name = proto::sha256_hex(broker_.settings()->options.server_name + ' ' + account_ +
+                                       ' ' + options_.stream + ' ' +
+                                       std::to_string(stream.created.time_since_epoch().count()));
+  name.resize(12);
+  if (name != marks_.name()) {
+    marks_ = OutboxMarks(std::move(name));
+    sent_before_ = stream.last_seq;
+    left_before_.reset();
+  }
+  make_consumer();
+}
+
+void Outbox::make_consumer() {
+  ConsumerConfig config;
+  config.name = kConsumer;
+  config.description = "passes messages to the hub";
+  config.ack_wait = std::chrono::hours(24 * 365 * 10);  // outages may be long
+  config.max_ack_pending = -1;
+  const js::api::Request create = js::api::create_consumer(
+      {.stream = options_.stream, .name = kConsumer, .config = write_consumer_config(config)});
+  ask(create, [this](Result<MessageView> answer) {
+    if (!answer.ok()) return open_later(answer.error().text);
+    const auto consumer = read_consumer_info(answer.value().payload, kOutbox);
+    if (!consumer.ok()) return open_later("its consumer cannot be made: " + consumer.error().text);
+    // What was delivered before and not acknowledged comes again at once.
+    ask(js::api::reset_consumer(options_.stream, kConsumer),
+        [this](const Result<MessageView>& reset) {
+          if (!reset.ok()) return open_later(reset.error().text);
+          const auto done = read_consumer_info(reset.value().payload, kOutbox);
+          if (!done.ok()) return open_later(done.error().text);
+          begin_counting();
+        });
+  });
+}
+
+// Before the stream is changed, because lower limits delete messages.
+void Outbox::begin_counting() {
+  ask(js::api::stream_info(options_.stream), [this](const Result<MessageView>& answer) {
+    if (!answer.ok()) return open_later(answer.error().text);
+    const auto stream = read_stream_info(answer.value().payload, kOutbox);
+    if (!stream.ok()) return open_later(stream.error().text);
+    count_deleted(stream.value());
+    // If the change fails, the stream still acknowledges messages. So the outbox sends them in any case.
+    change_stream([this](const Result<StreamInfo>& changed) {
+      set_unchanged(changed.ok() ? "" : changed.error().text);
+      begin_reading();
+    });
+  });
+}
+
+void Outbox::begin_reading() {
+  // A new one, so that nothing arrives that was asked for before the consumer was reset.
+  pull_inbox_ = client_->make_inbox() + ".";
+  pulled_ = listen(pull_inbox_, &Outbox::on_pulled);
+  if (!pulled_) return open_later("cannot subscribe");
+  asked_ = 0;
+  if (holds_nothing_back() && !is_deaf_) set_fault({});
+  if (!std::exchange(rewinds_, false)) say(false, "ready");
+  pump();
+}
+
+// ---- Reading ahead.
+
+void Outbox::pull() {
+  if (!pulled_ || stopped_ || link_ == nullptr) return;
+  const int64_t now = home_.now_ns();
+  if (asked_ > 0 && now - asked_ns_ > 2 * std::chrono::nanoseconds(kPullExpires).count())
+    asked_ = 0;
+  const auto room = static_cast<int64_t>(kMostMessages - std::min(kMostMessages, window_.count()));
+  const auto bytes = static_cast<int64_t>(kMostBytes - std::min(kMostBytes, window_.bytes()));
+  constexpr int64_t kBatch = 1024, kLeastBytes = 1 << 20;
+  if (asked_ > 0 || room < kBatch || bytes < kLeastBytes) return;
+  js::PullRequest request;
+  request.batch = large_ ? 1 : kBatch;
+  request.max_bytes = large_ ? 0 : bytes;
+  request.expires_ns = std::chrono::nanoseconds(kPullExpires).count();
+  large_ = false;
+  asked_ = request.batch;
+  asked_ns_ = now;
+  const js::api::Request next = js::api::pull(options_.stream, kConsumer, request);
+  const std::string subject = next.subject();
+  const std::string reply = pull_inbox_ + std::to_string(++pulls_);
+  (void)client_->publish({.subject = subject, .reply = reply, .bytes = next.body}, kOutbox);
+}
+
+void Outbox::on_pull_status(const MessageView& message) {
+  // "Batch Completed" follows the last message of a request, so the next one is out by then.
+  if (message.subject != pull_inbox_ + std::to_string(pulls_)) return;
+  const std::string_view status = message.status(), text = status_text(message);
+  asked_ = 0;
+  if (status == "408") to_read_ = 0;  // there are no more
+  large_ = status == "409" && text.find("MaxBytes") != text.npos;
+  if (status == "503" || (status == "409" && !large_ && text.find("Completed") == text.npos))
+    return open_later("its consumer is gone");
+  pull();
+}
+
+void Outbox::on_pulled(const MessageView& message) {
+  const auto place = JetStream::delivery(message);
+  if (!place.ok()) return on_pull_status(message);
+  --asked_;
+  unread_ = place.value().pending;
+  if (to_read_ > 0) to_read_ = std::min(to_read_ - 1, unread_);
+  pump_soon();
+  OutboxMessage taken;
+  taken.subject = message.subject;
+  taken.seq = place.value().stream_seq;
+  if (leave_aside(taken.subject, taken.seq)) return;
+  taken.time_ms = static_cast<uint64_t>(
+      std::chrono::duration_cast<std::chrono::milliseconds>(place.value().time.time_since_epoch())
+          .count());
+  taken.headers = message.headers;
+  taken.payload = message.payload;
+  taken.taken = message.reply;
+  taken.id = message.header("Nats-Msg-Id").value_or("");
+  if (taken.id.starts_with(js::kOutboxCopyId)) {
+    proto::remove_header(taken.headers, "Nats-Msg-Id");
+    taken.id.clear();
+  }
+  if (taken.id.empty()) taken.id = marks_.id_of(taken);
+  using Verdict = OutboxMarks::Verdict;
+  // One that comes again was refused.
+  const bool may_be_sent =
+      place.value().attempt <= 1 && (taken.seq <= sent_before_ || marks_.is_suspect(taken));
+  const Verdict verdict = may_be_sent ? marks_.judge(taken) : Verdict::missing;
+  if (verdict == Verdict::stored) return done(taken);
+  if (may_be_sent && verdict == Verdict::missing)
+    if (const auto unchecked = not_found_.find(taken.subject); unchecked != not_found_.end())
+      ++unchecked->second.messages;
+  window_.add(std::move(taken), verdict == Verdict::unasked, home_.now_ns()).may_repeat =
+      verdict == Verdict::unknown;
+}
+
+// After what else arrives in this turn: messages are read, and answered, several at once.
+void Outbox::pump_soon() {
+  if (std::exchange(pumps_soon_, true)) return;
+  home_.mailbox().post([self = shared_from_this()] {
+    self->pumps_soon_ = false;
+    if (!self->stopped_) self->pump();
+  });
+}
+
+void Outbox::tick() {
+  if (stopped_ || client_->closed()) return;
+  if (pulled_ && link_ != nullptr) {
+    constexpr size_t kProbed = 1000;
+    look_for_late();
+    look_at_aside(kProbed);
+    if (rewinds_ && window_.on_way() == 0 && !lookup_->is_running()) rewind();
+    pump();
+  }
+  if (pulled_ && home_.now_ns() - looked_ns_ > kLookEveryNs) look_at_stream();
+  if (const uint64_t count = std::exchange(repeated_, 0); count > 0) {
+    say(true,
+        std::to_string(count) +
+            " messages are sent again, though the hub may have had them: that cannot be looked up",
+        "repeated");
+    tell("REPEATED", count, "the hub's streams do not tell whether they had these messages");
+  }
+  const bool is_busy = link_ != nullptr && (window_.count() > 0 || !aside_.empty());
+  (void)client_->call_later(
+      answers_, is_busy ? kTick : kIdleTick,
+      [weak = weak_from_this()](const auto&) {
+        if (const auto self = weak.lock()) self->tick();
+      },
+      kOutbox);
+}
+
+void Outbox::look_at_stream() {
+  looked_ns_ = home_.now_ns();
+  ask(js::api::stream_info(options_.stream), [this,
+                                              pulled = pulled_](const Result<MessageView>& answer) {
+    if (!answer.ok() || pulled != pulled_) return;
+    const auto stream = read_stream_info(answer.value().payload, kOutbox);
+    if (!stream.ok()) return open_later("its stream is gone");
+    count_deleted(stream.value());
+    if (!unchanged_.empty())
+      change_stream([this](const Result<StreamInfo>& changed) {
+        set_unchanged(changed.ok() ? "" : changed.error().text);
+      });
+    // The window still sends messages that the stream has deleted.
+    const std::vector<const Entry*> read = window_.all();
+    marks_.forget_before(
+        std::min(stream.value().first_seq, read.empty() ? UINT64_MAX : read.front()->message.seq));
+    if (stream.value().first_seq > sent_before_ && !lookup_->is_running()) marks_.forget_answers();
+    // Subjects whose messages are deleted. Ever new ones would else fill the memory.
+    const size_t ended = std::erase_if(
+        aside_, [&](const auto& each) { return each.second.last_seq < stream.value().first_seq; });
+    if ((ended > 0 || stream.value().messages == 0) && holds_nothing_back() && !is_deaf_)
+      set_fault({});
+  });
+}
+
+// A full stream deletes its oldest messages without an event. So this counts the messages that have left the stream, and
+// subtracts those that the hub has acknowledged and those that the outbox has read and will still send.
+void Outbox::count_deleted(const StreamInfo& stream) {
+  const std::vector<const Entry*> read = window_.all();
+  const int64_t held = std::ranges::count_if(
+      read, [&](const Entry* entry) { return entry->message.seq < stream.first_seq; });
+  const int64_t left = static_cast<int64_t>(stream.last_seq - stream.messages) -
+                       static_cast<int64_t>(status_.sent + status_.deleted) - held;
+  if (!left_before_) left_before_ = left;
+  const auto gone = static_cast<uint64_t>(std::max<int64_t>(left - *left_before_, 0));
+  note([&](OutboxInfo& status) {
+    status.waiting = stream.messages;
+    status.waiting_bytes = stream.bytes;
+    status.deleted += gone;
+  });
+  if (gone == 0) return;
+  say(true,
+      "is full or its messages are too old: the oldest are deleted, " +
+          std::to_string(status_.deleted) + " so far",
+      "deleted");
+  tell("DELETED", gone, "max_bytes or max_age");
+}
+
+}  // namespace pipit

@@ -1,0 +1,71 @@
+#include "server/mqtt/sessions/filters.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "protocol/mqtt/topics.h"
+#include "protocol/short_hash.h"
+#include "protocol/subject.h"
+
+namespace pipit::mqtt {
+
+std::optional<SharedFilter> split_shared(std::string_view filter) {
+  constexpr std::string_view kShare = "$share/";
+  if (!filter.starts_with(kShare)) return SharedFilter{{}, filter};
+  const std::string_view rest = filter.substr(kShare.size());
+  const size_t slash = rest.find('/');
+  if (slash == rest.npos || slash == 0 || slash + 1 == rest.size()) return {};
+  const SharedFilter split{rest.substr(0, slash), rest.substr(slash + 1)};
+  if (split.group.find_first_of("+#") != split.group.npos) return {};
+  return split;
+}
+
+std::string_view parent_of(std::string_view filter) {
+  return filter.ends_with("/#") ? filter.substr(0, filter.size() - 2) : std::string_view();
+}
+
+std::vector<QueueFilter> wishes_of(std::string_view filter) {
+  const std::optional<SharedFilter> split = split_shared(filter);
+  if (!split) return {};
+  const std::string group =
+      split->group.empty() ? std::string() : proto::mqtt::subject_of_topic(split->group);
+  std::vector<QueueFilter> wishes{{proto::mqtt::pattern_of_filter(split->filter), group}};
+  if (const std::string_view parent = parent_of(split->filter); !parent.empty())
+    wishes.push_back({proto::mqtt::pattern_of_filter(parent), group});
+  return wishes;
+}
+
+std::vector<QueueFilter> wishes_of(const Session& session) {
+  std::vector<QueueFilter> wishes;
+  for (const SessionSubscription& sub : session.subscriptions)
+    if (sub.by_queue)
+      for (QueueFilter& wish : wishes_of(sub.filter)) {
+        wishes.push_back(std::move(wish));
+        if (sub.without_parent) break;
+      }
+  return wishes;
+}
+
+std::string own_prefix(std::string_view hash) {
+  return std::string(kOwnSubjects).append(hash).append(".");
+}
+
+std::vector<std::string> queue_patterns(const Session& session) {
+  std::vector<std::string> all;
+  for (QueueFilter& wish : wishes_of(session))
+    all.push_back(wish.group.empty() ? std::move(wish.pattern)
+                                     : own_prefix(proto::short_hash(session.client_id)) + ">");
+  std::ranges::sort(all);
+  all.erase(std::unique(all.begin(), all.end()), all.end());
+  std::vector<std::string> wide;
+  for (const std::string& pattern : all)
+    if (proto::has_wildcard(pattern)) wide.push_back(pattern);
+  std::erase_if(all, [&](const std::string& pattern) {
+    return std::ranges::any_of(wide, [&](const std::string& other) {
+      return other != pattern && proto::is_subset(pattern, other);
+    });
+  });
+  return all;
+}
+
+}  // namespace pipit::mqtt

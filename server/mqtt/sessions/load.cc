@@ -1,0 +1,372 @@
+#include "server/mqtt/sessions/load.h"
+
+#include <algorithm>
+#include <charconv>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "protocol/header_edit.h"
+#include "protocol/headers.h"
+#include "protocol/jetstream/api_requests.h"
+#include "protocol/short_hash.h"
+#include "server/broker/broker.h"
+#include "server/broker/reactor.h"
+#include "server/jetstream_host/jetstream_setup.h"
+#include "server/js_client/stream_reader.h"
+#include "server/js_client/stream_records.h"
+#include "server/mqtt/across_links.h"
+#include "server/mqtt/message_headers.h"
+#include "server/mqtt/own_copy.h"
+#include "server/mqtt/service.h"
+#include "server/mqtt/sessions/catch_up.h"
+#include "server/mqtt/sessions/filters.h"
+#include "server/mqtt/sessions/open_session.h"
+#include "server/mqtt/sessions/session_record.h"
+#include "transport/loop.h"
+
+namespace pipit::mqtt {
+namespace {
+
+// A stream without a limit of its own gets the server's default, which is less than there may be sessions.
+constexpr int64_t kMaxSessionConsumers = 1'000'000;
+
+struct StreamSettings {
+  std::string_view name, subjects;
+  bool by_interest, one_a_subject;
+};
+constexpr StreamSettings kStreams[] = {{kSessionStream, "$MQTT.sess.>", false, true},
+                                       {"$MQTT_rmsgs", "$MQTT.rmsgs.>", false, true},
+                                       {"$MQTT_qos2in", "$MQTT.qos2.in.>", false, true},
+                                       {kQueueStream, "$MQTT.msgs.>", true, false}};
+// A header of a message in $MQTT_qos2in: which of its copies the queues have got. The value has the names of queue groups,
+// kCommonCopy for the copy of all other subscriptions, and kOutboxCopy for that of an outbox, with blanks between them.
+constexpr std::string_view kQueuedCopies = "Nmqtt-Queued", kCommonCopy = "+", kOutboxCopy = "#";
+constexpr size_t kSessions = 0, kReceivedMessages = 2, kReadAtStart = 3;
+
+std::string stream_json(const StreamSettings& stream, uint64_t first_seq) {
+  StreamConfig config{.name = std::string(stream.name), .subjects = {std::string(stream.subjects)}};
+  if (stream.one_a_subject) config.max_msgs_per_subject = 1;
+  if (stream.by_interest) {
+    config.retention = Retention::interest;
+    config.max_consumers = kMaxSessionConsumers;
+  }
+  if (first_seq != 0) config.more = "\"first_seq\":" + std::to_string(first_seq);
+  return write_stream_config(config);
+}
+
+class Loader : public std::enable_shared_from_this<Loader> {
+ public:
+  Loader(MqttAccount& realm, Reactor& reactor, std::function<void(Loaded)> done)
+      : realm_(realm),
+        reactor_(reactor),
+        broker_(reactor.broker()),
+        api_(realm.api(reactor)),
+        done_(std::move(done)),
+        had_streams_(missing_stream(broker_, api_.account()).empty()) {}
+
+  // A stream that nats-server has made may have other settings: it is used as it is.
+  void create(size_t which) {
+    if (which == std::size(kStreams)) return read(0);
+    const StreamSettings& stream = kStreams[which];
+    if (has_stream(broker_, api_.account().name, stream.name)) return create(which + 1);
+    create_stream(api_, stream.name, 0,
+                  [self = shared_from_this(), which](const std::string& error) {
+                    if (error.empty()) return self->create(which + 1);
+                    self->not_created(kStreams[which].name, error);
+                  });
+  }
+
+ private:
+  // Of a message in $MQTT_qos2in.
+  struct ReceivedRecord {
+    std::string subject;
+    int64_t stored_ns = 0;
+    bool is_outdated = false;  // it does not name all copies
+  };
+
+  void not_created(std::string_view stream, const std::string& error) {
+    const bool has_queues = has_stream(broker_, api_.account().name, kQueueStream);
+    if (has_queues || (may_pass(error) && !is_lack_of_room(error)))
+      return fail(std::string(stream) + " cannot be created: " + error);
+    broker_.log.line(LogLevel::warning, "MQTT sessions of account " + api_.account().name +
+                                            " are kept in memory only: " + error);
+    done_(Loaded::in_memory);
+  }
+
+  void fail(const std::string& why) {
+    if (!is_shutdown(why))
+      broker_.log.line(LogLevel::error, "MQTT clients of account " + api_.account().name +
+                                            " are refused for now: " + why);
+    done_(Loaded::failed);
+  }
+
+  void read(size_t which) {
+    if (which == kReadAtStart) return find_copies();
+    StreamRead what;
+    what.stream = kStreams[which].name;
+    what.filter = kStreams[which].subjects;
+    what.last_of_subject = true;
+    const auto self = shared_from_this();
+    read_stream(
+        api_, what,
+        [self, which](const JsApiClient::Answer& message) { self->take(which, message); },
+        [self, which, stream = what.stream](const std::string& error) {
+          if (!error.empty()) return self->fail(stream + " cannot be read: " + error);
+          self->read(which + 1);
+        });
+  }
+
+  void take(size_t which, const JsApiClient::Answer& message) {
+    if (which == kSessions) return take_session(message);
+    if (which == kReceivedMessages) return take_received(message);
+    if (!realm_.records().take_retained(message.subject, message.headers, message.body))
+      markers_.push_back(message.place().stream_seq);
+  }
+
+  void take_session(const JsApiClient::Answer& message) {
+    std::string_view name = message.subject.substr(kSessionSubjects.size());
+    if (name == Records::kProgressToken) {
+      std::from_chars(message.body.data(), message.body.data() + message.body.size(),
+                      copied_until_ns_);
+    } else if (name.ends_with(Records::kReleasedToken)) {
+      name.remove_suffix(Records::kReleasedToken.size());
+      releases_.emplace(name, message.body);
+    } else if (auto session = read_session_record(message.body)) {
+      const std::string hash = proto::short_hash(session->client_id);
+      if (WillMessage* const will = session->will()) {
+        // The system's clock may have been set back.
+        const int64_t now_ns = net::Loop::unix_ns();
+        will->due_ns = reactor_.now_ns() - now_ns +
+                       std::clamp(will->due_unix_ns, now_ns, now_ns + will->delay_s * kNsPerSecond);
+      }
+      // Of a nats-server with a domain. The record is written under the hash alone from now on.
+      if (name != hash) aliens_.push_back(message.place().stream_seq);
+      if (name != hash) session->record_hash = 0;
+      if (name == hash || !sessions_.contains(hash))
+        sessions_[hash] = std::make_shared<Session>(std::move(*session));
+    } else {
+      has_unknown_ = true;
+    }
+  }
+
+  // $MQTT.qos2.in.<hash>.<packet id>; nats-server has the client id instead of the hash.
+  void take_received(const JsApiClient::Answer& message) {
+    const std::string_view name = message.subject.substr(Records::kReceived.size());
+    const size_t dot = name.rfind('.');
+    auto session = sessions_.find(name.substr(0, dot));
+    if (session == sessions_.end())
+      session = sessions_.find(proto::short_hash(name.substr(0, dot)));
+    uint16_t packet_id = 0;
+    if (dot != name.npos)
+      std::from_chars(name.data() + dot + 1, name.data() + name.size(), packet_id);
+    const uint64_t seq = message.place().stream_seq;
+    const auto subject = proto::header_value(message.headers, "Nmqtt-Subject");
+    if (session == sessions_.end() || packet_id == 0 || !subject) return unowned_.push_back(seq);
+    std::string headers(message.headers);
+    proto::remove_header(headers, "Nmqtt-Subject");
+    ReceivedPublish received;
+    take_copies(proto::header_value(headers, kQueuedCopies).value_or(""), received);
+    proto::remove_header(headers, kQueuedCopies);
+    const std::string reply = restore_headers(headers);
+    received.held = own_copy(*subject, reply, headers, message.body);
+    received.retain = is_marked_retained(headers);
+    received.stored_seq = seq;
+    session->second->make_unfinished().received.insert_or_assign(packet_id, std::move(received));
+    session->second->has_side_records = true;
+    unreleased_[&session->second->make_unfinished().received[packet_id]] = {
+        std::string(message.subject), message.place().ts_ns};
+  }
+
+  static void take_copies(std::string_view names, ReceivedPublish& received) {
+    while (!names.empty()) {
+      const std::string_view name = names.substr(0, names.find(' '));
+      names.remove_prefix(std::min(names.size(), name.size() + 1));
+      if (name == kCommonCopy)
+        received.is_queued = true;
+      else if (name == kOutboxCopy)
+        received.is_in_outbox = true;
+      else
+        received.shares.push_back({std::string(name), {}, false});
+    }
+  }
+
+  // The server may have ended between the copies of a message and its deletion. The queues still have such copies
+  // (handovers.h), but its publisher may come back long after they have forgotten them. So its record has to name them.
+  void find_copies() {
+    if (unreleased_.empty()) return mend();
+    const auto self = shared_from_this();
+    look_at_queued_ids(
+        broker_, api_.account(), [self](const HasQueuedId& has_id) { self->note_copies(has_id); },
+        [self, api = api_.origin()] {
+          if (self->reactor_.find(api) != nullptr) self->mend();
+        });
+  }
+
+  // On another thread. Nothing else uses the sessions meanwhile.
+  void note_copies(const HasQueuedId& has_id) {
+    std::set<std::string> groups;
+    for (const auto& [hash, session] : sessions_)
+      for (const QueueFilter& wish : wishes_of(*session))
+        if (!wish.group.empty()) groups.insert(wish.group);
+    for (auto& [received, record] : unreleased_) {
+      const uint64_t seq = received->stored_seq;
+      if (!received->is_queued && has_id(Records::id_of_copy(seq, {}), record.stored_ns))
+        received->is_queued = record.is_outdated = true;
+      if (!received->is_in_outbox && has_id(Records::id_of_outbox_copy(seq), record.stored_ns))
+        received->is_in_outbox = record.is_outdated = true;
+      for (const std::string& group : groups) {
+        if (!has_id(Records::id_of_copy(seq, group), record.stored_ns)) continue;
+        received->shares.push_back({group, {}, false});
+        record.is_outdated = true;
+      }
+    }
+  }
+
+  // The new record replaces the old one. If there is no room for it, the session knows the copies until the server ends.
+  void save_copies(ReceivedPublish& received, const std::string& subject) {
+    std::string names(received.is_queued ? kCommonCopy : std::string_view());
+    if (received.is_in_outbox) names.append(names.empty() ? "" : " ").append(kOutboxCopy);
+    for (const Share& share : received.shares)
+      names.append(names.empty() ? "" : " ").append(share.group);
+    const proto::Message& message = received.held.message;
+    std::string headers = Records::received_headers(message);
+    proto::append_header(headers, kQueuedCopies, names);
+    ++saving_;
+    api_.write(subject, headers, message.body(),
+               [self = shared_from_this(), &received](const std::string& error, uint64_t seq) {
+                 if (error.empty()) received.stored_seq = seq;
+                 if (--self->saving_ == 0) self->copy_missed();
+               });
+  }
+
+  // Each session gets its queue back before a message can be published.
+  void mend() {
+    realm_.queues().be_kept();
+    const std::vector<std::string> queues = queue_names(broker_, api_.account());
+    drop_leftovers(queues);
+    for (const auto& [hash, session] : sessions_) {
+      if (const auto text = releases_.find(hash); text != releases_.end()) {
+        session->make_unfinished().releases = Records::read_releases(text->second);
+        session->has_side_records = true;
+      }
+      std::vector<QueueFilter> wishes = wishes_of(*session);
+      const bool is_whole =
+          session->record_hash != 0 && session->inherited().empty() &&
+          (wishes.empty() || std::ranges::binary_search(queues, session->consumer));
+      realm_.upkeep().collect(session->client_id, {}, wishes, nullptr);
+      session->collected = std::move(wishes);
+      if (is_whole) continue;
+      ++saving_;
+      std::make_shared<OpenSession>(realm_, reactor_, Origin(), session)
+          ->save([self = shared_from_this()](const OpenSession::Saved& saved) {
+            self->has_unsaved_ |= !saved.queue_error.empty() || !saved.record_error.empty();
+            if (--self->saving_ == 0) self->copy_missed();
+          });
+    }
+    for (const auto& [received, record] : std::exchange(unreleased_, {}))
+      if (record.is_outdated) save_copies(*received, record.subject);
+    if (saving_ == 0) copy_missed();
+  }
+
+  void drop_leftovers(const std::vector<std::string>& queues) {
+    for (const uint64_t seq : markers_) Records::drop_marker(api_, seq);
+    // A record that is missing or cannot be read may name them.
+    if (!had_streams_ || has_unknown_) return;
+    for (const uint64_t seq : unowned_) Records::drop_received(api_, seq, nullptr);
+    std::set<std::string_view> named;
+    for (const auto& [hash, session] : sessions_) {
+      named.insert(session->consumer);
+      named.insert(session->inherited().begin(), session->inherited().end());
+    }
+    for (const std::string& queue : queues)
+      if (Queues::is_name(queue) && !named.contains(queue))
+        realm_.queues().drop(api_, queue, nullptr);
+  }
+
+  // Before any client is served, so that what comes next comes after.
+  void copy_missed() {
+    if (!has_unsaved_)
+      for (const uint64_t seq : aliens_)
+        api_.call(js::api::delete_message(kSessionStream, seq, /*erase=*/true), nullptr);
+    std::set<std::string> patterns;
+    CatchUp what;
+    for (const auto& [hash, session] : sessions_)
+      for (const SessionSubscription& sub : session->subscriptions) {
+        if (!sub.by_queue) continue;
+        for (QueueFilter& wish : wishes_of(sub.filter))
+          if (wish.group.empty())
+            patterns.insert(std::move(wish.pattern));
+          else
+            what.groups[wish.group].push_back({std::move(wish.pattern), hash, sub.since_ns});
+      }
+    what.patterns.assign(patterns.begin(), patterns.end());
+    what.since_unix_ns = copied_until_ns_;
+    what.most = static_cast<size_t>(broker_.settings()->options.mqtt.max_queued_messages);
+    catch_up(api_, realm_.records(), std::move(what),
+             [self = shared_from_this(), now_ns = net::Loop::unix_ns()](bool is_complete) {
+               if (is_complete) Records::save_progress(self->api_, now_ns);
+               for (const auto& [hash, session] : std::exchange(self->sessions_, {}))
+                 self->realm_.sessions().park(session, self->reactor_.now_ns());
+               self->done_(Loaded::kept);
+             });
+  }
+
+  MqttAccount& realm_;
+  Reactor& reactor_;
+  Broker& broker_;
+  JsApiClient& api_;
+  const std::function<void(Loaded)> done_;
+  const bool had_streams_;
+  std::map<std::string, std::shared_ptr<Session>, std::less<>> sessions_;  // by hash
+  std::map<std::string, std::string> releases_;            // by hash, as Records writes them
+  std::map<ReceivedPublish*, ReceivedRecord> unreleased_;  // of `sessions_`
+  // Sequences of what is to be deleted: in $MQTT_rmsgs, $MQTT_qos2in and $MQTT_sess.
+  std::vector<uint64_t> markers_, unowned_, aliens_;
+  int64_t copied_until_ns_ = 0;  // see Records::save_progress()
+  size_t saving_ = 0;
+  bool has_unknown_ = false, has_unsaved_ = false;  // records
+};
+
+bool is_urgent(std::string_view record) {
+  // Reading all records twice would delay the start.
+  if (record.find("\"will\":") == record.npos && record.find("$share/") == record.npos)
+    return false;
+  const std::optional<Session> session = read_session_record(record);
+  if (!session) return false;
+  const auto is_shared = [](const QueueFilter& wish) { return !wish.group.empty(); };
+  return session->will() != nullptr || std::ranges::any_of(wishes_of(*session), is_shared);
+}
+
+}  // namespace
+
+void if_load_is_urgent(const Broker& broker, const Account& account, std::function<void()> then) {
+  // Other servers send the messages for a session only while this one announces its subscriptions.
+  const auto is_any = [](std::string_view) { return true; };
+  if_any_session_record(broker, account, may_have_links(broker.options) ? +is_any : &is_urgent,
+                        std::move(then));
+}
+
+std::string_view missing_stream(const Broker& broker, const Account& account) {
+  if (!has_jetstream(broker, account.name)) return {};
+  for (size_t which = std::size(kStreams); which-- > 0;)
+    if (!has_stream(broker, account.name, kStreams[which].name)) return kStreams[which].name;
+  return {};
+}
+
+void create_stream(JsApiClient& api, std::string_view name, uint64_t first_seq,
+                   JsApiClient::Done done) {
+  const StreamSettings& stream = *std::ranges::find(kStreams, name, &StreamSettings::name);
+  api.call(js::api::create_stream(name, stream_json(stream, first_seq)), std::move(done));
+}
+
+void load_realm(MqttAccount& realm, Reactor& reactor, std::function<void(Loaded)> done) {
+  if (!has_jetstream(reactor.broker(), realm.account().name)) return done(Loaded::in_memory);
+  std::make_shared<Loader>(realm, reactor, std::move(done))->create(0);
+}
+
+}  // namespace pipit::mqtt

@@ -1,0 +1,201 @@
+#include "server/mqtt/sessions/open_session.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "protocol/short_hash.h"
+#include "server/broker/reactor.h"
+#include "server/mqtt/service.h"
+#include "server/mqtt/sessions/filters.h"
+#include "server/mqtt/sessions/session_record.h"
+
+namespace pipit::mqtt {
+
+JsApiClient& OpenSession::api() { return realm_.api(reactor_); }
+
+void OpenSession::save(std::function<void(const Saved&)> done) {
+  steps_.push_back({false, std::move(done)});
+  if (steps_.size() == 1) run_next();
+}
+
+void OpenSession::drop(std::function<void()> done) {
+  steps_.push_back({true, [done = std::move(done)](const Saved&) {
+                      if (done) done();
+                    }});
+  if (steps_.size() == 1) run_next();
+}
+
+void OpenSession::run_next() {
+  saved_ = std::make_unique<Saved>();
+  if (steps_.front().drops) return run_drop();
+  constexpr int kPatienceS = 10;
+  run_save(kPatienceS);
+}
+
+// Waits while $MQTT_msgs is missing: SessionMaintenance recreates the stream, so the subscription need not be refused.
+void OpenSession::run_save(int patience_s) {
+  if (patience_s > 0 && realm_.is_loaded() &&
+      missing_stream(reactor_.broker(), realm_.account()) == kQueueStream)
+    return api().in_a_second(
+        [self = shared_from_this(), patience_s] { self->run_save(patience_s - 1); });
+  const uint8_t remakes = realm_.queues().remakes();
+  if (std::exchange(session_->remakes, remakes) != remakes && session_->record_hash != 0)
+    session_->record_hash = Session::kOutdated;
+  for (SessionSubscription& sub : session_->subscriptions)
+    if (sub.after_seq == SessionSubscription::kNotBegun)
+      sub.after_seq = SessionSubscription::kBeginning;
+  std::vector<std::string> names(session_->inherited().begin(), session_->inherited().end());
+  if (!session_->consumer.empty()) names.push_back(session_->consumer);
+  realm_.queues().look(
+      api(), std::move(names),
+      [self = shared_from_this()](const QueueStats& look) { self->set_queue(look); });
+}
+
+void OpenSession::set_queue(const QueueStats& look) {
+  Session& session = *session_;
+  const QueueState* const old = look.find(session.consumer);
+  const bool begins = std::ranges::count(session.subscriptions, SessionSubscription::kBeginning,
+                                         &SessionSubscription::after_seq) > 0;
+  for (SessionSubscription& sub : session.subscriptions)
+    // Also for a stream that was made anew, and counts from the start.
+    if (sub.after_seq > look.last_seq && sub.after_seq != SessionSubscription::kNotBegun)
+      sub.after_seq = look.last_seq;
+  uint64_t start_seq = 0;
+  if (old == nullptr) inherit(look, start_seq);
+  const std::vector<std::string> patterns = queue_patterns(session);
+  const bool was_named = !session.consumer.empty();
+  saved_->is_other_queue = was_named && (old == nullptr || patterns.empty());
+  const std::string name = patterns.empty() ? std::string()
+                           : was_named      ? session.consumer
+                                            : Queues::new_name(session.client_id);
+  const auto then = [self = shared_from_this(), name, begins,
+                     wishes = wishes_of(session)](const std::string& error) {
+    if (!error.empty() && !name.empty()) {
+      self->saved_->queue_error = error;
+      return self->finish_step();
+    }
+    self->session_->consumer = name;
+    self->collect(wishes);
+    if (!begins) return self->write_record();
+    // A message that just missed the queue has to reach the device live, before the device relies on the queue.
+    self->api().after_publishes([self] { self->write_record(); });
+  };
+  if (!patterns.empty()) return realm_.queues().set(api(), name, old, start_seq, patterns, then);
+  if (old != nullptr) return realm_.queues().drop(api(), old->name, then);
+  then({});
+}
+
+// One queue takes the place of the consumers that nats-server has made. Each subscription goes on where its own ones are.
+void OpenSession::inherit(const QueueStats& look, uint64_t& start_seq) {
+  if (session_->inherited().empty()) return;
+  for (SessionSubscription& sub : session_->subscriptions) {
+    uint64_t done_seq = look.last_seq;
+    for (const QueueFilter& wish : wishes_of(sub.filter))
+      for (const QueueState& theirs : look.queues)
+        if (std::ranges::find(theirs.patterns, wish.pattern) != theirs.patterns.end())
+          done_seq = std::min(done_seq, theirs.unacknowledged.empty()
+                                            ? theirs.delivered_seq
+                                            : theirs.unacknowledged.front().stream_seq - 1);
+    sub.after_seq = done_seq;
+    start_seq = start_seq == 0 ? done_seq + 1 : std::min(start_seq, done_seq + 1);
+  }
+}
+
+void OpenSession::collect(std::vector<QueueFilter> wishes) {
+  if (wishes == session_->collected) return;
+  realm_.upkeep().collect(session_->client_id, session_->collected, wishes,
+                          has_ended_ || holder_.cid == 0 ? nullptr : &holder_);
+  session_->collected = std::move(wishes);
+}
+
+void OpenSession::write_record() {
+  const size_t hash = hash_of_record(*session_);
+  if (!realm_.queues().is_kept() || hash == session_->record_hash) return finish_step();
+  realm_.records().save_session(
+      api(), *session_, [self = shared_from_this(), hash](const std::string& error) {
+        self->saved_->record_error = error;
+        if (error.empty()) {
+          self->session_->record_hash = hash;
+          if (Unfinished* const rest = self->session_->unfinished.get())
+            for (const std::string& theirs : std::exchange(rest->inherited, {}))
+              self->realm_.queues().drop(self->api(), theirs, nullptr);
+        }
+        self->finish_step();
+      });
+}
+
+void OpenSession::finish_step() {
+  const std::unique_ptr<Saved> saved = std::move(saved_);
+  session_->is_unsaved = may_pass(saved->queue_error) || may_pass(saved->record_error);
+  const auto done = std::move(steps_.front().done);
+  steps_.erase(steps_.begin());
+  if (steps_.empty())
+    steps_ = std::vector<Step>();  // frees its memory
+  else
+    run_next();
+  if (done) done(*saved);
+  give_back();
+}
+
+// The record goes first: a queue that no record names is deleted at the next start.
+void OpenSession::run_drop() {
+  drop_waits_ = writes_ > 0;
+  if (drop_waits_) return;
+  collect({});
+  realm_.records().drop_session(api(), *session_, [self = shared_from_this()](const std::string&) {
+    Session over = std::exchange(*self->session_, {});
+    self->session_->client_id = std::move(over.client_id);
+    for (const std::string& name : over.inherited())
+      self->realm_.queues().drop(self->api(), name, nullptr);
+    if (!over.consumer.empty()) self->realm_.queues().drop(self->api(), over.consumer, nullptr);
+    self->finish_step();
+  });
+}
+
+void OpenSession::end_write() {
+  if (--writes_ > 0 || !has_ended_) return;
+  reactor_.mailbox().post([self = shared_from_this()] {
+    if (self->drop_waits_) return self->run_drop();
+    self->give_back();
+  });
+}
+
+void OpenSession::end() {
+  has_ended_ = true;
+  Session& session = *session_;
+  realm_.upkeep().seats().be_present(session.client_id, session.collected, nullptr);
+  if (session.expiry_s == 0) return drop(nullptr);
+  bool is_lowered = false;
+  for (SessionSubscription& sub : session.subscriptions)
+    if (sub.by_queue && sub.qos == 0) sub.by_queue = false, is_lowered = true;
+  // Writes the record directly: save() would first query the queue, and a stopping server does not answer that.
+  if (session.will() != nullptr && holder_.cid != 0 && realm_.queues().is_kept() &&
+      steps_.empty()) {
+    steps_.emplace_back();
+    saved_ = std::make_unique<Saved>();
+    write_record();
+  }
+  if (is_lowered || (realm_.queues().is_kept() && hash_of_record(session) != session.record_hash))
+    return save(nullptr);
+  // Later, as the device may be closed in the middle of its own work.
+  begin_write();
+  end_write();
+}
+
+void OpenSession::give_back() {
+  if (!has_ended_ || session_ == nullptr || !steps_.empty() || writes_ > 0) return;
+  std::shared_ptr<Session> session = std::move(session_);
+  if (Unfinished* const rest = session->unfinished.get()) {
+    // The client has no PUBREC for these, and sends them again.
+    std::erase_if(rest->received, [](const auto& each) { return !each.second.is_stored; });
+    for (auto& [packet_id, publish] : rest->received) publish.answers_due = 0;
+    for (Release& release : rest->releases) release.is_settling = release.is_settled;
+  }
+  const std::string client_id = session->client_id;
+  if (session->expiry_s == 0) session = nullptr;
+  // The next holder may be on another reactor, and shall find the acknowledgements of this one at the queue.
+  reactor_.mailbox().publish();
+  realm_.sessions().release(client_id, holder_, std::move(session), reactor_.now_ns());
+}
+
+}  // namespace pipit::mqtt

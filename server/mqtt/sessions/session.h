@@ -1,0 +1,132 @@
+// Session: what the server remembers of an MQTT client between two connections. A plain value: an OpenSession owns it while
+// the client is connected, else Sessions does. What has to outlive the server is in a record (session_record.h).
+#pragma once
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "server/buffers/held_message.h"
+#include "server/mqtt/sessions/wills.h"
+
+namespace pipit::mqtt {
+
+struct SessionSubscription {
+  static constexpr uint64_t kNotBegun = UINT64_MAX, kBeginning = kNotBegun - 1;
+
+  std::string filter;  // as in SUBSCRIBE
+  uint32_t id = 0;     // the subscription identifier; 0: none
+  uint8_t qos = 0;
+  bool no_local = false, retain_as_published = false;
+  // Messages with QoS 1 and 2 reach it through the queue of the session. One that is lowered to QoS 0 keeps this way until
+  // its connection ends, so that no message falls between the two ways.
+  bool by_queue = false;
+  // The queue may have earlier messages that match, which were kept for others.
+  uint64_t after_seq =
+      0;  // of $MQTT_msgs. OpenSession::save() replaces kNotBegun, by way of kBeginning
+  int64_t since_ns = 0;  // Unix time; for what catch_up() copies
+  // The filter is a shared "a/#", and the user may not read "a". Not stored: each connection finds it out.
+  bool without_parent = false;
+};
+
+// A subject pattern whose messages a session wants in its queue.
+struct QueueFilter {
+  std::string pattern;
+  std::string group;  // the queue group of a shared subscription; empty: it is not shared
+  bool operator==(const QueueFilter&) const = default;
+};
+
+// A message that was sent with QoS 1 or 2, and that the client has not acknowledged completely.
+struct InflightMessage {
+  uint64_t stream_seq = 0;  // in the queue; 0: the message is not from there
+  uint16_t packet_id = 0;
+  uint8_t qos = 1;
+  bool received = false;  // QoS 2: PUBREC has come, and PUBREL follows or was sent
+};
+
+// A message with QoS 2 for which the client has sent PUBREC. Its packet id is not used again as long as this exists.
+struct Release {
+  uint64_t stream_seq = 0;  // as in InflightMessage
+  uint16_t packet_id = 0;
+  bool is_saved = false;      // on the disk, so PUBREL may be sent
+  bool is_settling = false;   // the queue was asked to forget the message,
+  bool is_settled = false;    // and has this on the disk
+  bool is_completed = false;  // PUBCOMP has come
+};
+
+// A message for a client that is not sent yet, or has to be sent again.
+struct DueMessage {
+  HeldMessage held;
+  std::vector<uint32_t> subscription_ids;
+  uint64_t stream_seq = 0;  // as in InflightMessage
+  uint16_t packet_id = 0;   // under which it was sent before; 0: none
+  uint8_t qos = 0;
+  bool retain = false, duplicate = false;
+  bool is_state = false;  // from Retained, which shares its bytes among all who wait for it
+};
+
+// The copy of a message for the session that was chosen in a queue group.
+struct Share {
+  std::string group;
+  std::string hash;    // of the client id; empty: it is not known any more
+  bool is_due = true;  // false: the queue has got it
+};
+
+// A message that was received with QoS 2. It is published when the client has sent PUBREL for it.
+struct ReceivedPublish {
+  HeldMessage held;
+  bool retain = false;
+  bool is_stored = true;      // false: PUBREC waits until it is
+  bool is_published = false;  // PUBREL has come, but the message is not in the queues yet
+  bool is_refused = false;    // then, for lack of the right
+  bool is_queued = false;     // the queues have got its copy for subscriptions that are not shared
+  bool is_in_outbox = false;
+  std::vector<Share> shares = {};
+  std::string mapped = {};   // its subject then, if a mapping has changed it
+  uint32_t answers_due = 0;  // PUBCOMP packets that wait for the disk
+  uint64_t stored_seq = 0;   // in $MQTT_qos2in; 0: it is in memory only
+};
+using ReceivedPublishes = std::map<uint16_t, ReceivedPublish>;  // by packet id
+
+// What a session has only with QoS 2, with messages that are not from its queue, with a will that waits, or after an import.
+struct Unfinished {
+  std::vector<Release> releases;
+  std::vector<InflightMessage> unanswered;  // from the queue with QoS 2, by an earlier connection
+  // Unacknowledged messages that are not from the queue, such as retained ones, the oldest first. In memory only.
+  std::vector<DueMessage> due;
+  ReceivedPublishes received;
+  // Consumers that nats-server has made for the subscriptions. Session::consumer takes their place.
+  std::vector<std::string> inherited;
+  // Of the latest connection, until its delay is over. Null: there is none.
+  std::unique_ptr<WillMessage> will;
+};
+
+struct Session {
+  static constexpr uint32_t kNeverExpires = 0xffffffff;
+  static constexpr size_t kOutdated = 2;  // as `record_hash`: it equals the hash of no record
+
+  std::string client_id;
+  std::vector<SessionSubscription> subscriptions;
+  std::vector<QueueFilter> collected;      // what the SessionCopier listens to for it
+  std::unique_ptr<Unfinished> unfinished;  // null: all of it is empty
+  std::string consumer;                    // the name of its queue; empty: it has none
+  size_t record_hash = 0;                  // of the record on the disk; 0: there is none
+  uint32_t expiry_s = 0;          // after the connection has ended; 0: the session ends with it
+  bool has_side_records = false;  // the disk may have releases or received messages of it
+  bool is_unsaved = false;        // the latest save failed, and a later one may succeed
+  uint8_t remakes = 0;            // Queues::remakes() when it was last saved
+
+  Unfinished& make_unfinished() {
+    if (unfinished == nullptr) unfinished = std::make_unique<Unfinished>();
+    return *unfinished;
+  }
+  std::span<Release> releases() { return unfinished ? unfinished->releases : std::span<Release>(); }
+  WillMessage* will() const { return unfinished ? unfinished->will.get() : nullptr; }
+  std::span<const std::string> inherited() const {
+    return unfinished ? unfinished->inherited : std::span<const std::string>();
+  }
+};
+
+}  // namespace pipit::mqtt

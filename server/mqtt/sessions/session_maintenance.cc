@@ -1,0 +1,306 @@
+#include "server/mqtt/sessions/session_maintenance.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "pipit_config.h"
+#include "protocol/jetstream/api_requests.h"
+#include "protocol/mqtt/topics.h"
+#include "protocol/quote.h"
+#include "server/broker/broker.h"
+#include "server/broker/reactor.h"
+#include "server/broker/reactor_snapshots.h"
+#include "server/mqtt/message_headers.h"
+#include "server/mqtt/service.h"
+#include "server/mqtt/sessions/open_session.h"
+#include "transport/loop.h"
+#if PIPIT_JETSTREAM
+#include "jetstream/jetstream.h"
+#endif
+
+namespace pipit::mqtt {
+namespace {
+
+constexpr int64_t kQueuesEveryNs = 2 * kNsPerSecond, kFiguresEveryNs = 10 * kNsPerSecond;
+// How many messages of a queue are dropped at a time.
+constexpr uint64_t kDroppedAtOnce = 50'000;
+
+}  // namespace
+
+void SessionMaintenance::begin(Reactor& reactor) {
+  reactor_ = &reactor;
+  api_ = &realm_.open_api(reactor, [this] { api_ = nullptr; });
+  api_->each_second([this] { tend(); });
+  const std::lock_guard lock(mutex_);
+  collector_ = &SessionCopier::open(reactor, realm_, seats_, [this] {
+    const std::lock_guard closing(mutex_);
+    collector_ = nullptr;
+  });
+}
+
+void SessionMaintenance::collect(std::string_view client_id, const std::vector<QueueFilter>& before,
+                                 const std::vector<QueueFilter>& now, const Origin* device) {
+  const std::lock_guard lock(mutex_);
+  if (collector_ != nullptr) collector_->change(client_id, before, now, device);
+}
+
+uint64_t SessionMaintenance::dropped() const {
+  return dropped_.load(std::memory_order_relaxed) + realm_.queues().memory().dropped();
+}
+
+void SessionMaintenance::tend() {
+  remake_streams();
+  tend_sessions();
+  note_progress();
+  if (!looks_ && shortening_ == 0) {
+    const bool full = realm_.records().was_full();
+    if (full || reactor_->now_ns() >= look_ns_) look_at_queues(full);
+  }
+  if (reactor_->now_ns() >= figures_ns_) tell_figures();
+}
+
+// One stream at a time. A new $MQTT_msgs would drop the messages of sessions that have no queue in it yet, so publishers
+// wait until all sessions are saved.
+void SessionMaintenance::remake_streams() {
+  if (is_remaking_ || !realm_.is_loaded()) return;
+  const std::string_view stream = missing_stream(broker_, account_);
+  if (stream == kQueueStream)
+    realm_.queues().pause(true);
+  else if (saves_.expired())
+    realm_.queues().pause(false);
+  if (stream.empty()) return;
+  is_remaking_ = true;
+  // Sessions and message ids still have sequences of the deleted stream, so the new one begins above all of them.
+  constexpr int64_t kNsPerSequence = 1000;
+  create_stream(*api_, stream, static_cast<uint64_t>(net::Loop::unix_ns() / kNsPerSequence),
+                [this, stream](const std::string& error) { finish_remake(stream, error); });
+}
+
+void SessionMaintenance::finish_remake(std::string_view stream, const std::string& error) {
+  is_remaking_ = false;
+  const std::string which =
+      "MQTT: the stream " + std::string(stream) + " of account " + account_.name;
+  if (!std::exchange(remake_failed_, !error.empty()) && remake_failed_)
+    broker_.log.line(LogLevel::error,
+                     which + " is gone, and cannot be made anew for now: " + error);
+  if (remake_failed_) return;
+  broker_.log.line(LogLevel::warning,
+                   which + " was deleted and is made anew, without the messages that it had");
+  if (stream == kQueueStream || stream == kSessionStream) {
+    std::shared_ptr<void> until_saved = saves_.lock();
+    if (until_saved == nullptr) saves_ = until_saved = std::make_shared<bool>();
+    realm_.queues().count_remake();
+    realm_.have_devices_save(until_saved);
+    tend_sessions();
+    progress_writes_ = 2;
+  }
+  remake_streams();
+}
+
+// Deletes the expired sessions of absent clients, publishes their due wills, and saves the sessions that changed.
+void SessionMaintenance::tend_sessions() {
+  const MqttOptions& options = reactor_->settings().options.mqtt;
+  Sessions::Due due = realm_.sessions().take_due(
+      reactor_->now_ns(), options.consumer_inactive_threshold_ns,
+      static_cast<size_t>(options.max_absent_sessions), realm_.queues().remakes());
+  if (due.surplus > 0 && !had_surplus_)
+    broker_.log.line(LogLevel::warning,
+                     "MQTT: more clients are away than max_absent_sessions: the sessions of those "
+                     "that are away longest are deleted, first that of " +
+                         proto::quoted(due.to_drop.back()->client_id) + ", account " +
+                         account_.name);
+  had_surplus_ = due.surplus > 0;
+  for (const auto& session : due.to_drop) {
+    session->expiry_s = 0;
+    shortened_.erase(session->consumer);
+    realm_.publish_will(*api_, *session);
+  }
+  for (const auto& session : due.to_save)
+    if (session->will() != nullptr && session->will()->due_ns <= reactor_->now_ns())
+      realm_.publish_will(*api_, *session);
+  std::vector<std::shared_ptr<Session>>& all = due.to_drop;
+  all.insert(all.end(), due.to_save.begin(), due.to_save.end());
+  if (all.empty()) return;
+  // A will leaves the record only after the streams have got it, so that no kill loses it.
+  api_->after_publishes([this, taken = std::move(all), until_saved = saves_.lock()] {
+    for (const auto& session : taken) {
+      const auto open =
+          std::make_shared<OpenSession>(realm_, *reactor_, Sessions::kServer, session);
+      if (session->expiry_s != 0) open->save([until_saved](const OpenSession::Saved&) {});
+      open->end();
+    }
+  });
+}
+
+// What comes now may be on its way to this reactor for a moment.
+void SessionMaintenance::note_progress() {
+  constexpr int64_t kOnItsWayNs = kNsPerSecond / 2;
+  if (collector_ == nullptr || !realm_.is_loaded()) return;  // catch_up() comes first
+  // The second write is for what has come just before the first one.
+  if (collector_->has_copied()) progress_writes_ = 2;
+  if (progress_writes_ == 0 || collector_->is_copying()) return;
+  --progress_writes_;
+  const int64_t turn_began_ns = net::Loop::unix_ns() - (net::Loop::now_ns() - reactor_->now_ns());
+  Records::save_progress(*api_, turn_began_ns - kOnItsWayNs);
+}
+
+void SessionMaintenance::look_at_queues([[maybe_unused]] bool full) {
+  look_ns_ = reactor_->now_ns() + kQueuesEveryNs;
+#if PIPIT_JETSTREAM
+  // The client of a long queue may hang later. While all are idle and connected, nothing is done.
+  const bool may_be_long =
+      realm_.records().has_queued() || has_long_queues_ || realm_.sessions().counts().absent > 0;
+  if (!realm_.queues().is_kept() || (!full && !may_be_long)) return;
+  js::Manager* const manager = broker_.jetstream->find(account_.name);
+  if (manager == nullptr) return;
+  looks_ = true;
+  const MqttOptions& options = reactor_->settings().options.mqtt;
+  manager->survey_consumers([this, full, began_ns = reactor_->now_ns(), home = reactor_,
+                             most = full ? 0 : static_cast<uint64_t>(options.max_queued_messages),
+                             stuck_ns = broker_.wall_ns(reactor_->now_ns()) - options.ack_wait_ns](
+                                const js::Manager::ConsumerSurvey& survey) {
+    std::vector<LongQueue> queues;
+    if (const auto found = survey.find(std::string(kQueueStream)); found != survey.end())
+      for (const js::ConsumerState& state : found->second) {
+        const js::ConsumerReport& report = state.report;
+        // When shorten() has dropped all that a hanging client was sent, it shows by asking for nothing.
+        const bool is_stuck = (report.ack_pending > 0 || report.waiting == 0) &&
+                              report.acked_ns < stuck_ns &&
+                              (report.delivered_ns < stuck_ns || report.redelivered > 0);
+        if (state.pending + report.ack_pending > most)
+          queues.push_back({state.consumer->name(), state.pending + report.ack_pending, is_stuck});
+      }
+    home->mailbox().post([this, queues, full, began_ns] { shorten_all(queues, full, began_ns); });
+  });
+#endif
+}
+
+// A client that is connected and takes its messages loses none.
+void SessionMaintenance::shorten_all(const std::vector<LongQueue>& queues, bool full,
+                                     int64_t began_ns) {
+  looks_ = false;
+  if (api_ == nullptr) return;
+  // With very many sessions a look takes its time.
+  look_ns_ = std::max(look_ns_, reactor_->now_ns() + 20 * (reactor_->now_ns() - began_ns));
+  has_long_queues_ = !queues.empty();
+  if (queues.empty()) return;
+  const auto most = static_cast<uint64_t>(reactor_->settings().options.mqtt.max_queued_messages);
+  const auto clients = realm_.sessions().clients();
+  const LongQueue* longest = nullptr;
+  std::string_view its_client;
+  for (const LongQueue& queue : queues) {
+    const auto client = clients.find(Queues::hash_in(queue.name));
+    if (client == clients.end() || (!client->second.is_absent && !queue.is_stuck)) continue;
+    if (queue.messages > most) {
+      tell_dropped(queue.name, client->second.id,
+                   "it has more messages than max_queued_messages (" + std::to_string(most) + ")");
+      shorten(queue.name, queue.messages - most);
+      full = false;
+    }
+    if (longest != nullptr && queue.messages <= longest->messages) continue;
+    longest = &queue;
+    its_client = client->second.id;
+  }
+  if (!full || longest == nullptr) return;
+  tell_dropped(longest->name, its_client,
+               "the store is full (max_file_store, the limit of the account, or the disk), and "
+               "its queue is the longest");
+  shorten(longest->name, (longest->messages + 1) / 2);
+}
+
+void SessionMaintenance::overflows(const std::string& queue) {
+  reactor_->mailbox().post([this, queue] {
+    const auto clients = realm_.sessions().clients();
+    if (const auto client = clients.find(Queues::hash_in(queue)); client != clients.end())
+      tell_dropped(queue, client->second.id,
+                   "it has more messages than max_queued_messages, or more bytes than max_pending");
+  });
+}
+
+void SessionMaintenance::tell_dropped(const std::string& queue, std::string_view client_id,
+                                      std::string_view why) {
+  if (!shortened_.insert(queue).second) return;
+  broker_.log.line(LogLevel::warning, "MQTT: the oldest messages of client " +
+                                          proto::quoted(client_id) + " of account " +
+                                          account_.name + " are dropped: " + std::string(why));
+}
+
+// The oldest messages are acknowledged in place of the client: first those that it was sent.
+void SessionMaintenance::shorten(const std::string& queue, uint64_t count) {
+  realm_.queues().look(*api_, {queue}, [this, queue, count](const QueueStats& look) {
+    if (look.queues.empty()) return;
+    const std::vector<QueueState::Sent>& sent = look.queues.front().unacknowledged;
+    const uint64_t known = std::min<uint64_t>(count, sent.size());
+    for (size_t i = 0; i < known; ++i)
+      realm_.queues().acknowledge(*api_, queue, sent[i].stream_seq);
+    dropped_.fetch_add(known, std::memory_order_relaxed);
+    if (count > known) drop_next(queue, std::min(count - known, kDroppedAtOnce));
+  });
+}
+
+void SessionMaintenance::drop_next(const std::string& queue, uint64_t count) {
+  const auto question = std::make_shared<uint64_t>(0);
+  const auto left = std::make_shared<uint64_t>(count);
+  ++shortening_;
+  *question = api_->pull(
+      js::api::pull(kQueueStream, queue, {.batch = static_cast<int64_t>(count), .no_wait = true}),
+      10 * kNsPerSecond, [this, question, left](const JsApiClient::Answer* answer) {
+        if (*left == 0) return;
+        const bool is_message = answer != nullptr && answer->subject.starts_with(kQueueSubjects);
+        if (is_message) {
+          dropped_.fetch_add(1, std::memory_order_relaxed);
+          api_->later([this, ack = std::string(answer->reply)] { api_->publish(ack, {}, {}); });
+        }
+        *left = is_message ? *left - 1 : 0;
+        if (*left > 0) return;
+        api_->later([this, question] {
+          api_->stop(*question);
+          --shortening_;
+        });
+      });
+}
+
+void SessionMaintenance::tell_figures() {
+  figures_ns_ = reactor_->now_ns() + kFiguresEveryNs;
+  SnapshotRequest request;
+  request.sums = true;
+  collect_snapshots(broker_, request, [this](const std::vector<ReactorSnapshot>& reactors) {
+    if (api_ == nullptr) return;
+    Traffic traffic;
+    uint64_t subscriptions = 0;
+    for (const ReactorSnapshot& each : reactors) {
+      if (account_.index < each.traffic_of_accounts.size())
+        traffic += each.traffic_of_accounts[account_.index];
+      subscriptions += each.open_subscriptions;
+    }
+    const Sessions::Counts sessions = realm_.sessions().counts();
+    const int64_t up_s =
+        (broker_.wall_ns(reactor_->now_ns()) - broker_.start_wall_ns) / kNsPerSecond;
+    tell("version", std::string("pipit version ") + PIPIT_VERSION);
+    tell("uptime", std::to_string(up_s) + " seconds");
+    tell("clients/connected", std::to_string(sessions.connected));
+    tell("clients/disconnected", std::to_string(sessions.absent));
+    tell("clients/total", std::to_string(sessions.connected + sessions.absent));
+    tell("messages/received", std::to_string(traffic.in_msgs));
+    tell("messages/sent", std::to_string(traffic.out_msgs));
+    tell("bytes/received", std::to_string(traffic.in_bytes));
+    tell("bytes/sent", std::to_string(traffic.out_bytes));
+    tell("publish/messages/dropped", std::to_string(dropped()));
+    tell("retained messages/count", std::to_string(realm_.retained().size()));
+    tell("subscriptions/count", std::to_string(subscriptions));
+  });
+}
+
+// As retained messages, in memory only. Those who have subscribed hear of changes.
+void SessionMaintenance::tell(std::string_view topic, const std::string& value) {
+  std::string& before = told_[std::string(topic)];
+  if (before == value) return;
+  before = value;
+  const std::string subject = proto::mqtt::subject_of_topic("$SYS/broker/" + std::string(topic));
+  (void)realm_.retained().set(subject, {}, plain_headers(0), value, 0, {INT64_MAX, INT64_MAX});
+  api_->publish(subject, plain_headers(0), value);
+}
+
+}  // namespace pipit::mqtt

@@ -1,0 +1,182 @@
+#include "server/mqtt/sessions/session_record.h"
+
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <memory>
+
+#include "protocol/base64.h"
+#include "protocol/json_reader.h"
+#include "protocol/json_writer.h"
+#include "protocol/mqtt/topics.h"
+#include "protocol/subject.h"
+
+namespace pipit::mqtt {
+namespace {
+
+using proto::JsonReader;
+
+struct OwnPart {
+  std::vector<SessionSubscription> subscriptions;
+  std::string consumer;
+  int64_t expiry_s = Session::kNeverExpires;
+  std::optional<WillMessage> will;
+};
+struct InheritedConsumer {
+  std::string durable;
+};
+struct Record {
+  std::string id;
+  bool clean = false;
+  std::map<std::string, int64_t, std::less<>> subs;
+  std::map<std::string, proto::JsonText, std::less<>> cons;
+  std::optional<OwnPart> own;
+};
+
+uint32_t read_at_most(JsonReader& json, uint32_t most) {
+  int64_t number = 0;
+  json.read(number);
+  return static_cast<uint32_t>(std::clamp<int64_t>(number, 0, most));
+}
+
+constexpr proto::JsonField<SessionSubscription> kSubscriptionFields[] = {
+    {"filter", [](JsonReader& json, SessionSubscription& s) { json.read(s.filter); }},
+    {"id", [](JsonReader& json, SessionSubscription& s) { s.id = read_at_most(json, UINT32_MAX); }},
+    {"qos", [](JsonReader& json,
+               SessionSubscription& s) { s.qos = static_cast<uint8_t>(read_at_most(json, 2)); }},
+    {"after_seq", [](JsonReader& json, SessionSubscription& s) { json.read(s.after_seq); }},
+    {"since", [](JsonReader& json, SessionSubscription& s) { json.read(s.since_ns); }},
+    {"no_local", [](JsonReader& json, SessionSubscription& s) { json.read(s.no_local); }},
+    {"retain_as_published",
+     [](JsonReader& json, SessionSubscription& s) { json.read(s.retain_as_published); }},
+};
+constexpr proto::JsonShape<SessionSubscription> kSubscription{"subscription", kSubscriptionFields};
+
+void read_bytes(JsonReader& json, std::string& out) {
+  json.read(out);
+  out = proto::base64_decode(out).value_or("");
+}
+
+constexpr proto::JsonField<WillMessage> kWillFields[] = {
+    {"subject", [](JsonReader& json, WillMessage& w) { json.read(w.subject); }},
+    {"reply", [](JsonReader& json, WillMessage& w) { json.read(w.reply); }},
+    {"headers", [](JsonReader& json, WillMessage& w) { read_bytes(json, w.headers); }},
+    {"payload", [](JsonReader& json, WillMessage& w) { read_bytes(json, w.payload); }},
+    {"qos",
+     [](JsonReader& json, WillMessage& w) { w.qos = static_cast<uint8_t>(read_at_most(json, 2)); }},
+    {"retain", [](JsonReader& json, WillMessage& w) { json.read(w.retain); }},
+    {"delay", [](JsonReader& json, WillMessage& w) { w.delay_s = read_at_most(json, UINT32_MAX); }},
+    {"expiry",
+     [](JsonReader& json, WillMessage& w) { w.expiry_s = read_at_most(json, UINT32_MAX); }},
+    {"due", [](JsonReader& json, WillMessage& w) { json.read(w.due_unix_ns); }},
+    {"user", [](JsonReader& json, WillMessage& w) { json.read(w.user); }},
+};
+constexpr proto::JsonShape<WillMessage> kWill{"will", kWillFields};
+
+void write_will(proto::JsonWriter& json, const WillMessage& will) {
+  json.key("will").begin_object().field("subject", will.subject).field("reply", will.reply);
+  json.key("headers").base64(will.headers).key("payload").base64(will.payload);
+  json.field("qos", int{will.qos}).field("retain", will.retain).field("delay", will.delay_s);
+  if (will.expiry_s) json.field("expiry", *will.expiry_s);
+  if (!will.user.empty()) json.field("user", will.user);
+  json.field("due", will.due_unix_ns).end_object();
+}
+
+constexpr proto::JsonField<OwnPart> kOwnFields[] = {
+    {"subscriptions",
+     [](JsonReader& json, OwnPart& o) { json.read(o.subscriptions, kSubscription, false); }},
+    {"consumer", [](JsonReader& json, OwnPart& o) { json.read(o.consumer); }},
+    {"expiry", [](JsonReader& json, OwnPart& o) { json.read(o.expiry_s); }},
+    {"will", [](JsonReader& json, OwnPart& o) { json.read(o.will, kWill); }},
+};
+constexpr proto::JsonShape<OwnPart> kOwnShape{"pipit", kOwnFields};
+
+constexpr proto::JsonField<InheritedConsumer> kInheritedFields[] = {
+    {"durable_name", [](JsonReader& json, InheritedConsumer& c) { json.read(c.durable); }},
+};
+constexpr proto::JsonShape<InheritedConsumer> kInherited{"ConsumerConfig", kInheritedFields};
+
+constexpr proto::JsonField<Record> kRecordFields[] = {
+    {"id", [](JsonReader& json, Record& r) { json.read(r.id); }},
+    {"clean", [](JsonReader& json, Record& r) { json.read(r.clean); }},
+    {"subs", [](JsonReader& json, Record& r) { json.read(r.subs); }},
+    {"cons", [](JsonReader& json, Record& r) { json.read(r.cons); }},
+    {"pipit", [](JsonReader& json, Record& r) { json.read(r.own, kOwnShape); }},
+};
+constexpr proto::JsonShape<Record> kRecord{"mqttPersistedSession", kRecordFields};
+
+}  // namespace
+
+std::string write_session_record(const Session& session, std::string_view origin,
+                                 const std::vector<TheirConsumer>& consumers) {
+  std::string text;
+  proto::JsonWriter json(text);
+  json.begin_object().field("origin", origin).field("id", session.client_id);
+  json.key("subs").begin_object();
+  for (const SessionSubscription& sub : session.subscriptions)
+    if (!sub.filter.starts_with("$share/"))
+      json.field(proto::mqtt::pattern_of_filter(sub.filter), int{sub.qos});
+  json.end_object();
+  if (!consumers.empty()) {
+    json.key("cons").begin_object();
+    for (const TheirConsumer& each : consumers) {
+      json.key(each.subscription).begin_object().field("durable_name", each.name);
+      json.field("deliver_policy", "new").field("ack_policy", "explicit");
+      json.field("ack_wait", each.ack_wait_ns).field("filter_subject", each.filter_subject);
+      json.field("replay_policy", "instant").field("max_ack_pending", each.max_ack_pending);
+      json.field("deliver_subject", each.deliver_subject).end_object();
+    }
+    json.end_object();
+  }
+  json.key("pipit").begin_object().field("expiry", session.expiry_s);
+  json.field("consumer", session.consumer);
+  if (session.will() != nullptr) write_will(json, *session.will());
+  json.key("subscriptions").begin_array();
+  for (const SessionSubscription& sub : session.subscriptions) {
+    json.begin_object().field("filter", sub.filter).field("qos", int{sub.qos});
+    if (sub.id != 0) json.field("id", sub.id);
+    if (sub.qos > 0 && sub.after_seq != 0) json.field("after_seq", sub.after_seq);
+    if (sub.qos > 0 && sub.since_ns != 0) json.field("since", sub.since_ns);
+    if (sub.no_local) json.field("no_local", true);
+    if (sub.retain_as_published) json.field("retain_as_published", true);
+    json.end_object();
+  }
+  json.end_array().end_object().end_object();
+  return text;
+}
+
+size_t hash_of_record(const Session& session) {
+  return std::hash<std::string>()(write_session_record(session, {})) | 1;
+}
+
+std::optional<Session> read_session_record(std::string_view json) {
+  Record record;
+  if (!proto::read_json_request(json, false, record, kRecord).empty() || record.id.empty())
+    return {};
+  Session session;
+  session.client_id = std::move(record.id);
+  if (record.own) {
+    session.subscriptions = std::move(record.own->subscriptions);
+    session.consumer = std::move(record.own->consumer);
+    session.expiry_s = static_cast<uint32_t>(record.own->expiry_s);
+    if (std::optional<WillMessage>& will = record.own->will;
+        will && proto::is_valid_literal(will->subject))
+      session.make_unfinished().will = std::make_unique<WillMessage>(std::move(*will));
+  } else {
+    session.expiry_s = record.clean ? 0 : Session::kNeverExpires;
+    for (const auto& [pattern, qos] : record.subs)
+      session.subscriptions.push_back({proto::mqtt::filter_of_pattern(pattern), 0,
+                                       static_cast<uint8_t>(std::clamp<int64_t>(qos, 0, 2))});
+  }
+  for (SessionSubscription& sub : session.subscriptions) sub.by_queue = sub.qos > 0;
+  session.record_hash = hash_of_record(session);
+  for (const auto& [subject, config] : record.cons) {
+    InheritedConsumer consumer;
+    if (proto::read_json_request(config.text, false, consumer, kInherited).empty() &&
+        !consumer.durable.empty())
+      session.make_unfinished().inherited.push_back(std::move(consumer.durable));
+  }
+  return session;
+}
+
+}  // namespace pipit::mqtt

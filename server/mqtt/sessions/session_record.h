@@ -1,0 +1,32 @@
+// The record of a session in the stream $MQTT_sess, as nats-server writes it, with a member "pipit" for what that does
+// not know.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/mqtt/sessions/session.h"
+
+namespace pipit::mqtt {
+
+inline constexpr std::string_view kSessionSubjects = "$MQTT.sess.";
+
+// A consumer of $MQTT_msgs as nats-server needs one for each pattern with QoS 1 or 2.
+struct TheirConsumer {
+  std::string subscription;  // its name for it
+  std::string name, deliver_subject, filter_subject;
+  int64_t ack_wait_ns = 0, max_ack_pending = 0;
+};
+
+// `origin`: the hash of the server's name.
+std::string write_session_record(const Session& session, std::string_view origin,
+                                 const std::vector<TheirConsumer>& consumers = {});
+// Changes whenever the record has to be written again. Always odd.
+size_t hash_of_record(const Session& session);
+// Nothing: it is no such record.
+std::optional<Session> read_session_record(std::string_view json);
+
+}  // namespace pipit::mqtt

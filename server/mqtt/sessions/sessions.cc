@@ -1,0 +1,154 @@
+#include "server/mqtt/sessions/sessions.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "pipit/options.h"
+#include "protocol/short_hash.h"
+
+namespace pipit::mqtt {
+namespace {
+
+bool is_same(const std::optional<Origin>& a, const Origin& b) {
+  return a && a->cid == b.cid && a->reactor == b.reactor;
+}
+
+}  // namespace
+
+bool Sessions::is_over(const Entry& entry, int64_t now_ns, int64_t max_ns) {
+  const int64_t absent_ns = now_ns - entry.parked_ns;
+  const uint32_t own = entry.parked->expiry_s;
+  return (own != Session::kNeverExpires && absent_ns >= int64_t{own} * kNsPerSecond) ||
+         (max_ns > 0 && absent_ns >= max_ns);
+}
+
+Sessions::Claimed Sessions::claim(const std::string& client_id, const Origin& device,
+                                  int64_t now_ns) {
+  const std::lock_guard lock(mutex_);
+  Entry& entry = entries_[client_id];
+  if (!entry.holder) {
+    entry.holder = device;
+    if (entry.parked == nullptr) return {};
+    --absent_;
+    const bool over = is_over(entry, now_ns, 0);
+    return {std::move(entry.parked), false, over};
+  }
+  if (entry.waiting) notify_.turn_away(*entry.waiting);
+  entry.waiting = std::make_unique<Origin>(device);
+  if (!is_same(entry.holder, kServer)) notify_.yield(*entry.holder);
+  return {nullptr, true};
+}
+
+std::shared_ptr<Session> Sessions::collect(const std::string& client_id, const Origin& device) {
+  const std::lock_guard lock(mutex_);
+  const auto found = entries_.find(client_id);
+  if (found == entries_.end() || !is_same(found->second.holder, device)) return nullptr;
+  return std::exchange(found->second.parked, nullptr);
+}
+
+void Sessions::release(const std::string& client_id, const Origin& device,
+                       std::shared_ptr<Session> session, int64_t now_ns) {
+  const std::lock_guard lock(mutex_);
+  const auto found = entries_.find(client_id);
+  if (found == entries_.end()) return;
+  Entry& entry = found->second;
+  if (entry.waiting && is_same(*entry.waiting, device)) {
+    entry.waiting.reset();
+    return;
+  }
+  if (!is_same(entry.holder, device)) return;
+  if (is_same(entry.holder, kServer))
+    --with_server_;
+  else
+    entry.parked_ns = now_ns;
+  if (entry.parked != nullptr) session = std::move(entry.parked);
+  entry.holder.reset();
+  if (const std::unique_ptr<Origin> next = std::move(entry.waiting)) {
+    entry.holder = *next;
+    entry.parked = std::move(session);
+    return notify_.hand_over(*entry.holder);
+  }
+  if (session == nullptr) {
+    entries_.erase(found);
+    return;
+  }
+  entry.parked = std::move(session);
+  ++absent_;
+}
+
+void Sessions::park(std::shared_ptr<Session> session, int64_t now_ns) {
+  const std::lock_guard lock(mutex_);
+  Entry& entry = entries_[session->client_id];
+  if (entry.holder || entry.parked != nullptr) return;
+  entry.parked = std::move(session);
+  entry.parked_ns = now_ns;
+  ++absent_;
+}
+
+Sessions::Due Sessions::take_due(int64_t now_ns, int64_t max_ns, size_t most, uint8_t remakes) {
+  // Limits the work of each call while the store is full and every save fails.
+  constexpr size_t kRetriesAtOnce = 250;
+  Due due;
+  const std::lock_guard lock(mutex_);
+  const auto take = [&](Entry& entry, std::vector<std::shared_ptr<Session>>& to) {
+    to.push_back(std::move(entry.parked));
+    entry.holder = kServer;
+    --absent_;
+    ++with_server_;
+  };
+  for (auto& [client_id, entry] : entries_) {
+    if (entry.holder) continue;
+    const WillMessage* const will = entry.parked->will();
+    if (is_over(entry, now_ns, max_ns))
+      take(entry, due.to_drop);
+    else if ((will != nullptr && will->due_ns <= now_ns) || entry.parked->remakes != remakes ||
+             (entry.parked->is_unsaved && due.to_save.size() < kRetriesAtOnce))
+      take(entry, due.to_save);
+  }
+  if (absent_ <= most) return due;
+  due.surplus = absent_ - most;
+  std::vector<std::pair<int64_t, std::string>> away;
+  for (const auto& [client_id, entry] : entries_)
+    if (!entry.holder) away.emplace_back(entry.parked_ns, client_id);
+  const auto last = away.begin() + static_cast<std::ptrdiff_t>(due.surplus);
+  std::nth_element(away.begin(), last - 1, away.end());
+  for (auto each = away.begin(); each != last; ++each) take(entries_[each->second], due.to_drop);
+  return due;
+}
+
+std::vector<Origin> Sessions::devices() const {
+  std::vector<Origin> holders;
+  const std::lock_guard lock(mutex_);
+  for (const auto& [client_id, entry] : entries_)
+    if (entry.holder && !is_same(entry.holder, kServer)) holders.push_back(*entry.holder);
+  return holders;
+}
+
+Sessions::Counts Sessions::counts() const {
+  const std::lock_guard lock(mutex_);
+  return {entries_.size() - absent_ - with_server_, absent_};
+}
+
+void Sessions::for_each_absent(
+    const std::function<void(const Session&, int64_t since_ns)>& visit) const {
+  const std::lock_guard lock(mutex_);
+  if (absent_ == 0) return;
+  for (const auto& [client_id, entry] : entries_)
+    if (!entry.holder && entry.parked != nullptr) visit(*entry.parked, entry.parked_ns);
+}
+
+std::map<std::string, Sessions::Client, std::less<>> Sessions::clients() const {
+  std::vector<Client> all;
+  {
+    const std::lock_guard lock(mutex_);
+    for (const auto& [client_id, entry] : entries_) all.push_back({client_id, !entry.holder});
+  }
+  std::map<std::string, Client, std::less<>> by_hash;
+  for (Client& client : all) {
+    std::string hash = proto::short_hash(client.id);
+    by_hash.emplace(std::move(hash), std::move(client));
+  }
+  return by_hash;
+}
+
+}  // namespace pipit::mqtt

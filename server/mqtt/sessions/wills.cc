@@ -1,0 +1,32 @@
+#include "server/mqtt/sessions/wills.h"
+
+#include "server/accounts/lower_limit.h"
+#include "server/broker/broker.h"
+#include "server/mqtt/message_headers.h"
+#include "server/mqtt/own_copy.h"
+#include "transport/loop.h"
+
+namespace pipit::mqtt {
+
+bool WillMessage::is_allowed(Reactor& reactor, const Account& account, std::string_view to) const {
+  const Settings& now = reactor.settings();
+  const int64_t max_payload =
+      lower_limit(now.options.max_payload, reactor.broker().limits_of(account).max_payload);
+  if (max_payload >= 0 && payload.size() > static_cast<size_t>(max_payload)) return false;
+  if (proof != nullptr) return proof->now(net::Loop::unix_ns()).holds && proof->holds_with(now);
+  if (user.empty() || now.users.empty()) return true;
+  const User* const author = now.users.find_login(user);
+  if (author == nullptr || &reactor.broker().accounts.get(author->account) != &account)
+    return false;
+  const std::shared_ptr<const PermissionSet> rights = now.rights_of(*author);
+  return rights == nullptr || rights->may_publish(to);
+}
+
+HeldMessage WillMessage::message(int64_t now_s) const {
+  std::string all = headers;
+  if (expiry_s) mark_expiry(all, now_s + *expiry_s);
+  if (retain) mark_retained(all);
+  return own_copy(subject, reply, all, payload);
+}
+
+}  // namespace pipit::mqtt
