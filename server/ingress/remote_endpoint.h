@@ -37,10 +37,10 @@ struct Accepted {
 class RemoteEndpoint : public Endpoint, protected net::StreamHandler {
  public:
   // Makes a `P` on `reactor`, which owns it, and starts it. It may be closing already when this returns.
-  template <class P, class... Args>
-  static P& open(Reactor& reactor, Accepted accepted, Args&&... args) {
+  template <class P, class... Arguments>
+  static P& open(Reactor& reactor, Accepted accepted, Arguments&&... arguments) {
     auto made = std::make_unique<P>(reactor, reactor.take_slot(), std::move(accepted),
-                                    std::forward<Args>(args)...);
+                                    std::forward<Arguments>(arguments)...);
     P& endpoint = *made;
     reactor.add(std::move(made));
     static_cast<RemoteEndpoint&>(endpoint).start();

@@ -78,7 +78,7 @@ void InboundLeafLink::send_first_info() {
   first.compression = name_of(offered_);
   std::string text;
   proto::write_leaf_info(text, first);
-  send(text);
+  send_line(text);
 }
 
 void InboundLeafLink::on_info(const proto::LeafInfo& info) {
@@ -189,7 +189,7 @@ void InboundLeafLink::on_logged_in(bool) {
     second.export_rules.deny.assign(1, ">");
   std::string text;
   proto::write_leaf_info(text, second);
-  send(text);
+  send_line(text);
   if (too_old)
     return fail("connection rejected since minimum version required is " + proto::quoted(min),
                 CloseReason::client_closed);

@@ -372,7 +372,7 @@ void LeafLink::on_interest(bool begins) {
 void LeafLink::ping() {
   ++pings_;
   last_ping_ns_ = reactor_.now_ns();
-  send(proto::kPing);
+  send_line(proto::kPing);
 }
 
 void LeafLink::after_round_trip(std::function<void()> then) {

@@ -110,7 +110,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   virtual void on_loop() = 0;                      // this server is part of a loop of leaf nodes
   virtual void on_gone(std::string_view why) = 0;  // the last call, when it is closed
 
-  void send(std::string_view text);
+  void send_line(std::string_view text);
   // Calls on_late() after this time, unless join() was called before.
   void expect_within(int64_t timeout_ns);
   // Closes it before it has joined. `why` is for on_gone().

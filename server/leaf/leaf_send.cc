@@ -193,7 +193,7 @@ void LeafLink::write_gathered() {
   if (outbound_.pending() >= kLeafEarlyFlush && !blocked_) flush_written();
 }
 
-void LeafLink::send(std::string_view text) {
+void LeafLink::send_line(std::string_view text) {
   if (closing_ || send_before_tls(text)) return;
   write_gathered();
   outbound_.next().append(text, reactor_.chunks());
@@ -203,7 +203,7 @@ void LeafLink::send(std::string_view text) {
 void LeafLink::send_error(std::string_view text) {
   std::string line(proto::err_size(text), '\0');
   line.resize(static_cast<size_t>(proto::write_err(line.data(), text) - line.data()));
-  send(line);
+  send_line(line);
   say(LogLevel::error, text);
 }
 

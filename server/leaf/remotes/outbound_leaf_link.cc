@@ -67,14 +67,14 @@ void OutboundLeafLink::begin(std::string_view connect) {
     return log_in(connect);
   std::string request;
   proto::write_compression_request(request, name_of(mode));
-  send(request);
+  send_line(request);
   compress(mode, remote_.compression);
   // nats-server would take bytes that arrive together with the request for plain text.
   connect_ = connect;
 }
 
 void OutboundLeafLink::log_in(std::string_view connect) {
-  send(connect);
+  send_line(connect);
   if (!first_info_.info_on_connect) join_hub(first_info_);
 }
 
