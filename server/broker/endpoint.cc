@@ -67,14 +67,14 @@ Origin Endpoint::origin() const { return {cid_, slot_, reactor_.index()}; }
 
 const net::PeerAddress& Endpoint::peer() const { return broker_.own_address; }
 
-void Endpoint::hold(uint8_t why) {
+void Endpoint::hold(uint16_t why) {
   if (holds_ == 0) on_held();
   holds_ |= why;
 }
 
-void Endpoint::release(uint8_t why) {
+void Endpoint::release(uint16_t why) {
   if ((holds_ & why) == 0) return;
-  holds_ &= static_cast<uint8_t>(~why);
+  holds_ &= static_cast<uint16_t>(~why);
   if (holds_ == 0 && !closing_) on_released();
 }
 

@@ -289,8 +289,8 @@ class Endpoint {
   void leave_account();
   // Last call: gone at the end of the turn. Idempotent.
   void finish();
-  void hold(uint8_t why);
-  void release(uint8_t why);
+  void hold(uint16_t why);
+  void release(uint16_t why);
   bool held() const { return holds_ != 0; }
   // A pause that may last long, during which the PONG of its peer waits unread.
   bool held_for_long() const { return (holds_ & (kHoldPace | kHoldLink)) != 0; }
@@ -302,8 +302,9 @@ class Endpoint {
   // "127.0.0.1:4711 - cid:7 - "v1.2:go:name" - "$G/user:joe" - what", as far as it is known.
   void say(LogLevel level, std::string_view what) const;
 
-  static constexpr uint8_t kHoldAuth = 1, kHoldStall = 2, kHoldCongested = 4, kHoldDisk = 8,
-                           kHoldPace = 16, kHoldTrace = 32, kHoldLink = 128;
+  static constexpr uint16_t kHoldAuth = 1, kHoldStall = 2, kHoldCongested = 4, kHoldDisk = 8,
+                            kHoldPace = 16, kHoldTrace = 32,
+                            kHoldLink = 256;  // 64 and 128 are for derived classes
   // The length of the pause of stall().
   static constexpr int64_t kStallNs = 5'000'000;
 
@@ -365,7 +366,8 @@ class Endpoint {
   uint64_t dropped_ = 0;      // messages, see count_dropped()
   const uint32_t slot_;
   const WayIn way_;
-  uint8_t holds_ = 0, stalls_taken_ = 0;
+  uint16_t holds_ = 0;
+  uint8_t stalls_taken_ = 0;
   proto::CloseReason reason_ = proto::CloseReason::client_closed;
   Wants wants_{};
   bool accepted_ : 1 = false;  // as who it said it is

@@ -107,9 +107,9 @@ class SocketEndpoint : public RemoteEndpoint {
 
   Inbound inbound_;
   Out outbound_;
-  int64_t last_read_ns_;   // of any bytes
-  bool blocked_ = false;   // the stream took less than all
-  bool compresses_;        // the stream does
+  int64_t last_read_ns_;  // of any bytes
+  bool blocked_ = false;  // the stream took less than all
+  bool compresses_;       // the stream does
 
  private:
   // After so many inflated bytes a client waits for the reactor's next turn. A plain socket reads as much.
@@ -124,6 +124,11 @@ class SocketEndpoint : public RemoteEndpoint {
     SocketEndpoint& owner;
   };
 
+  // The compression of a link may hold bytes that it has taken.
+  bool is_sent() const {
+    return outbound_.empty() &&
+           !(is_leaf() && proto::flush_before_close(reason_) && stream_->held_bytes() > 0);
+  }
   P& self() { return static_cast<P&>(*this); }
 
   // StreamHandler
@@ -148,7 +153,7 @@ class SocketEndpoint : public RemoteEndpoint {
     note_pending_peak();
     blocked_ = false;
     self().on_room();
-    if (closing_ && outbound_.empty() && self().stays_open_ns() == 0) hang_up();
+    if (closing_ && is_sent() && self().stays_open_ns() == 0) hang_up();
   }
 
   // Endpoint
@@ -170,7 +175,7 @@ class SocketEndpoint : public RemoteEndpoint {
     else if (!blocked_)
       self().flush();
     const int64_t stay_ns = self().stays_open_ns();
-    if (!may_linger || (outbound_.empty() && stay_ns == 0))
+    if (!may_linger || (is_sent() && stay_ns == 0))
       hang_up();
     else
       arm_write_timer(stay_ns > 0 ? stay_ns : kLingerNs);

@@ -56,6 +56,7 @@ void CompressedStream::write_chunk(std::string_view bytes) {
   if (!std::exchange(begun_, true)) unsent_ = js::archive::kS2Begin;
   js::archive::append_s2_chunk(bytes, compressing_, unsent_);
   flush();
+  if (!unsent_.empty()) starved_ = true;  // a link that closes waits for on_writable()
 }
 
 void CompressedStream::flush() {

@@ -77,6 +77,7 @@ LeafLink::~LeafLink() {
   reactor_.timers().cancel(ping_timer_);
   reactor_.timers().cancel(announce_timer_);
   reactor_.timers().cancel(pace_timer_);
+  reactor_.timers().cancel(long_pause_timer_);
   directory_.leave_cluster(cluster_of(cid_));
 }
 

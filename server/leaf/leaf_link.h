@@ -159,7 +159,9 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   void say_too_large(std::string_view subject, size_t size);
   size_t pause_limit() const;
   Delivered judge_full(size_t size);
+  void resume(Origin& publisher);
   void resume_publishers();
+  void resume_links();
   void gather(const proto::Message& message, const net::SlabRef& slab);
   void copy_names();
   void write_gathered();
@@ -184,7 +186,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   LeafCompression compression_;             // as agreed
   Gathered gathered_;
   Peer peer_;
-  std::map<uint64_t, Origin> paused_;              // publishers, by their cid
+  std::map<uint64_t, Origin> paused_;              // publishers by their cid; a cid of 0: resumed
   std::set<std::string, std::less<>> fixed_;       // announced even without a subscription
   std::set<std::string, std::less<>> answers_;     // announced: "_R_.<6>.>", see ReplyMap::root()
   std::unique_ptr<const PermissionSet> forwards_;  // null: allow_forwarding() was not called
@@ -192,6 +194,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   std::unique_ptr<const LeafRules> rules_;         // null: join() was not called
   std::string why_;                                // the reason for closing
   MemberTimer<LeafLink> ping_timer_, announce_timer_, pace_timer_;
+  MemberTimer<LeafLink> long_pause_timer_{*this, &LeafLink::resume_links};
   size_t largest_sent_ = 0;
   int64_t last_ping_ns_ = 0;
   int64_t progress_ns_ = 0;    // when the other side last took bytes that had to wait

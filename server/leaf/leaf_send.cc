@@ -23,6 +23,9 @@ constexpr size_t kLeafEarlyFlush = 64 * 1024;
 // Bytes beyond max_pending for the last message of each publisher that pauses, and for messages of the server itself.
 constexpr size_t kLeafReserve = size_t{128} << 20;
 
+// A link that is not read for long is closed by its other side, and holds up all its other clients meanwhile.
+constexpr int64_t kLongestLinkPauseNs = kNsPerSecond;
+
 bool lies_in(const net::SlabRef& slab, std::string_view text) {
   return reinterpret_cast<uintptr_t>(text.data()) - reinterpret_cast<uintptr_t>(slab.bytes()) <
          slab.capacity();
@@ -88,6 +91,8 @@ void LeafLink::pause_publisher(const Origin& publisher) {
   if (closing_ || publisher.cid == 0 || !paused_.emplace(publisher.cid, publisher).second) return;
   ++stalls_;
   flush_urgently();
+  if ((publisher.cid & kOfLink) != 0 && !long_pause_timer_.armed())
+    reactor_.timers().arm(long_pause_timer_, reactor_.after(kLongestLinkPauseNs));
   Reactor& home = *broker_.reactors[publisher.reactor];
   const auto pause = [&home, publisher, link = origin()] {
     if (Endpoint* const found = home.find(publisher)) found->wait_for_link(link);
@@ -99,14 +104,25 @@ void LeafLink::pause_publisher(const Origin& publisher) {
 }
 
 // By a task even on this reactor: a publisher goes on at once, which it must not do inside a delivery.
+void LeafLink::resume(Origin& publisher) {
+  if (publisher.cid == 0) return;
+  Reactor& home = *broker_.reactors[publisher.reactor];
+  home.mailbox().post([&home, publisher, link = origin()] {
+    if (Endpoint* const found = home.find(publisher)) found->link_has_room(link);
+  });
+  publisher.cid = 0;
+}
+
 void LeafLink::resume_publishers() {
   overflows_ = false;
-  for (const auto& paused : std::exchange(paused_, {})) {
-    Reactor& home = *broker_.reactors[paused.second.reactor];
-    home.mailbox().post([&home, publisher = paused.second, link = origin()] {
-      if (Endpoint* const found = home.find(publisher)) found->link_has_room(link);
-    });
-  }
+  reactor_.timers().cancel(long_pause_timer_);
+  for (auto& paused : std::exchange(paused_, {})) resume(paused.second);
+}
+
+// They stay in paused_, so they are not paused again until this link has room. Their messages go into its reserve.
+void LeafLink::resume_links() {
+  for (auto& [cid, publisher] : paused_)
+    if ((cid & kOfLink) != 0) resume(publisher);
 }
 
 void LeafLink::say_too_large(std::string_view subject, size_t size) {

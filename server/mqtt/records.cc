@@ -345,7 +345,7 @@ void Records::end_attempt(JsApiClient& api, const std::shared_ptr<StoredPublish>
 }
 
 bool Records::take_retained(std::string_view subject, std::string_view headers,
-                            std::string_view payload) {
+                            std::string_view payload, const Retained::Limits& limits) {
   subject.remove_prefix(std::min(kRetained.size(), subject.size()));
   const std::string_view flags =
       proto::header_value(headers, kRetainedFlags).value_or(std::string_view());
@@ -360,8 +360,7 @@ bool Records::take_retained(std::string_view subject, std::string_view headers,
   const uint8_t qos =
       flags.empty() ? uint8_t{0} : static_cast<uint8_t>((flags.front() - '0') >> 1 & 3);
   const std::string reply = restore_headers(rest);
-  return retained_.set(subject, reply, rest, payload, std::min<uint8_t>(qos, 2),
-                       {INT64_MAX, INT64_MAX});
+  return retained_.set(subject, reply, rest, payload, std::min<uint8_t>(qos, 2), limits);
 }
 
 }  // namespace pipit::mqtt

@@ -86,7 +86,8 @@ class Records {
   std::string retained_headers(std::string_view subject, const proto::Message& message,
                                uint8_t qos) const;
   // [any thread] A retained message as $MQTT_rmsgs has it. False: it says that there is none.
-  bool take_retained(std::string_view subject, std::string_view headers, std::string_view payload);
+  bool take_retained(std::string_view subject, std::string_view headers, std::string_view payload,
+                     const Retained::Limits& limits);
   // A message of $MQTT_rmsgs that says that there is none.
   static void drop_marker(JsApiClient& api, uint64_t seq);
 

@@ -99,8 +99,12 @@ Delivered SessionCopier::deliver(const router::SubRef& ref, const proto::Message
                                  const net::SlabRef& slab, uint64_t origin_cid) {
   if (closing_) return Delivered::no;
   const bool by_device = (origin_cid & kStoresOwnMessages) != 0;
-  if (ref.generation == retained_since_ && !by_device)
-    (void)realm_.records().take_retained(message.subject, message.headers(), message.body());
+  if (ref.generation == retained_since_ && !by_device) {
+    const MqttOptions& options = reactor_.settings().options.mqtt;
+    (void)realm_.records().take_retained(
+        message.subject, message.headers(), message.body(),
+        {options.max_retained_messages, options.max_retained_bytes});
+  }
   const bool is_for_seat = ref.sub != 0;
   if (ref.generation != heard_since_ || (by_device && !is_for_seat)) return Delivered::no;
   const bool is_in_stream = !by_device && realm_.is_in_stream(reactor_, message);
@@ -128,6 +132,7 @@ void SessionCopier::flush() {
   if (closing_ || reactor_.delivery().busy() || collected_.empty()) return;
   for (Collected& each : std::exchange(collected_, {})) {
     const proto::Message& message = each.held.message;
+    const size_t bytes = sizeof(StoredPublish) + message.payload.size();
     std::shared_ptr<StoredPublish> copy;
     if (each.is_in_stream) {
       copy = copy_of_missed(message.subject, message.headers(), message.body(), 0,
@@ -139,17 +144,26 @@ void SessionCopier::flush() {
       copy->to_queues = each.share.hash.empty();
       if (!copy->to_queues) copy->shares.push_back(std::move(each.share));
       copy->qos = each.qos;
-      copy->insists = true;
+      copy->insists = copying_bytes_ < kMaxRetriedBytes;
       copy->held = std::move(each.held);
     }
     ++copying_;
-    copy->done = [home = &reactor_,
-                  self = Origin{cid_, slot_, reactor_.index()}](const std::string&) {
-      if (Endpoint* const found = home->find(self)) --static_cast<SessionCopier*>(found)->copying_;
+    copying_bytes_ += bytes;
+    copy->done = [home = &reactor_, self = origin(), bytes](const std::string& error) {
+      if (Endpoint* const found = home->find(self))
+        static_cast<SessionCopier*>(found)->end_copy(bytes, error);
     };
     realm_.records().store(realm_.api(reactor_), copy);
   }
   reactor_.mailbox().publish();
+}
+
+void SessionCopier::end_copy(size_t bytes, const std::string& error) {
+  --copying_;
+  copying_bytes_ -= bytes;
+  if (std::exchange(loses_copies_, !error.empty()) || error.empty()) return;
+  broker_.log.line(LogLevel::warning, "MQTT: messages for sessions of account " + account().name +
+                                          " are lost: " + error);
 }
 
 void SessionCopier::on_close() {

@@ -59,7 +59,11 @@ class SessionCopier final : public InternalEndpoint {
     bool is_in_stream = false;
   };
 
+  // While the store is full, copies wait in memory for another attempt. Beyond these bytes they get only one.
+  static constexpr size_t kMaxRetriedBytes = 16 * 1024 * 1024;
+
   void on_close() override;
+  void end_copy(size_t bytes, const std::string& error);
   void add(const QueueFilter& wish, const std::string& hash, const Origin* device);
   void remove(const QueueFilter& wish, const std::string& hash);
   void announce_later(const std::string& pattern);
@@ -75,7 +79,8 @@ class SessionCopier final : public InternalEndpoint {
   std::map<std::string, uint32_t, std::less<>> wanted_by_;  // patterns, and how many have them
   // Of the reactor:
   std::vector<Collected> collected_;
-  size_t copying_ = 0;
+  size_t copying_ = 0, copying_bytes_ = 0;
+  bool loses_copies_ = false;  // the last one could not be stored
   bool has_copied_ = false;
 };
 

@@ -87,6 +87,21 @@ def test_a_publisher_goes_on_when_the_link_is_lost():
         check(hub.json("/varz")["in_msgs"] >= COUNT)
 
 
+def test_a_full_link_does_not_hold_up_another_one():
+    with frozen_link(2) as (hub, line, listener):
+        config = spoke_config(leaf_port(hub), BY_THE_LINE).replace("server_name: spoke", "server_name: fast")
+        with ServerProcess(PIPIT, config=config) as fast:
+            await_links(fast)
+            office, sender = NatsClient(hub.port()), NatsClient(fast.port())
+            office.subscribe("near")
+            meet(office, sender)
+            upload(fast, "far.a")
+            sender.publish("near", b"behind the upload")
+            equal(office.next().data, b"behind the upload")
+            line.heal()
+            expect_all(listener, ["far.a"])
+
+
 def test_only_the_consumers_behind_the_link_pause():
     for reactors in (1, 3):
         with frozen_link(reactors) as (hub, line, listener):

@@ -164,6 +164,19 @@ def beside_an_outbox(hub_kind):
         await_retained(hub, "t/#", [(b"a", 1)])
 
 
+def case_retained_messages_of_an_edge_obey_the_limit_of_the_hub():
+    top = f"server_name: hub\nleafnodes {{ {LISTENS} }}"
+    with Home(top=top, mqtt="max_retained_messages: 2", store=MEMORY) as hub, edge_of(hub, "memory") as edge:
+        reader, sensor = hub.device("reader"), edge.device("sensor")
+        reader.subscribe("done", qos=1)
+        await_interest(edge, "done")
+        for number in range(5):
+            sensor.publish(f"r/{number}", str(number), qos=1, retain=True)
+        sensor.publish("done", "end", qos=1)
+        until_the_end(reader)
+        await_retained(hub, "r/#", [(b"0", 1), (b"1", 1)])
+
+
 def main():
     cases = dict(globals())
     for hub in ("genuine", "pipit"):

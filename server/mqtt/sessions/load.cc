@@ -124,7 +124,8 @@ class Loader : public std::enable_shared_from_this<Loader> {
   void take(size_t which, const JsApiClient::Answer& message) {
     if (which == kSessions) return take_session(message);
     if (which == kReceivedMessages) return take_received(message);
-    if (!realm_.records().take_retained(message.subject, message.headers, message.body))
+    if (!realm_.records().take_retained(message.subject, message.headers, message.body,
+                                        {INT64_MAX, INT64_MAX}))
       markers_.push_back(message.place().stream_seq);
   }
 
