@@ -14,7 +14,7 @@
 namespace pipit {
 namespace {
 
-struct Trouble {
+struct HealthzError {
   const char* kind;  // of one of the errors in detail
   std::string text;
   std::string account = {}, stream = {}, consumer = {};  // what is named in detail
@@ -22,7 +22,7 @@ struct Trouble {
 };
 
 // Without details only the first.
-std::string render(bool details, const std::vector<Trouble>& troubles) {
+std::string render(bool details, const std::vector<HealthzError>& troubles) {
   std::string out;
   proto::JsonWriter w(out);
   w.begin_object();
@@ -34,7 +34,7 @@ std::string render(bool details, const std::vector<Trouble>& troubles) {
     return out;
   }
   w.field("status", "error").key("errors").begin_array();
-  for (const Trouble& each : troubles) {
+  for (const HealthzError& each : troubles) {
     w.begin_object().field("type", each.kind);
     if (!each.account.empty()) w.field("account", each.account);
     if (!each.stream.empty()) w.field("stream", each.stream);
@@ -46,8 +46,8 @@ std::string render(bool details, const std::vector<Trouble>& troubles) {
 }
 
 // What is wrong with what is asked for: with all, or with one account or stream.
-std::vector<Trouble> troubles_of(const Broker& broker, const MonitorQuery& query) {
-  std::vector<Trouble> troubles;
+std::vector<HealthzError> troubles_of(const Broker& broker, const MonitorQuery& query) {
+  std::vector<HealthzError> troubles;
   for (const HealthReason& reason : judge_health(broker)) {
     const bool of_stream = reason.kind == HealthReason::Kind::stream;
     if (of_stream && !query.account.empty() && reason.account != query.account) continue;
@@ -66,13 +66,13 @@ bool is_healthy(const Broker& broker) {
 
 Health health_of(const StatusSources& sources, const MonitorQuery& query) {
   const Broker& broker = sources.broker;
-  const auto answer_all = [&broker, &query](int status, const std::vector<Trouble>& troubles) {
+  const auto answer_all = [&broker, &query](int status, const std::vector<HealthzError>& troubles) {
     std::string line = "Healthcheck failed: ";
     proto::append_quoted(line, troubles.front().text);
     broker.log.line(LogLevel::warning, line);
     return Health{status, render(query.details, troubles)};
   };
-  const auto answer = [&answer_all](int status, Trouble trouble) {
+  const auto answer = [&answer_all](int status, HealthzError trouble) {
     return answer_all(status, {std::move(trouble)});
   };
   const auto missing = [](std::string_view one, std::string_view of) {
@@ -90,7 +90,7 @@ Health health_of(const StatusSources& sources, const MonitorQuery& query) {
                                 (websocket ? ", websocket" : "")});
   }
   if (query.leaf_remotes && sources.lost_remotes) {
-    std::vector<Trouble> troubles;
+    std::vector<HealthzError> troubles;
     for (const std::string& lost : sources.lost_remotes())
       troubles.push_back({.kind = "CONNECTION", .text = lost, .unavailable = true});
     if (!troubles.empty()) return answer_all(503, troubles);
@@ -102,7 +102,7 @@ Health health_of(const StatusSources& sources, const MonitorQuery& query) {
   if (!query.account.empty() && !has_jetstream(broker, query.account))
     return answer(
         404, {"ACCOUNT", "JetStream account \"" + query.account + "\" not found", query.account});
-  if (const std::vector<Trouble> troubles = troubles_of(broker, query); !troubles.empty())
+  if (const std::vector<HealthzError> troubles = troubles_of(broker, query); !troubles.empty())
     return answer_all(503, troubles);
   const std::string on_account = " on account \"" + query.account + '"';
   if (!query.stream.empty() && !has_stream(broker, query.account, query.stream))
