@@ -6,6 +6,7 @@
 #include "protocol/quote.h"
 #include "protocol/subject.h"
 #include "server/accounts/account.h"
+#include "server/config/config_listeners.h"
 #include "server/crypto/nkey.h"
 
 namespace pipit {
@@ -32,9 +33,18 @@ std::string error_in_default_domain(const Options& options, const std::string& a
              std::ranges::find(options.accounts, account) == options.accounts.end()) {
     return "there is no such account";
   }
+  if (domain.empty()) return {};
   const auto own = std::ranges::find(options.account_options, account, &AccountOptions::name);
-  if (!domain.empty() && own != options.account_options.end() && own->jetstream.enabled)
+  if (own != options.account_options.end() && own->jetstream.enabled)
     return "the account has JetStream on this server";
+  // Outboxes and MQTT call the API in their account, and the domain would send these calls to the hub.
+  for (const LeafRemote& remote : options.leafnodes.remotes)
+    if (!remote.outbox.subjects.empty() &&
+        (remote.account.empty() ? account == Accounts::kGlobal : account == remote.account))
+      return "the account has an outbox, which needs the JetStream of this server";
+  if (account == Accounts::kGlobal && options.jetstream.enabled &&
+      serves(options, ListenerOptions::Protocol::mqtt))
+    return "MQTT keeps the account's sessions in the JetStream of this server";
   return error_in_domain(domain);
 }
 

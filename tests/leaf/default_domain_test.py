@@ -104,5 +104,22 @@ def test_wrong_configurations():
             check(code == 1 and f"server.conf:1:1: default_js_domain of {error}" in log, log)
 
 
+def test_accounts_that_need_the_local_jetstream():
+    outbox = 'leafnodes { remotes [ { url: "nats://127.0.0.1:1", outbox { subjects: ["t.>"] } } ] }'
+    mqtt = 'mqtt { listen: "127.0.0.1:-1" }'
+    store = 'jetstream { store_dir: "@DIR@/js", domain: front }'
+    for entry, more, error in (
+        ('"$G": hub', f"{store}, {outbox}", "the account has an outbox"),
+        ('"$G": hub', f"{store}, {mqtt}", "MQTT keeps the account's sessions"),
+        ('"$G": ""', f"{store}, {outbox}, {mqtt}", None),
+        ('"$G": hub', mqtt, None),
+        ('"$G": hub', store, None),
+    ):
+        config = f"default_js_domain {{ {entry} }}\nserver_name: front, {more}"
+        with ServerProcess(PIPIT, config=config, args=["-t"]) as server:
+            code, log = server.end()
+            check(code == 1 and f'default_js_domain of "$G": {error}' in log if error else code == 0, log)
+
+
 if __name__ == "__main__":
     tap(cases(globals()), at_once=2)
