@@ -148,6 +148,30 @@ def test_older_and_untrusted_jwts_are_ignored():
         equal([pair.stored(SHOP), pair.stored(PRICES)], [REVOKING_JWT, None])
 
 
+def test_a_jwt_of_the_same_second_undoes_no_revocation():
+    revoking = account_jwt(OPERATOR, SHOP, {"revocations": {USER.public: PAST + 1}}, iat=PAST)
+    for at_hub, at_front in ((SHOP_JWT, revoking), (revoking, SHOP_JWT)):
+        for pair in pairs({SHOP: at_hub}, {SHOP: at_front}, types=["cache"]):
+            pair.admin.subscribe(f"$SYS.REQ.ACCOUNT.{NOBODY.public}.CLAIMS.LOOKUP")
+            pair.admin.flush()
+            with contextlib.closing(Client(pair.front.port(), jwt=bearer(NOBODY))):
+                reply = pair.admin.next().reply
+            pair.admin.publish(reply.replace(NOBODY.public.encode(), SHOP.public.encode()), at_hub)
+            pair.admin.publish(reply, account_jwt(OPERATOR, NOBODY))  # shows that the answer before it has been read
+            wait_until(lambda pair=pair: pair.stored(NOBODY))
+            equal([pair.stored(SHOP), log_in(pair.front, SHOP)], [revoking, REFUSED])
+
+
+def test_a_stored_account_does_not_wait_for_what_it_imports_from():
+    """The lookup would outlast the time for the login."""
+    importing = account_jwt(OPERATOR, SHOP, IMPORTS)
+    for pair in pairs({PRICES: PRICES_JWT}, {SHOP: importing}, types=["cache"], timeout="600s"):
+        pair.line.cut()
+        equal(log_in(pair.front, SHOP), "PONG")
+        pair.line.heal()
+        wait_until(lambda pair=pair: pair.stored(PRICES) == PRICES_JWT)
+
+
 def test_a_client_may_try_again_while_the_hub_is_away():
     for pair in pairs({SHOP: SHOP_JWT}, types=["cache"], timeout="200ms"):
         pair.line.cut()

@@ -138,7 +138,8 @@ void ClaimAccounts::find(const std::string& account, std::function<void(Result<A
     const auto search = std::make_shared<Search>();
     search->account = account;
     search->done = done;
-    if (has_hub()) gather(search, account);
+    // A stored account does not wait for the hub, which may be away. load_sources() asks for what it imports from.
+    if (has_hub() && unexpired(account) == nullptr && !fetch(account)) gather(search, account);
     end_step(*search);
   });
 }

@@ -1,10 +1,12 @@
 #include "server/auth/jwt/hub_accounts.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "server/auth/jwt/claims_requests.h"
 #include "server/crypto/nkey.h"
+#include "server/tokens/account_claims.h"
 
 namespace pipit::jwt {
 namespace {
@@ -15,6 +17,31 @@ constexpr int64_t kAfterDenialNs = 500'000'000;
 constexpr const char* kPackTopic = "pack";
 
 Error lookup_error(Errc code, const char* text) { return {code, 0, "jwt::HubAccounts", text}; }
+
+bool includes_revocations(const Revocations& all, const Revocations& some) {
+  return std::ranges::all_of(
+      some, [&all](const auto& one) { return is_revoked(all, one.first, one.second); });
+}
+
+bool includes_revocations(const std::map<std::string, Revocations>& all,
+                          const std::map<std::string, Revocations>& some) {
+  return std::ranges::all_of(some, [&all](const auto& of_export) {
+    const auto found = all.find(of_export.first);
+    return found == all.end() ? of_export.second.empty()
+                              : includes_revocations(found->second, of_export.second);
+  });
+}
+
+// `iat` counts seconds, so it does not order two JWTs of the same second. The one that revokes is taken as the newer.
+bool undoes_revocation(std::string_view token, std::string_view held_token) {
+  const auto decoded = decode_account(token), decoded_held = decode_account(held_token);
+  if (!decoded || !decoded_held) return false;
+  const AccountClaims &offered = *decoded.value(), &held = *decoded_held.value();
+  return offered.claims.issued_at == held.claims.issued_at &&
+         !(includes_revocations(offered.revocations, held.revocations) &&
+           includes_revocations(offered.stream_revocations, held.stream_revocations) &&
+           includes_revocations(offered.service_revocations, held.service_revocations));
+}
 
 }  // namespace
 
@@ -86,6 +113,11 @@ Result<void> HubAccounts::keep(const std::string& account, const std::string& to
     return lookup_error(Errc::invalid_argument, "the account has no valid public key");
   const Result<std::string> kept = accounts_.resolver().fetch(account);
   if (kept && kept.value() == token) return {};
+  // A cache may have dropped the JWT of an account that is still in use.
+  const ClaimAccounts::Account known = accounts_.known(account);
+  if (kept ? undoes_revocation(token, kept.value())
+           : known != nullptr && undoes_revocation(token, known->token))
+    return lookup_error(Errc::invalid_argument, "the hub's JWT lacks a revocation");
   const Result<ClaimAccounts::Account> stored = accounts_.store(token, account);
   if (stored) return {};
   // It is usual that some server has an older JWT.
