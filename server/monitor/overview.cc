@@ -180,7 +180,9 @@ void Overview::look() {
     picture_.links.clear();
     return look_at_clients();
   }
-  collect_snapshots(broker_, {.links = true}, [this](std::vector<ReactorSnapshot> reactors) {
+  // With `sums` a reactor visits its connections in steps, and serves clients in between.
+  const SnapshotRequest request{.links = true, .sums = true};
+  collect_snapshots(broker_, request, [this](std::vector<ReactorSnapshot> reactors) {
     if (stopped_) return;
     picture_.links.clear();
     for (ReactorSnapshot& each : reactors)

@@ -3,6 +3,7 @@
 
     edge_test.py PIPIT
 """
+import contextlib
 import json
 import re
 import signal
@@ -120,6 +121,15 @@ def sessions_have_names_and_keep_their_consumers():
         app.close()
 
 
+def a_link_behind_many_clients():
+    """A reactor looks at 512 connections in one step."""
+    with start(HUB + "reactors: 1\n") as hub, contextlib.ExitStack() as stack:
+        for _ in range(520):
+            stack.enter_context(NatsClient(hub.port()))
+        with start(EDGE + REMOTE % hub.port("leafnode connections")):
+            wait_until(lambda: [each["name"] for each in listed(hub, "links")["links"]] == ["van"])
+
+
 def subscriptions_of_a_client():
     with start(PORTS) as server, NatsClient(server.port(), name="many") as client:
         for number in range(300):
@@ -150,5 +160,5 @@ def a_client_that_loses_messages_is_slow():
 
 
 tap([(case.__name__.replace("_", " "), case) for case in (
-    links_and_outboxes, the_consumer_of_an_outbox_stays_while_it_is_configured,
+    links_and_outboxes, a_link_behind_many_clients, the_consumer_of_an_outbox_stays_while_it_is_configured,
     sessions_have_names_and_keep_their_consumers, subscriptions_of_a_client, a_client_that_loses_messages_is_slow)])
