@@ -181,8 +181,11 @@ Result<JetStreamOwner> open_jetstream(Broker& broker) {
   auto opened = js::JetStream::open(std::move(settings));
   const auto failed = [&](Error why) {
     why.text = place + "cannot open the store in " + folder + ": " + why.text;
-    if (why.sys_errno == EWOULDBLOCK)
-      why.text += "; give each its own folder by `store_dir` or the flag -sd";
+    if (why.sys_errno != EWOULDBLOCK) return why;
+    why.text += "; give each its own folder by `store_dir` or the flag -sd";
+    if (const std::string own = own_store_dir(said.domain);
+        said.store_dir.empty() && !folder.starts_with(own))
+      why.text += ", or create the folder " + own;
     return why;
   };
   if (!opened) return failed(opened.take_error());

@@ -37,14 +37,19 @@ std::string find_jetstream_folder(const std::string& store_dir) {
   return has_store(below) && may_have_streams(below) ? below : store_dir;
 }
 
-std::string default_store_dir(std::string domain) {
+std::string own_store_dir(std::string domain) {
   std::error_code error;
   const std::filesystem::path temporary = std::filesystem::temp_directory_path(error);
-  std::string common = ((error ? std::filesystem::path("/tmp") : temporary) / "nats").string();
-  if (domain.empty()) return common;
   std::ranges::replace(domain, '/', '.');  // no domain has a dot
-  std::string own = common + "-" + domain;
-  if (std::filesystem::exists(own, error)) return own;
+  const std::string name = domain.empty() ? "nats" : "nats-" + domain;
+  return ((error ? std::filesystem::path("/tmp") : temporary) / name).string();
+}
+
+std::string default_store_dir(const std::string& domain) {
+  std::error_code ignored;
+  std::string own = own_store_dir(domain);
+  if (domain.empty() || std::filesystem::exists(own, ignored)) return own;
+  const std::string common = own_store_dir({});
   const std::string folder = find_jetstream_folder(common);
   return has_store(folder) && may_have_streams(folder) ? common : own;
 }

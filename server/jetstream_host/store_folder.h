@@ -12,8 +12,11 @@ namespace pipit {
 // `store_dir`/jetstream. Reads a store only if both exist, and changes none.
 std::string find_jetstream_folder(const std::string& store_dir);
 
-// The `store_dir` of a server that has none: "nats" in the folder for temporary files, as for nats-server. With a JetStream
-// domain it is "nats-<domain>", unless that does not exist and "nats" has streams. Whether a server runs there does not matter.
-std::string default_store_dir(std::string domain);
+// "nats" in the folder for temporary files, as for nats-server; with a JetStream domain, "nats-<domain>".
+std::string own_store_dir(std::string domain);
+
+// The `store_dir` of a server that has none: own_store_dir(), unless that does not exist and "nats" has streams; then
+// "nats". Whether a server runs there does not matter.
+std::string default_store_dir(const std::string& domain);
 
 }  // namespace pipit
