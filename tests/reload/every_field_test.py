@@ -357,6 +357,9 @@ for slow, fast in (({"ping_interval": NEVER}, {"ping_interval": SOON}),
          lambda server: see.until_closed(Client(server.port("leafnode connections"), name="deaf").socket), "leafnodes.",
          **fast)
 rows(accepted, HUB, None, "leafnodes.", reconnect=NEVER, dial_timeout=NEVER, isolate=True, write_deadline=NEVER)
+rows(as_if_started, HUB, see.info("compression", "leafnode connections"), "leafnodes.", compression__mode="s2_fast")
+rows(accepted, HUB, None, "leafnodes.", compression__rtt_thresholds=["20ms"])
+rows(refused, BASE, default_js_domain={"$G": "hub"})
 
 # TLS.
 AUTHORITY, STRANGER = Authority(Path(FOLDER.name)), Authority(Path(FOLDER.name), "stranger")
@@ -456,7 +459,8 @@ EDGE = {**JS, "accounts": {"A": {"jetstream": "enabled"}}, "leafnodes": {"remote
 rows(replaces_the_remote, EDGE, None, *REMOTE, urls=Keys(url="nats://joe@127.0.0.1:@HUB@"), account=None,
      credentials=str(CREDENTIALS), nkey=JOE.seed_text, deny_imports=["a"], deny_exports=["a"], no_randomize=True,
      disabled=True, ignore_discovered_servers=True, request_isolation=True, dial_timeout=NEVER, first_info_timeout="2h",
-     hub=True, isolate=True, ws_compression=True, tls__enabled=Keys(tls={}))
+     hub=True, isolate=True, ws_compression=True, tls__enabled=Keys(tls={}), compression__mode="s2_fast",
+     compression__rtt_thresholds=["20ms"])
 rows(replaces_the_remote, changed(EDGE, {REMOTE[1] + "tls": {**FILES, "ca_file": AUTHORITY.file}}), None,
      REMOTE[0] + "tls.", REMOTE[1] + "tls.", ca_file=STRANGER.file, cert_file=Keys(OTHER_FILES),
      key_file=Keys(OTHER_FILES), handshake_first=True, insecure=True, timeout=NEVER, **POLICY)
@@ -466,7 +470,7 @@ PROXY = {"url": "http://127.0.0.1:@HUB@", "username": "joe", "password": "x", "t
 rows(replaces_the_remote, changed(EDGE, {REMOTE[1] + "proxy": PROXY}), None, REMOTE[0] + "proxy.", REMOTE[1] + "proxy.",
      url="http://localhost:@HUB@", user=Keys(username="ann"), password="y", timeout="2h")
 rows(replaces_the_remote, changed(EDGE, {REMOTE[1] + "outbox.subjects": ["a"]}), None, REMOTE[0] + "outbox.",
-     REMOTE[1] + "outbox.", subjects=["b"], max_bytes=10**6, max_age=NEVER, stream="OTHER")
+     REMOTE[1] + "outbox.", subjects=["b"], max_bytes=10**6, max_age=NEVER, stream="OTHER", ordered=False)
 # fmt: on
 
 # No key of a configuration file sets these fields, so they have no row.

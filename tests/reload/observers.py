@@ -68,9 +68,9 @@ def mqtt_login(**login: Any) -> Observer:
     return observe
 
 
-def info(name: str) -> Observer:
+def info(name: str, port: str = "client connections") -> Observer:
     def observe(server: ServerProcess) -> object:
-        with closing(Client(server.port())) as client:
+        with closing(Client(server.port(port))) as client:
             return (client.info or {}).get(name)
 
     return observe
