@@ -21,7 +21,7 @@
 #include "server/drive.h"
 #include "server/handover.h"
 #include "server/ingress/listener.h"
-#include "server/jetstream_host/jetstream_setup.h"
+#include "server/jetstream_host/setup/jetstream_setup.h"
 #include "server/leaf/remotes/hub_remotes.h"
 #include "server/monitor/monitor_http.h"
 #include "server/monitor/overview.h"

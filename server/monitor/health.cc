@@ -7,7 +7,7 @@
 #include "protocol/json_writer.h"
 #include "protocol/quote.h"
 #include "server/broker/broker.h"
-#include "server/jetstream_host/jetstream_setup.h"
+#include "server/jetstream_host/setup/jetstream_setup.h"
 #include "server/monitor/health_reasons.h"
 #include "server/monitor/status_sources.h"
 

@@ -11,7 +11,7 @@
 #include "server/auth/jwt/claim_accounts.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
-#include "server/jetstream_host/jetstream_setup.h"
+#include "server/jetstream_host/setup/jetstream_setup.h"
 #include "server/monitor/monitor_borders.h"
 
 namespace pipit {

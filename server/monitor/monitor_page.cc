@@ -12,7 +12,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/broker/reactor_snapshots.h"
-#include "server/jetstream_host/jetstream_setup.h"
+#include "server/jetstream_host/setup/jetstream_setup.h"
 #include "server/monitor/metrics.h"
 #include "server/monitor/monitor_accounts.h"
 #include "server/monitor/monitor_jetstream.h"

@@ -14,7 +14,7 @@
 #include "protocol/ascii.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
-#include "server/jetstream_host/outbox_stream.h"
+#include "server/jetstream_host/setup/outbox_stream.h"
 #include "server/monitor/forecast.h"
 #include "server/mqtt/mqtt.h"
 

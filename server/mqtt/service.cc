@@ -4,7 +4,7 @@
 
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
-#include "server/jetstream_host/jetstream_setup.h"
+#include "server/jetstream_host/setup/jetstream_setup.h"
 #include "server/mqtt/across_links.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/mqtt_connection.h"

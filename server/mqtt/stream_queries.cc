@@ -8,7 +8,7 @@
 #include "protocol/subject.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
-#include "server/jetstream_host/jetstream_setup.h"
+#include "server/jetstream_host/setup/jetstream_setup.h"
 #include "server/js_client/js_api_client.h"
 #if PIPIT_JETSTREAM
 #include "jetstream/jetstream.h"

@@ -6,7 +6,7 @@
 #include "jetstream/storage.h"
 #include "jetstream/store/check.h"
 #include "jetstream/store/posix_vfs.h"
-#include "server/jetstream_host/store_folder.h"
+#include "server/jetstream_host/setup/store_folder.h"
 
 namespace pipit {
 

@@ -12,7 +12,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/client_lookup.h"
 #include "server/broker/reactor.h"
-#include "server/jetstream_host/jetstream_setup.h"
+#include "server/jetstream_host/setup/jetstream_setup.h"
 #include "server/monitor/health.h"
 #include "server/monitor/monitor_accounts.h"
 #include "server/monitor/monitor_page.h"

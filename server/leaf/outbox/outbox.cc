@@ -16,7 +16,7 @@
 #include "server/client/inproc_clients.h"
 #include "server/client/jetstream_calls.h"
 #include "server/crypto/identity.h"
-#include "server/jetstream_host/outbox_stream.h"
+#include "server/jetstream_host/setup/outbox_stream.h"
 #include "server/js_client/stream_records.h"
 #include "server/leaf/outbox/hub_lookup.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "server/broker/broker.h"
-#include "server/jetstream_host/outbox_stream.h"
+#include "server/jetstream_host/setup/outbox_stream.h"
 
 namespace pipit {
 

@@ -16,7 +16,7 @@
 #include "protocol/short_hash.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
-#include "server/jetstream_host/jetstream_setup.h"
+#include "server/jetstream_host/setup/jetstream_setup.h"
 #include "server/js_client/stream_reader.h"
 #include "server/js_client/stream_records.h"
 #include "server/mqtt/across_links.h"

@@ -1,4 +1,4 @@
-#include "server/jetstream_host/outbox_stream.h"
+#include "server/jetstream_host/setup/outbox_stream.h"
 
 #include <algorithm>
 #include <chrono>

@@ -1,4 +1,4 @@
-#include "server/jetstream_host/jetstream_accounts.h"
+#include "server/jetstream_host/setup/jetstream_accounts.h"
 
 #include <atomic>
 #include <functional>
@@ -16,7 +16,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/jetstream_host/js_host.h"
-#include "server/jetstream_host/outbox_stream.h"
+#include "server/jetstream_host/setup/outbox_stream.h"
 
 namespace pipit {
 namespace {

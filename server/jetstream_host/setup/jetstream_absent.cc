@@ -2,9 +2,9 @@
 #include <functional>
 
 #include "server/broker/broker.h"
-#include "server/jetstream_host/jetstream_accounts.h"
-#include "server/jetstream_host/jetstream_setup.h"
-#include "server/jetstream_host/outbox_stream.h"
+#include "server/jetstream_host/setup/jetstream_accounts.h"
+#include "server/jetstream_host/setup/jetstream_setup.h"
+#include "server/jetstream_host/setup/outbox_stream.h"
 
 namespace pipit {
 

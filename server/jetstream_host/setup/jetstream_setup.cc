@@ -1,4 +1,4 @@
-#include "server/jetstream_host/jetstream_setup.h"
+#include "server/jetstream_host/setup/jetstream_setup.h"
 
 #include "jetstream/jetstream.h"
 #include "jetstream/store/posix_vfs.h"
@@ -19,10 +19,10 @@
 #include "server/config/config_origins.h"
 #include "server/crypto/identity.h"
 #include "server/files/system_time_zone.h"
-#include "server/jetstream_host/foreign_streams.h"
-#include "server/jetstream_host/jetstream_accounts.h"
-#include "server/jetstream_host/start_watch.h"
-#include "server/jetstream_host/store_folder.h"
+#include "server/jetstream_host/setup/foreign_streams.h"
+#include "server/jetstream_host/setup/jetstream_accounts.h"
+#include "server/jetstream_host/setup/start_watch.h"
+#include "server/jetstream_host/setup/store_folder.h"
 
 namespace pipit {
 namespace {

@@ -1,4 +1,4 @@
-#include "server/jetstream_host/start_watch.h"
+#include "server/jetstream_host/setup/start_watch.h"
 
 #include <condition_variable>
 #include <mutex>
@@ -17,9 +17,9 @@ std::string how_far(const js::RecoveryCount& streams, std::chrono::nanoseconds s
   using std::chrono::duration_cast;
   const std::chrono::nanoseconds rounded = duration_cast<std::chrono::milliseconds>(since);
   const size_t all = streams.streams, opened = streams.opened;
-  const std::string what = all == 0 ? std::string("reading the store")
-                                    : std::to_string(opened) + " of " + std::to_string(all) +
-                                          " streams are open";
+  const std::string what =
+      all == 0 ? std::string("reading the store")
+               : std::to_string(opened) + " of " + std::to_string(all) + " streams are open";
   return "JetStream is still starting after " + proto::format_go_duration(rounded.count()) + ": " +
          what;
 }
@@ -37,15 +37,15 @@ struct StartWatch::State {
 StartWatch::StartWatch(std::shared_ptr<const js::RecoveryCount> streams, Say say,
                        std::chrono::milliseconds period)
     : state_(std::make_unique<State>()) {
-  auto thread = net::start_thread([state = state_.get(), streams = std::move(streams),
-                                   say = std::move(say), period] {
-    std::unique_lock lock(state->mutex);
-    while (!state->changed.wait_for(lock, period, [state] { return state->ended; })) {
-      lock.unlock();
-      say(how_far(*streams, WatchClock::now() - state->began));
-      lock.lock();
-    }
-  });
+  auto thread = net::start_thread(
+      [state = state_.get(), streams = std::move(streams), say = std::move(say), period] {
+        std::unique_lock lock(state->mutex);
+        while (!state->changed.wait_for(lock, period, [state] { return state->ended; })) {
+          lock.unlock();
+          say(how_far(*streams, WatchClock::now() - state->began));
+          lock.lock();
+        }
+      });
   // Without a thread the start is as good, and silent.
   if (thread) state_->thread = std::move(thread).value();
 }

@@ -1,4 +1,4 @@
-#include "server/jetstream_host/store_folder.h"
+#include "server/jetstream_host/setup/store_folder.h"
 
 #include <algorithm>
 #include <filesystem>

@@ -1,4 +1,4 @@
-#include "server/jetstream_host/foreign_streams.h"
+#include "server/jetstream_host/setup/foreign_streams.h"
 
 #include <filesystem>
 #include <system_error>
