@@ -79,7 +79,7 @@ class Host {
   // Messages to `subject` have to pause, as they wait for a slow line. Returns a number for this pause; 0: there is none.
   // Not inside Receiver::receive().
   virtual uint64_t pause_of([[maybe_unused]] std::string_view subject) { return 0; }
-  // Whether that pause goes on. Nothing tells of its end.
+  // Whether the pause from pause_of() still lasts. The host does not report its end, so callers poll.
   virtual bool lasts([[maybe_unused]] uint64_t pause) { return false; }
   // Does anybody listen to `subject`, at this moment? Not inside Receiver::receive().
   virtual bool has_interest(std::string_view subject) = 0;

@@ -53,7 +53,7 @@ class Users {
 
 // The names of connection types that nats-server knows, in capitals.
 bool is_connection_type(std::string_view name);
-// Whether who is allowed `types`, in capitals, may come by `way`. None: any; only unknown ones: never.
+// Whether `types` (in capitals) allows `way`. An empty list allows every way; unknown names allow none.
 bool connection_allowed(const std::vector<std::string>& types, WayIn way);
 inline bool may_use(const User& user, WayIn way) {
   return connection_allowed(user.connection_types, way);

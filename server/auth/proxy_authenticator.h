@@ -1,6 +1,6 @@
 // ProxyAuthenticator: whether a proxy that speaks for a client is one of Options::proxy_keys. The proxy signs the
-// nonce of the INFO; that is checked on a thread of its own. Then the other authenticators are asked about the
-// client, who know by LoginRequest::proxy that it came this way.
+// nonce of the INFO; that is checked on a thread of its own. The other authenticators then check the client;
+// LoginRequest::proxy tells them that it came through a trusted proxy.
 #pragma once
 #include <memory>
 
