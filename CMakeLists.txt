@@ -29,7 +29,7 @@ elseif(CMAKE_BUILD_TYPE STREQUAL "MinSizeRel")
 endif()
 if(BUILD_SHARED_LIBS)
   set(kind SHARED)
-  set(file libpipit.so)
+  set(file libpipit${CMAKE_SHARED_LIBRARY_SUFFIX})
 else()
   set(kind STATIC)
   set(file libpipit.a)
@@ -45,7 +45,7 @@ execute_process(
   COMMAND "${CMAKE_COMMAND}" -E env
     "CXX=${CMAKE_CXX_COMPILER_LAUNCHER} ${CMAKE_CXX_COMPILER}" "CXXFLAGS=${CMAKE_CXX_FLAGS}"
     "${PIPIT_MESON}" setup ${again} "${folder}" "${PROJECT_SOURCE_DIR}" --buildtype=${build_type}
-    -Ddefault_library=${meson_kind} -Dtests=false -Dbenchmarks=false -Dwerror=false -Db_pch=false
+    -Ddefault_library=${meson_kind} -Dtests=false -Dbenchmarks=false -Db_pch=false
     -Dunity=on -Dunity_size=30 ${PIPIT_OPTIONS}
   OUTPUT_VARIABLE said ERROR_VARIABLE said RESULT_VARIABLE failed)
 if(failed)

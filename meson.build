@@ -2,10 +2,14 @@ project('pipit', 'cpp',
   version: '0.1.0',
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
-  default_options: ['cpp_std=c++20', 'warning_level=3', 'werror=true', 'buildtype=debugoptimized',
-                    'b_ndebug=if-release', 'default_library=both', 'pkgconfig.relocatable=true'])
+  default_options: ['cpp_std=c++20', 'warning_level=3', 'buildtype=debugoptimized', 'b_ndebug=if-release',
+                    'default_library=both', 'pkgconfig.relocatable=true'])
 
 cxx = meson.get_compiler('cpp')
+# Which files of the platform folders are built. The POSIX variant is the one of macOS and FreeBSD; it runs on Linux, too.
+platform = host_machine.system() == 'linux' and get_option('platform') == 'auto' ? 'linux' : 'posix'
+static_broker = get_option('static_broker')
+assert(not static_broker or get_option('default_library') == 'static', '-Dstatic_broker=true needs -Ddefault_library=static')
 # The shared library exports what is marked PIPIT_API.
 add_project_arguments('-fvisibility=hidden', '-fvisibility-inlines-hidden', language: 'cpp')
 add_project_arguments(cxx.get_supported_arguments(
@@ -43,7 +47,8 @@ endif
 if get_option('optimization') in ['s', '2', '3']
   # The linker drops unused code. It would take memory, too, because the kernel maps the pages around code that runs.
   add_project_arguments('-ffunction-sections', '-fdata-sections', language: 'cpp')
-  add_project_link_arguments('-Wl,--gc-sections', language: 'cpp')
+  add_project_link_arguments(host_machine.system() == 'darwin' ? '-Wl,-dead_strip' : '-Wl,--gc-sections',
+    language: 'cpp')
 endif
 
 if get_option('fuzz')
@@ -52,21 +57,33 @@ if get_option('fuzz')
   add_project_link_arguments(fuzz_flags, language: 'cpp')
 endif
 
+linked = static_broker ? {'static': true} : {}
 threads = dependency('threads')
-libuv = dependency('libuv', version: '>=1.44')
-simdjson = dependency('simdjson', version: '>=3.0')
-xxhash = dependency('libxxhash')
-libmd = dependency('libmd')
-lz4 = dependency('liblz4', required: get_option('jetstream'))
-snappy = dependency('snappy', required: get_option('jetstream'))
+# CPUs without 64-bit atomic instructions, such as ARMv6, call a library.
+needs_libatomic = not cxx.links('''#include <atomic>
+  std::atomic<long long> number;
+  int main() { return number.fetch_add(1) == number.exchange(2); }''', name: '64-bit atomics without libatomic')
+if needs_libatomic
+  threads = declare_dependency(dependencies: [threads, cxx.find_library('atomic')])
+endif
+libuv = dependency(static_broker ? ['libuv-static', 'libuv'] : 'libuv', version: '>=1.43', kwargs: linked)
+simdjson = dependency('simdjson', version: '>=3.0', required: false, kwargs: linked)
+if not simdjson.found()
+  error('Pipit needs simdjson 3.0 or newer. Where the system has none or an older one, as Ubuntu 22.04 has, build it ' +
+        'from https://github.com/simdjson/simdjson, and name the folder of its simdjson.pc in PKG_CONFIG_PATH.')
+endif
+xxhash = dependency('libxxhash', kwargs: linked)
+libmd = dependency('libmd', kwargs: linked)
+lz4 = dependency('liblz4', required: get_option('jetstream'), kwargs: linked)
+snappy = dependency('snappy', required: get_option('jetstream'), kwargs: linked)
 wslay = dependency('', required: false)
 zlib = wslay
 if get_option('websocket')
-  wslay = dependency('libwslay', 'wslay', required: false)
+  wslay = dependency('libwslay', 'wslay', required: false, kwargs: linked)
   if not wslay.found()
-    wslay = cxx.find_library('wslay', has_headers: ['wslay/wslay.h'])
+    wslay = cxx.find_library('wslay', has_headers: ['wslay/wslay.h'], kwargs: linked)
   endif
-  zlib = dependency('zlib', required: get_option('deflate'))
+  zlib = dependency('zlib', required: get_option('deflate'), kwargs: linked)
 endif
 # The library takes mbed TLS and the broker OpenSSL; each the other one where that is all there is.
 tls_wish = get_option('tls')
@@ -80,9 +97,9 @@ mbedtls_found = tls_wish not in ['disabled', 'openssl']
 if mbedtls_found
   foreach name, header : {'mbedtls': 'mbedtls/ssl.h', 'mbedx509': 'mbedtls/x509_crt.h',
                           'mbedcrypto': 'mbedtls/pk.h'}
-    part = dependency(name, 'MbedTLS', modules: 'MbedTLS::' + name, required: false)
+    part = dependency(name, 'MbedTLS', modules: 'MbedTLS::' + name, required: false, kwargs: linked)
     if not part.found()
-      part = cxx.find_library(name, has_headers: [header], required: tls_wish == 'mbedtls')
+      part = cxx.find_library(name, has_headers: [header], required: tls_wish == 'mbedtls', kwargs: linked)
     endif
     mbedtls += part
     mbedtls_found = mbedtls_found and part.found()
@@ -102,17 +119,17 @@ if mbedtls_found and not cxx.compiles('''#include <mbedtls/version.h>
   error('tls needs an mbed TLS built with MBEDTLS_THREADING_C; -Dtls=openssl does without, ' +
         '-Dtls=disabled leaves TLS out')
 endif
-# Only its headers: the library is loaded when TLS is used.
+# Only the static broker links it. Other builds load the library when TLS is used.
 openssl = dependency('', required: false)
 if tls_wish not in ['disabled', 'mbedtls']
-  openssl = dependency('openssl', version: '>=3.0', required: tls_wish == 'openssl')
+  openssl = dependency('openssl', version: '>=3.0', required: tls_wish == 'openssl', kwargs: linked)
 endif
 tls_found = mbedtls_found or openssl.found()
 if tls_wish == 'enabled' and not tls_found
   error('tls needs mbed TLS 2.28 or 3.6, or OpenSSL 3; -Dtls=disabled leaves TLS out')
 endif
-libcrypt = dependency('libcrypt', required: get_option('bcrypt'))
-sodium = dependency('libsodium', required: get_option('nkeys'))
+libcrypt = dependency('libcrypt', required: get_option('bcrypt'), kwargs: linked)
+sodium = dependency('libsodium', required: get_option('nkeys'), kwargs: linked)
 
 config = configuration_data()
 config.set_quoted('PIPIT_VERSION', meson.project_version())
@@ -155,7 +172,7 @@ subdir('server/include')
 # Declared here so that it lands at <build folder>/pipit. One file: it has the library inside.
 if not meson.is_subproject()
   pipit = executable('pipit', 'server/process/pipit_main.cc', dependencies: [server_without_tls, tls_of_broker],
-    link_args: pack_relocations, override_options: small, install: true)
+    link_args: static_broker ? '-static' : pack_relocations, override_options: small, install: true)
   man_page = files('docs/pipit.1')
   install_man(man_page)
   subdir('tests/install')

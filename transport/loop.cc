@@ -17,6 +17,14 @@ uv_handle_t* as_handle(Handle* handle) {
   return reinterpret_cast<uv_handle_t*>(handle);
 }
 
+// 0 while a changed watch has not reached the kernel, which takes a turn's poll.
+int backend_timeout(const uv_loop_t* loop) {
+#if UV_VERSION_HEX < 0x012c00  // libuv looks at that itself from 1.44 on
+  if (loop->watcher_queue[0] != &loop->watcher_queue) return 0;
+#endif
+  return uv_backend_timeout(loop);
+}
+
 }  // namespace
 
 // What libuv holds on to. It goes with the close callback, which may come long after the owner
@@ -218,12 +226,11 @@ void Loop::run() { uv_run(uv_, UV_RUN_DEFAULT); }
 void Loop::stop() { uv_stop(uv_); }
 void Loop::turn() { uv_run(uv_, UV_RUN_NOWAIT); }
 int Loop::backend_fd() const { return uv_backend_fd(uv_); }
-// What is watched anew reaches the kernel in a turn's poll.
-bool Loop::must_turn() const { return uv_backend_timeout(uv_) == 0; }
+bool Loop::must_turn() const { return backend_timeout(uv_) == 0; }
 
 int64_t Loop::timeout_ms() const {
   uv_update_time(uv_);  // as in arm_timer()
-  return uv_backend_timeout(uv_);
+  return backend_timeout(uv_);
 }
 
 void Loop::wake() {

@@ -23,12 +23,17 @@ transport_without_tls = declare_dependency(link_with: [transport_lib, ws_lane_li
 # The seam to the TLS library, or its absence: one of these is linked into each program, and into the
 # library. Built for size, as nearly all of their work is done by the TLS library.
 tls_libraries = {}
+if static_broker
+  openssl_needs = [openssl, declare_dependency(compile_args: '-DPIPIT_OPENSSL_LINKED')]
+elif openssl.found()
+  openssl_needs = [openssl.partial_dependency(compile_args: true, includes: true), dependency('dl')]
+endif
 foreach name, needs : {
     'mbedtls': mbedtls_found ? [mbedtls,
       ['tls_mbedtls_certificate.cc', 'tls_mbedtls_context.cc', 'tls_mbedtls_crypto.cc', 'tls_mbedtls_session.cc',
        'tls_mbedtls_signature.cc']] : [],
     'openssl': openssl.found() ? [
-      [openssl.partial_dependency(compile_args: true, includes: true), dependency('dl')],
+      openssl_needs,
       ['tls_openssl.cc', 'tls_openssl_certificate.cc', 'tls_openssl_context.cc', 'tls_openssl_crypto.cc',
        'tls_openssl_session.cc', 'tls_openssl_signature.cc', 'tls_openssl_tickets.cc']] : [],
     'absent': tls_found ? [] : [[], ['tls_absent.cc']],

@@ -10,13 +10,21 @@
 namespace pipit::net::ossl {
 namespace {
 
+#ifdef PIPIT_OPENSSL_LINKED
+std::string find_functions() {
+#define PIPIT_OPENSSL_FIND(name) lib.name = &::name;
+  PIPIT_OPENSSL_FUNCTIONS(PIPIT_OPENSSL_FIND)
+#undef PIPIT_OPENSSL_FIND
+  return {};
+}
+#else
 #define PIPIT_TEXT(value) #value
 #define PIPIT_TEXT_OF(value) PIPIT_TEXT(value)
 // The one whose headers this was compiled with.
 constexpr const char* kLibrary = "libssl.so." PIPIT_TEXT_OF(OPENSSL_SHLIB_VERSION);
 
 // It stays for good: other parts of the program may use it as well.
-std::string load_functions() {
+std::string find_functions() {
   void* const library = dlopen(kLibrary, RTLD_NOW | RTLD_LOCAL | RTLD_NODELETE);
   if (library == nullptr) return std::string("TLS needs OpenSSL: ") + dlerror();
   const char* missing = nullptr;
@@ -28,10 +36,15 @@ std::string load_functions() {
 #define PIPIT_OPENSSL_FIND(name) lib.name = reinterpret_cast<decltype(lib.name)>(find(#name));
   PIPIT_OPENSSL_FUNCTIONS(PIPIT_OPENSSL_FIND)
 #undef PIPIT_OPENSSL_FIND
-  if (missing != nullptr) return std::string(kLibrary) + " has no " + missing;
+  return missing != nullptr ? std::string(kLibrary) + " has no " + missing : "";
+}
+#endif
+
+std::string load_functions() {
+  if (std::string fault = find_functions(); !fault.empty()) return fault;
   // Else exit() would clean it up under threads that use it.
   if (lib.OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr) != 1)
-    return std::string(kLibrary) + " cannot be initialised";
+    return "OpenSSL cannot be initialised";
   return {};
 }
 

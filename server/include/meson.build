@@ -27,6 +27,7 @@ install_headers('pipit/accounts.h', 'pipit/client.h', 'pipit/connections.h', 'pi
 # What a program needs that links the static library, as flags: .pc files of these libraries are in their
 # development packages, which nobody needs who takes the shared one.
 private_libraries = ['-pthread']
+standard_library = cxx.get_define('_LIBCPP_VERSION', prefix: '#include <version>') == '' ? 'stdc++' : 'c++'
 foreach dependency : mbedtls + [wslay, zlib, lz4, snappy, simdjson, libmd, libuv, libcrypt, sodium]
   if dependency.found() and dependency.type_name() == 'pkgconfig'
     folder = dependency.get_variable(pkgconfig: 'libdir', default_value: '')
@@ -39,7 +40,7 @@ foreach name, found : {'mbedtls': mbedtls_found, 'mbedx509': mbedtls_found, 'mbe
                        'wslay': wslay.found(), 'z': zlib.found(), 'lz4': get_option('jetstream'),
                        'snappy': get_option('jetstream'),
                        'simdjson': true, 'md': true, 'uv': true, 'crypt': libcrypt.found(),
-                       'sodium': sodium.found(), 'stdc++': true, 'm': true}
+                       'sodium': sodium.found(), 'atomic': needs_libatomic, standard_library: true, 'm': true}
   if found
     private_libraries += '-l' + name
   endif
