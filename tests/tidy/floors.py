@@ -25,6 +25,7 @@ NO_NOUN = {"utils", "util", "common", "helpers", "helper", "misc"}
 
 VOCABULARY = "server/include/pipit/"
 VOCABULARY_HEADERS = {VOCABULARY + name + ".h" for name in ("export", "result", "payload", "message", "options")}
+FOR_ALL_FLOORS = {"protocol/to_size.h"}
 GENERATED = {"pipit_config.h", "server/monitor/live_page_data.h"}
 THIRD_PARTY = re.compile(
     r"(uv|simdjson|xxhash|lz4|snappy-c|zlib|crypt|sodium|sha1|sha2)\.h$|(uv|wslay|mbedtls|openssl|doctest|benchmark|nats)/")
@@ -105,7 +106,7 @@ def floor_of(path):
 
 def allows(floor, source, target):
     """Whether a file of `floor` may include `target`, a path of the tree."""
-    if floor.all or target in VOCABULARY_HEADERS or target in GENERATED:
+    if floor.all or target in VOCABULARY_HEADERS or target in GENERATED or target in FOR_ALL_FLOORS:
         return True
     if source.startswith(VOCABULARY) and target.startswith(VOCABULARY):
         return True
