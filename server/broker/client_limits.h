@@ -14,7 +14,8 @@ namespace pipit {
 
 struct ClientLimits {
   ClientLimits(const Options& options, const AccountLimits& account)
-      : jetstream(options.jetstream.enabled), domain(jetstream ? options.jetstream.domain : "") {
+      : jetstream(options.jetstream.enabled || !options.default_js_domain.empty()),
+        domain(options.jetstream.enabled ? options.jetstream.domain : "") {
     change(options, account);
   }
 
@@ -36,7 +37,7 @@ struct ClientLimits {
   std::atomic<int64_t> max_subscriptions;  // negative: none
   std::atomic<uint32_t> max_sub_tokens;
   std::atomic<bool> headers;
-  const bool jetstream;  // streams are there
+  const bool jetstream;  // this server has streams, or uses those of a hub
   const DomainPrefix domain;
 };
 

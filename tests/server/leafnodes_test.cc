@@ -1,10 +1,12 @@
 // Proves that a program is told of connections to other servers, and sees their state.
 #include <doctest/doctest.h>
 
+#include <chrono>
 #include <future>
 #include <string>
 #include <vector>
 
+#include "pipit/key_value.h"
 #include "tests/server/embedded.h"
 #include "tests/support/temp_dir.h"
 
@@ -99,6 +101,42 @@ TEST_CASE("an outbox stores and counts messages at once after a reload and a sta
   }
   ThreadsHost near(edge);
   CHECK(near.server->outboxes().at(0).waiting == kCount);
+}
+
+TEST_CASE("a program without a store uses the buckets of its hub by a default domain") {
+  const TempDir folder;
+  Options hub = local_options();
+  hub.leafnodes.host = "127.0.0.1";
+  hub.leafnodes.port = -1;
+  hub.jetstream.enabled = true;
+  hub.jetstream.domain = "hub";
+  hub.jetstream.store_dir = folder.path().string();
+  ThreadsHost far(hub);
+  Options front = local_options();
+  front.leafnodes.remotes = {
+      {.urls = {"nats://127.0.0.1:" + std::to_string(far.server->leafnode_port())}}};
+  front.default_js_domain = {{"$G", "hub"}};
+  ThreadsHost near(front);
+
+  const auto here = near.server->connect().value(), there = far.server->connect().value();
+  JetStream of_front(*here, kPatience), of_hub(*there, kPatience);
+  // The hub's interest needs a moment to reach the front.
+  const auto insist = [](const auto& call) {
+    const auto deadline = std::chrono::steady_clock::now() + kPatience;
+    auto result = call();
+    while (!result && result.error().code == Errc::no_responders &&
+           std::chrono::steady_clock::now() < deadline)
+      result = call();
+    REQUIRE_MESSAGE(result.ok(), result.error().text);
+    return std::move(result).value();
+  };
+  BucketConfig config;
+  config.bucket = "settings";
+  KeyValue bucket = insist([&] { return KeyValue::create_bucket(of_front, config); });
+  CHECK(insist([&] { return bucket.put("colour", "green"); }) == 1);
+  CHECK(insist([&] { return bucket.get("colour"); }).value == "green");
+  CHECK(insist([&] { return bucket.keys(); }) == std::vector<std::string>{"colour"});
+  CHECK(KeyValue::open(of_hub, "settings").value().get("colour").value().value == "green");
 }
 
 }  // namespace leafnodes_test

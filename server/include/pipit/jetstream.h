@@ -1,7 +1,8 @@
 // pipit/jetstream.h -- streams, consumers and acknowledged messages, without a socket.
 //
 // Other NATS clients can use the streams that are created here, and this program can use theirs. The
-// server needs Options::jetstream.enabled; otherwise each call returns Errc::not_built.
+// server needs Options::jetstream.enabled, or Options::default_js_domain for the streams of its hub;
+// otherwise each call returns Errc::not_built.
 // Threads.   A JetStream object uses the connection of its Client, and may be called wherever that Client
 //            may be called. Copies are cheap. The object may outlive the Client; its calls then return
 //            Errc::closed.
