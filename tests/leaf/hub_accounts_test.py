@@ -188,6 +188,18 @@ def test_a_deleted_account_leaves_a_cache():
         wait_until(lambda pair=pair: log_in(pair.front, SHOP) == REFUSED)
 
 
+def test_an_account_that_was_deleted_while_the_link_was_down_leaves_a_cache():
+    """A preloaded account stays, although the hub does not know it either."""
+    local = {NOBODY: account_jwt(OPERATOR, NOBODY)}
+    for pair in pairs({SHOP: SHOP_JWT, PRICES: PRICES_JWT}, local, types=["cache"], minor=ANSWERS_EVERY_LOOKUP):
+        equal([log_in(pair.front, account) for account in (SHOP, PRICES, NOBODY)], ["PONG"] * 3)
+        pair.line.cut()
+        pair.push(jwt("", OPERATOR, OPERATOR.public, {"accounts": [SHOP.public]}), "DELETE")
+        pair.line.heal()
+        pair.front.wait_log(f"the hub does not know the account {SHOP.public} any more")
+        equal([log_in(pair.front, account) for account in (SHOP, PRICES, NOBODY)], [REFUSED, "PONG", "PONG"])
+
+
 def test_a_cache_gives_the_hub_no_jwts():
     for pair in pairs({}, {SHOP: SHOP_JWT}, types=["cache"]):
         for request in ("CLAIMS.PACK", f"ACCOUNT.{SHOP.public}.CLAIMS.LOOKUP", "CLAIMS.LIST"):

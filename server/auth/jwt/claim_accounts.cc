@@ -58,7 +58,9 @@ void ClaimAccounts::apply_preload(const std::map<std::string, std::string>& toke
   if (only_preloaded_)
     for (const std::string& account : resolver_->list())
       if (!tokens.contains(account)) (void)remove(account);
+  preloaded_.clear();
   for (const auto& [account, token] : tokens) {
+    preloaded_.insert(account);
     if (const Result<std::string> kept = resolver_->fetch(account); kept && kept.value() == token)
       continue;
     if (const Result<Claims> claims = decode(token); claims && has_newer(claims.value())) {

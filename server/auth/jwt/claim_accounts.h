@@ -85,6 +85,7 @@ class ClaimAccounts {
   Resolver& resolver() { return *resolver_; }
   // The accounts that are known, and those that the resolver lists.
   std::set<std::string> held() const;
+  bool is_preloaded(const std::string& account) const { return preloaded_.contains(account); }
   void warn(const std::string& line) const { warn_(line); }
 
   // [any thread] Empty, or why `token` does not let one account import `subject` of the other.
@@ -125,7 +126,9 @@ class ClaimAccounts {
   const Changed changed_;
   const Warn warn_;
   RecentRefusals refused_;  // by another machine
-  Hub* hub_ = nullptr;      // used on the resolver's thread
+  // These two are used on the resolver's thread.
+  Hub* hub_ = nullptr;
+  std::set<std::string> preloaded_;
   mutable std::mutex mutex_;
   std::map<std::string, Account> known_;  // null: being fetched, or deleted
   net::WorkerPool thread_;                // last: its task may use everything above

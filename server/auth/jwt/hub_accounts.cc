@@ -71,8 +71,18 @@ void HubAccounts::catch_up() {
     request_all();
     if (!std::exchange(repeats_, true)) request_all_later();
   } else {
-    for (const std::string& account : accounts_.held()) request_account(account);
+    for (const std::string& account : accounts_.held()) refresh(account);
   }
+}
+
+// Silence deletes nothing, because the hub may be busy or out of reach.
+void HubAccounts::refresh(const std::string& account) {
+  Lookup& lookup = lookups_[account];
+  if (lookup.number != 0) return;
+  lookup.number = ++last_lookup_;
+  lookup.is_refresh = true;
+  request_account(account);
+  fail_after(timeout_ns_, account, lookup.number);
 }
 
 void HubAccounts::request_account(const std::string& account) const {
@@ -131,11 +141,19 @@ void HubAccounts::fail_after(int64_t delay_ns, const std::string& account, uint6
   accounts_.post_after(delay_ns, [this, account, number] {
     const auto found = lookups_.find(account);
     if (found == lookups_.end() || found->second.number != number) return;
+    if (found->second.is_refresh && found->second.has_denial) drop(account);
     finish(account, found->second.has_denial
                         ? lookup_error(Errc::not_found, "the hub does not know the account")
                         : lookup_error(Errc::timeout,
                                        "the account is not known, and the hub does not answer"));
   });
+}
+
+void HubAccounts::drop(const std::string& account) {
+  if (accounts_.is_preloaded(account)) return;
+  const Result<void> removed = accounts_.remove(account);
+  accounts_.warn("the hub does not know the account " + account +
+                 " any more: " + (removed ? "it is deleted from the cache" : removed.error().text));
 }
 
 void HubAccounts::finish(const std::string& account, const Result<void>& result) {

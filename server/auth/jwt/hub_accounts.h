@@ -2,7 +2,8 @@
 // claims_requests.h lists, in the system account, which a leaf link joins to that of the hub.
 //
 // Several servers may answer, and some of them with an old JWT or none. So every answer counts, also a late one, and
-// ClaimAccounts keeps the newest JWT that a trusted operator has signed.
+// ClaimAccounts keeps the newest JWT that a trusted operator has signed. A cache drops an account that is not preloaded
+// if, after a link has begun, the hub's servers answer that they do not know it: it was deleted in the meantime.
 //
 // Used on the resolver's thread, and outlives it.
 #pragma once
@@ -46,14 +47,17 @@ class HubAccounts final : public ClaimAccounts::Hub {
   struct Lookup {
     uint64_t number = 0;      // tells its timers from those of an earlier lookup of the account
     bool has_denial = false;  // a server has answered that it does not know the account
+    bool is_refresh = false;  // the cache has the account, and checks that the hub still has it
     std::vector<Done> waiting;
   };
 
+  void refresh(const std::string& account);
   void request_account(const std::string& account) const;
   void request_all();
   void request_all_later();
   Result<void> keep(const std::string& account, const std::string& token);
   void fail_after(int64_t delay_ns, const std::string& account, uint64_t number);
+  void drop(const std::string& account);
   void finish(const std::string& account, const Result<void>& result);
 
   ClaimAccounts& accounts_;
