@@ -29,7 +29,7 @@ endif
 if get_option('jetstream')
   test('default domain', python, args: [files('default_domain_test.py'), pipit], env: python_env, suite: 'genuine',
     protocol: 'tap', timeout: 120)
-  test('order of an outbox', executable('outbox_window_tests', 'outbox_window_test.cc',
+  test('parts of leaf links', executable('leaf_tests', 'compressed_stream_test.cc', 'outbox_window_test.cc',
       include_directories: build_root, dependencies: [server, test_main], override_options: light),
     suite: ['fast', 'unit'])
   test('full leaf link', python, args: [files('full_link_test.py'), pipit], env: python_env, protocol: 'tap',
