@@ -37,8 +37,10 @@ Reason read_rest(Fields& in, PropertyPlace place, Reason& reason, Properties& pr
 Reason read_connect(std::string_view body, ConnectPacket& out) {
   Fields in(body);
   const std::string_view protocol = in.text();
-  const uint8_t level = in.byte();
+  uint8_t level = in.byte();
   if (!in.ok()) return Reason::malformed_packet;
+  out.is_bridge = level == 0x83 || level == 0x84;
+  if (out.is_bridge) level &= 0x7f;
   out.version = static_cast<Version>(level);
   const bool known =
       protocol == "MQTT" ? level == 4 || level == 5 : protocol == "MQIsdp" && level == 3;

@@ -20,6 +20,7 @@ struct Will {
 
 struct ConnectPacket {
   Version version = Version::v311;
+  bool is_bridge = false;  // Mosquitto's try_private: the highest bit of level 3 or 4
   bool clean_start = false;
   bool has_will = false, has_user = false, has_password = false;
   uint16_t keep_alive = 0;  // seconds; 0: none

@@ -160,6 +160,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
   void claim_session();
   void take_session(const std::shared_ptr<Session>& former, bool is_over);
   void begin(bool resumes);
+  proto::mqtt::PropertyWriter connack_properties();
   void refuse(Reason why, std::string_view what, proto::CloseReason reason);
 
   // mqtt_connection_publish.cc
@@ -300,6 +301,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
   bool clean_start_ : 1 = true;
   bool holds_session_ : 1 = false;  // as Sessions knows it, or waits for it
   bool is_named_here_ : 1 = false;  // its client id is the server's choice
+  bool is_bridge_ : 1 = false;      // see ConnectPacket
   bool has_spoken_ : 1 = false;     // it has sent a byte
   bool overlaps_ : 1 = false;       // two filters may match one message
   bool sends_will_ : 1 = false;     // it closes, and the will is due

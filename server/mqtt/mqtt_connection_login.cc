@@ -21,6 +21,16 @@ namespace {
 
 constexpr uint16_t kTopicAliases = 32;  // that a client may use
 
+// The size up to which no PUBLISH has more than `max_payload`: that of one with a topic of one letter. 0: every packet fits.
+uint32_t largest_safe_packet(int64_t max_payload) {
+  constexpr int64_t kShortestHead = 4, kLongestBody = (1 << 28) - 1;
+  if (max_payload < 0 || max_payload >= kLongestBody - kShortestHead) return 0;
+  const auto body = static_cast<uint32_t>(max_payload + kShortestHead);
+  std::string length;
+  proto::mqtt::append_number(length, body);
+  return 1 + static_cast<uint32_t>(length.size()) + body;
+}
+
 }  // namespace
 
 // CONNACK with an error, and the end.
@@ -35,7 +45,7 @@ void MqttConnection::on_connect(std::string_view body) {
   ConnectPacket packet;
   const Reason why = read_connect(body, packet);
   if (why == Reason::unsupported_version) {
-    // A bridge of Mosquitto sets the highest bit. It tries again without it if it can read the refusal.
+    // The highest bit marks a bridge.
     const bool is_newer =
         static_cast<Version>(static_cast<uint8_t>(packet.version) & 0x7f) > Version::v5;
     version_ = is_newer ? Version::v5 : Version::v311;
@@ -43,6 +53,7 @@ void MqttConnection::on_connect(std::string_view body) {
   }
   if (why != Reason::success) return fail(why, "a CONNECT that is not valid");
   version_ = packet.version;
+  is_bridge_ = packet.is_bridge;
   keep_alive_s_ = packet.keep_alive;
   clean_start_ = packet.clean_start;
   const proto::mqtt::Properties& properties = packet.properties;
@@ -79,6 +90,12 @@ bool MqttConnection::name_client(const ConnectPacket& packet) {
 bool MqttConnection::take_will(const proto::mqtt::Will& will) {
   if (!proto::mqtt::is_valid_topic(will.topic) || is_reserved(will.topic)) {
     refuse(Reason::invalid_topic_name, "the topic of the will is not allowed",
+           CloseReason::protocol_violation);
+    return false;
+  }
+  if (will.qos == 2 && version_ == Version::v5 &&
+      reactor_.settings().options.mqtt.reject_qos2_publish) {
+    refuse(Reason::unsupported_qos, "a will with QoS 2, which reject_qos2_publish forbids",
            CloseReason::protocol_violation);
     return false;
   }
@@ -179,19 +196,26 @@ void MqttConnection::take_session(const std::shared_ptr<Session>& former, bool i
   }
 }
 
+proto::mqtt::PropertyWriter MqttConnection::connack_properties() {
+  proto::mqtt::PropertyWriter properties;
+  if (version_ != Version::v5) return properties;
+  const MqttOptions& options = reactor_.settings().options.mqtt;
+  if (is_named_here_) properties.text(Property::assigned_client_id, details().name);
+  properties.two_bytes(Property::topic_alias_maximum, kTopicAliases);
+  if (const uint32_t size = largest_safe_packet(max_payload_); size != 0)
+    properties.four_bytes(Property::maximum_packet_size, size);
+  if (options.reject_qos2_publish) properties.byte(Property::maximum_qos, 1);
+  if (const int64_t kept_s = options.consumer_inactive_threshold_ns / kNsPerSecond;
+      options.consumer_inactive_threshold_ns > 0 && kept_s < int64_t{session_expiry_s_})
+    properties.four_bytes(Property::session_expiry, static_cast<uint32_t>(kept_s));
+  return properties;
+}
+
 void MqttConnection::begin(bool resumes) {
   state_ = State::open;
   take_window();
   note(ConnectionEvent::Kind::authenticated);
-  proto::mqtt::PropertyWriter properties;
-  if (version_ == Version::v5) {
-    if (is_named_here_) properties.text(Property::assigned_client_id, details().name);
-    properties.two_bytes(Property::topic_alias_maximum, kTopicAliases);
-    if (max_payload_ >= 0)
-      properties.four_bytes(Property::maximum_packet_size, static_cast<uint32_t>(std::min<int64_t>(
-                                                               max_payload_ + 65536, UINT32_MAX)));
-  }
-  send(connack(version_, resumes, Reason::success, properties));
+  send(connack(version_, resumes, Reason::success, connack_properties()));
   if (kept_ != nullptr) resume();
   on_idle_timer();
   release(kHoldSession);

@@ -52,6 +52,14 @@ void MqttConnection::on_subscribe(std::string_view body) {
   proto::mqtt::SubscribePacket packet;
   if (const Reason why = read_subscribe(body, version_, packet); why != Reason::success)
     return fail(why, "a SUBSCRIBE that is not valid");
+  for (RequestedFilter& requested : packet.filters) {
+    const bool is_shared = requested.filter.starts_with("$share/");
+    if (is_shared && requested.no_local)
+      return fail(Reason::protocol_error, "a shared subscription with No Local");
+    if (!is_bridge_) continue;
+    requested.no_local = !is_shared;
+    requested.retain_as_published = true;
+  }
   last_activity_ns_ = last_read_ns_;
   Subscribing subscribing{packet.packet_id, {}};
   for (const RequestedFilter& requested : packet.filters) {
@@ -159,7 +167,6 @@ MqttConnection::Reason MqttConnection::add_filter(const RequestedFilter& request
   granted.retain_as_published = requested.retain_as_published;
   granted.leading_wildcard = split->filter.front() == '+' || split->filter.front() == '#';
   granted.shared = !split->group.empty();
-  if (granted.shared && granted.no_local) return Reason::protocol_error;
   const std::vector<QueueFilter> wishes = wishes_of(is_narrowed ? kAllFigures : requested.filter);
   const std::string filter(requested.filter);
   if (!listen_to(wishes[0].pattern, wishes[0].group, filter, granted))
