@@ -45,7 +45,8 @@ bool is_valid_rule(std::string_view pattern, bool with_queue) {
          proto::is_valid_subject(queue);
 }
 
-SubjectRules::SubjectRules(const std::vector<std::string>& patterns) : nodes_(1) {
+SubjectRules::SubjectRules(const std::vector<std::string>& patterns, bool as_mqtt)
+    : nodes_(1), as_mqtt_(as_mqtt) {
   // In their order: new children come last then, and move none of the others.
   std::vector<std::string_view> sorted(patterns.begin(), patterns.end());
   std::ranges::sort(sorted);
@@ -98,13 +99,14 @@ template <class Visit>
 bool SubjectRules::walk(uint32_t at, std::string_view rest, bool loose, const Visit& visit) const {
   while (true) {
     const Node& node = nodes_[at];
-    if (node.rest.any() && visit(node.rest)) return true;
+    const bool wildcards = !(as_mqtt_ && at == 0 && rest.starts_with('$'));
+    if (wildcards && node.rest.any() && visit(node.rest)) return true;
     const size_t dot = rest.find('.');
     const bool last = dot == rest.npos;
     const std::string_view token = rest.substr(0, dot);
     if (!last) rest.remove_prefix(dot + 1);
     const bool one_token = loose || !last || token != ">";
-    if (node.any_token != kNone && one_token) {
+    if (wildcards && node.any_token != kNone && one_token) {
       if (last) {
         const End& end = nodes_[node.any_token].here;
         if (end.any() && visit(end)) return true;
@@ -153,7 +155,8 @@ void SubjectRules::list(uint32_t at, const std::string& subject,
        {std::pair(&node.here, subject), std::pair(&node.rest, below(">"))}) {
     if (end->plain) out.push_back(pattern);
     if (end->queues == nullptr) continue;
-    for (const std::string& queue : *end->queues) out.emplace_back(pattern).append(" ").append(queue);
+    for (const std::string& queue : *end->queues)
+      out.emplace_back(pattern).append(" ").append(queue);
   }
   if (node.any_token != kNone) list(node.any_token, below("*"), out);
   for (const auto& [token, child] : node.children) list(child, below(token), out);
@@ -166,14 +169,18 @@ std::vector<std::string> SubjectRules::patterns() const {
   return all;
 }
 
-PermissionSet::PermissionSet(const Permissions& permissions)
+PermissionSet::PermissionSet(const Permissions& permissions, bool filters)
     : number_(random_number()),
-      publish_allow_(permissions.publish.allow),
+      publish_allow_(permissions.publish.allow, filters),
       publish_deny_(permissions.publish.deny),
-      subscribe_allow_(permissions.subscribe.allow),
+      subscribe_allow_(permissions.subscribe.allow, filters),
       subscribe_deny_(permissions.subscribe.deny),
       max_responses_(permissions.max_responses),
-      responses_expire_ns_(permissions.responses_expire_ns) {
+      responses_expire_ns_(permissions.responses_expire_ns),
+      filters_(filters) {
+  for (const SubjectPermissions* side : {&permissions.publish, &permissions.subscribe})
+    for (const std::vector<std::string>* list : {&side->allow, &side->deny})
+      for (const std::string& pattern : *list) has_templates_ |= pattern.find("{{") != pattern.npos;
   for (const std::string& pattern : permissions.subscribe.deny)
     subscribe_denied_.emplace_back(split_rule(pattern).first);
 }
@@ -192,10 +199,18 @@ bool PermissionSet::may_publish(std::string_view subject) const {
 }
 
 bool PermissionSet::may_subscribe(std::string_view subject, std::string_view queue) const {
+  if (filters_ && queue.empty()) return true;
   if (!subscribe_allow_.empty()) {
     const SubjectRules::Found found = subscribe_allow_.find(subject, queue, false);
     if (!(found.queued && !queue.empty() ? found.queue : found.plain)) return false;
   }
+  return !denied(subject, queue);
+}
+
+bool PermissionSet::may_receive(std::string_view subject, std::string_view queue) const {
+  if (filters_ && queue.empty() && !subscribe_allow_.empty() &&
+      !subscribe_allow_.find(subject, true))
+    return false;
   return !denied(subject, queue);
 }
 
@@ -206,6 +221,7 @@ bool PermissionSet::denied(std::string_view subject, std::string_view queue) con
 }
 
 bool PermissionSet::overlaps_deny(std::string_view subject, std::string_view queue) const {
+  if (filters_ && queue.empty()) return true;
   return (!queue.empty() || proto::has_wildcard(subject)) &&
          std::ranges::any_of(subscribe_denied_, [subject](const std::string& pattern) {
            return proto::collide(pattern, subject);

@@ -16,7 +16,8 @@ namespace pipit {
 class SubjectRules {
  public:
   // "subject" or "subject queue". Requires: is_valid_rule().
-  explicit SubjectRules(const std::vector<std::string>& patterns);
+  // `as_mqtt`: a pattern that begins with a wildcard matches no subject that begins with '$'.
+  explicit SubjectRules(const std::vector<std::string>& patterns, bool as_mqtt = false);
 
   bool empty() const { return nodes_.size() == 1 && !nodes_[0].rest.any(); }
   // Does some pattern without a queue match all that `subject` does? Its wildcards are wildcards, but
@@ -52,11 +53,14 @@ class SubjectRules {
   bool walk(uint32_t node, std::string_view rest, bool loose, const Visit& visit) const;
 
   std::vector<Node> nodes_;
+  bool as_mqtt_;
 };
 
 class PermissionSet {
  public:
-  explicit PermissionSet(const Permissions& permissions);
+  // `filters`: every subscription without a queue is granted, and gets only the messages that the rules allow.
+  // The `allow` lists match as the filters of MQTT do: see SubjectRules.
+  explicit PermissionSet(const Permissions& permissions, bool filters = false);
 
   // A random number, never 0: no other set has had it.
   uint64_t number() const { return number_; }
@@ -68,12 +72,12 @@ class PermissionSet {
   // Whether a subscription that may_subscribe() allows can match what is denied to it. Then each
   // message asks may_receive().
   bool overlaps_deny(std::string_view subject, std::string_view queue) const;
-  bool may_receive(std::string_view subject, std::string_view queue) const {
-    return !denied(subject, queue);
-  }
+  bool may_receive(std::string_view subject, std::string_view queue) const;
 
   // As they were given, but for their order.
   Permissions permissions() const;
+  // Whether a rule has "{{". Here that is text: see PermissionSets::for_client().
+  bool has_templates() const { return has_templates_; }
 
   // Responses allowed to one request; 0: they need the right to publish, negative: no limit.
   int64_t max_responses() const { return max_responses_; }
@@ -86,6 +90,7 @@ class PermissionSet {
   SubjectRules publish_allow_, publish_deny_, subscribe_allow_, subscribe_deny_;
   std::vector<std::string> subscribe_denied_;
   int64_t max_responses_, responses_expire_ns_;
+  bool filters_, has_templates_ = false;
 };
 
 // Whether this can stand in SubjectPermissions; `with_queue`: "subject queue", too.

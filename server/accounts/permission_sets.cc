@@ -20,17 +20,26 @@ std::string key_of(const Permissions& permissions) {
 
 }  // namespace
 
-std::shared_ptr<const PermissionSet> PermissionSets::get(const Permissions& permissions) {
+std::shared_ptr<const PermissionSet> PermissionSets::get(const Permissions& permissions,
+                                                         bool filters) {
   if (permissions == Permissions()) return nullptr;
   const std::lock_guard lock(mutex_);
-  std::weak_ptr<const PermissionSet>& known = sets_[key_of(permissions)];
+  std::weak_ptr<const PermissionSet>& known = sets_[key_of(permissions) + (filters ? "f" : "")];
   std::shared_ptr<const PermissionSet> set = known.lock();
-  if (set == nullptr) known = set = std::make_shared<PermissionSet>(permissions);
+  if (set == nullptr) known = set = std::make_shared<PermissionSet>(permissions, filters);
   if (sets_.size() > 2 * swept_ + 64) {
     std::erase_if(sets_, [](const auto& entry) { return entry.second.expired(); });
     swept_ = sets_.size();
   }
   return set;
+}
+
+std::shared_ptr<const PermissionSet> PermissionSets::for_client(
+    std::shared_ptr<const PermissionSet> rights, const ClientNames* names, bool filters) {
+  if (rights == nullptr) return rights;
+  if (names != nullptr && rights->has_templates())
+    return get(expand_names(rights->permissions(), *names), filters);
+  return filters ? get(rights->permissions(), true) : rights;
 }
 
 }  // namespace pipit

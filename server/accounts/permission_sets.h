@@ -7,13 +7,18 @@
 
 #include "pipit/options.h"
 #include "server/accounts/permission_set.h"
+#include "server/accounts/permission_template.h"
 
 namespace pipit {
 
 class PermissionSets {
  public:
   // [any thread] Null for permissions that limit nothing. PermissionSet says which ones are valid.
-  std::shared_ptr<const PermissionSet> get(const Permissions& permissions);
+  std::shared_ptr<const PermissionSet> get(const Permissions& permissions, bool filters = false);
+  // [any thread] What `rights` are for one client. With `names`, their templates are expanded; null is for rights that
+  // do not come from the configuration. `filters`: see PermissionSet.
+  std::shared_ptr<const PermissionSet> for_client(std::shared_ptr<const PermissionSet> rights,
+                                                  const ClientNames* names, bool filters = false);
 
  private:
   std::mutex mutex_;

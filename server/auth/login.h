@@ -70,6 +70,11 @@ struct LoginRequest {
   }
 };
 
+// For {{client_id()}}. `name` is that of CONNECT, which identifies only a client of MQTT.
+inline std::string_view client_id_of(WayIn way, std::string_view name) {
+  return way.protocol == Protocol::mqtt ? name : std::string_view();
+}
+
 // The identity and rights of an accepted client.
 struct LoginGrant {
   std::string user;                                       // for monitoring and the log, no secret

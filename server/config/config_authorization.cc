@@ -12,6 +12,7 @@
 #include "protocol/quote.h"
 #include "server/accounts/account.h"
 #include "server/accounts/permission_set.h"
+#include "server/accounts/permission_template.h"
 #include "server/accounts/users.h"
 #include "server/config/config_callout.h"
 #include "server/config/config_openid.h"
@@ -211,9 +212,17 @@ void AuthorizationReader::subjects(const ConfigValue& v, SubjectPermissions& out
 void AuthorizationReader::rules(const ConfigValue& v, std::vector<std::string>& out,
                                 bool with_queue) {
   strings(v, out);
-  for (const std::string& pattern : out)
+  for (const std::string& pattern : out) {
     if (const std::string fault = fault_of_rule(pattern, with_queue); !fault.empty())
       error(v.at, fault);
+    std::vector<TemplatePart> parts;
+    split_template(pattern, parts);
+    for (const auto& [before, call] : parts)
+      if (!call.empty() && !call.starts_with("claim(") && !ClientNames().values(call))
+        faults_.notices.push_back(
+            v.at.error(proto::quoted(call) +
+                       " counts as text: the templates are {{name()}} and {{client_id()}}"));
+  }
 }
 
 void AuthorizationReader::responses(const ConfigValue& v, Permissions& out) {

@@ -327,7 +327,8 @@ inline constexpr auto kTableFor<MqttOptions> = all<MqttOptions>(
     taken("max_retained_messages", &MqttOptions::max_retained_messages),
     taken("max_retained_bytes", &MqttOptions::max_retained_bytes),
     taken("allow_system_topics", &MqttOptions::allow_system_topics),
-    taken("max_absent_sessions", &MqttOptions::max_absent_sessions));
+    taken("max_absent_sessions", &MqttOptions::max_absent_sessions),
+    taken("filter_subscriptions", &MqttOptions::filter_subscriptions));
 
 template <>
 inline constexpr auto kTableFor<ListenerOptions> = all<ListenerOptions>(

@@ -280,8 +280,20 @@ void Admission::apply_grant(const LoginRequest& request, LoginGrant grant) {
   if (!request.proxy.empty()) client_.peer_info().proxy = request.proxy;
   set_expiry(grant.expires_ns);
   client_.enter(grant.account);
-  client_.apply_rights(std::move(grant.rights));
+  apply_rights(std::move(grant.rights));
   apply_account_limits();
+}
+
+bool Admission::filters_subscriptions(const Settings& rules) const {
+  return client_.way_.protocol == Protocol::mqtt && rules.options.mqtt.filter_subscriptions;
+}
+
+// The rights of a token may contain text that its bearer has chosen, so they are no templates.
+void Admission::apply_rights(std::shared_ptr<const PermissionSet> rights) {
+  const auto& details = client_.details();
+  const ClientNames names{details.user, client_id_of(client_.way_, details.name)};
+  client_.apply_rights(client_.broker_.permission_sets->for_client(
+      std::move(rights), by_settings_ ? &names : nullptr, filters_subscriptions(settings())));
 }
 
 void Admission::log_denial(std::string_view why) const {
@@ -507,6 +519,10 @@ void Admission::on_reload(const Settings& before) {
   }
   enforce_account_limits();
   if (now.login_version != before.login_version && !client_.closing_) check_login_again(before);
+  if (filters_subscriptions(now) != filters_subscriptions(before) && !client_.closing_ &&
+      client_.access_ != nullptr)
+    client_.apply_rights(client_.broker_.permission_sets->get(
+        client_.access_->rights().permissions(), filters_subscriptions(now)));
   apply_rates();
 }
 
@@ -550,7 +566,7 @@ void Admission::check_login_again(const Settings& before) {
     return client_.reject(CloseReason::client_closed, {});
   if (login.secret && !secret_still_matches(*login.secret, former.secret)) return turn_away();
   if (!login.user.empty()) details.user = login.user;
-  client_.apply_rights(std::move(login.rights));
+  apply_rights(std::move(login.rights));
   if (!client_.closing_) client_.on_limits_changed();
 }
 

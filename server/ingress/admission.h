@@ -108,6 +108,8 @@ class Admission final : private net::Timer {
   void authenticate(const RequestRef& request);
   void finish_login(const LoginRequest& request, AuthResult result);
   void apply_grant(const LoginRequest& request, LoginGrant grant);
+  void apply_rights(std::shared_ptr<const PermissionSet> rights);
+  bool filters_subscriptions(const Settings& rules) const;
   bool lacks_name() const;
 
   void set_expiry(int64_t unix_ns);

@@ -330,6 +330,8 @@ rows(as_if_started, JS, see.jetstream_errors, "jetstream.", "jetstream.limits.",
 rows(refused, changed(MQTT, {"jetstream.domain": "x"}), None, "mqtt.", js_api_timeout=NEVER, js_domain="x")
 rows(as_if_started, MQTT, see.mqtt_rules, "mqtt.", downgrade_qos2_subscribe=True, allow_system_topics=True,
      max_retained_messages=2, max_retained_bytes=150)
+rows(as_if_started, changed(MQTT, {"no_auth_user": "lamp", "authorization.users": [
+    {"user": "lamp", "permissions": {"subscribe": "a"}}]}), see.mqtt_rules, "mqtt.", filter_subscriptions=True)
 rows(as_if_started, MQTT, see.takes_qos2, "mqtt.", reject_qos2_publish=True)
 rows(as_if_started, MQTT, see.in_flight, "mqtt.", max_ack_pending=1)
 rows(happens, changed(MQTT, {"mqtt.ack_wait": NEVER}), see.sent_again, "mqtt.", ack_wait=SOON)

@@ -72,7 +72,8 @@ bool OpenIdAuthenticator::authenticate(const Settings& now,
   if (token.empty()) return false;
   const std::chrono::nanoseconds time(std::min(now.auth_timeout_ns(request->way), kLongestWaitNs));
   const LoginRef login = std::make_shared<Login>(
-      Login{std::string(token), decision, std::chrono::steady_clock::now() + time});
+      Login{std::string(token), std::string(client_id_of(request->way, request->connect.name)),
+            decision, std::chrono::steady_clock::now() + time});
   thread_.post([this, login] { check(login); });
   return true;
 }
@@ -163,7 +164,7 @@ void OpenIdAuthenticator::check(const LoginRef& login) {
       openid::provider_of(token.value().claims, now->options.authorization.openid);
   if (!provider.ok()) return decision.deny(provider.error().text);
   if (has_keys(*provider.value(), token.value().key_id, login))
-    decision.answer(weigh(login->token, token.value(), *provider.value(), *now));
+    decision.answer(weigh(*login, token.value(), *provider.value(), *now));
 }
 
 bool OpenIdAuthenticator::has_keys(const OpenIdProvider& provider, const std::string& key_id,
@@ -196,10 +197,10 @@ std::shared_ptr<const OpenIdAuthenticator::Terms> OpenIdAuthenticator::shared(Te
   return shared_.emplace_back(std::make_shared<const Terms>(std::move(terms)));
 }
 
-AuthResult OpenIdAuthenticator::weigh(std::string_view text, const openid::OpenIdToken& token,
+AuthResult OpenIdAuthenticator::weigh(const Login& login, const openid::OpenIdToken& token,
                                       const OpenIdProvider& provider, const Settings& now) {
   const openid::TokenClaims& claims = token.claims;
-  if (!is_signed(text, token, provider))
+  if (!is_signed(login.token, token, provider))
     return turned_away("the signature of the token is not right, or its key is unknown");
   if (std::string fault = openid::fault_of_claims(claims, provider, token_time_s()); !fault.empty())
     return {AuthResult::Kind::denied, {}, std::move(fault), {}, false};
@@ -216,7 +217,8 @@ AuthResult OpenIdAuthenticator::weigh(std::string_view text, const openid::OpenI
     return turned_away("there is no account " + proto::quoted(account.value()) + " for the token");
   std::vector<std::string> left_out;
   const Permissions& templates = permissions_for(provider, account.value(), now);
-  auto permissions = openid::expand_permissions(templates, claims, left_out);
+  auto permissions =
+      openid::expand_permissions(templates, claims, left_out, {user.value(), login.client_id});
   if (!permissions.ok()) return turned_away(permissions.take_error().text);
   for (const std::string& what : left_out)
     warn_once("the token of " + proto::quoted(user.value()) + ": " + what);

@@ -56,7 +56,7 @@ class OpenIdAuthenticator final : public Authenticator {
   };
   // A client that waits for the result of its login.
   struct Login {
-    std::string token;
+    std::string token, client_id;
     LoginDecision decision;
     std::chrono::steady_clock::time_point until;
     bool timed = false;  // a timer disconnects the client at `until`
@@ -68,7 +68,7 @@ class OpenIdAuthenticator final : public Authenticator {
   // False: the key with this id is not known yet, so `login` waits for it or has been given up.
   bool has_keys(const OpenIdProvider& provider, const std::string& key_id, const LoginRef& login);
   bool uses(const std::string& keys_url) const;
-  AuthResult weigh(std::string_view text, const openid::OpenIdToken& token,
+  AuthResult weigh(const Login& login, const openid::OpenIdToken& token,
                    const OpenIdProvider& provider, const Settings& now);
   void warn_once(const std::string& line);
   std::shared_ptr<const Terms> shared(Terms terms);

@@ -37,6 +37,10 @@ struct MqttOptions {
   // Sessions of clients that are away, for each account. Beyond this number those that are away
   // longest are deleted.
   int64_t max_absent_sessions = 100'000;
+  // Every subscription that is not shared is granted, and gets only the messages that its user may
+  // receive. Without it, a filter that is wider than the user's permissions is refused. With it, an
+  // `allow` rule that begins with a wildcard does not cover topics that begin with '$'.
+  bool filter_subscriptions = false;
 
   bool enabled() const { return port != 0; }
   bool operator==(const MqttOptions&) const = default;

@@ -12,15 +12,13 @@
 
 #include "pipit/options.h"
 #include "pipit/result.h"
+#include "server/accounts/permission_template.h"
 #include "server/tokens/openid/token_claims.h"
 
 namespace pipit::openid {
 
-// Subjects that the permissions of one login may have.
-inline constexpr size_t kMaxSubjects = 1000;
-
-// Empty, or what is wrong with it.
-std::string fault_of_template(std::string_view text);
+// Empty, or what is wrong with it. Permissions may also have the templates of ClientNames.
+std::string fault_of_template(std::string_view text, bool in_permissions = false);
 
 // A name: each claim stands for one text. Errc::invalid_argument: a claim is missing or is a list.
 Result<std::string> expand_name(std::string_view text, const TokenClaims& claims);
@@ -29,6 +27,7 @@ Result<std::string> expand_name(std::string_view text, const TokenClaims& claims
 // nothing is left, nothing is allowed. Errc::invalid_argument: a claim cannot stand in a subject, or is
 // missing in what is denied. `left_out` gets a log line for each claim of which a value was left out.
 Result<Permissions> expand_permissions(const Permissions& templates, const TokenClaims& claims,
-                                       std::vector<std::string>& left_out);
+                                       std::vector<std::string>& left_out,
+                                       const ClientNames& names = {});
 
 }  // namespace pipit::openid

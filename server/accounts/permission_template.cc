@@ -1,0 +1,129 @@
+#include "server/accounts/permission_template.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "protocol/ascii.h"
+#include "protocol/mqtt/topics.h"
+#include "protocol/quote.h"
+#include "protocol/subject.h"
+
+namespace pipit {
+namespace {
+
+constexpr std::string_view kTemplateOpen = "{{", kTemplateClose = "}}";
+
+std::string as_text(std::string_view call) {
+  return std::string(kTemplateOpen).append(call).append(kTemplateClose);
+}
+
+// Up to the token in which `before` ends, and all from there on.
+std::string all_from_last_token(std::string_view before) {
+  const size_t end = before.find_last_of(". \t");
+  return std::string(before.substr(0, end == before.npos ? 0 : end + 1)) + ">";
+}
+
+// A rule for each combination of values.
+Result<std::vector<std::string>> expand_rule(const std::string& rule, bool in_deny,
+                                             const TemplateCall& call) {
+  std::vector<TemplatePart> parts;
+  split_template(rule, parts);
+  std::vector<std::string> rules = {{}};
+  for (const TemplatePart& part : parts) {
+    for (std::string& each : rules) each += part.text;
+    if (part.call.empty()) continue;
+    auto values = call(part.call, in_deny);
+    if (!values.ok()) return values.take_error();
+    if (values.value().empty() && in_deny) {
+      for (std::string& each : rules) each = all_from_last_token(each);
+      return rules;
+    }
+    // A rule with a queue also closes the other queues of its subject, so it has to stay.
+    if (values.value().empty() && !rules.empty() &&
+        rules.front().find_first_of(proto::kWhitespace) != std::string::npos)
+      values.value().push_back(as_text(part.call));
+    if (rules.size() * values.value().size() > kMaxTemplateSubjects)
+      return Error{Errc::invalid_argument, 0, "expand_templates",
+                   "its claims make too many subjects"};
+    std::vector<std::string> longer;
+    for (const std::string& value : values.value())
+      for (const std::string& each : rules) longer.push_back(each + value);
+    rules = std::move(longer);
+  }
+  return rules;
+}
+
+}  // namespace
+
+std::string split_template(std::string_view text, std::vector<TemplatePart>& parts) {
+  std::string fault;
+  for (size_t open = 0; (open = text.find(kTemplateOpen)) != text.npos;) {
+    const size_t begin = open + kTemplateOpen.size(), close = text.find(kTemplateClose, begin);
+    const std::string_view call = proto::trimmed(text.substr(begin, close - begin));
+    if (close == text.npos || call.empty()) {
+      fault = (close == text.npos ? "}} is missing in " : "a template is empty in ") +
+              proto::quoted(text);
+      break;
+    }
+    parts.push_back({text.substr(0, open), call});
+    text.remove_prefix(close + kTemplateClose.size());
+  }
+  parts.push_back({text, {}});
+  return fault;
+}
+
+bool fits_token(std::string_view value) {
+  constexpr std::string_view kReplacement =
+      "\xEF\xBF\xBD";  // stands for any bytes that were no UTF-8
+  return !value.empty() && value.find(kReplacement) == value.npos &&
+         std::ranges::none_of(value, [](char c) {
+           return c == '.' || c == '*' || c == '>' || static_cast<unsigned char>(c) <= ' ' ||
+                  c == '\x7f';
+         });
+}
+
+// Slash and '%' are the escapes of tokens: with them, one name could be written like another.
+std::optional<std::vector<std::string>> ClientNames::values(std::string_view call,
+                                                            bool in_deny) const {
+  if (call != "name()" && call != "client_id()") return std::nullopt;
+  const std::string_view name = call == "name()" ? user : client_id;
+  std::vector<std::string> found;
+  if (!proto::mqtt::is_valid_topic(name) || name.front() == '$' ||
+      name.find_first_of("/%\t\n\f\r") != name.npos)
+    return found;
+  std::string token = proto::mqtt::subject_of_topic(name);
+  if (!fits_token(token)) return found;
+  // A NATS client may write the dots of a name as they are.
+  if (in_deny && token != name && proto::is_valid_literal(name)) found.emplace_back(name);
+  found.push_back(std::move(token));
+  return found;
+}
+
+Result<Permissions> expand_templates(const Permissions& templates, const TemplateCall& values) {
+  Permissions out = templates;
+  for (SubjectPermissions* const side : {&out.publish, &out.subscribe}) {
+    const bool has_allow = !side->allow.empty();
+    for (std::vector<std::string>* const list : {&side->allow, &side->deny})
+      for (const std::string& rule : std::exchange(*list, {})) {
+        auto rules = expand_rule(rule, list == &side->deny, values);
+        if (!rules.ok()) return rules.take_error();
+        list->insert(list->end(), rules.value().begin(), rules.value().end());
+      }
+    // An empty list would allow everything.
+    if (has_allow && side->allow.empty()) side->deny.emplace_back(">");
+  }
+  return out;
+}
+
+Permissions expand_names(const Permissions& templates, const ClientNames& names) {
+  const auto values = [&names](std::string_view call, bool in_deny) {
+    return names.values(call, in_deny).value_or(std::vector{as_text(call)});
+  };
+  Result<Permissions> expanded = expand_templates(templates, values);
+  if (expanded.ok()) return std::move(expanded).value();
+  Permissions nothing;
+  nothing.publish.deny = nothing.subscribe.deny = {">"};
+  return nothing;
+}
+
+}  // namespace pipit

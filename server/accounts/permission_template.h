@@ -1,0 +1,50 @@
+// Templates in permissions: "home.{{name()}}.>" becomes "home.lamp.>" for the user lamp. Pure.
+//
+// A client may choose the value, so it stands for a part of one token and never for more. A rule that lacks a value
+// restricts the client: it is left out of `allow`, and in `deny` it covers everything from the token of the template on.
+#pragma once
+#include <cstddef>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "pipit/options.h"
+#include "pipit/result.h"
+
+namespace pipit {
+
+// Text in front of a template, and the call between its braces. The last part has no call.
+struct TemplatePart {
+  std::string_view text, call;
+};
+// Appends the parts of `text`. Returns what is wrong with it, or nothing; what it cannot read is text of the last part.
+std::string split_template(std::string_view text, std::vector<TemplatePart>& parts);
+
+// Whether the value is a part of one token, and no wildcard.
+bool fits_token(std::string_view value);
+
+// What {{name()}} and {{client_id()}} stand for.
+struct ClientNames {
+  std::string_view user;
+  std::string_view client_id;  // of MQTT; other clients have none
+
+  // Nothing if `call` is neither. Else the name as MQTT writes it in a token, or no value if it is empty, begins with '$',
+  // or has a wildcard, a slash, a '%' or a control character.
+  std::optional<std::vector<std::string>> values(std::string_view call, bool in_deny = false) const;
+};
+
+// Subjects that one rule may become.
+inline constexpr size_t kMaxTemplateSubjects = 1000;
+
+// The values of a call. Each gives a rule of its own.
+using TemplateCall =
+    std::function<Result<std::vector<std::string>>(std::string_view call, bool in_deny)>;
+// If nothing is left of an `allow` list, nothing is allowed. Errors: those of `values`, and Errc::invalid_argument for too
+// many subjects.
+Result<Permissions> expand_templates(const Permissions& templates, const TemplateCall& values);
+// For a configured user. Other templates remain text, as on nats-server. After an error nothing is allowed.
+Permissions expand_names(const Permissions& templates, const ClientNames& names);
+
+}  // namespace pipit
