@@ -1,0 +1,33 @@
+#!/usr/bin/env python3
+"""Lets a compiler check the library and the broker without generating code, which takes half the time.
+
+    syntax.py BUILD_ROOT [COMPILER ARGUMENT...]
+
+BUILD_ROOT is a configured unity build whose generated headers exist. Without COMPILER its own commands are used. With
+it, only their definitions and include paths are. Exit status 1 if a file has an error.
+"""
+import json
+import re
+import shlex
+import subprocess
+import sys
+from pathlib import Path
+
+PRODUCT = re.compile(r"(protocol|transport|jetstream|server)/|pipit\.p/")
+
+
+def main(build: Path, compiler: list[str]) -> int:
+    units = [unit for unit in json.loads((build / "compile_commands.json").read_text())
+             if PRODUCT.match(unit["output"])]
+    failed = 0
+    for unit in units:
+        command = shlex.split(unit["command"].partition(" -MD ")[0])
+        if compiler:
+            command = [*compiler, *(word for word in command if word.startswith(("-D", "-I", "-std=")))]
+        failed += subprocess.run([*command, "-fsyntax-only", unit["file"]], cwd=build, check=False).returncode != 0
+    print(f"{len(units)} units, {failed} with errors")
+    return 1 if failed or not units else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(Path(sys.argv[1]), sys.argv[2:]))

@@ -1,0 +1,133 @@
+"""`./dev platforms`: builds Pipit for each supported system, and tests it where this machine (x86-64) can run it.
+
+    python3 -m tests.platforms.targets [TARGET...]
+"""
+import shlex
+import sys
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from functools import cache, partial
+from pathlib import Path
+
+from server.package.dist import archives, static_broker
+from server.package.dist.commands import ROOT
+from server.package.dist.toolchain import Toolchain
+from tests.platforms import debian_13, oldest, zig
+from tests.platforms.report import Report
+
+Command = Sequence[str | Path]
+
+# The oldest CPUs of each kind: no vector instructions beyond those that all have.
+EMULATORS = {
+    "x86_64": ("qemu-x86_64", "-cpu", "qemu64"),
+    "aarch64": ("qemu-aarch64", "-cpu", "cortex-a53"),
+    "armv7": ("qemu-arm", "-cpu", "cortex-a9,neon=off"),
+}
+LARGE_PAGES = ("-p", "16384")
+UNIT_TESTS = ("protocol/protocol_tests", "router/router_test", "transport/transport_tests", "jetstream/store/store_test",
+              "jetstream/jetstream_test", "server/server_tests", "server/tls_tests_openssl")
+# Each gets the broker as its first argument.
+BROKER_TESTS = ("released/stores_test.py", "released/accounts_store_test.py", "released/edge_store_test.py",
+                "server/tls_test.py alone", "mqtt/between_test.py", "torture/kill_test.py --cycles 12")
+
+
+@cache
+def static_build(cpu: str) -> Toolchain:
+    return static_broker.build(cpu)
+
+
+def as_program(name: str, command: Command) -> Path:
+    """A script that becomes the broker, for tests that take one file."""
+    script = ROOT / "build/platforms/brokers" / name
+    script.parent.mkdir(parents=True, exist_ok=True)
+    script.write_text(f'#!/bin/sh\nexec {shlex.join(map(str, command))} "$@"\n')
+    script.chmod(0o755)
+    return script
+
+
+def static(cpu: str) -> Command:
+    return [*EMULATORS[cpu], archives.pack(cpu, static_build(cpu)) / "pipit"]
+
+
+def by_zig(name: str, target: str, system: str, *options: str) -> Command:
+    return [zig.build(name, target, system, *options).build / "pipit"]
+
+
+def test_static(report: Report, cpu: str, broker: Command) -> None:
+    *emulator, binary = broker
+    if cpu == "x86_64":
+        report.test(f"{cpu}, in an empty root", sys.executable, "tests/platforms/static_test.py", binary)
+    report.test(f"{cpu}, all features", sys.executable, "tests/platforms/static_test.py", binary, *emulator)
+    if cpu == "x86_64":
+        return  # `./dev asan` runs the unit tests on this CPU
+    tools = static_build(cpu)
+    report.step(f"{cpu}, build of the unit tests", lambda: tools.compile(*(f"tests/{path}" for path in UNIT_TESTS)))
+    for path in UNIT_TESTS:
+        report.test(f"{cpu}, {path}", *emulator, tools.build / "tests" / path)
+
+
+def test_debian_13(report: Report, name: str, _: Command) -> None:
+    report.step(f"{name}, ./dev run", debian_13.dev_run_starts_a_broker)
+    for compiler in debian_13.COMPILERS:
+        report.step(f"{name}, {compiler}", partial(debian_13.compiles_without_warnings, compiler))
+
+
+@dataclass(frozen=True)
+class Target:
+    build: Callable[[], Command]  # returns the command that starts the broker
+    runs_here: bool = True
+    own_tests: Callable[[Report, str, Command], None] | None = None
+
+
+TARGETS = {
+    **{cpu: Target(partial(static, cpu), own_tests=test_static) for cpu in EMULATORS},
+    "musl": Target(partial(by_zig, "musl", "x86_64-linux-musl", "linux", "-Dtls=mbedtls", "-Ddefault_library=static")),
+    "glibc-2.28": Target(partial(by_zig, "glibc-2.28", "x86_64-linux-gnu.2.28", "linux")),
+    "macos": Target(partial(by_zig, "macos", "aarch64-macos", "darwin"), runs_here=False),
+    "freebsd": Target(partial(by_zig, "freebsd", "x86_64-freebsd", "freebsd"), runs_here=False),
+    "oldest": Target(oldest.build),
+    "debian-13": Target(debian_13.build, own_tests=test_debian_13),
+}
+
+
+def transcript_player() -> Path:
+    tools = static_build("x86_64")
+    tools.compile("tests/golden/golden")
+    return tools.build / "tests/golden/golden"
+
+
+def test_broker(report: Report, name: str, broker: Path, player: Path) -> None:
+    for transport in "tcp", "wss":
+        report.test(f"{name}, transcripts over {transport}", player, "--folder", "tests/golden", "--server", broker,
+                    "--reactors", "2", "--transport", transport)
+    for test in BROKER_TESTS:
+        script, *arguments = test.split()
+        report.test(f"{name}, {script}", sys.executable, f"tests/{script}", broker, *arguments)
+
+
+def main(names: list[str]) -> int:
+    if unknown := set(names) - TARGETS.keys():
+        print(f"Unknown target: {', '.join(sorted(unknown))}. Choose from {', '.join(TARGETS)}.", file=sys.stderr)
+        return 2
+    report, brokers = Report(), []
+    chosen = {name: TARGETS[name] for name in names or TARGETS}
+    runs_any = any(target.runs_here for target in chosen.values())
+    player = report.step("build of the player of transcripts", transcript_player) if runs_any else None
+    for name, target in chosen.items():
+        command = report.step(f"{name}, build", target.build)
+        if not (command and player and target.runs_here):
+            continue
+        brokers.append(as_program(name, command))
+        test_broker(report, name, brokers[-1], player)
+        if target.own_tests:
+            target.own_tests(report, name, command)
+        if name == "aarch64":
+            brokers.append(as_program("aarch64-16k", [command[0], *LARGE_PAGES, *command[1:]]))
+    if brokers:
+        report.test("a store that moves", sys.executable, "tests/platforms/moving_store_test.py",
+                    static_build("x86_64").build / "pipit", *brokers)
+    return report.finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))
