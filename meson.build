@@ -6,8 +6,8 @@ project('pipit', 'cpp',
                     'default_library=both', 'pkgconfig.relocatable=true'])
 
 cxx = meson.get_compiler('cpp')
-# Which files of the platform folders are built. The POSIX variant is the one of macOS and FreeBSD; it runs on Linux, too.
-platform = host_machine.system() == 'linux' and get_option('platform') == 'auto' ? 'linux' : 'posix'
+# Each platform folder has both files. The portable one is that of macOS and FreeBSD; it runs on Linux, too.
+platform_variant = host_machine.system() == 'linux' and get_option('platform') == 'auto' ? 'linux.cc' : 'portable.cc'
 static_broker = get_option('static_broker')
 assert(not static_broker or get_option('default_library') == 'static', '-Dstatic_broker=true needs -Ddefault_library=static')
 # The shared library exports what is marked PIPIT_API.
@@ -155,6 +155,10 @@ folder_library = {'include_directories': [build_root, public_headers], 'implicit
                   'cpp_pch': meson.project_source_root() / 'server/pch/standard.h'}
 for_speed = folder_library + {'override_options': one_part}
 for_size = folder_library + {'override_options': one_part + small}
+# Only the platform folders ask glibc for a 64-bit time_t, which their headers do not show. For all of Pipit it would
+# change structures of the TLS libraries.
+for_platform = {'include_directories': [build_root, public_headers], 'implicit_include_directories': false,
+                'override_options': one_part, 'cpp_args': ['-Wconversion', '-D_TIME_BITS=64']}
 # Packed relocations take 130 KB less of the file and of the memory. The loader knows them from glibc 2.36 on.
 # Older versions of lld pass the check of the argument, and then warn.
 packs = cxx.get_linker_id() == 'ld.bfd' and cxx.compiles('''#include <features.h>

@@ -23,11 +23,11 @@ subdir('leaf')
 subdir('monitor')
 subdir('system')
 subdir('c_api')
-sources = files('connected_clients.cc', 'drive.cc', 'handover.cc', 'reactor_loop.cc', 'server.cc', 'server_impl.cc')
+sources = files('connected_clients.cc', 'drive.cc', 'reactor_loop.cc', 'server.cc', 'server_impl.cc')
 server_libs += static_library('pipit_server', sources, kwargs: for_size,
   dependencies: server_needs)
 subdir('process')
-server_without_tls = declare_dependency(link_with: [process_lib, server_libs],
+server_without_tls = declare_dependency(link_with: [process_lib, process_platform_libs, server_libs],
   include_directories: [build_root, public_headers],
   dependencies: [protocol, transport_without_tls, router, threads])
 server = declare_dependency(dependencies: [server_without_tls, tls_of_library])

@@ -1,8 +1,5 @@
 #include "server/reactor_loop.h"
 
-#include <sys/socket.h>
-#include <unistd.h>
-
 #include <algorithm>
 
 #include "pipit_config.h"
@@ -11,6 +8,8 @@
 #include "server/leaf/inbound_leaf_link.h"
 #include "server/mqtt/mqtt.h"
 #include "server/nats/connection.h"
+#include "transport/platform/socket.h"
+#include "transport/platform/thread.h"
 #include "transport/tcp_stream.h"
 
 namespace pipit {
@@ -61,7 +60,7 @@ ReactorLoop::~ReactorLoop() { abandon(); }
 
 void ReactorLoop::own_thread() {
   may_wait_ = true;
-  net::Loop::wait_precisely();
+  net::make_sleep_precise();
 }
 
 void ReactorLoop::run() {
@@ -138,7 +137,7 @@ void ReactorLoop::open(const std::shared_ptr<ClientLink>& link) {
 
 void ReactorLoop::adopt_here(Arrival&& arrival) {
   if (refuses_) {
-    ::close(arrival.fd);
+    net::close_socket(arrival.fd);
     return;
   }
   ingress_.accept(reactor_,
@@ -191,7 +190,7 @@ void ReactorLoop::turn() {
   if (may_wait_ && !stopping_)
     if (const int64_t wait_ns = reactor_.gatherer().end_turn(reactor_.now_ns()); wait_ns > 0)
         [[unlikely]]
-      net::Loop::wait(wait_ns);
+      net::sleep_ns(wait_ns);
   const bool sleep = reactor_.prepare_sleep();
   loop_.do_not_sleep(!sleep);
   if (!sleep) return;

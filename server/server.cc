@@ -1,8 +1,6 @@
 // The calls of Server, which Server::Impl carries out.
 #include "pipit/server.h"
 
-#include <unistd.h>
-
 #include <future>
 #include <utility>
 
@@ -11,7 +9,8 @@
 #include "server/config/left_out.h"
 #include "server/connected_clients.h"
 #include "server/server_impl.h"
-#include "transport/signals_blocked.h"
+#include "transport/platform/process.h"
+#include "transport/platform/thread.h"
 #include "transport/start_thread.h"
 
 namespace pipit {
@@ -55,7 +54,7 @@ Result<std::unique_ptr<Server>> Server::Impl::create(Options options, int64_t he
 Server::Server(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Server::~Server() {
   // After a fork() all that it would stop and close is the parent's.
-  if (impl_->pid() != getpid()) {
+  if (impl_->pid() != net::process_id()) {
     (void)impl_.release();
   } else if (impl_->drive().on_own_thread()) {
     // In a callback: the threads have to end first.

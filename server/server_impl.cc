@@ -1,7 +1,5 @@
 #include "server/server_impl.h"
 
-#include <fcntl.h>
-
 #include <algorithm>
 #include <thread>
 
@@ -15,7 +13,9 @@
 #include "server/leaf/leaf_address.h"
 #include "server/mqtt/mqtt.h"
 #include "server/threads/callback_scope.h"
-#include "transport/signals_blocked.h"
+#include "transport/platform/handover.h"
+#include "transport/platform/socket.h"
+#include "transport/platform/thread.h"
 #include "transport/start_thread.h"
 
 namespace pipit {
@@ -183,7 +183,7 @@ ReactorLoop& Server::Impl::least_loaded() {
 // On reactor 0.
 void Server::Impl::place(Arrival&& arrival) {
   const int fd = arrival.fd;
-  if (!least_loaded().adopt(std::move(arrival))) ::close(fd);
+  if (!least_loaded().adopt(std::move(arrival))) net::close_socket(fd);
 }
 
 Result<std::shared_ptr<ClientLink>> Server::Impl::connect(const ClientOptions& options) {
@@ -244,18 +244,16 @@ Result<void> Server::Impl::adopt(int fd, std::span<const std::byte> read_already
     const std::lock_guard lock(mutex_);
     if (state_ != State::running) return closed;
   }
-  const int flags = fcntl(fd, F_GETFL), close_on_exec = fcntl(fd, F_GETFD);
-  auto peer = take_socket(fd);
-  if (!peer.ok()) return peer.take_error();
+  auto taken = net::take_socket(fd);
+  if (!taken.ok()) return taken.take_error();
   Arrival arrival{fd,
-                  std::move(peer).value(),
+                  taken.value().peer,
                   way,
                   {reinterpret_cast<const char*>(read_already.data()), read_already.size()}};
   const bool posted = loops_[0]->reactor().mailbox().post(
       [this, arrival = std::move(arrival)]() mutable { place(std::move(arrival)); });
   if (posted) return {};
-  fcntl(fd, F_SETFL, flags);
-  fcntl(fd, F_SETFD, close_on_exec);
+  net::give_socket_back(fd, taken.value());
   return closed;
 }
 

@@ -2,8 +2,6 @@
 //
 // Any thread may call it, except where a function says otherwise.
 #pragma once
-#include <unistd.h>
-
 #include <algorithm>
 #include <atomic>
 #include <functional>
@@ -19,7 +17,6 @@
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/drive.h"
-#include "server/handover.h"
 #include "server/ingress/listener.h"
 #include "server/jetstream_host/setup/jetstream_setup.h"
 #include "server/leaf/remotes/hub_remotes.h"
@@ -30,6 +27,7 @@
 #include "server/reactor_loop.h"
 #include "server/system/claims_service.h"
 #include "server/system/system_account.h"
+#include "transport/platform/process.h"
 
 namespace pipit {
 
@@ -64,7 +62,7 @@ class Server::Impl final : private BrokerOwner {
     return std::any_of(loops_.begin(), loops_.end(), [](const auto& loop) { return loop->here(); });
   }
   int monitor_port() const { return monitor_.port(); }
-  pid_t pid() const { return pid_; }
+  int pid() const { return pid_; }
 
  private:
   enum class State : uint8_t { bound, running, stopping, stopped };
@@ -91,7 +89,7 @@ class Server::Impl final : private BrokerOwner {
   void with_jetstream(const std::function<void(js::JetStream&)>& use);
   void close_jetstream();
 
-  const pid_t pid_ = getpid();
+  const int pid_ = net::process_id();
   Broker broker_;
   const net::WsHandshakeRules page_rules_ = page_handshake_rules(broker_.options);
   // Endpoints use these four until their reactor is destroyed.

@@ -4,8 +4,6 @@
 // A stream lives on one loop's thread for life; every call and callback is on that thread. The
 // handler owns the stream, outlives its callbacks, and must not destroy it inside one of them.
 #pragma once
-#include <sys/uio.h>
-
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -14,6 +12,8 @@
 #include <string>
 #include <string_view>
 
+#include "transport/platform/address.h"
+#include "transport/platform/iovec.h"
 #include "transport/slab.h"
 
 namespace pipit::net {
@@ -38,11 +38,6 @@ class StreamHandler {
   // Called when a WebSocket's request has passed the checks of WsHandshakeRules, before it is answered. Return
   // false to refuse it with HTTP 429.
   virtual bool admits(const WsUpgrade&) { return true; }
-};
-
-struct PeerAddress {
-  std::string host;  // "127.0.0.1", "::1"
-  uint16_t port = 0;
 };
 
 class ByteStream {

@@ -1,13 +1,9 @@
 #include "transport/loop.h"
 
-#include <sys/eventfd.h>
-#include <sys/prctl.h>
-#include <time.h>
-#include <unistd.h>
-
 #include <atomic>
-#include <cerrno>
 #include <utility>
+
+#include "transport/platform/wake.h"
 
 namespace pipit::net {
 namespace {
@@ -53,7 +49,7 @@ int PollHandle::open(uv_loop_t* loop, int fd, Callback callback, void* context) 
   block->callback = callback;
   block->context = context;
   block->events = 0;
-  if (int error = uv_poll_init(loop, &block->poll, fd); error != 0) return error;
+  if (int error = uv_poll_init_socket(loop, &block->poll, fd); error != 0) return error;
   block_ = block.release();
   block_->poll.data = block_;
   return 0;
@@ -84,7 +80,7 @@ struct Loop::Handles {
   // Not a uv_async_t: with that the woken spins until who woke it has come back from its write.
   // Where both share a core, just that cannot happen meanwhile.
   uv_poll_t wake;
-  int wake_fd = -1;
+  Wake wake_signal;
   std::atomic<bool> woken{false};  // nobody need write until the loop has looked
   uv_timer_t timer;
   uv_prepare_t prepare;
@@ -94,18 +90,11 @@ struct Loop::Handles {
   std::function<void()> closed;
   int open = 0;
 
-  Handles() = default;
-  ~Handles() {
-    if (wake_fd >= 0) ::close(wake_fd);
-  }
-  Handles(const Handles&) = delete;
-
   static Loop& loop_of(void* data) { return *static_cast<Handles*>(data)->loop; }
 
   static void on_wake(uv_poll_t* handle, int, int) {
     auto* self = static_cast<Handles*>(handle->data);
-    eventfd_t times = 0;
-    (void)eventfd_read(self->wake_fd, &times);
+    self->wake_signal.clear();
     self->woken.exchange(false);  // who finds it set still is seen by what follows
     if (auto& on_wake = self->loop->on_wake_) on_wake();
   }
@@ -134,9 +123,9 @@ Loop::Loop(uv_loop_t* host) : uv_(host == nullptr ? &own_ : host) {
 
 int Loop::open() {
   auto handles = std::make_unique<Handles>();
-  handles->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-  if (handles->wake_fd < 0) return -errno;
-  if (const int status = uv_poll_init(uv_, &handles->wake, handles->wake_fd); status != 0)
+  const int wake_fd = handles->wake_signal.descriptor();
+  if (wake_fd < 0) return wake_fd;
+  if (const int status = uv_poll_init_socket(uv_, &handles->wake, wake_fd); status != 0)
     return status;
   uv_timer_init(uv_, &handles->timer);
   uv_prepare_init(uv_, &handles->prepare);
@@ -235,28 +224,7 @@ int64_t Loop::timeout_ms() const {
 
 void Loop::wake() {
   const std::lock_guard lock(wake_mutex_);
-  if (handles_ != nullptr && !handles_->woken.exchange(true))
-    (void)eventfd_write(handles_->wake_fd, 1);
-}
-
-void Loop::wait(int64_t ns) {
-  const timespec time{ns / 1'000'000'000, static_cast<long>(ns % 1'000'000'000)};
-  clock_nanosleep(CLOCK_MONOTONIC, 0, &time, nullptr);
-}
-
-// Linux wakes threads up to 50 us late, to wake several at once.
-void Loop::wait_precisely() { prctl(PR_SET_TIMERSLACK, 1); }
-
-int64_t Loop::unix_ns() {
-  timespec now;
-  clock_gettime(CLOCK_REALTIME, &now);
-  return int64_t{now.tv_sec} * 1'000'000'000 + now.tv_nsec;
-}
-
-int64_t Loop::now_ns() {
-  timespec now;
-  clock_gettime(CLOCK_MONOTONIC, &now);
-  return int64_t{now.tv_sec} * 1'000'000'000 + now.tv_nsec;
+  if (handles_ != nullptr && !handles_->woken.exchange(true)) handles_->wake_signal.set();
 }
 
 }  // namespace pipit::net

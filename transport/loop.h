@@ -13,6 +13,8 @@
 #include <memory>
 #include <mutex>
 
+#include "transport/platform/clock.h"
+
 namespace pipit::net {
 
 // A handle whose memory lives until libuv's close callback, however its owner dies.
@@ -74,13 +76,10 @@ class Loop {
   void close(std::function<void()> closed);
 
   void wake();  // [any thread] on_wake runs soon; many calls may become one; nothing once closed
-  // The calling thread stands still for so long; a little longer, unless it said wait_precisely().
-  static void wait(int64_t ns);
-  static void wait_precisely();
   // Monotonic, read from the clock at the call.
-  static int64_t now_ns();
+  static int64_t now_ns() { return monotonic_clock_ns(); }
   // Nanoseconds since 1970 by the system's clock, which may be set at any time. Any thread.
-  static int64_t unix_ns();
+  static int64_t unix_ns() { return unix_clock_ns(); }
 
  private:
   struct Handles;

@@ -1,3 +1,5 @@
+subdir('platform')
+
 # The seam to WebSocket, or its absence.
 ws_files = ['ws_absent.cc']
 if get_option('websocket')
@@ -13,12 +15,12 @@ transport_sources = files(ws_files) + files(
   'handover_stream.cc', 'http/body.cc', 'http/head.cc', 'http/response_parser.cc', 'http/response_writer.cc',
   'loop.cc', 'memory_stream.cc', 'proxy_header.cc',
   'proxy_stream.cc', 'sha1.cc', 'slab.cc', 'start_thread.cc', 'tcp_listener.cc', 'tcp_stream.cc', 'timer_heap.cc',
-  'tls_handshakes.cc', 'tls_names.cc', 'tls_pem.cc', 'tls_stream.cc', 'unix_socket_file.cc', 'worker_pool.cc',
+  'tls_handshakes.cc', 'tls_names.cc', 'tls_pem.cc', 'tls_stream.cc', 'worker_pool.cc',
   'ws_client.cc', 'ws_handshake.cc')
 transport_lib = static_library('pipit_transport', transport_sources, kwargs: for_speed,
-  dependencies: [libuv, libmd, wslay, zlib, threads])
+  dependencies: [platform, libmd, wslay, zlib, threads])
 transport_without_tls = declare_dependency(link_with: [transport_lib, ws_lane_lib],
-  include_directories: [build_root, public_headers], dependencies: [libuv, protocol])
+  include_directories: [build_root, public_headers], dependencies: [platform, protocol])
 
 # The seam to the TLS library, or its absence: one of these is linked into each program, and into the
 # library. Built for size, as nearly all of their work is done by the TLS library.
@@ -26,7 +28,7 @@ tls_libraries = {}
 if static_broker
   openssl_needs = [openssl, declare_dependency(compile_args: '-DPIPIT_OPENSSL_LINKED')]
 elif openssl.found()
-  openssl_needs = [openssl.partial_dependency(compile_args: true, includes: true), dependency('dl')]
+  openssl_needs = openssl.partial_dependency(compile_args: true, includes: true)
 endif
 foreach name, needs : {
     'mbedtls': mbedtls_found ? [mbedtls,
@@ -40,7 +42,7 @@ foreach name, needs : {
   }
   if needs.length() > 0
     tls_libraries += {name: static_library('pipit_tls_' + name, needs[1], kwargs: for_size,
-      dependencies: [needs[0], threads])}
+      dependencies: [needs[0], platform])}
   endif
 endforeach
 tls_of_library_lib = tls_libraries.get('mbedtls', tls_libraries.get('openssl', tls_libraries.get('absent', 0)))

@@ -1,16 +1,11 @@
 #include "transport/proxy_header.h"
 
-#include <arpa/inet.h>
-#include <netinet/in.h>
-#include <sys/socket.h>
-
 #include <algorithm>
 #include <array>
 #include <charconv>
-#include <cstring>
 #include <string>
 
-#include "transport/tcp_listener.h"
+#include "transport/platform/address.h"
 
 namespace pipit::net {
 namespace {
@@ -30,22 +25,6 @@ ProxyParse bad(ProxyHeader& header, std::string_view fault) {
 ProxyParse more(ProxyHeader& header, size_t missing) {
   header.missing = missing;
   return ProxyParse::need_more;
-}
-
-PeerAddress address_of(int family, const char* host, uint16_t port) {
-  sockaddr_storage storage{};
-  if (family == AF_INET) {
-    auto& v4 = reinterpret_cast<sockaddr_in&>(storage);
-    v4.sin_family = AF_INET;
-    v4.sin_port = htons(port);
-    std::memcpy(&v4.sin_addr, host, sizeof v4.sin_addr);
-  } else {
-    auto& v6 = reinterpret_cast<sockaddr_in6&>(storage);
-    v6.sin6_family = AF_INET6;
-    v6.sin6_port = htons(port);
-    std::memcpy(&v6.sin6_addr, host, sizeof v6.sin6_addr);
-  }
-  return peer_address(storage);
 }
 
 std::string_view take_word(std::string_view& text) {
@@ -70,14 +49,13 @@ ProxyParse parse_text(std::string_view line, ProxyHeader& header) {
     return bad(header, "neither TCP4 nor TCP6 nor UNKNOWN");
   if (target_port.empty() || !rest.empty())
     return bad(header, "two addresses and two ports are due");
-  const int family = family_name == "TCP4" ? AF_INET : AF_INET6;
-  std::array<char, sizeof(in6_addr)> host{}, ignored{};
-  if (inet_pton(family, std::string(source).c_str(), host.data()) != 1 ||
-      inet_pton(family, std::string(target).c_str(), ignored.data()) != 1)
+  const size_t size = family_name == "TCP4" ? 4 : 16;
+  const std::string host = parse_ip(source);
+  if (host.size() != size || parse_ip(target).size() != size)
     return bad(header, "not an address of that family");
   uint16_t port = 0, unused = 0;
   if (!is_port(source_port, port) || !is_port(target_port, unused)) return bad(header, "no port");
-  header.client = address_of(family, host.data(), port);
+  header.client = {ip_text(host), port};
   return ProxyParse::done;
 }
 
@@ -111,11 +89,10 @@ ProxyParse parse_binary(std::string_view bytes, ProxyHeader& header) {
   if (length < addresses) return bad(header, "the addresses are cut short");
   if (bytes.size() < kBinaryHead + addresses)
     return more(header, kBinaryHead + addresses - bytes.size());
-  const char* const hosts = bytes.data() + kBinaryHead;
   const size_t host_size = family == 1 ? 4 : 16;
   const size_t port_at = kBinaryHead + 2 * host_size;
   const auto port = static_cast<uint16_t>(byte(port_at) << 8 | byte(port_at + 1));
-  header.client = address_of(family == 1 ? AF_INET : AF_INET6, hosts, port);
+  header.client = {ip_text(bytes.substr(kBinaryHead, host_size)), port};
   header.skip = length - addresses;
   return ProxyParse::done;
 }

@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "transport/signals_blocked.h"
+#include "transport/platform/thread.h"
 
 namespace pipit::net {
 namespace {

@@ -1,20 +1,15 @@
 #include "transport/tcp_listener.h"
 
-#include <arpa/inet.h>
-#include <fcntl.h>
-#include <netdb.h>
-#include <netinet/in.h>
-#include <sys/socket.h>
-#include <unistd.h>
-
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
-#include <memory>
+#include <utility>
+
+#include "transport/platform/socket.h"
 
 namespace pipit::net {
 namespace {
 
-constexpr int kBacklog = 4096;
 constexpr int kAcceptsPerTurn = 64;
 constexpr uint64_t kPauseMs = 100;
 constexpr int64_t kTellNs = 1'000'000'000;
@@ -24,55 +19,25 @@ Error failed(const char* where, const std::string& host, int port, int error, co
           "cannot listen on " + host + ":" + std::to_string(port) + ": " + why};
 }
 
-// The listening socket, or -1 with errno and `where` set.
-int listen_on(int family, const sockaddr* address, socklen_t size, const char*& where) {
-  where = "socket";
-  int fd = socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  if (fd < 0) return -1;
-  int on = 1, off = 0;
-  setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-  if (family == AF_INET6) setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
-  where = "bind";
-  int result = bind(fd, address, size);
-  if (result == 0) {
-    where = "listen";
-    result = listen(fd, kBacklog);
-  }
-  if (result == 0) return fd;
-  int error = errno;
-  ::close(fd);
-  errno = error;
-  return -1;
-}
-
 // Both families on one socket; IPv4 alone where the machine has no IPv6.
 int listen_on_all(uint16_t port, const char*& where) {
-  sockaddr_in6 v6{};
-  v6.sin6_family = AF_INET6;
-  v6.sin6_port = htons(port);
-  int fd = listen_on(AF_INET6, reinterpret_cast<sockaddr*>(&v6), sizeof v6, where);
-  if (fd >= 0 || (errno != EAFNOSUPPORT && errno != EADDRNOTAVAIL)) return fd;
-  sockaddr_in v4{};
-  v4.sin_family = AF_INET;
-  v4.sin_port = htons(port);
-  return listen_on(AF_INET, reinterpret_cast<sockaddr*>(&v4), sizeof v4, where);
+  const int fd = listen_on({std::string(16, '\0'), port}, where);
+  if (fd != -EAFNOSUPPORT && fd != -EADDRNOTAVAIL) return fd;
+  return listen_on({std::string(4, '\0'), port}, where);
 }
 
 // Of the addresses of a name one is listened on, as Go does: the first of IPv4, else of IPv6. Only a
 // family that the machine does not have is passed over. An address that is taken is not: who asked
 // for the name would find the other server there.
-int listen_on_first(const addrinfo* list, const char*& where) {
-  for (const int family : {AF_INET, AF_INET6}) {
-    const addrinfo* i = list;
-    while (i != nullptr && i->ai_family != family) i = i->ai_next;
-    if (i == nullptr) continue;
-    const int fd = listen_on(family, i->ai_addr, i->ai_addrlen, where);
-    if (fd >= 0 || errno != EAFNOSUPPORT) return fd;
+int listen_on_first(std::span<const SocketAddress> list, const char*& where) {
+  for (const size_t size : {4U, 16U}) {
+    const auto first =
+        std::ranges::find_if(list, [size](const auto& one) { return one.ip.size() == size; });
+    if (first == list.end()) continue;
+    if (const int fd = listen_on(*first, where); fd != -EAFNOSUPPORT) return fd;
   }
-  return -1;
+  return -EAFNOSUPPORT;
 }
-
-int open_spare() { return open("/dev/null", O_RDONLY | O_CLOEXEC); }
 
 bool out_of_descriptors(int error) {
   return error == EMFILE || error == ENFILE || error == ENOBUFS || error == ENOMEM;
@@ -80,67 +45,39 @@ bool out_of_descriptors(int error) {
 
 }  // namespace
 
-PeerAddress peer_address(const sockaddr_storage& address) {
-  char text[INET6_ADDRSTRLEN] = "";
-  if (address.ss_family == AF_INET) {
-    auto& v4 = reinterpret_cast<const sockaddr_in&>(address);
-    inet_ntop(AF_INET, &v4.sin_addr, text, sizeof text);
-    return {text, ntohs(v4.sin_port)};
-  }
-  if (address.ss_family != AF_INET6) return {};
-  auto& v6 = reinterpret_cast<const sockaddr_in6&>(address);
-  if (IN6_IS_ADDR_V4MAPPED(&v6.sin6_addr)) {
-    inet_ntop(AF_INET, v6.sin6_addr.s6_addr + 12, text, sizeof text);
-  } else {
-    inet_ntop(AF_INET6, &v6.sin6_addr, text, sizeof text);
-  }
-  return {text, ntohs(v6.sin6_port)};
-}
-
 Result<void> TcpListener::bind(const std::string& host, int port) {
   close();
   if (port > 65535) return failed("bind", host, port, 0, "the port is past 65535");
-  auto wanted = static_cast<uint16_t>(port < 0 ? 0 : port);
-  const char* where = "bind";
+  const auto wanted = static_cast<uint16_t>(port < 0 ? 0 : port);
   if (host.empty() || host == "0.0.0.0" || host == "::") {
-    fd_ = listen_on_all(wanted, where);
-  } else {
-    addrinfo hints{};
-    hints.ai_family = AF_UNSPEC;
-    hints.ai_socktype = SOCK_STREAM;
-    hints.ai_flags = AI_PASSIVE | AI_NUMERICSERV;
-    addrinfo* list = nullptr;
-    int error = getaddrinfo(host.c_str(), std::to_string(wanted).c_str(), &hints, &list);
-    if (error != 0) return failed("getaddrinfo", host, port, 0, gai_strerror(error));
-    std::unique_ptr<addrinfo, decltype(&freeaddrinfo)> owner(list, &freeaddrinfo);
-    return bind_to(list, host, port);
+    const char* where = "bind";
+    const int fd = listen_on_all(wanted, where);
+    return bound(fd, where, host, port);
   }
-  return bound(host, port, where);
+  const auto found = resolve(host, wanted, Resolve::all);
+  if (!found) return failed("getaddrinfo", host, port, 0, found.error().text.c_str());
+  return bind_to(found.value(), host, port);
 }
 
-Result<void> TcpListener::bind_to(const addrinfo* addresses, const std::string& host, int port) {
+Result<void> TcpListener::bind_to(std::span<const SocketAddress> addresses, const std::string& host,
+                                  int port) {
   close();
   const char* where = "bind";
-  fd_ = listen_on_first(addresses, where);
-  return bound(host, port, where);
+  const int fd = listen_on_first(addresses, where);
+  return bound(fd, where, host, port);
 }
 
 void TcpListener::adopt(int fd, const std::string& name) {
   close();
   fd_ = fd;
   host_ = name;
-  spare_fd_ = open_spare();
+  spare_fd_ = open_spare_descriptor();
 }
 
-Result<void> TcpListener::bound(const std::string& host, int port, const char* where) {
-  if (fd_ < 0) return failed(where, host, port, errno, std::strerror(errno));
-
-  sockaddr_storage address{};
-  socklen_t size = sizeof address;
-  getsockname(fd_, reinterpret_cast<sockaddr*>(&address), &size);
-  port_ = peer_address(address).port;
-  host_ = host;
-  spare_fd_ = open_spare();
+Result<void> TcpListener::bound(int fd, const char* where, const std::string& host, int port) {
+  if (fd < 0) return failed(where, host, port, -fd, std::strerror(-fd));
+  adopt(fd, host);
+  port_ = local_port(fd);
   return {};
 }
 
@@ -164,7 +101,7 @@ void TcpListener::close() {
     pause_ = nullptr;
   }
   for (int* fd : {&fd_, &spare_fd_}) {
-    if (*fd >= 0) ::close(std::exchange(*fd, -1));
+    if (*fd >= 0) close_socket(std::exchange(*fd, -1));
   }
 }
 
@@ -181,16 +118,14 @@ void TcpListener::on_poll(void* self, int) { static_cast<TcpListener*>(self)->ac
 void TcpListener::accept_all() {
   // on_accept may close() us: fd_ is looked at anew each time.
   for (int i = 0; i < kAcceptsPerTurn && fd_ >= 0 && !held_; ++i) {
-    sockaddr_storage address{};
-    socklen_t size = sizeof address;
-    int fd =
-        accept4(fd_, reinterpret_cast<sockaddr*>(&address), &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    PeerAddress peer;
+    const int fd = accept_connection(fd_, peer);
     if (fd >= 0) {
-      on_accept_(fd, peer_address(address));
-    } else if (errno == EAGAIN) {
+      on_accept_(fd, std::move(peer));
+    } else if (fd == -EAGAIN) {
       break;
-    } else if (out_of_descriptors(errno)) {
-      tell(errno);
+    } else if (out_of_descriptors(-fd)) {
+      tell(-fd);
       if (fd_ >= 0 && !shed_one()) return pause();
     }
     // Anything else is the fault of that one connection (ECONNABORTED and its like).
@@ -208,10 +143,11 @@ void TcpListener::tell(int sys_errno) {
 
 bool TcpListener::shed_one() {
   if (spare_fd_ < 0) return false;
-  ::close(spare_fd_);
-  int fd = accept4(fd_, nullptr, nullptr, SOCK_CLOEXEC);
-  if (fd >= 0) ::close(fd);
-  spare_fd_ = open_spare();
+  close_socket(spare_fd_);
+  PeerAddress peer;
+  const int fd = accept_connection(fd_, peer);
+  if (fd >= 0) close_socket(fd);
+  spare_fd_ = open_spare_descriptor();
   return fd >= 0 && spare_fd_ >= 0;
 }
 
@@ -221,7 +157,7 @@ void TcpListener::pause() {
       pause_,
       [](uv_timer_t* timer) {
         auto& listener = *static_cast<TcpListener*>(timer->data);
-        if (listener.spare_fd_ < 0) listener.spare_fd_ = open_spare();
+        if (listener.spare_fd_ < 0) listener.spare_fd_ = open_spare_descriptor();
         listener.watch();
       },
       kPauseMs, 0);

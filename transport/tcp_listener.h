@@ -4,20 +4,16 @@
 // close the waiting connection, then takes the spare back; if that fails too it pauses for 100 ms.
 // It neither spins nor dies, and says so at most once a second.
 #pragma once
-#include <netdb.h>
-#include <sys/socket.h>
-
 #include <functional>
+#include <span>
 #include <string>
 
 #include "pipit/result.h"
 #include "transport/byte_stream.h"
 #include "transport/loop.h"
+#include "transport/platform/address.h"
 
 namespace pipit::net {
-
-// Nothing for a socket that has no such address (AF_UNIX).
-PeerAddress peer_address(const sockaddr_storage& address);
 
 class TcpListener {
  public:
@@ -34,8 +30,8 @@ class TcpListener {
   // everything, IPv6 included, as nats-server does. Of a name with several addresses the first is
   // listened on, IPv4 before IPv6; that it is taken is an error, whatever the others are.
   Result<void> bind(const std::string& host, int port);
-  // The same, once `host` was looked up: `addresses` are those of getaddrinfo(), with the port.
-  Result<void> bind_to(const addrinfo* addresses, const std::string& host, int port);
+  // The same, once `host` was looked up.
+  Result<void> bind_to(std::span<const SocketAddress> addresses, const std::string& host, int port);
   // Takes a socket that listens already, and has no port. `name` stands for the host in errors.
   void adopt(int fd, const std::string& name);
   // Starts accepting on `loop`. The callbacks may close() the listener, not destroy it.
@@ -47,7 +43,8 @@ class TcpListener {
   const std::string& host() const { return host_; }
 
  private:
-  Result<void> bound(const std::string& host, int port, const char* where);  // to fd_, or not
+  // `fd`: the result of listen_on().
+  Result<void> bound(int fd, const char* where, const std::string& host, int port);
   static void on_poll(void* self, int events);
   void watch();
   void accept_all();

@@ -1,45 +1,30 @@
 #include "transport/tcp_stream.h"
 
-#include <netinet/in.h>
-#include <netinet/tcp.h>
-#include <sys/ioctl.h>
-#include <sys/socket.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
 
+#include "transport/platform/socket.h"
+
 namespace pipit::net {
 namespace {
 
-constexpr size_t kMaxParts = 1024;  // IOV_MAX of Linux
 // What close() throws away at most of what the peer has sent and nobody will read.
 constexpr int kDiscardRounds = 16;
 
 // Closing a socket with unread input sends RST, and that may overtake our last words.
 void discard_input(int fd) {
-  char trash[16 * 1024];
+  std::byte trash[16 * 1024];
   for (int i = 0; i < kDiscardRounds; ++i) {
-    if (recv(fd, trash, sizeof trash, MSG_DONTWAIT) < static_cast<ssize_t>(sizeof trash)) return;
+    if (receive_bytes(fd, trash) < static_cast<ptrdiff_t>(sizeof trash)) return;
   }
-}
-
-// For a single part, send() saves the kernel the copies of a msghdr and an iovec.
-ssize_t send_parts(int fd, std::span<const iovec> parts) {
-  if (parts.size() == 1) return send(fd, parts[0].iov_base, parts[0].iov_len, MSG_NOSIGNAL);
-  msghdr message{};
-  message.msg_iov = const_cast<iovec*>(parts.data());
-  message.msg_iovlen = parts.size();
-  return sendmsg(fd, &message, MSG_NOSIGNAL);
 }
 
 }  // namespace
 
 TcpStream::TcpStream(Loop& loop, int fd, PeerAddress peer, std::string read_already)
     : peer_(std::move(peer)), read_already_(std::move(read_already)), fd_(fd) {
-  int on = 1;
-  setsockopt(fd_, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+  prepare_stream(fd_);
   if (int error = poll_.open(loop.uv(), fd_, &TcpStream::on_poll, this); error != 0) {
     // The loop will never call us: what is written is swallowed, and the owner's own deadlines end
     // the connection.
@@ -74,17 +59,14 @@ size_t TcpStream::write(std::span<const iovec> parts) {
 
   size_t taken = 0;
   while (!parts.empty()) {
-    const auto batch = parts.first(std::min(parts.size(), kMaxParts));
+    const auto batch = parts.first(std::min(parts.size(), kMaxSendParts));
     parts = parts.subspan(batch.size());
     size_t asked = 0;
     for (const iovec& part : batch) asked += part.iov_len;
 
-    ssize_t sent;
-    do {
-      sent = send_parts(fd_, batch);
-    } while (sent < 0 && errno == EINTR);
-    if (sent < 0 && errno != EAGAIN) {
-      failed_errno_ = errno;
+    const ptrdiff_t sent = send_parts(fd_, batch);
+    if (sent < 0 && sent != -EAGAIN) {
+      failed_errno_ = static_cast<int>(-sent);
       extend_interest();
       return total;
     }
@@ -98,15 +80,10 @@ size_t TcpStream::write(std::span<const iovec> parts) {
   return taken;
 }
 
-size_t TcpStream::unsent_bytes() const {
-  int bytes = 0;
-  return fd_ >= 0 && ioctl(fd_, TIOCOUTQ, &bytes) == 0 && bytes > 0 ? static_cast<size_t>(bytes)
-                                                                    : 0;
-}
+size_t TcpStream::unsent_bytes() const { return fd_ >= 0 ? unconfirmed_bytes(fd_) : 0; }
 
 void TcpStream::keep_unsent_below(size_t bytes) {
-  const auto limit = static_cast<unsigned>(bytes);
-  if (fd_ >= 0) setsockopt(fd_, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &limit, sizeof limit);
+  if (fd_ >= 0) limit_unsent_bytes(fd_, bytes);
 }
 
 void TcpStream::close(uint16_t, std::string_view) {
@@ -115,7 +92,7 @@ void TcpStream::close(uint16_t, std::string_view) {
   reading_ = want_write_ = false;
   poll_.close();
   if (!ended_) discard_input(fd_);
-  ::close(fd_);
+  close_socket(fd_);
   fd_ = -1;
 }
 
@@ -163,11 +140,8 @@ void TcpStream::read_again() {
 bool TcpStream::read_some() {
   for (size_t used = 0; used < kReadBudget && reading_;) {
     std::span<std::byte> room = handler_->on_alloc();
-    ssize_t got;
-    do {
-      got = recv(fd_, room.data(), room.size(), 0);
-    } while (got < 0 && errno == EINTR);
-    int error = got < 0 ? errno : 0;
+    const ptrdiff_t got = receive_bytes(fd_, room);
+    const int error = got < 0 ? static_cast<int>(-got) : 0;
 
     handler_->on_read(got > 0 ? static_cast<size_t>(got) : 0);
     if (!live()) return true;

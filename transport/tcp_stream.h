@@ -1,7 +1,7 @@
 // TcpStream: a connected, non-blocking TCP socket as a ByteStream.
 //
 // Reads until the kernel has no more, at most kReadBudget bytes a turn (then others get their turn;
-// level-triggered poll brings us back). Writes with sendmsg(MSG_NOSIGNAL), up to 1024 parts a call.
+// level-triggered poll brings us back). Writes up to kMaxSendParts parts a call.
 // After a failed write everything is taken and thrown away; on_end() tells of it in a later turn,
 // when what the peer had still sent is read.
 #pragma once

@@ -1,12 +1,11 @@
-#include <sys/random.h>
-#include <time.h>
-
 #include <algorithm>
 #include <array>
 #include <cctype>
 #include <cerrno>
 #include <cstring>
 
+#include "transport/platform/clock.h"
+#include "transport/platform/random.h"
 #include "transport/tls_mbedtls.h"
 #include "transport/tls_names.h"
 
@@ -14,13 +13,7 @@ namespace pipit::net {
 namespace mbed {
 
 int random(void*, unsigned char* out, size_t size) {
-  while (size > 0) {
-    const ssize_t n = getrandom(out, size, 0);
-    if (n < 0 && errno == EINTR) continue;
-    if (n < 0) return MBEDTLS_ERR_SSL_INTERNAL_ERROR;
-    out += n;
-    size -= static_cast<size_t>(n);
-  }
+  fill_random(out, size);
   return 0;
 }
 
@@ -366,14 +359,7 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::load_client(const std::str
 int64_t TlsContext::not_after() const {
   if (impl_->pairs.empty()) return 0;
   const mbedtls_x509_time& end = impl_->pairs.front()->chain->valid_to;
-  tm parts{};
-  parts.tm_year = end.year - 1900;
-  parts.tm_mon = end.mon - 1;
-  parts.tm_mday = end.day;
-  parts.tm_hour = end.hour;
-  parts.tm_min = end.min;
-  parts.tm_sec = end.sec;
-  return timegm(&parts);
+  return unix_seconds_of(end.year, end.mon, end.day, end.hour, end.min, end.sec);
 }
 
 }  // namespace pipit::net

@@ -1,12 +1,11 @@
 #include "transport/tls_session.h"
 
-#include <arpa/inet.h>
-
 #include <algorithm>
 #include <cstring>
 #include <string>
 #include <vector>
 
+#include "transport/platform/address.h"
 #include "transport/tls_mbedtls.h"
 #include "transport/tls_names.h"
 
@@ -20,14 +19,6 @@ const char* fault_of_server(uint32_t faults) {
   if ((faults & MBEDTLS_X509_BADCERT_EXPIRED) != 0) return kCertificateExpired;
   if ((faults & MBEDTLS_X509_BADCERT_FUTURE) != 0) return kCertificateEarly;
   return (faults & MBEDTLS_X509_BADCERT_CN_MISMATCH) != 0 ? kCertificateOfAnother : nullptr;
-}
-
-// 4 or 16 bytes; none: `host` is a name.
-std::string address_of(const std::string& host) {
-  char bytes[16];
-  if (inet_pton(AF_INET, host.c_str(), bytes) == 1) return {bytes, 4};
-  if (inet_pton(AF_INET6, host.c_str(), bytes) == 1) return {bytes, 16};
-  return {};
 }
 
 // The library is not told an address, because it would send it as SNI, which RFC 6066 forbids.
@@ -168,7 +159,7 @@ std::unique_ptr<TlsSession> TlsSession::make_client(std::shared_ptr<const TlsCon
   if (session == nullptr) return nullptr;
   Impl& impl = *session->impl_;
   impl.client = true;
-  impl.address = address_of(host);
+  impl.address = parse_ip(host);
   if (mbedtls_ssl_set_hostname(impl.ssl.get(), impl.address.empty() ? host.c_str() : nullptr) != 0)
     return nullptr;
   mbedtls_ssl_set_verify(impl.ssl.get(), &check_address, &impl.address);

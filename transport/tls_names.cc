@@ -1,8 +1,8 @@
 #include "transport/tls_names.h"
 
-#include <unistd.h>
-
 #include <cstdlib>
+
+#include "transport/platform/file.h"
 
 namespace pipit::net {
 namespace {
@@ -21,7 +21,7 @@ std::string system_authorities() {
        {"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
         "/etc/ssl/ca-bundle.pem", "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
         "/etc/ssl/cert.pem"})
-    if (access(file, R_OK) == 0) return file;
+    if (is_readable(file)) return file;
   return {};
 }
 

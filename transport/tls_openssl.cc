@@ -1,11 +1,13 @@
 #include "transport/tls_openssl.h"
 
-#include <dlfcn.h>
-#include <time.h>
+#include <uv.h>
 
 #include <algorithm>
 #include <cstring>
+#include <ctime>
 #include <limits>
+
+#include "transport/platform/clock.h"
 
 namespace pipit::net::ossl {
 namespace {
@@ -21,16 +23,21 @@ std::string find_functions() {
 #define PIPIT_TEXT(value) #value
 #define PIPIT_TEXT_OF(value) PIPIT_TEXT(value)
 // The one whose headers this was compiled with.
+#ifdef __APPLE__
+constexpr const char* kLibrary = "libssl." PIPIT_TEXT_OF(OPENSSL_SHLIB_VERSION) ".dylib";
+#else
 constexpr const char* kLibrary = "libssl.so." PIPIT_TEXT_OF(OPENSSL_SHLIB_VERSION);
+#endif
 
 // It stays for good: other parts of the program may use it as well.
 std::string find_functions() {
-  void* const library = dlopen(kLibrary, RTLD_NOW | RTLD_LOCAL | RTLD_NODELETE);
-  if (library == nullptr) return std::string("TLS needs OpenSSL: ") + dlerror();
+  static uv_lib_t library;
+  if (uv_dlopen(kLibrary, &library) != 0)
+    return std::string("TLS needs OpenSSL: ") + uv_dlerror(&library);
   const char* missing = nullptr;
   const auto find = [&](const char* name) {
-    void* const function = dlsym(library, name);
-    if (function == nullptr) missing = name;
+    void* function = nullptr;
+    if (uv_dlsym(&library, name, &function) != 0) missing = name;
     return function;
   };
 #define PIPIT_OPENSSL_FIND(name) lib.name = reinterpret_cast<decltype(lib.name)>(find(#name));
@@ -67,9 +74,10 @@ std::string take_fault() {
 }
 
 int64_t end_of(const X509* certificate) {
-  tm parts{};
+  std::tm parts{};
   if (lib.ASN1_TIME_to_tm(lib.X509_get0_notAfter(certificate), &parts) != 1) return 0;
-  return timegm(&parts);
+  return unix_seconds_of(parts.tm_year + 1900, parts.tm_mon + 1, parts.tm_mday, parts.tm_hour,
+                         parts.tm_min, parts.tm_sec);
 }
 
 std::string pin_of(const X509* certificate) {

@@ -1,12 +1,10 @@
-#include <fcntl.h>
-#include <time.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstring>
 
+#include "transport/platform/clock.h"
+#include "transport/platform/file.h"
 #include "transport/tls_names.h"
 #include "transport/tls_openssl.h"
 #include "transport/tls_openssl_tickets.h"
@@ -101,23 +99,10 @@ struct Place {
 };
 
 Result<std::string> contents(const Place& place) {
-  const auto failed = [&](int code) {
-    return place.wrong_file(std::string(": ") + strerror(code));
-  };
-  const int fd = open(place.file.c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return failed(errno);
-  std::string text;
-  std::array<char, 16384> piece;
-  ssize_t size = 0;
-  while ((size = read(fd, piece.data(), piece.size())) != 0 && text.size() <= kMaxFile) {
-    if (size > 0) text.append(piece.data(), static_cast<size_t>(size));
-    if (size < 0 && errno != EINTR) break;
-  }
-  const int code = size < 0 ? errno : 0;
-  close(fd);
-  if (code != 0) return failed(code);
-  if (text.size() > kMaxFile) return place.wrong_file(": it is larger than 16 MiB");
-  return text;
+  auto text = read_file(place.file, kMaxFile);
+  if (text) return text;
+  if (text.error().code == Errc::exhausted) return place.wrong_file(": it is larger than 16 MiB");
+  return place.wrong_file(std::string(": ") + strerror(text.error().sys_errno));
 }
 
 ossl::Ptr<X509> parse_certificate(std::string_view der) {
@@ -284,7 +269,7 @@ SSL_TICKET_RETURN take_ticket(SSL* ssl, SSL_SESSION* session, const unsigned cha
                               SSL_TICKET_STATUS status, void*) {
   if (status != SSL_TICKET_SUCCESS && status != SSL_TICKET_SUCCESS_RENEW)
     return SSL_TICKET_RETURN_IGNORE_RENEW;
-  if (ossl::Verification::from_ticket(session).end < time(nullptr))
+  if (ossl::Verification::from_ticket(session).end < unix_clock_ns() / 1'000'000'000)
     return SSL_TICKET_RETURN_IGNORE_RENEW;
   // Clients use a ticket of TLS 1.3 once.
   const bool renew = status == SSL_TICKET_SUCCESS_RENEW || lib.SSL_version(ssl) == TLS1_3_VERSION;

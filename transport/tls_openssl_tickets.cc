@@ -2,10 +2,10 @@
 
 #include <openssl/core_names.h>
 #include <openssl/params.h>
-#include <sys/random.h>
 
 #include <algorithm>
 
+#include "transport/platform/random.h"
 #include "transport/tls_names.h"
 
 namespace pipit::net::ossl {
@@ -13,24 +13,18 @@ namespace {
 
 constexpr std::chrono::seconds kKeyLifetime(kTicketLifetimeS);
 
-// At most 256 bytes, which the kernel gives whole.
-template <size_t n>
-bool fill(std::array<unsigned char, n>& bytes) {
-  static_assert(n <= 256);
-  return getrandom(bytes.data(), n, 0) == static_cast<ssize_t>(n);
-}
-
 }  // namespace
 
-bool TicketKeys::renew(Clock::time_point now) {
-  if (now_.valid && now - now_.made < kKeyLifetime) return true;
+void TicketKeys::renew(Clock::time_point now) {
+  if (now_.valid && now - now_.made < kKeyLifetime) return;
   Key made;
-  if (!fill(made.name) || !fill(made.cipher) || !fill(made.mac)) return false;
+  fill_random(made.name.data(), made.name.size());
+  fill_random(made.cipher.data(), made.cipher.size());
+  fill_random(made.mac.data(), made.mac.size());
   made.made = now;
   made.valid = true;
   before_ = now_;
   now_ = made;
-  return true;
 }
 
 int TicketKeys::prepare(unsigned char* name, unsigned char* iv, EVP_CIPHER_CTX* cipher,
@@ -40,7 +34,7 @@ int TicketKeys::prepare(unsigned char* name, unsigned char* iv, EVP_CIPHER_CTX* 
   {
     const std::lock_guard lock(mutex_);
     const Clock::time_point now = Clock::now();
-    if (!renew(now)) return -1;
+    renew(now);
     const auto named = [name](const Key& one) {
       return one.valid && std::equal(one.name.begin(), one.name.end(), name);
     };
@@ -50,7 +44,7 @@ int TicketKeys::prepare(unsigned char* name, unsigned char* iv, EVP_CIPHER_CTX* 
   }
   if (make) {
     std::array<unsigned char, 16> fresh;
-    if (!fill(fresh)) return -1;
+    fill_random(fresh.data(), fresh.size());
     std::copy(fresh.begin(), fresh.end(), iv);
     std::copy(key.name.begin(), key.name.end(), name);
   }

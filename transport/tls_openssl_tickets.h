@@ -27,7 +27,7 @@ class TicketKeys {
     Clock::time_point made;
     bool valid = false;
   };
-  bool renew(Clock::time_point now);
+  void renew(Clock::time_point now);
 
   std::mutex mutex_;
   Key now_, before_;

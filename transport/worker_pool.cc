@@ -1,7 +1,6 @@
 #include "transport/worker_pool.h"
 
-#include <sys/resource.h>
-
+#include "transport/platform/thread.h"
 #include "transport/start_thread.h"
 
 namespace pipit::net {
@@ -44,7 +43,7 @@ void WorkerPool::stop() {
 }
 
 void WorkerPool::run() {
-  if (niceness_ != 0) setpriority(PRIO_PROCESS, 0, niceness_);  // on Linux, of this thread alone
+  if (niceness_ != 0) lower_thread_priority(niceness_);
   std::unique_lock lock(mutex_);
   while (!stopping_) {
     if (tasks_.empty()) {

@@ -1,11 +1,11 @@
 #include "transport/ws_client.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <utility>
+
+#include "transport/platform/random.h"
 
 namespace pipit::net {
 namespace {
@@ -19,7 +19,7 @@ constexpr size_t kFramePayload = 64 * 1024;
 // Nobody can foresee the masks, so no payload looks like a request to a cache on the way.
 uint32_t next_mask() {
   uint32_t mask = 0;
-  (void)!getentropy(&mask, sizeof mask);  // fails only for more than 256 bytes
+  fill_random(&mask, sizeof mask);
   return mask;
 }
 

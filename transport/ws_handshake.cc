@@ -1,7 +1,5 @@
 #include "transport/ws_handshake.h"
 
-#include <arpa/inet.h>
-
 #include <algorithm>
 #include <array>
 #include <charconv>
@@ -9,6 +7,7 @@
 
 #include "protocol/base64.h"
 #include "transport/http/response_writer.h"
+#include "transport/platform/address.h"
 #include "transport/sha1.h"
 #include "transport/ws_deflate.h"
 
@@ -132,11 +131,7 @@ std::optional<int> negotiated_window(const HttpHead& head) {
   return std::nullopt;
 }
 
-bool is_ip(const std::string& text) {
-  std::array<unsigned char, sizeof(in6_addr)> address;
-  return inet_pton(AF_INET, text.c_str(), address.data()) == 1 ||
-         inet_pton(AF_INET6, text.c_str(), address.data()) == 1;
-}
+bool is_ip(const std::string& text) { return !parse_ip(text).empty(); }
 
 // False: they are too large.
 bool keep_headers(const HttpHead& head, const WsHandshakeRules& rules, WsUpgrade& result) {

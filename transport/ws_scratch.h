@@ -2,8 +2,6 @@
 //
 // Buffers are taken out and given back, because a callback of one stream may lead into another.
 #pragma once
-#include <sys/uio.h>
-
 #include <algorithm>
 #include <array>
 #include <cstring>
@@ -15,6 +13,7 @@
 #include <vector>
 
 #include "transport/fast_deflate.h"
+#include "transport/platform/iovec.h"
 #include "transport/ws_deflate.h"
 #include "transport/ws_stream.h"
 

@@ -7,8 +7,6 @@
 // I3  Of a compressed message the last byte is not taken before the kernel has all of it (tail_):
 //     the caller goes on waiting, and his deadlines go on counting.
 #pragma once
-#include <sys/uio.h>
-
 #include <cstddef>
 #include <cstdint>
 #include <span>
@@ -16,6 +14,7 @@
 #include <string_view>
 
 #include "transport/byte_stream.h"
+#include "transport/platform/iovec.h"
 #include "transport/ws_scratch.h"
 
 namespace pipit::net {

@@ -4,11 +4,12 @@ busy = get_option('b_sanitize').contains('address') ? ['optimization=1'] : []
 store_sources = files(
   'check.cc', 'checkpoint.cc', 'commit.cc', 'count.cc', 'due.cc', 'faults.cc', 'file_snapshot.cc', 'file_store.cc', 'id_filter.cc', 'index.cc',
   'index_file.cc', 'lookup.cc', 'mark.cc', 'memory_snapshot.cc', 'memory_store.cc', 'memory_stream.cc',
-  'message_cache.cc', 'packing.cc', 'part_scan.cc', 'posix_vfs.cc', 'quick_read.cc', 'reads.cc', 'record.cc',
+  'message_cache.cc', 'packing.cc', 'part_scan.cc', 'quick_read.cc', 'reads.cc', 'record.cc',
   'recovery.cc', 'removal.cc', 'scrub.cc', 'segment_files.cc', 'segment_scan.cc', 'sequence_set.cc', 'space.cc',
-  'start_thread.cc', 'state.cc', 'store_thread.cc', 'stream_list.cc', 'subject_merge.cc', 'tidy.cc', 'trim.cc', 'vfs.cc')
+  'state.cc', 'store_thread.cc', 'stream_list.cc', 'subject_merge.cc', 'tidy.cc', 'trim.cc', 'vfs.cc')
+subdir('platform')
 store_lib = static_library('pipit_store', store_sources, kwargs: folder_library,
   cpp_args: ['-Wconversion'], override_options: one_part + busy,
   dependencies: [xxhash, lz4, threads])
-store = declare_dependency(link_with: store_lib,
+store = declare_dependency(link_with: [store_lib, store_platform_libs],
   include_directories: [build_root, public_headers], dependencies: [lz4, threads])

@@ -1,13 +1,11 @@
 #include "server/accounts/abuse_address.h"
 
-#include <arpa/inet.h>
-#include <netinet/in.h>
-
 #include <algorithm>
 #include <charconv>
 #include <cstring>
 
 #include "protocol/ascii.h"
+#include "transport/platform/address.h"
 
 namespace pipit {
 namespace {
@@ -27,14 +25,13 @@ std::string_view without_port(std::string_view text) {
 }  // namespace
 
 std::optional<IpAddress> IpAddress::parse(std::string_view text) {
-  const std::string terminated(text);
-  if (terminated.size() != std::strlen(terminated.c_str())) return std::nullopt;
+  const std::string ip = net::parse_ip(text);
+  if (ip.empty()) return std::nullopt;
   IpAddress address;
-  if (inet_pton(AF_INET6, terminated.c_str(), address.bytes.data()) == 1) return address;
   address.bytes.fill(0);
   address.bytes[10] = address.bytes[11] = 0xff;
-  if (inet_pton(AF_INET, terminated.c_str(), address.bytes.data() + kV4Offset) == 1) return address;
-  return std::nullopt;
+  std::memcpy(address.bytes.data() + (ip.size() == 4 ? kV4Offset : 0), ip.data(), ip.size());
+  return address;
 }
 
 bool IpAddress::is_v4() const {

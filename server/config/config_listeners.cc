@@ -1,7 +1,5 @@
 #include "server/config/config_listeners.h"
 
-#include <sys/un.h>
-
 #include <algorithm>
 #include <array>
 #include <charconv>
@@ -22,6 +20,7 @@
 #include "server/config/config_tls.h"
 #include "server/config/config_value.h"
 #include "server/https/host_port.h"
+#include "transport/platform/unix_socket_file.h"
 
 namespace pipit {
 namespace {
@@ -33,7 +32,6 @@ constexpr const char* kNeedsProtocol = "a listener needs a protocol: nats, webso
 constexpr const char* kNeedsOctalMode =
     "the mode of a Unix socket is an octal number from \"0001\" to \"0777\", such as \"0660\"";
 constexpr uint32_t kAllPermissions = 0777;
-constexpr size_t kMaxSocketPath = sizeof(sockaddr_un::sun_path) - 1;
 
 class ListenersReader : private ConfigReader {
  public:
@@ -100,8 +98,8 @@ void validate_listener(const Options& options, const ListenerOptions& listener,
     fail(path, "a listener has a port (`listen`) or the path of a socket (`unix`), not both");
   if (listener.port < -1 || listener.port > UINT16_MAX)
     fail(listener.port, "the port of a listener must be between -1 and 65535");
-  if (path.size() > kMaxSocketPath)
-    fail(path, "the path of a Unix socket has at most " + std::to_string(kMaxSocketPath) +
+  if (const size_t most = net::UnixSocketFile::max_path_size(); path.size() > most)
+    fail(path, "the path of a Unix socket has at most " + std::to_string(most) +
                    " bytes, this one has " + std::to_string(path.size()));
   if (path.find('\0') != std::string::npos)
     fail(path, "the path of a Unix socket cannot contain a zero byte");

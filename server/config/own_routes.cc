@@ -1,60 +1,30 @@
 #include "server/config/own_routes.h"
 
-#include <ifaddrs.h>
-#include <netdb.h>
-#include <netinet/in.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <chrono>
-#include <cstring>
-#include <memory>
 
 #include "server/https/host_port.h"
 #include "server/https/name_lookup.h"
+#include "transport/platform/address.h"
 
 namespace pipit {
 namespace {
 
-bool same_host(const sockaddr* a, const sockaddr* b) {
-  if (a == nullptr || b == nullptr || a->sa_family != b->sa_family) return false;
-  if (a->sa_family == AF_INET)
-    return reinterpret_cast<const sockaddr_in*>(a)->sin_addr.s_addr ==
-           reinterpret_cast<const sockaddr_in*>(b)->sin_addr.s_addr;
-  return a->sa_family == AF_INET6 &&
-         std::memcmp(&reinterpret_cast<const sockaddr_in6*>(a)->sin6_addr,
-                     &reinterpret_cast<const sockaddr_in6*>(b)->sin6_addr, sizeof(in6_addr)) == 0;
-}
-
 // Debian gives the machine's name the address 127.0.1.1, which no interface lists.
-bool is_in_loopback_net(const sockaddr* address) {
-  return address->sa_family == AF_INET &&
-         ntohl(reinterpret_cast<const sockaddr_in*>(address)->sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
-}
-
-bool is_own_name(const std::string& host) {
-  char name[256] = {};
-  return gethostname(name, sizeof name - 1) == 0 && host == name;
-}
+bool is_in_loopback_net(const std::string& ip) { return ip.size() == 4 && ip[0] == 127; }
 
 bool is_this_machine(const std::string& host) {
   // In a container it may be long until the name can be looked up.
-  if (is_own_name(host)) return true;
+  if (host == net::host_name()) return true;
   std::string fault;
   const web::Addresses found =
       web::look_up(host, 0, std::chrono::steady_clock::now() + std::chrono::seconds(2),
                    [] { return false; }, fault);
-  ifaddrs* own = nullptr;
-  if (found == nullptr || getifaddrs(&own) != 0) return false;
-  const std::unique_ptr<ifaddrs, decltype(&freeifaddrs)> owned(own, &freeifaddrs);
-  const auto is_own = [own](const sockaddr* address) {
-    for (const ifaddrs* each = own; each != nullptr; each = each->ifa_next)
-      if (same_host(each->ifa_addr, address)) return true;
-    return false;
-  };
-  for (const addrinfo* each = found.get(); each != nullptr; each = each->ai_next)
-    if (!is_own(each->ai_addr) && !is_in_loopback_net(each->ai_addr)) return false;
-  return true;
+  const std::vector<net::OwnAddress> own = net::own_addresses();
+  return !found.empty() && std::ranges::all_of(found, [&own](const net::SocketAddress& one) {
+    return is_in_loopback_net(one.ip) ||
+           std::ranges::find(own, one.ip, &net::OwnAddress::ip) != own.end();
+  });
 }
 
 }  // namespace

@@ -1,11 +1,7 @@
 #include "server/crypto/identity.h"
 
-#include <sys/random.h>
-
 #include <bit>
-#include <cerrno>
 #include <cstddef>
-#include <cstdlib>
 
 #include "protocol/base64.h"
 #include "server/crypto/nkey.h"
@@ -23,17 +19,6 @@ std::string make_unique_id() {
       if (byte < 248 && id.size() < 22) id += kLetters[byte % 62];
   }
   return id;
-}
-
-void fill_random(void* out, size_t size) {
-  auto* bytes = static_cast<unsigned char*>(out);
-  while (size > 0) {
-    const ssize_t n = getrandom(bytes, size, 0);
-    if (n < 0 && errno == EINTR) continue;
-    if (n < 0) std::abort();  // no entropy call on this kernel: nothing safe can be made
-    bytes += n;
-    size -= static_cast<size_t>(n);
-  }
 }
 
 std::string make_nonce() {

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "pipit/result.h"
+#include "transport/platform/random.h"
 
 namespace pipit {
 
@@ -18,8 +19,7 @@ std::string make_unique_id();
 // 15 letters that a client signs to show its key. Any thread.
 std::string make_nonce();
 
-// From the kernel, for secrets too.
-void fill_random(void* out, size_t size);
+using net::fill_random;
 
 // xoshiro256**, seeded from the kernel or, in a simulation, by hand. One thread.
 class Random {
@@ -30,11 +30,18 @@ class Random {
   // 0 <= result < bound, evenly. Requires: bound > 0.
   uint64_t below(uint64_t bound) {
     PIPIT_ASSERT(bound > 0);
-    return static_cast<uint64_t>((static_cast<Wide>(next()) * bound) >> 64);
+    return high_product(next(), bound);
+  }
+
+  // The upper 64 bits of a * b. Not every CPU has a type of 128 bits.
+  static constexpr uint64_t high_product(uint64_t a, uint64_t b) {
+    constexpr uint64_t kLow = UINT32_MAX;
+    const uint64_t first = (a >> 32) * (b & kLow) + ((a & kLow) * (b & kLow) >> 32);
+    const uint64_t second = (a & kLow) * (b >> 32) + (first & kLow);
+    return (a >> 32) * (b >> 32) + (first >> 32) + (second >> 32);
   }
 
  private:
-  __extension__ using Wide = unsigned __int128;
   uint64_t state_[4];
 };
 

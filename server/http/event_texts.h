@@ -1,8 +1,6 @@
 // EventTexts: what all event streams of a reactor share, because most of them send the same messages at the same time.
 // One thread.
 #pragma once
-#include <sys/uio.h>
-
 #include <cstddef>
 #include <span>
 #include <string>
@@ -12,6 +10,7 @@
 
 #include "protocol/server_text.h"
 #include "transport/free_text.h"
+#include "transport/platform/iovec.h"
 
 namespace pipit::http_api {
 

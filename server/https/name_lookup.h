@@ -2,19 +2,16 @@
 #pragma once
 #include <chrono>
 #include <functional>
-#include <memory>
 #include <string>
+#include <vector>
 
-struct addrinfo;
+#include "transport/platform/address.h"
 
 namespace pipit::web {
 
-struct FreeAddresses {
-  void operator()(addrinfo* list) const;
-};
-using Addresses = std::unique_ptr<addrinfo, FreeAddresses>;
+using Addresses = std::vector<net::SocketAddress>;
 
-// The addresses of `host` for TCP; null: `fault` says why there are none. Asks `cancelled` several times a
+// The addresses of `host` for TCP; empty: `fault` says why there are none. Asks `cancelled` several times a
 // second.
 Addresses look_up(const std::string& host, int port, std::chrono::steady_clock::time_point deadline,
                   const std::function<bool()>& cancelled, std::string& fault);

@@ -1,8 +1,6 @@
 // TimedSocket: a connection to another machine for a thread that may wait: until a deadline, or until somebody
 // cancels it. One thread.
 #pragma once
-#include <sys/socket.h>
-
 #include <chrono>
 #include <cstddef>
 #include <string>
@@ -10,6 +8,7 @@
 #include <utility>
 
 #include "server/https/name_lookup.h"
+#include "transport/platform/socket.h"
 
 namespace pipit::web {
 
@@ -37,9 +36,9 @@ class TimedSocket {
   int release() { return std::exchange(fd_, -1); }
 
  private:
-  int try_address(const addrinfo& address, Clock::time_point until);
-  int wait(short events, Clock::time_point until);
-  int until_ready(short events);
+  int try_address(const net::SocketAddress& address, Clock::time_point until);
+  int wait(net::Ready ready, Clock::time_point until);
+  int wait_after(ptrdiff_t failure, net::Ready ready);
   static int left_ms(Clock::time_point until);
   std::string text_of(int fault);
 

@@ -1,8 +1,5 @@
 #include "server/https/web_client.h"
 
-#include <sys/eventfd.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <string_view>
 #include <utility>
@@ -27,14 +24,9 @@ Error failed(Errc code, const WebAddress& address, std::string_view why) {
 
 }  // namespace
 
-WebClient::WebClient(Settings settings)
-    : settings_(std::move(settings)), cancelled_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
+WebClient::WebClient(Settings settings) : settings_(std::move(settings)) {}
 
-WebClient::~WebClient() {
-  if (cancelled_ >= 0) close(cancelled_);
-}
-
-void WebClient::cancel() { eventfd_write(cancelled_, 1); }
+void WebClient::cancel() { cancelled_.set(); }
 
 Result<std::string> WebClient::get(const WebAddress& address) {
   const Clock::time_point deadline = Clock::now() + std::chrono::nanoseconds(settings_.timeout_ns);
@@ -56,7 +48,7 @@ Result<std::string> WebClient::get(const WebAddress& address) {
 
 Result<std::string> WebClient::try_get(const WebAddress& address, Clock::time_point deadline,
                                        std::string& redirect) {
-  SecureSocket channel(deadline, cancelled_);
+  SecureSocket channel(deadline, cancelled_.descriptor());
   const auto broken = [&](const std::string& why) {
     return failed(channel.timed_out() ? Errc::timeout : Errc::io, address, why);
   };

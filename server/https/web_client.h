@@ -12,6 +12,7 @@
 
 #include "pipit/result.h"
 #include "server/https/web_address.h"
+#include "transport/platform/wake.h"
 #include "transport/tls_context.h"
 
 namespace pipit::web {
@@ -26,8 +27,6 @@ class WebClient {
   static constexpr int kMaxRedirects = 3;
 
   explicit WebClient(Settings settings);
-  ~WebClient();
-  WebClient(const WebClient&) = delete;
 
   // [any thread, several at a time] What the address holds. Errc::not_found: status 404; Errc::timeout; Errc::exhausted:
   // it is too large; Errc::io: anything else. The text begins with the address.
@@ -42,7 +41,7 @@ class WebClient {
   Result<std::shared_ptr<const net::TlsContext>> context();
 
   const Settings settings_;
-  const int cancelled_;  // an eventfd
+  net::Wake cancelled_;
   std::mutex mutex_;     // of what follows
   std::shared_ptr<const net::TlsContext> context_;
   std::chrono::steady_clock::time_point loaded_;

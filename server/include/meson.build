@@ -2,7 +2,7 @@
 # meson that has Pipit as a subproject find them. `default_library` says which of the two libraries.
 pkgconfig = import('pkgconfig')
 
-library_parts = [protocol_lib, transport_lib, ws_lane_lib, router_lib, server_libs, tls_of_library_lib]
+library_parts = [protocol_lib, platform_libs, transport_lib, ws_lane_lib, router_lib, server_libs, tls_of_library_lib]
 library_needs = [libuv, simdjson, libmd, lz4, snappy, wslay, zlib, libcrypt, sodium, threads] + mbedtls
 if get_option('default_library') != 'shared'
   pipit_static = static_library('pipit', link_whole: library_parts, dependencies: library_needs,

@@ -13,11 +13,11 @@
 #include "server/broker/broker.h"
 #include "server/threads/mailbox.h"
 #include "transport/loop.h"
+#include "transport/platform/unix_socket_file.h"
 #include "transport/tcp_listener.h"
 #include "transport/tls_context.h"
 #include "transport/tls_handshakes.h"
 #include "transport/tls_stream.h"
-#include "transport/unix_socket_file.h"
 
 namespace pipit {
 

@@ -1,31 +1,16 @@
 #include "server/leaf/leaf_address.h"
 
-#include <arpa/inet.h>
-#include <ifaddrs.h>
-#include <net/if.h>
-#include <netinet/in.h>
-
 #include "server/https/host_port.h"
+#include "transport/platform/address.h"
 
 namespace pipit {
 namespace {
 
 // The first IPv4 address that is not of the loopback interface.
 std::string reachable_address() {
-  std::string found = "127.0.0.1";
-  ifaddrs* list = nullptr;
-  if (getifaddrs(&list) != 0) return found;
-  for (const ifaddrs* one = list; one != nullptr; one = one->ifa_next) {
-    if (one->ifa_addr == nullptr || one->ifa_addr->sa_family != AF_INET) continue;
-    if ((one->ifa_flags & IFF_LOOPBACK) != 0 || (one->ifa_flags & IFF_UP) == 0) continue;
-    char text[INET_ADDRSTRLEN];
-    const auto& address = reinterpret_cast<const sockaddr_in*>(one->ifa_addr)->sin_addr;
-    if (inet_ntop(AF_INET, &address, text, sizeof text) == nullptr) continue;
-    found = text;
-    break;
-  }
-  freeifaddrs(list);
-  return found;
+  for (const net::OwnAddress& one : net::own_addresses())
+    if (one.ip.size() == 4 && !one.is_loopback) return net::ip_text(one.ip);
+  return "127.0.0.1";
 }
 
 }  // namespace

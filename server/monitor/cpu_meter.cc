@@ -1,19 +1,10 @@
 #include "server/monitor/cpu_meter.h"
 
-#include <sys/resource.h>
-
 #include <cmath>
 
 #include "pipit/options.h"
 
 namespace pipit {
-
-int64_t used_cpu_ns() {
-  rusage usage;
-  getrusage(RUSAGE_SELF, &usage);
-  return (usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) * kNsPerSecond +
-         (usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) * 1000;
-}
 
 double CpuMeter::percent(int64_t now_ns, int64_t used_ns) {
   const int64_t span = now_ns - since_ns_;

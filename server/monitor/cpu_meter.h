@@ -2,10 +2,11 @@
 #pragma once
 #include <cstdint>
 
+#include "transport/platform/process.h"
+
 namespace pipit {
 
-// CPU time of the process so far.
-int64_t used_cpu_ns();
+using net::used_cpu_ns;
 
 class CpuMeter {
  public:

@@ -1,13 +1,5 @@
 #include "server/monitor/monitor_http.h"
 
-#include <netinet/in.h>
-#include <netinet/tcp.h>
-#include <poll.h>
-#include <sys/ioctl.h>
-#include <sys/socket.h>
-#include <time.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <array>
 #include <iterator>
@@ -29,6 +21,8 @@
 #include "transport/handover_stream.h"
 #include "transport/http/head.h"
 #include "transport/http/response_writer.h"
+#include "transport/platform/clock.h"
+#include "transport/platform/socket.h"
 #include "transport/tcp_listener.h"
 #include "transport/tcp_stream.h"
 
@@ -47,30 +41,13 @@ constexpr int64_t kCrowdedLookNs = 100 * kNsPerMs;
 constexpr int64_t kLostLookNs = kNsPerSecond;
 constexpr size_t kFirstBuffer = 4096;  // of a request's head; it grows to net::kMaxHttpHead
 
-bool has_unread_input(int fd) {
-  int bytes = 0;
-  return ioctl(fd, FIONREAD, &bytes) == 0 && bytes > 0;
-}
-
-bool has_hung_up(int fd) {
-  pollfd socket{fd, POLLRDHUP, 0};
-  return poll(&socket, 1, 0) > 0;
-}
-
 // How long a connection that was just accepted has waited in the kernel without sending anything.
 int64_t silent_in_backlog_ns(int fd) {
-  tcp_info info{};
-  socklen_t size = sizeof info;
-  if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0 || has_unread_input(fd)) return 0;
-  return int64_t{info.tcpi_last_data_recv} * kNsPerMs;
+  return net::has_unread_input(fd) ? 0 : net::silent_for_ns(fd);
 }
 
 std::string http_date() {
-  const time_t now = time(nullptr);
-  tm parts;
-  gmtime_r(&now, &parts);
-  char text[64];
-  return {text, strftime(text, sizeof text, "%a, %d %b %Y %H:%M:%S GMT", &parts)};
+  return net::format_time(net::unix_clock_ns(), net::Zone::utc, "%a, %d %b %Y %H:%M:%S GMT");
 }
 
 // Each connection carries one request.
@@ -170,9 +147,10 @@ struct MonitorHttp::Impl {
     // waits for the server is idle only if it has given up, as scrapers do while a disk hangs.
     bool is_idle(int64_t now_ns) {
       if (ended_) return false;
-      if (!asked_) return now_ns - waited_since_ns_ >= kCrowdedRequestNs && !has_unread_input(fd_);
+      if (!asked_)
+        return now_ns - waited_since_ns_ >= kCrowdedRequestNs && !net::has_unread_input(fd_);
       if (now_ns - waited_since_ns_ < kCrowdedUnreadNs) return false;
-      if (out_.empty()) return has_hung_up(fd_);
+      if (out_.empty()) return net::has_hung_up(fd_);
       const size_t before = std::exchange(unsent_, stream_->unsent_bytes());
       if (unsent_ >= before) return true;
       waited_since_ns_ = now_ns;

@@ -1,34 +1,18 @@
 #include "server/monitor/process_usage.h"
 
-#include <poll.h>
-#include <sys/eventfd.h>
-#include <sys/resource.h>
-#include <sys/stat.h>
-#include <unistd.h>
-
 #include <algorithm>
-#include <array>
 #include <cerrno>
-#include <cinttypes>
-#include <cstdio>
 #include <cstdlib>
 
 #include "server/files/read_file.h"
 #include "server/monitor/control_groups.h"
+#include "transport/platform/file.h"
+#include "transport/platform/socket.h"
 
 namespace pipit {
 
-int64_t resident_bytes() {
-  int64_t pages = 0;
-  if (std::FILE* f = std::fopen("/proc/self/statm", "re")) {
-    if (std::fscanf(f, "%*d %" SCNd64, &pages) != 1) pages = 0;
-    std::fclose(f);
-  }
-  return pages * sysconf(_SC_PAGESIZE);
-}
-
 uint64_t memory_limit_bytes(const std::string& root, std::string_view membership) {
-  int64_t least = int64_t{sysconf(_SC_PHYS_PAGES)} * sysconf(_SC_PAGESIZE);
+  auto least = static_cast<int64_t>(net::physical_memory_bytes());
   for (const ControlGroup& group : control_groups(root, membership, "memory"))
     for (const int64_t bytes :
          numbers_in(group.folder + (group.version_2 ? "/memory.max" : "/memory.limit_in_bytes")))
@@ -36,22 +20,17 @@ uint64_t memory_limit_bytes(const std::string& root, std::string_view membership
   return static_cast<uint64_t>(std::max<int64_t>(least, 0));
 }
 
-uint64_t open_files_limit() {
-  rlimit limit{};
-  return getrlimit(RLIMIT_NOFILE, &limit) == 0 ? limit.rlim_cur : 0;
-}
-
 int lack_of_descriptors() {
-  const int fd = eventfd(0, EFD_CLOEXEC);
-  if (fd < 0) return errno == EMFILE || errno == ENFILE ? errno : 0;
-  close(fd);
+  const int fd = net::open_spare_descriptor();
+  if (fd < 0) return fd == -EMFILE || fd == -ENFILE ? -fd : 0;
+  net::close_socket(fd);
   return 0;
 }
 
 std::optional<uint64_t> open_files_by_kernel() {
-  struct stat folder {};
-  if (stat("/proc/self/fd", &folder) != 0 || folder.st_size <= 0) return std::nullopt;
-  return static_cast<uint64_t>(folder.st_size);
+  const auto folder = net::file_status("/proc/self/fd");
+  if (!folder || folder->size == 0) return std::nullopt;
+  return folder->size;
 }
 
 // The limit may be a billion, so the size of the table of descriptors is the better end. It cannot be read if no
@@ -65,12 +44,10 @@ OpenFileCount::OpenFileCount() : end_(std::min<uint64_t>(open_files_limit(), 1 <
 }
 
 bool OpenFileCount::step() {
-  std::array<pollfd, 512> some{};
-  // poll() refuses more entries than the process may have files.
-  const size_t count = std::min<uint64_t>({some.size(), end_ - next_, open_files_limit()});
-  for (size_t i = 0; i < count; ++i) some[i].fd = static_cast<int>(next_++);
-  if (poll(some.data(), count, 0) >= 0)
-    for (size_t i = 0; i < count; ++i) files_ += (some[i].revents & POLLNVAL) == 0 ? 1U : 0U;
+  const auto count = static_cast<size_t>(
+      std::min<uint64_t>({net::kMaxCountedDescriptors, end_ - next_, open_files_limit()}));
+  files_ += net::count_open_descriptors(static_cast<int>(next_), count);
+  next_ += count;
   return next_ == end_ || count == 0;
 }
 

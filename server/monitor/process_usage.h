@@ -5,17 +5,19 @@
 #include <string>
 #include <string_view>
 
+#include "transport/platform/process.h"
+
 namespace pipit {
 
-int64_t resident_bytes();
+using net::open_files_limit;
+using net::resident_bytes;
 
 // The memory of the machine, or less if a control group limits it. `root` and `membership`: see control_groups().
 uint64_t memory_limit_bytes(const std::string& root, std::string_view membership);
 
-uint64_t open_files_limit();
 // EMFILE or ENFILE if the process cannot open another file now, else 0. Cheaper than a count.
 int lack_of_descriptors();
-// Nothing before Linux 6.2, which does not tell; then OpenFileCount counts them.
+// Only Linux tells, from 6.2 on. Otherwise OpenFileCount counts them.
 std::optional<uint64_t> open_files_by_kernel();
 
 // Counts open files in steps, each of which takes a fraction of a millisecond.

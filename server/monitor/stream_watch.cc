@@ -1,11 +1,10 @@
 #include "server/monitor/stream_watch.h"
 
-#include <sys/statvfs.h>
-#include <time.h>
-
 #include <algorithm>
 #include <chrono>
+#include <filesystem>
 #include <memory>
+#include <system_error>
 #include <thread>
 #include <tuple>
 #include <utility>
@@ -17,6 +16,7 @@
 #include "server/jetstream_host/setup/outbox_stream.h"
 #include "server/monitor/forecast.h"
 #include "server/mqtt/mqtt.h"
+#include "transport/platform/clock.h"
 
 namespace pipit {
 namespace {
@@ -83,12 +83,6 @@ int64_t estimated_ns(const StreamFigures& stream, uint64_t seq) {
                        static_cast<double>(stream.last_seq - stream.first_seq);
   return stream.first_ns +
          static_cast<int64_t>(share * static_cast<double>(stream.last_ns - stream.first_ns));
-}
-
-int64_t clock_now_ns(clockid_t clock) {
-  timespec now;
-  clock_gettime(clock, &now);
-  return int64_t{now.tv_sec} * kNsPerSecond + now.tv_nsec;
 }
 
 bool holds_all_it_may(const ConsumerFigures& consumer) {
@@ -346,10 +340,10 @@ StoreFigures StreamWatch::look(const js::JetStream& jetstream, const StreamsWant
   all.folder = jetstream.settings().folder;
   all.max_storage = jetstream.settings().max->file.load();
   all.max_memory = jetstream.settings().max->memory.load();
-  struct statvfs disk;
-  if (statvfs(all.folder.c_str(), &disk) == 0) {
-    all.disk_size = uint64_t{disk.f_blocks} * disk.f_frsize;
-    all.disk_free = uint64_t{disk.f_bavail} * disk.f_frsize;
+  std::error_code error;
+  if (const auto disk = std::filesystem::space(all.folder, error); !error) {
+    all.disk_size = disk.capacity;
+    all.disk_free = disk.available;
   }
   std::vector<std::unique_ptr<StreamFigures>> streams;  // candidates refer to them
   std::vector<Candidate> candidates;
@@ -416,12 +410,12 @@ void look_at_streams(Broker& broker, const std::shared_ptr<StreamWatch>& watch,
   if (broker.jetstream == nullptr) return then({});
   js::JetStream& jetstream = *broker.jetstream;
   jetstream.later([&broker, &jetstream, watch, wanted = std::move(wanted), then = std::move(then)] {
-    const int64_t began = clock_now_ns(CLOCK_THREAD_CPUTIME_ID);
+    const int64_t began = net::thread_cpu_ns();
     StoreFigures figures =
-        watch->look(jetstream, wanted, broker.start_wall_ns, clock_now_ns(CLOCK_REALTIME));
+        watch->look(jetstream, wanted, broker.start_wall_ns, net::unix_clock_ns());
     let_reactors_run();
     if (wanted.finish) wanted.finish(figures);
-    figures.took_ns = clock_now_ns(CLOCK_THREAD_CPUTIME_ID) - began;
+    figures.took_ns = net::thread_cpu_ns() - began;
     let_reactors_run();
     broker.reactors[0]->mailbox().post(
         [then, figures = std::move(figures)]() mutable { then(std::move(figures)); });

@@ -1,7 +1,5 @@
 #include "server/process/backup_file.h"
 
-#include <unistd.h>
-
 #include <cerrno>
 #include <cstdio>
 #include <filesystem>
@@ -12,6 +10,7 @@
 #include "jetstream/archive/archive_entries.h"
 #include "jetstream/archive/s2_stream.h"
 #include "jetstream/transfer/archived_state.h"
+#include "transport/platform/file.h"
 
 namespace pipit {
 namespace {
@@ -21,7 +20,9 @@ using js::archive::archive_fault;
 constexpr uint64_t kLargestEntry = 128u << 20;
 constexpr std::string_view kConsumerEntries = "consumers/";
 
-Error file_fault() { return {Errc::io, errno, "export", std::generic_category().message(errno)}; }
+Error file_fault(int number = errno) {
+  return {Errc::io, number, "export", std::generic_category().message(number)};
+}
 
 class OpenFile final : public js::archive::ByteSource, public js::archive::ByteSink {
  public:
@@ -39,7 +40,7 @@ class OpenFile final : public js::archive::ByteSource, public js::archive::ByteS
     return {};
   }
   Result<void> sync() {
-    if (std::fflush(file_.get()) != 0 || fsync(fileno(file_.get())) != 0) return file_fault();
+    if (const int result = net::sync_file(file_.get()); result < 0) return file_fault(-result);
     return {};
   }
 
@@ -142,10 +143,10 @@ BackupFile::BackupFile(const std::string& folder, std::string_view stream)
     : path_(folder + "/" + std::string(stream) + "/stream.arc.s2") {}
 
 BackupFile::~BackupFile() {
-  if (!fresh_.empty()) (void)unlink(fresh_.c_str());
+  if (!fresh_.empty()) (void)std::remove(fresh_.c_str());
 }
 
-bool BackupFile::exists() const { return access(path_.c_str(), F_OK) == 0; }
+bool BackupFile::exists() const { return net::file_status(path_).has_value(); }
 
 Result<void> BackupFile::read(const std::function<void(const BackedUpMessage&)>& take) const {
   BackupEntries from;

@@ -1,12 +1,11 @@
 #include "server/process/cpu_count.h"
 
-#include <sched.h>
-
 #include <algorithm>
 #include <string>
 #include <vector>
 
 #include "server/monitor/control_groups.h"
+#include "transport/platform/process.h"
 
 namespace pipit {
 namespace {
@@ -33,11 +32,7 @@ uint32_t quota_cpus(const std::string& root, std::string_view membership) {
 }
 
 uint32_t usable_cpus() {
-  cpu_set_t set;
-  CPU_ZERO(&set);
-  uint32_t count = 1;
-  if (sched_getaffinity(0, sizeof set, &set) == 0)
-    count = static_cast<uint32_t>(std::max(CPU_COUNT(&set), 1));
+  const uint32_t count = net::allowed_cpus();
   const uint32_t quota = quota_cpus(kControlGroupRoot, own_control_groups());
   return quota == 0 ? count : std::min(count, quota);
 }

@@ -1,7 +1,5 @@
 #include "server/process/import_store.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
@@ -21,6 +19,7 @@
 #include "server/process/import_accounts.h"
 #include "server/process/nats_store.h"
 #include "server/process/store_secrets.h"
+#include "transport/platform/file.h"
 
 namespace pipit {
 namespace {
@@ -60,7 +59,7 @@ class ProgressBar {
   }
 
  private:
-  const bool shown_ = isatty(STDERR_FILENO) != 0;
+  const bool shown_ = net::is_terminal(2);
   const uint64_t total_;
   uint64_t done_ = 0, share_ = 0;
   std::string name_;

@@ -1,13 +1,12 @@
 #include "server/process/log_file.h"
 
-#include <time.h>
-
 #include <atomic>
 #include <condition_variable>
 #include <thread>
 #include <utility>
 #include <vector>
 
+#include "transport/platform/clock.h"
 #include "transport/start_thread.h"
 
 namespace pipit {
@@ -39,7 +38,7 @@ class LogFile::Writer : public std::enable_shared_from_this<Writer> {
 
  private:
   struct Line {
-    timespec when;
+    int64_t when_ns;
     LogLevel level;
     uint64_t left_out;  // lines that are lost between the one before and this one
     std::string text;
@@ -79,9 +78,7 @@ void LogFile::Writer::write(LogLevel level, std::string_view text) {
     ++left_out_;
     return;
   }
-  timespec now;
-  clock_gettime(CLOCK_REALTIME, &now);
-  waiting_.push_back({now, level, std::exchange(left_out_, 0), std::string(text)});
+  waiting_.push_back({net::unix_clock_ns(), level, std::exchange(left_out_, 0), std::string(text)});
   room.bytes += size;
   if (waiting_.size() == 1) changed_.notify_all();
 }
@@ -108,7 +105,7 @@ void LogFile::Writer::run() {
 void LogFile::Writer::put(const std::vector<Line>& lines, uint64_t left_out) {
   for (const Line& line : lines) {
     lost_ += line.left_out;
-    if (tell_lost() && log_.write(line.when, line.level, line.text))
+    if (tell_lost() && log_.write(line.when_ns, line.level, line.text))
       --taken_;
     else
       ++lost_;
@@ -120,9 +117,7 @@ void LogFile::Writer::put(const std::vector<Line>& lines, uint64_t left_out) {
 // False: it is of no use to try more.
 bool LogFile::Writer::tell_lost() {
   if (lost_ == 0) return true;
-  timespec now;
-  clock_gettime(CLOCK_REALTIME, &now);
-  if (!log_.write(now, LogLevel::warning, text_of_lost(lost_))) return false;
+  if (!log_.write(net::unix_clock_ns(), LogLevel::warning, text_of_lost(lost_))) return false;
   taken_ -= std::exchange(lost_, 0);
   return true;
 }

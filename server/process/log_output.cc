@@ -1,12 +1,6 @@
 #include "server/process/log_output.h"
 
-#include <fcntl.h>
-#include <poll.h>
-#include <sys/stat.h>
-#include <unistd.h>
-
 #include <algorithm>
-#include <cerrno>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
@@ -16,7 +10,11 @@
 
 #include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
-#include "server/process/syslog.h"
+#include "server/process/platform/log_descriptor.h"
+#include "server/process/platform/syslog.h"
+#include "transport/platform/clock.h"
+#include "transport/platform/file.h"
+#include "transport/platform/process.h"
 
 namespace pipit {
 namespace {
@@ -44,12 +42,17 @@ const char* name_of_level(LogLevel level) {
   return kNames[static_cast<size_t>(level)];
 }
 
-std::string json_line(const timespec& when, LogLevel level, std::string_view text) {
+// A dot and the first `digits` of the fraction of the second.
+std::string fraction_text(int64_t unix_ns, size_t digits) {
+  return '.' + std::to_string(kNsPerSecond + unix_ns % kNsPerSecond).substr(1, digits);
+}
+
+std::string json_line(int64_t when_ns, LogLevel level, std::string_view text) {
   std::string line;
   proto::JsonWriter json(line);
   json.begin_object();
-  json.field("time", proto::format_unix_ns(when.tv_sec * kNsPerSecond + when.tv_nsec));
-  json.field("level", name_of_level(level)).field("pid", getpid()).field("message", text);
+  json.field("time", proto::format_unix_ns(when_ns));
+  json.field("level", name_of_level(level)).field("pid", net::process_id()).field("message", text);
   json.end_object();
   return line;
 }
@@ -57,9 +60,9 @@ std::string json_line(const timespec& when, LogLevel level, std::string_view tex
 // systemd says by this variable which file is its journal.
 bool is_journal(int fd) {
   const char* const journal = getenv("JOURNAL_STREAM");
-  struct stat info;
-  return journal != nullptr && fstat(fd, &info) == 0 &&
-         std::to_string(info.st_dev) + ":" + std::to_string(info.st_ino) == journal;
+  if (journal == nullptr) return false;
+  const auto file = net::file_status(fd);
+  return file && std::to_string(file->device) + ":" + std::to_string(file->inode) == journal;
 }
 
 std::string journal_prefix(LogLevel level) {
@@ -74,62 +77,49 @@ void print_before_log(LogLevel level, const std::string& program, const std::str
 }
 
 LogOutput::LogOutput(Settings settings, int fd) : settings_(std::move(settings)), fd_(fd) {
-  struct stat info;
-  if (!settings_.path.empty() && fstat(fd_, &info) == 0) size_ = info.st_size;
-  colour_ = fd_ == 2 && isatty(fd_) == 1;
+  if (const auto file = net::file_status(fd_); file && !settings_.path.empty())
+    size_ = static_cast<int64_t>(file->size);
+  colour_ = fd_ == 2 && net::is_terminal(fd_);
   to_journal_ = fd_ == 2 && is_journal(fd_);
 }
 
 LogOutput::~LogOutput() {
-  if (fd_ > 2) ::close(fd_);
+  if (fd_ > 2) close_log(fd_);
 }
 
 Result<int> LogOutput::open(const Settings& settings, bool wait) {
   if (settings.to_syslog()) return open_syslog(settings.remote_syslog);
   const std::string& path = settings.path;
   if (path.empty()) return 2;
-  const int flags = O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | (wait ? 0 : O_NONBLOCK);
-  const int fd = ::open(path.c_str(), flags, 0640);
-  if (fd >= 0) {
-    if (!wait) fcntl(fd, F_SETFL, O_APPEND);
-    return fd;
-  }
-  return Error{Errc::io, errno, "open",
-               "error opening logfile: " + path + ": " + std::strerror(errno)};
+  const int fd = open_log_file(path, wait);
+  if (fd >= 0) return fd;
+  return Error{Errc::io, -fd, "open", "error opening logfile: " + path + ": " + std::strerror(-fd)};
 }
 
-std::string LogOutput::format(const timespec& when, LogLevel level, std::string_view text) const {
+std::string LogOutput::format(int64_t when_ns, LogLevel level, std::string_view text) const {
   if (settings_.to_syslog())
-    return syslog_line(when, level, text, !settings_.remote_syslog.empty());
+    return syslog_line(when_ns, level, text, !settings_.remote_syslog.empty());
   std::string line(torn_ ? "\n" : "");
   if (to_journal_) line += journal_prefix(level);
-  line += settings_.json ? json_line(when, level, text) : format_text(when, level, text);
+  line += settings_.json ? json_line(when_ns, level, text) : format_text(when_ns, level, text);
   line += '\n';
   return line;
 }
 
-std::string LogOutput::format_text(const timespec& when, LogLevel level,
-                                   std::string_view text) const {
-  char head[96];
-  size_t n = static_cast<size_t>(std::snprintf(head, sizeof head, "[%d] ", getpid()));
+std::string LogOutput::format_text(int64_t when_ns, LogLevel level, std::string_view text) const {
+  std::string line = "[" + std::to_string(net::process_id()) + "] ";
   if (settings_.time) {
-    tm parts;
-    if (settings_.utc)
-      gmtime_r(&when.tv_sec, &parts);
-    else
-      localtime_r(&when.tv_sec, &parts);
-    n += strftime(head + n, sizeof head - n, "%Y/%m/%d %H:%M:%S", &parts);
-    n += static_cast<size_t>(
-        std::snprintf(head + n, sizeof head - n, ".%06ld ", when.tv_nsec / 1000));
+    line += net::format_time(when_ns, settings_.utc ? net::Zone::utc : net::Zone::local,
+                             "%Y/%m/%d %H:%M:%S");
+    line += fraction_text(when_ns, 6) + ' ';
   }
-  std::string line(head, n);
   line += label(level, colour_);
   line += text;
   return line;
 }
 
-bool LogOutput::write(const timespec& when, LogLevel level, std::string_view text) {
-  const std::string line = format(when, level, text);
+bool LogOutput::write(int64_t when_ns, LogLevel level, std::string_view text) {
+  const std::string line = format(when_ns, level, text);
   if (settings_.size_limit > 0 && fd_ > 2 &&
       size_ + static_cast<int64_t>(line.size()) > settings_.size_limit)
     rotate();
@@ -138,24 +128,12 @@ bool LogOutput::write(const timespec& when, LogLevel level, std::string_view tex
   // It was started anew since: another try, on a new connection.
   const auto opened = open(settings_, false);
   if (!opened.ok()) return false;
-  ::close(std::exchange(fd_, opened.value()));
+  close_log(std::exchange(fd_, opened.value()));
   return put(line);
 }
 
 bool LogOutput::put(std::string_view line) {
-  size_t done = 0;
-  while (done < line.size()) {
-    const ssize_t n = ::write(fd_, line.data() + done, line.size() - done);
-    if (n > 0) {
-      done += static_cast<size_t>(n);
-    } else if (n < 0 && errno == EAGAIN) {
-      // Somebody who shares stderr with us made it non-blocking.
-      pollfd room{fd_, POLLOUT, 0};
-      poll(&room, 1, -1);
-    } else if (n == 0 || errno != EINTR) {
-      break;
-    }
-  }
+  const size_t done = write_log(fd_, line);
   size_ += static_cast<int64_t>(done);
   if (done > 0) torn_ = done < line.size();
   return done == line.size();
@@ -163,25 +141,20 @@ bool LogOutput::put(std::string_view line) {
 
 // Not once it was opened anew: what bears the name now is somebody else's.
 bool LogOutput::bears_name() const {
-  struct stat own, named;
-  return fstat(fd_, &own) != 0 || stat(settings_.path.c_str(), &named) != 0 ||
-         (own.st_dev == named.st_dev && own.st_ino == named.st_ino);
+  const auto own = net::file_status(fd_), named = net::file_status(settings_.path);
+  return !own || !named || own->is_same_file(*named);
 }
 
 void LogOutput::rotate() {
   if (!bears_name()) return;
-  timespec now;
-  clock_gettime(CLOCK_REALTIME, &now);
-  tm parts;
-  localtime_r(&now.tv_sec, &parts);
-  char stamp[64];
-  const size_t n = strftime(stamp, sizeof stamp, ".%Y.%m.%d.%H.%M.%S", &parts);
-  std::snprintf(stamp + n, sizeof stamp - n, ".%09ld", now.tv_nsec);
-  ::rename(settings_.path.c_str(), (settings_.path + stamp).c_str());
+  const int64_t now = net::unix_clock_ns();
+  const std::string stamp =
+      net::format_time(now, net::Zone::local, ".%Y.%m.%d.%H.%M.%S") + fraction_text(now, 9);
+  std::rename(settings_.path.c_str(), (settings_.path + stamp).c_str());
   // If the new file cannot be opened, lines go on into the renamed one.
   const auto opened = open(settings_, false);
   if (!opened.ok()) return;
-  ::close(std::exchange(fd_, opened.value()));
+  close_log(std::exchange(fd_, opened.value()));
   size_ = 0;
   torn_ = false;
   drop_old();
@@ -204,7 +177,7 @@ void LogOutput::drop_old() const {
   }
   std::sort(old.begin(), old.end());
   const auto keep = static_cast<size_t>(settings_.max_files - 1);
-  for (size_t i = 0; i + keep < old.size(); ++i) ::unlink(old[i].c_str());
+  for (size_t i = 0; i + keep < old.size(); ++i) std::remove(old[i].c_str());
 }
 
 }  // namespace pipit

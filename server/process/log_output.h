@@ -1,4 +1,4 @@
-// LogOutput: where log lines go: stderr, a file that rotates, or syslog (syslog.h), and how they look.
+// LogOutput: where log lines go: stderr, a file that rotates, or syslog (platform/syslog.h), and how they look.
 //
 //   [pid] 2026/01/02 15:04:05.000000 [INF] text
 //
@@ -8,8 +8,6 @@
 // One thread at a time. A write may block for as long as a disk or the reader of a pipe likes:
 // LogFile calls it where nobody waits.
 #pragma once
-#include <time.h>
-
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -46,12 +44,12 @@ class LogOutput {
   LogOutput(const LogOutput&) = delete;
 
   // One write(). False: it could not be written, or not all of it.
-  bool write(const timespec& when, LogLevel level, std::string_view text);
+  bool write(int64_t when_ns, LogLevel level, std::string_view text);
 
  private:
   bool put(std::string_view line);
-  std::string format(const timespec& when, LogLevel level, std::string_view text) const;
-  std::string format_text(const timespec& when, LogLevel level, std::string_view text) const;
+  std::string format(int64_t when_ns, LogLevel level, std::string_view text) const;
+  std::string format_text(int64_t when_ns, LogLevel level, std::string_view text) const;
   bool bears_name() const;
   void rotate();
   void drop_old() const;

@@ -1,6 +1,7 @@
 # What only a process of its own needs: flags, signals, log files. It is not part of libpipit.
+subdir('platform')
 sources = files('cpu_count.cc', 'flags.cc', 'log_file.cc', 'log_output.cc', 'ports_file.cc', 'reload.cc',
-  'reload_answer.cc', 'run.cc', 'service_notify.cc', 'start_signals.cc', 'syslog.cc')
+  'run.cc')
 if get_option('jetstream')
   sources += files('check_store.cc', 'earlier_copy.cc', 'encrypted_files.cc', 'import_accounts.cc',
     'import_store.cc', 'nats_store.cc', 'store_secrets.cc')
@@ -13,4 +14,5 @@ else
   sources += files('export_backup_absent.cc')
 endif
 process_lib = static_library('pipit_process', sources, kwargs: for_size,
-  dependencies: [server_needs, sodium], link_with: server_libs, build_by_default: not meson.is_subproject())
+  dependencies: [server_needs, sodium], link_with: [process_platform_libs, server_libs],
+  build_by_default: not meson.is_subproject())

@@ -1,7 +1,5 @@
 #include "server/process/nats_store.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
@@ -14,6 +12,7 @@
 #include "protocol/ascii.h"
 #include "server/config/config_parser.h"
 #include "server/config/config_value.h"
+#include "transport/platform/process.h"
 
 namespace pipit {
 namespace {
@@ -111,7 +110,7 @@ std::string find_user_of(const std::string& folder, const std::vector<NatsStream
   const fs::path store = fs::weakly_canonical(folder, none);
   for (const auto& process : fs::directory_iterator("/proc", none)) {
     const std::string pid = process.path().filename();
-    if (pid.find_first_not_of("0123456789") != pid.npos || pid == std::to_string(getpid()))
+    if (pid.find_first_not_of("0123456789") != pid.npos || pid == std::to_string(net::process_id()))
       continue;
     std::string name;
     std::getline(std::ifstream(process.path() / "comm"), name);

@@ -1,23 +1,13 @@
 #include "server/process/run.h"
-#include "server/accounts/password_hash.h"
-
-#include <fcntl.h>
-#include <malloc.h>
-#include <pthread.h>
-#include <signal.h>
-#include <sys/resource.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
-#include <cerrno>
 #include <charconv>
 #include <cstdio>
 #include <cstdlib>
-#include <filesystem>
+#include <cstring>
 #include <fstream>
 #include <functional>
-#include <initializer_list>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -26,6 +16,7 @@
 
 #include "pipit/server.h"
 #include "pipit_config.h"
+#include "server/accounts/password_hash.h"
 #include "server/broker/settings.h"
 #include "server/config/config_listeners.h"
 #include "server/config/config_origins.h"
@@ -38,12 +29,15 @@
 #include "server/process/import_store.h"
 #include "server/process/log_file.h"
 #include "server/process/log_output.h"
+#include "server/process/platform/own_process.h"
+#include "server/process/platform/reload_answer.h"
+#include "server/process/platform/service_notify.h"
+#include "server/process/platform/signals.h"
+#include "server/process/platform/start_signals.h"
 #include "server/process/ports_file.h"
 #include "server/process/reload.h"
-#include "server/process/reload_answer.h"
-#include "server/process/service_notify.h"
-#include "server/process/start_signals.h"
 #include "server/server_impl.h"
+#include "transport/platform/process.h"
 
 namespace pipit {
 namespace {
@@ -52,7 +46,6 @@ constexpr int kExitFailed = 1;
 constexpr int kExitImportNotBegun = 2;
 constexpr int kExitNeedsRestart = 3;  // of -t --test_reload, as nats-server's
 constexpr int64_t kLargePayload = 8 << 20;
-constexpr size_t kCommLength = 15;  // of a name, as the kernel keeps it
 
 std::string program_name(const char* argv0) {
   const std::string path = argv0 == nullptr ? "pipit" : argv0;
@@ -66,23 +59,13 @@ void print_version(const std::string& program) {
     std::printf("pipit: v%s (nats %s)\n", PIPIT_VERSION, PIPIT_NATS_VERSION);
 }
 
-void raise_descriptor_limit() {
-  rlimit limit;
-  if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < limit.rlim_max) {
-    limit.rlim_cur = limit.rlim_max;
-    setrlimit(RLIMIT_NOFILE, &limit);
-  }
-}
-
 // The process that --signal means: a pid, a file that holds one, or the only one of our name.
-std::vector<pid_t> find_processes(const std::string& program, const std::string& which) {
-  namespace fs = std::filesystem;
-  std::vector<pid_t> found;
-  const auto parse = [](std::string_view text, pid_t& pid) {
+std::vector<int> find_processes(const std::string& program, const std::string& which) {
+  const auto parse = [](std::string_view text, int& pid) {
     const auto [end, status] = std::from_chars(text.data(), text.data() + text.size(), pid);
     return status == std::errc() && end == text.data() + text.size() && pid > 0;
   };
-  pid_t pid = 0;
+  int pid = 0;
   std::string prefix = which;
   const bool any = !which.empty() && which.back() == '*';
   if (any) prefix.pop_back();
@@ -92,33 +75,26 @@ std::vector<pid_t> find_processes(const std::string& program, const std::string&
     if (std::ifstream(which) >> text && parse(text, pid)) return {pid};
     return {};
   }
-  std::error_code error;
-  for (const auto& entry : fs::directory_iterator("/proc", error)) {
-    const std::string name = entry.path().filename().string();
-    if (!parse(name, pid) || pid == getpid() || !name.starts_with(prefix)) continue;
-    // The name that it was started by, also through a link or from a file that was replaced since.
-    std::string name_started;
-    std::getline(std::ifstream(entry.path() / "comm"), name_started);
-    if (!name_started.empty() && name_started == program.substr(0, kCommLength))
-      found.push_back(pid);
-  }
+  std::vector<int> found = processes_named(program);
+  std::erase_if(found, [&prefix](int one) { return !std::to_string(one).starts_with(prefix); });
   return found;
 }
 
-int send_signal(const std::string& program, const std::string& command) {
+int signal_servers(const std::string& program, const std::string& command) {
   const size_t equals = command.find('=');
   const std::string name = command.substr(0, equals);
   const std::string which = equals == std::string::npos ? "" : command.substr(equals + 1);
-  int number = 0;
+  std::optional<Signal> signal;
   for (const auto& [known, value] :
-       {std::pair{"stop", SIGKILL}, std::pair{"quit", SIGINT}, std::pair{"term", SIGTERM},
-        std::pair{"reopen", SIGUSR1}, std::pair{"reload", SIGHUP}, std::pair{"ldm", SIGUSR2}})
-    if (name == known) number = value;
-  if (number == 0) {
+       {std::pair{"stop", Signal::kill}, std::pair{"quit", Signal::interrupt},
+        std::pair{"term", Signal::terminate}, std::pair{"reopen", Signal::reopen_log},
+        std::pair{"reload", Signal::reload}, std::pair{"ldm", Signal::lame_duck}})
+    if (name == known) signal = value;
+  if (!signal) {
     std::fprintf(stderr, "%s: unknown signal \"%s\"\n", program.c_str(), name.c_str());
     return kExitFailed;
   }
-  const std::vector<pid_t> targets = find_processes(program, which);
+  const std::vector<int> targets = find_processes(program, which);
   const bool many = !which.empty() && which.back() == '*';
   if (targets.empty() && !which.empty() && !many) {
     std::fprintf(stderr, "%s: invalid pid: %s\n", program.c_str(), which.c_str());
@@ -130,19 +106,19 @@ int send_signal(const std::string& program, const std::string& command) {
   }
   if (targets.size() > 1 && !many) {
     std::fprintf(stderr, "%s: multiple %s processes running:\n", program.c_str(), program.c_str());
-    for (const pid_t pid : targets) std::fprintf(stderr, "%d\n", pid);
+    for (const int pid : targets) std::fprintf(stderr, "%d\n", pid);
     std::fprintf(stderr, "Name one of them: --signal %s=%d\n", name.c_str(), targets.front());
     return kExitFailed;
   }
   int code = 0;
-  for (const pid_t pid : targets) {
-    if (number == SIGHUP) {
+  for (const int pid : targets) {
+    if (signal == Signal::reload) {
       const Result<void> reloaded = request_reload(pid);
       if (reloaded) continue;
       std::fprintf(stderr, "%s: %s\n", program.c_str(), reloaded.error().text.c_str());
       if (reloaded.error().code != Errc::timeout) code = kExitFailed;
-    } else if (kill(pid, number) != 0) {
-      std::perror(program.c_str());
+    } else if (const int error = send_signal(pid, *signal); error != 0) {
+      std::fprintf(stderr, "%s: %s\n", program.c_str(), std::strerror(error));
       return kExitFailed;
     }
   }
@@ -155,13 +131,6 @@ bool has_plain_passwords(const Authorization& rules) {
   const auto plain = [](const User& user) { return !is_password_hash(user.password); };
   return (!rules.password.empty() && !is_password_hash(rules.password)) ||
          std::any_of(rules.users.begin(), rules.users.end(), plain);
-}
-
-// Returns the memory that reading a large configuration took to the system.
-void return_free_memory() {
-#ifdef __GLIBC__
-  malloc_trim(0);
-#endif
 }
 
 // What there is before it runs.
@@ -254,48 +223,45 @@ void announce_clients(const Server& server, const Options& shown, const Say& say
 }
 
 // Until one says that it is over.
-void heed_signals(Server& server, sigset_t signals, const Say& say,
-                  const std::function<void()>& reopen_log,
+void heed_signals(Server& server, const Say& say, const std::function<void()>& reopen_log,
                   const std::function<Result<void>()>& reload_config) {
-  const pthread_t self = pthread_self();
   bool lame_duck = false;
   // The server may say so as late as it stops.
   const auto all_gone = std::make_shared<std::atomic<bool>>(false);
   for (bool running = true; running;) {
-    siginfo_t signal;
-    const int number = sigwaitinfo(&signals, &signal);
-    switch (number) {
-      case SIGINT:
+    const ReceivedSignal received = wait_for_signal();
+    switch (received.signal) {
+      case Signal::interrupt:
         if (!*all_gone) say(LogLevel::info, "Trapped \"interrupt\" signal");
         running = false;
         break;
-      case SIGTERM:
+      case Signal::terminate:
         say(LogLevel::info, "Trapped \"terminated\" signal");
         running = lame_duck;
         break;
-      case SIGUSR1:
+      case Signal::reopen_log:
         say(LogLevel::info, "Trapped \"user defined signal 1\" signal");
         reopen_log();
         break;
-      case SIGUSR2:
+      case Signal::lame_duck:
         say(LogLevel::info, "Trapped \"user defined signal 2\" signal");
         if (!lame_duck) {
           lame_duck = true;
           say(LogLevel::info, "Entering lame duck mode, stop accepting new clients");
           // The last client is gone: end as an interrupt would.
-          server.lame_duck([self, all_gone] {
+          server.lame_duck([all_gone] {
             *all_gone = true;
-            pthread_kill(self, SIGINT);
+            send_signal(net::process_id(), Signal::interrupt);
           });
         }
         break;
-      case SIGHUP: {
-        const ReloadAnswer answer(signal);
+      case Signal::reload: {
+        const ReloadAnswer answer(received.answer_to);
         say(LogLevel::info, "Trapped \"hangup\" signal");
         answer.ended(reload_config());
         break;
       }
-      default:
+      case Signal::kill:
         break;
     }
   }
@@ -330,7 +296,7 @@ void change_files(const ProcessOptions& was, const ProcessOptions& now, LogFile&
 
 // Runs until a signal ends it.
 int serve(Options options, ProcessOptions process, const Flags& flags,
-          const std::vector<std::string>& notices, const std::string& program, sigset_t signals,
+          const std::vector<std::string>& notices, const std::string& program,
           int64_t health_minute_ns) {
   LogFile log(log_settings(process));
   const Say say = [&log](LogLevel level, const std::string& text) { log.write(level, text); };
@@ -413,7 +379,7 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
 
   notify_service("READY=1");
   heed_signals(
-      server, signals, say,
+      server, say,
       [&] {
         const std::lock_guard lock(reload_mutex);
         if (process.log_file.empty())
@@ -427,24 +393,9 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
   notify_service("STOPPING=1");
   say(LogLevel::info, "Initiating Shutdown...");
   server.stop();
-  if (!ports_path.empty()) unlink(ports_path.c_str());
+  if (!ports_path.empty()) std::remove(ports_path.c_str());
   say(LogLevel::info, "Server Exiting..");
   return 0;
-}
-
-// A descriptor below 3 that is free would become some socket, and get the log.
-void open_standard_streams() {
-  for (int fd = 0; fd <= 2; ++fd)
-    if (fcntl(fd, F_GETFD) < 0 && errno == EBADF && open("/dev/null", O_RDWR) < 0) return;
-}
-
-// They wait until they are asked for.
-sigset_t block_signals(std::initializer_list<int> numbers) {
-  sigset_t signals;
-  sigemptyset(&signals);
-  for (const int number : numbers) sigaddset(&signals, number);
-  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
-  return signals;
 }
 
 // Takes what `pipit import` alone knows out of `args`. False: no folder, or no file behind --nats_config.
@@ -507,9 +458,9 @@ int run_program(int argc, char** argv, int64_t health_minute_ns) {
     case Flags::Action::run:
       break;
   }
-  if (!flags.signal.empty()) return send_signal(program, flags.signal);
+  if (!flags.signal.empty()) return signal_servers(program, flags.signal);
   // Who changes the configuration of a server that starts gets a reload behind the start.
-  if (!flags.test_config) block_signals({SIGHUP});
+  if (!flags.test_config) hold_signals({Signal::reload});
 
   Options options;
   ProcessOptions process;
@@ -550,12 +501,11 @@ int run_program(int argc, char** argv, int64_t health_minute_ns) {
   }
 
   raise_descriptor_limit();
-  signal(SIGPIPE, SIG_IGN);
+  ignore_broken_pipes();
   if (imports) return import_store(program, source, std::move(options));
-  // Before any thread starts, so that only this one takes them, by sigwait.
-  const sigset_t signals = block_signals({SIGINT, SIGTERM, SIGHUP, SIGUSR1, SIGUSR2});
-  return serve(std::move(options), process, flags, faults.notices, program, signals,
-               health_minute_ns);
+  hold_signals({Signal::interrupt, Signal::terminate, Signal::reopen_log, Signal::lame_duck,
+                Signal::reload});
+  return serve(std::move(options), process, flags, faults.notices, program, health_minute_ns);
 }
 
 }  // namespace pipit

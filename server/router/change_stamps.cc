@@ -1,15 +1,14 @@
 #include "server/router/change_stamps.h"
 
-#include <sys/mman.h>
 #include <xxhash.h>
 
 #include <algorithm>
 #include <cstddef>
-#include <new>
 
 #include "pipit/result.h"
 #include "protocol/subject.h"
 #include "server/router/subject_trie.h"
+#include "transport/platform/pages.h"
 
 namespace pipit::router {
 namespace {
@@ -57,20 +56,13 @@ uint32_t counter_of(std::string_view pattern) {
   return kFirstTwo + stripe(hash_text(begin.first_two), kFirstTwoStripes);
 }
 
-uint64_t* new_counters() {
-  void* const block =
-      mmap(nullptr, kBytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-  if (block == MAP_FAILED) throw std::bad_alloc();
-  return static_cast<uint64_t*>(block);
-}
-
 }  // namespace
 
 ChangeStamps::~ChangeStamps() {
   if (uint64_t* const counters = counters_.load(std::memory_order_relaxed)) free_counters(counters);
 }
 
-void ChangeStamps::free_counters(void* counters) { munmap(counters, kBytes); }
+void ChangeStamps::free_counters(void* counters) { net::unmap_pages(counters, kBytes); }
 
 // No stamp was ever higher than the version, and from here on none is lower than it is now.
 uint64_t* ChangeStamps::restart() {
@@ -94,8 +86,9 @@ Stamp ChangeStamps::stamp(const StampKey& key) const {
   // More of them may have come since the pointer was read: those are not in here.
   if (counters == nullptr)
     return {std::min(version(), first_until_.load(std::memory_order_acquire))};
+  // Not std::atomic_ref, which libc++ has only from 19 on.
   const auto load = [counters](uint32_t i) {
-    return std::atomic_ref(counters[i]).load(std::memory_order_acquire);
+    return __atomic_load_n(counters + i, __ATOMIC_ACQUIRE);
   };
   return {load(kGlobal) + load(key.first) + load(key.first_two) + load(key.literal)};
 }
@@ -107,13 +100,13 @@ void ChangeStamps::bump(std::string_view pattern) {
       version >= first_until) {
     uint64_t* counters = counters_.load(std::memory_order_relaxed);
     if (counters == nullptr) {
-      counters = new_counters();
+      counters = static_cast<uint64_t*>(net::map_pages(kBytes));
       counters[kGlobal] = first_until;
       counters_.store(counters, std::memory_order_release);
     }
     // One writer at a time: a load and a store are enough, and cheaper than an atomic addition.
-    const std::atomic_ref counter(counters[counter_of(pattern)]);
-    counter.store(counter.load(std::memory_order_relaxed) + 1, std::memory_order_release);
+    uint64_t* const counter = counters + counter_of(pattern);
+    __atomic_store_n(counter, __atomic_load_n(counter, __ATOMIC_RELAXED) + 1, __ATOMIC_RELEASE);
   }
   version_.store(version + 1, std::memory_order_release);
 }

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
-#include <cstdlib>
 #include <mutex>
 #include <vector>
 
@@ -11,13 +10,14 @@
 #include "server/router/match_builder.h"
 #include "server/router/token_path.h"
 #include "server/router/trie_writer.h"
+#include "transport/platform/random.h"
 
 namespace pipit::router {
 namespace {
 
 uint64_t random_seed() {
   uint64_t seed = 0;
-  arc4random_buf(&seed, sizeof seed);
+  net::fill_random(&seed, sizeof seed);
   return seed;
 }
 
@@ -144,7 +144,7 @@ struct SubjectTrie::Impl {
   ChangeStamps stamps;
   TrieWriter writer;
   std::mutex mutex;  // one writer at a time
-  // Relaxed everywhere: figures for monitoring, changed under the mutex.
+  // Figures for monitoring, changed under the mutex.
   std::atomic<uint64_t> inserts{0}, removes{0};
 };
 
@@ -167,7 +167,7 @@ bool SubjectTrie::remove(std::string_view subject, std::string_view queue, SubRe
   const std::lock_guard lock(impl_->mutex);
   if (!impl_->writer.remove(pattern, queue, ref)) return false;
   impl_->stamps.bump(subject);
-  impl_->removes.fetch_add(1, std::memory_order_relaxed);
+  impl_->removes.fetch_add(1, std::memory_order_release);
   return true;
 }
 
@@ -206,7 +206,7 @@ void SubjectTrie::forget_changes() {
 TrieStats SubjectTrie::stats() const {
   TrieStats stats;
   // Removes first: then a difference that other threads change meanwhile is not negative.
-  stats.removes = impl_->removes.load(std::memory_order_relaxed);
+  stats.removes = impl_->removes.load(std::memory_order_acquire);
   stats.inserts = impl_->inserts.load(std::memory_order_relaxed);
   stats.subscriptions = stats.inserts - stats.removes;
   stats.bytes = impl_->writer.bytes();

@@ -82,4 +82,10 @@ TEST_CASE("below() stays below and reaches every value about equally often") {
   CHECK(random.below(UINT64_MAX) < UINT64_MAX);
 }
 
+TEST_CASE("the upper half of a product has all carries") {
+  CHECK(Random::high_product(UINT64_MAX, UINT64_MAX) == UINT64_MAX - 1);
+  CHECK(Random::high_product(UINT32_MAX, UINT32_MAX) == 0);
+  CHECK(Random::high_product(0x9e3779b97f4a7c15U, 0xbf58476d1ce4e5b9U) == 0x7641f3080ff92329U);
+}
+
 }  // namespace identity_test

@@ -28,9 +28,11 @@ VOCABULARY_HEADERS = {VOCABULARY + name + ".h" for name in ("export", "result", 
 FOR_ALL_FLOORS = {"protocol/to_size.h"}
 GENERATED = {"pipit_config.h", "server/monitor/live_page_data.h"}
 THIRD_PARTY = re.compile(
-    r"(uv|simdjson|xxhash|lz4|snappy-c|zlib|crypt|sodium|sha1|sha2)\.h$|(uv|wslay|mbedtls|openssl|doctest|benchmark|nats)/")
+    r"(uv|simdjson|xxhash|lz4|snappy-c|zlib|crypt|sodium|sha1|sha2)\.h$|(uv|wslay|mbedtls|psa|openssl|doctest|benchmark|nats)/")
 # Headers of the C standard library that a header for C needs.
 C_STANDARD = {"stddef.h", "stdint.h"}
+# Headers of the platform folders that show types of the operating system.
+SYSTEM_TYPES = {"transport/platform/posix_socket.h", "server/process/platform/reload_signal.h"}
 # Headers of the standard library by which a floor would wait, read a clock or touch a file.
 WORLD = {"atomic", "barrier", "chrono", "condition_variable", "csignal", "ctime", "filesystem",
          "fstream", "future", "iostream", "latch", "mutex", "semaphore", "shared_mutex",
@@ -44,27 +46,30 @@ class Floor:
     third_party: tuple = ()            # beginnings of header names
     system: bool = False               # headers of the operating system
     world: tuple = ()                  # of WORLD
-    headers: tuple = ()                # single ones of the operating system
-    all: bool = False
+    all: bool = False                  # everything but headers of the operating system
 
 
 THREADS = ("atomic", "condition_variable", "mutex", "thread")
 FLOORS = (
     Floor(VOCABULARY, world=("chrono",)),
     Floor("protocol/", third_party=("sha2.h",)),
-    Floor("transport/", ours=("protocol/base64.h",),
-          third_party=("uv.h", "sha1.h", "wslay/", "zlib.h", "mbedtls/", "openssl/"), system=True, world=THREADS + ("chrono",)),
-    Floor("server/router/", ours=("protocol/subject.h",), third_party=("xxhash.h",), world=THREADS,
-          headers=("sys/mman.h",)),
-    Floor("jetstream/store/", third_party=("lz4.h", "xxhash.h"), system=True, world=THREADS),
+    Floor("transport/platform/", third_party=("uv.h",), system=True, world=("chrono",)),
+    Floor("transport/", ours=("protocol/base64.h", "transport/platform/"),
+          third_party=("uv.h", "sha1.h", "wslay/", "zlib.h", "mbedtls/", "psa/", "openssl/"),
+          world=THREADS + ("chrono", "ctime")),
+    Floor("server/router/", ours=("protocol/subject.h", "transport/platform/pages.h", "transport/platform/random.h"),
+          third_party=("xxhash.h",), world=THREADS),
+    Floor("jetstream/store/platform/", ours=("jetstream/store/",), system=True, world=THREADS),
+    Floor("jetstream/store/", third_party=("lz4.h", "xxhash.h"), world=THREADS),
     Floor("jetstream/archive/", ours=("protocol/",), third_party=("snappy-c.h",)),
     Floor("jetstream/", ours=("jetstream/store/", "jetstream/archive/", "protocol/"),
           third_party=("simdjson.h",), world=THREADS),
+    Floor("server/process/platform/", all=True, system=True),
     Floor("server/", all=True),
     Floor("docs/examples/", ours=(VOCABULARY,), third_party=("uv.h",), system=True,
           world=("chrono", "fstream", "future")),
-    Floor("bench/", all=True),
-    Floor("tests/", all=True),
+    Floor("bench/", all=True, system=True),
+    Floor("tests/", all=True, system=True),
 )
 
 # For a folder, the rows of its subfolders, the highest first. "." stands for the files directly in the folder.
@@ -123,18 +128,20 @@ def include_fault(root, rows, path, quote, name):
     if ours:
         if ours not in GENERATED and not (root / ours).is_file():
             return f"includes {name}, which is no path from the root"
+        if ours in SYSTEM_TYPES and not floor.system:
+            return f"includes {name}: only platform folders may see the types of the operating system"
         if not allows(floor, path, ours):
             return f"includes {name}: {floor.folder} must not know it"
         fault = row_fault(rows, path, ours)
         return fault and f"includes {name}: {fault}"
-    if floor.all:
-        return None
     if THIRD_PARTY.match(name):
-        allowed = name.startswith(floor.third_party or ("\0",))
+        allowed = floor.all or name.startswith(floor.third_party or ("\0",))
     elif name.endswith(".h"):
-        allowed = floor.system or name in C_STANDARD or name in floor.headers
+        if not floor.system and name not in C_STANDARD:
+            return f"includes <{name}>: headers of the operating system belong in a platform folder"
+        allowed = True
     else:
-        allowed = name not in WORLD or name in floor.world
+        allowed = floor.all or name not in WORLD or name in floor.world
     return None if allowed else f"includes <{name}>: {floor.folder} must not know it"
 
 

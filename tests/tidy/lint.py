@@ -24,7 +24,7 @@ MADE_OF_OTHERS = ("tests/fuzz/replay_all.cc", "tests/fuzz/replay_tls.cc")
 LINE_LENGTH = "120"
 
 # Both define what lies behind the same seam.
-ONE_OF_TWO = re.compile(r"transport/tls_(mbedtls|openssl)")
+ONE_OF_TWO = re.compile(r"transport/tls_(mbedtls|openssl)|.*/platform/portable")
 
 
 def run(*command: str | Path, folder: Path) -> tuple[int, str]:

@@ -3,7 +3,7 @@ transport_test_files = files('loop_test.cc', 'slab_test.cc', 'spsc_queue_test.cc
 if not only_threads
   transport_test_files += files(
     'http_body_test.cc', 'http_head_test.cc', 'http_response_test.cc',
-    'memory_stream_test.cc', 'sha1_test.cc',
+    'memory_stream_test.cc', 'platform_test.cc', 'sha1_test.cc',
     'tcp_listener_test.cc', 'tcp_stream_test.cc', 'timer_heap_test.cc', 'ws_frame_test.cc',
     'ws_handshake_test.cc', 'ws_reading_test.cc', 'ws_writing_test.cc')
   if zlib.found()

@@ -91,20 +91,9 @@ TEST_CASE("what cannot be bound is an error that names the address") {
 TEST_CASE("a name whose first address is taken is an error, though the other one is free") {
   TcpListener first, second;
   REQUIRE(first.bind("127.0.0.1", 0).ok());
-  sockaddr_in v4 = loopback(port_of(first));
-  sockaddr_in6 v6{};
-  v6.sin6_family = AF_INET6;
-  v6.sin6_addr = in6addr_loopback;
-  v6.sin6_port = v4.sin_port;
-  addrinfo other{}, taken{};
-  taken.ai_family = AF_INET;
-  taken.ai_addr = reinterpret_cast<sockaddr*>(&v4);
-  taken.ai_addrlen = sizeof v4;
-  other.ai_family = AF_INET6;
-  other.ai_addr = reinterpret_cast<sockaddr*>(&v6);
-  other.ai_addrlen = sizeof v6;
-  other.ai_next = &taken;
-  const auto result = second.bind_to(&other, "localhost", first.port());
+  const auto port = static_cast<uint16_t>(first.port());
+  const SocketAddress free_and_taken[] = {{parse_ip("::1"), port}, {parse_ip("127.0.0.1"), port}};
+  const auto result = second.bind_to(free_and_taken, "localhost", first.port());
   REQUIRE_FALSE(result.ok());
   CHECK(result.error().sys_errno == EADDRINUSE);
   for (const char* all : {"", "0.0.0.0", "::"}) CHECK_FALSE(second.bind(all, first.port()).ok());

@@ -1,10 +1,6 @@
 #include "server/auth/jwt/resolver.h"
 
-#include <fcntl.h>
-#include <unistd.h>
-
 #include <algorithm>
-#include <cerrno>
 #include <chrono>
 #include <filesystem>
 #include <map>
@@ -16,6 +12,7 @@
 #include "server/crypto/nkey.h"
 #include "server/files/read_file.h"
 #include "server/tokens/jwt.h"
+#include "transport/platform/file.h"
 
 namespace pipit::jwt {
 namespace {
@@ -79,25 +76,11 @@ class DirectoryResolver final : public Resolver {
   // A crash leaves the old file or the new one.
   Result<void> store(const std::string& account, const std::string& token) override {
     PIPIT_TRY(make_room(account));
-    const fs::path path = path_of(account), fresh = path.string() + ".new";
-    const auto failed = [&fresh](const char* where) {
-      const int cause = errno;
-      unlink(fresh.c_str());
-      return Error{Errc::io, cause, where, "the JWT of an account cannot be written"};
-    };
-    const int fd = open(fresh.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640);
-    if (fd < 0) return failed("open");
-    std::string_view rest = token;
-    while (!rest.empty()) {
-      const ssize_t done = write(fd, rest.data(), rest.size());
-      if (done < 0 && errno == EINTR) continue;
-      if (done < 0) break;
-      rest.remove_prefix(static_cast<size_t>(done));
-    }
-    const bool whole = rest.empty() && fsync(fd) == 0;
-    if (close(fd) != 0 || !whole) return failed("write");
-    if (rename(fresh.c_str(), path.c_str()) != 0) return failed("rename");
-    return {};
+    const auto written =
+        net::replace_file(fs::path(path_of(account)).string(), token, 0640, net::Sync::yes);
+    if (written) return {};
+    return Error{Errc::io, written.error().sys_errno, written.error().where,
+                 "the JWT of an account cannot be written"};
   }
 
   Result<void> remove(const std::string& account) override {
@@ -155,8 +138,9 @@ Result<std::unique_ptr<Resolver>> make_resolver(const ResolverOptions& options) 
   if (!has_directory(options)) return std::unique_ptr<Resolver>(std::make_unique<MemoryResolver>());
   std::error_code fault;
   fs::create_directories(options.dir, fault);
-  if (fault || access(options.dir.c_str(), R_OK | W_OK | X_OK) != 0)
-    return Error{Errc::io, fault ? fault.value() : errno, "jwt::make_resolver",
+  const auto usable = net::check_folder_access(options.dir);
+  if (fault || !usable)
+    return Error{Errc::io, fault ? fault.value() : usable.error().sys_errno, "jwt::make_resolver",
                  "the directory of the resolver cannot be used: " + options.dir};
   return std::unique_ptr<Resolver>(std::make_unique<DirectoryResolver>(options));
 }

@@ -3,10 +3,9 @@
 #include "jetstream/jetstream.h"
 #include "jetstream/store/posix_vfs.h"
 
-#include <sys/statvfs.h>
-#include <unistd.h>
-
+#include <algorithm>
 #include <cerrno>
+#include <cstdint>
 #include <cstdio>
 #include <filesystem>
 #include <iterator>
@@ -23,25 +22,25 @@
 #include "server/jetstream_host/setup/jetstream_accounts.h"
 #include "server/jetstream_host/setup/start_watch.h"
 #include "server/jetstream_host/setup/store_folder.h"
+#include "transport/platform/process.h"
 
 namespace pipit {
 namespace {
 
 int64_t three_quarters(uint64_t bytes) { return static_cast<int64_t>(bytes / 4 * 3); }
 
+// With 32 bits, at most a quarter of the address space: the kernel, stacks and buffers need theirs.
 int64_t default_memory() {
-  const long pages = sysconf(_SC_PHYS_PAGES), size = sysconf(_SC_PAGESIZE);
-  return pages > 0 && size > 0
-             ? three_quarters(static_cast<uint64_t>(pages) * static_cast<uint64_t>(size))
-             : int64_t{256} << 20;
+  const uint64_t bytes = net::physical_memory_bytes();
+  if (bytes == 0) return int64_t{256} << 20;
+  return std::min(three_quarters(bytes), int64_t{SIZE_MAX / 4 + 1});
 }
 
 js::DiskSpace disk_space(const std::string& folder) {
   js::DiskSpace disk;
-  struct statvfs space;
-  disk.free = statvfs(folder.c_str(), &space) == 0 ? uint64_t{space.f_bavail} * space.f_frsize
-                                                   : uint64_t{1} << 40;
   std::error_code error;
+  const uint64_t available = std::filesystem::space(folder, error).available;
+  disk.free = error ? uint64_t{1} << 40 : available;
   for (std::filesystem::directory_iterator at(js::Storage::store_folder(folder), error), end;
        !error && at != end; at.increment(error)) {
     std::error_code gone;

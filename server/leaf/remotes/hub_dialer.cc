@@ -1,9 +1,5 @@
 #include "server/leaf/remotes/hub_dialer.h"
 
-#include <sys/eventfd.h>
-#include <sys/socket.h>
-#include <unistd.h>
-
 #include <array>
 #include <chrono>
 #include <optional>
@@ -17,7 +13,7 @@
 #include "server/https/host_port.h"
 #include "server/https/secure_socket.h"
 #include "transport/http/response_parser.h"
-#include "transport/tcp_listener.h"
+#include "transport/platform/socket.h"
 #include "transport/tls_certificate.h"
 #include "transport/tls_context.h"
 #include "transport/ws_handshake.h"
@@ -193,26 +189,18 @@ std::string greet(SecureSocket& socket, const LeafRemote& remote, DialedHub& dia
 }  // namespace
 
 DialedHub::~DialedHub() {
-  if (fd >= 0) close(fd);
+  if (fd >= 0) net::close_socket(fd);
 }
 
-HubDialer::HubDialer() : cancelled_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
-
-HubDialer::~HubDialer() {
-  if (cancelled_ >= 0) close(cancelled_);
-}
-
-void HubDialer::cancel() { eventfd_write(cancelled_, 1); }
+void HubDialer::cancel() { cancelled_.set(); }
 
 std::shared_ptr<DialedHub> HubDialer::dial(const LeafUrl& url, const LeafRemote& remote,
                                            int64_t dial_timeout_ns, std::string_view early) {
   auto dialed = std::make_shared<DialedHub>();
   dialed->url = url;
-  SecureSocket socket(within(kNameLookupNs), cancelled_);
+  SecureSocket socket(within(kNameLookupNs), cancelled_.descriptor());
   dialed->fault = greet(socket, remote, *dialed, dial_timeout_ns, early);
   if (!dialed->fault.empty()) return dialed;
-  sockaddr_storage address{};
-  socklen_t size = sizeof address;
   SecureSocket::Parts parts = socket.release();
   dialed->fd = parts.fd;
   dialed->session = std::move(parts.session);
@@ -221,8 +209,7 @@ std::shared_ptr<DialedHub> HubDialer::dial(const LeafUrl& url, const LeafRemote&
     const auto names = net::parse_certificate_fields(dialed->session->peer().certificate);
     dialed->has_only_common_name = names && names->dns_names.empty();
   }
-  if (getpeername(dialed->fd, reinterpret_cast<sockaddr*>(&address), &size) == 0)
-    dialed->peer = net::peer_address(address);
+  dialed->peer = net::peer_of(dialed->fd);
   return dialed;
 }
 

@@ -9,6 +9,7 @@
 #include "protocol/leaf/leaf_hello.h"
 #include "server/config/leaf_url.h"
 #include "transport/byte_stream.h"
+#include "transport/platform/wake.h"
 #include "transport/tls_session.h"
 #include "transport/ws_client.h"
 
@@ -37,10 +38,6 @@ struct DialedHub {
 
 class HubDialer {
  public:
-  HubDialer();
-  ~HubDialer();
-  HubDialer(const HubDialer&) = delete;
-
   // `early`: a CONNECT that is sent in the clear before the hub's INFO has arrived, which saves a round trip; empty:
   // none. dial() fails if the hub then asks for TLS. `dial_timeout_ns` begins when the host's name has been looked up.
   std::shared_ptr<DialedHub> dial(const LeafUrl& url, const LeafRemote& remote,
@@ -49,7 +46,7 @@ class HubDialer {
   void cancel();
 
  private:
-  const int cancelled_;  // an eventfd
+  net::Wake cancelled_;
 };
 
 }  // namespace pipit

@@ -11,11 +11,6 @@ namespace {
 
 constexpr size_t kMaxSize = 1024 * 1024;
 
-bool same(const struct stat& a, const struct stat& b) {
-  return a.st_ino == b.st_ino && a.st_dev == b.st_dev && a.st_size == b.st_size &&
-         a.st_mtim.tv_sec == b.st_mtim.tv_sec && a.st_mtim.tv_nsec == b.st_mtim.tv_nsec;
-}
-
 }  // namespace
 
 Result<std::vector<TokenKey>> read_keys(const std::string& path) {
@@ -33,12 +28,12 @@ Result<std::vector<TokenKey>> read_keys(const std::string& path) {
 }
 
 bool KeyFile::refresh(std::string_view key_id, int64_t now_ns, std::string& fault) {
-  struct stat now {};
+  const std::optional<net::FileStatus> now = net::file_status(path_);
   // A file that is gone is about to be replaced.
-  if (stat(path_.c_str(), &now) != 0 && !keys_.empty()) return false;
+  if (!now && !keys_.empty()) return false;
   const bool known =
       key_id.empty() || std::ranges::find(keys_, key_id, &TokenKey::id) != keys_.end();
-  if (same(now, seen_) && (known || now_ns - read_ns_ < kAgainNs)) return false;
+  if (now == seen_ && (known || now_ns - read_ns_ < kAgainNs)) return false;
   seen_ = now;
   read_ns_ = now_ns;
   auto keys = read_keys(path_);

@@ -1,14 +1,14 @@
 // KeyFile: the keys of a provider in a file, which somebody replaces now and then. One thread.
 #pragma once
-#include <sys/stat.h>
-
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "pipit/result.h"
 #include "server/tokens/openid/token_keys.h"
+#include "transport/platform/file.h"
 
 namespace pipit::openid {
 
@@ -32,7 +32,7 @@ class KeyFile {
  private:
   std::string path_;
   std::vector<TokenKey> keys_;
-  struct stat seen_ {};
+  std::optional<net::FileStatus> seen_;
   int64_t read_ns_ = -kAgainNs;
   uint64_t version_ = 0;
 };

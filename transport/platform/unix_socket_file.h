@@ -1,8 +1,7 @@
 // UnixSocketFile: the file of a listening Unix socket. It removes the file again, unless another one has replaced it.
 // One thread at a time.
 #pragma once
-#include <sys/types.h>
-
+#include <cstddef>
 #include <cstdint>
 #include <string>
 
@@ -16,6 +15,7 @@ class UnixSocketFile {
   ~UnixSocketFile() { remove(); }
   UnixSocketFile(const UnixSocketFile&) = delete;
 
+  static size_t max_path_size();
   // Returns a listening, non-blocking socket, which the caller closes after remove(). `mode`: the permission bits; 0: as
   // the umask says. A socket file on which nothing listens is replaced. Errc::address: the file is in use, is no socket,
   // or cannot be made.
@@ -24,9 +24,8 @@ class UnixSocketFile {
 
  private:
   std::string path_;  // empty: there is no file
-  dev_t device_ = 0;
-  ino_t inode_ = 0;
-  pid_t owner_ = 0;  // a forked child leaves the file to its parent
+  uint64_t device_ = 0, inode_ = 0;
+  int owner_ = 0;  // a forked child leaves the file to its parent
 };
 
 }  // namespace pipit::net

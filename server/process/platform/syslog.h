@@ -1,7 +1,6 @@
 // Syslog: where log lines go instead of stderr, and how they look there: as nats-server sends them.
 #pragma once
-#include <time.h>
-
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -18,6 +17,6 @@ Result<int> open_syslog(const std::string& address);
 int syslog_severity(LogLevel level);
 
 // One line, with its end. `remote`: for another machine.
-std::string syslog_line(const timespec& when, LogLevel level, std::string_view text, bool remote);
+std::string syslog_line(int64_t when_ns, LogLevel level, std::string_view text, bool remote);
 
 }  // namespace pipit

@@ -1,24 +1,23 @@
-#include "server/process/start_signals.h"
-
 #include <pthread.h>
 #include <signal.h>
 
 #include <utility>
 
+#include "server/process/platform/start_signals.h"
 #include "transport/start_thread.h"
 
 namespace pipit {
 namespace {
 
-// Sent to the thread alone, to end it.
-int start_is_over() { return SIGRTMIN; }
+// Sent to the thread alone, to end it. macOS has no real-time signals.
+constexpr int kStartIsOver = SIGVTALRM;
 
 void await_end(const std::function<void(const char* name)>& end) {
   sigset_t signals;
   sigemptyset(&signals);
-  for (const int number : {SIGINT, SIGTERM, start_is_over()}) sigaddset(&signals, number);
+  for (const int number : {SIGINT, SIGTERM, kStartIsOver}) sigaddset(&signals, number);
   int number = 0;
-  if (sigwait(&signals, &number) != 0 || number == start_is_over()) return;
+  if (sigwait(&signals, &number) != 0 || number == kStartIsOver) return;
   end(number == SIGINT ? "interrupt" : "terminated");
 }
 
@@ -32,7 +31,7 @@ StartSignals::StartSignals(std::function<void(const char* name)> end) {
 
 StartSignals::~StartSignals() {
   if (!thread_.joinable()) return;
-  pthread_kill(thread_.native_handle(), start_is_over());
+  pthread_kill(thread_.native_handle(), kStartIsOver);
   thread_.join();
 }
 

@@ -1,5 +1,3 @@
-#include "transport/unix_socket_file.h"
-
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -8,23 +6,24 @@
 #include <cerrno>
 #include <cstring>
 
+#include "transport/platform/posix_socket.h"
+#include "transport/platform/unix_socket_file.h"
+
 namespace pipit::net {
 namespace {
 
-int new_unix_socket() { return socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0); }
-
 // Only a refused connection proves that the server of a socket is gone. A full backlog gives EAGAIN.
-bool nothing_listens_on(const sockaddr_un& address) {
-  const int fd = new_unix_socket();
+bool nothing_listens_on(const SystemAddress& address) {
+  const int fd = open_socket(AF_UNIX, SOCK_STREAM, Blocking::no);
   if (fd < 0) return false;
-  const bool refused =
-      connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0 &&
-      errno == ECONNREFUSED;
+  const bool refused = connect(fd, address.get(), address.size) != 0 && errno == ECONNREFUSED;
   close(fd);
   return refused;
 }
 
 }  // namespace
+
+size_t UnixSocketFile::max_path_size() { return sizeof(sockaddr_un::sun_path) - 1; }
 
 Result<int> UnixSocketFile::listen(const std::string& path, uint32_t mode) {
   const auto failure = [&path](int sys_errno, const char* why = nullptr) {
@@ -32,26 +31,25 @@ Result<int> UnixSocketFile::listen(const std::string& path, uint32_t mode) {
         Errc::address, sys_errno, "bind",
         "cannot listen on " + path + ": " + (why != nullptr ? why : std::strerror(sys_errno))};
   };
-  sockaddr_un address{};
-  address.sun_family = AF_UNIX;
-  if (path.size() >= sizeof address.sun_path) return failure(ENAMETOOLONG);
-  path.copy(address.sun_path, path.size());
+  const auto address = SystemAddress::local(path);
+  if (!address) return failure(ENAMETOOLONG);
   struct stat file {};
   if (lstat(path.c_str(), &file) == 0) {
     if (!S_ISSOCK(file.st_mode)) return failure(EEXIST, "the file exists, and is no socket");
-    if (!nothing_listens_on(address)) return failure(EADDRINUSE);
+    if (!nothing_listens_on(*address)) return failure(EADDRINUSE);
     if (unlink(path.c_str()) != 0) return failure(errno);
   }
-  const int fd = new_unix_socket();
-  if (fd < 0) return failure(errno);
-  if (bind(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0 &&
-      lstat(path.c_str(), &file) == 0) {
+  const int fd = open_socket(AF_UNIX, SOCK_STREAM, Blocking::no);
+  if (fd < 0) return failure(-fd);
+  if (bind(fd, address->get(), address->size) == 0 && lstat(path.c_str(), &file) == 0) {
     path_ = path;
-    device_ = file.st_dev;
+    device_ = static_cast<uint64_t>(file.st_dev);
     inode_ = file.st_ino;
     owner_ = getpid();
     // No client can connect before listen(), so none gets in by the permissions of the umask.
-    if ((mode == 0 || chmod(path.c_str(), mode) == 0) && ::listen(fd, SOMAXCONN) == 0) return fd;
+    if ((mode == 0 || chmod(path.c_str(), static_cast<mode_t>(mode)) == 0) &&
+        ::listen(fd, SOMAXCONN) == 0)
+      return fd;
   }
   const int sys_errno = errno;
   remove();
@@ -62,7 +60,7 @@ Result<int> UnixSocketFile::listen(const std::string& path, uint32_t mode) {
 void UnixSocketFile::remove() {
   struct stat file {};
   if (!path_.empty() && owner_ == getpid() && lstat(path_.c_str(), &file) == 0 &&
-      file.st_dev == device_ && file.st_ino == inode_)
+      static_cast<uint64_t>(file.st_dev) == device_ && file.st_ino == inode_)
     unlink(path_.c_str());
   path_.clear();
 }

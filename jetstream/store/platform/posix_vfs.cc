@@ -3,22 +3,19 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <sys/file.h>
-#include <sys/quota.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
-#include <sys/syscall.h>
-#include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 #include <climits>
 #include <cstring>
 #include <utility>
 
+#include "jetstream/store/platform/disk_calls.h"
 #include "jetstream/store/record.h"
 
 namespace pipit::js::store {
@@ -31,6 +28,8 @@ namespace {
 constexpr size_t kWrittenAtOnce = 128u << 10;
 
 constexpr const char* kLockName = "lock";
+// Differs from EOPNOTSUPP on macOS only.
+constexpr int kNotSupported = ENOTSUP;
 
 // A quota that is used up is a full disk to the store; the text still says which of them it is. `name`: a file of
 // the directory without its path, since clients see the text, or the path of a directory that cannot be opened.
@@ -63,19 +62,17 @@ class PosixFile final : public File {
   }
 
   Result<size_t> read_now(std::span<std::byte> into, uint64_t offset) override {
-    iovec where{into.data(), into.size()};
-    const ssize_t n = uninterrupted(
-        [&] { return ::preadv2(fd_, &where, 1, static_cast<off_t>(offset), RWF_NOWAIT); });
-    // Some file systems cannot say; then nobody knows that it would not wait.
-    if (n < 0 && (errno == EAGAIN || errno == EOPNOTSUPP || errno == ENOSYS))
-      return Error{Errc::timeout, errno, "preadv2", "not in memory"};
-    if (n < 0) return os_error("preadv2", name_);
+    ptrdiff_t n = -EINTR;
+    while (n == -EINTR) n = read_cached(fd_, into, offset);
+    if (n == -EAGAIN) return Error{Errc::timeout, EAGAIN, "preadv2", "not in memory"};
+    if (n < 0) return os_error("preadv2", name_, static_cast<int>(-n));
     return static_cast<size_t>(n);
   }
 
   Result<size_t> write(std::span<const std::byte> bytes, uint64_t offset) override {
     // A kill may strike between two: they end where a page does, as any cut that it makes.
-    const size_t size = std::min<uint64_t>(bytes.size(), kWrittenAtOnce - offset % kWrittenAtOnce);
+    const size_t size =
+        std::min(bytes.size(), kWrittenAtOnce - static_cast<size_t>(offset % kWrittenAtOnce));
     const ssize_t n = uninterrupted(
         [&] { return ::pwrite(fd_, bytes.data(), size, static_cast<off_t>(offset)); });
     if (n < 0) return os_error("pwrite", name_);
@@ -84,16 +81,21 @@ class PosixFile final : public File {
 
   Result<void> sync() override {
     // Not again after EINTR: what failed may have been dropped.
-    if (::fdatasync(fd_) != 0) return os_error("fdatasync", name_);
+    if (const int fault = sync_file_data(fd_); fault != 0)
+      return os_error("fdatasync", name_, fault);
     return {};
   }
 
   Result<void> allocate(uint64_t size) override {
-    int fault = 0;
-    do fault = ::posix_fallocate(fd_, 0, static_cast<off_t>(size));
-    while (fault == EINTR);
-    if (fault != 0) return os_error("posix_fallocate", name_, fault);
-    return {};
+    int fault = EINTR;
+    while (fault == EINTR) fault = allocate_blocks(fd_, size);
+    if (fault == 0) return {};
+    if (fault != EOPNOTSUPP && fault != EINVAL && fault != kNotSupported)
+      return os_error("posix_fallocate", name_, fault);
+    // The file system reserves no blocks, as ZFS, and only glibc writes zeros instead.
+    auto now = this->size();
+    if (!now) return now.take_error();
+    return now.value() < size ? truncate(size) : Result<void>();
   }
 
   Result<void> truncate(uint64_t size) override {
@@ -116,9 +118,10 @@ class PosixFile final : public File {
 // What was made in a directory is there after a power cut, too. Some file systems (FUSE, SMB) cannot
 // say so, and answer EINVAL.
 Result<bool> sync_directory(int fd) {
-  if (::fsync(fd) == 0) return true;
-  if (errno == EINVAL || errno == ENOTSUP || errno == ENOSYS) return false;
-  return os_error("fsync", "the directory");
+  const int fault = sync_folder_names(fd);
+  if (fault == 0) return true;
+  if (fault == EINVAL || fault == ENOTSUP || fault == ENOSYS) return false;
+  return os_error("fsync", "the directory", fault);
 }
 
 // `pipit import` and `pipit check` are called by root for a service that runs as another user. What root makes gets the
@@ -150,23 +153,6 @@ Result<void> make_directory(const std::string& path) {
   ::close(parent);
   if (!synced) return synced.take_error();
   return {};
-}
-
-// What is left to this user or group, if the file system has quotas and the kernel tells them.
-uint64_t left_of_quota(int directory, int kind, unsigned id) {
-  constexpr uint64_t kNoLimit = ~uint64_t{0};
-#ifdef SYS_quotactl_fd
-  dqblk quota{};
-  if (::syscall(SYS_quotactl_fd, directory, QCMD(Q_GETQUOTA, kind), id, &quota) != 0)
-    return kNoLimit;
-  if (quota.dqb_bhardlimit == 0) return kNoLimit;
-  constexpr uint64_t kQuotaBlock = 1024;
-  const uint64_t most = quota.dqb_bhardlimit * kQuotaBlock;
-  return most - std::min<uint64_t>(most, quota.dqb_curspace);
-#else
-  (void)directory, (void)kind, (void)id;
-  return kNoLimit;
-#endif
 }
 
 int64_t read_clock(clockid_t id) {
@@ -268,13 +254,13 @@ Result<void> PosixVfs::check_place(std::span<const std::string> files) {
     return gone ? displaced("the folder of the store was removed, renamed or unmounted")
                 : Result<void>();
   }
-  const std::pair<uint64_t, uint64_t> id{there.st_dev, there.st_ino};
+  const std::pair<uint64_t, uint64_t> id(there.st_dev, there.st_ino);
   const bool same_id = here.st_dev == there.st_dev && here.st_ino == there.st_ino;
   if (!same_id && id != place_id_ && !is_same_folder())
     return displaced("another folder is in the place of the store's");
   place_id_ = id;
   for (const std::string& file : files)
-    if (::faccessat(directory_, file.c_str(), F_OK, AT_SYMLINK_NOFOLLOW) != 0 && errno == ENOENT)
+    if (::fstatat(directory_, file.c_str(), &there, AT_SYMLINK_NOFOLLOW) != 0 && errno == ENOENT)
       return displaced(file + " was removed from the folder of the store");
   return {};
 }
@@ -332,26 +318,19 @@ Result<void> PosixVfs::sync_names() {
 Result<uint64_t> PosixVfs::free_bytes() {
   struct statvfs info;
   if (::fstatvfs(directory_, &info) != 0) return os_error("fstatvfs", "the directory");
-  return std::min({uint64_t{info.f_bavail} * info.f_frsize,
-                   left_of_quota(directory_, USRQUOTA, ::geteuid()),
-                   left_of_quota(directory_, GRPQUOTA, ::getegid())});
+  return std::min(uint64_t{info.f_bavail} * info.f_frsize, left_of_quotas(directory_));
 }
 
 uint64_t PosixVfs::random() {
   uint64_t value = 0;
-  while (::getrandom(&value, sizeof value, 0) != sizeof value) {
+  while (::getentropy(&value, sizeof value) != 0) {
   }
   return value;
 }
 
 uint64_t PosixVfs::boot() {
-  const int fd =
-      uninterrupted([] { return ::open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC); });
-  if (fd < 0) return 0;
-  std::array<std::byte, 36> id;
-  const bool whole = ::read(fd, id.data(), id.size()) == static_cast<ssize_t>(id.size());
-  ::close(fd);
-  return whole ? checksum(id) : 0;
+  const std::string id = boot_id();
+  return id.empty() ? 0 : checksum(std::as_bytes(std::span(id)));
 }
 
 int64_t PosixClock::wall_ns() { return read_clock(CLOCK_REALTIME); }

@@ -1,0 +1,26 @@
+// The calls of PosixVfs that differ between systems: linux.cc and portable.cc each define them. They take descriptors.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string>
+
+namespace pipit::js::store {
+
+// These return 0, or errno. After a sync the data survives a power cut.
+int sync_file_data(int file);
+int sync_folder_names(int folder);
+// As posix_fallocate() from offset 0.
+int allocate_blocks(int file, uint64_t size);
+
+// Reads only what is in the kernel's cache. Returns the number of bytes, or a negative errno. -EAGAIN: it would wait for
+// the disk, or the system cannot say.
+ptrdiff_t read_cached(int file, std::span<std::byte> into, uint64_t offset);
+
+// The bytes that quotas leave to this user and group; UINT64_MAX if there are none, or the system does not tell.
+uint64_t left_of_quotas(int folder);
+
+// Differs after each start of the machine. Empty: not known.
+std::string boot_id();
+
+}  // namespace pipit::js::store

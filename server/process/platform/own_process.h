@@ -1,0 +1,15 @@
+// Settings of the whole process, which a library must not touch. Call them on the main thread, unless one says otherwise.
+#pragma once
+
+namespace pipit {
+
+// Opens /dev/null for stdin, stdout or stderr if it is closed. Else a socket would get that descriptor, and the log.
+void open_standard_streams();
+// To the hard limit.
+void raise_descriptor_limit();
+// A write to a pipe without a reader fails, and does not end the process.
+void ignore_broken_pipes();
+// [any thread] Returns the memory that reading a large configuration took to the system.
+void return_free_memory();
+
+}  // namespace pipit

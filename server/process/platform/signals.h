@@ -1,0 +1,28 @@
+// The signals that control a broker: how it receives them, and how `pipit --signal` finds it and sends them.
+#pragma once
+#include <cstdint>
+#include <initializer_list>
+#include <string>
+#include <vector>
+
+namespace pipit {
+
+// SIGINT, SIGTERM, SIGUSR1, SIGUSR2, SIGHUP and SIGKILL.
+enum class Signal : uint8_t { interrupt, terminate, reopen_log, lame_duck, reload, kill };
+
+struct ReceivedSignal {
+  Signal signal;
+  std::vector<std::string> answer_to;  // of a reload: the sockets of the commands that wait
+};
+
+// From now on these wait for wait_for_signal(). Call it before any thread starts.
+void hold_signals(std::initializer_list<Signal> signals);
+// Blocks until one of them arrives. One thread.
+ReceivedSignal wait_for_signal();
+
+// Returns 0, or errno.
+int send_signal(int pid, Signal signal);
+// The other processes that were started by the name `program`, also through a link or from a file that was replaced since.
+std::vector<int> processes_named(const std::string& program);
+
+}  // namespace pipit

@@ -1,0 +1,86 @@
+#include <netdb.h>
+#include <netinet/in.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+
+#include <cstddef>
+#include <cstring>
+#include <memory>
+
+#include "transport/platform/address.h"
+#include "transport/platform/posix_socket.h"
+
+namespace pipit::net {
+
+SystemAddress::SystemAddress(const SocketAddress& address) {
+  if (address.ip.size() == sizeof(in_addr)) {
+    sockaddr_in v4{};
+    v4.sin_family = AF_INET;
+    v4.sin_port = htons(address.port);
+    std::memcpy(&v4.sin_addr, address.ip.data(), sizeof v4.sin_addr);
+    std::memcpy(&storage, &v4, size = sizeof v4);
+  } else {
+    PIPIT_ASSERT(address.ip.size() == sizeof(in6_addr));
+    sockaddr_in6 v6{};
+    v6.sin6_family = AF_INET6;
+    v6.sin6_port = htons(address.port);
+    v6.sin6_scope_id = address.scope;
+    std::memcpy(&v6.sin6_addr, address.ip.data(), sizeof v6.sin6_addr);
+    std::memcpy(&storage, &v6, size = sizeof v6);
+  }
+}
+
+std::optional<SystemAddress> SystemAddress::local(std::string_view name) {
+  sockaddr_un local{};
+  if (name.size() >= sizeof local.sun_path) return std::nullopt;
+  local.sun_family = AF_UNIX;
+  name.copy(local.sun_path, name.size());
+  SystemAddress address;
+  std::memcpy(&address.storage, &local, sizeof local);
+  // Each byte up to `size` is a part of an abstract name.
+  address.size = static_cast<socklen_t>(
+      name.starts_with('\0') ? offsetof(sockaddr_un, sun_path) + name.size() : sizeof local);
+  return address;
+}
+
+SocketAddress SystemAddress::ip_address() const {
+  if (family() == AF_INET) {
+    sockaddr_in v4;
+    std::memcpy(&v4, &storage, sizeof v4);
+    return {{reinterpret_cast<const char*>(&v4.sin_addr), sizeof v4.sin_addr}, ntohs(v4.sin_port)};
+  }
+  if (family() != AF_INET6) return {};
+  sockaddr_in6 v6;
+  std::memcpy(&v6, &storage, sizeof v6);
+  return {{reinterpret_cast<const char*>(&v6.sin6_addr), sizeof v6.sin6_addr},
+          ntohs(v6.sin6_port),
+          v6.sin6_scope_id};
+}
+
+PeerAddress SystemAddress::peer() const {
+  const SocketAddress address = ip_address();
+  return {ip_text(address.ip), address.port};
+}
+
+// Not uv_getaddrinfo(), which needs a loop.
+Result<std::vector<SocketAddress>> resolve(const std::string& host, uint16_t port, Resolve which) {
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  if (which == Resolve::numeric) hints.ai_flags = AI_NUMERICHOST;
+  if (which == Resolve::reachable) hints.ai_flags = AI_ADDRCONFIG;
+  addrinfo* list = nullptr;
+  if (const int code = getaddrinfo(host.c_str(), nullptr, &hints, &list); code != 0)
+    return Error{Errc::address, 0, "getaddrinfo", gai_strerror(code)};
+  const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owner(list, &freeaddrinfo);
+  std::vector<SocketAddress> found;
+  for (const addrinfo* each = list; each != nullptr; each = each->ai_next) {
+    if (each->ai_family != AF_INET && each->ai_family != AF_INET6) continue;
+    SystemAddress address;
+    std::memcpy(&address.storage, each->ai_addr, each->ai_addrlen);
+    found.push_back(address.ip_address());
+    found.back().port = port;
+  }
+  return found;
+}
+
+}  // namespace pipit::net

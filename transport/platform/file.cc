@@ -1,0 +1,108 @@
+#include "transport/platform/file.h"
+
+#include <uv.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+
+namespace pipit::net {
+namespace {
+
+// Calls a uv_fs_ function on this thread. Returns its result, or a negative errno.
+template <class Function, class... Arguments>
+int call_fs(Function function, Arguments... arguments) {
+  uv_fs_t request;
+  const int result = function(nullptr, &request, arguments..., nullptr);
+  uv_fs_req_cleanup(&request);
+  return result;
+}
+
+template <class Function, class File>
+std::optional<FileStatus> status_by(Function function, File file) {
+  uv_fs_t request;
+  std::optional<FileStatus> status;
+  if (const uv_stat_t& got = request.statbuf; function(nullptr, &request, file, nullptr) == 0)
+    status = {got.st_dev, got.st_ino, got.st_size, got.st_mtim.tv_sec, got.st_mtim.tv_nsec};
+  uv_fs_req_cleanup(&request);
+  return status;
+}
+
+// Reads or writes a piece at the position of the file.
+template <class Function>
+int transfer(Function function, int file, const char* bytes, size_t size) {
+  const uv_buf_t piece = uv_buf_init(const_cast<char*>(bytes),
+                                     static_cast<unsigned>(std::min<size_t>(size, 1U << 30)));
+  int done = UV_EINTR;
+  while (done == UV_EINTR) done = call_fs(function, file, &piece, 1U, int64_t{-1});
+  return done;
+}
+
+Result<void> outcome_of(int result, const char* where, const std::string& path) {
+  if (result >= 0) return {};
+  return Error{Errc::io, -result, where, path + ": " + std::strerror(-result)};
+}
+
+}  // namespace
+
+Result<std::string> read_file(const std::string& path, size_t max) {
+  const auto failed = [](int result, const char* where) {
+    return Error{Errc::io, -result, where, "a file cannot be read"};
+  };
+  const int file = call_fs(uv_fs_open, path.c_str(), UV_FS_O_RDONLY, 0);
+  if (file < 0) return failed(file, "open");
+  constexpr size_t kStep = 4096;
+  std::string text;
+  int got = 0;
+  do {
+    const size_t had = text.size();
+    text.resize(had + std::min(std::max(had, kStep) - 1, max - had) + 1);
+    got = transfer(uv_fs_read, file, text.data() + had, text.size() - had);
+    text.resize(had + static_cast<size_t>(std::max(got, 0)));
+  } while (got > 0 && text.size() <= max);
+  call_fs(uv_fs_close, file);
+  if (got < 0) return failed(got, "read");
+  if (got > 0) return Error{Errc::exhausted, 0, "read", "a file is too large"};
+  return text;
+}
+
+Result<void> write_file(const std::string& path, std::string_view bytes, int mode, Sync sync) {
+  const int file =
+      call_fs(uv_fs_open, path.c_str(), UV_FS_O_WRONLY | UV_FS_O_CREAT | UV_FS_O_TRUNC, mode);
+  PIPIT_TRY(outcome_of(file, "open", path));
+  int result = 0;
+  while (!bytes.empty() && (result = transfer(uv_fs_write, file, bytes.data(), bytes.size())) >= 0)
+    bytes.remove_prefix(static_cast<size_t>(result));
+  if (result >= 0 && sync == Sync::yes) result = call_fs(uv_fs_fsync, file);
+  const int closed = call_fs(uv_fs_close, file);
+  return outcome_of(result < 0 ? result : closed, "write", path);
+}
+
+Result<void> replace_file(const std::string& path, std::string_view bytes, int mode, Sync sync) {
+  const std::string fresh = path + ".new";
+  Result<void> done = write_file(fresh, bytes, mode, sync);
+  if (done) done = outcome_of(call_fs(uv_fs_rename, fresh.c_str(), path.c_str()), "rename", path);
+  if (!done) call_fs(uv_fs_unlink, fresh.c_str());
+  return done;
+}
+
+int sync_file(std::FILE* file) {
+  return std::fflush(file) == 0 ? call_fs(uv_fs_fsync, fileno(file)) : -errno;
+}
+
+std::optional<FileStatus> file_status(const std::string& path) {
+  return status_by(uv_fs_stat, path.c_str());
+}
+
+std::optional<FileStatus> file_status(int descriptor) { return status_by(uv_fs_fstat, descriptor); }
+
+bool is_readable(const std::string& path) { return call_fs(uv_fs_access, path.c_str(), R_OK) == 0; }
+
+Result<void> check_folder_access(const std::string& path) {
+  return outcome_of(call_fs(uv_fs_access, path.c_str(), R_OK | W_OK | X_OK), "access", path);
+}
+
+bool is_terminal(int descriptor) { return uv_guess_handle(descriptor) == UV_TTY; }
+
+}  // namespace pipit::net

@@ -1,0 +1,46 @@
+// Small files, as a whole. Any thread; the calls wait for the disk. The streams of the standard library would add a quarter of
+// a megabyte to an idle broker.
+//
+// Errors are Errc::io, with the errno, and with the path and the cause as their text.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <cstdio>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "pipit/result.h"
+
+namespace pipit::net {
+
+// The text of its errors has no path. Errc::exhausted: it has more than `max` bytes.
+Result<std::string> read_file(const std::string& path, size_t max);
+
+// A sync returns when the contents would survive a power cut. On macOS that takes F_FULLFSYNC.
+enum class Sync : bool { no, yes };
+// `mode`: the permission bits of a new file.
+Result<void> write_file(const std::string& path, std::string_view bytes, int mode, Sync sync);
+// The same by way of the file `path`.new, so that a reader sees the old or the new contents.
+Result<void> replace_file(const std::string& path, std::string_view bytes, int mode, Sync sync);
+// Flushes and syncs it. Returns 0, or a negative errno.
+int sync_file(std::FILE* file);
+
+struct FileStatus {
+  uint64_t device = 0, inode = 0, size = 0;
+  int64_t modified_s = 0, modified_ns = 0;
+
+  bool operator==(const FileStatus&) const = default;
+  bool is_same_file(const FileStatus& other) const {
+    return device == other.device && inode == other.inode;
+  }
+};
+std::optional<FileStatus> file_status(const std::string& path);
+std::optional<FileStatus> file_status(int descriptor);
+
+bool is_readable(const std::string& path);
+// Whether this process may list, open and make files in a folder.
+Result<void> check_folder_access(const std::string& path);
+bool is_terminal(int descriptor);
+
+}  // namespace pipit::net

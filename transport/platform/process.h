@@ -1,0 +1,21 @@
+// What this process uses, and what the machine gives it. Any thread. A figure that the system does not tell is 0.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+
+namespace pipit::net {
+
+int process_id();
+// CPU time of the process so far.
+int64_t used_cpu_ns();
+int64_t resident_bytes();
+uint64_t physical_memory_bytes();
+// The CPUs on which the process may run; at least 1.
+uint32_t allowed_cpus();
+
+uint64_t open_files_limit();
+// How many of `count` descriptors from `first` on are open. `count` is at most open_files_limit() and this:
+inline constexpr size_t kMaxCountedDescriptors = 512;
+size_t count_open_descriptors(int first, size_t count);
+
+}  // namespace pipit::net

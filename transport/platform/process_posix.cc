@@ -1,0 +1,26 @@
+#include <poll.h>
+#include <sys/resource.h>
+
+#include <algorithm>
+#include <array>
+
+#include "pipit/result.h"
+#include "transport/platform/process.h"
+
+namespace pipit::net {
+
+uint64_t open_files_limit() {
+  rlimit limit{};
+  return getrlimit(RLIMIT_NOFILE, &limit) == 0 ? static_cast<uint64_t>(limit.rlim_cur) : 0;
+}
+
+size_t count_open_descriptors(int first, size_t count) {
+  std::array<pollfd, kMaxCountedDescriptors> some{};
+  PIPIT_ASSERT(count <= some.size());
+  for (size_t i = 0; i < count; ++i) some[i].fd = first++;
+  if (poll(some.data(), static_cast<nfds_t>(count), 0) < 0) return 0;
+  const auto is_closed = [](const pollfd& one) { return (one.revents & POLLNVAL) != 0; };
+  return count - static_cast<size_t>(std::count_if(some.begin(), some.end(), is_closed));
+}
+
+}  // namespace pipit::net

@@ -1,0 +1,27 @@
+// Signals, priority and sleep of the calling thread. Nothing here changes other threads of the program.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+
+namespace pipit::net {
+
+// Threads that are started while this exists take no signal that is meant for the program, which may have blocked one to
+// read it elsewhere. The signals of their own faults and of profilers still reach them.
+class SignalsBlocked {
+ public:
+  SignalsBlocked();
+  ~SignalsBlocked();
+  SignalsBlocked(const SignalsBlocked&) = delete;
+
+ private:
+  alignas(8) std::byte mask_before_[128];
+};
+
+// Linux sets this nice value, macOS a lower class of service. Other systems have neither for a single thread.
+void lower_thread_priority(int niceness);
+
+// It may take a little longer, and on Linux 50 us longer unless the thread has called make_sleep_precise().
+void sleep_ns(int64_t ns);
+void make_sleep_precise();
+
+}  // namespace pipit::net

@@ -1,0 +1,31 @@
+#include <pthread.h>
+#include <signal.h>
+#include <time.h>
+
+#include <initializer_list>
+
+#include "transport/platform/thread.h"
+
+namespace pipit::net {
+
+SignalsBlocked::SignalsBlocked() {
+  static_assert(sizeof mask_before_ >= sizeof(sigset_t));
+  sigset_t all;
+  sigfillset(&all);
+  for (const int own : {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGABRT, SIGSYS, SIGPROF})
+    sigdelset(&all, own);
+  pthread_sigmask(SIG_BLOCK, &all, reinterpret_cast<sigset_t*>(mask_before_));
+}
+
+SignalsBlocked::~SignalsBlocked() {
+  pthread_sigmask(SIG_SETMASK, reinterpret_cast<sigset_t*>(mask_before_), nullptr);
+}
+
+void sleep_ns(int64_t ns) {
+  timespec span{};
+  span.tv_sec = static_cast<time_t>(ns / 1'000'000'000);
+  span.tv_nsec = static_cast<long>(ns % 1'000'000'000);
+  nanosleep(&span, nullptr);
+}
+
+}  // namespace pipit::net
