@@ -67,10 +67,22 @@ store::Ticket Schedules::stored(const StreamSetup& setup, std::string_view subje
   return appended.value().through;
 }
 
-void Schedules::replaced(const StreamSetup& setup, std::string_view subject) {
+// A schedule rolls up its subject, so it is the oldest message there.
+uint64_t Schedules::replaced(const StreamSetup& setup, std::string_view subject) {
   const auto entry = setup.store->find_last(setup.schedules, subject);
-  if (entry && entry.value() > 0)
-    (void)setup.store->remove(setup.schedules, {entry.value(), entry.value()}, false);
+  if (!entry || entry.value() == 0) return 0;
+  (void)setup.store->remove(setup.schedules, {entry.value(), entry.value()}, false);
+  const auto schedule = setup.store->find_first(setup.id, subject);
+  return schedule ? schedule.value() : 0;
+}
+
+// If the store cannot answer, the message is kept.
+bool Schedules::is_active(const StreamSetup& setup, uint64_t seq, std::string_view subject) const {
+  if (std::ranges::find(waiting_, seq, &Entry::seq) != waiting_.end()) return true;
+  const auto entry = setup.store->find_last(setup.schedules, subject);
+  if (entry && entry.value() == 0) return false;
+  const auto schedule = setup.store->find_first(setup.id, subject);
+  return !schedule || schedule.value() == seq;
 }
 
 void Schedules::look_again(const StreamSetup& setup, int64_t at_ns) {
@@ -153,6 +165,7 @@ void Schedules::run(const StreamSetup& setup, int64_t now_ns, Sink& sink) {
 bool Schedules::fire(const StreamSetup& setup, const Entry& entry, int64_t now_ns, Sink& sink) {
   const auto done = [&] {
     (void)setup.store->remove(setup.schedules, {entry.at, entry.at}, false);
+    sink.ended(entry.seq);
     return true;
   };
   const auto newest = setup.store->find_last(setup.id, entry.subject);

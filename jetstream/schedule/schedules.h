@@ -36,6 +36,8 @@ class Schedules {
     virtual ~Sink() = default;
     virtual Sent send(std::string_view subject, std::string_view headers,
                       std::string_view payload) = 0;
+    // The schedule that was stored as `seq` will not run again.
+    virtual void ended([[maybe_unused]] uint64_t seq) {}
   };
 
   explicit Schedules(TimeZones& zones) : zones_(zones) {}
@@ -46,8 +48,11 @@ class Schedules {
   // the store has no room for it just now, it is noted later.
   store::Ticket stored(const StreamSetup& setup, std::string_view subject, uint64_t seq,
                        int64_t at_ns);
-  // A message that is none was stored there: it ends the schedule.
-  void replaced(const StreamSetup& setup, std::string_view subject);
+  // A message that is no schedule was stored on `subject`, which ends the schedule there. Returns the sequence of that
+  // schedule; 0: there was none.
+  uint64_t replaced(const StreamSetup& setup, std::string_view subject);
+  // True if the message `seq` on `subject` is a schedule that has still to run.
+  bool is_active(const StreamSetup& setup, uint64_t seq, std::string_view subject) const;
   // At the start, after a change of the stream, and when the store took back what was under way.
   void look_again(const StreamSetup& setup, int64_t at_ns);
   // Sends what is due, a bounded amount; the rest is due next.

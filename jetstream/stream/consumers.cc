@@ -137,6 +137,8 @@ Interest::Need Consumers::need(uint64_t seq, std::string_view subject) const {
     if (one != Interest::Need::none) need = one;
     return one == Interest::Need::waiting;
   });
+  if (need != Interest::Need::waiting && stream_.is_active_schedule(seq, subject))
+    return Interest::Need::waiting;
   return need;
 }
 

@@ -6,6 +6,7 @@
 #include "jetstream/formats/message_ttl.h"
 #include "jetstream/setup/pattern_set.h"
 #include "jetstream/stream/batch_checks.h"
+#include "jetstream/stream/deletions.h"
 #include "protocol/ascii.h"
 #include "protocol/go_duration.h"
 #include "protocol/header_edit.h"
@@ -170,6 +171,17 @@ Verdict check_size(const StreamConfig& config, const Publish& publish) {
   return {};
 }
 
+// The last steps for publishes and for copies.
+Verdict finish_checks(const StreamSetup& setup, Publish& publish) {
+  if (Verdict verdict = apply_ttl(setup.config, publish); is_refused(verdict)) return verdict;
+  publish.beyond_limits = is_deletion_beyond_limits(setup, publish);
+  Verdict verdict;
+  // The stream finds out whether a consumer is interested. A schedule is needed until it has run.
+  if (setup.config.retention == Retention::interest && !publish.schedule.due)
+    verdict.kind = Verdict::Kind::skip;
+  return verdict;
+}
+
 }  // namespace
 
 Verdict Ingest::check(const StreamSetup& setup, Publish& publish, uint64_t failures) {
@@ -192,11 +204,7 @@ Verdict Ingest::check(const StreamSetup& setup, Publish& publish, uint64_t failu
       return verdict;
     if (Verdict verdict = check_size(config, publish); is_refused(verdict)) return verdict;
   }
-  if (Verdict verdict = apply_ttl(config, publish); is_refused(verdict)) return verdict;
-  Verdict verdict;
-  // Whether anybody is interested the stream asks.
-  if (config.retention == Retention::interest) verdict.kind = Verdict::Kind::skip;
-  return verdict;
+  return finish_checks(setup, publish);
 }
 
 Verdict Ingest::check_headers(const StreamSetup& setup, Publish& publish, uint64_t failures) {
@@ -332,10 +340,7 @@ Verdict Ingest::check_copy(const StreamSetup& setup, Publish& publish, Copy copy
     if (Verdict verdict = check_counter(setup, publish, failures); is_refused(verdict))
       return verdict;
   if (Verdict verdict = check_size(config, publish); is_refused(verdict)) return verdict;
-  if (Verdict verdict = apply_ttl(config, publish); is_refused(verdict)) return verdict;
-  Verdict verdict;
-  if (config.retention == Retention::interest) verdict.kind = Verdict::Kind::skip;
-  return verdict;
+  return finish_checks(setup, publish);
 }
 
 // After a start, or when messages under way were taken back: that of the last message there is.

@@ -29,6 +29,8 @@ struct Publish {
   enum class Rollup : uint8_t { none, subject, all };
   Rollup rollup = Rollup::none;
   bool by_stream = false;  // the stream itself made it: its headers may say anything
+  bool beyond_limits =
+      false;  // a deletion that is stored even if a limit is reached: see deletions.h
   ScheduleRequest schedule;
   std::string_view id;  // remembered against duplicates
   int64_t ts_ns = 0;

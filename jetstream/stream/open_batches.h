@@ -3,6 +3,7 @@
 #pragma once
 #include <atomic>
 #include <cstdint>
+#include <mutex>
 
 namespace pipit::js {
 
@@ -27,6 +28,9 @@ class OpenBatches {
 // Of a server; the bounds are nats-server's.
 struct ServerBatches {
   OpenBatches atomic{1000}, fast{50'000};
+  // Held from the check of the limits until a group of messages is appended, so that groups on different reactors do not
+  // each take the same room.
+  std::mutex storing;
 };
 
 }  // namespace pipit::js

@@ -1,21 +1,65 @@
 #include "jetstream/stream/room.h"
 
-namespace pipit::js {
+#include <algorithm>
+#include <utility>
 
-bool has_room(const StreamSetup& stream) {
+#include "jetstream/store/refusals.h"
+
+namespace pipit::js {
+namespace {
+
+bool server_has_room(const StreamSetup& stream, uint64_t more) {
   if (stream.store_limit == nullptr) return true;
-  const int64_t limit = stream.store_limit->load(std::memory_order_relaxed);
-  return !stream.store->holds_more(static_cast<uint64_t>(limit));
+  const auto limit = static_cast<uint64_t>(stream.store_limit->load(std::memory_order_relaxed));
+  return more <= limit && !stream.store->holds_more(limit - more);
 }
 
-std::optional<JsErr> find_limit_reached(const StreamSetup& stream, std::string_view subject,
-                                        std::string_view headers, std::string_view payload) {
-  if (!has_room(stream)) return JsErr::insufficient_resources;
-  if (stream.account == nullptr) return {};
+bool account_has_room(const StreamSetup& stream, uint64_t more) {
+  return stream.account == nullptr || stream.account->takes(more);
+}
+
+// By how much a stream grows at most if it gets `bytes`: not beyond its own max_bytes.
+uint64_t growth_of(const StreamSetup& stream, uint64_t bytes) {
+  if (bytes == 0 || stream.config.max_bytes <= 0) return bytes;
+  const auto state = stream.store->state(stream.id);
+  if (!state) return bytes;
+  const auto most = static_cast<uint64_t>(stream.config.max_bytes);
+  return std::min(bytes, most - std::min(most, state.value().bytes));
+}
+
+}  // namespace
+
+bool has_room(const StreamSetup& stream) { return server_has_room(stream, 0); }
+
+std::optional<JsErr> find_limit_reached(const StreamSetup& stream,
+                                        std::span<const store::NewMessage> messages) {
+  uint64_t earlier = 0, last = 0;
+  for (const store::NewMessage& each : messages)
+    if (!each.absent)
+      earlier +=
+          std::exchange(last, counted_size(stream, each.subject, each.headers, each.payload));
+  earlier = growth_of(stream, earlier);
+  if (!server_has_room(stream, earlier)) return JsErr::insufficient_resources;
+  if (!account_has_room(stream, earlier + last)) return JsErr::account_resources_exceeded;
+  return {};
+}
+
+bool exceeds_a_limit(const StreamSetup& stream, uint64_t messages, uint64_t bytes) {
+  if (!has_room(stream) || !account_has_room(stream, bytes)) return true;
+  if (stream.config.discard != Discard::newest) return false;
+  store::StreamSettings limits;
+  limits.max_msgs = stream.config.max_msgs;
+  limits.max_bytes = stream.config.max_bytes;
+  const auto state = stream.store->state(stream.id);
+  return state &&
+         !store::admits(limits, state.value().messages + messages, state.value().bytes + bytes);
+}
+
+uint64_t counted_size(const StreamSetup& stream, std::string_view subject, std::string_view headers,
+                      std::string_view payload) {
   const bool memory = stream.config.storage == StorageKind::memory;
   const auto count = memory ? store::counted_memory : store::counted_bytes;
-  if (stream.account->takes(count(subject.size(), headers.size(), payload.size()))) return {};
-  return JsErr::account_resources_exceeded;
+  return count(subject.size(), headers.size(), payload.size());
 }
 
 }  // namespace pipit::js

@@ -166,8 +166,7 @@ Schedules::Sent Stream::append(Publish& publish) {
     wait(publish, {verdict.seq, last_ticket_, last_ticket_}, {});
     return Schedules::Sent::refused;
   }
-  if (const auto full =
-          find_limit_reached(*setup_, publish.subject, publish.headers, publish.payload)) {
+  if (const auto full = find_full(publish)) {
     const ApiError error = api_error(*full);
     if (publish.reply.empty() && !publish.by_stream) dropped(error);
     refuse(publish.reply, error);
@@ -198,12 +197,10 @@ Result<store::Receipt> Stream::put(Publish& publish, const Verdict& verdict, uin
   store::Receipt& receipt = appended.value();
   ingest_.stored(publish, failures);
   ingest_.counted(publish, receipt.seq);
-  if (kept) {
+  if (kept)
     place.seq = receipt.seq;
-  } else {
+  else
     ingest_.skipped(publish, receipt.seq);
-    publish.schedule.due.reset();
-  }
   follow_up(publish, receipt);
   return appended;
 }
@@ -221,6 +218,12 @@ store::NewMessage Stream::new_message(const Publish& publish) const {
   return message;
 }
 
+std::optional<JsErr> Stream::find_full(const Publish& publish) const {
+  if (publish.beyond_limits) return {};
+  const store::NewMessage message = new_message(publish);
+  return find_limit_reached(*setup_, {&message, 1});
+}
+
 // What comes of a message that was appended.
 void Stream::follow_up(const Publish& publish, store::Receipt& receipt) {
   if (publish.rollup != Publish::Rollup::none) {
@@ -231,6 +234,11 @@ void Stream::follow_up(const Publish& publish, store::Receipt& receipt) {
     const auto purged = setup_->store->roll_up(setup_->id, filter, receipt.seq);
     if (purged && purged.value().seq > 0)
       receipt.through = std::max(receipt.through, purged.value().ticket);
+  }
+  if (publish.beyond_limits) [[unlikely]] {
+    excess_markers_.stored(*setup_, publish, receipt.seq, shard_.clock().wall_ns(),
+                           shard_.progress().failures());
+    shard_.tend_at(*this, excess_markers_.next_ns());
   }
   if (setup_->schedules != 0) mind_schedules(publish, receipt);
   last_ticket_ = receipt.through;
@@ -294,7 +302,7 @@ void Stream::mind_schedules(const Publish& publish, store::Receipt& receipt) {
         std::max(receipt.through, schedules_.stored(*setup_, publish.subject, receipt.seq, at_ns));
     shard_.tend_at(*this, schedules_wanted());
   } else if (!publish.asks.has(PublishHeader::scheduler)) {
-    schedules_.replaced(*setup_, publish.subject);
+    if (const uint64_t schedule = schedules_.replaced(*setup_, publish.subject)) ended(schedule);
   }
   if (request.purges.empty()) return;
   const auto purged = setup_->store->roll_up(setup_->id, {request.purges, {}}, receipt.seq);
@@ -390,11 +398,16 @@ int64_t Stream::tend(int64_t now_ns) {
     });
     expect_removals();
   }
+  if (excess_markers_.next_ns() != 0 && excess_markers_.next_ns() <= now_ns) {
+    excess_markers_.remove_due(*setup_, now_ns, shard_.progress().failures());
+    expect_removals();
+  }
   for (const auto& gone : batches_.run_out(now_ns)) abandoned(gone.id, gone.reason);
   fast_.run_out(now_ns);
   if (tell_dropped_ns_ != 0 && tell_dropped_ns_ <= now_ns) tell_dropped();
   int64_t next_ns = earlier(earlier(expiry_.next_ns(), tell_dropped_ns_),
                             earlier(batches_.next_ns(), fast_.next_ns()));
+  next_ns = earlier(next_ns, excess_markers_.next_ns());
   if (consumers_.next_ns() > now_ns) next_ns = earlier(next_ns, consumers_.next_ns());
   if (setup_->schedules == 0) return next_ns;
   const int64_t system_ns = shard_.clock().system_ns();

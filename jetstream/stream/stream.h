@@ -7,6 +7,8 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -20,6 +22,7 @@
 #include "jetstream/stream/atomic_batches.h"
 #include "jetstream/stream/consumers.h"
 #include "jetstream/stream/copies.h"
+#include "jetstream/stream/deletions.h"
 #include "jetstream/stream/direct_get.h"
 #include "jetstream/stream/expiry.h"
 #include "jetstream/stream/fast_batches.h"
@@ -73,6 +76,10 @@ class Stream final : public Receiver, private Schedules::Sink {
   // [Consumers] Answers with an empty message, when that is on the disk.
   void answer_when_safe(store::Ticket ticket, std::string_view reply);
   Consumers& consumers() { return consumers_; }
+  // [Consumers] True if this message is a schedule that has still to run.
+  bool is_active_schedule(uint64_t seq, std::string_view subject) const {
+    return setup_->schedules != 0 && schedules_.is_active(*setup_, seq, subject);
+  }
 
   // [Shard] Does what is due by now; when it wants to be asked again, of the shard's clock. 0: when
   // something else happens.
@@ -122,6 +129,7 @@ class Stream final : public Receiver, private Schedules::Sink {
   // For the stream's own messages.
   Schedules::Sent send(std::string_view subject, std::string_view headers,
                        std::string_view payload) override;
+  void ended(uint64_t seq) override { consumers_.done({seq, seq}); }
   int64_t schedules_wanted();
   // A message of a source, on its way into the store with others (stream_copies.cc).
   struct Grouped {
@@ -138,6 +146,8 @@ class Stream final : public Receiver, private Schedules::Sink {
   void tell_dropped();
   bool is_kept(const Verdict& verdict, std::string_view subject) const;
   store::NewMessage new_message(const Publish& publish) const;
+  // The limit of the server or the account that refuses this one message.
+  std::optional<JsErr> find_full(const Publish& publish) const;
   void follow_up(const Publish& publish, store::Receipt& receipt);
   Result<store::Receipt> skip(int64_t ts_ns, uint64_t count = 1);
   uint64_t last_on(std::string_view subject);
@@ -160,6 +170,9 @@ class Stream final : public Receiver, private Schedules::Sink {
   bool take_batch(const Publish& publish);
   void commit(const Publish& last, std::string_view id,
               const std::vector<AtomicBatches::Message>& messages);
+  // Stores all messages or none. `full` is set if the limit of the server or the account refuses them.
+  Result<store::Receipt> append_all(std::span<const store::NewMessage> messages,
+                                    std::optional<JsErr>& full);
   std::vector<uint64_t> lasts_of(const std::vector<Publish>& batch, uint64_t last_seq);
   void abandoned(std::string_view id, std::string_view reason);
   // stream_fast.cc. `reply` is the publisher's, also where nothing is acknowledged.
@@ -181,6 +194,7 @@ class Stream final : public Receiver, private Schedules::Sink {
   PubAckWriter acks_;
   Ingest ingest_;
   Expiry expiry_;
+  ExcessMarkers excess_markers_;
   Schedules schedules_;
   AtomicBatches batches_;
   FastBatches fast_;

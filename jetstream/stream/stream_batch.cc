@@ -1,6 +1,7 @@
 // Stream: messages that come as one.
 #include <algorithm>
 #include <map>
+#include <mutex>
 
 #include "jetstream/formats/advisory.h"
 #include "jetstream/stream/batch_checks.h"
@@ -39,6 +40,14 @@ void Stream::abandoned(std::string_view id, std::string_view reason) {
   shard_.host()->publish({advisory.subject, {}, {}, advisory.json});
 }
 
+Result<store::Receipt> Stream::append_all(std::span<const store::NewMessage> messages,
+                                          std::optional<JsErr>& full) {
+  const std::lock_guard lock(shard_.batches().storing);
+  full = find_limit_reached(*setup_, messages);
+  if (full) return limit_error(*full);
+  return setup_->store->append_all(setup_->id, messages);
+}
+
 // `last`: of whom the answer is for.
 void Stream::commit(const Publish& last, std::string_view id,
                     const std::vector<AtomicBatches::Message>& messages) {
@@ -64,14 +73,12 @@ void Stream::commit(const Publish& last, std::string_view id,
       return refuse(last.reply, api_error(JsErr::atomic_duplicate_id));
     if (const auto fault = so_far.after(publish)) return refuse(last.reply, *fault);
     kept = kept || is_kept(verdict, publish.subject);
-    if (const auto full =
-            find_limit_reached(*setup_, publish.subject, publish.headers, publish.payload))
-      return refuse(last.reply, api_error(*full));
     news.push_back(new_message(publish));
   }
   const std::vector<uint64_t> before = kept ? lasts_of(batch, last_seq) : std::vector<uint64_t>();
-  const auto appended =
-      kept ? setup_->store->append_all(setup_->id, news) : skip(last.ts_ns, batch.size());
+  std::optional<JsErr> full;
+  const auto appended = kept ? append_all(news, full) : skip(last.ts_ns, batch.size());
+  if (full) return refuse(last.reply, api_error(*full));
   if (!appended) {
     if (appended.error().code == Errc::slow_consumer)
       too_many(last.reply);
@@ -88,10 +95,7 @@ void Stream::commit(const Publish& last, std::string_view id,
     one.seq = last_seq + 1 + i;
     ingest_.stored(batch[i], failures);
     ingest_.counted(batch[i], one.seq);
-    if (!kept) {
-      ingest_.skipped(batch[i], one.seq);
-      batch[i].schedule.due.reset();
-    }
+    if (!kept) ingest_.skipped(batch[i], one.seq);
     follow_up(batch[i], one);
     if (kept) consumers_.done({one.seq, one.seq});  // unless it is for somebody
     receipt.through = std::max(receipt.through, one.through);

@@ -25,12 +25,6 @@ Error refusal(const Verdict& verdict) {
   return {Errc::denied, 0, "JetStream", verdict.error.description};
 }
 
-std::optional<Error> find_full(const StreamSetup& stream, const Publish& publish) {
-  const auto full = find_limit_reached(stream, publish.subject, publish.headers, publish.payload);
-  if (!full) return {};
-  return Error{Errc::exhausted, 0, "JetStream", api_error(*full).description};
-}
-
 // With these messages the stream may reach a limit, and delete its oldest ones to make room.
 bool may_be_full(const StreamSetup& stream, const std::vector<store::StoredMessage>& more) {
   const StreamConfig& config = stream.config;
@@ -74,8 +68,8 @@ CopyOutcome Stream::mirror(const Copies& copies) {
     const Verdict verdict = ingest_.check_copy(*setup_, publish, Ingest::Copy::of_mirror, failures);
     if (verdict.kind == Verdict::Kind::refused)
       outcome.refused = refusal(verdict);
-    else
-      outcome.refused = find_full(*setup_, publish);
+    else if (const auto full = find_full(publish))
+      outcome.refused = limit_error(*full);
     if (outcome.refused) break;
     const StoredPlace place{message.seq, last_on(publish.subject), publish.ts_ns};
     const bool kept = is_kept(verdict, publish.subject);
@@ -122,10 +116,7 @@ CopyOutcome Stream::source(const Copies& copies) {
       ++through;
       continue;
     }
-    if (verdict.kind == Verdict::Kind::refused)
-      outcome.refused = refusal(verdict);
-    else
-      outcome.refused = find_full(*setup_, publish);
+    if (verdict.kind == Verdict::Kind::refused) outcome.refused = refusal(verdict);
     const bool kept = is_kept(verdict, publish.subject);
     if (publish.rollup != Publish::Rollup::none && !full)
       full = may_be_full(*setup_, copies.messages);
@@ -154,7 +145,6 @@ uint64_t Stream::last_before(const std::vector<Grouped>& group) {
 }
 
 void Stream::append_group(std::vector<Grouped>& group, uint64_t failures, CopyOutcome& outcome) {
-  store::Store& store = *setup_->store;
   std::vector<store::NewMessage> messages;
   for (const Grouped& each : group) {
     if (each.kept) {
@@ -166,8 +156,9 @@ void Stream::append_group(std::vector<Grouped>& group, uint64_t failures, CopyOu
     gap.more_comes = gap.absent = true;
   }
   const auto append = [&] {
+    std::optional<JsErr> full;
     return std::ranges::any_of(group, &Grouped::kept)
-               ? store.append_all(setup_->id, messages)
+               ? append_all(messages, full)
                : skip(group.front().publish->ts_ns, group.size());
   };
   auto appended = append();

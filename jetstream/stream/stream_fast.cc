@@ -50,8 +50,7 @@ void Stream::store_fast(Publish& publish, FastBatch& batch, const FastReply& sai
     extra += PubAckWriter::of_batch(batch.id, said.seq);
     return tell(batch, reply, acks_.success(verdict.seq, extra), false);
   }
-  if (const auto full =
-          find_limit_reached(*setup_, publish.subject, publish.headers, publish.payload))
+  if (const auto full = find_full(publish))
     return refuse_fast(batch, said, reply, api_error(*full));
   StoredPlace place;
   const auto appended = put(publish, verdict, failures, place);

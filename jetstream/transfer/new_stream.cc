@@ -64,8 +64,7 @@ Result<void> NewStream::message(const ArchivedMessage& message) {
     stored.expires_ns = expires_at(stored.ts_ns, *ttl_ns);
     if (*ttl_ns > 0 && stored.expires_ns <= now_ns_) return {};
   }
-  if (find_limit_reached(*stream_, stored.subject, stored.headers, stored.payload))
-    return no_room(*stream_);
+  if (find_limit_reached(*stream_, {&stored, 1})) return no_room(*stream_);
   PIPIT_TRY(wait_for_disk());
   const auto appended = stream_->store->append_at(stream_->id, last_seq_, message.seq, stored);
   if (!appended) return appended.error();

@@ -85,6 +85,12 @@ ACCEPTED = (
              lambda operation, genuine, pipit: bool(genuine) and bool(pipit)
              and genuine[0].count('"sources":[{') > 1
              and sorted(genuine[0]) == sorted(pipit[0])),
+    Accepted("a full stream gets a roll-up that does not enlarge it",
+             "refuses it",
+             "stores it, so objects can be deleted",
+             lambda operation, genuine, pipit: b"Nats-Rollup" in operation.headers
+             and bool(re.search("maximum (bytes|messages) exceeded", "".join(genuine)))
+             and bool(pipit) and '"error":' not in "".join(pipit)),
     Accepted("a message with the last 64-bit sequence",
              "the sequences begin again at 0",
              "is refused, err_code 10077",
