@@ -16,19 +16,21 @@ namespace {
 constexpr int64_t kUnusedNs = 5'000'000'000;
 constexpr size_t kNameLetters = 8;
 
-// Does no other consumer of a work queue want one of the messages that `config` does?
-bool is_alone(const StreamSetup& stream, const ConsumerConfig& config) {
+// In a work queue, no two consumers may want the same message.
+std::optional<ApiError> check_partition(const StreamSetup& stream, const ConsumerConfig& config) {
+  if (stream.config.retention != Retention::workqueue || !config.is_counted()) return {};
   const std::vector<std::string> wanted = config.filters();
   for (const ConsumerRef& other : stream.consumers->all()) {
     if (!other->rules().is_counted() || other->name() == config.name) continue;
+    if (wanted.empty()) return api_error(JsErr::consumer_wq_multiple_unfiltered);
     const std::vector<std::string> taken = other->filter().patterns();
     for (const std::string& filter : wanted)
       if (taken.empty() || std::any_of(taken.begin(), taken.end(), [&](const std::string& each) {
             return proto::collide(filter, each);
           }))
-        return false;
+        return api_error(JsErr::consumer_wq_not_unique);
   }
-  return true;
+  return {};
 }
 
 // A job has one consumer, which has to say that it is done.
@@ -38,13 +40,7 @@ std::optional<ApiError> check_workqueue(const StreamSetup& stream, const Consume
     return api_error(JsErr::consumer_wq_requires_explicit_ack);
   if (config.deliver_policy != DeliverPolicy::all)
     return api_error(JsErr::consumer_wq_not_deliver_all);
-  const std::vector<ConsumerRef> all = stream.consumers->all();
-  const bool others = std::any_of(
-      all.begin(), all.end(), [](const ConsumerRef& each) { return each->rules().is_counted(); });
-  if (!others) return {};
-  if (config.filters().empty()) return api_error(JsErr::consumer_wq_multiple_unfiltered);
-  if (!is_alone(stream, config)) return api_error(JsErr::consumer_wq_not_unique);
-  return {};
+  return check_partition(stream, config);
 }
 
 }  // namespace
@@ -106,8 +102,7 @@ std::optional<ApiError> ConsumerApi::create(const SetupRef& stream, ConsumerConf
   if (old != nullptr) {
     if (request.action == ConsumerAction::create && !same_consumer(old->config(), config))
       return api_error(JsErr::consumer_already_exists);
-    if (stream->config.retention == Retention::workqueue && !is_alone(*stream, config))
-      return api_error(JsErr::consumer_wq_not_unique);
+    if (auto fault = check_partition(*stream, config)) return fault;
     if (auto fault = update(stream, old, std::move(config))) return fault;
     const ConsumerRef now = stream->consumers->find(old->name());
     if (now == nullptr || !look(stream, now, out)) return api_error(JsErr::consumer_does_not_exist);

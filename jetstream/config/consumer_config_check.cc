@@ -19,7 +19,8 @@ using Fault = std::optional<ApiError>;
 constexpr int64_t kMillisecondNs = 1'000'000;
 constexpr int64_t kAckWaitNs = 30'000 * kMillisecondNs;
 constexpr int64_t kPinnedNs = 120'000 * kMillisecondNs;
-constexpr int64_t kFlowHeartbeatNs = 1'000 * kMillisecondNs;
+constexpr int64_t kFlowHeartbeatNs = 1'000 * kMillisecondNs,
+                  kFlowHeartbeatMaxNs = 60 * kFlowHeartbeatNs;
 constexpr int64_t kMaxWaiting = 512, kMaxAckPending = 1000;
 
 Fault refuse_config(std::string_view why) { return api_error(JsErr::stream_invalid_config, why); }
@@ -97,7 +98,7 @@ Fault complete(const ConsumerContext& context, ConsumerConfig& config) {
     config.priority_timeout_ns = kPinnedNs;
   if (config.ack_policy == AckPolicy::flow_control && !context.pedantic) {
     config.flow_control = true;
-    config.idle_heartbeat_ns = kFlowHeartbeatNs;
+    if (config.idle_heartbeat_ns == 0) config.idle_heartbeat_ns = kFlowHeartbeatNs;
   }
   return {};
 }
@@ -121,8 +122,9 @@ Fault check_acks(const ConsumerConfig& config) {
   if (config.ack_policy == AckPolicy::flow_control) {
     if (!config.is_push()) return api_error(JsErr::consumer_ack_fc_requires_push);
     if (!config.flow_control) return api_error(JsErr::consumer_ack_fc_requires_fc);
-    if (config.idle_heartbeat_ns != kFlowHeartbeatNs)
-      return refuse_config("flow control ack policy heartbeat needs to be 1s");
+    if (config.idle_heartbeat_ns < kFlowHeartbeatNs ||
+        config.idle_heartbeat_ns > kFlowHeartbeatMaxNs)
+      return refuse_config("flow control ack policy heartbeat needs to be between 1s and 1m0s");
     if (config.max_ack_pending <= 0)
       return api_error(JsErr::consumer_ack_fc_requires_max_ack_pending);
     if (config.ack_wait_ns != 0 || !config.backoff_ns.empty())

@@ -249,7 +249,7 @@ bool Consumer::is_unused() {
   // Who has messages may still be at work with them.
   if (!config().is_push() && now >= later(later(last_ns, threshold), kMoreNs))
     for (const auto& [seq, pending] : state_.pending())
-      last_ns = std::max(last_ns, later(pending.at_ns, config().ack_wait_ns));
+      last_ns = std::max(last_ns, later(pending.at_ns, state_.wait_of(config(), seq)));
   const int64_t ends_ns = later(later(last_ns, threshold), kMoreNs);
   if (now >= ends_ns) return true;
   plan(ends_ns);

@@ -153,8 +153,7 @@ void Consumer::ack(const HostMessage& message) {
         const bool latest = !config().is_push() && place->deliveries == state_.deliveries(seq);
         if (latest && state_.give_back(seq))
           noted_bytes_ = SIZE_MAX / 2;  // save() writes the whole state
-      } else if (nak.delay_ns ? state_.nak(seq, *nak.delay_ns, config().ack_wait_ns, now)
-                              : state_.nak(seq)) {
+      } else if (nak.delay_ns ? state_.nak(seq, *nak.delay_ns, config(), now) : state_.nak(seq)) {
         note_event(ConsumerEvent::Kind::naked, {});
       }
       expire_ns_ = 1;

@@ -200,11 +200,13 @@ bool DeliveryState::give_back(uint64_t seq) {
   return true;
 }
 
-bool DeliveryState::nak(uint64_t seq, int64_t delay_ns, int64_t ack_wait_ns, int64_t now_ns) {
+bool DeliveryState::nak(uint64_t seq, int64_t delay_ns, const ConsumerRules& config,
+                        int64_t now_ns) {
   const auto found = find(seq);
   if (!found) return false;
   dequeue((*found)->second);
-  set_time(seq, (*found)->second, later(now_ns - ack_wait_ns, delay_ns));
+  if (delay_ns < 0 || is_last_delivery(config, seq)) delay_ns = 0;
+  set_time(seq, (*found)->second, later(now_ns - wait_of(config, seq), delay_ns));
   note(kTime, seq, (*found)->second.at_ns);
   return true;
 }
@@ -267,6 +269,10 @@ int64_t DeliveryState::wait_of(const ConsumerRules& config, uint64_t seq) const 
   return config.backoff_ns[times - 1];
 }
 
+bool DeliveryState::is_last_delivery(const ConsumerRules& config, uint64_t seq) const {
+  return config.max_deliver > 0 && deliveries(seq) >= static_cast<uint64_t>(config.max_deliver);
+}
+
 int64_t DeliveryState::expire(const ConsumerRules& config, int64_t now_ns,
                               std::vector<Exceeded>& exceeded) {
   if (config.ack_wait_ns == 0) return 0;
@@ -282,8 +288,7 @@ int64_t DeliveryState::expire(const ConsumerRules& config, int64_t now_ns,
     const int64_t due_ns = later(pending.at_ns, wait_of(config, seq));
     if (due_ns > now_ns) {
       next_ns = next_ns == 0 ? due_ns : std::min(next_ns, due_ns);
-    } else if (config.max_deliver > 0 &&
-               deliveries(seq) >= static_cast<uint64_t>(config.max_deliver)) {
+    } else if (is_last_delivery(config, seq)) {
       over.push_back(seq);
     } else {
       enqueue(seq, pending);
@@ -305,8 +310,8 @@ int64_t DeliveryState::expire(const ConsumerRules& config, int64_t now_ns,
 
 std::optional<DeliveryState::Exceeded> DeliveryState::give_up(const ConsumerRules& config,
                                                               uint64_t seq) {
+  if (!is_last_delivery(config, seq)) return {};
   const uint64_t times = deliveries(seq);
-  if (config.max_deliver <= 0 || times < static_cast<uint64_t>(config.max_deliver)) return {};
   exceed(seq);
   return Exceeded{seq, times};
 }

@@ -70,6 +70,8 @@ class DeliveryState {
   uint64_t next_counted(uint64_t seq) const { return repeats_ ? repeats_->counts.next(seq) : 0; }
   // How often a message was delivered; 0: its only delivery was returned by give_back().
   uint64_t deliveries(uint64_t seq) const;
+  // How long after Pending::at_ns a message is due again: ack_wait, or the backoff of its latest delivery.
+  int64_t wait_of(const ConsumerRules& config, uint64_t seq) const;
 
   // It was told to begin here; what lies below was skipped, not done. 0: nobody has told it so.
   uint64_t begins_at() const { return begins_at_; }
@@ -91,9 +93,11 @@ class DeliveryState {
   // What became of a message. False: it did not wait for that. `consumer_seq` as the ack subject
   // says; only the policy `all` minds.
   bool ack(uint64_t seq, uint64_t consumer_seq);
-  // To be delivered again at once, or after `delay_ns`. The latter runs with `ack_wait_ns`.
+  // To be delivered again at once.
   bool nak(uint64_t seq);
-  bool nak(uint64_t seq, int64_t delay_ns, int64_t ack_wait_ns, int64_t now_ns);
+  // The message is due for expire() after `delay_ns`, whatever its backoff is. After its last permitted delivery it is
+  // due at once, so that it does not count towards max_ack_pending for a delivery that never comes.
+  bool nak(uint64_t seq, int64_t delay_ns, const ConsumerRules& config, int64_t now_ns);
   // The client has returned this message unseen: it is delivered again at once, and the latest delivery
   // does not count. encode() contains the corrected count, take_changes() does not.
   bool give_back(uint64_t seq);
@@ -184,7 +188,7 @@ class DeliveryState {
   void move_floor(uint64_t consumer_seq, uint64_t seq);
   void ack_through(uint64_t seq, uint64_t consumer_seq);
   void exceed(uint64_t seq);
-  int64_t wait_of(const ConsumerRules& config, uint64_t seq) const;
+  bool is_last_delivery(const ConsumerRules& config, uint64_t seq) const;
 
   SequencePair delivered_, floor_;
   uint64_t begins_at_ = 0;

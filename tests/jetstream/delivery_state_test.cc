@@ -122,7 +122,7 @@ TEST_CASE("of very many that wait some are looked at at a time") {
   CHECK(state.to_deliver_again() > 0);
   CHECK(state.to_deliver_again() <= kAtOnce);
   // One that was looked at gets another time meanwhile, and is not forgotten.
-  CHECK(state.nak(1, kSecond, config.ack_wait_ns, now));
+  CHECK(state.nak(1, kSecond, config, now));
   for (int64_t next = now; next != 0; now = std::max(now, next)) {
     const size_t before = state.to_deliver_again();
     next = state.expire(config, now, exceeded);
@@ -145,7 +145,7 @@ TEST_CASE("progress and a delay move the time") {
   std::vector<DeliveryState::Exceeded> exceeded;
   const ConsumerConfig config = waits(kSecond);
   CHECK(state.progress(1, 5 * kSecond));
-  CHECK(state.nak(2, 3 * kSecond, config.ack_wait_ns, 5 * kSecond));
+  CHECK(state.nak(2, 3 * kSecond, config, 5 * kSecond));
   state.expire(config, 6 * kSecond - 1, exceeded);
   CHECK_FALSE(state.next_again());
   state.expire(config, 6 * kSecond, exceeded);

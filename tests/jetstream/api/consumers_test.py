@@ -63,6 +63,7 @@ def timeless(text):
     return text
 
 
+DELAYED_NAKS = b"-NAK {", b"-NAK 1h"
 ADVICE, PUSHED, PULLED = 2, 3, 10  # subscriptions: PULLED and more are of one request each
 
 
@@ -243,7 +244,7 @@ class Comparison:
             infos = self.genuine.all_info()
             step = schedule.next(len(self.genuine.deliveries), infos)
             if step.restart and self.naked or self._is_undecided(step, infos) or self._is_stale(step, infos) \
-                    or self._is_ahead(step):
+                    or self._is_ahead(step) or self._delays_the_last(step, infos):
                 continue
             if step.ack is not None:
                 self._note_nak(step)
@@ -291,11 +292,22 @@ class Comparison:
         return step.ack < self.resets.get(consumer, 0) and any(
             info["name"] == consumer and info["config"]["ack_policy"] == "all" for info in infos)
 
+    def _delays_the_last(self, step, infos):
+        """True for a NAK with a delay after the last permitted delivery. Only nats-server waits for that delay."""
+        if step.ack is None or not step.body.startswith(DELAYED_NAKS):
+            return False
+        tokens = self.genuine.deliveries[step.ack].decode().split(".")
+        which = [tokens[3], step.forged.get(5, tokens[5])]
+        counts = [int(other[4]) for other in (reply.decode().split(".") for reply in self.genuine.deliveries)
+                  if other[3:6:2] == which]
+        return any(info["name"] == which[0] and 0 < info["config"].get("max_deliver", -1) <= max(counts, default=0)
+                   for info in infos)
+
     def _note_nak(self, step):
         tokens = self.genuine.deliveries[step.ack].decode().split(".")
         which = tokens[3], step.forged.get(5, tokens[5])
         self.naked.discard(which)
-        if step.body.startswith(b"-NAK") and not step.body.startswith((b"-NAK {", b"-NAK 1h")):
+        if step.body.startswith(b"-NAK") and not step.body.startswith(DELAYED_NAKS):
             self.naked.add(which)
 
     def _is_lost(self, answer, step, before):

@@ -28,6 +28,10 @@ test('JetStream consumers beside the genuine server', python,
   env: api_test_env, suite: 'genuine', protocol: 'tap', timeout: 180)
 test('JetStream in ordinary use', python, args: [files('ordinary_use_test.py'), pipit], env: api_test_env,
   suite: 'jetstream', protocol: 'tap', timeout: 60)
+test('JetStream with full storage', python, args: [files('full_storage_test.py'), pipit], env: api_test_env,
+  suite: 'jetstream', protocol: 'tap', timeout: 60)
+test('JetStream gives workers their jobs', python, args: [files('workers_test.py'), pipit], env: api_test_env,
+  suite: 'jetstream', protocol: 'tap', timeout: 60)
 test('JetStream differences are documented', python,
   args: [files('accepted_test.py'), meson.project_source_root()], env: api_test_env,
   suite: 'fast', protocol: 'tap')
