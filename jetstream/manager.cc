@@ -19,6 +19,7 @@ class Manager::Inlet final : public Receiver {
     request.reply = message.reply;
     request.headers = message.headers;
     request.body = message.payload;
+    request.by_server = message.by_server;
     request.requester = std::make_shared<Requester>(message);
     // Behind the delivery, and before the response can leave. Reads are audited when they fail only.
     if (!endpoint.starts_with("STREAM.MSG.GET."))

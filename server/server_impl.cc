@@ -91,16 +91,14 @@ void Server::Impl::on_accounts_changed() {
 }
 
 std::string Server::Impl::guard_consumer(const std::string& account, std::string_view stream,
-                                         std::string_view consumer, std::string_view reply) {
+                                         std::string_view consumer, std::string_view) {
   const std::shared_ptr<const Settings> settings = broker_.settings();
   for (const LeafRemote& remote : settings->options.leafnodes.remotes)
     if (consumer == kOutboxConsumer && !remote.outbox.subjects.empty() &&
         remote.outbox.stream == stream && broker_.accounts.get(remote.account).name == account)
       return "consumer belongs to the outbox " + proto::quoted(stream) +
              "; remove the outbox from the configuration first";
-  if (mqtt_ == nullptr || !mqtt::is_queue(stream, consumer) ||
-      reply.starts_with(mqtt::kInboxPrefix))
-    return {};
+  if (mqtt_ == nullptr || !mqtt::is_queue(stream, consumer)) return {};
   const std::string client = mqtt::clients_of_queues(*mqtt_, account, {consumer}).front().id;
   return "consumer belongs to the session of " +
          (client.empty() ? "an MQTT client" : "the MQTT client " + proto::quoted(client)) +

@@ -109,7 +109,8 @@ std::string Api::execute(const ApiRequest& request) {
   std::string text;
   proto::JsonWriter json(text);
   json.begin_object().field("type", std::string(kTypePrefix) + std::string(found->type));
-  ApiCall call{{}, {}, request.body, request.headers, json, endpoint, request.reply};
+  ApiCall call{{},   {},       request.body,  request.headers,
+               json, endpoint, request.reply, request.by_server};
   proto::Tokens wanted, given;
   if (found->subject != ">" && wanted.split(found->subject) && given.split(endpoint))
     for (size_t i = 0; i < wanted.size(); ++i)

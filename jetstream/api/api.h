@@ -28,6 +28,7 @@ struct ApiCall {
   proto::JsonWriter& json;    // inside the response's object, behind its type
   std::string_view endpoint;  // the subject behind api::kPrefix
   std::string_view reply;
+  bool by_server = false;  // as in HostMessage
 };
 
 // Nothing: it went well and the response is written.

@@ -238,7 +238,7 @@ ApiOutcome Api::consumer_delete(ApiCall& call) {
   SetupRef stream;
   ConsumerRef consumer;
   if (ApiOutcome missing = find(call, stream, consumer)) return missing;
-  if (settings_.consumer_guard) {
+  if (settings_.consumer_guard && !call.by_server) {
     ApiError refusal = api_error(JsErr::bad_request);
     refusal.description =
         settings_.consumer_guard(settings_.account, call.stream, call.consumer, call.reply);

@@ -19,6 +19,7 @@ class Requester;
 struct ApiRequest {
   std::string subject, reply, headers, body;
   std::shared_ptr<Requester> requester = nullptr;
+  bool by_server = false;  // as in HostMessage
 };
 
 class Worker {

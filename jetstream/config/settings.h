@@ -70,8 +70,8 @@ struct Settings {
   // [any thread] For TimeZones: a zone of the system by its name, which is one (time_zone.h).
   std::function<std::optional<proto::TimeZone>(std::string_view name)> read_time_zone;
   std::shared_ptr<RecoveryCount> recovery = std::make_shared<RecoveryCount>();
-  // [the worker] Why a request with this reply subject may not delete a consumer, because a part of the server depends on
-  // that consumer; empty: it may. Null: each consumer may be deleted.
+  // [the worker] Why a client may not delete a consumer, because a part of the server depends on that consumer; empty: it
+  // may. Null: each consumer may be deleted.
   std::function<std::string(const std::string& account, std::string_view stream,
                             std::string_view consumer, std::string_view reply)>
       consumer_guard;

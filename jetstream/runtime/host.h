@@ -22,6 +22,8 @@ struct HostMessage {
   std::string_view to = {};
   // Set when a message is delivered: its publisher, by a number of the broker, for Host::describe().
   uint64_t from = 0;
+  // Set when a request is delivered that the server has made for itself, and not for a client.
+  bool by_server = false;
 };
 
 // Whom a subscription is for.

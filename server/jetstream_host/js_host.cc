@@ -26,8 +26,13 @@ std::optional<js::HostMessage> message_for(const js::Receiver& receiver, const r
   // An outbox takes nothing from a hub, because that would go from one hub to another. For MQTT see outbox_copy.h.
   const bool is_special =
       (origin_cid & (kOfHub | kStoresOwnMessages)) != 0 || message.subject.starts_with('$');
-  if (!is_special || !receiver.is_outbox()) [[likely]]
+  if (!is_special) [[likely]]
     return passed;
+  // MQTT's client of the API shares this bit with devices. All that devices publish, also a will, has the header.
+  passed.by_server = (origin_cid & kStoresOwnMessages) != 0 && ref.import == 0 &&
+                     message.subject.starts_with('$') &&
+                     !proto::header_value(passed.headers, "Nmqtt-Pub");
+  if (!receiver.is_outbox()) return passed;
   if ((origin_cid & kOfHub) != 0) return std::nullopt;
   const bool by_mqtt = (origin_cid & kStoresOwnMessages) != 0 && ref.import == 0 &&
                        !proto::header_value(passed.headers, kImportedHeader);

@@ -109,9 +109,14 @@ def sessions_have_names_and_keep_their_consumers():
 
         error = ask(client, "CONSUMER.DELETE.$MQTT_msgs." + queue["name"])["error"]
         check('belongs to the session of the MQTT client "garden-valve"' in error["description"], error)
+        client.subscribe("$MQTT.port.x.1")
+        client.publish("$JS.API.CONSUMER.DELETE.$MQTT_msgs." + queue["name"], reply="$MQTT.port.x.1")
+        equal(json.loads(client.answer(b"$MQTT.port.x.1").data)["error"], error)
         valve = Device(port, "garden-valve", clean=False)
         equal(valve.next().payload, b"open")
         valve.goodbye()
+        Device(port, "garden-valve").goodbye()
+        wait_until(lambda: "error" in ask(client, "CONSUMER.INFO.$MQTT_msgs." + queue["name"]))
 
         mine = {"stream_name": "$MQTT_msgs", "config": {"durable_name": "mine", "ack_policy": "explicit"}}
         check("error" not in ask(client, "CONSUMER.DURABLE.CREATE.$MQTT_msgs.mine", mine))
