@@ -117,6 +117,16 @@ SetupRef JetStream::find_stream(std::string_view account, std::string_view strea
   return found == managers_.end() ? nullptr : found->second->catalogue().find(stream);
 }
 
+std::map<std::string, std::vector<std::string>> JetStream::streams_on_disk() const {
+  std::map<std::string, std::vector<std::string>> streams;
+  Stores& stores = storage_->stores();
+  for (const auto& [id, name] : stores.file.streams())
+    if (const StoredName stored = read_stored_name(name);
+        !stored.account.empty() && !stores.file_internal.contains(id))
+      streams[std::string(stored.account)].emplace_back(stored.stream);
+  return streams;
+}
+
 Usage JetStream::usage() const {
   Usage sum;
   for (const Shared& each : share_all()) {

@@ -56,6 +56,8 @@ class JetStream {
   Usage usage() const;  // [any thread] of all accounts
   // [any thread] Null: the account has no such stream.
   SetupRef find_stream(std::string_view account, std::string_view stream) const;
+  // [any thread] The names of all streams on the disk by their accounts, also of accounts without JetStream.
+  std::map<std::string, std::vector<std::string>> streams_on_disk() const;
 
  private:
   // Another thread may destroy a Manager that nobody shares.

@@ -17,6 +17,7 @@
 #include "server/broker/reactor.h"
 #include "server/jetstream_host/js_host.h"
 #include "server/jetstream_host/setup/outbox_stream.h"
+#include "server/jetstream_host/setup/unreachable_streams.h"
 
 namespace pipit {
 namespace {
@@ -151,12 +152,18 @@ Result<void> open_jetstream_accounts(Broker& broker, js::JetStream& jetstream) {
     PIPIT_TRY(manager.bring_back(false));
     settle_outbox_streams(broker, manager);
   }
+  warn_of_unreachable_streams(broker, jetstream);
   return {};
 }
 
 // One change after the other: an account that ends has all that it has begun with.
 void change_jetstream_accounts(Broker& broker, js::JetStream& jetstream) {
-  jetstream.later([&broker, &jetstream] { follow_options(broker, jetstream); });
+  jetstream.later([&broker, &jetstream] {
+    follow_options(broker, jetstream);
+    // In operator mode each new JWT leads here, and none changes the answer.
+    if (!broker.settings()->options.operators.enabled())
+      warn_of_unreachable_streams(broker, jetstream);
+  });
 }
 
 void change_outbox_streams(Broker& broker, const std::function<void()>& done) {

@@ -8,6 +8,7 @@ import json
 import os
 import re
 import shutil
+import signal
 import sys
 import tempfile
 from functools import partial
@@ -50,6 +51,35 @@ def by_domain(pipit):
                 check("is in use" in (log := second.end()[1]) and "create the folder" not in log, log)
         with start_in(temporary, "new") as new, start_in(temporary, "early") as early:
             equal([folder_of(new), folder_of(early)], ["nats", "nats-early"])
+
+
+def out_of_reach(pipit):
+    with ServerProcess(pipit, CONFIG) as server:
+        def start_with(accounts):
+            server.config.write_text(CONFIG.replace("@DIR@", str(server.folder)) + accounts)
+            server.launch()
+            return server.ready()
+
+        def create(name, **login):
+            with NatsClient(server.port(), **login) as client:
+                api(client, f"STREAM.CREATE.{name}", {"name": name, "allow_msg_schedules": True})
+
+        server.ready()
+        create("ORDERS")
+        create("KV_x")
+        check("out of reach" not in server.stop()[1])
+        account = "accounts { A { %s users: [{user: a, password: a}] } }"
+        named = 'Streams of account "$G" stay on the disk, but are out of reach: "ORDERS", "KV_x". '
+        log = start_with(account % "").stop()[1]
+        check(named + "All configured users belong to other accounts" in log, log)
+        start_with(account % "jetstream: enabled,")
+        server.wait_log(re.escape(named + "Only other accounts have JetStream") + ".*nats account restore")
+        create("MINE", **{"user": "a", "pass": "a"})
+        server.config.write_text(CONFIG.replace("@DIR@", str(server.folder)) + account % "")
+        server.send(signal.SIGHUP)
+        way = server.wait_log('account "A" .* out of reach: "MINE". .* configure `(.*)`')[1]
+        server.stop()
+        check('account "A"' not in start_with(way).stop()[1])
 
 
 def as_shown(pipit):
@@ -150,6 +180,7 @@ def main():
     other = "another folder is in the place of the store's"
     tap([("the store is found where monitoring shows it", partial(as_shown, pipit)),
          ("without store_dir a domain has a folder of its own", partial(by_domain, pipit)),
+         ("the log names streams that accounts have put out of reach", partial(out_of_reach, pipit)),
          ("a removed folder is noticed", partial(displaced, pipit, shutil.rmtree, None, removed)),
          ("a renamed folder is noticed, and when it is back", partial(displaced, pipit, move, move_back, removed)),
          ("another folder in its place is noticed", partial(displaced, pipit, replace, move_back, other)),
