@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "jetstream/api/requester.h"
+#include "protocol/to_size.h"
 
 namespace pipit::js {
 
@@ -113,7 +114,7 @@ void Manager::assemble() {
                                          [this](Advisory each) { advise(std::move(each)); });
   api_->set_backups(*backups_);
   api_->set_pause([this] { worker_->let_others(); });
-  worker_ = std::make_unique<Worker>(static_cast<size_t>(settings_.request_queue_limit),
+  worker_ = std::make_unique<Worker>(to_size(settings_.request_queue_limit),
                                      [this](const ApiRequest& request) { execute(request); });
   quick_info_ = std::make_unique<QuickInfo>(
       *api_, *catalogue_, *worker_, [this](const ApiRequest& request, std::string response) {

@@ -10,6 +10,7 @@
 #include "jetstream/formats/stream_identity.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
+#include "protocol/to_size.h"
 
 namespace pipit::js {
 namespace {
@@ -133,8 +134,8 @@ bool adapt_to_copier(const StreamSetup& stream, const Settings& settings, Consum
 
 // Selects the page that a request with this offset gets.
 std::vector<ConsumerRef> page_of(std::vector<ConsumerRef> all, uint64_t offset, uint64_t limit) {
-  all.erase(all.begin(), all.begin() + static_cast<ptrdiff_t>(offset));
-  if (all.size() > limit) all.resize(limit);
+  all.erase(all.begin(), all.begin() + static_cast<ptrdiff_t>(to_size(offset)));
+  if (all.size() > limit) all.resize(to_size(limit));
   return all;
 }
 

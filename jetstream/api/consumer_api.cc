@@ -8,6 +8,7 @@
 #include "jetstream/consumer/message_search.h"
 #include "jetstream/stream/stream.h"
 #include "protocol/subject.h"
+#include "protocol/to_size.h"
 
 namespace pipit::js {
 namespace {
@@ -82,7 +83,7 @@ std::optional<ApiError> ConsumerApi::check_room(const ConsumerContext& context,
                                                 const ConsumerConfig& config) const {
   if (!config.is_counted()) return {};
   const int64_t most = max_consumers(context);
-  if (most <= 0 || stream.consumers->count() < static_cast<size_t>(most)) return {};
+  if (most <= 0 || stream.consumers->count() < to_size(most)) return {};
   int64_t counted = 0;
   for (const ConsumerRef& each : stream.consumers->all()) counted += each->rules().is_counted();
   if (counted >= most) return api_error(JsErr::maximum_consumers_limit);

@@ -9,6 +9,7 @@
 #include "protocol/quote.h"
 #include "protocol/subject.h"
 #include "protocol/subject_transform.h"
+#include "protocol/to_size.h"
 
 namespace pipit::js {
 namespace {
@@ -351,8 +352,7 @@ Fault check_room(const CheckContext& context, const StreamConfig& config, int64_
 
 Fault check_account(const CheckContext& context, const StreamConfig& config) {
   const Reserved reserved = reserved_by_others(context.streams, config);
-  if (context.account.max_streams > 0 &&
-      reserved.streams >= static_cast<size_t>(context.account.max_streams))
+  if (context.account.max_streams > 0 && reserved.streams >= to_size(context.account.max_streams))
     return api_error(JsErr::maximum_streams_limit);
   return check_room(context, config, config.max_bytes, reserved);
 }

@@ -91,7 +91,7 @@ std::vector<uint64_t> Consumer::find_gone() {
 }
 
 bool Consumer::forget(const std::vector<store::SequenceRange>& gone) {
-  const size_t before = state_.redelivered();
+  const uint64_t before = state_.redelivered();
   for (const store::SequenceRange& range : gone) state_.forget(range);
   return state_.redelivered() < before;
 }

@@ -6,6 +6,7 @@
 #include "jetstream/consumer/later.h"
 #include "protocol/header_edit.h"
 #include "protocol/jetstream/ack_subject.h"
+#include "protocol/to_size.h"
 
 namespace pipit::js {
 namespace {
@@ -18,7 +19,7 @@ bool is_read(const MessageRef& message, uint64_t seq) { return message->seq == s
 
 // How many messages may be sent now, as far as it matters.
 size_t Consumer::wanted() {
-  if (!config().is_push()) return waiting_.wanted(kTurnMessages);
+  if (!config().is_push()) return to_size(waiting_.wanted(kTurnMessages));
   if (window() && !window()->is_open()) return 0;
   return heard_ ? kTurnMessages : 0;
 }

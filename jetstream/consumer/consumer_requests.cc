@@ -11,6 +11,7 @@
 #include "protocol/go_duration.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/ack_subject.h"
+#include "protocol/to_size.h"
 
 namespace pipit::js {
 
@@ -84,7 +85,7 @@ bool Consumer::accept(const Arrived& arrived, bool may_search) {
     return refuse("409 Exceeded MaxRequestMaxBytes of " + std::to_string(config().max_bytes));
   if (const std::string_view fault = check_group(request); !fault.empty()) return refuse(fault);
   const int64_t now = world_.now_ns();
-  const auto most = static_cast<size_t>(config().max_waiting);
+  const size_t most = to_size(config().max_waiting);
   if (waiting_.size() >= most) waiting_.sweep(false, now, place(), *this);
   // If nothing waits and messages may be delivered, deliver() finds out whether there are any.
   const bool full = is_full();

@@ -5,6 +5,7 @@
 
 #include "jetstream/consumer/later.h"
 #include "jetstream/consumer/varint.h"
+#include "protocol/to_size.h"
 
 namespace pipit::js {
 namespace {
@@ -265,7 +266,7 @@ void DeliveryState::exceed(uint64_t seq) {
 
 int64_t DeliveryState::wait_of(const ConsumerRules& config, uint64_t seq) const {
   if (config.backoff_ns.empty()) return config.ack_wait_ns;
-  const size_t times = std::clamp<uint64_t>(deliveries(seq), 1, config.backoff_ns.size());
+  const size_t times = std::clamp<size_t>(to_size(deliveries(seq)), 1, config.backoff_ns.size());
   return config.backoff_ns[times - 1];
 }
 
@@ -361,7 +362,7 @@ std::string DeliveryState::take_changes() {
 size_t DeliveryState::encoded_bytes() const {
   constexpr size_t kPendingBytes = 12, kCountBytes = 2, kRunBytes = 12;
   const size_t counts = redelivered() > kCountedSingly ? kRunBytes * repeats_->counts.runs().size()
-                                                       : kCountBytes * redelivered();
+                                                       : kCountBytes * to_size(redelivered());
   return kPendingBytes * pending().size() + counts;
 }
 

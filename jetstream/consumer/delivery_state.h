@@ -65,7 +65,7 @@ class DeliveryState {
   // Those that wait for an acknowledgement, by their stream sequence.
   PendingView pending() const { return PendingView(open_ ? &open_->pending : nullptr); }
   // Those that were delivered more than once, or as often as they may be.
-  size_t redelivered() const { return repeats_ ? repeats_->counts.size() : 0; }
+  uint64_t redelivered() const { return repeats_ ? repeats_->counts.size() : 0; }
   // The first of these messages from `seq` on; 0: there is none.
   uint64_t next_counted(uint64_t seq) const { return repeats_ ? repeats_->counts.next(seq) : 0; }
   // How often a message was delivered; 0: its only delivery was returned by give_back().

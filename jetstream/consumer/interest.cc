@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "protocol/to_size.h"
+
 namespace pipit::js {
 namespace {
 
@@ -11,10 +13,10 @@ namespace {
 constexpr size_t kLookedAtLeast = 512, kLookedAtMost = 4096, kAskedMost = 65'536;
 
 size_t sum_of(const std::vector<store::SequenceRange>& ranges) {
-  size_t sum = 0;
+  uint64_t sum = 0;
   for (const store::SequenceRange& range : ranges)
     if (range.first <= range.last) sum += range.last - range.first + 1;
-  return sum;
+  return to_size(sum);
 }
 
 }  // namespace
@@ -57,7 +59,7 @@ void Interest::look_at(const StreamSetup& stream, RecentMessages& recent,
     gone = {1, 0};
   };
   for (; range.first <= range.last && left > 0; ++range.first, --left) {
-    const size_t likely = std::min<uint64_t>(range.last - range.first, left - 1) + 1;
+    const uint64_t likely = std::min<uint64_t>(range.last - range.first, left - 1) + 1;
     const auto message = recent.read(stream, range.first, likely);
     const bool is_gone = !message && message.error().code == Errc::invalid_argument;
     const bool goes = message && may_go(stream, *message.value());

@@ -13,6 +13,7 @@
 #include "jetstream/setup/stream_setup.h"
 #include "jetstream/store/message_block.h"
 #include "jetstream/store/store.h"
+#include "protocol/to_size.h"
 
 namespace pipit::js {
 
@@ -37,7 +38,7 @@ class RecentMessages {
 
   // Errc::invalid_argument: there is no such message. Errc::timeout: the disk may have to be waited
   // for. `likely`: so many are about to be read from there on, this one included.
-  Result<MessageRef> read(const StreamSetup& stream, uint64_t seq, size_t likely = 1) {
+  Result<MessageRef> read(const StreamSetup& stream, uint64_t seq, uint64_t likely = 1) {
     if (!kept_) kept_ = std::make_unique<Kept>();
     run_ = seq == next_ ? run_ + 1 : 0;
     next_ = seq + 1;
@@ -46,7 +47,7 @@ class RecentMessages {
     MessageRef& slot = kept.single[seq % kSingle];
     if (slot && slot->seq == seq) return slot;
     // A sequential reader is likely to continue, so each read takes more messages than the last.
-    const size_t ahead = std::min(std::max(likely, run_), kAheadMost);
+    const size_t ahead = std::min(std::max(to_size(likely), run_), kAheadMost);
     if (ahead > 2) {
       if (auto block = stream.store->read_ahead(stream.id, seq, ahead)) {
         kept.latest = (kept.latest + 1) % kBlocks;

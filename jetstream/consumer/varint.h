@@ -5,6 +5,8 @@
 #include <string>
 #include <string_view>
 
+#include "protocol/to_size.h"
+
 namespace pipit::js {
 
 inline void put_varint(std::string& out, uint64_t value) {
@@ -45,8 +47,8 @@ class VarintReader {
   }
   std::string_view bytes(uint64_t size) {
     if (size > rest_.size()) return fail(), std::string_view();
-    const std::string_view taken = rest_.substr(0, size);
-    rest_.remove_prefix(size);
+    const std::string_view taken = rest_.substr(0, to_size(size));
+    rest_.remove_prefix(taken.size());
     return taken;
   }
 

@@ -8,6 +8,7 @@
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"
 #include "protocol/jetstream/ack_subject.h"
+#include "protocol/to_size.h"
 
 namespace pipit::js {
 namespace {
@@ -180,10 +181,10 @@ bool Consumers::clean_up() {
 
 void Consumers::judge(const StreamSetup& stream, const std::vector<uint64_t>& listed,
                       const FoundMessages& found) {
-  const size_t read = std::min<size_t>(found.next, listed.size());
+  const size_t read = std::min(to_size(found.next), listed.size());
   interest_.judge(stream, std::span(listed).first(read), found.messages);
   // Large messages are not all read at once. What cannot be read is tried again when something happens.
-  for (size_t i = found.next; i < listed.size(); ++i) interest_.done({listed[i], listed[i]});
+  for (size_t i = read; i < listed.size(); ++i) interest_.done({listed[i], listed[i]});
   if (!found.failed && found.next < listed.size()) shard_.deliver_soon(stream_);
 }
 
