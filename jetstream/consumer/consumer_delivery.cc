@@ -306,7 +306,8 @@ void Consumer::ask_for_flow() {
       "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
   std::string reply = "$JS.FC." + world_.stream().name() + '.' + name() + '.';
   auto number = static_cast<uint64_t>(world_.now_ns()) + state_.delivered().consumer;
-  for (int i = 0; i < 4; ++i, number /= kDigits.size()) reply += kDigits[number % kDigits.size()];
+  for (int i = 0; i < 4; ++i, number /= kDigits.size())
+    reply += kDigits[to_size(number % kDigits.size())];
   world_.publish({config().deliver_subject, reply, "NATS/1.0 100 FlowControl Request\r\n\r\n", {}});
   window()->asked(std::move(reply));
 }

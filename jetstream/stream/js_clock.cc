@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "protocol/to_size.h"
+
 namespace pipit::js {
 namespace {
 
@@ -30,7 +32,7 @@ int64_t JsClock::look() {
     ahead = may_be_ahead(before - now, now) ? before - now : 0;
     if (now + ahead - before >= kNotedStepNs) {
       const uint64_t count = step_count_.load(std::memory_order_relaxed);
-      Step& noted = steps_[count % steps_.size()];
+      Step& noted = steps_[to_size(count % steps_.size())];
       noted.monotonic_ns.store(monotonic, std::memory_order_relaxed);
       noted.before_ns.store(before, std::memory_order_relaxed);
       step_count_.store(count + 1, std::memory_order_release);
@@ -47,7 +49,7 @@ int64_t JsClock::earliest(int64_t now_ns, int64_t span_ns, uint64_t steps) {
   int64_t earliest = now_ns - span_ns;
   const uint64_t oldest = steps - std::min<uint64_t>(steps, steps_.size());
   for (uint64_t i = steps; i > oldest; --i) {
-    const Step& step = steps_[(i - 1) % steps_.size()];
+    const Step& step = steps_[to_size((i - 1) % steps_.size())];
     const int64_t at = step.monotonic_ns.load(std::memory_order_relaxed);
     if (at <= from) break;
     earliest = std::min(earliest, step.before_ns.load(std::memory_order_relaxed) - (at - from));
