@@ -248,8 +248,9 @@ Result<FileStore::Verdict> FileStore::judge(Stream& stream, const NewMessage& me
     }
   }
   if (limits.discard_new) {
-    PIPIT_TRY(
-        admits(limits, stream.messages + 1 - freed_messages, stream.bytes + bytes - freed_bytes));
+    if (!message.beyond_limits)
+      PIPIT_TRY(
+          admits(limits, stream.messages + 1 - freed_messages, stream.bytes + bytes - freed_bytes));
   } else if (evicts == 0 && limits.max_msgs > 0 &&
              stream.messages == static_cast<uint64_t>(limits.max_msgs)) {
     // The usual case of a full stream, without a record of its own.
@@ -347,7 +348,8 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
       if (!put) return put.take_error();
       receipt = put.value();
     }
-    return stream.untrimmed ? uint64_t{0} : over_limits(stream, ~size_t{0}, patience);
+    if (stream.untrimmed || stream.settings.discard_new) return uint64_t{0};
+    return over_limits(stream, ~size_t{0}, patience);
   };
   auto over = put_all();
   if (!over) {

@@ -54,7 +54,9 @@ Result<void> MemoryStream::admit(std::span<const NewMessage> group) const {
       ++chain.count;
       chain.counted_new.push_back(more);
     }
-    PIPIT_TRY(admits(settings, ++count, size += more));
+    ++count;
+    size += more;
+    if (!message.beyond_limits) PIPIT_TRY(admits(settings, count, size));
   }
   return {};
 }
@@ -94,7 +96,7 @@ void MemoryStream::append(const NewMessage& message, int64_t now_ns) {
   const int64_t most = settings.max_msgs_per_subject;
   if (most > 0 && chain.count > static_cast<uint64_t>(most))
     remove(messages.find(chain.first));
-  else if (too_many(settings, messages.size()))
+  else if (!settings.discard_new && too_many(settings, messages.size()))
     remove(messages.begin());
 }
 
@@ -118,6 +120,7 @@ void MemoryStream::enforce_limits() {
 }
 
 void MemoryStream::enforce_bytes() {
+  if (settings.discard_new) return;
   while (!messages.empty() && too_large(settings, bytes)) remove(messages.begin());
 }
 

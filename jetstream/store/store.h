@@ -84,9 +84,10 @@ struct NewMessage {
   std::string_view id;     // for find_id(); empty: none
   // The caller deletes the older messages of this subject next, so max_msgs_per_subject does not apply.
   bool rollup = false;
-  bool more_comes = false;  // who appends it calls write_out() soon, perhaps after others
-  bool awaited = false;     // somebody waits until it is durable(), though its stream is `async`
-  bool absent = false;      // only in a group: uses up a sequence, and no message is stored
+  bool more_comes = false;     // who appends it calls write_out() soon, perhaps after others
+  bool awaited = false;        // somebody waits until it is durable(), though its stream is `async`
+  bool beyond_limits = false;  // with discard_new: stored although max_msgs or max_bytes is reached
+  bool absent = false;         // only in a group: uses up a sequence, and no message is stored
 };
 
 struct StoredMessage {

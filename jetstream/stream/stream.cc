@@ -214,6 +214,7 @@ store::NewMessage Stream::new_message(const Publish& publish) const {
   message.id = publish.id;
   message.expires_ns = publish.expires_ns;
   message.rollup = publish.rollup != Publish::Rollup::none;
+  message.beyond_limits = publish.beyond_limits;
   message.more_comes = true;
   return message;
 }

@@ -162,7 +162,7 @@ def a_smaller_roll_up_is_stored(by, storage):
 GROUPS = (an_atomic_batch_is_refused_whole, a_stream_that_makes_room_takes_batches, a_fast_batch_ends_at_the_limit,
           copies_end_at_the_limit)
 DELETIONS = (keys_of_a_full_bucket_are_deleted, markers_do_not_pile_up, a_smaller_roll_up_is_stored)
-CASES = [*itertools.product(GROUPS + DELETIONS, ("server", "account"))]
+CASES = [*itertools.product(GROUPS + DELETIONS, ("server", "account")), *itertools.product(DELETIONS, ["stream"])]
 
 if __name__ == "__main__":
     tap([(f"{case.__name__}, limit of the {by}, {storage}", partial(case, by, storage))
