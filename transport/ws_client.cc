@@ -115,7 +115,7 @@ size_t WsClientFrames::read(std::span<char> bytes) {
         inflate({});
       continue;
     }
-    const size_t piece = std::min<uint64_t>(left_, bytes.size() - at);
+    const auto piece = static_cast<size_t>(std::min<uint64_t>(left_, bytes.size() - at));
     left_ -= piece;
     if (opcode_ >= kClose) {
       control_.append(bytes.data() + at, piece);

@@ -34,7 +34,7 @@ int open_socket(int family, int type, Blocking blocking) {
 }
 
 int accept_socket(int listener, SystemAddress& peer) {
-  return set_up_socket(accept(listener, peer.get(), &peer.size), Blocking::no);
+  return set_up_socket(::accept(listener, peer.get(), &peer.size), Blocking::no);
 }
 
 bool has_hung_up(int socket) {
