@@ -1,6 +1,7 @@
 // DocumentWriter: receives a document of objects, arrays and values, one call for each. JsonWriter turns it into JSON, and
 // monitoring turns the same calls into metrics. In an object, keys and values must alternate.
 #pragma once
+#include <concepts>
 #include <cstdint>
 #include <string_view>
 
@@ -20,7 +21,11 @@ class DocumentWriter {
   virtual DocumentWriter& value(double d) = 0;
   DocumentWriter& value(const char* text) { return value(std::string_view(text)); }
   DocumentWriter& value(int n) { return value(int64_t{n}); }
-  DocumentWriter& value(uint32_t n) { return value(uint64_t{n}); }
+  // Also size_t, which on macOS is neither uint32_t nor uint64_t.
+  template <std::unsigned_integral T>
+  DocumentWriter& value(T n) {
+    return value(uint64_t{n});
+  }
 
   template <class T>
   DocumentWriter& field(std::string_view name, const T& v) {

@@ -1,5 +1,6 @@
 #include "transport/platform/file.h"
 
+#include <unistd.h>
 #include <uv.h>
 
 #include <algorithm>

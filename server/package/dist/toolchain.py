@@ -78,4 +78,4 @@ endian = 'little'
         run(self.meson, "setup", self.build, ROOT, "--cross-file", cross_file, *UNITY, *options)
 
     def compile(self, *targets: str) -> None:
-        run("ninja", "-C", self.build, *targets)
+        run("ninja", "-C", self.build, "-k", "0", *targets)
