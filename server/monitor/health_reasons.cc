@@ -8,6 +8,7 @@
 #include <tuple>
 #include <utility>
 
+#include "protocol/rfc3339.h"
 #include "server/broker/broker.h"
 #include "server/ingress/listener.h"
 #include "server/monitor/figure_text.h"
@@ -388,8 +389,9 @@ void judge_configuration(const Listeners& listeners, const HealthFigures& now,
                          std::vector<HealthReason>& reasons) {
   constexpr int64_t kDayNs = 86400 * kNsPerSecond;
   for (const Listener& listener : listeners.all()) {
-    const int64_t end = listeners.certificate_end(listener.way()) * kNsPerSecond;
-    if (end == 0 || end - now.now_ns >= kCertificateDays * kDayNs) continue;
+    // Saturates: certificates of devices often end in the year 9999.
+    const int64_t end = proto::Timestamp{listeners.certificate_end(listener.way())}.unix_ns();
+    if (end == 0 || end >= now.now_ns + kCertificateDays * kDayNs) continue;
     const bool over = end <= now.now_ns;
     const std::string which = "The certificate of " + listener.name();
     HealthReason reason{over ? HealthKind::certificate_ended : HealthKind::certificate,

@@ -11,6 +11,7 @@
 
 #include "protocol/document_writer.h"
 #include "protocol/rfc3339.h"
+#include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/monitor/health.h"
 #include "server/monitor/health_reasons.h"
@@ -200,7 +201,7 @@ void write_connection_metrics(MetricWriter& out, std::string_view system, std::s
     sum.pending_bytes += reactor.open_pending_bytes;
     sum.subscriptions += reactor.open_subscriptions;
     for (const ConnectionSnapshot& c : reactor.open) {
-      if (single.size() == static_cast<size_t>(query.limit)) break;
+      if (single.size() == to_size(query.limit)) break;
       single.push_back(&c);
       of_each.push_back(labels_of_connection(labels, in, c));
     }

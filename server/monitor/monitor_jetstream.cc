@@ -15,6 +15,7 @@
 #include "protocol/document_writer.h"
 #include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
+#include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/monitor/consumer_details.h"
 
@@ -145,9 +146,9 @@ std::vector<js::Manager*> asked_accounts(const js::JetStream& jetstream,
   if (js::Manager* const one = jetstream.find(query.account)) return {one};
   if (!query.accounts) return {};
   std::vector<js::Manager*> all = jetstream.all();
-  const size_t offset = std::min(static_cast<size_t>(query.offset), all.size());
+  const size_t offset = std::min(to_size(query.offset), all.size());
   all.erase(all.begin(), all.begin() + static_cast<std::ptrdiff_t>(offset));
-  if (all.size() > static_cast<size_t>(query.limit)) all.resize(static_cast<size_t>(query.limit));
+  if (all.size() > to_size(query.limit)) all.resize(to_size(query.limit));
   return all;
 }
 

@@ -10,6 +10,7 @@
 #include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
 #include "protocol/subject.h"
+#include "protocol/to_size.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/broker/link_id.h"
@@ -60,7 +61,7 @@ void optional_field(DocumentWriter& w, std::string_view name, const T& value) {
 
 void write_certificate_end(DocumentWriter& w, const Listeners& listeners, WayIn way) {
   if (const int64_t end = listeners.certificate_end(way); end != 0)
-    w.field("tls_cert_not_after", proto::format_unix_ns(end * kNsPerSecond));
+    w.field("tls_cert_not_after", proto::format_rfc3339({.seconds = end}));
 }
 
 // How often each limit for an address or a user was met. Absent where there is none.
@@ -410,8 +411,8 @@ std::string connz_json(MonitorInput& in, const MonitorQuery& query) {
   });
   const size_t total = list.size();
   sort_connections(list, query.sort, in.now_ns);
-  const auto offset = std::min(static_cast<size_t>(query.offset), list.size());
-  const auto end = std::min(offset + static_cast<size_t>(query.limit), list.size());
+  const auto offset = std::min(to_size(query.offset), list.size());
+  const auto end = std::min(offset + to_size(query.limit), list.size());
   std::string out;
   JsonWriter w(out, in.indented);
   w.begin_object();
@@ -446,8 +447,8 @@ void write_subsz(DocumentWriter& w, const MonitorInput& in, const MonitorQuery& 
     return std::tie(a->cid, a->sid, a->subject) < std::tie(b->cid, b->sid, b->subject);
   });
   const size_t total = list.size();
-  const auto offset = std::min(static_cast<size_t>(query.offset), total);
-  const auto end = std::min(offset + static_cast<size_t>(query.limit), total);
+  const auto offset = std::min(to_size(query.offset), total);
+  const auto end = std::min(offset + to_size(query.limit), total);
   const auto ratio = [](uint64_t a, uint64_t b) {
     return b == 0 ? 0.0 : static_cast<double>(a) / static_cast<double>(b);
   };
