@@ -176,8 +176,9 @@ bool Account::imports_service(std::string_view subject) const {
 }
 
 void Account::expect_answers() {
-  if (expects_answers_.load(std::memory_order_relaxed) || expects_answers_.exchange(true)) return;
-  interest.insert("_R_.>", {}, {0, 0, 0, router::kBorder, 0});
+  std::call_once(expects_answers_, [this] {
+    interest.insert("_R_.>", {}, {0, 0, 0, router::kBorder, 0});
+  });
 }
 
 std::shared_ptr<const AccountOptions> Accounts::options(std::string_view name) const {

@@ -64,12 +64,13 @@ struct Account {
   // server itself has no answer of its own there.
   bool imports_service(std::string_view subject) const;
   // [any thread] Answers to requests that crossed a border are published in this account from now on.
+  // The subscription for them exists when any call returns.
   void expect_answers();
 
  private:
   friend class Accounts;
   std::atomic<const Borders*> borders_{nullptr};
-  std::atomic<bool> expects_answers_{false};
+  std::once_flag expects_answers_;
   uint16_t last_import_ = 0;  // id of a StreamRoute
 };
 

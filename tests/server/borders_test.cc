@@ -3,9 +3,11 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <atomic>
 #include <map>
 #include <set>
 #include <string>
+#include <thread>
 #include <tuple>
 #include <utility>
 #include <vector>
@@ -317,6 +319,25 @@ TEST_CASE("an import waits for its account, and goes with the export") {
   CHECK(accounts.configure({{.name = "NEW", .service_exports = {{.subject = "s"}}}}).size() == 1);
   CHECK(accounts.get("A1").imports_service("t"));
   CHECK(!accounts.get("A1").imports_service("s"));
+}
+
+TEST_CASE("no reactor sends a request across a border before its answer can come back") {
+  router::Epoch epoch;
+  Accounts accounts(epoch);
+  std::vector<Account*> all;
+  for (size_t i = 0; i < 2000; ++i) all.push_back(&accounts.get("A" + number(i)));
+  std::atomic<size_t> too_early{0};
+  // The thread that is behind catches up, because it finds the subscriptions made.
+  const auto request = [&] {
+    for (Account* account : all) {
+      account->expect_answers();
+      if (account->interest.stats().subscriptions != 1) ++too_early;
+    }
+  };
+  std::thread other(request);
+  request();
+  other.join();
+  CHECK(too_early == 0);
 }
 
 }  // namespace borders_test
