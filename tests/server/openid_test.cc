@@ -133,11 +133,13 @@ TEST_CASE("of several providers with one issuer the audience decides") {
 TEST_CASE("a token holds for one audience and one time") {
   CHECK(fault_of(R"({"iss":"us","aud":"chat","exp":1001})").empty());
   CHECK(fault_of(R"({"iss":"us","aud":["x","news"],"exp":971,"nbf":1030.0})").empty());
+  CHECK(fault_of(R"({"iss":"us","aud":"chat","exp":970.25,"nbf":1.03e3})").empty());
   for (const char* claims :
        {R"({"iss":"US","aud":"chat","exp":1001})", R"({"aud":"chat","exp":1001})",
         R"({"iss":"us","aud":"Chat","exp":1001})", R"({"iss":"us","exp":1001})",
         R"({"iss":"us","aud":"chat"})", R"({"iss":"us","aud":"chat","exp":"1001"})",
-        R"({"iss":"us","aud":"chat","exp":970})",
+        R"({"iss":"us","aud":"chat","exp":970})", R"({"iss":"us","aud":"chat","exp":9.6975E+2})",
+        R"({"iss":"us","aud":"chat","exp":1e999})",
         R"({"iss":"us","aud":"chat","exp":1001,"nbf":1031})",
         R"({"iss":"us","aud":"chat","exp":1001,"nbf":"soon"})",
         R"({"iss":["us"],"aud":"chat","exp":1001})"})
