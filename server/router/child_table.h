@@ -22,7 +22,8 @@
 namespace pipit::router {
 
 struct ChildBucket {
-  static constexpr uint32_t kSlots = 5;
+  static constexpr uint32_t kSlots =
+      64 / (sizeof(uint32_t) + sizeof(LinkSlot));  // 5; 8 on 32-bit CPUs
   std::atomic<uint32_t> hashes[kSlots];
   LinkSlot links[kSlots];
 };

@@ -21,12 +21,12 @@ class TrieMemory {
   }
   // For a block that no reader can have seen.
   void give_back(void* block, size_t size) {
-    count(-size);
+    count(-uint64_t{size});
     ::operator delete(block);
   }
   // For a block that has been unlinked and that a reader may still hold.
   void retire(void* block, size_t size) {
-    count(-size);
+    count(-uint64_t{size});
     epoch_.retire(block, [](void* memory) { ::operator delete(memory); });
   }
   // [any thread]
@@ -34,7 +34,7 @@ class TrieMemory {
 
  private:
   // Relaxed: a figure for monitoring, changed under the writers' mutex only.
-  void count(size_t delta) {
+  void count(uint64_t delta) {
     bytes_.store(bytes_.load(std::memory_order_relaxed) + delta, std::memory_order_relaxed);
   }
 
