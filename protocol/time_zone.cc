@@ -5,6 +5,7 @@
 
 #include "protocol/ascii.h"
 #include "protocol/rfc3339.h"
+#include "protocol/to_size.h"
 
 namespace pipit::proto {
 namespace {
@@ -52,8 +53,9 @@ bool read_header(Bytes& bytes, ZoneHeader& header) {
   for (size_t* count : {&header.is_ut, &header.is_std, &header.leaps, &header.times, &header.types,
                         &header.letters}) {
     const int64_t value = bytes.number(4);
-    if (value < 0) return false;
-    *count = static_cast<size_t>(value);
+    // Each item takes at least a byte. The bound keeps the sums of their sizes within 32 bits.
+    if (value < 0 || to_size(value) > bytes.rest().size()) return false;
+    *count = to_size(value);
   }
   if (bytes.ok) header.version = version[0];
   return bytes.ok && header.types > 0 && header.types <= 256;
@@ -157,7 +159,6 @@ std::optional<TimeZone> TimeZone::parse(std::string_view tzif) {
     if (!read_header(bytes, header)) return std::nullopt;
     width = 8;
   }
-  if (header.times > tzif.size()) return std::nullopt;
   TimeZone zone;
   for (size_t i = 0; i < header.times; ++i) zone.transitions_.push_back({bytes.number(width), 0});
   const std::string_view kinds = bytes.take(header.times);

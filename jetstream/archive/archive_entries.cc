@@ -4,6 +4,8 @@
 #include <cstring>
 #include <utility>
 
+#include "protocol/to_size.h"
+
 namespace pipit::js::archive {
 namespace {
 
@@ -70,7 +72,7 @@ Result<void> EntryReader::fill(char* out, size_t size) {
 Result<std::optional<EntryHead>> EntryReader::next() {
   while (body_left_ > 0) {
     char skipped[4096];
-    const size_t part = std::min<uint64_t>(body_left_, sizeof skipped);
+    const size_t part = std::min(to_size(body_left_), sizeof skipped);
     PIPIT_TRY(fill(skipped, part));
     body_left_ -= part;
   }
@@ -96,15 +98,15 @@ Result<std::optional<EntryHead>> EntryReader::next() {
   if (name_size > kNameMost || head.header_size > kSizeMost || head.payload_size > kSizeMost)
     return archive_fault("an entry has an impossible size");
   head.time_ns = static_cast<int64_t>(time >> 1 ^ (~(time & 1) + 1));
-  head.name.resize(name_size);
-  PIPIT_TRY(fill(head.name.data(), name_size));
+  head.name.resize(to_size(name_size));
+  PIPIT_TRY(fill(head.name.data(), head.name.size()));
   body_left_ = head.body_size();
   return std::optional(std::move(head));
 }
 
 Result<void> EntryReader::read_body(std::string& out, uint64_t most) {
   if (body_left_ > most) return archive_fault("an entry is larger than allowed");
-  const std::string_view here = std::string_view(buffer_).substr(at_, body_left_);
+  const std::string_view here = std::string_view(buffer_).substr(at_, to_size(body_left_));
   const std::string begin(here);
   at_ += here.size();
   PIPIT_TRY(read_exactly(from_, body_left_ - begin.size(), out));

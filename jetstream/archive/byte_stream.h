@@ -8,6 +8,8 @@
 #include <string>
 #include <string_view>
 
+#include "protocol/to_size.h"
+
 namespace pipit::js::archive {
 
 class ByteSource {
@@ -49,7 +51,7 @@ inline Result<void> read_exactly(ByteSource& source, uint64_t size, std::string&
   out.clear();
   while (out.size() < size) {
     const size_t before = out.size();
-    const size_t step = static_cast<size_t>(size - before < kStep ? size - before : kStep);
+    const size_t step = to_size(size - before < kStep ? size - before : kStep);
     out.resize(before + step);
     const auto have = read_all(source, out.data() + before, step);
     if (!have) return have.error();

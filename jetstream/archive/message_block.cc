@@ -6,6 +6,7 @@
 #include "jetstream/archive/little_endian.h"
 #include "jetstream/archive/s2_stream.h"
 #include "protocol/sha256.h"
+#include "protocol/to_size.h"
 
 namespace pipit::js::archive {
 namespace {
@@ -53,8 +54,8 @@ Result<bool> BlockReader::next(BlockRecord& record) {
   NumberReader head(rest_);
   const uint64_t length = head.fixed(4), seq = head.fixed(8);
   const auto ts_ns = static_cast<int64_t>(head.fixed(8));
-  const size_t subject_size = head.fixed(2);
-  const uint64_t size = length & ~kHasHeaders;
+  const size_t subject_size = to_size(head.fixed(2));
+  const size_t size = to_size(length & ~kHasHeaders);
   if (!head.ok() || size > rest_.size() || size < kRecordHead + subject_size + kChecksumBytes)
     return damaged();
   const std::string_view body = rest_.substr(kRecordHead, size - kRecordHead - kChecksumBytes);
@@ -65,7 +66,7 @@ Result<bool> BlockReader::next(BlockRecord& record) {
   hash.add(record.subject);
   if ((length & kHasHeaders) != 0) {
     NumberReader sized(record.payload);
-    const size_t headers_size = sized.fixed(4);
+    const size_t headers_size = to_size(sized.fixed(4));
     hash.add(sized.rest());
     record.headers = sized.take(headers_size);
     record.payload = sized.rest();
@@ -98,7 +99,7 @@ bool BlockReader::skip_damage() {
     rest_ = whole ? place : before;
     return whole;
   };
-  const uint64_t size = NumberReader(rest_).fixed(4) & ~kHasHeaders;
+  const size_t size = to_size(NumberReader(rest_).fixed(4) & ~kHasHeaders);
   if (size > 0 && size < rest_.size() && is_whole(rest_.substr(size))) return true;
   for (size_t at = 1; at + kRecordHead + kChecksumBytes <= rest_.size(); ++at)
     if (is_whole(rest_.substr(at))) return true;

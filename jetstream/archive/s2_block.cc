@@ -5,6 +5,7 @@
 #include <cstring>
 
 #include "jetstream/archive/byte_stream.h"
+#include "protocol/to_size.h"
 
 namespace pipit::js::archive {
 namespace {
@@ -75,7 +76,7 @@ Result<void> decode_s2_block(std::string_view block, size_t most, std::string& o
     if (byte < 0x80) break;
   }
   if (size > most) return archive_fault("a compressed block is larger than the format allows");
-  out.resize(size);
+  out.resize(to_size(size));
   char* to = out.data();
   char* const end = to + size;
   size_t offset = 0;
@@ -84,7 +85,7 @@ Result<void> decode_s2_block(std::string_view block, size_t most, std::string& o
     size_t length = high + size_t{1};
     switch (tag & 3) {
       case kLiteral: {
-        if (high >= 60) length = size_t{in.number(high - 59)} + 1;
+        if (high >= 60) length = to_size(uint64_t{in.number(high - 59)} + 1);
         if (length > in.size() || length > static_cast<size_t>(end - to)) return corrupt();
         std::memcpy(to, in.take(length).data(), length);
         to += length;

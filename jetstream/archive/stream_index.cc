@@ -5,6 +5,7 @@
 #include "jetstream/archive/highway_hash.h"
 #include "jetstream/archive/little_endian.h"
 #include "protocol/sha256.h"
+#include "protocol/to_size.h"
 
 namespace pipit::js::archive {
 namespace {
@@ -44,7 +45,7 @@ void skip_subjects(NumberReader& numbers, uint64_t version) {
   for (uint64_t left = numbers.varint(); left > 0 && numbers.ok(); --left) {
     const uint64_t size = numbers.varint();
     if (size == 0) continue;
-    (void)numbers.take(size);
+    (void)numbers.take(to_size(size));
     const uint64_t messages = numbers.varint();
     (void)numbers.varint();  // its first block
     if (messages > 1 || version >= 4) (void)numbers.varint();

@@ -5,6 +5,7 @@
 #include "jetstream/read/message_lookup.h"
 #include "jetstream/setup/pattern_set.h"
 #include "protocol/subject.h"
+#include "protocol/to_size.h"
 
 namespace pipit::js {
 namespace {
@@ -151,7 +152,7 @@ class BatchRead final : public SeriesRead {
     for (;;) {
       if (at_ == listed_.size()) {
         if (at_end_) return none();
-        const auto wanted = std::min(static_cast<size_t>(request_.batch - sent_), kPieceMessages);
+        const auto wanted = std::min(to_size(request_.batch - sent_), kPieceMessages);
         auto listed = snapshot().list(filter_, seq_, wanted);
         if (!listed) return listed.take_error();
         listed_ = std::move(listed).value();

@@ -5,6 +5,7 @@
 #include <unordered_map>
 
 #include "jetstream/store/state.h"
+#include "protocol/to_size.h"
 
 namespace pipit::js::store {
 namespace {
@@ -82,7 +83,7 @@ Result<std::optional<std::string>> read_whole(Vfs& vfs, const char* name) {
   }
   auto size = file.value()->size();
   if (!size) return size.take_error();
-  std::string bytes(size.value(), '\0');
+  std::string bytes(to_size(size.value()), '\0');
   auto n = read_all(*file.value(), std::as_writable_bytes(std::span(bytes)), 0);
   if (!n) return n.take_error();
   bytes.resize(n.value());

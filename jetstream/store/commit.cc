@@ -6,6 +6,7 @@
 #include "jetstream/store/checkpoint.h"
 #include "jetstream/store/file_store.h"
 #include "jetstream/store/mark.h"
+#include "protocol/to_size.h"
 
 namespace pipit::js::store {
 namespace {
@@ -250,7 +251,7 @@ Result<void> FileStore::lay_ahead(File& file, const Batch& batch) {
   const uint64_t to = std::min(from + kLayBytes, batch.segment->capacity);
   static constexpr std::array<std::byte, 64u << 10> kZeros{};
   for (uint64_t at = from; at < to; at += kZeros.size()) {
-    const auto zeros = std::span(kZeros).first(std::min<uint64_t>(kZeros.size(), to - at));
+    const auto zeros = std::span(kZeros).first(std::min(kZeros.size(), to_size(to - at)));
     auto written = write_all(file, zeros, at);
     if (!written && written.error().sys_errno != ENOSPC) return written;
     if (!written) break;  // it can be done without

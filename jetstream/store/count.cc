@@ -27,8 +27,9 @@ bool is_taken(const SubjectFilter& filter, std::string_view subject) {
 bool is_short(const SubjectFilter& filter, SequenceRange range) {
   if (!filter.matches) return false;
   if (range.last < range.first) return true;
-  const uint64_t most =
-      filter.subjects.empty() ? kFewMessages : std::min(kFewMessages, 2 * filter.subjects.size());
+  const uint64_t most = filter.subjects.empty()
+                            ? kFewMessages
+                            : std::min<uint64_t>(kFewMessages, 2 * filter.subjects.size());
   return range.last - range.first < most;
 }
 

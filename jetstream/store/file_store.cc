@@ -4,6 +4,7 @@
 
 #include "jetstream/store/packing.h"
 #include "jetstream/store/refusals.h"
+#include "protocol/to_size.h"
 
 namespace pipit::js::store {
 namespace {
@@ -53,7 +54,7 @@ void FileStore::is_written(size_t bytes) {
 
 Result<Receipt> FileStore::put(Record& record, std::span<const Erase> erases, Batch* in,
                                bool again) {
-  const size_t size = aligned(record.size());
+  const size_t size = to_size(aligned(record.size()));
   Batch& batch = in ? *in : batch_for(size, record.kind == RecordKind::message);
   const uint64_t offset = batch.offset + batch.bytes.size();
   record.batch = batch.number;
@@ -316,10 +317,10 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
   PIPIT_TRY(check_sequences(place ? place->seq - 1 : stream.last_seq, messages.size()));
   size_t size = 0;
   for (const NewMessage& message : messages) {
-    const size_t one = kRecordMost + aligned(message.subject.size() + message.headers.size() +
-                                             message.payload.size());
+    const uint64_t one = kRecordMost + aligned(message.subject.size() + message.headers.size() +
+                                               message.payload.size());
     if (one > kMaxRecord) return refused("message too large");
-    size += one;
+    size += to_size(one);
   }
   PIPIT_TRY(admit(size));
   // One batch, so that no part of them is ever written without the others.

@@ -71,7 +71,7 @@ Result<uint32_t> Index::lower_bound_of_time(int64_t ts_ns) {
 size_t LiveIndex::slot_of(std::string_view subject, uint64_t hash) const {
   PIPIT_ASSERT(!by_hash_.empty());
   const size_t mask = by_hash_.size() - 1;
-  for (size_t slot = hash & mask;; slot = (slot + 1) & mask) {
+  for (size_t slot = static_cast<size_t>(hash) & mask;; slot = (slot + 1) & mask) {
     const uint32_t row = by_hash_[slot];
     if (row == kNone || (rows_[row].hash == hash && view(rows_[row]) == subject)) return slot;
   }

@@ -5,6 +5,8 @@
 #include <cstddef>
 #include <cstring>
 
+#include "protocol/to_size.h"
+
 namespace pipit::js::store {
 namespace {
 
@@ -113,7 +115,7 @@ std::string encode_index(uint64_t key, uint64_t data_end,
     at = aligned(part.texts_at + part.texts_size);
     append(&part, sizeof part);
   }
-  plain.reserve(at);
+  plain.reserve(to_size(at));
   for (const auto& [stream, index] : parts) {
     // Rows go by hash, so that a subject is found by bisection; entries name rows by position.
     const uint32_t count = index->subjects();
@@ -139,7 +141,7 @@ std::string encode_index(uint64_t key, uint64_t data_end,
               [&text](uint32_t a, uint32_t b) { return text(a) < text(b); });
     for (const uint32_t row : order) append(&place[row], sizeof(uint32_t));
     plain.append(index->texts());
-    plain.resize(aligned(plain.size()));
+    plain.resize(to_size(aligned(plain.size())));
   }
   return frame_index(key, std::move(plain));
 }
@@ -295,7 +297,7 @@ class IndexFile::DiskIndex final : public Index {
   }
 
   Result<std::string> all_texts() override {
-    std::string texts(part().texts_size, '\0');
+    std::string texts(to_size(part().texts_size), '\0');
     PIPIT_TRY(read([&] { return part().texts_at; }, texts.data(), texts.size()));
     return texts;
   }
@@ -467,7 +469,7 @@ std::shared_ptr<Index> IndexFile::part(uint32_t stream, Patience patience) {
 
 // In 64 bits: the row, 16 bits of the hash below its highest byte, and the part, which is never 0.
 IndexFile::Hint IndexFile::hint(size_t part, uint64_t hash) const {
-  const uint64_t kept = hints_[hash >> 56].load(std::memory_order_relaxed);
+  const uint64_t kept = hints_[to_size(hash >> 56)].load(std::memory_order_relaxed);
   if ((kept & 0xFFFF) != ((part + 1) & 0xFFFF)) return {};
   return {static_cast<uint32_t>(kept >> 32), hash >> 56 << 56 | (kept >> 16 & 0xFFFF) << 40};
 }
@@ -475,7 +477,7 @@ IndexFile::Hint IndexFile::hint(size_t part, uint64_t hash) const {
 void IndexFile::keep_hint(size_t part, Hint hint) {
   const uint64_t kept =
       uint64_t{hint.row} << 32 | (hint.hash >> 40 & 0xFFFF) << 16 | ((part + 1) & 0xFFFF);
-  hints_[hint.hash >> 56].store(kept, std::memory_order_relaxed);
+  hints_[to_size(hint.hash >> 56)].store(kept, std::memory_order_relaxed);
 }
 
 Result<void> IndexFile::read(const Contents& contents, uint64_t from, void* into, size_t size,
@@ -483,7 +485,7 @@ Result<void> IndexFile::read(const Contents& contents, uint64_t from, void* into
   auto* out = static_cast<std::byte*>(into);
   while (size > 0) {
     const auto number = static_cast<uint32_t>(from / kPayload);
-    const size_t start = from % kPayload, part = std::min(size, kPayload - start);
+    const size_t start = to_size(from % kPayload), part = std::min(size, kPayload - start);
     const uint64_t at = uint64_t{number} * BlockCache::kBlock;
     if (!contents.renewed.empty()) {
       if (contents.renewed.size() < at + BlockCache::kBlock) return damaged();

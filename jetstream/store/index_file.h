@@ -41,7 +41,9 @@ class BlockCache {
   };
   using Key = std::pair<uint64_t, uint32_t>;  // segment and number
   struct KeyHash {
-    size_t operator()(const Key& key) const { return key.first * 0x9E3779B97F4A7C15 + key.second; }
+    size_t operator()(const Key& key) const {
+      return static_cast<size_t>(key.first * 0x9E3779B97F4A7C15 + key.second);
+    }
   };
   const size_t blocks_max_;
   std::mutex mutex_;        // of the rest

@@ -7,6 +7,7 @@
 #include "jetstream/store/memory_snapshot.h"
 #include "jetstream/store/memory_stream.h"
 #include "jetstream/store/refusals.h"
+#include "protocol/to_size.h"
 
 namespace pipit::js::store {
 
@@ -213,7 +214,7 @@ Result<Receipt> MemoryStore::purge(StreamId id, const SubjectFilter& filter, Seq
     return stream.list_more(filter, listing);
   }));
   const std::vector<uint64_t>& matching = listing.found;
-  const size_t count = matching.size() - std::min<size_t>(matching.size(), keep);
+  const size_t count = matching.size() - std::min(matching.size(), to_size(keep));
   uint64_t removed = 0;
   size_t at = 0;
   PIPIT_TRY(ask(id, [&](MemoryStream& stream) {

@@ -108,7 +108,7 @@ class MemoryStream {
 
  private:
   struct IdHash {
-    size_t operator()(const MessageId& id) const { return id.low; }
+    size_t operator()(const MessageId& id) const { return static_cast<size_t>(id.low); }
   };
   struct Remembered {
     uint64_t seq = 0;

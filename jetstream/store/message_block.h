@@ -11,6 +11,8 @@
 #include <string_view>
 #include <vector>
 
+#include "protocol/to_size.h"
+
 namespace pipit::js::store {
 
 struct MessageView {
@@ -30,7 +32,7 @@ struct MessageBlock {
   // Null: there is no such message.
   const MessageView* find(uint64_t seq) const {
     // Most often none is missing in between.
-    const uint64_t guess = seq - messages.front().seq;
+    const size_t guess = to_size(seq - messages.front().seq);
     if (guess < messages.size() && messages[guess].seq == seq) return &messages[guess];
     const auto found = std::lower_bound(
         messages.begin(), messages.end(), seq,

@@ -7,7 +7,7 @@ namespace pipit::js::store {
 MessageCache::Entry* MessageCache::set_of(StreamId stream, uint64_t seq) {
   // Neighbours lie in different sets, and so do those of different streams.
   const uint64_t spread = (seq + uint64_t{stream} * 0x9e3779b97f4a7c15u) * 0xd6e8feb86659fd93u;
-  return &entries_[(spread >> 32) % sets_ * kWays];
+  return &entries_[static_cast<size_t>(spread >> 32) % sets_ * kWays];
 }
 
 const StoredMessage* MessageCache::find(StreamId stream, uint64_t seq) {

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <bit>
 
+#include "protocol/to_size.h"
+
 namespace pipit::js::store {
 namespace {
 
@@ -76,7 +78,7 @@ void write_record(std::string& out, const Record& record, uint64_t key, uint64_t
   out.resize(start + kRecordHeader + front_size(flags));
   for (std::string_view part : {record.subject, record.headers, record.payload, record.packed})
     if (!part.empty()) out.append(part);
-  out.append(aligned(size) - size, '\0');
+  out.append(to_size(aligned(size) - size), '\0');
   char* const at = out.data() + start;
   char* body = at + kRecordHeader;
   const auto front = [&body](auto value) {

@@ -4,6 +4,7 @@
 
 #include "jetstream/store/file_store.h"
 #include "jetstream/store/refusals.h"
+#include "protocol/to_size.h"
 
 namespace pipit::js::store {
 namespace {
@@ -138,7 +139,7 @@ Result<uint64_t> FileStore::keep_from(StreamId id, const SubjectFilter& filter, 
     for (uint64_t from = 0; from <= through && count < most;) {
       std::vector<IndexEntry> found;
       const uint64_t piece = std::min<uint64_t>(kPurgedAtOnce, most - count);
-      auto resume = search(id, filter, {from, through}, piece, found);
+      auto resume = search(id, filter, {from, through}, to_size(piece), found);
       if (!resume) return resume.take_error();
       if (found.empty()) break;
       count += found.size();

@@ -29,7 +29,7 @@ class SeenSubjects {
  private:
   // The one that has it, or the empty one where it belongs.
   uint64_t& slot_of(uint64_t hash) {
-    size_t at = hash & (slots_.size() - 1);
+    size_t at = static_cast<size_t>(hash) & (slots_.size() - 1);
     while (slots_[at] != 0 && slots_[at] != hash) at = (at + 1) & (slots_.size() - 1);
     return slots_[at];
   }

@@ -8,6 +8,7 @@
 
 #include "jetstream/store/packing.h"
 #include "jetstream/store/segment_scan.h"
+#include "protocol/to_size.h"
 
 namespace pipit::js::store {
 namespace {
@@ -129,7 +130,7 @@ std::string SegmentFiles::encode(const Segment& segment, const LiveParts& parts)
 
 Result<StoredMessage> SegmentFiles::read(File& file, uint64_t key, const IndexEntry& entry,
                                          Patience patience) const {
-  std::string bytes(room_of(entry), '\0');
+  std::string bytes(to_size(room_of(entry)), '\0');
   auto n = read_all(file, std::as_writable_bytes(std::span(bytes)), entry.offset, patience);
   if (!n) return n.take_error();
   std::string unpacked;
@@ -144,7 +145,7 @@ BlockRef SegmentFiles::read_now(File& file, uint64_t key, std::span<const IndexE
                                 uint64_t first_seq) const {
   PIPIT_ASSERT(!entries.empty() && entries.front().offset <= entries.back().offset);
   const uint64_t begin = entries.front().offset;
-  const size_t size = entries.back().offset + room_of(entries.back()) - begin;
+  const size_t size = to_size(entries.back().offset + room_of(entries.back()) - begin);
   auto block = std::make_shared<MessageBlock>();
   block->bytes = std::make_unique_for_overwrite<char[]>(size);
   const std::span bytes(reinterpret_cast<std::byte*>(block->bytes.get()), size);
@@ -155,7 +156,7 @@ BlockRef SegmentFiles::read_now(File& file, uint64_t key, std::span<const IndexE
   block->messages.reserve(entries.size());
   std::list<std::string>& unpacked = block->unpacked;
   for (const IndexEntry& entry : entries) {
-    const uint64_t at = entry.offset - begin;
+    const size_t at = to_size(entry.offset - begin);
     if (at >= there.size()) break;
     if (unpacked.empty() || !unpacked.back().empty()) unpacked.emplace_back();
     const auto message = message_in(there.subspan(at), key, entry, unpacked.back());
@@ -180,7 +181,7 @@ Result<MessageView> SegmentFiles::message_in(Bytes bytes, uint64_t key, const In
 Result<std::string> SegmentFiles::load(File& file, uint64_t size) {
   auto there = file.size();
   if (!there) return there.take_error();
-  std::string bytes(std::min(size, there.value()), '\0');
+  std::string bytes(to_size(std::min(size, there.value())), '\0');
   auto n = read_all(file, std::as_writable_bytes(std::span(bytes)), 0);
   if (!n) return n.take_error();
   bytes.resize(n.value());

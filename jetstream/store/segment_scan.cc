@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "protocol/to_size.h"
+
 namespace pipit::js::store {
 namespace {
 
@@ -10,7 +12,7 @@ constexpr uint64_t kZerosInFront = 64;
 
 // The end of the bytes in [begin, end) that are not zero.
 uint64_t end_of_content(Bytes bytes, uint64_t begin, uint64_t end) {
-  while (end > begin && bytes[end - 1] == std::byte{0}) --end;
+  while (end > begin && bytes[to_size(end - 1)] == std::byte{0}) --end;
   return end;
 }
 
@@ -25,14 +27,14 @@ SegmentScan::SegmentScan(Bytes bytes, uint64_t key, bool verify)
 }
 
 bool SegmentScan::batch_at(uint64_t position) {
-  const auto header = read_batch_header(bytes_.subspan(position), key_, position);
+  const auto header = read_batch_header(bytes_.subspan(to_size(position)), key_, position);
   if (!header || header->number <= number_) return false;
   batch_ = *header;
   return true;
 }
 
 bool SegmentScan::record_at(uint64_t position) {
-  const auto parsed = read_record(bytes_.subspan(position), key_, position, verify_);
+  const auto parsed = read_record(bytes_.subspan(to_size(position)), key_, position, verify_);
   if (!parsed || parsed->record.batch < number_) return false;
   parsed_ = *parsed;
   return true;
@@ -40,7 +42,7 @@ bool SegmentScan::record_at(uint64_t position) {
 
 // A batch header in its place ends the batch early: that is for next() to find.
 bool SegmentScan::damaged_record_at(uint64_t position) {
-  const Bytes rest = bytes_.subspan(std::min<uint64_t>(position, bytes_.size()));
+  const Bytes rest = bytes_.subspan(std::min(to_size(position), bytes_.size()));
   if (read_batch_header(rest, key_, position)) return false;
   const auto parsed = read_record_but_for_a_bit(rest, key_, position, mended_);
   if (!parsed || parsed->record.batch != number_) return false;
@@ -204,7 +206,7 @@ std::optional<CutBatch> cut_batch(Bytes bytes, uint64_t key, bool verify) {
   // Not zeros: then records of the file's earlier life, or of a batch that failed.
   for (uint64_t at = broken_end != 0 ? end + kRecordHeader : end; at < batch_end;
        at += kAlignment) {
-    const auto old = read_record_header(bytes.subspan(at), key, at, false);
+    const auto old = read_record_header(bytes.subspan(to_size(at)), key, at, false);
     if (!old) continue;
     const bool before = old->record.stream == last.stream && old->record.seq <= last.seq;
     if (before || old->record.batch != batch.number) return CutBatch{batch.number, end};

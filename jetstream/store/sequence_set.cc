@@ -3,11 +3,15 @@
 #include <algorithm>
 #include <bit>
 
+#include "protocol/to_size.h"
+
 namespace pipit::js::store {
 namespace {
 
 constexpr size_t kFewRuns = 64;
 constexpr uint64_t kMostBits = 1u << 23;  // a megabyte; no part has more messages
+
+constexpr size_t word_of(uint64_t bit) { return to_size(bit / 64); }
 
 }  // namespace
 
@@ -20,7 +24,8 @@ std::vector<SequenceRange>::const_iterator SequenceSet::run_at(uint64_t seq) con
 bool SequenceSet::contains(uint64_t seq) const {
   if (!words_.empty()) {
     const uint64_t bit = seq - base_;
-    return seq >= base_ && bit / 64 < words_.size() && (words_[bit / 64] >> (bit % 64) & 1) != 0;
+    return seq >= base_ && bit / 64 < words_.size() &&
+           (words_[word_of(bit)] >> (bit % 64) & 1) != 0;
   }
   const auto run = run_at(seq);
   return run != runs_.end() && run->first <= seq;
@@ -33,7 +38,7 @@ uint64_t SequenceSet::next_absent(uint64_t seq) const {
   }
   if (seq < base_) return seq;
   for (uint64_t bit = seq - base_; bit / 64 < words_.size();) {
-    const uint64_t rest = ~words_[bit / 64] >> (bit % 64);
+    const uint64_t rest = ~words_[word_of(bit)] >> (bit % 64);
     if (rest != 0) return base_ + bit + static_cast<uint64_t>(std::countr_zero(rest));
     bit = (bit / 64 + 1) * 64;
   }
@@ -46,7 +51,7 @@ uint64_t SequenceSet::next_present(uint64_t seq) const {
     return run != runs_.end() ? std::max(seq, run->first) : ~uint64_t{0};
   }
   for (uint64_t bit = seq < base_ ? 0 : seq - base_; bit / 64 < words_.size();) {
-    const uint64_t rest = words_[bit / 64] >> (bit % 64);
+    const uint64_t rest = words_[word_of(bit)] >> (bit % 64);
     if (rest != 0) return base_ + bit + static_cast<uint64_t>(std::countr_zero(rest));
     bit = (bit / 64 + 1) * 64;
   }
@@ -56,7 +61,7 @@ uint64_t SequenceSet::next_present(uint64_t seq) const {
 void SequenceSet::set_bits(SequenceRange range) {
   for (uint64_t bit = range.first - base_; bit <= range.last - base_;) {
     const uint64_t in_word = bit % 64, count = std::min(64 - in_word, range.last - base_ - bit + 1);
-    words_[bit / 64] |= (count == 64 ? ~uint64_t{0} : (uint64_t{1} << count) - 1) << in_word;
+    words_[word_of(bit)] |= (count == 64 ? ~uint64_t{0} : (uint64_t{1} << count) - 1) << in_word;
     bit += count;
   }
 }
@@ -66,9 +71,9 @@ void SequenceSet::insert(SequenceRange range) {
     const uint64_t first = std::min(range.first, base_) / 64 * 64;
     const uint64_t last = std::max(range.last, base_ + words_.size() * 64 - 1);
     if (last - first < kMostBits) {
-      words_.insert(words_.begin(), (base_ - first) / 64, 0);
+      words_.insert(words_.begin(), word_of(base_ - first), 0);
       base_ = first;
-      words_.resize((last - first) / 64 + 1);
+      words_.resize(word_of(last - first) + 1);
       set_bits(range);
       return;
     }
@@ -77,7 +82,7 @@ void SequenceSet::insert(SequenceRange range) {
     const uint64_t base = base_;
     words_.clear();
     for (uint64_t bit = 0; bit < words.size() * 64; ++bit)
-      if ((words[bit / 64] >> (bit % 64) & 1) != 0) {
+      if ((words[word_of(bit)] >> (bit % 64) & 1) != 0) {
         if (!runs_.empty() && runs_.back().last + 1 == base + bit)
           ++runs_.back().last;
         else
@@ -98,7 +103,7 @@ void SequenceSet::insert(SequenceRange range) {
 void SequenceSet::erase(uint64_t seq) {
   if (!contains(seq)) return;
   if (!words_.empty()) {
-    words_[(seq - base_) / 64] &= ~(uint64_t{1} << ((seq - base_) % 64));
+    words_[word_of(seq - base_)] &= ~(uint64_t{1} << ((seq - base_) % 64));
     return;
   }
   const auto at = runs_.begin() + (run_at(seq) - runs_.begin());
@@ -128,7 +133,8 @@ void SequenceSet::erase_through(uint64_t seq) {
     return;
   }
   if (seq < base_) return;
-  const uint64_t bit = seq - base_, whole = std::min<uint64_t>(bit / 64, words_.size());
+  const uint64_t bit = seq - base_;
+  const size_t whole = std::min(word_of(bit), words_.size());
   std::fill_n(words_.begin(), whole, 0);
   if (whole < words_.size()) words_[whole] &= bit % 64 == 63 ? 0 : ~uint64_t{0} << (bit % 64 + 1);
   drop_empty_words();
@@ -140,7 +146,7 @@ void SequenceSet::erase_behind(uint64_t seq) {
   if (words_.empty()) return;
   const uint64_t kept = seq < base_ ? 0 : seq - base_ + 1;  // bits
   if (kept / 64 >= words_.size()) return;
-  words_.resize(kept / 64 + 1);
+  words_.resize(word_of(kept) + 1);
   words_.back() &= (uint64_t{1} << kept % 64) - 1;
   drop_empty_words();
 }
@@ -156,7 +162,7 @@ void SequenceSet::choose_form() {
   const uint64_t base = runs_.front().first / 64 * 64, span = runs_.back().last - base;
   if (span >= kMostBits || span / 8 > runs_.size() * sizeof(SequenceRange) / 2) return;
   base_ = base;
-  words_.assign(span / 64 + 1, 0);
+  words_.assign(word_of(span) + 1, 0);
   for (const SequenceRange run : runs_) set_bits(run);
   runs_ = {};
 }

@@ -6,6 +6,7 @@
 
 #include "jetstream/store/file_store.h"
 #include "jetstream/store/segment_scan.h"
+#include "protocol/to_size.h"
 
 namespace pipit::js::store {
 namespace {
@@ -329,7 +330,7 @@ Result<void> FileStore::copy(Rewrite& rewrite) {
         if (from.gone.contains(entry.value().seq)) continue;
         const uint64_t offset = entry.value().offset;
         const Bytes rest =
-            bytes_of(source.bytes).subspan(std::min<size_t>(offset, source.bytes.size()));
+            bytes_of(source.bytes).subspan(std::min(to_size(offset), source.bytes.size()));
         auto parsed = read_record(rest, source.segment->key, offset, options_.verify);
         if (!parsed || !parsed->body_good) {
           rewrite.damaged.emplace_back(id, entry.value().seq);

@@ -11,6 +11,7 @@
 #include "jetstream/config/stream_config_json.h"
 #include "jetstream/transfer/archived_state.h"
 #include "jetstream/transfer/stream_files.h"
+#include "protocol/to_size.h"
 
 namespace pipit::js {
 namespace {
@@ -56,8 +57,9 @@ class EntriesOfBackup {
       PIPIT_TRY(next(kMessageMost));
       if (head_.seq == 0) break;
       const std::string_view body = body_;
-      PIPIT_TRY(to_.message({head_.seq, head_.time_ns, head_.name,
-                             body.substr(0, head_.header_size), body.substr(head_.header_size)}));
+      const size_t header_size = to_size(head_.header_size);
+      PIPIT_TRY(to_.message({head_.seq, head_.time_ns, head_.name, body.substr(0, header_size),
+                             body.substr(header_size)}));
     }
     if (!head_.name.empty() || head_.time_ns != 0 || !body_.empty())
       return archive_fault("an entry that should be a message has no sequence");
