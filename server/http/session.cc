@@ -8,6 +8,7 @@
 
 #include "protocol/errors.h"
 #include "protocol/sha256.h"
+#include "protocol/to_size.h"
 #include "server/broker/reactor.h"
 #include "server/http/answer.h"
 #include "server/http/event_texts.h"
@@ -165,7 +166,7 @@ std::span<std::byte> Session::on_alloc() {
   reads_body_ = step_ == Step::body && in_.empty() && told_.empty() && !paused_;
   if (reads_body_) {
     const std::span<std::byte> room = up_->on_alloc();
-    return room.first(static_cast<size_t>(std::min<uint64_t>(room.size(), body_.left())));
+    return room.first(std::min(room.size(), to_size(body_.left())));
   }
   filled_ = in_.size();
   in_.resize(filled_ + kReadSize);
@@ -329,7 +330,7 @@ void Session::wait_for_turn() {
   if (up_ == nullptr) return;
   const std::optional<int64_t> wait_ns =
       client_->admission().book(std::max<size_t>(request_.subjects.size(), 1),
-                                static_cast<size_t>(body_.left()) + request_.headers.size());
+                                to_size(body_.left()) + request_.headers.size());
   if (!wait_ns) return refuse(429, "faster than max_msgs_per_second or max_bytes_per_second allow");
   if (*wait_ns == 0) return carry_out();
   step_ = Step::paced;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "protocol/limits.h"
+#include "protocol/to_size.h"
 #include "server/broker/reactor.h"
 #include "server/crypto/identity.h"
 #include "server/http/session.h"
@@ -66,7 +67,7 @@ void Session::take_body() {
 }
 
 void Session::pass_body() {
-  const size_t size = static_cast<size_t>(std::min<uint64_t>(in_.size(), body_.left()));
+  const size_t size = std::min(in_.size(), to_size(body_.left()));
   if (size > 0) body_.skip(size);
   body_read_ += size;
   const std::string read = std::exchange(in_, {});

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "protocol/limits.h"
+#include "protocol/to_size.h"
 #include "server/config/config.h"
 #include "server/ingress/handshake.h"
 
@@ -83,7 +84,7 @@ const net::WsHandshakeRules& Ingress::websocket_rules(const Options& options, Wa
 // A compressed message is cut at the present max_payload, as any other is.
 void Ingress::follow_max_payload(const Settings& now) {
   const int64_t max = now.options.max_payload;
-  ws_max_message_ = static_cast<size_t>(max < 0 ? proto::kMaxSize : max);
+  ws_max_message_ = to_size(max < 0 ? proto::kMaxSize : max);
 }
 
 void Ingress::end_turn(const Settings& now) {

@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "protocol/errors.h"
+#include "protocol/to_size.h"
 #include "server/broker/reactor.h"
 #include "server/buffers/inbound.h"
 #include "server/buffers/outbound.h"
@@ -49,8 +50,7 @@ class SocketEndpoint : public RemoteEndpoint {
   // The answers to a client that never reads are bounded like its messages.
   void queued() {
     reactor_.mark_dirty(*this);
-    if (outbound_.pending() > static_cast<size_t>(reactor_.settings().options.max_pending))
-        [[unlikely]]
+    if (outbound_.pending() > to_size(reactor_.settings().options.max_pending)) [[unlikely]]
       slow_consumer(proto::CloseReason::slow_consumer_pending);
   }
   // Offers all pending bytes to the stream, and sets blocked_.
@@ -145,7 +145,7 @@ class SocketEndpoint : public RemoteEndpoint {
     allow_stalls();
     process(bytes);
     if (traffic_.in_msgs != had) last_activity_ns_ = last_read_ns_;
-    if (n > 0 && is_client()) reactor_.gatherer().read(cid_, n, traffic_.in_msgs - had);
+    if (n > 0 && is_client()) reactor_.gatherer().read(cid_, n, to_size(traffic_.in_msgs - had));
     if (compresses_) let_others_read(n);
   }
   void on_writable() final {
