@@ -18,14 +18,14 @@ uint64_t hash_subject(std::string_view subject) {
 Result<size_t> LiveIndex::entries(uint32_t number, std::span<IndexEntry> into) {
   if (number >= size()) return size_t{0};
   const size_t count = std::min<size_t>(into.size(), size() - number);
-  std::copy_n(entries_.begin() + number, count, into.begin());
+  std::copy_n(entries_.data() + number, count, into.begin());
   return count;
 }
 
 Result<size_t> LiveIndex::rows(uint32_t subject, std::span<SubjectRow> into) {
   if (subject >= rows_.size()) return size_t{0};
   const size_t count = std::min(into.size(), rows_.size() - subject);
-  std::copy_n(rows_.begin() + subject, count, into.begin());
+  std::copy_n(rows_.data() + subject, count, into.begin());
   return count;
 }
 
@@ -101,9 +101,9 @@ bool LiveIndex::find_more(std::string_view prefix, size_t most, uint32_t& next,
                           std::vector<uint32_t>& found) const {
   constexpr uint32_t kRowsAtOnce = 8192;
   if (next >= rows_.size() || found.size() >= most) return false;
-  const auto first = rows_.begin() + next;
+  const SubjectRow* const first = rows_.data() + next;
   next = static_cast<uint32_t>(std::min<size_t>(next + size_t{kRowsAtOnce}, rows_.size()));
-  const auto last = rows_.begin() + next;
+  const SubjectRow* const last = rows_.data() + next;
   const char* at = texts_.data() + first->text_at;
   const char* const end = texts_.data() + last[-1].text_at + last[-1].text_size;
   while (at < end && found.size() < most) {

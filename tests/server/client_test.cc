@@ -10,6 +10,7 @@
 #include <thread>
 #include <vector>
 
+#include "protocol/to_size.h"
 #include "tests/server/embedded.h"
 
 namespace client_test {
@@ -174,7 +175,7 @@ TEST_CASE("where payloads have no limit the protocol's nine digits are one") {
   const auto server = started(options);
   const auto client = std::move(server->connect()).value();
   const char* const text = "of which nothing is read";
-  for (const size_t size : {size_t{1'000'000'000}, size_t{4'294'967'400}})
+  for (const size_t size : {size_t{1'000'000'000}, to_size(4'294'967'400)})
     CHECK(client->publish("a", std::string_view(text, size)).error().code == Errc::exhausted);
 }
 
