@@ -89,12 +89,14 @@ std::string_view Fields::text() {
 }
 
 bool is_text(std::string_view bytes) {
-  const auto is_plain = [](char c) { return static_cast<signed char>(c) > 0; };
+  const auto is_plain = [](char c) { return c >= ' ' && c <= '~'; };
   auto at = std::ranges::find_if_not(bytes, is_plain);
   while (at != bytes.end()) {
-    if (*at == '\0') return false;
     const size_t size = utf8_sequence_size({at, bytes.end()});
     if (size == 0) return false;
+    const uint32_t rune = decode_utf8(std::string_view(at, bytes.end()).substr(0, size));
+    if (rune <= 0x9f || (rune >= 0xfdd0 && rune <= 0xfdef) || (rune & 0xfffe) == 0xfffe)
+      return false;
     at = std::find_if_not(at + static_cast<std::ptrdiff_t>(size), bytes.end(), is_plain);
   }
   return true;

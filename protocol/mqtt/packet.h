@@ -105,7 +105,10 @@ class Fields {
   bool ok_ = true;
 };
 
-// UTF-8 as MQTT wants it: valid, without a zero byte.
+// The most bytes of a text or a binary value, and of a packet without its fixed header.
+inline constexpr size_t kMaxText = 0xffff, kMaxBody = (size_t{1} << 28) - 1;
+
+// UTF-8 that every client accepts: valid, without control characters and noncharacters (MQTT 5, 1.5.4).
 bool is_text(std::string_view bytes);
 
 }  // namespace pipit::proto::mqtt

@@ -18,7 +18,8 @@ constexpr std::string_view kOddInSubjects = "/%*>+#";
 constexpr std::array<bool, 256> table_of(std::string_view odd, bool beyond_ascii) {
   std::array<bool, 256> table{};
   for (const char c : odd) table[static_cast<uint8_t>(c)] = true;
-  table[0] = true;
+  for (size_t i = 0; i < ' '; ++i) table[i] = true;
+  table[0x7f] = true;
   if (beyond_ascii)
     for (size_t i = 0x80; i < table.size(); ++i) table[i] = true;
   return table;
@@ -26,7 +27,7 @@ constexpr std::array<bool, 256> table_of(std::string_view odd, bool beyond_ascii
 constexpr std::array<bool, 256> kTopicTable = table_of(kOddInTopics, false);
 constexpr std::array<bool, 256> kSubjectTable = table_of(kOddInSubjects, true);
 
-// What follows "/!" for each character.
+// What follows "/!" for each character. Only the filters of sessions that an earlier version has stored contain these.
 constexpr std::pair<char, char> kLetters[] = {{'\t', 't'}, {'\n', 'n'}, {'\f', 'f'}, {'\r', 'r'}};
 
 template <class Visit>
@@ -79,11 +80,7 @@ bool unescape(std::string_view token, std::string& level) {
     } else if (token[i] == '_') {
       level += ' ';
     } else {
-      if (token[i] != '!' || ++i == token.size()) return false;
-      const auto* const letter =
-          std::ranges::find(kLetters, token[i], &std::pair<char, char>::second);
-      if (letter == std::end(kLetters)) return false;
-      level += letter->first;
+      return false;
     }
   }
   return token != "*" && token != ">" && level.find_first_of("+#") == level.npos && is_text(level);
@@ -96,7 +93,8 @@ std::string with_percents(std::string_view token) {
   std::string level;
   for (const char c : token) {
     const auto byte = static_cast<uint8_t>(c);
-    const bool odd = c == '%' || c == '/' || c == '+' || c == '#' || c == '\0' || wildcard;
+    const bool odd =
+        c == '%' || c == '/' || c == '+' || c == '#' || byte < ' ' || byte == 0x7f || wildcard;
     if (!odd && (text || byte < 0x80)) {
       level += c;
       continue;

@@ -4,7 +4,7 @@
 //   a/b             a.b               levels are tokens
 //   /a  a//b  /     /.a  a./.b  /./   an empty level is the token "/"
 //   192.168.1.7     192//168//1//7    a dot is "//"
-//   living room     living/_room      "/_" is a blank; other characters that a subject cannot have: "/!" and a letter
+//   living room     living/_room      a blank is "/_"
 //   a/*             a./*              a level that would be a wildcard of NATS
 //   x/y%2Fz         x.y/z             tokens that no rule above makes are levels with %XX in them
 //

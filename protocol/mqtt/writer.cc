@@ -5,8 +5,6 @@
 namespace pipit::proto::mqtt {
 namespace {
 
-constexpr size_t kMaxText = 0xffff;
-
 void append_two_bytes(std::string& out, uint16_t value) {
   out.push_back(static_cast<char>(value >> 8));
   out.push_back(static_cast<char>(value));

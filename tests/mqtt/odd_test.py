@@ -156,7 +156,7 @@ def case_properties_reach_subscribers(odd):
         (8, b"answers/1"),
         (9, b"\0\xff"),
         (0x26, ("name", "value")),
-        (0x26, ("na me", "va\nlue")),
+        (0x26, ("na me", " va=lue")),
     ]
     sender.publish("p/x", "x", qos=1, properties=given)
     equal(sorted(map(str, receiver.next().properties)), sorted(map(str, given)))
