@@ -5,6 +5,7 @@
 
 #include "protocol/subject.h"
 #include "server/mqtt/own_copy.h"
+#include "transport/loop.h"
 
 namespace pipit::mqtt {
 namespace {
@@ -83,11 +84,12 @@ bool MemoryQueues::push(Queue& queue, const Queued& message, const Limits& limit
 }
 
 std::vector<std::string> MemoryQueues::add(std::string_view subject, std::string_view headers,
-                                           std::string_view payload, const Limits& limits) {
+                                           std::string_view payload, const Limits& limits,
+                                           Mailbox& mailbox) {
   std::vector<std::string> overflowing;
   const std::string dotted = std::string(subject) + '.';
   const std::lock_guard lock(mutex_);
-  Queued message{++last_seq_, nullptr};
+  Queued message{++last_seq_, nullptr, net::Loop::unix_ns()};
   for (size_t end = 0;; end = dotted.find('.', end) + 1) {
     const auto [from, to] = by_prefix_.equal_range(std::string_view(dotted).substr(0, end));
     for (auto at = from; at != to; ++at) {
@@ -97,8 +99,10 @@ std::vector<std::string> MemoryQueues::add(std::string_view subject, std::string
             return proto::matches(pattern, subject);
           }))
         continue;
-      if (message.held == nullptr)
+      if (message.held == nullptr) {
         message.held = std::make_shared<HeldMessage>(own_copy(subject, {}, headers, payload));
+        mailbox.publish();
+      }
       if (push(queue, message, limits)) overflowing.push_back(queue.name);
     }
     if (end == dotted.size()) return overflowing;
@@ -119,6 +123,13 @@ std::vector<MemoryQueues::Queued> MemoryQueues::take(const std::string& name, ui
   }
   if (taken.size() < most) found->second.wake = std::move(wake);
   return taken;
+}
+
+bool MemoryQueues::has_after(const std::string& name, uint64_t seq) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = queues_.find(name);
+  return found != queues_.end() && !found->second.messages.empty() &&
+         found->second.messages.back().seq > seq;
 }
 
 void MemoryQueues::acknowledge(const std::string& name, uint64_t seq) {

@@ -13,6 +13,7 @@
 
 #include "server/buffers/held_message.h"
 #include "server/mqtt/stream_queries.h"
+#include "server/threads/mailbox.h"
 
 namespace pipit::mqtt {
 
@@ -21,6 +22,7 @@ class MemoryQueues {
   struct Queued {
     uint64_t seq = 0;
     std::shared_ptr<const HeldMessage> held;
+    int64_t stored_ns = 0;  // Unix time
     bool was_taken = false;
   };
   // Of each queue. Beyond them its oldest messages are dropped.
@@ -32,11 +34,13 @@ class MemoryQueues {
   void drop(const std::string& name);
   QueueStats look(const std::vector<std::string>& names) const;
   // To all queues that take `subject`. Returns the names of those that have dropped a message for the first time.
+  // `mailbox`: of the caller. The live copies in it become visible in the same step, because subscribers rely on both.
   std::vector<std::string> add(std::string_view subject, std::string_view headers,
-                               std::string_view payload, const Limits& limits);
+                               std::string_view payload, const Limits& limits, Mailbox& mailbox);
   // The next messages behind `after_seq`. If there are fewer than `most`, add() calls `wake` once, with a lock held.
   std::vector<Queued> take(const std::string& name, uint64_t after_seq, size_t most,
                            std::function<void()> wake);
+  bool has_after(const std::string& name, uint64_t seq) const;
   void acknowledge(const std::string& name, uint64_t seq);
   uint64_t dropped() const { return dropped_.load(std::memory_order_relaxed); }
 

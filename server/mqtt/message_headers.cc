@@ -12,6 +12,7 @@
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
 #include "protocol/mqtt/topics.h"
+#include "protocol/subject.h"
 #include "transport/loop.h"
 
 namespace pipit::mqtt {
@@ -84,8 +85,56 @@ int64_t number_in(std::string_view text) {
   return value;
 }
 
+constexpr int64_t kMsPerSecond = 1000;
+
+// A number that is out of range counts as the nearest one in range.
+int64_t milliseconds_in(std::string_view seconds) {
+  const size_t dot = seconds.find('.');
+  const int64_t whole = std::clamp<int64_t>(number_in(seconds), 1, INT64_MAX / kMsPerSecond / 2);
+  return whole * kMsPerSecond + (dot == seconds.npos ? 0 : number_in(seconds.substr(dot + 1, 3)));
+}
+
+// Writes only what a PUBLISH may have: each property once, except user properties, and texts that are valid and not too long.
+class PublishProperties {
+ public:
+  explicit PublishProperties(proto::mqtt::PropertyWriter& out) : out_(out) {}
+
+  void flag(Property property) {
+    if (is_first(property)) out_.byte(property, 1);
+  }
+  void four_bytes(Property property, uint32_t value) {
+    if (is_first(property)) out_.four_bytes(property, value);
+  }
+  void binary(Property property, std::string_view value) {
+    if (value.size() <= proto::mqtt::kMaxText && is_first(property)) out_.text(property, value);
+  }
+  void text(Property property, std::string_view value) {
+    if (fits(value)) binary(property, value);
+  }
+  void response(std::string_view subject) {
+    if (proto::is_valid_literal(subject))
+      text(Property::response_topic, proto::mqtt::topic_of_subject(subject));
+  }
+  void user(std::string_view name, std::string_view value) {
+    if (fits(name) && fits(value)) out_.user(name, value);
+  }
+
+ private:
+  static bool fits(std::string_view text) {
+    return text.size() <= proto::mqtt::kMaxText && proto::mqtt::is_text(text);
+  }
+  bool is_first(Property property) {
+    const uint64_t before = seen_;
+    seen_ |= uint64_t{1} << static_cast<unsigned>(property);
+    return seen_ != before;
+  }
+
+  proto::mqtt::PropertyWriter& out_;
+  uint64_t seen_ = 0;
+};
+
 // `line`: without its end.
-void append_line(std::string_view line, int64_t now_s, proto::mqtt::PropertyWriter& out) {
+void append_line(std::string_view line, int64_t now_ms, PublishProperties& out) {
   if (line.starts_with(kKeptPrefix)) line.remove_prefix(kKeptPrefix.size());
   const size_t colon = line.find(':');
   if (colon == line.npos) return;
@@ -94,26 +143,25 @@ void append_line(std::string_view line, int64_t now_s, proto::mqtt::PropertyWrit
   while (!value.empty() && (value.front() == ' ' || value.front() == '\t')) value.remove_prefix(1);
   while (!value.empty() && (value.back() == ' ' || value.back() == '\t')) value.remove_suffix(1);
   if (name == kContentType) {
-    if (proto::mqtt::is_text(value)) out.text(Property::content_type, value);
+    out.text(Property::content_type, value);
   } else if (name == kCorrelation) {
-    if (const auto data = proto::base64_decode(value)) out.text(Property::correlation_data, *data);
+    if (const auto data = proto::base64_decode(value))
+      out.binary(Property::correlation_data, *data);
   } else if (name == kExpires) {
-    const int64_t left_s = number_in(value) - now_s;
+    const int64_t left_s = (milliseconds_in(value) - now_ms + kMsPerSecond - 1) / kMsPerSecond;
     out.four_bytes(Property::message_expiry,
-                   static_cast<uint32_t>(std::clamp<int64_t>(left_s, 1, UINT32_MAX)));
+                   static_cast<uint32_t>(std::clamp<int64_t>(left_s, 0, UINT32_MAX)));
   } else if (name == kResponse) {
-    out.text(Property::response_topic, proto::mqtt::topic_of_subject(value));
+    out.response(value);
   } else if (name == kTextMark) {
-    out.byte(Property::payload_format, 1);
+    out.flag(Property::payload_format);
   } else if (name == kUserText) {
     const size_t equals = value.find('=');
     const std::string user_name = without_percent(value.substr(0, equals));
     const std::string user_value =
         equals == value.npos ? std::string() : without_percent(value.substr(equals + 1));
-    if (proto::mqtt::is_text(user_name) && proto::mqtt::is_text(user_value))
-      out.user(user_name, user_value);
-  } else if (!name.starts_with(kOwnPrefix) && proto::mqtt::is_text(name) &&
-             proto::mqtt::is_text(value)) {
+    out.user(user_name, user_value);
+  } else if (!name.starts_with(kOwnPrefix)) {
     out.user(name, value);
   }
 }
@@ -122,9 +170,9 @@ void append_line(std::string_view line, int64_t now_s, proto::mqtt::PropertyWrit
 
 std::string_view plain_headers(uint8_t qos) { return kPlain[qos]; }
 
-int64_t unix_time_s() { return net::Loop::unix_ns() / 1'000'000'000; }
+int64_t unix_time_ms() { return net::Loop::unix_ns() / 1'000'000; }
 
-std::string headers_of(uint8_t qos, const proto::mqtt::Properties& properties, int64_t now_s) {
+std::string headers_of(uint8_t qos, const proto::mqtt::Properties& properties, int64_t now_ms) {
   std::string block(plain_headers(qos));
   if (properties.seen == 0) return block;
   if (properties.has(Property::content_type) && is_plain_value(properties.content_type))
@@ -134,7 +182,7 @@ std::string headers_of(uint8_t qos, const proto::mqtt::Properties& properties, i
     proto::append_header(block, kCorrelation, proto::base64_encode(data));
   }
   if (properties.has(Property::message_expiry))
-    mark_expiry(block, now_s + properties.message_expiry);
+    mark_expiry(block, now_ms + properties.message_expiry * kMsPerSecond);
   if (properties.payload_format == 1) proto::append_header(block, kTextMark, "1");
   for (const auto& [name, value] : properties.user) {
     if (proto::is_header_name(name) && name != kContentType && !name.starts_with(kOwnPrefix) &&
@@ -157,20 +205,25 @@ bool is_marked_retained(std::string_view headers) {
   return !is_plain(headers) && proto::header_value(headers, kRetain).has_value();
 }
 
-void mark_expiry(std::string& headers, int64_t at_s) {
-  proto::append_header(headers, kExpires, std::to_string(at_s));
+void mark_expiry(std::string& headers, int64_t at_ms) {
+  const std::string decimals = std::to_string(kMsPerSecond + at_ms % kMsPerSecond).substr(1);
+  proto::append_header(headers, kExpires, std::to_string(at_ms / kMsPerSecond) + "." + decimals);
+}
+
+void mark_response(std::string& headers, std::string_view reply) {
+  if (!reply.empty()) proto::set_header(headers, kResponse, reply);
 }
 
 std::optional<int64_t> expiry_in(std::string_view headers) {
   const auto value = is_plain(headers) ? std::nullopt : proto::header_value(headers, kExpires);
   if (!value) return {};
-  return number_in(*value);
+  return milliseconds_in(*value);
 }
 
 std::string stored_headers(std::string_view headers, std::string_view reply) {
   std::string stored(headers);
   rename_lines(stored, "Nats-", "Nmqtt-Kept-Nats-");
-  if (!reply.empty()) proto::append_header(stored, kResponse, reply);
+  mark_response(stored, reply);
   return stored;
 }
 
@@ -226,16 +279,17 @@ std::optional<uint8_t> qos_in(std::string_view headers) {
   return static_cast<uint8_t>(value->front() - '0');
 }
 
-void append_properties(std::string_view headers, std::string_view reply, int64_t now_s,
+void append_properties(std::string_view headers, std::string_view reply, int64_t now_ms,
                        bool is_queued, proto::mqtt::PropertyWriter& out) {
-  if (!reply.empty()) out.text(Property::response_topic, proto::mqtt::topic_of_subject(reply));
+  PublishProperties properties(out);
+  if (!reply.empty()) properties.response(reply);
   if (is_plain(headers)) return;
   size_t at = headers.find("\r\n");  // behind the version
   while (at != headers.npos && at + 2 < headers.size()) {
     const size_t end = headers.find("\r\n", at + 2);
     const std::string_view line = headers.substr(at + 2, end - at - 2);
     if (line.empty()) break;
-    if (!is_queued || !line.starts_with("Nats-Msg-Id:")) append_line(line, now_s, out);
+    if (!is_queued || !line.starts_with("Nats-Msg-Id:")) append_line(line, now_ms, properties);
     at = end;
   }
 }

@@ -4,15 +4,15 @@
 //   Nmqtt-Retain: 1           it was published with RETAIN
 //   Content-Type: text/json   the content type
 //   Nmqtt-Correlation: aGk=   correlation data, as base64
-//   Nmqtt-Expires: 1700000000 when the message expires, Unix time in seconds
+//   Nmqtt-Expires: 17000.250  when the message expires, Unix time in seconds, with three decimals or none
 //   Nmqtt-Text: 1             the payload is UTF-8
+//   Nmqtt-Response: a.b       the response topic as a subject. It is also the reply subject, which a stream does not keep
 //   name: value               a user property. Nmqtt-User: <name>=<value> with %XX, if these are no valid header
 //
-// The response topic is the reply subject. A message in one of MQTT's own streams may have these as well:
+// A message in one of MQTT's own streams may have these as well:
 //
-//   Nmqtt-Response: a.b       its reply subject
 //   Nmqtt-Kept-Nats-X: y      the header Nats-X, which would tell the stream what to do
-//   Nmqtt-From: LDWVWtTn      the hash of the client that has published it and does not want it
+//   Nmqtt-From: LDWVWtTn      its sender (senders.h); a delayed will has this header everywhere
 //   Nmqtt-Group: workers      a copy for the member of this queue group
 //   Nmqtt-Missed: 1           a copy of a message of a stream; a larger number says when that got it, Unix time in ns
 #pragma once
@@ -32,14 +32,16 @@ std::string_view plain_headers(uint8_t qos);
 inline constexpr std::string_view kPlainHeaderSize = "26";
 
 // The system's clock, by which messages expire and streams date them. Broker::wall_ns() differs from it once it is set.
-int64_t unix_time_s();
-// `now_s`: Unix time.
-std::string headers_of(uint8_t qos, const proto::mqtt::Properties& properties, int64_t now_s);
+int64_t unix_time_ms();
+// `now_ms`: Unix time.
+std::string headers_of(uint8_t qos, const proto::mqtt::Properties& properties, int64_t now_ms);
 // Added to the headers of a message that was published with RETAIN.
 void mark_retained(std::string& headers);
-// For a message that begins its life now and has no expiry yet. `at_s`: Unix time.
-void mark_expiry(std::string& headers, int64_t at_s);
-// Nothing: it does not expire.
+// Does nothing if `reply` is empty.
+void mark_response(std::string& headers, std::string_view reply);
+// For a message that begins its life now and has no expiry yet. `at_ms`: Unix time.
+void mark_expiry(std::string& headers, int64_t at_ms);
+// Unix time in milliseconds. Nothing: it does not expire.
 std::optional<int64_t> expiry_in(std::string_view headers);
 
 // For one of MQTT's own streams, and back: restore_headers() returns the reply subject.
@@ -62,8 +64,8 @@ size_t content_key(std::string_view subject, std::string_view payload);
 bool is_marked_retained(std::string_view headers);
 // The QoS of the publisher. Nothing: the message was not published by an MQTT client.
 std::optional<uint8_t> qos_in(std::string_view headers);
-// `is_queued`: the headers are those of $MQTT_msgs.
-void append_properties(std::string_view headers, std::string_view reply, int64_t now_s,
+// Leaves out what a client would have to refuse. `is_queued`: the headers are those of $MQTT_msgs.
+void append_properties(std::string_view headers, std::string_view reply, int64_t now_ms,
                        bool is_queued, proto::mqtt::PropertyWriter& out);
 
 }  // namespace pipit::mqtt

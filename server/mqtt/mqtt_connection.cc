@@ -22,6 +22,7 @@ constexpr int64_t kDeviceGoodbyeNs = 2 * kNsPerSecond;
 constexpr size_t kMaxFirstPacket = 512 * 1024;
 // What a PUBLISH may have beside its payload: the topic and properties.
 constexpr size_t kMaxPublishHead = 256 * 1024;
+constexpr uint8_t kQos2Flag = 4;  // of a PUBLISH
 constexpr std::string_view kWrongPort =
     "this port is for MQTT clients: HTTP and NATS have their own";
 
@@ -69,6 +70,8 @@ size_t MqttConnection::parse(std::string_view& bytes) {
     }
     if (!fits(frame)) return 0;
     if (bytes.size() < frame.size()) return frame.size();
+    if (frame.type == Packet::publish && (frame.flags & kQos2Flag) == 0 && !publish_unreleased())
+      return 0;
     const std::string_view body = bytes.substr(frame.header_size, frame.body_size);
     bytes.remove_prefix(frame.size());
     handle(frame, body);
@@ -176,8 +179,30 @@ void MqttConnection::flush() {
     reactor_.mailbox().post(on_me([](MqttConnection& device) { device.send_waiting(); }));
 }
 
+// The write deadline limits the time in which the client takes nothing, so a slow line gets all that it can carry.
+void MqttConnection::watch_write() {
+  if (!write_timer_armed()) begin_write_deadline();
+}
+
+void MqttConnection::begin_write_deadline() {
+  unsent_ = static_cast<uint32_t>(stream_->unsent_bytes());
+  arm_write_timer(reactor_.settings().options.write_deadline_ns);
+}
+
+void MqttConnection::on_room() {
+  flush();
+  if (blocked_ && !closing_) begin_write_deadline();
+}
+
+// The kernel reports room only when a third of its buffer is free.
+void MqttConnection::on_write_deadline() {
+  if (stream_->unsent_bytes() < unsent_) return begin_write_deadline();
+  slow_consumer(CloseReason::slow_consumer_deadline);
+}
+
 size_t MqttConnection::pending_bytes() const {
-  return SocketEndpoint::pending_bytes() + (waiting_ == nullptr ? 0 : waiting_->bytes);
+  return SocketEndpoint::pending_bytes() + (waiting_ == nullptr ? 0 : waiting_->bytes) +
+         (kept_ == nullptr || kept_->order == nullptr ? 0 : kept_->order->messages.bytes());
 }
 
 // ---- Its life.
@@ -245,6 +270,10 @@ void MqttConnection::on_hang_up() {
 // The will goes out before the session is given away: who takes it over is told of later.
 void MqttConnection::end_session() {
   if (will_ != nullptr && state_ == State::open) publish_will();
+  if (std::exchange(sender_, kNoSender) != kNoSender) {
+    reactor_.mailbox().publish();
+    service_.senders().retire(cid_);
+  }
   if (!holds_session_) return;
   holds_session_ = false;
   if (kept_ != nullptr) return leave_session();

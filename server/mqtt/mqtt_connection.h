@@ -9,6 +9,7 @@
 //   mqtt_connection_subscribe.cc  filters, retained messages
 //   mqtt_connection_deliver.cc    what it is sent
 //   mqtt_connection_queue.cc      the queue of its session
+//   mqtt_connection_order.cc      the order between queued and live messages
 #pragma once
 #include <cstdint>
 #include <deque>
@@ -19,12 +20,15 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <unordered_set>
 #include <vector>
 
 #include "protocol/mqtt/packets.h"
 #include "protocol/mqtt/writer.h"
 #include "server/ingress/socket_endpoint.h"
+#include "server/mqtt/message_order.h"
+#include "server/mqtt/senders.h"
 #include "server/mqtt/sessions/open_session.h"
 #include "server/mqtt/sessions/session.h"
 #include "server/mqtt/sessions/wills.h"
@@ -44,8 +48,8 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
   void yield_session();
   // [Sessions] The session that this device waited for is there.
   void collect_session();
-  // [MqttAccount] Writes the session again after a deleted stream was recreated. Holds `until_saved` until the write ends.
-  void save_anew(const std::shared_ptr<void>& until_saved);
+  // [MqttAccount] Writes the session again after a deleted stream was recreated.
+  void save_anew();
   // [OpenSession] PUBREL may be sent for these packet ids, and others may be free again.
   void on_releases(const std::vector<uint16_t>& saved);
 
@@ -95,10 +99,22 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
     uint16_t packet_id = 0;
     bool duplicate = false, is_state = false;
     bool is_imported = false;  // its subject is not in `slab`, and ends with the delivery
+    Sender sender = kNoSender;
+    bool is_fresh =
+        false;  // the client was connected when it was published, and has not made it wait
   };
   struct Waiting {
     std::deque<DueMessage> messages;
+    std::unordered_map<Sender, size_t> of_senders;  // how many of them
     size_t bytes = 0, states = 0;
+  };
+  struct Ordering {
+    enum class Check : uint8_t { none, begins, waits };
+    MessageOrder messages;
+    uint64_t until_position = 0, until_seq = 0;  // of the check
+    Check check = Check::none;
+    bool is_asking = false, was_refused = false;  // see ask_if_drained()
+    bool has_timer = false;
   };
   // Messages that were sent live while the queue was told of a subscription. It may have them, too.
   struct Moved {
@@ -112,10 +128,14 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
     std::shared_ptr<OpenSession> open;
     std::vector<uint64_t> settled;  // messages that the queue may forget; for flush()
     std::unique_ptr<Moved> moved;
-    uint64_t last_seq = 0;    // that the queue has sent on this connection
-    size_t asked_bytes = 0;   // that are left of the one request
-    uint32_t asked = 0;       // messages that it was asked for and has not sent
-    uint32_t generation = 0;  // of the SubRef by which it sends; 0: there is none
+    std::unique_ptr<Ordering> order;  // null: the queue has had nothing lately
+    uint64_t last_seq = 0;            // that the queue has sent on this connection
+    uint64_t answered_seq = 0;        // the latest that the client has acknowledged
+    int64_t answered_ns = 0;          // when the client has last acknowledged a message
+    int64_t resumed_ns = 0;           // Unix time of CONNACK
+    size_t asked_bytes = 0;           // that are left of the one request
+    uint32_t asked = 0;               // messages that it was asked for and has not sent
+    uint32_t generation = 0;          // of the SubRef by which it sends; 0: there is none
     Queue queue = Queue::closed;
     bool has_work = false;     // for flush()
     bool repeats = false;      // the queue has sent a message again since it was asked
@@ -138,6 +158,9 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
   void before_close();
   int64_t stays_open_ns() const;
   void on_hang_up();
+  void watch_write();
+  void on_room();
+  void on_write_deadline();
 
   // mqtt_connection.cc
   bool fits(const proto::mqtt::Frame& frame);
@@ -149,6 +172,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
             proto::CloseReason reason = proto::CloseReason::protocol_violation);
   void end_session();
   void take_window();
+  void begin_write_deadline();
   void on_idle_timer();
 
   // mqtt_connection_login.cc
@@ -173,7 +197,9 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
   bool has_room_to_receive(const ReceivedPublish& publish);
   void receive(uint16_t packet_id, ReceivedPublish&& publish);
   void save_received(uint16_t packet_id);
+  bool publish_unreleased();
   void on_release(uint16_t packet_id);
+  void store_received(uint16_t packet_id);
   void finish_release(uint16_t packet_id, const std::string& error);
   // `shares`: as for SharedSubscriptions::Choosing.
   void publish_one(const proto::Message& message, const net::SlabRef& slab, uint8_t qos,
@@ -189,7 +215,10 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
   // The latest message with QoS 1, if its PUBACK is still due.
   std::shared_ptr<StoredPublish> unanswered() const;
   // True: it is sent now. False: it waits for PUBACK packets, and kHoldSession is held until it is sent.
-  bool send_after_pubacks(const std::string& answer);
+  // `has_to_follow`: false lets it pass them while they wait for room in the store.
+  bool send_after_pubacks(const std::string& answer, bool has_to_follow = false);
+  void answer_if_retrying(const std::shared_ptr<std::string>& answer);
+  void send_held_answer(std::string& answer);
   // Returns what count_stored() takes back.
   uint32_t count_unstored(const proto::Message& message);
   void count_stored(uint32_t units, const std::string& error);
@@ -229,8 +258,10 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
     for (SubscriptionRecord* const sub : look_up(subject)) visit(*sub);
   }
   std::vector<SubscriptionRecord*> look_up(std::string_view subject);
+  Sender sender_of(const proto::Message& message, uint64_t origin_cid);
   // Sends it now, or keeps it until the client has acknowledged enough others.
-  void send_or_keep(const Sending& sending);
+  void send_or_wait(const Sending& sending);
+  void keep(DueMessage due);
   bool may_send(uint8_t qos, uint64_t stream_seq) const;
   void transmit(const Sending& sending);
   // False: nothing was written, because the message has expired or is too large for the client.
@@ -239,6 +270,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
   bool may_send_waiting() const;
   uint16_t next_packet_id();
   static DueMessage due_of(const Sending& sending, HeldMessage held);
+  static DueMessage copy_to_keep(const Sending& sending);
   static Sending sending_of(const DueMessage& due);
 
   // mqtt_connection_queue.cc
@@ -246,6 +278,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
   JsApiClient& api();
   std::function<void()> on_me(std::function<void(MqttConnection&)> then);
   void resume();
+  void send_inherited(const DueMessage& due);
   bool may_inherit(std::string_view subject) const;
   // Saves the session, opens its queue, and calls `then` unless the device has closed. `then` may be null.
   void save_session(std::function<void(MqttConnection&, const std::string& queue_error)> then);
@@ -257,16 +290,29 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
   void ask_for_more();
   void tend_soon();
   Delivered deliver_stored(const proto::Message& message, const net::SlabRef& slab);
+  void take_from_memory(size_t count);
   void take_queued(const proto::Message& message, const net::SlabRef& slab, uint64_t seq,
-                   bool duplicate);
+                   int64_t stored_ns, bool duplicate);
+  void send_queued(Sending sending, bool shared);
   void release_unsent(uint64_t seq);
   bool match_queued(Sending& sending, bool shared, std::vector<uint32_t>& ids);
   bool was_sent_live(const Sending& sending);
   void settle(uint64_t seq);
   void tend_queue();
+  void note_answer(const InflightMessage& flight);
   void on_received(uint16_t packet_id);
   void end_flight(uint16_t packet_id);
   void leave_session();
+
+  // mqtt_connection_order.cc
+  MessageOrder& order();
+  // As send_or_wait(), for a message that is not from the queue and must not overtake those.
+  void send_or_keep(const Sending& sending);
+  void send_released(const MessageOrder::Released& released);
+  void tend_order();
+  void begin_check();
+  void ask_if_drained();
+  void end_check();
 
   static constexpr uint8_t kHoldSession = 64, kHoldStore = 128;
   static constexpr uint8_t kRefusalsLogged = 16;
@@ -281,14 +327,18 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
   std::unique_ptr<Waiting> waiting_;      // null: nothing waits
   std::unique_ptr<WillMessage> will_;
   std::unique_ptr<ReceivedPublishes> received_;  // if there is no `kept_`
+  // Packet ids of the messages with QoS 2 of this connection that are not published yet, the oldest first. May be null.
+  std::unique_ptr<std::vector<uint16_t>> unreleased_;
   std::unique_ptr<std::map<uint16_t, std::string>> aliases_;
   net::SlabRef last_slab_;  // of the message that overlapping filters have matched last
   const char* last_body_ = nullptr;
   std::unique_ptr<std::string> mapped_;  // see mapped_subject(); null: no mapping has ever applied
   const Sending* publishing_ = nullptr;  // the message under way
   std::weak_ptr<StoredPublish> last_stored_;  // with QoS 1, while any waits for the disk
+  Sender sender_ = kNoSender;                 // until its first message
   uint32_t unstored_ = 0;                     // what waits for the disk
   uint32_t receive_room_ = 0;                 // at least so many bytes may be added to received()
+  uint32_t unsent_ = 0;                       // bytes in the kernel when the write deadline began
   uint32_t session_expiry_s_ = 0;
   uint32_t max_packet_ = 0;                // that the client takes; 0: any
   uint16_t receive_maximum_ = UINT16_MAX;  // as the client has said
@@ -299,16 +349,17 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
   Version version_ = Version::v311;
   uint8_t refusals_ = 0;  // that are in the log
   bool clean_start_ : 1 = true;
-  bool holds_session_ : 1 = false;  // as Sessions knows it, or waits for it
-  bool is_named_here_ : 1 = false;  // its client id is the server's choice
-  bool is_bridge_ : 1 = false;      // see ConnectPacket
-  bool has_spoken_ : 1 = false;     // it has sent a byte
-  bool overlaps_ : 1 = false;       // two filters may match one message
-  bool sends_will_ : 1 = false;     // it closes, and the will is due
-  bool awaits_end_ : 1 = false;     // it has left, and closes the connection itself
-  bool refused_ : 1 = false;        // the message under way
-  bool is_retained_ : 1 = false;    // the message under way has changed Retained
-  bool has_no_local_ : 1 = false;   // one of its subscriptions
+  bool holds_session_ : 1 = false;    // as Sessions knows it, or waits for it
+  bool is_named_here_ : 1 = false;    // its client id is the server's choice
+  bool is_bridge_ : 1 = false;        // see ConnectPacket
+  bool has_spoken_ : 1 = false;       // it has sent a byte
+  bool overlaps_ : 1 = false;         // two filters may match one message
+  bool sends_will_ : 1 = false;       // it closes, and the will is due
+  bool awaits_end_ : 1 = false;       // it has left, and closes the connection itself
+  bool awaits_received_ : 1 = false;  // kHoldSession is held for publish_unreleased()
+  bool refused_ : 1 = false;          // the message under way
+  bool is_retained_ : 1 = false;      // the message under way has changed Retained
+  bool has_no_local_ : 1 = false;     // one of its subscriptions
 };
 
 }  // namespace pipit::mqtt

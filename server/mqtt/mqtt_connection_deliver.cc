@@ -23,16 +23,13 @@ using proto::mqtt::PublishHead;
 
 namespace {
 
-// Bytes pending after which a device is flushed within a turn, and after which retained messages wait for the next one.
-constexpr size_t kFlushedEarly = 64 * 1024, kRetainedAhead = 1024 * 1024;
+// Bytes pending after which a device is flushed within a turn.
+constexpr size_t kFlushedEarly = 64 * 1024;
+constexpr int64_t kOwnDelayMs = 1000;
 
 bool is_imported(std::string_view headers, uint8_t qos) {
   return headers.size() > plain_headers(qos).size() &&
          proto::header_value(headers, kImportedHeader);
-}
-
-size_t weight_of(const DueMessage& due) {
-  return sizeof(DueMessage) + (due.is_state ? 0 : due.held.message.payload.size());
 }
 
 }  // namespace
@@ -60,10 +57,12 @@ Delivered MqttConnection::deliver(const router::SubRef& ref, const proto::Messag
 
   Sending sending{message, slab};
   sending.is_imported = ref.import != 0;
-  bool is_wanted = false, comes_by_queue = false;
+  sending.is_fresh = true;
+  bool is_wanted = false, comes_by_queue = false, may_come_by_queue = false;
   const auto count = [&](const Granted& each) {
     const Way way = is_queued ? each.way : Way::live;
     comes_by_queue = comes_by_queue || way == Way::queue;
+    may_come_by_queue = may_come_by_queue || way == Way::joins;
     if (way == Way::queue || (way == Way::joins && !each.shared)) return false;
     is_wanted = true;
     if (way == Way::live) sending.qos = std::max(sending.qos, std::min(published, each.qos));
@@ -91,22 +90,36 @@ Delivered MqttConnection::deliver(const router::SubRef& ref, const proto::Messag
     });
     sending.subscription_ids = ids;
   }
-  if (comes_by_queue || !is_wanted) return Delivered::yes;
+  const bool is_ordered = kept_ != nullptr && kept_->order != nullptr;
+  if (comes_by_queue || may_come_by_queue || is_ordered || waiting_ != nullptr || sending.qos > 0)
+    sending.sender = sender_of(message, origin_cid);
+  const bool is_live = is_wanted && !comes_by_queue;
+  if (!is_live && (sending.sender == kNoSender || !(comes_by_queue || may_come_by_queue)))
+    return Delivered::yes;
 
   Delivered result = Delivered::yes;
-  const size_t size = message.payload.size();
+  const size_t size = is_live ? message.payload.size() : 0;
   const auto max_pending = static_cast<size_t>(reactor_.settings().options.max_pending);
-  if (outbound_.pending() + (waiting_ == nullptr ? 0 : waiting_->bytes) + size >
+  const size_t held = is_ordered ? kept_->order->messages.bytes() : 0;
+  if (outbound_.pending() + (waiting_ == nullptr ? 0 : waiting_->bytes) + held + size >
       max_pending / 4 * 3) [[unlikely]] {
     if (!blocked_ && !outbound_.empty()) write_pending();
     result = judge(pending_bytes() + size);
     if (result == Delivered::no) return result;
+  }
+  if (!is_live) {
+    order().expect(sending.sender, content_key(message.subject, message.body()));
+    return result;
   }
   if (is_queued && !granted.shared && kept_ != nullptr && kept_->moved && kept_->moved->is_open)
     kept_->moved->keys.insert(content_key(message.subject, message.body()));
   send_or_keep(sending);
   count_out(*sub, message.reply, message.body().size(), account_traffic());
   return result;
+}
+
+Sender MqttConnection::sender_of(const proto::Message& message, uint64_t origin_cid) {
+  return service_.senders().find(reactor_.index(), message.headers(), origin_cid);
 }
 
 // A subscription that imports a stream is in the trie of its own account, too.
@@ -128,30 +141,42 @@ DueMessage MqttConnection::due_of(const Sending& sending, HeldMessage held) {
   return {std::move(held),    {sending.subscription_ids.begin(), sending.subscription_ids.end()},
           sending.stream_seq, sending.packet_id,
           sending.qos,        sending.retain,
-          sending.duplicate,  sending.is_state};
+          sending.duplicate,  sending.is_state,
+          sending.sender};
 }
 
-MqttConnection::Sending MqttConnection::sending_of(const DueMessage& due) {
-  return {due.held.message, due.held.slab, due.qos,       due.retain,  due.subscription_ids,
-          due.stream_seq,   due.packet_id, due.duplicate, due.is_state};
-}
-
-// Only a live message with QoS 0 may pass those that wait, and no retained one: that may be older.
-void MqttConnection::send_or_keep(const Sending& sending) {
-  const bool in_order = waiting_ == nullptr || (sending.qos == 0 && sending.stream_seq == 0 &&
-                                                !sending.is_state && waiting_->states == 0);
-  if (in_order && may_send(sending.qos, sending.stream_seq) &&
-      (!sending.is_state || outbound_.pending() < kRetainedAhead))
-    return transmit(sending);
-  if (waiting_ == nullptr) waiting_ = std::make_unique<Waiting>();
+DueMessage MqttConnection::copy_to_keep(const Sending& sending) {
   // A small message shares its slab with many others, which the limit for pending bytes does not count.
   const bool copies = sending.is_imported ||
                       (!sending.is_state && sending.message.body().size() <= kInlinePayloadMax);
-  waiting_->messages.push_back(
-      due_of(sending, copies ? own_copy(sending.message)
-                             : HeldMessage{sending.message, sending.slab.share()}));
-  waiting_->bytes += weight_of(waiting_->messages.back());
-  waiting_->states += sending.is_state;
+  return due_of(sending, copies ? own_copy(sending.message)
+                                : HeldMessage{sending.message, sending.slab.share()});
+}
+
+MqttConnection::Sending MqttConnection::sending_of(const DueMessage& due) {
+  return {due.held.message,     due.held.slab,  due.qos,       due.retain,
+          due.subscription_ids, due.stream_seq, due.packet_id, due.duplicate,
+          due.is_state,         false,          due.sender};
+}
+
+// Only a live message with QoS 0 may pass those that wait. It passes none of its own sender, and no retained one: that may be older.
+void MqttConnection::send_or_wait(const Sending& sending) {
+  const bool in_order = waiting_ == nullptr ||
+                        (sending.qos == 0 && sending.stream_seq == 0 && !sending.is_state &&
+                         waiting_->states == 0 && !waiting_->of_senders.contains(sending.sender));
+  // Stored messages follow the pace of the client, so that answers such as PINGRESP do not wait behind megabytes.
+  const bool is_stored = sending.is_state || sending.stream_seq != 0;
+  if (in_order && may_send(sending.qos, sending.stream_seq) && (!is_stored || !blocked_))
+    return transmit(sending);
+  keep(copy_to_keep(sending));
+}
+
+void MqttConnection::keep(DueMessage due) {
+  if (waiting_ == nullptr) waiting_ = std::make_unique<Waiting>();
+  waiting_->bytes += due.weight();
+  waiting_->states += due.is_state;
+  if (due.sender != kNoSender) ++waiting_->of_senders[due.sender];
+  waiting_->messages.push_back(std::move(due));
   reactor_.mark_dirty(*this);
 }
 
@@ -196,10 +221,12 @@ bool MqttConnection::may_send_waiting() const {
 // Outside of deliveries.
 void MqttConnection::send_waiting() {
   if (closing_) return;
-  while (may_send_waiting() && outbound_.pending() < kRetainedAhead) {
+  while (may_send_waiting() && !blocked_) {
     const DueMessage next = std::move(waiting_->messages.front());
     waiting_->messages.pop_front();
-    waiting_->bytes -= weight_of(next);
+    waiting_->bytes -= next.weight();
+    if (next.sender != kNoSender && --waiting_->of_senders[next.sender] == 0)
+      waiting_->of_senders.erase(next.sender);
     waiting_->states -= next.is_state;
     if (waiting_->messages.empty()) waiting_.reset();
     transmit(sending_of(next));
@@ -226,9 +253,11 @@ uint16_t MqttConnection::next_packet_id() {
 bool MqttConnection::write_publish(const Sending& sending, uint16_t packet_id) {
   const proto::Message& message = sending.message;
   const std::optional<int64_t> expiry = expiry_in(message.headers());
-  const int64_t now_s = expiry ? unix_time_s() : 0;
+  const int64_t now_ms = expiry ? unix_time_ms() : 0;
+  // The server's own delay, such as that of the disk, does not count: else a message that expires after 0 s would reach nobody.
+  const bool is_expired = expiry && *expiry + (sending.is_fresh ? kOwnDelayMs : 0) <= now_ms;
   // A client that may have a message with QoS 2 has to hear the end of it.
-  if (expiry && *expiry <= now_s && !(sending.duplicate && sending.qos == 2)) return false;
+  if (is_expired && !(sending.duplicate && sending.qos == 2)) return false;
   const bool simple = proto::mqtt::is_simple_subject(message.subject);
   const std::string odd = simple ? std::string() : proto::mqtt::topic_of_subject(message.subject);
   const size_t topic_size = simple ? message.subject.size() : odd.size();
@@ -240,11 +269,15 @@ bool MqttConnection::write_publish(const Sending& sending, uint16_t packet_id) {
   }
   if (version_ == Version::v5) {
     proto::mqtt::PropertyWriter properties;
-    append_properties(message.headers(), message.reply, now_s, sending.stream_seq != 0, properties);
+    append_properties(message.headers(), message.reply, now_ms, sending.stream_seq != 0,
+                      properties);
     for (const uint32_t id : sending.subscription_ids)
       properties.number(proto::mqtt::Property::subscription_id, id);
     properties.append_to(rest);
   }
+  if (topic_size > proto::mqtt::kMaxText ||
+      2 + topic_size + rest.size() + body.size() > proto::mqtt::kMaxBody)
+    return false;
   const PublishHead head =
       proto::mqtt::publish_head(sending.qos, sending.retain, sending.duplicate && sending.qos > 0,
                                 topic_size, rest.size() + body.size());

@@ -8,7 +8,6 @@
 
 #include "protocol/mqtt/topics.h"
 #include "protocol/quote.h"
-#include "protocol/short_hash.h"
 #include "server/broker/broker.h"
 #include "server/broker/publishing.h"
 #include "server/broker/reactor.h"
@@ -57,7 +56,9 @@ bool MqttConnection::is_reserved(std::string_view topic, bool to_read) const {
 void MqttConnection::on_publish(uint8_t flags, std::string_view body) {
   PublishPacket packet;
   if (const Reason why = read_publish(flags, body, version_, packet); why != Reason::success)
-    return fail(why, "a PUBLISH that is not valid");
+    return fail(why,
+                "a PUBLISH that is not valid, for example by a control character in its topic or "
+                "properties");
   // Payload and properties, without the topic and the packet id.
   const size_t charged = body.size() - packet.topic.size() - (packet.qos > 0 ? 4 : 2);
   if (!resolve_topic(packet)) return;
@@ -103,7 +104,8 @@ void MqttConnection::publish_packet(const PublishPacket& packet) {
     refuse_publish({own ? packet.topic : response, {}, {}, {}, {}}, true);
     if (packet.qos == 1)
       (void)send_after_pubacks(
-          acknowledgement(Packet::puback, version_, packet.packet_id, Reason::not_authorized));
+          acknowledgement(Packet::puback, version_, packet.packet_id, Reason::not_authorized),
+          true);
     if (packet.qos == 2)
       send(acknowledgement(Packet::pubrec, version_, packet.packet_id,
                            version_ == Version::v5 ? Reason::not_authorized : Reason::success));
@@ -119,7 +121,8 @@ void MqttConnection::publish_packet(const PublishPacket& packet) {
   std::string made;
   std::string_view headers = plain_headers(packet.qos);
   if (packet.properties.seen != 0 || packet.retain) {
-    made = headers_of(packet.qos, packet.properties, unix_time_s());
+    made = headers_of(packet.qos, packet.properties, unix_time_ms());
+    mark_response(made, reply);
     if (packet.retain) mark_retained(made);
     headers = made;
   }
@@ -192,7 +195,7 @@ std::shared_ptr<StoredPublish> MqttConnection::to_store(const proto::Message& me
   publish->held = {message, slab.share()};
   publish->subject = mapped_subject().empty() ? message.subject : mapped_subject();
   if (is_retained_) publish->user = details().user;
-  if (has_no_local_ && qos > 0) publish->from = proto::short_hash(details().name);
+  publish->from = sender_;
   publish->qos = qos;
   publish->to_queues = publish->to_outbox = qos > 0;
   publish->shares = std::move(shares);
@@ -207,21 +210,35 @@ std::shared_ptr<StoredPublish> MqttConnection::unanswered() const {
   return last;
 }
 
-bool MqttConnection::send_after_pubacks(const std::string& answer) {
+bool MqttConnection::send_after_pubacks(const std::string& answer, bool has_to_follow) {
   const std::shared_ptr<StoredPublish> before = unanswered();
-  if (before == nullptr) {
+  if (before == nullptr || (!has_to_follow && realm_->records().is_retrying())) {
     send(answer);
     return true;
   }
   hold(kHoldSession);
-  const auto then = on_me([answer](MqttConnection& device) {
-    device.send(answer);
-    device.release(kHoldSession);
-  });
-  before->next = std::make_shared<StoredPublish>();
-  before->next->is_over = true;
-  before->next->done = [home = &reactor_, then](const std::string&) { home->mailbox().post(then); };
+  const auto held = std::make_shared<std::string>(answer);
+  const auto then = on_me([held](MqttConnection& device) { device.send_held_answer(*held); });
+  const auto last = std::make_shared<StoredPublish>();
+  last->is_over = last->has_to_wait = true;
+  last->done = [home = &reactor_, then](const std::string&) { home->mailbox().post(then); };
+  before->next = last;
+  last_stored_ = last;
+  if (!has_to_follow) answer_if_retrying(held);
   return false;
+}
+
+void MqttConnection::answer_if_retrying(const std::shared_ptr<std::string>& answer) {
+  api().in_a_second(on_me([answer](MqttConnection& device) {
+    if (device.realm_->records().is_retrying()) device.send_held_answer(*answer);
+    if (!answer->empty()) device.answer_if_retrying(answer);
+  }));
+}
+
+void MqttConnection::send_held_answer(std::string& answer) {
+  if (answer.empty()) return;
+  send(std::exchange(answer, {}));
+  release(kHoldSession);
 }
 
 // The JsApiClient that writes for all devices is never paused, so each of them pauses itself.
@@ -267,13 +284,15 @@ bool MqttConnection::has_room_to_receive(const ReceivedPublish& publish) {
   return room >= 0 || received().empty();
 }
 
-// A message with QoS 2 is published with its PUBREL, so once, however often the PUBLISH comes.
+// A message with QoS 2 is published once, however often the PUBLISH comes.
 void MqttConnection::receive(uint16_t packet_id, ReceivedPublish&& publish) {
   if (!received().contains(packet_id) && !has_room_to_receive(publish))
     return fail(Reason::quota_exceeded,
                 "messages with QoS 2 that wait for their PUBREL have more bytes than max_pending",
                 CloseReason::kicked);
   const auto [known, is_new] = received().try_emplace(packet_id, std::move(publish));
+  if (is_new && unreleased_ == nullptr) unreleased_ = std::make_unique<std::vector<uint16_t>>();
+  if (is_new) unreleased_->push_back(packet_id);
   if (!is_new && !known->second.is_stored) return;  // its PUBREC follows
   if (!is_new || session_expiry_s_ == 0 || !realm_->queues().is_kept())
     return send(acknowledgement(Packet::pubrec, version_, packet_id, Reason::success));
@@ -306,6 +325,12 @@ void MqttConnection::save_received(uint16_t packet_id) {
             device->on_me([packet_id](MqttConnection& again) { again.save_received(packet_id); }));
       else if (!error.empty())
         all.erase(packet_id);
+      // Later messages do not wait for a full store.
+      if (!error.empty() && device->unreleased_) std::erase(*device->unreleased_, packet_id);
+      if (device->awaits_received_) {
+        device->awaits_received_ = false;
+        device->release(kHoldSession);
+      }
     }
     open->end_write();
   };
@@ -315,52 +340,86 @@ void MqttConnection::save_received(uint16_t packet_id) {
                                   received()[packet_id].held.message, saved);
 }
 
-// The message stays among the received ones until the queues have it and its copy on the disk is deleted. If the server is
-// killed in between, the next start notes which copies the queues have got (load.cc), and only the others are written.
+// Publishes the messages with QoS 2 that a later message would overtake. False: one of them is not on the disk yet, and the
+// client is not read until it is.
+bool MqttConnection::publish_unreleased() {
+  if (unreleased_ == nullptr) return true;
+  const auto is_stored = [this](uint16_t packet_id) { return received()[packet_id].is_stored; };
+  if (!closing_ && !std::ranges::all_of(*unreleased_, is_stored)) {
+    awaits_received_ = true;
+    hold(kHoldSession);
+    return false;
+  }
+  const std::unique_ptr<std::vector<uint16_t>> packet_ids = std::move(unreleased_);
+  const bool was_closing = closing_;
+  for (const uint16_t packet_id : *packet_ids)
+    if (closing_ == was_closing && is_stored(packet_id)) store_received(packet_id);
+  return !closing_;
+}
+
 void MqttConnection::on_release(uint16_t packet_id) {
   const auto found = received().find(packet_id);
   if (found == received().end())
     return send(acknowledgement(Packet::pubcomp, version_, packet_id, Reason::success));
   ReceivedPublish& known = found->second;
   if (!known.is_stored) return fail(Reason::protocol_error, "a PUBREL before its PUBREC");
-  if (++known.answers_due > 1) return;
+  if (unreleased_ != nullptr) std::erase(*unreleased_, packet_id);
+  ++known.answers_due;
+  if (!known.is_storing) store_received(packet_id);
+}
+
+// The message stays among the received ones until the queues have it and its copy on the disk is deleted. If the server is
+// killed in between, the next start notes which copies the queues have got (load.cc), and only the others are written.
+void MqttConnection::store_received(uint16_t packet_id) {
+  ReceivedPublish& known = received()[packet_id];
+  const bool is_released = known.answers_due > 0;
   const proto::Message& message = known.held.message;
   if (!std::exchange(known.is_published, true)) {
     publish_one(message, known.held.slab, 2, known.retain, known.shares);
     known.mapped = mapped_subject();
     known.is_refused = refused_;
   }
+  if (known.is_refused && !is_released) return;
+  known.is_storing = true;
   set_mapped(known.mapped);
   refused_ = known.is_refused;
   is_retained_ = known.retain;
   const std::shared_ptr<OpenSession> open = kept_ == nullptr ? nullptr : kept_->open;
-  const auto finish = [open, home = &reactor_, self = origin(), packet_id,
-                       units = count_unstored(message)](const std::string& error) {
-    if (auto* const device = static_cast<MqttConnection*>(home->find(self))) {
-      device->count_stored(units, error);
-      device->finish_release(packet_id, error);
-    }
-    if (open == nullptr) return;
-    if (error.empty()) open->session().make_unfinished().received.erase(packet_id);
-    open->end_write();
-  };
   if (open != nullptr) open->begin_write();
-  std::shared_ptr<StoredPublish> publish = to_store(message, known.held.slab, 2, known.shares);
+  std::shared_ptr<StoredPublish> publish;
+  if (!known.is_finished) publish = to_store(message, known.held.slab, 2, known.shares);
   if (publish == nullptr) publish = std::make_shared<StoredPublish>();
   if (known.is_queued) publish->to_queues = false;
   if (known.is_in_outbox) publish->to_outbox = false;
   publish->received_seq = known.stored_seq;
+  if (!is_released && known.stored_seq != 0)
+    publish->received_subject = Records::received_subject(details().name, packet_id);
   // The client sends PUBREL again when it is back.
   if (open != nullptr) publish->gives_up = [open] { return open->has_ended(); };
-  publish->done = [finish, open, packet_id, to = &api(),
-                   stored = publish.get()](const std::string& error) {
-    if (open != nullptr && !error.empty()) {
-      ReceivedPublish& left = open->session().make_unfinished().received[packet_id];
-      left.is_queued = !stored->to_queues;
-      left.is_in_outbox = !stored->to_outbox;
-      left.shares = stored->shares;
-    }
-    to->later([finish, error] { finish(error); });
+  const auto finish = [open, home = &reactor_, self = origin(), packet_id, is_released,
+                       units =
+                           closing_ ? 0 : count_unstored(message)](const StoredPublish& stored) {
+    auto* const device = static_cast<MqttConnection*>(home->find(self));
+    if (open == nullptr && device == nullptr) return;
+    ReceivedPublishes& all =
+        open != nullptr ? open->session().make_unfinished().received : device->received();
+    ReceivedPublish& left = all[packet_id];
+    left.is_storing = false;
+    left.is_finished = left.is_finished || stored.error.empty();
+    left.is_queued = !stored.to_queues;
+    left.is_in_outbox = !stored.to_outbox;
+    left.shares = stored.shares;
+    left.stored_seq = stored.received_seq;
+    if (device != nullptr) device->count_stored(units, stored.error);
+    if (device != nullptr && is_released)
+      device->finish_release(packet_id, stored.error);
+    else if (device != nullptr && left.answers_due > 0)
+      device->store_received(packet_id);
+    if (is_released && stored.error.empty()) all.erase(packet_id);
+    if (open != nullptr) open->end_write();
+  };
+  publish->done = [finish, to = &api(), stored = std::weak_ptr(publish)](const std::string&) {
+    to->later([finish, result = stored.lock()] { finish(*result); });
   };
   realm_->records().store(api(), publish);
 }
@@ -369,9 +428,7 @@ void MqttConnection::finish_release(uint16_t packet_id, const std::string& error
   if (!error.empty())
     return fail(Reason::quota_exceeded, "a message with QoS 2 could not be stored",
                 CloseReason::kicked);
-  const uint32_t answers = received()[packet_id].answers_due;
-  received().erase(packet_id);
-  for (uint32_t i = 0; i < answers; ++i)
+  for (uint32_t answers = received()[packet_id].answers_due; answers > 0; --answers)
     send(acknowledgement(Packet::pubcomp, version_, packet_id, Reason::success));
 }
 
@@ -379,6 +436,7 @@ void MqttConnection::publish_one(const proto::Message& message, const net::SlabR
                                  uint8_t qos, bool retain, std::vector<Share>& shares) {
   const Sending sending{message, slab, qos, retain};
   publishing_ = &sending;
+  if (sender_ == kNoSender) sender_ = service_.senders().add(cid_, details().name);
   refused_ = is_retained_ = false;
   set_mapped({});
   std::optional<SharedSubscriptions::Choosing> choosing;
@@ -437,7 +495,9 @@ void MqttConnection::refuse_publish(const proto::Message& message, bool) {
 
 void MqttConnection::publish_will() {
   std::unique_ptr<WillMessage> will = std::move(will_);
-  const HeldMessage held = will->message(unix_time_s());
+  // Their PUBREL would come on the next connection, after the will.
+  if (kept_ != nullptr && session_expiry_s_ > 0) (void)publish_unreleased();
+  const HeldMessage held = will->message(unix_time_ms());
   const HeldMessage* const other = mapped(held.message, held.slab);
   const proto::Message& named = other == nullptr ? held.message : other->message;
   if (admission_.by_settings() && !reactor_.settings().users.empty()) will->user = details().user;

@@ -14,6 +14,7 @@
 #include "server/mqtt/own_copy.h"
 #include "server/mqtt/service.h"
 #include "server/mqtt/sessions/filters.h"
+#include "transport/loop.h"
 
 namespace pipit::mqtt {
 
@@ -36,6 +37,8 @@ void MqttConnection::resume() {
   own.expiry_s = session_expiry_s_;
   const Origin self = origin();
   realm_->upkeep().seats().be_present(own.client_id, own.collected, &self);
+  kept_->resumed_ns = net::Loop::unix_ns();
+  if (!own.consumer.empty()) order().begin_backlog(kept_->resumed_ns);
   for (const SessionSubscription& sub : own.subscriptions)
     (void)add_filter({sub.filter, sub.qos, sub.no_local, sub.retain_as_published, 2}, sub.id,
                      sub.by_queue ? Way::queue : Way::live);
@@ -48,9 +51,17 @@ void MqttConnection::resume() {
     send(acknowledgement(Packet::pubrel, version_, release.packet_id, Reason::success));
   }
   if (own.unfinished != nullptr)
-    for (const DueMessage& due : std::exchange(own.unfinished->due, {}))
-      if (may_inherit(due.held.message.subject)) send_or_keep(sending_of(due));
+    for (const DueMessage& due : std::exchange(own.unfinished->due, {})) send_inherited(due);
   if (!closing_) save_session(nullptr);
+}
+
+void MqttConnection::send_inherited(const DueMessage& due) {
+  if (!may_inherit(due.held.message.subject)) return;
+  if (!due.follows_queue) return send_or_wait(sending_of(due));
+  // The queue may have the retained message that has replaced this one.
+  const std::vector<RetainedRef> now = realm_->retained().find(due.held.message.subject);
+  if (!due.is_state || (!now.empty() && now.front()->held.slab.get() == due.held.slab.get()))
+    send_or_keep(sending_of(due));
 }
 
 // For a message of an earlier connection, which may have had another user or other rights.
@@ -80,14 +91,16 @@ void MqttConnection::save_session(
   });
 }
 
-// A device that has not sent CONNACK yet saves its session when it does.
-void MqttConnection::save_anew(const std::shared_ptr<void>& until_saved) {
-  if (kept_ != nullptr && state_ == State::open)
-    save_session([until_saved](MqttConnection&, const std::string&) {});
+// A device that has not sent CONNACK yet is asked again.
+void MqttConnection::save_anew() {
+  if (state_ != State::open) return;
+  if (kept_ != nullptr) return save_session(nullptr);
+  realm_->sessions().confirm(details().name, realm_->queues().remakes());
 }
 
 void MqttConnection::save_later() {
   if (std::exchange(kept_->saves_again, true)) return;
+  tend_soon();
   api().in_a_second(on_me([](MqttConnection& device) {
     device.kept_->saves_again = false;
     device.save_session(nullptr);
@@ -106,6 +119,11 @@ void MqttConnection::leave_session() {
   for (const InflightMessage& flight : flights_)
     if (flight.stream_seq != 0 && flight.qos == 2 && !flight.received)
       own.make_unfinished().unanswered.push_back(flight);
+  if (kept_->order != nullptr)
+    for (DueMessage& due : kept_->order->messages.release_until(UINT64_MAX)) {
+      due.follows_queue = true;
+      keep(std::move(due));
+    }
   if (const std::unique_ptr<Waiting> waiting = std::move(waiting_))
     for (DueMessage& due : waiting->messages) {
       if (due.stream_seq != 0 && due.qos == 2 && due.duplicate)
@@ -156,6 +174,7 @@ void MqttConnection::rewind_queue(const QueueState* queue) {
       kept_->open->release(flight);
       return true;
     });
+  tend_soon();
   if (queue == nullptr) return;
   realm_->queues().rewind(api(), *queue);
   kept_->queue = Kept::Queue::open;
@@ -183,25 +202,33 @@ void MqttConnection::ask_for_more() {
   // A long queue of large messages must not make a slow consumer of the client.
   const Options& options = reactor_.settings().options;
   const size_t ahead = static_cast<size_t>(options.max_pending) / 8;
-  kept_->is_ahead = pending_bytes() > ahead;
+  // Held messages do not count, because they wait for the queue.
+  kept_->is_ahead =
+      SocketEndpoint::pending_bytes() + (waiting_ == nullptr ? 0 : waiting_->bytes) > ahead;
   if (kept_->is_ahead) return;
-  if (kept_->generation == 0) {
-    // A queue in memory can have a message before its live copy arrives here. end_moves() asks again.
-    if (kept_->moved != nullptr && kept_->moved->is_open) return;
-    const auto wake = [home = &reactor_, again = on_me([](MqttConnection& me) {
-                                           me.ask_for_more();
-                                         })] { home->mailbox().post(again); };
-    for (const MemoryQueues::Queued& next :
-         realm_->queues().memory().take(session().consumer, kept_->last_seq, free, wake))
-      if (!closing_) take_queued(next.held->message, next.held->slab, next.seq, next.was_taken);
-    return;
-  }
+  if (kept_->generation == 0) return take_from_memory(free);
   constexpr size_t kMostBesidePayload = 256 * 1024;
   // Messages whose ack_wait is over come first, and must not use up the request.
   kept_->asked = std::exchange(kept_->repeats, false) ? window_ : static_cast<uint32_t>(free);
   kept_->asked_bytes =
       std::max(ahead, static_cast<size_t>(options.max_payload) + kMostBesidePayload);
   Queues::ask(api(), session().consumer, kept_->asked, kept_->asked_bytes, inbox());
+}
+
+void MqttConnection::take_from_memory(size_t count) {
+  const auto wake = [home = &reactor_, again = on_me([](MqttConnection& me) {
+                                         me.ask_for_more();
+                                       })] { home->mailbox().post(again); };
+  std::vector<MemoryQueues::Queued> taken =
+      realm_->queues().memory().take(session().consumer, kept_->last_seq, count, wake);
+  if (taken.empty()) return;
+  kept_->asked = 1;
+  // The live copies may still be in the mailbox. A posted task runs after them.
+  reactor_.mailbox().post(on_me([taken = std::move(taken)](MqttConnection& me) {
+    me.kept_->asked = 0;
+    for (const MemoryQueues::Queued& next : taken)
+      me.take_queued(next.held->message, next.held->slab, next.seq, next.stored_ns, next.was_taken);
+  }));
 }
 
 Delivered MqttConnection::deliver_stored(const proto::Message& message, const net::SlabRef& slab) {
@@ -227,13 +254,14 @@ Delivered MqttConnection::deliver_stored(const proto::Message& message, const ne
   proto::Message own = message;
   own.subject.remove_prefix(kQueueSubjects.size());
   own.reply = {};
-  take_queued(own, slab, place.stream_seq, place.deliveries > 1);
+  take_queued(own, slab, place.stream_seq, place.ts_ns, place.deliveries > 1);
   return Delivered::yes;
 }
 
 // Perhaps inside a delivery.
 void MqttConnection::take_queued(const proto::Message& message, const net::SlabRef& slab,
-                                 uint64_t seq, bool duplicate) {
+                                 uint64_t seq, int64_t stored_ns, bool duplicate) {
+  if (closing_) return;
   tend_soon();
   proto::Message own = message;
   bool shared = false;
@@ -251,6 +279,11 @@ void MqttConnection::take_queued(const proto::Message& message, const net::SlabR
     kept_->repeats = true;
     const auto flight = std::ranges::find(flights_, seq, &InflightMessage::stream_seq);
     if (flight == flights_.end() || flight->received || version_ == Version::v5) return;
+    // A client on a slow line has not got to the message yet, and a copy would only slow it down.
+    const int64_t ack_wait_ns = reactor_.settings().options.mqtt.ack_wait_ns;
+    if (blocked_ ||
+        (seq > kept_->answered_seq && reactor_.now_ns() - kept_->answered_ns < ack_wait_ns))
+      return;
     std::vector<uint32_t> none;
     (void)match_queued(sending, shared, none);
     sending.qos = flight->qos;
@@ -258,6 +291,19 @@ void MqttConnection::take_queued(const proto::Message& message, const net::SlabR
     return;
   }
   kept_->last_seq = seq;
+  sending.sender = sender_of_text(sender_in(own.headers()));
+  MessageOrder::Arrival arrival;
+  if (kept_->order != nullptr && !shared)
+    arrival = order().arrive(sending.sender, content_key(own.subject, own.body()), stored_ns);
+  sending.is_fresh = stored_ns >= kept_->resumed_ns;
+  send_released(arrival.before);
+  send_queued(sending, shared);
+  send_released(arrival.after);
+}
+
+void MqttConnection::send_queued(Sending sending, bool shared) {
+  const proto::Message& own = sending.message;
+  const uint64_t seq = sending.stream_seq;
   Session& kept = session();
   // The client has it already. tend_queue() tells the queue.
   if (std::ranges::find(kept.releases(), seq, &Release::stream_seq) != kept.releases().end())
@@ -279,7 +325,7 @@ void MqttConnection::take_queued(const proto::Message& message, const net::SlabR
   ++account_traffic().out_msgs;
   traffic_.out_bytes += own.body().size();
   account_traffic().out_bytes += own.body().size();
-  send_or_keep(sending);
+  send_or_wait(sending);
 }
 
 // The client may have this message with QoS 2, and must not get it again: it hears that the id is free.
@@ -359,10 +405,16 @@ void MqttConnection::tend_queue() {
     realm_->queues().acknowledge(api(), session().consumer, seq);
   kept_->open->settle_releases(kept_->last_seq);
   ask_for_more();
+  tend_order();
   reactor_.mailbox().publish();
 }
 
 // ---- Acknowledgements of the client.
+
+void MqttConnection::note_answer(const InflightMessage& flight) {
+  kept_->answered_seq = std::max(kept_->answered_seq, flight.stream_seq);
+  kept_->answered_ns = reactor_.now_ns();
+}
 
 // PUBREC.
 void MqttConnection::on_received(uint16_t packet_id) {
@@ -374,6 +426,7 @@ void MqttConnection::on_received(uint16_t packet_id) {
   // It answers a message of an earlier connection, which comes again.
   if (!is_known) return;
   if (!std::exchange(flight->received, true)) {
+    note_answer(*flight);
     std::erase_if(session().make_unfinished().due,
                   [&](const DueMessage& due) { return due.packet_id == packet_id; });
     return kept_->open->release(*flight);
@@ -395,6 +448,7 @@ void MqttConnection::end_flight(uint16_t packet_id) {
   if (found == flights_.end()) return;
   const InflightMessage flight = *found;
   flights_.erase(found);
+  if (kept_ != nullptr) note_answer(flight);
   if (kept_ != nullptr && flight.received)
     kept_->open->complete(packet_id);
   else if (flight.stream_seq != 0)

@@ -93,6 +93,19 @@ void Queues::ask(JsApiClient& api, const std::string& name, size_t count, size_t
   api.publish(request.subject(), {}, request.body, inbox);
 }
 
+// No message fits into one byte, so this request takes none.
+void Queues::ask_if_drained(JsApiClient& api, const std::string& name,
+                            std::function<void(bool is_drained)> then) {
+  const js::api::Request request =
+      js::api::pull(kQueueStream, name, {.batch = 1, .max_bytes = 1, .no_wait = true});
+  api.ask(
+      request.subject(), {}, request.body, api.patience_ns(),
+      [then = std::move(then)](const JsApiClient::Answer* answer) {
+        then(answer == nullptr || (status_in(answer->headers) != Status::no_bytes_left &&
+                                   !answer->headers.starts_with("NATS/1.0 408 Requests Pending")));
+      });
+}
+
 Queues::Status Queues::status_in(std::string_view headers) {
   if (headers.starts_with("NATS/1.0 409 Batch Completed")) return Status::all_sent;
   return headers.starts_with("NATS/1.0 409 Message Size Exceeds") ? Status::no_bytes_left

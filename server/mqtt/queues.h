@@ -52,6 +52,9 @@ class Queues {
   // JetStream sends up to `count` messages and `bytes` to `inbox`. A status follows, unless it has sent exactly `bytes`.
   static void ask(JsApiClient& api, const std::string& name, size_t count, size_t bytes,
                   std::string_view inbox);
+  // Tells `then`, inside a delivery, whether the consumer has sent all that the stream has now. True also after an error.
+  static void ask_if_drained(JsApiClient& api, const std::string& name,
+                             std::function<void(bool is_drained)> then);
   enum class Status : uint8_t { all_sent, no_bytes_left, failed };
   static Status status_in(std::string_view headers);
   // What a message takes of these bytes.

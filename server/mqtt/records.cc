@@ -24,10 +24,6 @@ namespace {
 constexpr std::string_view kRetainedTopic = "Nmqtt-RTopic", kRetainedFlags = "Nmqtt-RFlags",
                            kRetainedOrigin = "Nmqtt-ROrigin", kRetainedSource = "Nmqtt-RSource";
 
-std::string received_subject(std::string_view client) {
-  return std::string(Records::kReceived).append(client).append(".");
-}
-
 // Whether the error of a deletion says that another attempt cannot change anything.
 bool is_final_for_deletion(std::string_view error) {
   return error.ends_with(" found") || error == "stream store EOF" ||
@@ -99,14 +95,14 @@ void Records::drop_session(JsApiClient& api, const Session& session, Done done) 
            std::move(done));
 }
 
-// "<packet id>:<sequence> " for each.
+// "<packet id>:<sequence> " for each; "<packet id>:<sequence>! " if PUBCOMP has come.
 void Records::save_releases(JsApiClient& api, std::string_view client_id,
                             const std::vector<Release>& releases, Done done) {
   if (!queues_.is_kept()) return api.later([done = std::move(done)] { done({}); });
   std::string text;
   for (const Release& release : releases) {
     text.append(std::to_string(release.packet_id)).append(":");
-    text.append(std::to_string(release.stream_seq)).append(" ");
+    text.append(std::to_string(release.stream_seq)).append(release.is_completed ? "! " : " ");
   }
   api.write(
       std::string(kSessionSubjects) + proto::short_hash(client_id) + std::string(kReleasedToken),
@@ -123,6 +119,8 @@ std::vector<Release> Records::read_releases(std::string_view text) {
     at = std::from_chars(at, end, release.packet_id).ptr;
     if (at == end || *at != ':') break;
     at = std::from_chars(at + 1, end, release.stream_seq).ptr;
+    release.is_completed = at != end && *at == '!';
+    if (release.is_completed) ++at;
     if (at == end || *at != ' ' || release.packet_id == 0) break;
     releases.push_back(release);
     ++at;
@@ -137,16 +135,20 @@ void Records::save_progress(JsApiClient& api, int64_t unix_ns) {
 
 // ---- Messages that wait for their PUBREL.
 
-std::string Records::received_headers(const proto::Message& message) {
+std::string Records::received_subject(std::string_view client_id, uint16_t packet_id) {
+  return std::string(kReceived) + proto::short_hash(client_id) + "." + std::to_string(packet_id);
+}
+
+std::string Records::received_headers(const proto::Message& message, std::string_view copies) {
   std::string headers = stored_headers(message.headers(), message.reply);
   proto::append_header(headers, "Nmqtt-Subject", message.subject);
+  if (!copies.empty()) proto::append_header(headers, kQueuedCopies, copies);
   return headers;
 }
 
 void Records::save_received(JsApiClient& api, std::string_view client_id, uint16_t packet_id,
                             const proto::Message& message, JsApiClient::Written done) {
-  api.write(received_subject(proto::short_hash(client_id)) + std::to_string(packet_id),
-            received_headers(message), message.body(),
+  api.write(received_subject(client_id, packet_id), received_headers(message), message.body(),
             [this, done = std::move(done)](const std::string& error, uint64_t seq) {
               note(error);
               done(error, seq);
@@ -205,9 +207,10 @@ void Records::write_queued(JsApiClient& api, const std::shared_ptr<StoredPublish
   std::string made;
   std::string_view headers = message.headers();
   if (headers != plain_headers(publish->qos) || !message.reply.empty() || !publish->id.empty() ||
-      publish->received_seq != 0 || !publish->from.empty() || share != nullptr) {
+      publish->received_seq != 0 || publish->from != kNoSender || share != nullptr) {
     made = stored_headers(headers, message.reply);
-    if (!publish->from.empty()) mark_sender(made, publish->from);
+    if (publish->from != kNoSender && sender_in(made).empty())
+      mark_sender(made, text_of_sender(publish->from));
     const std::string_view group = share == nullptr ? std::string_view() : share->group;
     if (share != nullptr && proto::is_header_value(group)) mark_group(made, group);
     const std::string id =
@@ -230,7 +233,8 @@ void Records::write_queued(JsApiClient& api, const std::shared_ptr<StoredPublish
   for (const std::string& queue : queues_.memory().add(
            std::string_view(subject).substr(kQueueSubjects.size()), headers, message.body(),
            {static_cast<size_t>(options.mqtt.max_queued_messages),
-            static_cast<size_t>(options.max_pending)}))
+            static_cast<size_t>(options.max_pending)},
+           api.reactor().mailbox()))
     overflows_(queue);
   part_done(api, publish, part, {});
 }
@@ -289,6 +293,13 @@ void Records::remove_retained(JsApiClient& api, const std::shared_ptr<StoredPubl
             });
 }
 
+void Records::rewrite_retained(JsApiClient& api, std::string subject) {
+  const auto publish = std::make_shared<StoredPublish>();
+  publish->subject = std::move(subject);
+  publish->to_retained = publish->insists = true;
+  store(api, publish);
+}
+
 void Records::drop_marker(JsApiClient& api, uint64_t seq) {
   constexpr size_t kMostCalls = 10'000;
   if (api.calls() >= kMostCalls) return;  // the next start finds it
@@ -298,12 +309,8 @@ void Records::drop_marker(JsApiClient& api, uint64_t seq) {
 // Perhaps inside a delivery.
 void Records::retained_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish,
                             const std::string& error) {
-  if (retained_writes_.end(publish->subject)) {
-    const auto again = std::make_shared<StoredPublish>();
-    again->subject = publish->subject;
-    again->to_retained = again->insists = true;
-    api.later([this, &api, again] { store(api, again); });
-  }
+  if (retained_writes_.end(publish->subject))
+    api.later([this, &api, subject = publish->subject] { rewrite_retained(api, subject); });
   part_done(api, publish, publish->to_retained, error);
 }
 
@@ -322,6 +329,7 @@ void Records::part_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& 
 void Records::parts_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
   if (publish->received_seq == 0 || !publish->error.empty()) return end_attempt(api, publish);
   api.later([this, &api, publish] {
+    if (!publish->received_subject.empty()) return mark_published(api, publish);
     drop_received(api, publish->received_seq, [this, &api, publish](const std::string& error) {
       if (!is_final_for_deletion(error)) publish->error = error;
       end_attempt(api, publish);
@@ -329,19 +337,38 @@ void Records::parts_done(JsApiClient& api, const std::shared_ptr<StoredPublish>&
   });
 }
 
+// If the write fails, the session still knows that the message is published, until the server ends.
+void Records::mark_published(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
+  const proto::Message& message = publish->held.message;
+  api.write(publish->received_subject, received_headers(message, kAllCopies), message.body(),
+            [this, &api, publish](const std::string& error, uint64_t seq) {
+              if (error.empty()) publish->received_seq = seq;
+              end_attempt(api, publish);
+            });
+}
+
 // Perhaps inside a delivery.
 void Records::end_attempt(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
   constexpr int kMostAttempts = 60;  // one a second
   // Also after an error: a full store gets room only if queues may forget messages.
   if (publish->received_seq != 0) handovers_.end(publish->handover);
-  if (!publish->error.empty() &&
-      (publish->insists ? may_pass(publish->error) : awaits_stream(api, publish->error)) &&
-      ++publish->attempts < kMostAttempts)
-    return api.in_a_second([this, &api, publish] {
-      if (!publish->gives_up || !publish->gives_up()) return store(api, publish);
-      answer_in_turn(publish);
-    });
-  answer_in_turn(publish);
+  if (publish->error.empty() ||
+      !(publish->insists ? may_pass(publish->error) : awaits_stream(api, publish->error)) ||
+      ++publish->attempts >= kMostAttempts)
+    return answer_in_turn(publish);
+  ++retrying_;
+  api.in_a_second([this, &api, publish] {
+    --retrying_;
+    if (!publish->gives_up || !publish->gives_up()) return store(api, publish);
+    answer_in_turn(publish);
+  });
+}
+
+bool Records::set_retained(const proto::Message& message, const MqttOptions& options) {
+  retained_writes_.cross(
+      message.subject.substr(std::min(kRetained.size(), message.subject.size())));
+  return take_retained(message.subject, message.headers(), message.body(),
+                       {options.max_retained_messages, options.max_retained_bytes});
 }
 
 bool Records::take_retained(std::string_view subject, std::string_view headers,

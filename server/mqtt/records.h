@@ -12,6 +12,7 @@
 // [the reactor of `api`, not inside a delivery] All functions that take a JsApiClient. Callbacks are as JsApiClient::Done.
 #pragma once
 #include <atomic>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -19,6 +20,7 @@
 #include <string_view>
 #include <vector>
 
+#include "pipit/options.h"
 #include "server/broker/mqtt_subjects.h"
 #include "server/js_client/js_api_client.h"
 #include "server/mqtt/handovers.h"
@@ -34,8 +36,8 @@ struct StoredPublish {
   HeldMessage held;
   std::string subject;  // under which it was routed
   std::string user;     // who has published it; for retained messages
-  std::string from;     // the hash of its client, if this one does not want its own messages
-  std::string id;       // a message with the same id is queued once; empty: none
+  Sender from = kNoSender;
+  std::string id;  // a message with the same id is queued once; empty: none
   uint8_t qos = 0;
   // What is still to be written.
   bool to_queues = false, to_retained = false;
@@ -43,6 +45,8 @@ struct StoredPublish {
   std::vector<Share> shares;
   // Its sequence in $MQTT_qos2in, where it is deleted when all else is written; 0: it is not there. It replaces `id`.
   uint64_t received_seq = 0;
+  // Not empty: PUBREL has not come yet. The record under this subject is replaced instead of deleted, and `received_seq` changes.
+  std::string received_subject;
   // Where there is no room, it is tried again: the publisher cannot be told.
   bool insists = false;
   std::function<bool()> gives_up;  // asked before each new attempt; null: never
@@ -68,6 +72,11 @@ class Records {
   static constexpr std::string_view kRetained = kMqttRetained, kReceived = "$MQTT.qos2.in.";
   // What $MQTT_sess has beside the records of sessions, whose subjects end with a hash.
   static constexpr std::string_view kReleasedToken = ".released", kProgressToken = "copied_until";
+  // A header of a message in $MQTT_qos2in: which of its copies the queues have got. The value has the names of queue groups,
+  // kCommonCopy for the copy of all other subscriptions, and kOutboxCopy for that of an outbox, with blanks between them.
+  // kAllCopies says that the message is published completely.
+  static constexpr std::string_view kQueuedCopies = "Nmqtt-Queued", kCommonCopy = "+",
+                                    kOutboxCopy = "#", kAllCopies = "*";
 
   // `overflows` is told the name of a queue in memory that has begun to drop messages.
   Records(const Broker& broker, Retained& retained, Queues& queues,
@@ -88,12 +97,18 @@ class Records {
   // [any thread] A retained message as $MQTT_rmsgs has it. False: it says that there is none.
   bool take_retained(std::string_view subject, std::string_view headers, std::string_view payload,
                      const Retained::Limits& limits);
+  // [any thread] The same for a message that a NATS client or a link has just published to that stream.
+  bool set_retained(const proto::Message& message, const MqttOptions& options);
+  // Makes $MQTT_rmsgs agree with Retained for this subject.
+  void rewrite_retained(JsApiClient& api, std::string subject);
   // A message of $MQTT_rmsgs that says that there is none.
   static void drop_marker(JsApiClient& api, uint64_t seq);
 
   void save_received(JsApiClient& api, std::string_view client_id, uint16_t packet_id,
                      const proto::Message& message, JsApiClient::Written done);
-  static std::string received_headers(const proto::Message& message);  // of its record
+  static std::string received_subject(std::string_view client_id, uint16_t packet_id);
+  // The headers of its record. `copies`: the value of kQueuedCopies; empty: none.
+  static std::string received_headers(const proto::Message& message, std::string_view copies = {});
   static void drop_received(JsApiClient& api, uint64_t seq, Done done);
   // The message id of a copy of such a message. `group`: of a share; else empty.
   static std::string id_of_copy(uint64_t received_seq, std::string_view group);
@@ -105,6 +120,8 @@ class Records {
   static void save_progress(JsApiClient& api, int64_t unix_ns);
   // [any thread] Whether a write has found no room since the last call.
   bool was_full() { return was_full_.exchange(false); }
+  // [any thread] Whether a message waits for another attempt to store it.
+  bool is_retrying() const { return retrying_ > 0; }
   // [any thread] Whether a message was written to the queues since the last call.
   bool has_queued() { return has_queued_.exchange(false); }
 
@@ -121,6 +138,7 @@ class Records {
   void part_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish, bool& part,
                  const std::string& error);
   void parts_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
+  void mark_published(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
   void end_attempt(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
 
   Retained& retained_;
@@ -130,6 +148,7 @@ class Records {
   const std::function<void(const std::string& queue)> overflows_;
   const std::string origin_;
   std::atomic<bool> was_full_{false}, has_queued_{false};
+  std::atomic<size_t> retrying_{0};
 };
 
 }  // namespace pipit::mqtt

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "protocol/subject.h"
+#include "server/mqtt/message_headers.h"
 #include "server/mqtt/own_copy.h"
 
 namespace pipit::mqtt {
@@ -23,17 +24,20 @@ bool Retained::set(std::string_view subject, std::string_view reply, std::string
   auto made = std::make_shared<RetainedMessage>();
   made->held = own_copy(subject, reply, headers, payload);
   made->qos = qos;
+  made->expires_ms = expiry_in(headers).value_or(0);
   const std::unique_lock lock(mutex_);
-  const auto found = by_subject_.find(subject);
+  auto found = by_subject_.find(subject);
   const bool known = found != by_subject_.end();
   const int64_t more = weight(*made) - (known ? weight(*found->second) : 0);
   if (bytes_ + more > limits.bytes && more > 0) return false;
   if (!known && static_cast<int64_t>(by_subject_.size()) >= limits.messages) return false;
   bytes_ += more;
   if (known)
-    found->second = std::move(made);
+    by_expiry_.erase({found->second->expires_ms, subject});
   else
-    by_subject_.emplace(subject, std::move(made));
+    found = by_subject_.emplace(subject, nullptr).first;
+  if (made->expires_ms != 0) by_expiry_.emplace(made->expires_ms, found->first);
+  found->second = std::move(made);
   return true;
 }
 
@@ -41,9 +45,22 @@ bool Retained::remove(std::string_view subject) {
   const std::unique_lock lock(mutex_);
   const auto found = by_subject_.find(subject);
   if (found == by_subject_.end()) return false;
-  bytes_ -= weight(*found->second);
-  by_subject_.erase(found);
+  erase(found);
   return true;
+}
+
+void Retained::erase(BySubject::iterator entry) {
+  bytes_ -= weight(*entry->second);
+  by_expiry_.erase({entry->second->expires_ms, entry->first});
+  by_subject_.erase(entry);
+}
+
+std::vector<std::string> Retained::remove_expired(int64_t now_ms, size_t most) {
+  std::vector<std::string> subjects;
+  const std::unique_lock lock(mutex_);
+  while (subjects.size() < most && !by_expiry_.empty() && by_expiry_.begin()->first <= now_ms)
+    erase(by_subject_.find(subjects.emplace_back(by_expiry_.begin()->second)));
+  return subjects;
 }
 
 std::vector<RetainedRef> Retained::find(std::string_view pattern) const {

@@ -7,9 +7,11 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <shared_mutex>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "server/buffers/held_message.h"
@@ -18,6 +20,7 @@ namespace pipit::mqtt {
 
 struct RetainedMessage {
   HeldMessage held;
+  int64_t expires_ms = 0;  // Unix time; 0: never
   uint8_t qos = 0;
 };
 using RetainedRef = std::shared_ptr<const RetainedMessage>;
@@ -32,6 +35,8 @@ class Retained {
            std::string_view payload, uint8_t qos, const Limits& limits);
   // False: there was none.
   bool remove(std::string_view subject);
+  // Removes up to `most` messages that have expired by this Unix time, and returns their subjects.
+  std::vector<std::string> remove_expired(int64_t now_ms, size_t most);
   // Those that match `pattern`, by subject.
   std::vector<RetainedRef> find(std::string_view pattern) const;
 
@@ -39,10 +44,15 @@ class Retained {
   int64_t bytes() const;
 
  private:
+  using BySubject = std::map<std::string, RetainedRef, std::less<>>;
+
   static int64_t weight(const RetainedMessage& message);
+  void erase(BySubject::iterator entry);
 
   mutable std::shared_mutex mutex_;
-  std::map<std::string, RetainedRef, std::less<>> by_subject_;
+  BySubject by_subject_;
+  std::set<std::pair<int64_t, std::string_view>>
+      by_expiry_;  // the views are of keys of by_subject_
   int64_t bytes_ = 0;
 };
 

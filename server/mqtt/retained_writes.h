@@ -8,6 +8,7 @@
 #include <map>
 #include <mutex>
 #include <string>
+#include <string_view>
 
 namespace pipit::mqtt {
 
@@ -19,6 +20,12 @@ class RetainedWrites {
     Writes& writes = by_subject_.try_emplace(subject, Writes{reactor}).first->second;
     writes.overlap = writes.overlap || writes.reactor != reactor;
     ++writes.open;
+  }
+  // A message for this topic is on its way to the stream that begin() was not called for.
+  void cross(std::string_view subject) {
+    const std::lock_guard lock(mutex_);
+    if (const auto found = by_subject_.find(subject); found != by_subject_.end())
+      found->second.overlap = true;
   }
   // Once for each begin(). True: this was the last of writes that overlapped, and the caller has to write the topic again.
   bool end(const std::string& subject) {

@@ -2,12 +2,14 @@
 
 #include <utility>
 
+#include "protocol/short_hash.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/jetstream_host/setup/jetstream_setup.h"
 #include "server/mqtt/across_links.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/mqtt_connection.h"
+#include "server/mqtt/retained_listener.h"
 
 namespace pipit::mqtt {
 namespace {
@@ -22,9 +24,10 @@ void tell_device(Broker& broker, const Origin& device, std::function<void(MqttCo
 
 }  // namespace
 
-MqttAccount::MqttAccount(Broker& broker, const Account& account)
+MqttAccount::MqttAccount(Broker& broker, const Account& account, Senders& senders)
     : broker_(broker),
       account_(account),
+      senders_(senders),
       locals_(broker.reactors.size()),
       sessions_(
           {[&broker](const Origin& holder) {
@@ -64,6 +67,11 @@ bool MqttAccount::is_loaded() {
   return loaded_ == Loaded::kept;
 }
 
+bool MqttAccount::is_loading() {
+  const std::lock_guard lock(mutex_);
+  return !waiting_.empty();
+}
+
 void MqttAccount::finish_load(Loaded loaded) {
   const std::lock_guard lock(mutex_);
   loaded_ = loaded;
@@ -90,19 +98,19 @@ bool MqttAccount::is_in_stream(Reactor& reactor, const proto::Message& message) 
          locals_[reactor.index()].streams.take(broker_, account_, message, reactor.now_ns());
 }
 
-void MqttAccount::have_devices_save(const std::shared_ptr<void>& until_saved) {
-  for (const Origin& holder : sessions_.devices())
-    tell_device(broker_, holder,
-                [until_saved](MqttConnection& device) { device.save_anew(until_saved); });
+void MqttAccount::have_devices_save() {
+  for (const Origin& holder : sessions_.outdated_devices())
+    tell_device(broker_, holder, [](MqttConnection& device) { device.save_anew(); });
 }
 
 void MqttAccount::publish_will(JsApiClient& api, Session& session) {
   if (session.will() == nullptr) return;
   const std::unique_ptr<WillMessage> taken = std::move(session.unfinished->will);
+  mark_sender(taken->headers, proto::short_hash(session.client_id));
   const WillMessage& will = *taken;
   if (!will.is_allowed(api.reactor(), account_, will.subject)) return;
   auto publish = std::make_shared<StoredPublish>();
-  publish->held = will.message(unix_time_s());
+  publish->held = will.message(unix_time_ms());
   const proto::Message& message = publish->held.message;
   const MqttOptions& options = api.reactor().settings().options.mqtt;
   publish->to_retained = will.retain;
@@ -121,7 +129,10 @@ void MqttAccount::publish_will(JsApiClient& api, Session& session) {
   records_.store(api, publish);
 }
 
-Service::Service(Broker& broker, int port) : broker_(broker), port_(port) {
+Service::Service(Broker& broker, int port)
+    : broker_(broker), port_(port), senders_(broker.reactors.size()) {
+  Reactor& first = *broker.reactors[0];
+  first.mailbox().post([this, &first] { RetainedListener::open(first, *this); });
   for (const Account* const account : broker.accounts.all())
     if_load_is_urgent(broker, *account, [this, account] {
       (void)realm(*account).load(*broker_.reactors[0], [](bool) {});
@@ -131,7 +142,7 @@ Service::Service(Broker& broker, int port) : broker_(broker), port_(port) {
 MqttAccount& Service::realm(const Account& account) {
   const std::lock_guard lock(mutex_);
   std::unique_ptr<MqttAccount>& realm = realms_[account.index];
-  if (realm == nullptr) realm = std::make_unique<MqttAccount>(broker_, account);
+  if (realm == nullptr) realm = std::make_unique<MqttAccount>(broker_, account, senders_);
   return *realm;
 }
 

@@ -15,6 +15,7 @@
 #include "server/mqtt/queues.h"
 #include "server/mqtt/records.h"
 #include "server/mqtt/retained.h"
+#include "server/mqtt/senders.h"
 #include "server/mqtt/sessions/load.h"
 #include "server/mqtt/sessions/session_maintenance.h"
 #include "server/mqtt/sessions/sessions.h"
@@ -28,15 +29,17 @@ namespace pipit::mqtt {
 // What the MQTT clients of an account share.
 class MqttAccount {
  public:
-  MqttAccount(Broker& broker, const Account& account);
+  MqttAccount(Broker& broker, const Account& account, Senders& senders);
 
   // [any reactor] True: clients can be served. Else `ready` is called on that reactor, with false if they cannot. A load
   // that has failed is tried again for the next client, and so is one that has found no JetStream if there is no session.
   bool load(Reactor& reactor, std::function<void(bool is_ready)> ready);
   // Whether a load has found the streams, and is over.
   bool is_loaded();
+  bool is_loading();
 
   const Account& account() const { return account_; }
+  Senders& senders() { return senders_; }
   Sessions& sessions() { return sessions_; }
   Retained& retained() { return retained_; }
   Queues& queues() { return queues_; }
@@ -50,8 +53,8 @@ class MqttAccount {
   bool is_in_stream(Reactor& reactor, const proto::Message& message);
   // [the reactor of `api`] Takes the will that waits out of the session, if there is one, and publishes it.
   void publish_will(JsApiClient& api, Session& session);
-  // As MqttConnection::save_anew(), for all that are connected.
-  void have_devices_save(const std::shared_ptr<void>& until_saved);
+  // As MqttConnection::save_anew(), for all connections whose sessions are outdated.
+  void have_devices_save();
 
  private:
   // What the thread of one reactor alone uses.
@@ -63,6 +66,7 @@ class MqttAccount {
 
   Broker& broker_;
   const Account& account_;
+  Senders& senders_;
   std::vector<Local> locals_;
   Sessions sessions_;
   Retained retained_;
@@ -83,10 +87,12 @@ class Service {
   MqttAccount& realm(const Account& account);
   std::vector<MqttAccount*> realms() const;  // those that were made so far
   Figures figures() const;
+  Senders& senders() { return senders_; }
 
  private:
   Broker& broker_;
   const int port_;
+  Senders senders_;
   mutable std::mutex mutex_;
   std::map<uint32_t, std::unique_ptr<MqttAccount>> realms_;  // by Account::index
 };

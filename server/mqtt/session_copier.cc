@@ -99,12 +99,7 @@ Delivered SessionCopier::deliver(const router::SubRef& ref, const proto::Message
                                  const net::SlabRef& slab, uint64_t origin_cid) {
   if (closing_) return Delivered::no;
   const bool by_device = (origin_cid & kStoresOwnMessages) != 0;
-  if (ref.generation == retained_since_ && !by_device) {
-    const MqttOptions& options = reactor_.settings().options.mqtt;
-    (void)realm_.records().take_retained(
-        message.subject, message.headers(), message.body(),
-        {options.max_retained_messages, options.max_retained_bytes});
-  }
+  if (ref.generation == retained_since_ && !by_device) take_retained(message);
   const bool is_for_seat = ref.sub != 0;
   if (ref.generation != heard_since_ || (by_device && !is_for_seat)) return Delivered::no;
   const bool is_in_stream = !by_device && realm_.is_in_stream(reactor_, message);
@@ -123,9 +118,24 @@ Delivered SessionCopier::deliver(const router::SubRef& ref, const proto::Message
         last.message.payload.data() == message.payload.data())
       return Delivered::no;
   }
-  collected_.push_back({{message, slab.share()}, std::move(share), qos, is_in_stream});
+  collected_.push_back({{message, slab.share()},
+                        std::move(share),
+                        qos,
+                        is_in_stream,
+                        realm_.senders().find(reactor_.index(), message.headers(), origin_cid)});
   reactor_.mark_dirty(*this);
   return is_for_seat ? Delivered::yes : Delivered::no;
+}
+
+// The stream stores every such message, so one that is beyond a limit, or that only deletes another, is removed there.
+void SessionCopier::take_retained(const proto::Message& message) {
+  if (realm_.records().set_retained(message, reactor_.settings().options.mqtt) ||
+      !message.subject.starts_with(kMqttRetained) || !realm_.queues().is_kept())
+    return;
+  reactor_.mailbox().post([home = &reactor_, self = origin(), realm = &realm_,
+                           subject = std::string(message.subject.substr(kMqttRetained.size()))] {
+    if (home->find(self) != nullptr) realm->records().rewrite_retained(realm->api(*home), subject);
+  });
 }
 
 void SessionCopier::flush() {
@@ -147,6 +157,7 @@ void SessionCopier::flush() {
       copy->insists = copying_bytes_ < kMaxRetriedBytes;
       copy->held = std::move(each.held);
     }
+    copy->from = each.sender;
     ++copying_;
     copying_bytes_ += bytes;
     copy->done = [home = &reactor_, self = origin(), bytes](const std::string& error) {

@@ -57,12 +57,14 @@ class SessionCopier final : public InternalEndpoint {
     Share share;  // the one session that gets it; without a hash: all do that want it
     uint8_t qos = 1;
     bool is_in_stream = false;
+    Sender sender = kNoSender;
   };
 
   // While the store is full, copies wait in memory for another attempt. Beyond these bytes they get only one.
   static constexpr size_t kMaxRetriedBytes = 16 * 1024 * 1024;
 
   void on_close() override;
+  void take_retained(const proto::Message& message);
   void end_copy(size_t bytes, const std::string& error);
   void add(const QueueFilter& wish, const std::string& hash, const Origin* device);
   void remove(const QueueFilter& wish, const std::string& hash);

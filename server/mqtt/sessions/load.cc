@@ -43,9 +43,6 @@ constexpr StreamSettings kStreams[] = {{kSessionStream, "$MQTT.sess.>", false, t
                                        {"$MQTT_rmsgs", "$MQTT.rmsgs.>", false, true},
                                        {"$MQTT_qos2in", "$MQTT.qos2.in.>", false, true},
                                        {kQueueStream, "$MQTT.msgs.>", true, false}};
-// A header of a message in $MQTT_qos2in: which of its copies the queues have got. The value has the names of queue groups,
-// kCommonCopy for the copy of all other subscriptions, and kOutboxCopy for that of an outbox, with blanks between them.
-constexpr std::string_view kQueuedCopies = "Nmqtt-Queued", kCommonCopy = "+", kOutboxCopy = "#";
 constexpr size_t kSessions = 0, kReceivedMessages = 2, kReadAtStart = 3;
 
 std::string stream_json(const StreamSettings& stream, uint64_t first_seq) {
@@ -71,7 +68,10 @@ class Loader : public std::enable_shared_from_this<Loader> {
 
   // A stream that nats-server has made may have other settings: it is used as it is.
   void create(size_t which) {
-    if (which == std::size(kStreams)) return read(0);
+    if (which == std::size(kStreams)) {
+      if (!had_streams_) unstored_ = realm_.retained().find(">");
+      return read(0);
+    }
     const StreamSettings& stream = kStreams[which];
     if (has_stream(broker_, api_.account().name, stream.name)) return create(which + 1);
     create_stream(api_, stream.name, 0,
@@ -171,8 +171,8 @@ class Loader : public std::enable_shared_from_this<Loader> {
     std::string headers(message.headers);
     proto::remove_header(headers, "Nmqtt-Subject");
     ReceivedPublish received;
-    take_copies(proto::header_value(headers, kQueuedCopies).value_or(""), received);
-    proto::remove_header(headers, kQueuedCopies);
+    take_copies(proto::header_value(headers, Records::kQueuedCopies).value_or(""), received);
+    proto::remove_header(headers, Records::kQueuedCopies);
     const std::string reply = restore_headers(headers);
     received.held = own_copy(*subject, reply, headers, message.body);
     received.retain = is_marked_retained(headers);
@@ -187,10 +187,12 @@ class Loader : public std::enable_shared_from_this<Loader> {
     while (!names.empty()) {
       const std::string_view name = names.substr(0, names.find(' '));
       names.remove_prefix(std::min(names.size(), name.size() + 1));
-      if (name == kCommonCopy)
+      if (name == Records::kCommonCopy)
         received.is_queued = true;
-      else if (name == kOutboxCopy)
+      else if (name == Records::kOutboxCopy)
         received.is_in_outbox = true;
+      else if (name == Records::kAllCopies)
+        received.is_published = received.is_finished = true;
       else
         received.shares.push_back({std::string(name), {}, false});
     }
@@ -230,15 +232,13 @@ class Loader : public std::enable_shared_from_this<Loader> {
 
   // The new record replaces the old one. If there is no room for it, the session knows the copies until the server ends.
   void save_copies(ReceivedPublish& received, const std::string& subject) {
-    std::string names(received.is_queued ? kCommonCopy : std::string_view());
-    if (received.is_in_outbox) names.append(names.empty() ? "" : " ").append(kOutboxCopy);
+    std::string names(received.is_queued ? Records::kCommonCopy : std::string_view());
+    if (received.is_in_outbox) names.append(names.empty() ? "" : " ").append(Records::kOutboxCopy);
     for (const Share& share : received.shares)
       names.append(names.empty() ? "" : " ").append(share.group);
     const proto::Message& message = received.held.message;
-    std::string headers = Records::received_headers(message);
-    proto::append_header(headers, kQueuedCopies, names);
     ++saving_;
-    api_.write(subject, headers, message.body(),
+    api_.write(subject, Records::received_headers(message, names), message.body(),
                [self = shared_from_this(), &received](const std::string& error, uint64_t seq) {
                  if (error.empty()) received.stored_seq = seq;
                  if (--self->saving_ == 0) self->copy_missed();
@@ -248,6 +248,10 @@ class Loader : public std::enable_shared_from_this<Loader> {
   // Each session gets its queue back before a message can be published.
   void mend() {
     realm_.queues().be_kept();
+    for (const RetainedRef& retained : std::exchange(unstored_, {}))
+      if (const std::string_view subject = retained->held.message.subject;
+          !subject.starts_with("$SYS.broker."))
+        realm_.records().rewrite_retained(api_, std::string(subject));
     const std::vector<std::string> queues = queue_names(broker_, api_.account());
     drop_leftovers(queues);
     for (const auto& [hash, session] : sessions_) {
@@ -328,7 +332,8 @@ class Loader : public std::enable_shared_from_this<Loader> {
   std::map<ReceivedPublish*, ReceivedRecord> unreleased_;  // of `sessions_`
   // Sequences of what is to be deleted: in $MQTT_rmsgs, $MQTT_qos2in and $MQTT_sess.
   std::vector<uint64_t> markers_, unowned_, aliens_;
-  int64_t copied_until_ns_ = 0;  // see Records::save_progress()
+  std::vector<RetainedRef> unstored_;  // set before the streams were created
+  int64_t copied_until_ns_ = 0;        // see Records::save_progress()
   size_t saving_ = 0;
   bool has_unknown_ = false, has_unsaved_ = false;  // records
 };

@@ -1,6 +1,7 @@
 #include "server/mqtt/sessions/open_session.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "protocol/short_hash.h"
@@ -126,7 +127,8 @@ void OpenSession::write_record() {
 
 void OpenSession::finish_step() {
   const std::unique_ptr<Saved> saved = std::move(saved_);
-  session_->is_unsaved = may_pass(saved->queue_error) || may_pass(saved->record_error);
+  session_->is_unsaved = !saved->queue_error.empty() || !saved->record_error.empty();
+  realm_.sessions().confirm(session_->client_id, session_->remakes);
   const auto done = std::move(steps_.front().done);
   steps_.erase(steps_.begin());
   if (steps_.empty())
@@ -168,18 +170,32 @@ void OpenSession::end() {
   bool is_lowered = false;
   for (SessionSubscription& sub : session.subscriptions)
     if (sub.by_queue && sub.qos == 0) sub.by_queue = false, is_lowered = true;
-  // Writes the record directly: save() would first query the queue, and a stopping server does not answer that.
-  if (session.will() != nullptr && holder_.cid != 0 && realm_.queues().is_kept() &&
-      steps_.empty()) {
-    steps_.emplace_back();
-    saved_ = std::make_unique<Saved>();
-    write_record();
-  }
+  if (holder_.cid != 0 && realm_.queues().is_kept()) write_last_state();
   if (is_lowered || (realm_.queues().is_kept() && hash_of_record(session) != session.record_hash))
     return save(nullptr);
   // Later, as the device may be closed in the middle of its own work.
   begin_write();
   end_write();
+}
+
+// Writes at once what only this connection knows. save() would wait for earlier steps and query the queue, and a stopping
+// server answers neither.
+void OpenSession::write_last_state() {
+  const std::span<const Release> releases = session_->releases();
+  if (std::ranges::any_of(releases, &Release::is_completed)) {
+    begin_write();
+    realm_.records().save_releases(
+        api(), session_->client_id, {releases.begin(), releases.end()},
+        [self = shared_from_this()](const std::string&) { self->end_write(); });
+  }
+  if (session_->will() == nullptr) return;
+  begin_write();
+  realm_.records().save_session(
+      api(), *session_,
+      [self = shared_from_this(), hash = hash_of_record(*session_)](const std::string& error) {
+        if (error.empty()) self->session_->record_hash = hash;
+        self->end_write();
+      });
 }
 
 void OpenSession::give_back() {

@@ -67,6 +67,7 @@ class OpenSession : public std::enable_shared_from_this<OpenSession> {
   void finish_step();
   void run_drop();
   void collect(std::vector<QueueFilter> wishes);
+  void write_last_state();
   void give_back();
 
   void save_releases();

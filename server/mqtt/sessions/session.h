@@ -1,6 +1,7 @@
 // Session: what the server remembers of an MQTT client between two connections. A plain value: an OpenSession owns it while
 // the client is connected, else Sessions does. What has to outlive the server is in a record (session_record.h).
 #pragma once
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -9,6 +10,7 @@
 #include <vector>
 
 #include "server/buffers/held_message.h"
+#include "server/mqtt/senders.h"
 #include "server/mqtt/sessions/wills.h"
 
 namespace pipit::mqtt {
@@ -65,6 +67,13 @@ struct DueMessage {
   uint8_t qos = 0;
   bool retain = false, duplicate = false;
   bool is_state = false;  // from Retained, which shares its bytes among all who wait for it
+  Sender sender = kNoSender;
+  bool follows_queue = false;  // it waited for messages of the queue when its connection ended
+
+  // The memory that it counts for.
+  size_t weight() const {
+    return sizeof(DueMessage) + (is_state ? 0 : held.message.payload.size());
+  }
 };
 
 // The copy of a message for the session that was chosen in a queue group.
@@ -74,13 +83,16 @@ struct Share {
   bool is_due = true;  // false: the queue has got it
 };
 
-// A message that was received with QoS 2. It is published when the client has sent PUBREL for it.
+// A message that was received with QoS 2. It is published when the client sends PUBREL for it, or before that if a later
+// message of the client would overtake it.
 struct ReceivedPublish {
   HeldMessage held;
   bool retain = false;
   bool is_stored = true;      // false: PUBREC waits until it is
-  bool is_published = false;  // PUBREL has come, but the message is not in the queues yet
-  bool is_refused = false;    // then, for lack of the right
+  bool is_published = false;  // it was routed, but may not be in the queues yet
+  bool is_storing = false;    // its copies are being written
+  bool is_finished = false;   // all copies are written, and only PUBREL is missing
+  bool is_refused = false;    // it was not routed, for lack of the right
   bool is_queued = false;     // the queues have got its copy for subscriptions that are not shared
   bool is_in_outbox = false;
   std::vector<Share> shares = {};
@@ -115,7 +127,7 @@ struct Session {
   size_t record_hash = 0;                  // of the record on the disk; 0: there is none
   uint32_t expiry_s = 0;          // after the connection has ended; 0: the session ends with it
   bool has_side_records = false;  // the disk may have releases or received messages of it
-  bool is_unsaved = false;        // the latest save failed, and a later one may succeed
+  bool is_unsaved = false;        // the latest save failed
   uint8_t remakes = 0;            // Queues::remakes() when it was last saved
 
   Unfinished& make_unfinished() {

@@ -54,6 +54,9 @@ void SessionMaintenance::tend() {
   remake_streams();
   tend_sessions();
   note_progress();
+  expire_retained();
+  if (std::vector<uint64_t> cids = realm_.senders().take_retired(); !cids.empty())
+    api_->after_publishes([this, retired = std::move(cids)] { realm_.senders().forget(retired); });
   if (!looks_ && shortening_ == 0) {
     const bool full = realm_.records().was_full();
     if (full || reactor_->now_ns() >= look_ns_) look_at_queues(full);
@@ -66,9 +69,11 @@ void SessionMaintenance::tend() {
 void SessionMaintenance::remake_streams() {
   if (is_remaking_ || !realm_.is_loaded()) return;
   const std::string_view stream = missing_stream(broker_, account_);
+  awaits_saves_ = awaits_saves_ && realm_.sessions().has_outdated();
+  if (awaits_saves_) realm_.have_devices_save();
   if (stream == kQueueStream)
     realm_.queues().pause(true);
-  else if (saves_.expired())
+  else if (!awaits_saves_)
     realm_.queues().pause(false);
   if (stream.empty()) return;
   is_remaking_ = true;
@@ -89,10 +94,9 @@ void SessionMaintenance::finish_remake(std::string_view stream, const std::strin
   broker_.log.line(LogLevel::warning,
                    which + " was deleted and is made anew, without the messages that it had");
   if (stream == kQueueStream || stream == kSessionStream) {
-    std::shared_ptr<void> until_saved = saves_.lock();
-    if (until_saved == nullptr) saves_ = until_saved = std::make_shared<bool>();
     realm_.queues().count_remake();
-    realm_.have_devices_save(until_saved);
+    realm_.sessions().outdate(realm_.queues().remakes());
+    awaits_saves_ = true;
     tend_sessions();
     progress_writes_ = 2;
   }
@@ -102,9 +106,9 @@ void SessionMaintenance::finish_remake(std::string_view stream, const std::strin
 // Deletes the expired sessions of absent clients, publishes their due wills, and saves the sessions that changed.
 void SessionMaintenance::tend_sessions() {
   const MqttOptions& options = reactor_->settings().options.mqtt;
-  Sessions::Due due = realm_.sessions().take_due(
-      reactor_->now_ns(), options.consumer_inactive_threshold_ns,
-      static_cast<size_t>(options.max_absent_sessions), realm_.queues().remakes());
+  Sessions::Due due =
+      realm_.sessions().take_due(reactor_->now_ns(), options.consumer_inactive_threshold_ns,
+                                 static_cast<size_t>(options.max_absent_sessions));
   if (due.surplus > 0 && !had_surplus_)
     broker_.log.line(LogLevel::warning,
                      "MQTT: more clients are away than max_absent_sessions: the sessions of those "
@@ -124,14 +128,21 @@ void SessionMaintenance::tend_sessions() {
   all.insert(all.end(), due.to_save.begin(), due.to_save.end());
   if (all.empty()) return;
   // A will leaves the record only after the streams have got it, so that no kill loses it.
-  api_->after_publishes([this, taken = std::move(all), until_saved = saves_.lock()] {
+  api_->after_publishes([this, taken = std::move(all)] {
     for (const auto& session : taken) {
       const auto open =
           std::make_shared<OpenSession>(realm_, *reactor_, Sessions::kServer, session);
-      if (session->expiry_s != 0) open->save([until_saved](const OpenSession::Saved&) {});
+      if (session->expiry_s != 0) open->save(nullptr);
       open->end();
     }
   });
+}
+
+void SessionMaintenance::expire_retained() {
+  constexpr size_t kAtOnce = 5000;
+  if (realm_.is_loading()) return;  // the disk would keep them
+  for (std::string& subject : realm_.retained().remove_expired(unix_time_ms(), kAtOnce))
+    realm_.records().rewrite_retained(*api_, std::move(subject));
 }
 
 // What comes now may be on its way to this reactor for a moment.

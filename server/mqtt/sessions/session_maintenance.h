@@ -1,11 +1,10 @@
 // SessionMaintenance: what the MQTT part of an account does by itself, once a second, on the first reactor: it publishes wills that had
-// to wait, deletes sessions whose time is over, keeps the queues of absent clients within their limit, recreates deleted
+// to wait, deletes expired sessions and retained messages, keeps the queues of absent clients within their limit, recreates deleted
 // streams, and publishes the $SYS/broker/... topics that Mosquitto has.
 #pragma once
 #include <atomic>
 #include <cstdint>
 #include <map>
-#include <memory>
 #include <mutex>
 #include <set>
 #include <string>
@@ -49,6 +48,7 @@ class SessionMaintenance {
   void remake_streams();
   void finish_remake(std::string_view stream, const std::string& error);
   void tend_sessions();
+  void expire_retained();
   // Remembers up to when messages of streams were copied.
   void note_progress();
   // `full`: there was no room for a message.
@@ -79,7 +79,7 @@ class SessionMaintenance {
   bool has_long_queues_ = false;                          // at the latest look
   bool had_surplus_ = false;
   bool is_remaking_ = false, remake_failed_ = false;
-  std::weak_ptr<void> saves_;  // expires when all sessions are saved after a stream was recreated
+  bool awaits_saves_ = false;  // a stream was recreated, and some sessions may be outdated
   std::atomic<uint64_t> dropped_{0};
 };
 

@@ -85,7 +85,7 @@ void Sessions::park(std::shared_ptr<Session> session, int64_t now_ns) {
   ++absent_;
 }
 
-Sessions::Due Sessions::take_due(int64_t now_ns, int64_t max_ns, size_t most, uint8_t remakes) {
+Sessions::Due Sessions::take_due(int64_t now_ns, int64_t max_ns, size_t most) {
   // Limits the work of each call while the store is full and every save fails.
   constexpr size_t kRetriesAtOnce = 250;
   Due due;
@@ -101,7 +101,7 @@ Sessions::Due Sessions::take_due(int64_t now_ns, int64_t max_ns, size_t most, ui
     const WillMessage* const will = entry.parked->will();
     if (is_over(entry, now_ns, max_ns))
       take(entry, due.to_drop);
-    else if ((will != nullptr && will->due_ns <= now_ns) || entry.parked->remakes != remakes ||
+    else if ((will != nullptr && will->due_ns <= now_ns) || entry.is_outdated ||
              (entry.parked->is_unsaved && due.to_save.size() < kRetriesAtOnce))
       take(entry, due.to_save);
   }
@@ -116,11 +116,29 @@ Sessions::Due Sessions::take_due(int64_t now_ns, int64_t max_ns, size_t most, ui
   return due;
 }
 
-std::vector<Origin> Sessions::devices() const {
+void Sessions::outdate(uint8_t remakes) {
+  const std::lock_guard lock(mutex_);
+  remakes_ = remakes;
+  for (auto& [client_id, entry] : entries_) entry.is_outdated = true;
+}
+
+void Sessions::confirm(const std::string& client_id, uint8_t remakes) {
+  const std::lock_guard lock(mutex_);
+  const auto found = entries_.find(client_id);
+  if (found != entries_.end() && remakes == remakes_) found->second.is_outdated = false;
+}
+
+bool Sessions::has_outdated() const {
+  const std::lock_guard lock(mutex_);
+  return std::ranges::any_of(entries_, [](const auto& each) { return each.second.is_outdated; });
+}
+
+std::vector<Origin> Sessions::outdated_devices() const {
   std::vector<Origin> holders;
   const std::lock_guard lock(mutex_);
   for (const auto& [client_id, entry] : entries_)
-    if (entry.holder && !is_same(entry.holder, kServer)) holders.push_back(*entry.holder);
+    if (entry.is_outdated && entry.holder && !is_same(entry.holder, kServer))
+      holders.push_back(*entry.holder);
   return holders;
 }
 

@@ -52,14 +52,20 @@ class Sessions {
     // Sessions that have expired, followed by `surplus` ones: those absent longest, if there are more than `most`.
     std::vector<std::shared_ptr<Session>> to_drop;
     size_t surplus = 0;
-    // Sessions whose will is due, that were saved before the latest of `remakes`, or whose latest save failed.
+    // Sessions whose will is due, that are outdated, or whose latest save failed.
     std::vector<std::shared_ptr<Session>> to_save;
   };
   // Takes the sessions of absent clients that the server has to drop or save. The caller holds them as kServer, and
   // releases each when it is done. `max_ns`: the longest absence of any client; 0: no limit.
-  Due take_due(int64_t now_ns, int64_t max_ns, size_t most, uint8_t remakes);
-  // Those that hold a session.
-  std::vector<Origin> devices() const;
+  Due take_due(int64_t now_ns, int64_t max_ns, size_t most);
+
+  // A stream was recreated, so each session is outdated until confirm(). `remakes`: as Queues::remakes().
+  void outdate(uint8_t remakes);
+  // The session needs no save, or one has ended that began when Queues::remakes() was `remakes`.
+  void confirm(const std::string& client_id, uint8_t remakes);
+  bool has_outdated() const;
+  // Those that hold an outdated session.
+  std::vector<Origin> outdated_devices() const;
 
   struct Counts {
     size_t connected = 0, absent = 0;
@@ -80,6 +86,7 @@ class Sessions {
     std::unique_ptr<Origin> waiting;  // null: nobody waits, as is usual
     std::shared_ptr<Session> parked;  // null: the holder has it; with a holder: not collected yet
     int64_t parked_ns = 0;
+    bool is_outdated = false;
   };
   static bool is_over(const Entry& entry, int64_t now_ns, int64_t max_ns);
 
@@ -87,6 +94,7 @@ class Sessions {
   mutable std::mutex mutex_;
   std::unordered_map<std::string, Entry> entries_;
   size_t absent_ = 0, with_server_ = 0;
+  uint8_t remakes_ = 0;
 };
 
 }  // namespace pipit::mqtt

@@ -22,9 +22,10 @@ bool WillMessage::is_allowed(Reactor& reactor, const Account& account, std::stri
   return rights == nullptr || rights->may_publish(to);
 }
 
-HeldMessage WillMessage::message(int64_t now_s) const {
+HeldMessage WillMessage::message(int64_t now_ms) const {
   std::string all = headers;
-  if (expiry_s) mark_expiry(all, now_s + *expiry_s);
+  if (expiry_s) mark_expiry(all, now_ms + int64_t{*expiry_s} * 1000);
+  mark_response(all, reply);
   if (retain) mark_retained(all);
   return own_copy(subject, reply, all, payload);
 }

@@ -27,8 +27,8 @@ struct WillMessage {
 
   // Whether its author may publish it to `to` by the present rules.
   bool is_allowed(Reactor& reactor, const Account& account, std::string_view to) const;
-  // `now_s`: Unix time.
-  HeldMessage message(int64_t now_s) const;
+  // `now_ms`: Unix time.
+  HeldMessage message(int64_t now_ms) const;
 };
 
 }  // namespace pipit::mqtt
