@@ -23,6 +23,11 @@ std::optional<js::HostMessage> message_for(const js::Receiver& receiver, const r
                                            const proto::Message& message, uint64_t origin_cid) {
   js::HostMessage passed{message.subject, message.reply, message.headers(), message.body(), {},
                          origin_cid};
+  // The response topic of an MQTT request is for its responder, and must not get the acknowledgement of a stream.
+  if ((origin_cid & (kOfLink | kStoresOwnMessages)) != 0 && !passed.reply.empty() &&
+      proto::header_value(passed.headers, "Nmqtt-Response") == passed.reply &&
+      !message.subject.starts_with("$JS.")) [[unlikely]]
+    passed.reply = {};
   // An outbox takes nothing from a hub, because that would go from one hub to another. For MQTT see outbox_copy.h.
   const bool is_special =
       (origin_cid & (kOfHub | kStoresOwnMessages)) != 0 || message.subject.starts_with('$');

@@ -24,6 +24,8 @@ CASES = {
     "rights": ("passwords", "tokens", "a user name", "permissions", "a denied subject", "accounts", "topics of the server", "jwt"),
     "limits": ("a queue has a limit", "one absent client", "sessions end", "more absent clients", "a reload"),
     "odd": ("share", "properties", "a request", "messages expire", "sessions and wills", "figures"),
+    "order": ("online follows", "a subscriber that returns", "live messages", "every mix", "across"),
+    "corners": ("a slow line", "expir", "a stream does not", "messages of programs", "a program sets", "retained messages"),
     "crowd": ("",),
     "memory": ("idle clients",),
     "inherited": ("",),
