@@ -15,10 +15,10 @@ from functools import partial
 from pathlib import Path
 
 from tests.jetstream.api.backup_test import api
-from tests.leaf.joined import await_links, leaf_port
+from tests.leaf.joined import leaf_port
 from tests.mqtt.device import Device
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import ServerProcess, check, equal, tap
+from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
 
 PIPIT = str(Path(sys.argv[1]).resolve())
 BIG = 1 << 32
@@ -61,7 +61,7 @@ def max_pending_of_leaf_links():
         subscriber.flush()
         remotes = f'leafnodes {{ remotes: [{{ url: "nats://127.0.0.1:{leaf_port(hub)}" }}] }}'
         with ServerProcess(PIPIT, PLAIN + remotes) as edge, NatsClient(edge.port()) as publisher:
-            await_links(edge)
+            wait_until(lambda: "news" in json.dumps(edge.json("/leafz?subs=1")))
             pass_messages(publisher, subscriber)
 
 
