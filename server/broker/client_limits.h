@@ -7,6 +7,7 @@
 
 #include "pipit/options.h"
 #include "protocol/limits.h"
+#include "protocol/to_size.h"
 #include "server/accounts/lower_limit.h"
 #include "server/broker/domain_prefix.h"
 
@@ -21,7 +22,7 @@ struct ClientLimits {
 
   // [one thread at a time] From now on, also for clients that are there.
   void change(const Options& now, const AccountLimits& account) {
-    max_pending = static_cast<size_t>(now.max_pending);
+    max_pending = to_size(now.max_pending);
     const int64_t payload = lower_limit(now.max_payload, account.max_payload);
     max_payload = payload < 0 ? proto::kMaxSize : payload;
     max_control_line = now.max_control_line;

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "protocol/subject.h"
+#include "protocol/to_size.h"
 #include "server/buffers/outgoing.h"
 
 namespace pipit {
@@ -52,11 +53,12 @@ bool rule_applies(std::string_view pattern, std::string_view subject) {
 }  // namespace
 
 size_t ConflationQueue::Hash::operator()(const Key& key) const {
-  return std::hash<std::string_view>()(key.subject) ^ key.generation * size_t{0x9e3779b97f4a7c15};
+  return std::hash<std::string_view>()(key.subject) ^
+         static_cast<size_t>(key.generation * 0x9e3779b97f4a7c15);
 }
 
 ConflationQueue::Key ConflationQueue::key_at(uint64_t place) const {
-  const Late& late = newest_[place - popped_];
+  const Late& late = newest_[to_size(place - popped_)];
   return {late.ref.generation, late.held.message.subject};
 }
 
@@ -101,7 +103,7 @@ bool ConflationQueue::keep(const router::SubRef& ref, const SubscriptionRecord& 
     if (thinned_)
       if (const auto known = places_.find(Key{ref.generation, message.subject});
           known != places_.end()) {
-        Late& late = newest_[*known - popped_];
+        Late& late = newest_[to_size(*known - popped_)];
         newest_.bytes -= bytes_of(late);
         copy_late(message, late.held);
         newest_.bytes += bytes_of(late);
@@ -158,7 +160,7 @@ void ConflationQueue::thin_out() {
       places_.insert(popped_ + newest_.size() - 1);
       continue;
     }
-    Late& older = newest_[*known - popped_];
+    Late& older = newest_[to_size(*known - popped_)];
     newest_.bytes += bytes_of(late) - bytes_of(older);
     older.held = std::move(late.held);
     ++dropped_;

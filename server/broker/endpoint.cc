@@ -5,6 +5,7 @@
 
 #include "protocol/quote.h"
 #include "protocol/subject.h"
+#include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/broker/link_id.h"
 #include "server/broker/reactor.h"
@@ -135,8 +136,7 @@ std::string Endpoint::subscribe(std::string_view subject, std::string_view queue
   const uint32_t max_tokens = reactor_.settings().options.max_sub_tokens;
   if (by_wire && max_tokens > 0 && proto::count_tokens(subject) > max_tokens)
     return proto::err::too_many_tokens(subject);
-  if (by_wire && max_subscriptions_ >= 0 &&
-      subscriptions_.size() >= static_cast<size_t>(max_subscriptions_))
+  if (by_wire && max_subscriptions_ >= 0 && subscriptions_.size() >= to_size(max_subscriptions_))
     return std::string(proto::err::kMaxSubscriptions);
   if (subscriptions_.find(sid) != nullptr) return {};
   if (subject.size() > Subscriptions::kMaxText || queue.size() > Subscriptions::kMaxText ||
@@ -303,7 +303,7 @@ bool Endpoint::drop_subscriptions(size_t count) {
 }
 
 Delivered Endpoint::judge(size_t pending) {
-  const auto max = static_cast<size_t>(reactor_.settings().options.max_pending);
+  const auto max = to_size(reactor_.settings().options.max_pending);
   if (pending <= max / 4 * 3) [[likely]]
     return Delivered::yes;
   if (pending > max) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/broker/link_id.h"
 #include "server/threads/callback_scope.h"
@@ -211,8 +212,8 @@ void Reactor::lame_duck(int64_t grace_ns, int64_t duration_ns) {
   const int64_t left = duration_ns > grace_ns ? duration_ns - grace_ns : kNsPerSecond;
   const auto count = static_cast<int64_t>(std::max<size_t>(open_, 1));
   lame_duck_step_ns_ = std::clamp<int64_t>(left / count, kNsPerMs, kNsPerSecond);
-  lame_duck_batch_ = std::max<size_t>(
-      static_cast<size_t>(count * lame_duck_step_ns_ / std::max<int64_t>(left, 1)), 1);
+  lame_duck_batch_ =
+      std::max<size_t>(to_size(count * lame_duck_step_ns_ / std::max<int64_t>(left, 1)), 1);
   timers_.arm(lame_duck_timer_, after(grace_ns));
 }
 
@@ -222,7 +223,7 @@ void Reactor::on_lame_duck_timer() {
     if (connection != nullptr && !connection->closing() && connection->is_client())
       open.push_back(connection.get());
   for (size_t n = 0; n < lame_duck_batch_ && !open.empty(); ++n) {
-    const size_t pick = random_.below(open.size());
+    const size_t pick = to_size(random_.below(open.size()));
     open[pick]->close(proto::CloseReason::server_shutdown);
     open[pick] = open.back();
     open.pop_back();

@@ -5,6 +5,7 @@
 
 #include "protocol/headers.h"
 #include "protocol/subject.h"
+#include "protocol/to_size.h"
 #include "server/broker/endpoint.h"
 #include "server/client/inproc_client.h"
 #include "server/threads/callback_scope.h"
@@ -57,7 +58,7 @@ Result<void> ClientLink::check_publish(const Outgoing& out, const char* where) c
     return invalid("not a subject to reply to");
   if (out.subject.size() + out.reply.size() + kLineRest > limits_->max_control_line)
     return Error{Errc::exhausted, 0, where, std::string(proto::err::kControlLine)};
-  if (out.size() > static_cast<size_t>(limits_->max_payload))
+  if (out.size() > to_size(limits_->max_payload.load()))
     return Error{Errc::exhausted, 0, where, std::string(proto::err::kMaxPayload)};
   if (!may_publish(out.subject))
     return Error{Errc::denied, 0, where, proto::err::publish_violation(out.subject)};

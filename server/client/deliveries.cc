@@ -11,6 +11,7 @@
 #include "pipit/jetstream.h"
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/jetstream/api_requests.h"
+#include "protocol/to_size.h"
 #include "server/client/client_link.h"
 #include "server/client/consumption.h"
 #include "server/client/jetstream_calls.h"
@@ -36,7 +37,7 @@ class Fetch : public std::enable_shared_from_this<Fetch> {
         consumer_(consumer),
         inbox_(link.make_inbox()),
         most_(most),
-        window_(static_cast<size_t>(pull_window(link.limits()))),
+        window_(to_size(pull_window(link.limits()))),
         deadline_(std::chrono::steady_clock::now() + timeout) {}
 
   const std::string& inbox() const { return inbox_; }

@@ -8,6 +8,7 @@
 #include "pipit_config.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/ack_subject.h"
+#include "protocol/to_size.h"
 #include "protocol/writer.h"
 #include "server/auth/login.h"
 #include "server/auth/logins.h"
@@ -404,7 +405,7 @@ size_t InprocClient::run_callbacks(size_t budget) {
   for (const std::string& reply : unseen_.take()) give_back(reply);
   const uint64_t through = inbox_.pushed(), commands_before = commands_run_;
   size_t ran = 0;
-  const auto steps = [&] { return ran + (commands_run_ - commands_before); };
+  const auto steps = [&] { return ran + to_size(commands_run_ - commands_before); };
   for (; steps() < budget && inbox_.popped() < through && !closing_ && !link_->close_asked();
        ++ran) {
     Inbox::Entry& entry = inbox_.front();

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "protocol/quote.h"
+#include "protocol/to_size.h"
 #include "server/accounts/lower_limit.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
@@ -412,7 +413,7 @@ void Admission::enforce_account_limits() {
       }
   }
   if (client_.max_subscriptions_ >= 0 &&
-      client_.subscriptions_.size() > static_cast<size_t>(client_.max_subscriptions_))
+      client_.subscriptions_.size() > to_size(client_.max_subscriptions_))
     client_.reject(CloseReason::max_subscriptions, proto::err::kMaxSubscriptions);
 }
 

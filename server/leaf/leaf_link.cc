@@ -10,6 +10,7 @@
 #include "protocol/headers.h"
 #include "protocol/leaf/leaf_writer.h"
 #include "protocol/short_hash.h"
+#include "protocol/to_size.h"
 #include "protocol/writer.h"
 #include "server/accounts/lower_limit.h"
 #include "server/broker/broker.h"
@@ -335,10 +336,10 @@ void LeafLink::on_mqtt_copy(proto::Message message) {
   delivery.publish_to_links(*this, renamed.message, renamed.own ? renamed.own : area.slab());
 }
 
-// The lowest limit of the server, the account and the user. Without one, -1 becomes the highest number.
+// The lowest limit of the server, the account and the user. Without one, -1 becomes a number out of reach.
 size_t LeafLink::most_subscriptions() {
   const int64_t of_server = reactor_.settings().options.max_subscriptions;
-  return static_cast<size_t>(lower_limit(
+  return to_size(lower_limit(
       of_server > 0 ? of_server : -1,
       lower_limit(broker_.limits_of(account()).max_subscriptions, own_limits().max_subscriptions)));
 }

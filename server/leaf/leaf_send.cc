@@ -7,6 +7,7 @@
 
 #include "protocol/errors.h"
 #include "protocol/leaf/leaf_writer.h"
+#include "protocol/to_size.h"
 #include "protocol/writer.h"
 #include "server/broker/broker.h"
 #include "server/broker/link_id.h"
@@ -50,7 +51,7 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
   if (to.starts_with(kMqttSubjects) && !is_wanted_copy(*sub, message, origin_cid))
     return Delivered::no;
   const size_t size = message.header_size + message.body().size();
-  if (peer_.max_payload > 0 && size > static_cast<size_t>(peer_.max_payload)) [[unlikely]] {
+  if (peer_.max_payload > 0 && size > to_size(peer_.max_payload)) [[unlikely]] {
     say_too_large(message.subject, size);
     return Delivered::no;
   }
@@ -70,7 +71,7 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
 }
 
 size_t LeafLink::pause_limit() const {
-  return static_cast<size_t>(reactor_.settings().options.max_pending) / 4 * 3;
+  return to_size(reactor_.settings().options.max_pending) / 4 * 3;
 }
 
 Delivered LeafLink::judge_full(size_t size) {
@@ -78,8 +79,7 @@ Delivered LeafLink::judge_full(size_t size) {
   const size_t pending = outbound_.pending() + size;
   if (outbound_.empty() || pending <= pause_limit()) return Delivered::yes;
   if (options.no_fast_producer_stall) return Delivered::no;
-  if (pending <= static_cast<size_t>(options.max_pending) + kLeafReserve)
-    return Delivered::link_full;
+  if (pending <= to_size(options.max_pending) + kLeafReserve) return Delivered::link_full;
   ++reactor_.counters().dropped_msgs;
   if (!std::exchange(overflows_, true))
     say(LogLevel::warning, "messages for \"" + peer_.server_name + "\" are dropped: " +

@@ -4,7 +4,6 @@
 #include <array>
 #include <charconv>
 #include <chrono>
-#include <functional>
 #include <span>
 
 #include "protocol/ascii.h"
@@ -13,6 +12,7 @@
 #include "protocol/headers.h"
 #include "protocol/mqtt/topics.h"
 #include "protocol/subject.h"
+#include "server/buffers/content_hash.h"
 #include "transport/loop.h"
 
 namespace pipit::mqtt {
@@ -267,8 +267,8 @@ std::optional<int64_t> missed_at(std::string_view headers) {
   return *value == "1" ? 0 : number_in(*value);
 }
 
-size_t content_key(std::string_view subject, std::string_view payload) {
-  return std::hash<std::string_view>()(subject) * 31 + std::hash<std::string_view>()(payload);
+uint64_t content_key(std::string_view subject, std::string_view payload) {
+  return content_hash(payload, content_hash(subject));
 }
 
 std::optional<uint8_t> qos_in(std::string_view headers) {

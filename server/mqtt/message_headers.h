@@ -59,7 +59,7 @@ std::string_view sender_in(std::string_view headers);
 void mark_missed(std::string& headers, int64_t stored_ns, uint8_t qos);
 std::optional<int64_t> missed_at(std::string_view headers);
 // Is the same for a message and its stored copy.
-size_t content_key(std::string_view subject, std::string_view payload);
+uint64_t content_key(std::string_view subject, std::string_view payload);
 
 bool is_marked_retained(std::string_view headers);
 // The QoS of the publisher. Nothing: the message was not published by an MQTT client.

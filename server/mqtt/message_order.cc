@@ -49,7 +49,7 @@ void MessageOrder::begin_backlog(int64_t unix_ns) {
   backlog_ns_ = unix_ns;
 }
 
-void MessageOrder::expect(Sender sender, size_t key) {
+void MessageOrder::expect(Sender sender, uint64_t key) {
   if (expected_ < kMaxExpected || expected_ < entries_.size()) return add(sender, {key, nullptr});
   entries_.clear();
   expected_ = bytes_ = 0;
@@ -65,7 +65,7 @@ void MessageOrder::hold(DueMessage message) {
   add(sender, {0, std::make_unique<DueMessage>(std::move(message))});
 }
 
-MessageOrder::Arrival MessageOrder::arrive(Sender sender, size_t key, int64_t stored_ns) {
+MessageOrder::Arrival MessageOrder::arrive(Sender sender, uint64_t key, int64_t stored_ns) {
   // A message of the backlog may have the same content as one that is expected.
   if (sender == kNoSender || (backlog_ != 0 && stored_ns < backlog_ns_)) return {};
   const auto is_own = [&](Entries::iterator at) {

@@ -32,7 +32,7 @@ class MessageOrder {
   // What the queue has got before this Unix time was not noted.
   void begin_backlog(int64_t unix_ns);
   // `key`: as content_key().
-  void expect(Sender sender, size_t key);
+  void expect(Sender sender, uint64_t key);
   // Whether a live message has to be held. A retained one has to unless empty().
   bool holds(Sender sender) const;
   void hold(DueMessage message);
@@ -42,7 +42,7 @@ class MessageOrder {
     Released before, after;
   };
   // `stored_ns`: when the queue got it, Unix time.
-  Arrival arrive(Sender sender, size_t key, int64_t stored_ns);
+  Arrival arrive(Sender sender, uint64_t key, int64_t stored_ns);
 
   // Counts the calls of begin_backlog(), expect() and hold().
   uint64_t position() const { return position_; }
@@ -55,7 +55,7 @@ class MessageOrder {
 
  private:
   struct Entry {
-    size_t key = 0;
+    uint64_t key = 0;
     std::unique_ptr<DueMessage> held;  // null: a message that is expected
   };
   // By sender and position. Retained messages are under kNoSender, with the messages of NATS clients that follow them.

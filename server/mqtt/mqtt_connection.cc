@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "protocol/quote.h"
+#include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/mqtt/service.h"
@@ -86,8 +87,7 @@ bool MqttConnection::fits(const Frame& frame) {
     fail(Reason::packet_too_large, "a CONNECT of " + std::to_string(frame.body_size) + " bytes");
     return false;
   }
-  if (max_payload_ < 0 || frame.body_size <= static_cast<size_t>(max_payload_) + kMaxPublishHead)
-    return true;
+  if (max_payload_ < 0 || frame.body_size <= to_size(max_payload_) + kMaxPublishHead) return true;
   fail(Reason::packet_too_large, "a packet of " + std::to_string(frame.body_size) + " bytes",
        CloseReason::max_payload);
   return false;

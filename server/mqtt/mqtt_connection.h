@@ -118,9 +118,9 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
   };
   // Messages that were sent live while the queue was told of a subscription. It may have them, too.
   struct Moved {
-    std::unordered_multiset<size_t> keys;  // as content_key()
-    uint64_t until_seq = UINT64_MAX;       // later ones of the queue are not among them
-    bool is_open = true;                   // more may come
+    std::unordered_multiset<uint64_t> keys;  // as content_key()
+    uint64_t until_seq = UINT64_MAX;         // later ones of the queue are not among them
+    bool is_open = true;                     // more may come
   };
   // What a device has whose session outlives the connection, or has done so before.
   struct Kept {

@@ -9,6 +9,7 @@
 #include "protocol/headers.h"
 #include "protocol/mqtt/topics.h"
 #include "protocol/subject.h"
+#include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/mqtt/across_links.h"
@@ -99,7 +100,7 @@ Delivered MqttConnection::deliver(const router::SubRef& ref, const proto::Messag
 
   Delivered result = Delivered::yes;
   const size_t size = is_live ? message.payload.size() : 0;
-  const auto max_pending = static_cast<size_t>(reactor_.settings().options.max_pending);
+  const auto max_pending = to_size(reactor_.settings().options.max_pending);
   const size_t held = is_ordered ? kept_->order->messages.bytes() : 0;
   if (outbound_.pending() + (waiting_ == nullptr ? 0 : waiting_->bytes) + held + size >
       max_pending / 4 * 3) [[unlikely]] {

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "protocol/mqtt/topics.h"
+#include "protocol/to_size.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
@@ -134,8 +135,7 @@ void MqttConnection::log_in(const ConnectPacket& packet) {
 }
 
 void MqttConnection::on_logged_in(bool) {
-  if (will_ != nullptr && max_payload_ >= 0 &&
-      will_->payload.size() > static_cast<size_t>(max_payload_))
+  if (will_ != nullptr && max_payload_ >= 0 && will_->payload.size() > to_size(max_payload_))
     return refuse(Reason::packet_too_large,
                   "a will of " + std::to_string(will_->payload.size()) + " bytes: max_payload is " +
                       std::to_string(max_payload_),

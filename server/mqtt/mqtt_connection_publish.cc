@@ -8,6 +8,7 @@
 
 #include "protocol/mqtt/topics.h"
 #include "protocol/quote.h"
+#include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/broker/publishing.h"
 #include "server/broker/reactor.h"
@@ -62,7 +63,7 @@ void MqttConnection::on_publish(uint8_t flags, std::string_view body) {
   // Payload and properties, without the topic and the packet id.
   const size_t charged = body.size() - packet.topic.size() - (packet.qos > 0 ? 4 : 2);
   if (!resolve_topic(packet)) return;
-  if (max_payload_ >= 0 && packet.payload.size() > static_cast<size_t>(max_payload_))
+  if (max_payload_ >= 0 && packet.payload.size() > to_size(max_payload_))
     return fail(Reason::packet_too_large,
                 "a payload of " + std::to_string(packet.payload.size()) + " bytes on " +
                     proto::quoted(packet.topic) + ": max_payload is " +

@@ -7,6 +7,7 @@
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/short_hash.h"
 #include "protocol/subject.h"
+#include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/mqtt/message_headers.h"
@@ -201,7 +202,7 @@ void MqttConnection::ask_for_more() {
   const size_t free = window_ - taken;
   // A long queue of large messages must not make a slow consumer of the client.
   const Options& options = reactor_.settings().options;
-  const size_t ahead = static_cast<size_t>(options.max_pending) / 8;
+  const size_t ahead = to_size(options.max_pending) / 8;
   // Held messages do not count, because they wait for the queue.
   kept_->is_ahead =
       SocketEndpoint::pending_bytes() + (waiting_ == nullptr ? 0 : waiting_->bytes) > ahead;
@@ -210,8 +211,7 @@ void MqttConnection::ask_for_more() {
   constexpr size_t kMostBesidePayload = 256 * 1024;
   // Messages whose ack_wait is over come first, and must not use up the request.
   kept_->asked = std::exchange(kept_->repeats, false) ? window_ : static_cast<uint32_t>(free);
-  kept_->asked_bytes =
-      std::max(ahead, static_cast<size_t>(options.max_payload) + kMostBesidePayload);
+  kept_->asked_bytes = std::max(ahead, to_size(options.max_payload) + kMostBesidePayload);
   Queues::ask(api(), session().consumer, kept_->asked, kept_->asked_bytes, inbox());
 }
 
@@ -379,7 +379,7 @@ bool MqttConnection::was_sent_live(const Sending& sending) {
     kept_->moved.reset();
     return false;
   }
-  std::unordered_multiset<size_t>& keys = kept_->moved->keys;
+  std::unordered_multiset<uint64_t>& keys = kept_->moved->keys;
   const auto found = keys.find(content_key(sending.message.subject, sending.message.body()));
   if (found == keys.end()) return false;
   keys.erase(found);

@@ -5,6 +5,7 @@
 #include "protocol/mqtt/topics.h"
 #include "protocol/quote.h"
 #include "protocol/subject.h"
+#include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/mqtt/message_headers.h"
@@ -215,7 +216,7 @@ void MqttConnection::send_retained(std::string_view filter, const Granted& grant
   const bool has_parent = subscriptions_.find(parent_id(filter)) != nullptr;
   if (is_reserved(filter, true)) filter = kAllFigures;
   // A client may subscribe again and again without reading.
-  const auto most = static_cast<size_t>(reactor_.settings().options.max_pending);
+  const auto most = to_size(reactor_.settings().options.max_pending);
   const auto send_all = [&](std::string_view topics) {
     for (const RetainedRef& retained :
          realm_->retained().find(proto::mqtt::pattern_of_filter(topics))) {

@@ -11,6 +11,7 @@
 #include "protocol/mqtt/topics.h"
 #include "protocol/short_hash.h"
 #include "protocol/subject.h"
+#include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/mqtt/message_headers.h"
@@ -232,8 +233,7 @@ void Records::write_queued(JsApiClient& api, const std::shared_ptr<StoredPublish
   const Options& options = api.reactor().settings().options;
   for (const std::string& queue : queues_.memory().add(
            std::string_view(subject).substr(kQueueSubjects.size()), headers, message.body(),
-           {static_cast<size_t>(options.mqtt.max_queued_messages),
-            static_cast<size_t>(options.max_pending)},
+           {to_size(options.mqtt.max_queued_messages), to_size(options.max_pending)},
            api.reactor().mailbox()))
     overflows_(queue);
   part_done(api, publish, part, {});

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "protocol/quote.h"
+#include "protocol/to_size.h"
 #include "protocol/writer.h"
 #include "server/auth/callout/callout_client.h"
 #include "server/broker/broker.h"
@@ -157,7 +158,7 @@ Delivered Connection::deliver(const router::SubRef& ref, const proto::Message& m
 
 // With `more` bytes to come.
 Delivered Connection::judge_with(size_t more) {
-  const auto max = static_cast<size_t>(reactor_.settings().options.max_pending);
+  const auto max = to_size(reactor_.settings().options.max_pending);
   if (outbound_.pending() + more <= max / 4 * 3) return Delivered::yes;
   if (!blocked_) flush();
   const size_t pending = outbound_.pending() + stream_->held_bytes() + more;
@@ -174,7 +175,7 @@ Delivered Connection::how_far_behind(size_t pending) {
     }
     if (reactor_.now_ns() - taken_ns_ >= kStoppedNs) return Delivered::stopped;
   }
-  const auto max = static_cast<size_t>(reactor_.settings().options.max_pending);
+  const auto max = to_size(reactor_.settings().options.max_pending);
   return pending > max / 8 * 7 ? Delivered::nearly_full : Delivered::behind;
 }
 

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/nats/connection.h"
@@ -25,7 +26,7 @@ void Connection::take_slow_rules() {
     if (rules.empty()) return;
     late_ = std::make_unique<SlowReader>(*this, &Connection::catch_up);
   }
-  late_->messages.change_rules(rules, static_cast<size_t>(now.options.max_pending));
+  late_->messages.change_rules(rules, to_size(now.options.max_pending));
   stream_->keep_unsent_below(rules.empty() ? 0 : ConflationQueue::kUnsentMax);
 }
 
@@ -56,8 +57,7 @@ void Connection::await_receipt() {
 
 void Connection::renew_unjudged() {
   const bool may_keep = late_ != nullptr && (reads_too_slowly() || !late_->messages.empty());
-  unjudged_max_ =
-      may_keep ? 0 : static_cast<size_t>(reactor_.settings().options.max_pending) / 4 * 3;
+  unjudged_max_ = may_keep ? 0 : to_size(reactor_.settings().options.max_pending) / 4 * 3;
 }
 
 bool Connection::keep_late(const router::SubRef& ref, const SubscriptionRecord& sub,

@@ -10,6 +10,7 @@
 #include "jetstream/archive/archive_entries.h"
 #include "jetstream/archive/s2_stream.h"
 #include "jetstream/transfer/archived_state.h"
+#include "protocol/to_size.h"
 #include "transport/platform/file.h"
 
 namespace pipit {
@@ -77,8 +78,8 @@ class BackupEntries {
       PIPIT_TRY(next());
       if (head.seq == 0 && head.name.empty() && body_.empty()) return {};
       if (head.seq == 0) return archive_fault("an entry that should be a message has no sequence");
-      BackedUpMessage message{head.name, body_.substr(0, head.header_size),
-                              body_.substr(head.header_size)};
+      const size_t header_size = to_size(head.header_size);
+      BackedUpMessage message{head.name, body_.substr(0, header_size), body_.substr(header_size)};
       PIPIT_TRY(take(message));
     }
   }

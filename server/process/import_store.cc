@@ -13,6 +13,7 @@
 #include "pipit/jetstream.h"
 #include "pipit/server.h"
 #include "protocol/jetstream/api_requests.h"
+#include "protocol/to_size.h"
 #include "server/js_client/stream_records.h"
 #include "server/process/earlier_copy.h"
 #include "server/process/encrypted_files.h"
@@ -49,7 +50,7 @@ class ProgressBar {
     if (!shown_ || share == share_) return;
     share_ = share;
     constexpr size_t kWidth = 30;
-    const size_t full = share * kWidth / 1000;
+    const size_t full = to_size(share * kWidth / 1000);
     std::fprintf(stderr, "\r\033[K[%s%s] %3u %%  %s", std::string(full, '#').c_str(),
                  std::string(kWidth - full, '.').c_str(), static_cast<unsigned>(share / 10),
                  name_.c_str());
@@ -125,7 +126,7 @@ class Import {
       : server_(server),
         options_(options),
         secrets_(std::move(secrets)),
-        piece_(std::min<size_t>(static_cast<size_t>(options.max_payload), 512u << 10)),
+        piece_(std::min<size_t>(to_size(options.max_payload), 512u << 10)),
         progress_(progress) {}
   ~Import() {
     for (const auto& [account, client] : clients_) client->close();

@@ -5,6 +5,7 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
+#include <iterator>
 #include <system_error>
 #include <utility>
 
@@ -144,7 +145,7 @@ Result<std::string> NatsStreamFolder::read(const std::string& name) {
     return Error{Errc::io, 0, "import", path_ + '/' + name + " is larger than any block"};
   std::string content(static_cast<size_t>(size), '\0');
   file.seekg(0);
-  if (!file.read(content.data(), size)) return failed();
+  if (!file.read(content.data(), std::ssize(content))) return failed();
   on_read_(content.size());
   return content;
 }

@@ -105,6 +105,7 @@ TEST_CASE("blocks of S2 have copies that repeat the last offset") {
   CHECK(decoded(std::string("\x05\x01\x04", 3)) == "fault");  // in front of the first byte
   CHECK(decoded(std::string("\x04\x01\x00", 3)) == "fault");  // repeats nothing
   CHECK(decoded(std::string("\xff\xff\xff\xff\xff\x01", 6)) == "fault");
+  CHECK(decoded(std::string("\x00\xfc\xff\xff\xff\xff", 6)) == "fault");  // a literal of 2^32 bytes
   CHECK(decoded("") == "fault");
 }
 

@@ -87,6 +87,9 @@ TEST_CASE("no prefix of a file and no wrong rule is a zone") {
     CHECK_FALSE(pipit::proto::TimeZone::parse(tzif(0, {}, rule)).has_value());
   CHECK_FALSE(pipit::proto::TimeZone::parse(tzif(0, {{5, 0}, {5, 0}}, "")).has_value());
   CHECK_FALSE(pipit::proto::TimeZone::parse(tzif(200'000, {}, "")).has_value());
+  std::string leaps = tzif(0, {}, "");
+  leaps[28] = 0x20;  // 2^29 leap seconds of 8 bytes each
+  CHECK_FALSE(pipit::proto::TimeZone::parse(leaps).has_value());
 }
 
 TEST_CASE("names of zones are no way out of their folder") {

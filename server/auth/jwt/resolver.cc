@@ -8,6 +8,7 @@
 #include <system_error>
 #include <utility>
 
+#include "protocol/to_size.h"
 #include "server/auth/jwt/url_resolver.h"
 #include "server/crypto/nkey.h"
 #include "server/files/read_file.h"
@@ -117,7 +118,7 @@ class DirectoryResolver final : public Resolver {
     std::error_code fault;
     if (options_.limit == 0 || fs::exists(path_of(account), fault)) return {};
     const std::vector<std::string> names = list();
-    if (names.size() < static_cast<size_t>(options_.limit)) return {};
+    if (names.size() < to_size(options_.limit)) return {};
     if (options_.type != ResolverOptions::Type::cache)
       return Error{Errc::exhausted, 0, "jwt::Resolver", "jwt store is full"};
     const auto age = [&](const std::string& name) {

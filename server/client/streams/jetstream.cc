@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "protocol/subject.h"
+#include "protocol/to_size.h"
 #include "server/client/client_link.h"
 #include "server/client/jetstream_calls.h"
 #include "server/js_client/stream_records.h"
@@ -26,7 +27,7 @@ Result<std::vector<T>> all_pages(ClientLink& link,
     if (!page.ok()) return page.take_error();
     std::vector<T>& records = page.value().records;
     std::ranges::move(records, std::back_inserter(all));
-    if (records.empty() || all.size() >= static_cast<size_t>(page.value().total)) return all;
+    if (records.empty() || all.size() >= to_size(page.value().total)) return all;
   }
 }
 

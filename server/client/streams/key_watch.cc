@@ -8,6 +8,7 @@
 #include <unordered_set>
 #include <utility>
 
+#include "server/buffers/content_hash.h"
 #include "server/client/jetstream_calls.h"
 
 namespace pipit {
@@ -76,7 +77,7 @@ void KeyWatch::receive(const MessageView& message) {
   if (!current_) {
     ++told_;
     if (entry_.revision <= beginning_.last_seq) ++told_first_;
-    keys_.push_back(std::hash<std::string>()(entry_.key));
+    keys_.push_back(content_hash(entry_.key));
   }
   if (!options_.ignore_deletes || entry_.operation == KeyOperation::put) on_entry_(entry_);
 }

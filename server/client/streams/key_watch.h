@@ -45,7 +45,7 @@ class KeyWatch {
   uint64_t told_ = 0;        // entries passed to the program
   uint64_t told_first_ = 0;  // those of them that existed at the beginning
   bool current_ = false;
-  std::vector<size_t> keys_;  // hashes, one for each entry until it is current
+  std::vector<uint64_t> keys_;  // hashes, one for each entry until it is current
   uint64_t count_keys_at_ = 0;
   KeyValueEntry entry_;
 };

@@ -7,6 +7,7 @@
 #include "pipit/options.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/api_errors.h"
+#include "protocol/to_size.h"
 #include "server/broker/reactor.h"
 #include "server/js_client/stream_records.h"
 #include "server/leaf/remotes/outbound_leaf_link.h"
@@ -31,7 +32,7 @@ HubStreams::Stream hub_stream_of(const StreamInfo& info) {
           .subjects = config.subjects,
           .keeps = config.retention == Retention::limits && !renames,
           .max_message = static_cast<size_t>(std::max(config.max_msg_size, 0)),
-          .max_per_subject = static_cast<size_t>(std::max<int64_t>(config.max_msgs_per_subject, 0)),
+          .max_per_subject = to_size(std::max<int64_t>(config.max_msgs_per_subject, 0)),
           .republished = std::move(republished),
           .last_seq = info.last_seq};
 }

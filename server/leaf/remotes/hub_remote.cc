@@ -8,6 +8,7 @@
 #include "protocol/errors.h"
 #include "protocol/quote.h"
 #include "protocol/subject.h"
+#include "protocol/to_size.h"
 #include "server/auth/jwt/operator_mode.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
@@ -73,7 +74,8 @@ HubRemote::HubRemote(Broker& broker, LeafDirectory& directory, LeafRemote remote
   PIPIT_ASSERT(!urls_.empty());
   lost_ns_ = broker_.wall_ns(net::Loop::now_ns());
   if (!remote_.no_randomize)
-    for (size_t i = urls_.size(); i > 1; --i) std::swap(urls_[i - 1], urls_[random_.below(i)]);
+    for (size_t i = urls_.size(); i > 1; --i)
+      std::swap(urls_[i - 1], urls_[to_size(random_.below(i))]);
 }
 
 std::string HubRemote::shown() const {
@@ -254,10 +256,11 @@ void HubRemote::take(const std::shared_ptr<DialedHub>& dialed, const std::string
     self->on_gone(why, pause_ns);
   };
   std::unique_ptr<net::ByteStream> stream = make_stream_(home_.index(), *dialed);
-  const OutboundLeafLink& link = OutboundLeafLink::open(
+  // A pointer, because g++ 14 takes a reference for one to a temporary argument.
+  const OutboundLeafLink* const link = &OutboundLeafLink::open(
       home_, directory_, account_, remote_, *dialed, connect, std::move(stream), std::move(events));
   const std::lock_guard lock(mutex_);
-  if (!link.closing()) link_ = {link.cid(), link.slot(), home_.index()};
+  if (!link->closing()) link_ = {link->cid(), link->slot(), home_.index()};
 }
 
 void HubRemote::lower_max_payload(size_t refused) {

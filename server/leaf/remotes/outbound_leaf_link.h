@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "pipit/leafnodes.h"
+#include "protocol/to_size.h"
 #include "server/leaf/leaf_link.h"
 #include "server/leaf/remotes/hub_dialer.h"
 
@@ -54,7 +55,7 @@ class OutboundLeafLink final : public LeafLink {
   // Bytes of headers and payload that the hub takes.
   size_t max_message() const {
     const int64_t max = other_side().max_payload;
-    return max > 0 ? static_cast<size_t>(max) : SIZE_MAX;
+    return max > 0 ? to_size(max) : SIZE_MAX;
   }
   // Whether the hub's permissions let it send this literal subject.
   bool hears(std::string_view subject) const;

@@ -12,6 +12,7 @@
 #include "protocol/subject.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/buffers/content_hash.h"
 #include "server/js_client/stream_reader.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/own_copy.h"
@@ -27,7 +28,7 @@ struct CatchingUp {
   std::vector<UserStream> streams;  // that are still to be read
   CatchUp what;
   std::function<void(bool is_complete)> done;
-  std::multiset<size_t> copied = {};  // what copies there are, as copy_key()
+  std::multiset<uint64_t> copied = {};  // what copies there are, as copy_key()
   std::deque<std::shared_ptr<StoredPublish>> missed = {};
   std::deque<size_t> copies_of_each = {};  // how many entries of `missed` each stream message made
   size_t storing = 0;
@@ -49,8 +50,8 @@ bool is_wanted_of(const CatchUp& what, const std::string& subjects) {
 }
 
 // `group`: empty for the copy that all other subscriptions have in common.
-size_t copy_key(std::string_view subject, std::string_view payload, std::string_view group) {
-  return content_key(subject, payload) ^ std::hash<std::string_view>()(group);
+uint64_t copy_key(std::string_view subject, std::string_view payload, std::string_view group) {
+  return content_hash(group, content_key(subject, payload));
 }
 
 // Adds a copy to `missed`, unless the queues contain that copy already.

@@ -14,6 +14,7 @@
 #include "protocol/headers.h"
 #include "protocol/jetstream/api_requests.h"
 #include "protocol/short_hash.h"
+#include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/jetstream_host/setup/jetstream_setup.h"
@@ -311,7 +312,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
       }
     what.patterns.assign(patterns.begin(), patterns.end());
     what.since_unix_ns = copied_until_ns_;
-    what.most = static_cast<size_t>(broker_.settings()->options.mqtt.max_queued_messages);
+    what.most = to_size(broker_.settings()->options.mqtt.max_queued_messages);
     catch_up(api_, realm_.records(), std::move(what),
              [self = shared_from_this(), now_ns = net::Loop::unix_ns()](bool is_complete) {
                if (is_complete) Records::save_progress(self->api_, now_ns);

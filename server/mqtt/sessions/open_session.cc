@@ -110,7 +110,7 @@ void OpenSession::collect(std::vector<QueueFilter> wishes) {
 }
 
 void OpenSession::write_record() {
-  const size_t hash = hash_of_record(*session_);
+  const uint64_t hash = hash_of_record(*session_);
   if (!realm_.queues().is_kept() || hash == session_->record_hash) return finish_step();
   realm_.records().save_session(
       api(), *session_, [self = shared_from_this(), hash](const std::string& error) {

@@ -117,14 +117,14 @@ struct Unfinished {
 
 struct Session {
   static constexpr uint32_t kNeverExpires = 0xffffffff;
-  static constexpr size_t kOutdated = 2;  // as `record_hash`: it equals the hash of no record
+  static constexpr uint64_t kOutdated = 2;  // as `record_hash`: it equals the hash of no record
 
   std::string client_id;
   std::vector<SessionSubscription> subscriptions;
   std::vector<QueueFilter> collected;      // what the SessionCopier listens to for it
   std::unique_ptr<Unfinished> unfinished;  // null: all of it is empty
   std::string consumer;                    // the name of its queue; empty: it has none
-  size_t record_hash = 0;                  // of the record on the disk; 0: there is none
+  uint64_t record_hash = 0;                // of the record on the disk; 0: there is none
   uint32_t expiry_s = 0;          // after the connection has ended; 0: the session ends with it
   bool has_side_records = false;  // the disk may have releases or received messages of it
   bool is_unsaved = false;        // the latest save failed

@@ -9,6 +9,7 @@
 #include "protocol/jetstream/api_requests.h"
 #include "protocol/mqtt/topics.h"
 #include "protocol/quote.h"
+#include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/broker/reactor_snapshots.h"
@@ -108,7 +109,7 @@ void SessionMaintenance::tend_sessions() {
   const MqttOptions& options = reactor_->settings().options.mqtt;
   Sessions::Due due =
       realm_.sessions().take_due(reactor_->now_ns(), options.consumer_inactive_threshold_ns,
-                                 static_cast<size_t>(options.max_absent_sessions));
+                                 to_size(options.max_absent_sessions));
   if (due.surplus > 0 && !had_surplus_)
     broker_.log.line(LogLevel::warning,
                      "MQTT: more clients are away than max_absent_sessions: the sessions of those "

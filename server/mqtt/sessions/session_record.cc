@@ -10,6 +10,7 @@
 #include "protocol/json_writer.h"
 #include "protocol/mqtt/topics.h"
 #include "protocol/subject.h"
+#include "server/buffers/content_hash.h"
 
 namespace pipit::mqtt {
 namespace {
@@ -145,8 +146,8 @@ std::string write_session_record(const Session& session, std::string_view origin
   return text;
 }
 
-size_t hash_of_record(const Session& session) {
-  return std::hash<std::string>()(write_session_record(session, {})) | 1;
+uint64_t hash_of_record(const Session& session) {
+  return content_hash(write_session_record(session, {})) | 1;
 }
 
 std::optional<Session> read_session_record(std::string_view json) {

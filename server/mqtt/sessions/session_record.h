@@ -25,7 +25,7 @@ struct TheirConsumer {
 std::string write_session_record(const Session& session, std::string_view origin,
                                  const std::vector<TheirConsumer>& consumers = {});
 // Changes whenever the record has to be written again. Always odd.
-size_t hash_of_record(const Session& session);
+uint64_t hash_of_record(const Session& session);
 // Nothing: it is no such record.
 std::optional<Session> read_session_record(std::string_view json);
 

@@ -1,5 +1,6 @@
 #include "server/mqtt/sessions/wills.h"
 
+#include "protocol/to_size.h"
 #include "server/accounts/lower_limit.h"
 #include "server/broker/broker.h"
 #include "server/mqtt/message_headers.h"
@@ -12,7 +13,7 @@ bool WillMessage::is_allowed(Reactor& reactor, const Account& account, std::stri
   const Settings& now = reactor.settings();
   const int64_t max_payload =
       lower_limit(now.options.max_payload, reactor.broker().limits_of(account).max_payload);
-  if (max_payload >= 0 && payload.size() > static_cast<size_t>(max_payload)) return false;
+  if (max_payload >= 0 && payload.size() > to_size(max_payload)) return false;
   if (proof != nullptr) return proof->now(net::Loop::unix_ns()).holds && proof->holds_with(now);
   if (user.empty() || now.users.empty()) return true;
   const User* const author = now.users.find_login(user);
