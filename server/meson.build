@@ -27,7 +27,8 @@ sources = files('connected_clients.cc', 'drive.cc', 'reactor_loop.cc', 'server.c
 server_libs += static_library('pipit_server', sources, kwargs: for_size,
   dependencies: server_needs)
 subdir('process')
-server_without_tls = declare_dependency(link_with: [process_lib, process_platform_libs, server_libs],
+subdir('process/mosquitto')
+server_without_tls = declare_dependency(link_with: [process_lib, mosquitto_lib, process_platform_libs, server_libs],
   include_directories: [build_root, public_headers],
   dependencies: [protocol, transport_without_tls, router, threads])
 server = declare_dependency(dependencies: [server_without_tls, tls_of_library])

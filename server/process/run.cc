@@ -29,6 +29,7 @@
 #include "server/process/import_store.h"
 #include "server/process/log_file.h"
 #include "server/process/log_output.h"
+#include "server/process/mosquitto/import_mosquitto.h"
 #include "server/process/platform/own_process.h"
 #include "server/process/platform/reload_answer.h"
 #include "server/process/platform/service_notify.h"
@@ -434,6 +435,7 @@ int run_program(int argc, char** argv, int64_t health_minute_ns) {
     return export_backup(program, {argv + 2, argv + argc});
   const bool imports = argc > 1 && std::string_view(argv[1]) == "import";
   std::vector<std::string> args(argv + std::min(argc, imports ? 2 : 1), argv + argc);
+  if (imports && mosquitto::names_config(args)) return mosquitto::import_config(args);
   ImportSource source;
   if (imports && !take_source(args, source)) {
     std::fprintf(stderr, "usage: %s import DIR [--nats_config FILE] [-c FILE] [-sd DIR]\n",

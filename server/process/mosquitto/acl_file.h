@@ -1,0 +1,49 @@
+// AclFile: an acl_file of Mosquitto, as permissions. They are for a server with mqtt.filter_subscriptions.
+//
+// Where permissions cannot express a line, they allow less than the line does, and there is a warning.
+#pragma once
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "pipit/options.h"
+#include "server/process/mosquitto/source_files.h"
+
+namespace pipit::mosquitto {
+
+class AclFile {
+ public:
+  // `ids_are_names`: %c stands for the name of the user.
+  AclFile(const std::string& path, bool ids_are_names, SourceFiles& files);
+
+  struct Rule {
+    std::string place, topic;
+    bool reads = false, writes = false;  // neither: it denies both
+  };
+  struct Section {
+    std::string place;  // of its first `user` line
+    std::vector<Rule> rules;
+  };
+  // By the name of the user; that of anonymous clients is empty.
+  const std::map<std::string, Section, std::less<>>& sections() const { return sections_; }
+
+  // `user` is empty for anonymous clients. `is_renamed`: Pipit calls the user otherwise, so {{name()}} is of no use.
+  Permissions permissions_of(std::string_view user, bool is_renamed) const;
+  // Of a user whom the file does not name.
+  Permissions default_permissions() const;
+
+ private:
+  Permissions with_patterns(const Permissions& own, std::string_view user, bool is_renamed) const;
+  void take_rule(const SourceLine& line, std::string_view text, std::vector<Rule>& rules);
+  std::vector<std::string> subjects_of(const Rule& rule, std::string topic, bool is_pattern) const;
+  void add_pattern(const Rule& rule, std::string_view user, bool is_renamed, const Permissions& own,
+                   Permissions& all) const;
+
+  SourceFiles& files_;
+  std::map<std::string, Section, std::less<>> sections_;
+  std::vector<Rule> patterns_;
+};
+
+}  // namespace pipit::mosquitto

@@ -1,0 +1,201 @@
+#include "server/process/mosquitto/import_mosquitto.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <cstdio>
+#include <filesystem>
+#include <string_view>
+#include <system_error>
+#include <utility>
+
+#include "server/config/config.h"
+#include "server/https/host_port.h"
+#include "server/process/mosquitto/imported_logins.h"
+
+namespace pipit::mosquitto {
+namespace {
+
+constexpr int kExitIncomplete = 1, kExitNothingPrinted = 2;
+
+// proto::quoted() has escapes that a configuration does not know.
+std::string config_string(std::string_view text) {
+  constexpr std::string_view kDigits = "0123456789abcdef";
+  std::string out = "\"";
+  for (const char c : text) {
+    const auto byte = static_cast<unsigned char>(c);
+    if (c == '"' || c == '\\') out += '\\';
+    if (byte >= ' ' && byte != 0x7f)
+      out += c;
+    else
+      out.append("\\x").append({kDigits[byte >> 4], kDigits[byte & 15]});
+  }
+  return out + '"';
+}
+
+std::string config_list(const std::vector<std::string>& texts) {
+  std::string out;
+  for (const std::string& text : texts)
+    out.append(out.empty() ? "" : ", ").append(config_string(text));
+  return "[" + out + "]";
+}
+
+// Its address and its `tls` block, with `between` in front of each.
+std::string listener_text(const Listener& listener, const std::string& between) {
+  std::string out = between;
+  if (listener.port == 0)
+    out += "unix: " + config_string(listener.host);
+  else
+    out +=
+        "listen: " + config_string(join_host_port(listener.host.empty() ? "0.0.0.0" : listener.host,
+                                                  static_cast<int>(listener.port)));
+  if (listener.cert_file.empty()) return out;
+  out += between + "tls { cert_file: " + config_string(listener.cert_file) +
+         ", key_file: " + config_string(listener.key_file);
+  if (listener.require_certificate)
+    out += ", ca_file: " + config_string(listener.ca_file) +
+           (listener.maps_certificates() ? ", verify_and_map: true" : ", verify: true");
+  if (!listener.min_tls_version.empty())
+    out += ", min_version: " + config_string(listener.min_tls_version);
+  return out + " }";
+}
+
+bool is_websocket(const ImportedListener& each) { return each.listener.websockets; }
+
+// The `mqtt` block needs a port, or WebSocket listeners take no MQTT. Its no_auth_user and verify_and_map would also
+// apply to other listeners, so it gets one that needs neither, or one that all listeners agree with.
+std::string listeners_text(const MosquittoConfig& config, std::vector<ImportedListener> all) {
+  const auto first = std::ranges::find_if(all, [&all](const ImportedListener& one) {
+    const auto agrees = [&one](const ImportedListener& other) {
+      return other.no_auth_user == one.no_auth_user;
+    };
+    return one.listener.port != 0 && !one.listener.websockets &&
+           !one.listener.maps_certificates() &&
+           (one.no_auth_user.empty() || std::ranges::all_of(all, agrees));
+  });
+  std::string out = "mqtt {";
+  if (first != all.end()) {
+    if (!first->no_auth_user.empty())
+      out.insert(0, "no_auth_user: " + config_string(first->no_auth_user) + "\n");
+    out += listener_text(first->listener, "\n  ");
+    all.erase(first);
+  } else if (std::ranges::any_of(all, is_websocket)) {
+    out +=
+        "\n  listen: \"127.0.0.1:-1\"  # any free port: without one, WebSocket listeners take no "
+        "MQTT";
+  }
+  out += "\n  filter_subscriptions: true\n";
+  if (config.max_queued_messages != 0)
+    out += "  max_queued_messages: " + std::to_string(config.max_queued_messages) + "\n";
+  if (config.max_inflight_messages != 0)
+    out += "  max_ack_pending: " + std::to_string(config.max_inflight_messages) + "\n";
+  if (config.session_expiry_h != 0)
+    out += "  consumer_inactive_threshold: \"" + std::to_string(config.session_expiry_h) + "h\"\n";
+  out += "}\n";
+  if (all.empty()) return out;
+  out += "listeners: [\n";
+  for (const auto& [listener, no_auth_user] : all) {
+    out += listener.websockets ? "  { protocol: websocket  # clients connect to the path /mqtt"
+                               : "  { protocol: mqtt";
+    out += listener_text(listener, "\n    ");
+    if (!no_auth_user.empty()) out += "\n    no_auth_user: " + config_string(no_auth_user);
+    out += " }\n";
+  }
+  return out + "]\n";
+}
+
+// A block, with `between` in front of each side.
+std::string permissions_text(const Permissions& permissions, const std::string& between) {
+  std::string out = "{";
+  for (const auto& [name, rules] : {std::pair("publish", &permissions.publish),
+                                    std::pair("subscribe", &permissions.subscribe)}) {
+    if (*rules == SubjectPermissions()) continue;
+    out += between + name + " {";
+    if (!rules->allow.empty())
+      out += " allow: " + config_list(rules->allow) + (rules->deny.empty() ? "" : ",");
+    if (!rules->deny.empty()) out += " deny: " + config_list(rules->deny);
+    out += " }";
+  }
+  return out + " }";
+}
+
+// As NATS clients, these users could also manage streams.
+std::string users_text(const ImportedLogins& logins) {
+  std::vector<std::string> types;
+  if (!std::ranges::all_of(logins.listeners, is_websocket)) types.emplace_back("MQTT");
+  if (std::ranges::any_of(logins.listeners, is_websocket)) types.emplace_back("MQTT_WS");
+  std::string out = "authorization {\n";
+  if (logins.default_permissions != Permissions())
+    out += "  default_permissions " + permissions_text(logins.default_permissions, "\n    ") + "\n";
+  out += "  users: [\n";
+  if (logins.users.empty())
+    out +=
+        "    # Nobody can log in as this user. Without any user, everybody would be let in.\n"
+        "    { user: \"(nobody)\", allowed_connection_types: [\"IN_PROCESS\"] }\n";
+  for (const User& user : logins.users) {
+    out += "    { user: " + config_string(user.name) +
+           ", allowed_connection_types: " + config_list(types);
+    if (!user.password.empty()) out += "\n      password: " + config_string(user.password);
+    if (user.permissions != logins.default_permissions)
+      out += "\n      permissions " + permissions_text(user.permissions, "\n        ");
+    out += " }\n";
+  }
+  return out + "  ]\n}\n";
+}
+
+std::string config_text(const MosquittoConfig& config, const ImportedLogins& logins) {
+  const Options standard;
+  std::string out =
+      "listen: \"127.0.0.1:4222\"  # for NATS clients, which need a user of their own\n";
+  if (config.max_payload == 0)
+    out += "max_payload: " + std::to_string(standard.max_payload) +
+           "  # bytes; Mosquitto has no limit\n";
+  else
+    out += "max_payload: " + std::to_string(config.max_payload) + "\n";
+  if (2 * config.max_payload > standard.max_pending)
+    out += "max_pending: " + std::to_string(2 * config.max_payload) + "\n";
+  if (config.persistence)
+    out += "jetstream { store_dir: " +
+           config_string((std::filesystem::path(config.persistence_location) / "pipit").string()) +
+           " }\n";
+  return out + listeners_text(config, logins.listeners) + users_text(logins);
+}
+
+// For example, this build may lack TLS.
+void warn_of_faults(const std::string& text, SourceFiles& files) {
+  Options options;
+  ProcessOptions process;
+  ConfigFaults faults;
+  parse_config_text(text, "output", options, process, faults);
+  if (faults.errors.empty()) validate(options, faults);
+  for (const std::string& error : faults.errors) files.warn("correct this before the start", error);
+}
+
+}  // namespace
+
+bool names_config(const std::vector<std::string>& args) {
+  std::error_code ignored;
+  return !args.empty() && !std::filesystem::is_directory(args.front(), ignored) &&
+         (args.front().ends_with(".conf") || std::filesystem::exists(args.front(), ignored));
+}
+
+int import_config(const std::vector<std::string>& args) {
+  const std::string& path = args.front();
+  SourceFiles files(path);
+  if (args.size() > 1) {
+    files.fail(path, "the import of Mosquitto's configuration takes no further arguments");
+    return kExitNothingPrinted;
+  }
+  const MosquittoConfig config = read_mosquitto_config(path, files);
+  if (files.has_failed()) return kExitNothingPrinted;
+  const ImportedLogins logins = import_logins(config, files);
+  if (logins.listeners.empty()) files.fail(path, "no listener is left");
+  if (files.has_failed()) return kExitNothingPrinted;
+  const std::string text = config_text(config, logins);
+  warn_of_faults(text, files);
+  if (std::fputs(text.c_str(), stdout) < 0 || std::fflush(stdout) != 0)
+    files.fail(path, "the configuration could not be written");
+  if (files.has_failed()) return kExitNothingPrinted;
+  return files.has_warned() ? kExitIncomplete : 0;
+}
+
+}  // namespace pipit::mosquitto

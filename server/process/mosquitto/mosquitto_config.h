@@ -1,0 +1,44 @@
+// What a mosquitto.conf and the files of its include_dir say, as Mosquitto 2 reads them.
+#pragma once
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "server/process/mosquitto/source_files.h"
+
+namespace pipit::mosquitto {
+
+// Who may log in, and with which rights.
+struct Security {
+  std::optional<bool> allow_anonymous;
+  std::string password_file, acl_file;  // empty: there is none
+  bool is_unknown = false;  // something decides that Pipit does not have, such as a plugin
+};
+
+struct Listener {
+  std::string place;
+  int64_t port = 1883;  // 0: `host` is the path of a Unix socket
+  std::string host;     // empty: all addresses
+  bool websockets = false;
+  std::string cert_file, key_file, ca_file, min_tls_version;
+  bool require_certificate = false, identity_as_username = false, subject_as_username = false;
+  Security security;
+  std::string obstacle;  // an option without which it would allow more; empty: there is none
+
+  bool maps_certificates() const { return identity_as_username || subject_as_username; }
+};
+
+struct MosquittoConfig {
+  std::vector<Listener> listeners;     // at least one
+  bool username_as_client_id = false;  // on any of them
+  bool persistence = false;
+  std::string persistence_location;
+  // 0: not set.
+  int64_t max_payload = 0, max_queued_messages = 0, max_inflight_messages = 0, session_expiry_h = 0;
+};
+
+// Warns of each line that has no place in the result. An unknown option or a wrong value fails: it may be a restriction.
+MosquittoConfig read_mosquitto_config(const std::string& path, SourceFiles& files);
+
+}  // namespace pipit::mosquitto

@@ -1,0 +1,80 @@
+#include "server/process/mosquitto/source_files.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <filesystem>
+#include <system_error>
+
+#include "protocol/ascii.h"
+#include "protocol/quote.h"
+#include "protocol/utf8.h"
+#include "server/files/read_file.h"
+
+namespace pipit::mosquitto {
+namespace {
+
+constexpr size_t kMaxSourceBytes = size_t{64} << 20;
+
+bool is_plain_utf8(std::string_view text) {
+  for (size_t size = 0; !text.empty(); text.remove_prefix(size))
+    if (size = proto::utf8_sequence_size(text); size == 0 || text.front() == '\0') return false;
+  return true;
+}
+
+}  // namespace
+
+std::pair<std::string_view, std::string_view> split_word(std::string_view text) {
+  const size_t end = std::min(text.find_first_of(" \t"), text.size());
+  return {text.substr(0, end), proto::trimmed(text.substr(end))};
+}
+
+std::vector<SourceLine> SourceFiles::read(const std::string& path) {
+  std::vector<SourceLine> lines;
+  const Result<std::string> file = read_text(path, kMaxSourceBytes);
+  if (!file.ok()) {
+    const Error& error = file.error();
+    fail(path, error.sys_errno == 0
+                   ? error.text
+                   : "cannot be read: " + std::generic_category().message(error.sys_errno));
+    return lines;
+  }
+  std::string_view rest = file.value();
+  for (size_t number = 1; !rest.empty(); ++number) {
+    const size_t end = std::min(rest.find('\n'), rest.size() - 1) + 1;
+    const std::string_view text = proto::trimmed(rest.substr(0, end));
+    rest.remove_prefix(end);
+    if (text.empty() || text.front() == '#') continue;
+    std::string place = path + ":" + std::to_string(number);
+    if (!is_plain_utf8(text)) {
+      fail(place, "this is no text in UTF-8: save the file with that encoding");
+      return {};
+    }
+    lines.push_back({std::move(place), std::string(text)});
+  }
+  return lines;
+}
+
+std::string SourceFiles::locate(const SourceLine& line, std::string_view path) {
+  namespace fs = std::filesystem;
+  std::error_code ignored;
+  const std::string_view file = path.substr(0, path.find_last_not_of("/\\") + 1);
+  const std::string_view name = file.substr(file.find_last_of("/\\") + 1);
+  const fs::path beside = fs::path(config_file_).parent_path() / name;
+  if (fs::exists(path, ignored) || ignored || name.empty() || !fs::exists(beside, ignored))
+    return std::string(path);
+  warn(line.place, "there is no " + proto::quoted(path) + ", so " + proto::quoted(beside.string()) +
+                       " is used");
+  return beside.string();
+}
+
+void SourceFiles::warn(const std::string& place, std::string_view what) {
+  if (const auto [line, is_new] = printed_.insert((place + ": ").append(what)); is_new)
+    std::fprintf(stderr, "%s\n", line->c_str());
+}
+
+void SourceFiles::fail(const std::string& place, std::string_view what) {
+  has_failed_ = true;
+  warn(place, std::string("error: ").append(what));
+}
+
+}  // namespace pipit::mosquitto
