@@ -168,16 +168,22 @@ def case_one_that_is_missing_is_made_anew():
         home.restart()
         hub = home.device()
         hub.publish("x", "after the restart", qos=1)
-        lamp = home.keeper("lamp")
-        equal(payloads(lamp.take(1)), [b"after the restart"])
+        lamp = home.keeper("lamp", 5, [(0x21, 1)])
+        message = lamp.next(acknowledge=False)  # its window is full, so it asks its queue for nothing
+        equal(message.payload, b"after the restart")
         for is_there in (True, False):
             if not is_there:
                 lamp.goodbye()
-            with home.program() as program:  # with the reply subject of a server's MQTT, because clients are refused
-                program.subscribe("$MQTT.JSA.test")
-                program.publish("$JS.API.CONSUMER.DELETE.$MQTT_msgs." + home.queues()[0], reply="$MQTT.JSA.test")
-                check(b'"success":true' in program.next().data)
-            if not is_there:
+            # Clients may not delete the consumer, but can let it expire.
+            home.api("STREAM.PURGE.$MQTT_msgs")
+            name = "$MQTT_msgs." + home.queues()[0]
+            config = {**home.api("CONSUMER.INFO." + name)["config"], "inactive_threshold": 10**8}
+            home.api("CONSUMER.CREATE." + name, {"stream_name": "$MQTT_msgs", "config": config})
+            wait_until(lambda: not home.queues())
+            if is_there:
+                lamp.acknowledge(message)
+                lamp.subscribe("x", qos=1)
+            else:
                 lamp = home.keeper("lamp")
             wait_until(home.queues)
             hub.publish("x", "anew", qos=1)
