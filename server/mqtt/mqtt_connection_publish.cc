@@ -50,6 +50,8 @@ void release_payload(void* context) { net::SlabRef(static_cast<net::Slab*>(conte
 bool MqttConnection::is_reserved(std::string_view topic, bool to_read) const {
   if (to_read && topic.starts_with("$SYS/broker/")) return false;
   if (topic.front() != '$' || reactor_.settings().options.mqtt.allow_system_topics) return false;
+  // A bridge of Mosquitto reports its state there, and sets its will.
+  if (topic == "$SYS/broker/connection/" + details_->name + "/state") return false;
   const std::string_view first = topic.substr(0, topic.find('/'));
   return std::ranges::find(kSystemTopics, first) != std::end(kSystemTopics);
 }

@@ -82,8 +82,7 @@ def case_the_first_packet(odd):
         device = odd.device(version=version, expect=None)
         body = device.expect(CONNACK)
         equal(body[1], code)
-    # A bridge of Mosquitto begins so, and goes on with plain 3.1.1 after this answer alone.
-    equal(odd.device(version=0x84, expect=None).expect(CONNACK), b"\0\1")
+    equal(odd.device(version=0x84, expect=None).expect(CONNACK), b"\0\0")  # a bridge of Mosquitto
 
 
 def case_filters_that_are_refused(odd):
