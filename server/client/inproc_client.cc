@@ -121,6 +121,8 @@ void InprocClient::take_rights() {
     nothing.publish.deny = nothing.subscribe.deny = {">"};
     now.rights = std::make_shared<PermissionSet>(nothing);
   }
+  const ClientNames names{now.user, {}};
+  now.rights = broker_.permission_sets->for_client(now.rights, &names);
   enter(now.account);
   link_->set_rights(now.rights);
   for (const std::string& error : set_rights(std::move(now.rights))) say(LogLevel::error, error);

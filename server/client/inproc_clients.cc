@@ -173,6 +173,8 @@ Result<std::shared_ptr<ClientLink>> make_client(Broker& broker, Reactor& home,
     login.rights = grant->rights;
   } else if (!nobody(given)) {
     login = settings->login(kInProcess, given);
+    const ClientNames names{login.user, {}};
+    login.rights = broker.permission_sets->for_client(login.rights, &names);
   }
   const Account& account = broker.accounts.get(nobody(given) ? options.account : login.account);
   // It is counted when it is there: several that come at once may be too many.

@@ -102,7 +102,7 @@ void validate_provider(const Options& options, const OpenIdProvider& provider,
   for (const SubjectPermissions* side : {&rights.publish, &rights.subscribe})
     for (const std::vector<std::string>* list : {&side->allow, &side->deny})
       for (const std::string& pattern : *list)
-        if (const std::string why = openid::fault_of_template(pattern); !why.empty())
+        if (const std::string why = openid::fault_of_template(pattern, true); !why.empty())
           fault(*list, why);
         else if (!is_valid_rule(pattern, side == &rights.subscribe))
           fault(*list, proto::quoted(pattern) + " is no valid subject");

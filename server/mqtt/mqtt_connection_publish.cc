@@ -506,7 +506,8 @@ void MqttConnection::publish_will() {
   if (admission_.by_settings() && !reactor_.settings().users.empty()) will->user = details().user;
   will->proof = details().proof;
   // The connection may be closing because its login was withdrawn.
-  if (!will->is_allowed(reactor_, account(), named.subject)) return refuse_publish(named, true);
+  if (!will->is_allowed(reactor_, account(), details().name, named.subject))
+    return refuse_publish(named, true);
   if (will->delay_s > 0 && session_expiry_s_ > 0) {
     if (judge(named, kByWire) != Refusal::none) return refuse_publish(named, true);
     will->subject = named.subject;

@@ -318,7 +318,8 @@ void MqttConnection::send_queued(Sending sending, bool shared) {
     sending.qos = 2;
     is_wanted = true;
   }
-  if (!is_wanted || (access_ != nullptr && !access_->rights().may_receive(own.subject, {})))
+  if (!is_wanted ||
+      (!shared && access_ != nullptr && !access_->rights().may_receive(own.subject, {})))
     return settle(seq);
   sending.subscription_ids = ids;
   ++traffic_.out_msgs;

@@ -108,7 +108,7 @@ void MqttAccount::publish_will(JsApiClient& api, Session& session) {
   const std::unique_ptr<WillMessage> taken = std::move(session.unfinished->will);
   mark_sender(taken->headers, proto::short_hash(session.client_id));
   const WillMessage& will = *taken;
-  if (!will.is_allowed(api.reactor(), account_, will.subject)) return;
+  if (!will.is_allowed(api.reactor(), account_, session.client_id, will.subject)) return;
   auto publish = std::make_shared<StoredPublish>();
   publish->held = will.message(unix_time_ms());
   const proto::Message& message = publish->held.message;

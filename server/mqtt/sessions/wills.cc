@@ -9,7 +9,8 @@
 
 namespace pipit::mqtt {
 
-bool WillMessage::is_allowed(Reactor& reactor, const Account& account, std::string_view to) const {
+bool WillMessage::is_allowed(Reactor& reactor, const Account& account, std::string_view client_id,
+                             std::string_view to) const {
   const Settings& now = reactor.settings();
   const int64_t max_payload =
       lower_limit(now.options.max_payload, reactor.broker().limits_of(account).max_payload);
@@ -19,7 +20,8 @@ bool WillMessage::is_allowed(Reactor& reactor, const Account& account, std::stri
   const User* const author = now.users.find_login(user);
   if (author == nullptr || &reactor.broker().accounts.get(author->account) != &account)
     return false;
-  const std::shared_ptr<const PermissionSet> rights = now.rights_of(*author);
+  const ClientNames names{user, client_id};
+  const auto rights = now.sets->for_client(now.rights_of(*author), &names);
   return rights == nullptr || rights->may_publish(to);
 }
 

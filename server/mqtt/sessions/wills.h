@@ -26,7 +26,8 @@ struct WillMessage {
   std::shared_ptr<const LoginProof> proof;  // not stored; may be null
 
   // Whether its author may publish it to `to` by the present rules.
-  bool is_allowed(Reactor& reactor, const Account& account, std::string_view to) const;
+  bool is_allowed(Reactor& reactor, const Account& account, std::string_view client_id,
+                  std::string_view to) const;
   // `now_ms`: Unix time.
   HeldMessage message(int64_t now_ms) const;
 };
