@@ -124,8 +124,9 @@ std::string Endpoint::refusal(std::string_view subject, std::string_view reply) 
                                    : proto::err::reply_violation(reply);
 }
 
-std::string Endpoint::subscribe(std::string_view subject, std::string_view queue,
+std::string Endpoint::subscribe(std::string_view subject, std::string_view group,
                                 std::string_view sid) {
+  const std::string_view queue = router::queue_of(group);
   if (queue == kSystemQueue ||
       (access_ != nullptr && !access_->rights().may_subscribe(subject, queue))) {
     count_violation(subject);
@@ -139,11 +140,11 @@ std::string Endpoint::subscribe(std::string_view subject, std::string_view queue
   if (by_wire && max_subscriptions_ >= 0 && subscriptions_.size() >= to_size(max_subscriptions_))
     return std::string(proto::err::kMaxSubscriptions);
   if (subscriptions_.find(sid) != nullptr) return {};
-  if (subject.size() > Subscriptions::kMaxText || queue.size() > Subscriptions::kMaxText ||
+  if (subject.size() > Subscriptions::kMaxText || group.size() > Subscriptions::kMaxText ||
       sid.size() > Subscriptions::kMaxText || !proto::is_valid_subject(subject))
     return std::string(proto::err::kInvalidSubject);
   const SubscriptionRecord& sub =
-      subscriptions_.add(subject, queue, sid, reactor_.next_generation());
+      subscriptions_.add(subject, group, sid, reactor_.next_generation());
   filtered_ |= access_ != nullptr && access_->rights().overlaps_deny(subject, queue);
   listen(*account_, subject, sub, true, 0);
   if (const StreamImports* const imports = reactor_.delivery().imports(*account_)) [[unlikely]]
@@ -165,9 +166,9 @@ void Endpoint::listen(Account& account, std::string_view subject, const Subscrip
   if (is_leaf() && !by_import) import = router::by_link(sub.members);
   const router::SubRef ref{slot_, sub.slot, sub.generation, reactor_.index(), import};
   if (on)
-    account.interest.insert(subject, sub.queue(), ref);
+    account.interest.insert(subject, sub.group(), ref);
   else
-    account.interest.remove(subject, sub.queue(), ref);
+    account.interest.remove(subject, sub.group(), ref);
   if (InterestObserver* const observer = reactor_.observer_of(account)) [[unlikely]]
     observer->changed(account, change_of(subject, sub, on, by_import));
 }

@@ -235,7 +235,8 @@ class Endpoint {
     total.in_bytes += size;
   }
   // Empty, or why not; also empty if `sid` is in use: then nothing changes.
-  std::string subscribe(std::string_view subject, std::string_view queue, std::string_view sid);
+  // `group`: a queue, or a shared subscription as router::kShareMark describes it.
+  std::string subscribe(std::string_view subject, std::string_view group, std::string_view sid);
   void unsubscribe(SubscriptionRecord& sub, bool has_max, uint64_t max);
   void remove_subscription(SubscriptionRecord& sub);
   // Has the system account publish new connection counts, after a client or leaf link joined or left this account.

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "pipit/result.h"
+#include "server/router/match_result.h"
 
 namespace pipit {
 
@@ -23,7 +24,8 @@ struct SubscriptionRecord {
   uint16_t members = 1;  // of a leaf link's queue group: as many as are at its other end, or 65535
 
   std::string_view subject() const { return {text(), subject_size}; }
-  std::string_view queue() const { return {text() + subject_size, queue_size}; }
+  std::string_view queue() const { return router::queue_of(group()); }
+  std::string_view group() const { return {text() + subject_size, queue_size}; }  // as in the trie
   std::string_view sid() const { return {text() + subject_size + queue_size, sid_size}; }
 
  private:

@@ -353,7 +353,8 @@ bool MqttConnection::match_queued(Sending& sending, bool shared, std::vector<uin
     if (granted.shared != shared || (shared && is_wanted) || !is_for(granted, subject, is_own) ||
         !proto::matches(record.subject(), subject))
       return;
-    if (!group.empty() && group != record.queue()) return;
+    // Earlier releases have stored only the queue.
+    if (!group.empty() && group != record.group() && group != record.queue()) return;
     if (shared && access_ != nullptr && !access_->rights().may_receive(subject, record.queue()))
       return;
     const std::string_view filter = record.sid().substr(0, record.sid().size() - granted.parent);

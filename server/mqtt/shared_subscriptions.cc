@@ -30,18 +30,22 @@ std::optional<uint32_t> SharedSubscriptions::Choosing::choose(const router::Queu
   constexpr uint32_t kDraws = 8;
   if (parcel.by_import || parcel.origin.cid != publisher_) return drawn;
   const std::span known(shares_.data(), known_);
-  if (std::ranges::find(known, group.name, &Share::group) != known.end()) return {};
+  // Earlier releases have stored only the queue.
+  if (std::ranges::any_of(known, [&](const Share& each) {
+        return each.group == group.share || each.group == group.name;
+      }))
+    return {};
   const std::string_view subject = parcel.message.subject;
   const std::lock_guard lock(seats_.mutex_);
-  if (!seats_.has_group(group.name)) return drawn;
+  if (!seats_.has_group(group.share)) return drawn;
   uint32_t at = drawn;
   for (uint32_t tries = 1; tries < kDraws + group.choice; ++tries) {
     const router::SubRef& member = group.members[at];
     if (!seats_.is_seat(member)) {
-      if (!seats_.is_seated(member, group.name, subject) && seats_.is_subscribed(member, subject))
+      if (!seats_.is_seated(member, group.share, subject) && seats_.is_subscribed(member, subject))
         return at;
     } else if (std::string hash = seats_.taker_for(member.sub, subject); !hash.empty()) {
-      shares_.push_back({group.name, std::move(hash)});
+      shares_.push_back({group.share, std::move(hash)});
       return {};
     }
     at = tries < kDraws ? static_cast<uint32_t>(reactor_.random().below(group.choice))

@@ -1,6 +1,7 @@
 #include "server/router/match_builder.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include "pipit/result.h"
 #include "server/router/child_table.h"
@@ -44,17 +45,43 @@ void slice(const std::vector<SubRef>& refs, std::vector<ReactorSlice>& slices) {
   }
 }
 
-using NamedGroup = std::pair<std::string_view, const Leaf*>;
+struct NamedGroup {
+  std::string_view queue;
+  std::string_view share;  // empty: it is no shared subscription
+  const Leaf *pattern, *members;
+
+  bool operator<(const NamedGroup& other) const {
+    return std::tie(queue, share) < std::tie(other.queue, other.share);
+  }
+};
+
+// The other members of a queue join one shared subscription, if possible one with their own pattern. `named` is sorted, and
+// stays so.
+void join_shares(std::vector<NamedGroup>& named) {
+  for (auto begin = named.begin(), end = begin; begin != named.end(); begin = end) {
+    end = std::find_if(begin, named.end(),
+                       [&](const NamedGroup& g) { return g.queue != begin->queue; });
+    const auto shares =
+        std::find_if(begin, end, [](const NamedGroup& g) { return !g.share.empty(); });
+    if (shares == begin || shares == end) continue;
+    auto joined = std::find_first_of(
+        shares, end, begin, shares,
+        [](const NamedGroup& a, const NamedGroup& b) { return a.pattern == b.pattern; });
+    if (joined == end) joined = shares;
+    for (auto other = begin; other != shares; ++other) other->share = joined->share;
+    std::rotate(begin, shares, joined);
+  }
+}
 
 // The groups of one name on all patterns that matched are one group.
 void merge(std::vector<NamedGroup>& named, std::vector<QueueGroup>& groups) {
-  std::sort(named.begin(), named.end(),
-            [](const NamedGroup& a, const NamedGroup& b) { return a.first < b.first; });
+  std::sort(named.begin(), named.end());
+  join_shares(named);
   for (size_t begin = 0; begin < named.size();) {
-    const std::string_view name = named[begin].first;
+    const NamedGroup& first = named[begin];
     std::vector<SubRef> members;
-    for (; begin < named.size() && named[begin].first == name; ++begin)
-      append(members, *named[begin].second);
+    for (; begin < named.size() && !(first < named[begin]); ++begin)
+      append(members, *named[begin].members);
     // A leaf is empty for a moment while its last member leaves.
     if (members.empty()) continue;
     const auto links = std::partition(members.begin(), members.end(),
@@ -64,7 +91,8 @@ void merge(std::vector<NamedGroup>& named, std::vector<QueueGroup>& groups) {
     uint64_t weight = 0;
     if (others == 0)
       for (const SubRef& link : members) weight += members_by_link(link.import);
-    groups.push_back({std::string(name), std::move(members), others != 0 ? others : all, weight});
+    groups.push_back({std::string(first.queue), std::move(members), others != 0 ? others : all,
+                      weight, std::string(first.share)});
   }
 }
 
@@ -76,8 +104,10 @@ void MatchBuilder::fill(MatchResult& result) const {
   for_each_leaf([&](const Leaf& leaf) {
     append(result.plain, leaf);
     if (!leaf.is_crowd) return;
-    for_each_child(leaf.crowd()->groups,
-                   [&](Link child) { named.emplace_back(child.leaf()->text(), child.leaf()); });
+    for_each_child(leaf.crowd()->groups, [&](Link child) {
+      const std::string_view name = child.leaf()->text(), queue = queue_of(name);
+      named.push_back({queue, queue == name ? std::string_view() : name, &leaf, child.leaf()});
+    });
   });
   sort_by_reactor(result.plain);
   slice(result.plain, result.slices);

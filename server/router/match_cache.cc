@@ -112,7 +112,8 @@ uint64_t result_bytes(const MatchResult& result) {
                    result.slices.capacity() * sizeof(ReactorSlice) +
                    result.groups.capacity() * sizeof(QueueGroup);
   for (const QueueGroup& group : result.groups)
-    bytes += group.name.capacity() + group.members.capacity() * sizeof(SubRef);
+    bytes +=
+        group.name.capacity() + group.share.capacity() + group.members.capacity() * sizeof(SubRef);
   return bytes;
 }
 

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <span>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -14,11 +15,19 @@
 
 namespace pipit::router {
 
+// Shared subscriptions of MQTT with one name and different filters are groups of their own. In the trie such a group is
+// called "QUEUE<kShareMark>FILTER". Other members of QUEUE join one of them, so that they still get a message once.
+inline constexpr char kShareMark = '\t';  // no queue has it
+inline std::string_view queue_of(std::string_view group) {
+  return group.substr(0, group.find(kShareMark));
+}
+
 struct QueueGroup {
   std::string name;
   std::vector<SubRef> members;  // over all reactors and all patterns: one group by name
   uint32_t choice;  // one of so many at the front gets a message: not a leaf link, unless all are
-  uint64_t weight = 0;  // if all are leaf links: the number of members at their other ends
+  uint64_t weight = 0;     // if all are leaf links: the number of members at their other ends
+  std::string share = {};  // the shared subscription among its members; empty: there is none
 
   // The link that has the `number`th of these members, 0 to weight - 1.
   uint32_t link_of(uint64_t number) const {

@@ -133,7 +133,7 @@ def case_a_group_gets_what_a_stream_has_and_no_session():
         home.device()
         with home.program() as program:
             program.request("jobs.x", "before the subscriptions")
-        filters = {"a": "$share/g/jobs/+", "b": "$share/g/jobs/#", "c": "$share/other group/jobs/x", "d": "$share/g/no"}
+        filters = {"a": "$share/g/jobs/+", "b": "$share/g/jobs/+", "c": "$share/g/jobs/#", "d": "$share/g/no"}
         for name, wanted in filters.items():
             home.keeper(name).subscribe(wanted, "end/" + name, qos=1)
         config = home.config.read_text()

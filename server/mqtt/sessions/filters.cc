@@ -6,6 +6,7 @@
 #include "protocol/mqtt/topics.h"
 #include "protocol/short_hash.h"
 #include "protocol/subject.h"
+#include "server/router/match_result.h"
 
 namespace pipit::mqtt {
 
@@ -27,8 +28,10 @@ std::string_view parent_of(std::string_view filter) {
 std::vector<QueueFilter> wishes_of(std::string_view filter) {
   const std::optional<SharedFilter> split = split_shared(filter);
   if (!split) return {};
-  const std::string group =
-      split->group.empty() ? std::string() : proto::mqtt::subject_of_topic(split->group);
+  std::string group;
+  if (!split->group.empty())
+    group = proto::mqtt::subject_of_topic(split->group) + router::kShareMark +
+            proto::short_hash(split->filter);
   std::vector<QueueFilter> wishes{{proto::mqtt::pattern_of_filter(split->filter), group}};
   if (const std::string_view parent = parent_of(split->filter); !parent.empty())
     wishes.push_back({proto::mqtt::pattern_of_filter(parent), group});

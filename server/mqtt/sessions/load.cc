@@ -216,7 +216,8 @@ class Loader : public std::enable_shared_from_this<Loader> {
     std::set<std::string> groups;
     for (const auto& [hash, session] : sessions_)
       for (const QueueFilter& wish : wishes_of(*session))
-        if (!wish.group.empty()) groups.insert(wish.group);
+        if (!wish.group.empty())  // earlier releases have named a copy by its queue
+          groups.insert({wish.group, std::string(router::queue_of(wish.group))});
     for (auto& [received, record] : unreleased_) {
       const uint64_t seq = received->stored_seq;
       if (!received->is_queued && has_id(Records::id_of_copy(seq, {}), record.stored_ns))
