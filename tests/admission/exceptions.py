@@ -52,6 +52,8 @@ EXEMPTIONS = [
               rules="*pinned_certs *verify_and_map"),
     Exemption(IMPOSSIBLE, "certificates are mapped to `users` with a name, and only if no other login decides",
               logins="token nkey certificate blocks on_login openid *callout *jwt", rules="reload_verify_and_map"),
+    Exemption(EXEMPT, "whoever issues permissions for one user writes its name itself", logins="on_login *callout *jwt",
+              rules="*_template"),
     # Addresses and connections.
     Exemption(EXEMPT, "a client in the process has no address", "in_process",
               rules="max_connections_per_address max_failed_logins_per_minute"),

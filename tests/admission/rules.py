@@ -189,6 +189,28 @@ def denies_subscribing(cell: Cell) -> Steps:
     return not cell.receives(visitor, "secret")
 
 
+OWN_NAME = {"deny": ["cell.*.{{name()}}"]}
+
+
+def own_name(cell: Cell) -> str:
+    return cell.login.credentials(cell.way).nkey or "ann"
+
+
+@rule("publish_template", {"user.permissions": {"publish": OWN_NAME}}, needs="publish")
+@rule("reload_publish_template", {}, {"user.permissions": {"publish": OWN_NAME}}, needs="publish")
+def denies_publishing_by_name(cell: Cell) -> Steps:
+    visitor = cell.enter()
+    check(cell.can_publish(visitor, "ben"), "an allowed message is not delivered")
+    yield
+    return not cell.can_publish(visitor, own_name(cell))
+
+
+@rule("subscribe_template", {"user.permissions": {"subscribe": OWN_NAME}}, needs="subscribe")
+def denies_subscribing_by_name(cell: Cell) -> bool:
+    check(cell.receives(cell.subscribe(cell.enter(), "ben"), "ben"), "an allowed subscription gets nothing")
+    return not cell.receives(cell.subscribe(cell.enter(), own_name(cell)), own_name(cell))
+
+
 # ---- Rates
 
 MESSAGES_PER_S, MESSAGE_SIZE = 8, 4000
