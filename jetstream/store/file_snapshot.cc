@@ -62,7 +62,8 @@ class FileSnapshot::Survey {
       if (next_ == snapshot_.parts_.begin()) return false;
       part_ = &(--next_)->part;
       if (part_->last_seq < range_.first) return false;
-    } while (part_->first_seq > range_.last);
+    } while (part_->first_seq > range_.last ||
+             (!filter_.literal.empty() && part_->lacks(hash_subject(filter_.literal))));
     here_ = {std::max(range_.first, part_->first_seq), std::min(range_.last, part_->last_seq)};
     auto index = snapshot_.index(*part_);
     if (!index) return index.take_error();

@@ -20,6 +20,7 @@ FileStore::FileStore(Vfs& vfs, Clock& clock, StoreListener& listener,
       listener_(&listener),
       options_(options),
       id_filters_{options.id_filter_bytes},
+      subject_filters_{options.subject_filter_bytes},
       files_(vfs, options.cache_bytes, options.verify),
       messages_(options.message_cache_bytes),
       state_([this](const Part& part, StreamId stream, Patience patience) {

@@ -38,7 +38,9 @@ struct FileStoreOptions {
   uint32_t segment_records = 1u << 17;  // bounds the index that is held in memory
   size_t cache_bytes = 16u << 20;       // of indexes
   size_t message_cache_bytes = 4u << 20;
-  size_t id_filter_bytes = 16u << 20;  // two an id of the latest; older ones are found on the disk
+  // For Bloom filters. Ids and subjects beyond these sizes are looked up on the disk.
+  size_t id_filter_bytes = 16u << 20;
+  size_t subject_filter_bytes = 128u << 20;
   size_t behind_bytes = 16u << 20;     // under way; then is_behind(), until half of it is written
   size_t pending_bytes = 256u << 20;   // under way; then Errc::slow_consumer
   size_t batch_bytes = 4u << 20;
@@ -134,9 +136,9 @@ class FileStore final : public Store {
   // [one thread at a time] Looks through a segment whose index, made again, has fewer messages than
   // there were, for those that damage took. False: there is none.
   bool find_missing();
-  // [one thread at a time] Makes the filter of one sealed part whose ids may still come again, and
-  // lets go of those whose time is over. False: there is none to make, or no room for it.
-  bool filter_ids();
+  // [one thread at a time] Makes one missing Bloom filter of ids and one of subjects, and frees the filters of ids whose
+  // duplicate window has ended. False: no filter is missing, or there is no room for it.
+  bool make_filters();
   // [store thread] Writes and syncs everything, and ends the active segment, so that the next
   // open() has nothing to recover. No other thread calls any more.
   Result<void> close();
@@ -245,14 +247,14 @@ class FileStore final : public Store {
                           size_t most, std::vector<IndexEntry>& found, View view = View::under_way);
   // Looks into parts, one after the other, without the lock but for the one that is written: from
   // the oldest to the newest that reaches beyond `seq`, or back from the newest that begins before.
-  // `look` says whether it goes on.
+  // `look` says whether it goes on. With a `subject`, parts are left out whose filter does not have it.
   enum class Way : uint8_t { forwards, backwards };
   using Look = std::function<Result<bool>(const Part& part, Index& index)>;
   // These take the lock.
   bool has_part(StreamId id, const std::shared_ptr<Part>& part);
   Result<uint64_t> last_seq(StreamId id);
   Result<uint64_t> committed(StreamId id);  // where readers see the stream end
-  Result<void> look_through(StreamId id, uint64_t seq, Way way, const Look& look);
+  Result<void> look_through(StreamId id, uint64_t seq, Way way, const Look& look, std::string_view subject = {});
   void remember(StreamId id, const SubjectFilter& filter, const Stream::LastMatch& match);
   // The newest message of a subject up to `through`, or the n-th newest; 0: none.
   Result<uint64_t> newest(StreamId id, std::string_view subject, uint64_t through, View view,
@@ -358,7 +360,7 @@ class FileStore final : public Store {
   const FileStoreOptions options_;
   RecoveryReport report_;
 
-  IdFilter::Budget id_filters_;  // outlives them
+  BloomFilter::Budget id_filters_, subject_filters_;  // outlive the filters
 
   std::atomic<uint64_t> counted_bytes_{0};  // of streams in `state_`, which it outlives
   std::atomic<bool> behind_{false};

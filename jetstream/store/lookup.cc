@@ -138,9 +138,10 @@ Found State::locate(const Stream& stream, uint64_t seq, View view, Patience pati
 
 Found State::nth_newest(const Stream& stream, std::string_view subject, uint64_t through,
                         uint64_t n, View view, Patience patience) {
+  const uint64_t hash = hash_subject(subject);
   for (size_t i = stream.parts.size(); i-- > 0;) {
     const std::shared_ptr<Part>& part = stream.parts[i];
-    if (part->is_bare(view) || part->first_seq > through) continue;
+    if (part->is_bare(view) || part->first_seq > through || stream.lacks(*part, hash)) continue;
     auto index = this->index(*part, stream.id, patience);
     if (!index) return index.take_error();
     auto found = newest_in(*part, *index.value(), subject, through, n, view);

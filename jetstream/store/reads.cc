@@ -61,6 +61,7 @@ Result<uint64_t> FileStore::search(StreamId id, const SubjectFilter& filter, Seq
   uint64_t from = range.first;
   const Part* again = nullptr;  // the part that is written, after its first piece
   NamedRows named;
+  const uint64_t hash = hash_subject(filter.literal);
   while (from <= range.last && found.size() < most) {
     std::unique_lock lock(mutex_);
     auto stream = stream_of(id);
@@ -69,7 +70,7 @@ Result<uint64_t> FileStore::search(StreamId id, const SubjectFilter& filter, Seq
     if (i == stream.value()->parts.size()) break;
     const std::shared_ptr<Part> part = stream.value()->parts[i];
     if (part->first_seq > range.last) break;
-    if (part->is_bare(view)) {
+    if (part->is_bare(view) || (!filter.literal.empty() && stream.value()->lacks(*part, hash))) {
       from = part->last_seq + 1;
       continue;
     }
@@ -190,7 +191,9 @@ Result<std::vector<uint64_t>> FileStore::list(StreamId id, const SubjectFilter& 
   return sequences;
 }
 
-Result<void> FileStore::look_through(StreamId id, uint64_t seq, Way way, const Look& look) {
+Result<void> FileStore::look_through(StreamId id, uint64_t seq, Way way, const Look& look,
+                                     std::string_view subject) {
+  const uint64_t hash = hash_subject(subject);
   for (;;) {
     std::unique_lock lock(mutex_);
     auto stream = stream_of(id);
@@ -201,7 +204,10 @@ Result<void> FileStore::look_through(StreamId id, uint64_t seq, Way way, const L
       if (i == 0) return {};
       --i;
     }
-    if (i == parts.size()) return {};
+    // Going backwards, `i` wraps after the first part.
+    while (i < parts.size() && !subject.empty() && stream.value()->lacks(*parts[i], hash))
+      i = way == Way::forwards ? i + 1 : i - 1;
+    if (i >= parts.size()) return {};
     const std::shared_ptr<Part> part = parts[i];
     Result<bool> more = true;
     if (const std::shared_ptr<LiveIndex> live = part->live_index) {
@@ -230,14 +236,14 @@ bool FileStore::has_part(StreamId id, const std::shared_ptr<Part>& part) {
 Result<uint64_t> FileStore::newest(StreamId id, std::string_view subject, uint64_t through,
                                    View view, uint64_t n) {
   uint64_t newest = 0;
-  PIPIT_TRY(look_through(id, through, Way::backwards,
-                         [&](const Part& part, Index& index) -> Result<bool> {
-                           if (part.is_bare(view)) return true;
-                           auto found = State::newest_in(part, index, subject, through, n, view);
-                           if (!found) return found.take_error();
-                           if (found.value()) newest = found.value()->seq;
-                           return newest == 0;
-                         }));
+  const auto look = [&](const Part& part, Index& index) -> Result<bool> {
+    if (part.is_bare(view)) return true;
+    auto found = State::newest_in(part, index, subject, through, n, view);
+    if (!found) return found.take_error();
+    if (found.value()) newest = found.value()->seq;
+    return newest == 0;
+  };
+  PIPIT_TRY(look_through(id, through, Way::backwards, look, subject));
   return newest;
 }
 

@@ -58,12 +58,14 @@ Result<std::shared_ptr<Index>> State::index(const Part& part, StreamId stream, P
 }
 
 std::optional<bool> State::has_subject(Stream& stream, std::string_view subject, uint64_t through) {
-  constexpr int kLookedMost = 8;     // messages of a part
-  constexpr size_t kPartsMost = 64;  // who publishes waits for it
-  if (stream.parts.size() > kPartsMost) return {};
+  // A publisher waits for this.
+  constexpr int kLookedMost = 8;  // messages of a part
+  constexpr int kIndexesMost = 64;
+  const uint64_t hash = hash_subject(subject);
+  int indexes = 0;
   for (auto part = stream.parts.rbegin(); part != stream.parts.rend(); ++part) {
-    if ((*part)->live == 0 || (*part)->first_seq > through) continue;
-    if (stream.subject_looks == 0) return {};
+    if ((*part)->live == 0 || (*part)->first_seq > through || stream.lacks(**part, hash)) continue;
+    if (stream.subject_looks == 0 || ++indexes > kIndexesMost) return {};
     --stream.subject_looks;
     auto index = this->index(**part, stream.id, Patience::now);
     if (!index) return {};

@@ -12,8 +12,8 @@
 #include <optional>
 #include <vector>
 
+#include "jetstream/store/bloom_filter.h"
 #include "jetstream/store/byte_count.h"
-#include "jetstream/store/id_filter.h"
 #include "jetstream/store/index.h"
 #include "jetstream/store/record.h"
 #include "jetstream/store/replacements.h"
@@ -64,8 +64,9 @@ struct Part {
   SequenceSet gone;     // may hold sequences without an entry
   SequenceSet leaving;  // of them, those whose deletion is under way: readers still have them
   uint32_t ids = 0;
-  std::shared_ptr<const IdFilter> id_filter;  // of a sealed one, while its ids matter
-  int64_t newest_ns = kUnknown;               // no message of it is younger
+  // Of a sealed part. Null: not made yet, not needed, or there is no room for it.
+  std::shared_ptr<const BloomFilter> id_filter, subject_filter;
+  int64_t newest_ns = kUnknown;  // no message of it is younger
   // Where due() goes on. All that max_age can remove is at `age_seq` or behind it, and at the time
   // `age_ns` (kUnknown: to be read; kNeverExpires: there is none). Nothing that is there expires
   // before `expiry_ns`; kNeverExpires: nothing does.
@@ -74,6 +75,10 @@ struct Part {
   int64_t expiry_ns = kNeverExpires;
 
   void forget_cursors();
+  // True if its filter knows that it has no message of the subject with this hash_subject().
+  bool lacks(uint64_t subject_hash) const {
+    return subject_filter && !subject_filter->may_have_subject(subject_hash);
+  }
   bool is_gone(uint64_t seq, View view) const {
     return gone.contains(seq) && (view == View::under_way || !leaving.contains(seq));
   }
@@ -125,6 +130,14 @@ struct Stream {
   int64_t ids_since_ns = kUnknown;
   bool has_no_ids(const Part& part, int64_t since_ns) const {
     return part.last_seq < ids_from && since_ns >= ids_since_ns;
+  }
+
+  // Set by the first lookup of a subject in a sealed part. Only such streams spend memory on filters of subjects.
+  mutable bool is_searched_by_subject = false;
+  // Part::lacks(), for a lookup that would otherwise open the part's index.
+  bool lacks(const Part& part, uint64_t subject_hash) const {
+    if (!part.live_index) is_searched_by_subject = true;
+    return part.lacks(subject_hash);
   }
 
   // The part whose range holds `seq`, or the first one behind it; parts.size() if none.

@@ -102,7 +102,7 @@ void StoreThread::run_behind(uint64_t tidy_bytes_per_second, int64_t scrub_perio
     }
     // Behind the rest: they are made anew at each start, and who dies again and again has to come to
     // putting the small segments of its lives together. A stop need not wait for them.
-    while (undisturbed() && store_.filter_ids()) {
+    while (undisturbed() && store_.make_filters()) {
     }
     lock.lock();
     wake_behind_.wait_until(lock, work_at, [this] { return sealed_ || stop_; });

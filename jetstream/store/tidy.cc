@@ -44,7 +44,7 @@ struct FileStore::Rewrite {
 };
 
 bool FileStore::tidy() {
-  if (roll_for_space() || write_an_index() || find_missing() || rewrite_some() || filter_ids() ||
+  if (roll_for_space() || write_an_index() || find_missing() || rewrite_some() || make_filters() ||
       try_again())
     return true;
   keep_reserve();
@@ -77,40 +77,6 @@ bool FileStore::write_an_index() {
         if (part->segment == segment) part->live_index.reset();
   segment->live_parts.clear();
   return written || !unindexed_.empty();
-}
-
-bool FileStore::filter_ids() {
-  std::shared_ptr<Part> chosen;
-  StreamId stream_id = 0;
-  {
-    const std::lock_guard lock(mutex_);
-    const int64_t now = clock_.wall_ns();
-    for (const auto& [id, stream] : state_.streams) {
-      const int64_t since = now - stream->settings.duplicate_window_ns;
-      uint64_t from = stream->last_seq + 1;
-      for (auto part = stream->parts.rbegin(); part != stream->parts.rend(); ++part) {
-        if (stream->has_no_ids(**part, since)) break;
-        if ((*part)->newest_ns < since) {
-          (*part)->id_filter.reset();
-          continue;
-        }
-        from = (*part)->first_seq;
-        if (chosen || (*part)->ids == 0 || (*part)->live_index || (*part)->id_filter) continue;
-        chosen = *part;
-        stream_id = id;
-      }
-      stream->ids_from = from;
-      stream->ids_since_ns = since;
-    }
-  }
-  if (!chosen) return false;
-  auto index = files_.index(chosen->segment, chosen->count, stream_id);
-  if (!index) return false;
-  auto filter = IdFilter::make(*index.value(), id_filters_);
-  if (!filter || !filter.value()) return false;
-  const std::lock_guard lock(mutex_);
-  chosen->id_filter = std::move(filter).value();
-  return true;
 }
 
 // What a segment without a message takes, as each such roll leaves one, is no reason for another.

@@ -1,13 +1,13 @@
-// Proves that an IdFilter knows every id of its index and few others, and keeps to its budget; and
-// that a new id is known to be new without a look at the indexes of the segments before.
-#include "jetstream/store/id_filter.h"
+// Proves that a BloomFilter knows every id or subject of its index and few others, and keeps to its budget; and that a
+// lookup reads no index of a segment that lacks its id or subject.
+#include "jetstream/store/bloom_filter.h"
 
 #include <doctest/doctest.h>
 
 #include "tests/jetstream/store/store_fixture.h"
 #include "tests/sim/counting_vfs.h"
 
-namespace pipit::js::store::id_filter_test {
+namespace pipit::js::store::bloom_filter_test {
 namespace {
 
 MessageId id_of(uint64_t number) { return hash_id("id " + std::to_string(number)); }
@@ -15,8 +15,8 @@ MessageId id_of(uint64_t number) { return hash_id("id " + std::to_string(number)
 TEST_CASE("a filter knows all ids of its index, and of a thousand others less than ten") {
   LiveIndex index;
   for (uint64_t i = 0; i < 100'000; ++i) index.add_id({id_of(i), i + 1, 0});
-  IdFilter::Budget budget{1u << 20, {}};
-  auto filter = IdFilter::make(index, budget).value();
+  BloomFilter::Budget budget{1u << 20, {}};
+  auto filter = BloomFilter::of_ids(index, budget).value();
   REQUIRE(filter);
   CHECK(budget.bytes <= 2 * 100'000 + 64);
   int others = 0;
@@ -27,8 +27,8 @@ TEST_CASE("a filter knows all ids of its index, and of a thousand others less th
   CHECK(others < 1000);
   filter.reset();
   CHECK(budget.bytes == 0);
-  IdFilter::Budget none{1000, {}};
-  CHECK_FALSE(IdFilter::make(index, none).value());
+  BloomFilter::Budget none{1000, {}};
+  CHECK_FALSE(BloomFilter::of_ids(index, none).value());
   CHECK(none.bytes == 0);
 }
 
@@ -63,6 +63,57 @@ TEST_CASE_FIXTURE(StoreFixture, "a new id is new without a look at the segments 
     CHECK(again.find_id(id, "id " + std::to_string(i), 0).value() == static_cast<uint64_t>(i) + 1);
 }
 
+TEST_CASE_FIXTURE(StoreFixture, "a key costs the same blocks in a bucket of many segments") {
+  constexpr uint64_t kKeys = 20'000, kLookups = 400;
+  const auto key = [](uint64_t number) { return "key." + std::to_string(number); };
+  make({.max_msgs_per_subject = 1});
+  for (uint64_t i = 0; i < kKeys; ++i) {
+    REQUIRE(append(key(i)).ok());
+    if (i % 50 == 49) settle();
+  }
+  REQUIRE(store->close().ok());
+  store.reset();
+  options.cache_bytes = 0;
+  bool has_room = true;
+  SUBCASE("with filters") {}
+  SUBCASE("unless there is no room for them") {
+    options.subject_filter_bytes = 0;
+    has_room = false;
+  }
+  sim::CountingVfs counting(vfs);
+  const auto opened = std::move(FileStore::open(counting, clock, listener, options)).value();
+  FileStore& again = *opened;
+  CHECK_FALSE(again.make_filters());  // nothing has asked for a subject yet
+  CHECK(again.find_last(id, "other").value() == 0);
+  while (again.make_filters()) {
+  }
+  const auto blocks_of = [&counting](const auto& look_up) {
+    uint64_t blocks = 0;
+    for (uint64_t i = 0; i < kLookups; ++i) {
+      counting.forget_reads();
+      look_up(i * 7919 % kKeys);
+      blocks += counting.blocks_read();
+    }
+    return static_cast<double>(blocks) / kLookups;
+  };
+  const double of_last = blocks_of(
+      [&](uint64_t number) { CHECK(again.last(id, key(number)).value().seq == number + 1); });
+  const double of_first = blocks_of(
+      [&](uint64_t number) { CHECK(again.find_first(id, key(number)).value() == number + 1); });
+  const double of_count = blocks_of([&](uint64_t number) {
+    const std::string subject = key(number);
+    CHECK(again.count(id, {subject, {}}, 0).value().messages == 1);
+  });
+  const double of_new = blocks_of([&](uint64_t number) {
+    const std::string subject = key(kKeys + number);
+    CHECK(again.append(id, {.subject = subject, .headers = {}, .payload = {}}).ok());
+  });
+  CHECK((of_last < 6) == has_room);
+  CHECK((of_first < 6) == has_room);
+  CHECK((of_count < 6) == has_room);
+  CHECK((of_new < 0.5) == has_room);
+}
+
 TEST_CASE_FIXTURE(StoreFixture, "an id is known whose sequence a failed batch had left behind") {
   constexpr int64_t kWindow = 1'000'000'000;
   make({.duplicate_window_ns = kWindow});
@@ -70,7 +121,7 @@ TEST_CASE_FIXTURE(StoreFixture, "an id is known whose sequence a failed batch ha
   settle();
   clock.wall += 2 * kWindow;
   REQUIRE(store->skip(id, 100, clock.wall).ok());
-  CHECK_FALSE(store->filter_ids());
+  CHECK_FALSE(store->make_filters());
   vfs.strike(vfs.calls() + 1, SimVfs::Fault::io);
   settle();
   REQUIRE(listener.errors.size() == 1);
@@ -81,4 +132,4 @@ TEST_CASE_FIXTURE(StoreFixture, "an id is known whose sequence a failed batch ha
 }
 
 }  // namespace
-}  // namespace pipit::js::store::id_filter_test
+}  // namespace pipit::js::store::bloom_filter_test

@@ -1,0 +1,79 @@
+#include "jetstream/store/bloom_filter.h"
+
+#include <array>
+
+namespace pipit::js::store {
+namespace {
+
+constexpr size_t kKeysPerBlock = 32;
+constexpr int kBitsPerKey = 7;  // each is chosen by nine bits of the key's low half
+
+// The high half of a key chooses the block. The low half has to differ between the keys of one block in all its bits.
+MessageId key_of_subject(uint64_t hash) {
+  constexpr uint64_t kOdd = 0x9E3779B97F4A7C15;
+  const uint64_t mixed = (hash ^ hash >> 32) * kOdd;
+  MessageId key;
+  key.high = hash;
+  key.low = mixed ^ mixed >> 32;
+  return key;
+}
+
+}  // namespace
+
+std::shared_ptr<BloomFilter> BloomFilter::make(uint32_t keys, Budget& budget) {
+  const size_t blocks = keys / kKeysPerBlock + 1, bytes = blocks * sizeof(Block);
+  if (budget.bytes.fetch_add(bytes) + bytes > budget.most) {
+    budget.bytes -= bytes;
+    return nullptr;
+  }
+  return std::shared_ptr<BloomFilter>(new BloomFilter(blocks, budget));
+}
+
+BloomFilter::Made BloomFilter::of_ids(Index& index, Budget& budget) {
+  const std::shared_ptr<BloomFilter> filter = make(index.ids(), budget);
+  for (uint32_t i = 0; filter && i < index.ids(); ++i) {
+    auto row = index.id(i);
+    if (!row) return row.take_error();
+    filter->add(row.value().id);
+  }
+  return std::shared_ptr<const BloomFilter>(filter);
+}
+
+BloomFilter::Made BloomFilter::of_subjects(Index& index, Budget& budget) {
+  const std::shared_ptr<BloomFilter> filter = make(index.subjects(), budget);
+  std::array<SubjectRow, 512> rows;
+  for (uint32_t next = 0; filter && next < index.subjects();) {
+    auto count = index.rows(next, rows);
+    if (!count) return count.take_error();
+    for (size_t i = 0; i < count.value(); ++i) filter->add(key_of_subject(rows[i].hash));
+    next += static_cast<uint32_t>(count.value());
+  }
+  return std::shared_ptr<const BloomFilter>(filter);
+}
+
+size_t BloomFilter::block_of(MessageId key) const {
+  return static_cast<size_t>((key.high >> 32) * blocks_.size() >> 32);
+}
+
+void BloomFilter::add(MessageId key) {
+  Block& block = blocks_[block_of(key)];
+  for (int bit = 0; bit < kBitsPerKey; ++bit) {
+    const uint64_t at = key.low >> 9 * bit & 511;
+    block.words[at / 64] |= uint64_t{1} << at % 64;
+  }
+}
+
+// Without a branch for each bit, so that the processor can fetch the blocks of several filters at once.
+bool BloomFilter::may_have(MessageId id) const {
+  const Block& block = blocks_[block_of(id)];
+  uint64_t all = 1;
+  for (int bit = 0; bit < kBitsPerKey; ++bit) {
+    const uint64_t at = id.low >> 9 * bit & 511;
+    all &= block.words[at / 64] >> at % 64;
+  }
+  return all != 0;
+}
+
+bool BloomFilter::may_have_subject(uint64_t hash) const { return may_have(key_of_subject(hash)); }
+
+}  // namespace pipit::js::store

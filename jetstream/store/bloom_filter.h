@@ -1,0 +1,50 @@
+// BloomFilter: tells from memory that a sealed part does not have a message id, or a subject. A lookup then reads only
+// the index of the segment that has it, and none for a new id or key. It takes two bytes for each id or subject.
+//
+// Immutable, so any thread may read it.
+#pragma once
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include "jetstream/store/index.h"
+
+namespace pipit::js::store {
+
+class BloomFilter {
+ public:
+  // The memory of all filters of one kind. It outlives them.
+  struct Budget {
+    const size_t most;
+    std::atomic<size_t> bytes{0};
+  };
+  // Null: the budget has no room for the filter. Errors are those of the index.
+  using Made = Result<std::shared_ptr<const BloomFilter>>;
+  static Made of_ids(Index& index, Budget& budget);
+  static Made of_subjects(Index& index, Budget& budget);
+  ~BloomFilter() { budget_.bytes -= blocks_.size() * sizeof(Block); }
+  BloomFilter(const BloomFilter&) = delete;
+  BloomFilter& operator=(const BloomFilter&) = delete;
+
+  // False is certain. True is wrong for about one in a thousand.
+  bool may_have(MessageId id) const;
+  // `hash`: of hash_subject().
+  bool may_have_subject(uint64_t hash) const;
+
+ private:
+  // One cache line holds all bits of a key.
+  struct alignas(64) Block {
+    uint64_t words[8] = {};
+  };
+  BloomFilter(size_t blocks, Budget& budget) : budget_(budget), blocks_(blocks) {}
+  static std::shared_ptr<BloomFilter> make(uint32_t keys, Budget& budget);
+  size_t block_of(MessageId key) const;
+  void add(MessageId key);
+
+  Budget& budget_;
+  std::vector<Block> blocks_;
+};
+
+}  // namespace pipit::js::store

@@ -1,0 +1,75 @@
+// Makes the Bloom filters of sealed parts, in the background. They are not stored, so a start need not wait for them:
+// a lookup reads the index of a part that has no filter yet.
+#include <memory>
+#include <mutex>
+#include <utility>
+
+#include "jetstream/store/file_store.h"
+
+namespace pipit::js::store {
+namespace {
+
+// The newest sealed part whose ids may still come again and have no filter. Also frees the filters of older parts, and
+// notes in the stream where the younger ones begin.
+std::shared_ptr<Part> part_without_id_filter(Stream& stream, int64_t now_ns) {
+  std::shared_ptr<Part> chosen;
+  const int64_t since = now_ns - stream.settings.duplicate_window_ns;
+  uint64_t from = stream.last_seq + 1;
+  for (auto each = stream.parts.rbegin(); each != stream.parts.rend(); ++each) {
+    Part& part = **each;
+    if (stream.has_no_ids(part, since)) break;
+    if (part.newest_ns < since) {
+      part.id_filter.reset();
+      continue;
+    }
+    from = part.first_seq;
+    if (!chosen && part.ids > 0 && !part.live_index && !part.id_filter) chosen = *each;
+  }
+  stream.ids_from = from;
+  stream.ids_since_ns = since;
+  return chosen;
+}
+
+std::shared_ptr<Part> part_without_subject_filter(const Stream& stream) {
+  if (!stream.is_searched_by_subject) return nullptr;
+  for (auto each = stream.parts.rbegin(); each != stream.parts.rend(); ++each)
+    if ((*each)->live > 0 && !(*each)->live_index && !(*each)->subject_filter) return *each;
+  return nullptr;
+}
+
+}  // namespace
+
+bool FileStore::make_filters() {
+  struct Chosen {
+    std::shared_ptr<Part> part;
+    StreamId stream = 0;
+    uint32_t count = 0;
+  } for_ids, for_subjects;
+  {
+    const std::lock_guard lock(mutex_);
+    const int64_t now = clock_.wall_ns();
+    for (const auto& [id, stream] : state_.streams) {
+      if (auto part = part_without_id_filter(*stream, now); part && !for_ids.part)
+        for_ids = {part, id, part->count};
+      if (for_subjects.part) continue;
+      if (auto part = part_without_subject_filter(*stream)) for_subjects = {part, id, part->count};
+    }
+  }
+  const auto make = [this](const Chosen& chosen, auto of_index, BloomFilter::Budget& budget,
+                           std::shared_ptr<const BloomFilter> Part::*member) {
+    if (!chosen.part) return false;
+    auto index = files_.index(chosen.part->segment, chosen.count, chosen.stream);
+    // If messages are missing, find_missing() comes first.
+    if (!index || index.value()->size() != chosen.count) return false;
+    auto filter = of_index(*index.value(), budget);
+    if (!filter || !filter.value()) return false;
+    const std::lock_guard lock(mutex_);
+    (*chosen.part).*member = std::move(filter).value();
+    return true;
+  };
+  const bool has_made_one = make(for_ids, BloomFilter::of_ids, id_filters_, &Part::id_filter);
+  return make(for_subjects, BloomFilter::of_subjects, subject_filters_, &Part::subject_filter) ||
+         has_made_one;
+}
+
+}  // namespace pipit::js::store
