@@ -18,10 +18,7 @@ class OwnThreads final : public Drive {
     const std::lock_guard lock(mutex_);
     for (auto& loop : loops_) {
       try {
-        threads_.emplace_back([&reactor = *loop] {
-          reactor.own_thread();
-          reactor.run();
-        });
+        threads_.emplace_back([&reactor = *loop] { reactor.run(); });
       } catch (const std::system_error& error) {
         return Error{Errc::io, error.code().value(), "Server::start", "cannot start a thread"};
       }

@@ -9,7 +9,6 @@
 #include "server/mqtt/mqtt.h"
 #include "server/nats/connection.h"
 #include "transport/platform/socket.h"
-#include "transport/platform/thread.h"
 #include "transport/tcp_stream.h"
 
 namespace pipit {
@@ -57,11 +56,6 @@ void ReactorLoop::answer_at_once() {
 }
 
 ReactorLoop::~ReactorLoop() { abandon(); }
-
-void ReactorLoop::own_thread() {
-  may_wait_ = true;
-  net::make_sleep_precise();
-}
 
 void ReactorLoop::run() {
   settle();
@@ -186,11 +180,6 @@ void ReactorLoop::turn() {
     if (on_ended_) std::exchange(on_ended_, nullptr)();
     return;
   }
-  // Awake for others all the while: what they send waits as it would during a turn.
-  if (may_wait_ && !stopping_)
-    if (const int64_t wait_ns = reactor_.gatherer().end_turn(reactor_.now_ns()); wait_ns > 0)
-        [[unlikely]]
-      net::sleep_ns(wait_ns);
   const bool sleep = reactor_.prepare_sleep();
   loop_.do_not_sleep(!sleep);
   if (!sleep) return;

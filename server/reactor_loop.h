@@ -47,9 +47,6 @@ class ReactorLoop {
   bool here() const { return reactor_.doorbell()->here(); }
   // [its thread] A loop of its own, until it has ended. Nothing if it has.
   void run();
-  // [its thread] Nobody else has work on this thread: where it is worth it the loop waits a moment
-  // between two turns (Gatherer). Before run().
-  void own_thread();
   // [its thread] A loop of its own: what there is to do now, without waiting for more. Looks at the
   // sockets unless it did a moment ago and clients in the process have something for it.
   void poll();
@@ -103,7 +100,6 @@ class ReactorLoop {
   // Its thread's:
   bool refuses_ = false;  // new connections
   bool stopping_ = false, ended_ = false;
-  bool may_wait_ = false;
   int64_t looked_ns_ = 0;  // at the sockets, in poll()
 };
 

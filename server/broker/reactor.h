@@ -20,7 +20,6 @@
 #include "server/broker/endpoint.h"
 #include "server/broker/event_queue.h"
 #include "server/broker/extensions.h"
-#include "server/broker/gatherer.h"
 #include "server/broker/settings.h"
 #include "server/broker/stats.h"
 #include "server/buffers/inbound.h"
@@ -197,7 +196,6 @@ class Reactor {
   SharedText& shared_text() { return shared_text_; }
   ReadArea& read_area() { return read_area_; }
   Random& random() { return random_; }
-  Gatherer& gatherer() { return gatherer_; }
   PermissionCache& verdicts() { return verdicts_; }
   ReactorCounters& counters() { return counters_; }
 
@@ -245,7 +243,6 @@ class Reactor {
   MemberTimer<Reactor> lame_duck_timer_;
   int64_t lame_duck_step_ns_ = 0;
   size_t lame_duck_batch_ = 1;
-  Gatherer gatherer_;
 };
 
 }  // namespace pipit

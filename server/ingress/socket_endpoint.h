@@ -145,7 +145,6 @@ class SocketEndpoint : public RemoteEndpoint {
     allow_stalls();
     process(bytes);
     if (traffic_.in_msgs != had) last_activity_ns_ = last_read_ns_;
-    if (n > 0 && is_client()) reactor_.gatherer().read(cid_, n, to_size(traffic_.in_msgs - had));
     if (compresses_) let_others_read(n);
   }
   void on_writable() final {

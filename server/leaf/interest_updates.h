@@ -16,7 +16,6 @@
 #include "server/accounts/account.h"
 #include "server/broker/extensions.h"
 #include "server/leaf/interest_table.h"
-#include "server/leaf/link_pacer.h"
 
 namespace pipit {
 
@@ -37,7 +36,6 @@ class InterestUpdates final : public InterestObserver {
   void changed(const Account& account, const InterestChange& change) override;
   void receive(const MailItem& item) override;
 
-  LinkPacer& link_pacer() { return link_pacer_; }
   // The subscriptions of `account` on all reactors. The first call requests them from all reactors, whose answers arrive
   // by mail; see InterestTable::complete(). Do not call it inside a delivery.
   InterestTable& table(const Account& account);
@@ -59,7 +57,6 @@ class InterestUpdates final : public InterestObserver {
   std::vector<uint64_t> readers_;  // by Account::index: a bit for each reactor that gets reports
   std::vector<std::unique_ptr<InterestTable>> tables_;  // by Account::index
   std::vector<Scan> scans_;
-  LinkPacer link_pacer_;
 };
 
 }  // namespace pipit

@@ -65,7 +65,7 @@ void LeafLink::forward(const Outgoing& message) {
     ++traffic->out_msgs;
     traffic->out_bytes += headers.size() + message.bytes.size();
   }
-  flush_urgently();
+  reactor_.mark_dirty(*this);
 }
 
 }  // namespace pipit

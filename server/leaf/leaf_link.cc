@@ -36,10 +36,6 @@ constexpr int64_t kFirstPingNs = kNsPerSecond;
 constexpr size_t kLeafUnsent = 64 * 1024;
 constexpr std::string_view kAckReplies = "$JS.ACK.";
 constexpr size_t kAnnouncedPerTurn = 4096;
-// A message may be an answer if it is sent within kLeafAnswerNs after a request of the other side, or within kLeafEchoNs after
-// any other message of it.
-constexpr int64_t kLeafAnswerNs = kNsPerSecond, kLeafEchoNs = 10 * kNsPerMs;
-
 // Messages of a consumer travel under the subject to which it delivers. Their own one follows an '@' in the reply.
 // Gives `message` its own subject and reply back, and keeps the other one for the next link.
 void restore_delivered(proto::Message& message) {
@@ -67,8 +63,7 @@ LeafLink::LeafLink(Reactor& reactor, uint32_t slot, Accepted&& accepted, LeafDir
       directory_(directory),
       parser_(kMaxLeafLine, connect_line_limit(reactor.settings().options)),
       ping_timer_(*this, &LeafLink::on_ping_timer),
-      announce_timer_(*this, &LeafLink::announce_more),
-      pace_timer_(*this, &LeafLink::on_pace_timer) {
+      announce_timer_(*this, &LeafLink::announce_more) {
   stream_->keep_unsent_below(kLeafUnsent);
   wants_.echo = false;
 }
@@ -77,7 +72,6 @@ LeafLink::~LeafLink() {
   if (joined_) interest_->remove_reader(*this);
   reactor_.timers().cancel(ping_timer_);
   reactor_.timers().cancel(announce_timer_);
-  reactor_.timers().cancel(pace_timer_);
   reactor_.timers().cancel(long_pause_timer_);
   directory_.leave_cluster(cluster_of(cid_));
 }
@@ -167,7 +161,7 @@ void LeafLink::announce(std::string_view subject, std::string_view queue, uint64
   char* const begin = out.room(proto::interest_size(subject, queue), reactor_.chunks());
   const char* const end = proto::write_interest(begin, subject, queue, count);
   out.commit(static_cast<size_t>(end - begin));
-  flush_urgently();
+  reactor_.mark_dirty(*this);
 }
 
 // ---- Compression.
@@ -244,7 +238,7 @@ void LeafLink::handle(proto::LeafEvent event) {
       return on_interest(false);
     case LeafEvent::ping:
       outbound_.append_early(proto::kPong, reactor_.chunks());
-      return flush_urgently();
+      return reactor_.mark_dirty(*this);
     case LeafEvent::pong:
       return on_pong();
     case LeafEvent::info: {
@@ -288,8 +282,6 @@ void LeafLink::on_message() {
   proto::Message message = args.message;
   std::string_view to = message.subject;
   if (!joined_) return;
-  answers_until_ns_ = std::max(
-      answers_until_ns_, last_read_ns_ + (message.reply.empty() ? kLeafEchoNs : kLeafAnswerNs));
   if (to.starts_with(kMqttSubjects)) return on_mqtt_copy(message);
   if (!rules_->takes(to)) {
     if (rules_->enforced())
@@ -426,7 +418,6 @@ void LeafLink::before_close() {
   joined_ = false;
   resume_publishers();
   reactor_.timers().cancel(announce_timer_);
-  reactor_.timers().cancel(pace_timer_);
   reactor_.timers().cancel(ping_timer_);
   if (why_.empty()) why_ = proto::reason_text(reason_);
   if (!proto::flush_before_close(reason_)) gathered_ = {};

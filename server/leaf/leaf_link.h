@@ -8,9 +8,6 @@
 // A message may match several subscriptions of a link. It is sent once, with the names of all queue groups that were
 // chosen for it: deliver() gathers them, and the line is written when the next message comes, or at flush().
 //
-// While many links of the reactor are busy, messages may wait for more (link_pacer.h). Requests, what may be an answer, and
-// lines of the protocol never do, and take along what has waited.
-//
 // A link is not closed for max_pending. From three quarters of it on, whoever publishes to the link pauses until the other
 // side has taken some bytes. If it takes none, the write deadline closes the link.
 //
@@ -165,8 +162,6 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   void gather(const proto::Message& message, const net::SlabRef& slab);
   void copy_names();
   void write_gathered();
-  void flush_urgently();
-  bool waits_for_more();
   void flush_written();
   bool is_heard(std::string_view subject, std::string& groups);
   int64_t write_deadline_ns() const;
@@ -175,7 +170,6 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   void on_pong();
   void announce_more();
   void on_ping_timer();
-  void on_pace_timer();
 
   static constexpr uint32_t kRefusalsSaid = 16;
   static constexpr uint8_t kHoldInterest = 64;  // until the interest of the account is announced
@@ -193,7 +187,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   std::unique_ptr<router::MatchCache> forwarded_;  // of the same
   std::unique_ptr<const LeafRules> rules_;         // null: join() was not called
   std::string why_;                                // the reason for closing
-  MemberTimer<LeafLink> ping_timer_, announce_timer_, pace_timer_;
+  MemberTimer<LeafLink> ping_timer_, announce_timer_;
   MemberTimer<LeafLink> long_pause_timer_{*this, &LeafLink::resume_links};
   size_t largest_sent_ = 0;
   int64_t last_ping_ns_ = 0;
@@ -204,9 +198,6 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   uint64_t pings_ = 0, pongs_ = 0;
   std::deque<std::pair<uint64_t, std::function<void()>>>
       round_trips_;               // by the number of their PING
-  uint64_t paced_round_ = 0;      // see LinkPacer
-  int64_t answers_until_ns_ = 0;  // the other side may be waiting for an answer
-  bool is_urgent_ = false;        // something was added since the last write that must not wait
   bool has_written_ = false;      // since the last turn of `ping_timer_`
   bool overflows_ = false;        // messages were dropped since the link last had room
   bool joined_ = false;

@@ -13,7 +13,6 @@
 #include "server/broker/link_id.h"
 #include "server/broker/mqtt_subjects.h"
 #include "server/broker/reactor.h"
-#include "server/leaf/interest_updates.h"
 #include "server/leaf/leaf_link.h"
 
 namespace pipit {
@@ -90,7 +89,7 @@ Delivered LeafLink::judge_full(size_t size) {
 void LeafLink::pause_publisher(const Origin& publisher) {
   if (closing_ || publisher.cid == 0 || !paused_.emplace(publisher.cid, publisher).second) return;
   ++stalls_;
-  flush_urgently();
+  reactor_.mark_dirty(*this);
   if ((publisher.cid & kOfLink) != 0 && !long_pause_timer_.armed())
     reactor_.timers().arm(long_pause_timer_, reactor_.after(kLongestLinkPauseNs));
   Reactor& home = *broker_.reactors[publisher.reactor];
@@ -148,8 +147,6 @@ void LeafLink::gather(const proto::Message& message, const net::SlabRef& slab) {
   if (!message.to.empty() || !lies_in(slab, message.subject) ||
       (!message.reply.empty() && !lies_in(slab, message.reply)))
     copy_names();
-  // Inboxes begin with '_', unless a client has chosen another prefix.
-  is_urgent_ |= !message.reply.empty() || kept.to.starts_with('_');
   if (message.reply.starts_with(ReplyMap::kPrefix)) [[unlikely]]
     announce_answers(message.reply);
   reactor_.mark_dirty(*this);
@@ -213,7 +210,7 @@ void LeafLink::send_line(std::string_view text) {
   if (closing_ || send_before_tls(text)) return;
   write_gathered();
   outbound_.next().append(text, reactor_.chunks());
-  flush_urgently();
+  reactor_.mark_dirty(*this);
 }
 
 void LeafLink::send_error(std::string_view text) {
@@ -230,34 +227,13 @@ void LeafLink::fail(std::string_view text, proto::CloseReason reason) {
   close(reason);
 }
 
-// At the end of this turn.
-void LeafLink::flush_urgently() {
-  is_urgent_ = true;
-  reactor_.mark_dirty(*this);
-}
-
 void LeafLink::flush() {
   if (finished_) return;
   write_gathered();
   gathered_.slab.reset();
-  if (waits_for_more()) return;
-  is_urgent_ = false;
   flush_written();
   if (!paused_.empty() && outbound_.pending() <= pause_limit()) resume_publishers();
 }
-
-bool LeafLink::waits_for_more() {
-  const int64_t now = reactor_.now_ns();
-  if (is_urgent_ || closing_ || blocked_ || outbound_.empty() || now < answers_until_ns_)
-    return false;
-  const int64_t until_ns =
-      InterestUpdates::of(reactor_).link_pacer().wait_until_ns(paced_round_, now);
-  if (until_ns != 0 && !pace_timer_.armed()) reactor_.timers().arm(pace_timer_, until_ns);
-  return until_ns != 0;
-}
-
-// After the messages of this turn, which then leave with the same write.
-void LeafLink::on_pace_timer() { reactor_.mark_dirty(*this); }
 
 void LeafLink::flush_written() {
   if (finished_ || outbound_.empty()) return;
@@ -288,7 +264,6 @@ void LeafLink::look_at_progress() {
 
 void LeafLink::on_room() {
   progress_ns_ = reactor_.now_ns();
-  is_urgent_ = true;
   flush();
 }
 

@@ -167,10 +167,7 @@ void MqttConnection::flush() {
     if (kept_ != nullptr && kept_->has_work && !closing_) tend_queue();
   }
   if (finished_) return;
-  if (!outbound_.empty()) {
-    write_pending();
-    reactor_.gatherer().wrote(last_read_ns_, reactor_.now_ns());
-  }
+  if (!outbound_.empty()) write_pending();
   last_slab_.reset();
   last_body_ = nullptr;
   // In the next turn, as others have work, too.

@@ -317,7 +317,6 @@ void Connection::flush() {
   }
   if (std::exchange(flushed_msgs_, traffic_.out_msgs) != traffic_.out_msgs)
     last_activity_ns_ = reactor_.now_ns();
-  reactor_.gatherer().wrote(last_read_ns_, reactor_.now_ns());
   if (late_ != nullptr) {
     late_->receipts.wrote(had - outbound_.pending());
     if (reads_too_slowly()) unjudged_max_ = 0;

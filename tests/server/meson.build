@@ -4,10 +4,10 @@ if not only_threads
   server_test_files += files(
     'abuse_guard_test.cc', 'borders_test.cc', 'config_accounts_test.cc', 'config_listeners_test.cc',
     'config_mqtt_test.cc', 'config_encoding_test.cc', 'config_origins_test.cc', 'config_parser_test.cc', 'config_test.cc', 'connection_test.cc',
-    'cpu_count_test.cc', 'cpu_meter_test.cc', 'domain_prefix_test.cc', 'flags_test.cc', 'gatherer_test.cc',
+    'cpu_count_test.cc', 'cpu_meter_test.cc', 'domain_prefix_test.cc', 'flags_test.cc',
     'handed_over_test.cc', 'identity_test.cc', 'inbound_test.cc', 'conflation_queue_test.cc', 'monitor_query_test.cc', 'nkey_test.cc',
     'outbound_test.cc', 'permission_set_test.cc', 'read_file_test.cc', 'shared_frames_test.cc', 'shared_text_test.cc', 'subscriptions_test.cc',
-    'link_pacer_test.cc', 'read_receipts_test.cc', 'system_time_zone_test.cc',
+    'read_receipts_test.cc', 'system_time_zone_test.cc',
     'message_run_test.cc', 'message_trace_test.cc', 'trace_request_test.cc', 'trace_test.cc',
     '../monitor/figures_test.cc')
   if sodium.found()

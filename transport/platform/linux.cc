@@ -4,7 +4,6 @@
 #include <poll.h>
 #include <sched.h>
 #include <sys/eventfd.h>
-#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -64,8 +63,6 @@ void Wake::clear() const {
 
 // Against POSIX, Linux applies it to the calling thread alone.
 void lower_thread_priority(int niceness) { setpriority(PRIO_PROCESS, 0, niceness); }
-
-void make_sleep_precise() { prctl(PR_SET_TIMERSLACK, 1); }
 
 uint32_t allowed_cpus() {
   cpu_set_t set;

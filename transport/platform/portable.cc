@@ -80,8 +80,6 @@ void lower_thread_priority(int) {
 #endif
 }
 
-void make_sleep_precise() {}
-
 uint32_t allowed_cpus() {
 #if UV_VERSION_HEX >= 0x012c00
   return uv_available_parallelism();

@@ -1,7 +1,6 @@
-// Signals, priority and sleep of the calling thread. Nothing here changes other threads of the program.
+// Signals and priority of the calling thread. Nothing here changes other threads of the program.
 #pragma once
 #include <cstddef>
-#include <cstdint>
 
 namespace pipit::net {
 
@@ -19,9 +18,5 @@ class SignalsBlocked {
 
 // Linux sets this nice value, macOS a lower class of service. Other systems have neither for a single thread.
 void lower_thread_priority(int niceness);
-
-// It may take a little longer, and on Linux 50 us longer unless the thread has called make_sleep_precise().
-void sleep_ns(int64_t ns);
-void make_sleep_precise();
 
 }  // namespace pipit::net

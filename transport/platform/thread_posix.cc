@@ -1,6 +1,5 @@
 #include <pthread.h>
 #include <signal.h>
-#include <time.h>
 
 #include <initializer_list>
 
@@ -19,13 +18,6 @@ SignalsBlocked::SignalsBlocked() {
 
 SignalsBlocked::~SignalsBlocked() {
   pthread_sigmask(SIG_SETMASK, reinterpret_cast<sigset_t*>(mask_before_), nullptr);
-}
-
-void sleep_ns(int64_t ns) {
-  timespec span{};
-  span.tv_sec = static_cast<time_t>(ns / 1'000'000'000);
-  span.tv_nsec = static_cast<long>(ns % 1'000'000'000);
-  nanosleep(&span, nullptr);
 }
 
 }  // namespace pipit::net
