@@ -7,35 +7,36 @@
 
 namespace pipit::proto {
 
-// Arguments are short: a call of memcpy for each would cost more than the copies, and so would one of
-// this. Two loads that overlap cover every size up to twice theirs.
+// Copies kWord to 2 * kWord bytes by two loads that may overlap.
+template <size_t kWord>
+[[gnu::always_inline]] inline void copy_overlapping(char* out, const char* from, size_t size) {
+  std::memcpy(out, from, kWord);
+  std::memcpy(out + size - kWord, from + size - kWord, kWord);
+}
+
+// Arguments are short: a call of memcpy for each would cost more than the copies, and so would one of this.
 [[gnu::always_inline]] inline char* put_short(char* out, std::string_view text) {
   const size_t n = text.size();
-  const char* const from = text.data();
-  const auto copy_overlapping = [=](auto word) {
-    decltype(word) first, last;
-    std::memcpy(&first, from, sizeof(word));
-    std::memcpy(&last, from + n - sizeof(word), sizeof(word));
-    std::memcpy(out, &first, sizeof(word));
-    std::memcpy(out + n - sizeof(word), &last, sizeof(word));
-  };
-  if (n > 16) {
-    std::memcpy(out, from, n);
-  } else if (n >= 8) {
-    copy_overlapping(uint64_t{});
+  if (n >= 8) {
+    if (n <= 16)
+      copy_overlapping<8>(out, text.data(), n);
+    else if (n <= 32)
+      copy_overlapping<16>(out, text.data(), n);
+    else
+      std::memcpy(out, text.data(), n);
   } else if (n >= 4) {
-    copy_overlapping(uint32_t{});
+    copy_overlapping<4>(out, text.data(), n);
   } else if (n >= 2) {
-    copy_overlapping(uint16_t{});
+    copy_overlapping<2>(out, text.data(), n);
   } else if (n == 1) {
-    *out = *from;
+    *out = text.front();
   }
   return out + n;
 }
 
 // A text whose size the compiler knows: a store or two.
 template <size_t N>
-inline char* put_literal(char* out, const char (&text)[N]) {
+[[gnu::always_inline]] inline char* put_literal(char* out, const char (&text)[N]) {
   std::memcpy(out, text, N - 1);
   return out + N - 1;
 }

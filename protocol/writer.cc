@@ -11,30 +11,11 @@ namespace {
 constexpr std::string_view kStatusLine = "NATS/1.0 503\r\n";
 constexpr std::string_view kSubjectKey = "Nats-Subject: ";
 
-[[gnu::always_inline]] inline char* put_route(char* out, std::string_view subject,
-                                              std::string_view sid, std::string_view reply) {
-  out = put_short(out, subject);
-  *out++ = ' ';
-  out = put_short(out, sid);
-  *out++ = ' ';
-  if (!reply.empty()) {
-    out = put_short(out, reply);
-    *out++ = ' ';
-  }
-  return out;
-}
-
 size_t no_responders_block_size(std::string_view subject) {
   return kStatusLine.size() + kSubjectKey.size() + subject.size() + 2 * kCrlf.size();
 }
 
 }  // namespace
-
-char* write_msg_line(char* out, std::string_view subject, std::string_view sid,
-                     std::string_view reply, std::string_view size_text) {
-  out = put_route(put_literal(out, "MSG "), subject, sid, reply);
-  return put_literal(put_short(out, size_text), "\r\n");
-}
 
 char* write_hmsg_line(char* out, std::string_view subject, std::string_view sid,
                       std::string_view reply, std::string_view header_size_text,

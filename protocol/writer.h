@@ -9,6 +9,8 @@
 #include <string>
 #include <string_view>
 
+#include "protocol/put_text.h"
+
 namespace pipit::proto {
 
 inline constexpr std::string_view kPing = "PING\r\n";
@@ -16,13 +18,31 @@ inline constexpr std::string_view kPong = "PONG\r\n";
 inline constexpr std::string_view kOk = "+OK\r\n";
 inline constexpr std::string_view kCrlf = "\r\n";
 
+// What MSG and HMSG lines share: "<subject> <sid> [reply] ".
+[[gnu::always_inline]] inline char* put_route(char* out, std::string_view subject,
+                                              std::string_view sid, std::string_view reply) {
+  out = put_short(out, subject);
+  *out++ = ' ';
+  out = put_short(out, sid);
+  *out++ = ' ';
+  if (!reply.empty()) {
+    out = put_short(out, reply);
+    *out++ = ' ';
+  }
+  return out;
+}
+
 // MSG <subject> <sid> [reply] <size>CRLF, without the payload. An empty reply is left out.
 inline size_t msg_line_size(std::string_view subject, std::string_view sid, std::string_view reply,
                             std::string_view size_text) {
   return 4 + subject.size() + 1 + sid.size() + 1 + reply.size() + 1 + size_text.size() + 2;
 }
-char* write_msg_line(char* out, std::string_view subject, std::string_view sid,
-                     std::string_view reply, std::string_view size_text);
+[[gnu::always_inline]] inline char* write_msg_line(char* out, std::string_view subject,
+                                                   std::string_view sid, std::string_view reply,
+                                                   std::string_view size_text) {
+  out = put_route(put_literal(out, "MSG "), subject, sid, reply);
+  return put_literal(put_short(out, size_text), "\r\n");
+}
 
 // HMSG <subject> <sid> [reply] <header size> <total size>CRLF.
 inline size_t hmsg_line_size(std::string_view subject, std::string_view sid, std::string_view reply,

@@ -46,9 +46,8 @@ SubscriptionRecord& Subscriptions::add(std::string_view subject, std::string_vie
                                               static_cast<uint16_t>(queue.size()),
                                               static_cast<uint16_t>(sid.size())};
   char* text = reinterpret_cast<char*>(sub + 1);
-  std::memcpy(text, subject.data(), subject.size());
-  if (!queue.empty()) std::memcpy(text + subject.size(), queue.data(), queue.size());
-  std::memcpy(text + subject.size() + queue.size(), sid.data(), sid.size());
+  for (const std::string_view part : {sid, queue, subject})
+    text = std::copy(part.begin(), part.end(), text);
   if (free_.empty()) {
     sub->slot = static_cast<uint32_t>(slots_.size());
     slots_.push_back(sub);

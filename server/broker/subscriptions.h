@@ -14,7 +14,7 @@
 
 namespace pipit {
 
-// Header of a block; subject, queue and sid stand behind it.
+// Header of a block. The sid follows it first, because every delivery reads both; then the queue and the subject.
 struct SubscriptionRecord {
   uint64_t delivered;
   uint64_t max;  // auto-unsubscribe after so many; 0: never
@@ -23,10 +23,10 @@ struct SubscriptionRecord {
   uint16_t subject_size, queue_size, sid_size;
   uint16_t members = 1;  // of a leaf link's queue group: as many as are at its other end, or 65535
 
-  std::string_view subject() const { return {text(), subject_size}; }
+  std::string_view subject() const { return {text() + sid_size + queue_size, subject_size}; }
   std::string_view queue() const { return router::queue_of(group()); }
-  std::string_view group() const { return {text() + subject_size, queue_size}; }  // as in the trie
-  std::string_view sid() const { return {text() + subject_size + queue_size, sid_size}; }
+  std::string_view group() const { return {text() + sid_size, queue_size}; }  // as in the trie
+  std::string_view sid() const { return {text(), sid_size}; }
 
  private:
   const char* text() const { return reinterpret_cast<const char*>(this + 1); }

@@ -67,7 +67,8 @@ OutboundQueue& Outbound::queue(ChunkPool& pool) {
   return *queue_;
 }
 
-char* Outbound::room(size_t size, ChunkPool& pool) {
+char* Outbound::make_room(size_t size, ChunkPool& pool) {
+  end_copying();
   OutboundQueue& q = queue(pool);
   if (q.open == nullptr || q.open->capacity - q.open->used < size) {
     if (q.open != nullptr) {
@@ -77,21 +78,21 @@ char* Outbound::room(size_t size, ChunkPool& pool) {
     }
     q.open = pool.take(size, q.size_class);
   }
-  return q.open->bytes() + q.open->used;
+  cursor_ = q.open->bytes() + q.open->used;
+  chunk_end_ = q.open->bytes() + q.open->capacity;
+  if (q.parts.size() == q.head || q.parts.back().chunk != q.open) {
+    q.parts.push_back({cursor_, 0, 0, 0, q.open, {}});
+    ++q.open->parts;
+  }
+  return cursor_;
 }
 
-void Outbound::commit(size_t size) {
+void Outbound::end_copying() {
+  if (cursor_ == nullptr) return;
   OutboundQueue& q = *queue_;
-  char* begin = q.open->bytes() + q.open->used;
-  q.open->used += static_cast<uint32_t>(size);
-  pending_ += size;
-  if (q.parts.size() > q.head && q.parts.back().chunk == q.open &&
-      q.parts.back().data + q.parts.back().size == begin) {
-    q.parts.back().size += static_cast<uint32_t>(size);
-    return;
-  }
-  q.parts.push_back({begin, static_cast<uint32_t>(size), 0, 0, q.open, {}});
-  ++q.open->parts;
+  q.parts.back().size = static_cast<uint32_t>(cursor_ - q.parts.back().data);
+  q.open->used = static_cast<uint32_t>(cursor_ - q.open->bytes());
+  cursor_ = chunk_end_ = nullptr;
 }
 
 void Outbound::append(std::string_view text, ChunkPool& pool) {
@@ -114,6 +115,7 @@ bool Outbound::begin_text(const net::SlabRef& sheet, std::string_view text, Chun
 
 OutboundPart* Outbound::add(const net::SlabRef& slab, std::string_view data, ChunkPool& pool) {
   if (data.empty()) return nullptr;
+  end_copying();
   OutboundQueue& q = queue(pool);
   q.parts.push_back({data.data(), static_cast<uint32_t>(data.size()), q.pins.add(slab), 0, nullptr,
                      slab.share()});
@@ -124,6 +126,7 @@ OutboundPart* Outbound::add(const net::SlabRef& slab, std::string_view data, Chu
 bool Outbound::flush(net::ByteStream& stream, ChunkPool& pool) {
   constexpr size_t kMaxParts = 1024;  // IOV_MAX
   while (pending_ > 0) {
+    end_copying();
     std::array<iovec, kMaxParts> vec;
     const OutboundQueue& q = *queue_;
     const size_t count = std::min(q.parts.size() - q.head, kMaxParts);
@@ -141,6 +144,7 @@ bool Outbound::flush(net::ByteStream& stream, ChunkPool& pool) {
 }
 
 void Outbound::consume(size_t taken, ChunkPool& pool) {
+  end_copying();  // of text that was added during the write
   OutboundQueue& q = *queue_;
   pending_ -= taken;
   q.marked -= std::min(taken, q.marked);
@@ -170,6 +174,7 @@ void Outbound::consume(size_t taken, ChunkPool& pool) {
 
 void Outbound::clear(ChunkPool& pool) {
   pending_ = 0;
+  cursor_ = chunk_end_ = nullptr;
   if (queue_ == nullptr) return;
   OutboundQueue& q = *queue_;
   for (size_t i = q.head; i < q.parts.size(); ++i) {

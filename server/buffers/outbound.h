@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "pipit/result.h"
 #include "transport/byte_stream.h"
 #include "transport/slab.h"
 
@@ -113,8 +114,15 @@ class Outbound {
   // Some of that is not sent yet.
   bool marked() const { return queue_ != nullptr && queue_->marked > 0; }
   // `size` contiguous bytes at the end; commit() says how many were used. Nothing between the two.
-  char* room(size_t size, ChunkPool& pool);
-  void commit(size_t size);
+  // Requires: size > 0.
+  char* room(size_t size, ChunkPool& pool) {
+    PIPIT_ASSERT(size > 0);
+    return size <= static_cast<size_t>(chunk_end_ - cursor_) ? cursor_ : make_room(size, pool);
+  }
+  void commit(size_t size) {
+    cursor_ += size;
+    pending_ += size;
+  }
   void append(std::string_view text, ChunkPool& pool);
   // Better copied than sliced: it is small, or the slabs that slices hold would outweigh what is
   // pending.
@@ -143,6 +151,8 @@ class Outbound {
   void clear(ChunkPool& pool);
 
  private:
+  char* make_room(size_t size, ChunkPool& pool);
+  void end_copying();
   void consume(size_t taken, ChunkPool& pool);
   OutboundQueue& queue(ChunkPool& pool);
   OutboundPart* add(const net::SlabRef& slab, std::string_view data, ChunkPool& pool);
@@ -150,6 +160,9 @@ class Outbound {
 
   std::unique_ptr<OutboundQueue> queue_;
   size_t pending_ = 0;
+  // While text is copied, the last part of the queue ends at cursor_, and end_copying() brings its size and that of its
+  // chunk up to date. So a message touches neither the queue nor the chunk's header. Null at other times.
+  char *cursor_ = nullptr, *chunk_end_ = nullptr;
 };
 
 }  // namespace pipit

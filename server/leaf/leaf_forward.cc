@@ -55,8 +55,8 @@ void LeafLink::forward(const Outgoing& message) {
   Outbound& out = outbound_.next();
   char* const begin = out.room(
       proto::leaf_message_size(message.subject, message.reply, groups, header_size, size), chunks);
-  const char* const end = proto::write_leaf_message(begin, message.subject, message.reply, groups,
-                                                    header_size, size);
+  const char* const end =
+      proto::write_leaf_message(begin, message.subject, message.reply, groups, header_size, size);
   out.commit(static_cast<size_t>(end - begin));
   for (const std::string_view part : {headers, message.bytes, proto::kCrlf})
     out.append(part, chunks);

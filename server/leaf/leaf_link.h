@@ -197,9 +197,9 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   uint32_t refusals_ = 0;      // of subscriptions, as far as they were reported
   uint64_t pings_ = 0, pongs_ = 0;
   std::deque<std::pair<uint64_t, std::function<void()>>>
-      round_trips_;               // by the number of their PING
-  bool has_written_ = false;      // since the last turn of `ping_timer_`
-  bool overflows_ = false;        // messages were dropped since the link last had room
+      round_trips_;           // by the number of their PING
+  bool has_written_ = false;  // since the last turn of `ping_timer_`
+  bool overflows_ = false;    // messages were dropped since the link last had room
   bool joined_ = false;
 };
 

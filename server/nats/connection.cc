@@ -19,6 +19,7 @@ namespace pipit {
 namespace {
 
 constexpr uint8_t kRefusalsSaid = 16;
+constexpr size_t kPrefetchAhead = 192;
 // Proxies cut a WebSocket that is silent for a minute (nginx, HAProxy) or for 30 s.
 constexpr int64_t kWebsocketPingNs = 25 * kNsPerSecond;
 
@@ -97,6 +98,32 @@ Delivered Connection::deliver(const router::SubRef& ref, const proto::Message& m
                               const net::SlabRef& slab, uint64_t origin_cid) {
   SubscriptionRecord* const sub = wanted(ref, message.subject, origin_cid);
   if (sub == nullptr) return Delivered::no;
+  const size_t size = message.payload.size();
+  const size_t bound =
+      proto::msg_line_size(message.subject, sub->sid(), message.reply, message.size_text) + size +
+      2;
+  if (message.header_size > 0 || size > kInlinePayloadMax ||
+      outbound_.pending() + bound > unjudged_max_ || reactor_.tracing()) [[unlikely]]
+    return deliver_any(ref, *sub, message, slab);
+  char* const begin = outbound_.room(bound, reactor_.chunks());
+  // The processor's own prefetcher follows only a few buffers at a time.
+  __builtin_prefetch(begin + kPrefetchAhead, 1);
+  __builtin_prefetch(begin + kPrefetchAhead + 64, 1);
+  __builtin_prefetch(begin + kPrefetchAhead + 128, 1);
+  char* out =
+      proto::write_msg_line(begin, message.subject, sub->sid(), message.reply, message.size_text);
+  out = proto::put_literal(proto::put_short(out, message.payload), "\r\n");
+  outbound_.commit(static_cast<size_t>(out - begin));
+  count_out(*sub, message.reply, size, account_traffic());
+  given();
+  return Delivered::yes;
+}
+
+// Also with headers, a large payload, a trace, or for a client that is behind.
+[[gnu::noinline]] Delivered Connection::deliver_any(const router::SubRef& ref,
+                                                    SubscriptionRecord& sub,
+                                                    const proto::Message& message,
+                                                    const net::SlabRef& slab) {
   const bool with_headers = message.header_size > 0 && wants_.headers;
   // The header block in front, unless it lies elsewhere.
   const bool apart = with_headers && message.block_apart != nullptr;
@@ -109,13 +136,13 @@ Delivered Connection::deliver(const router::SubRef& ref, const proto::Message& m
   if (message.header_size > 0 && !with_headers)
     size_text = {digits, static_cast<size_t>(proto::write_uint(digits, size) - digits)};
   const size_t line_bound =
-      with_headers ? proto::hmsg_line_size(message.subject, sub->sid(), message.reply,
+      with_headers ? proto::hmsg_line_size(message.subject, sub.sid(), message.reply,
                                            message.header_size_text, size_text)
-                   : proto::msg_line_size(message.subject, sub->sid(), message.reply, size_text);
+                   : proto::msg_line_size(message.subject, sub.sid(), message.reply, size_text);
 
   Delivered result = Delivered::yes;
   if (outbound_.pending() + line_bound + size + 2 > unjudged_max_) [[unlikely]] {
-    if (late_ != nullptr && keep_late(ref, *sub, message)) return result;
+    if (late_ != nullptr && keep_late(ref, sub, message)) return result;
     result = judge_with(line_bound + size + 2);
     if (result == Delivered::no) return result;
   }
@@ -125,9 +152,9 @@ Delivered Connection::deliver(const router::SubRef& ref, const proto::Message& m
   char* begin = outbound_.room(line_bound + (copy ? size + 2 : 0), chunks);
   char* out =
       with_headers
-          ? proto::write_hmsg_line(begin, message.subject, sub->sid(), message.reply,
+          ? proto::write_hmsg_line(begin, message.subject, sub.sid(), message.reply,
                                    message.header_size_text, size_text)
-          : proto::write_msg_line(begin, message.subject, sub->sid(), message.reply, size_text);
+          : proto::write_msg_line(begin, message.subject, sub.sid(), message.reply, size_text);
   if (reactor_.tracing()) [[unlikely]] {
     // Without its line end.
     trace("->>", {std::string_view(begin, static_cast<size_t>(out - begin) - 2)});
@@ -151,7 +178,7 @@ Delivered Connection::deliver(const router::SubRef& ref, const proto::Message& m
     outbound_.slice(slab, payload, chunks);
     outbound_.append(proto::kCrlf, chunks);
   }
-  count_out(*sub, message.reply, size, account_traffic());
+  count_out(sub, message.reply, size, account_traffic());
   given();
   return result;
 }

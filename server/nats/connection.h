@@ -94,11 +94,13 @@ class Connection final : public SocketEndpoint<Connection> {
   void await_receipt();
   void take_receipt();  // a PONG has come
 
+  Delivered deliver_any(const router::SubRef& ref, SubscriptionRecord& sub,
+                        const proto::Message& message, const net::SlabRef& slab);
   Delivered judge_with(size_t more);
   // For a client that judge() has found to be behind. `pending`: bytes that wait for it.
   Delivered how_far_behind(size_t pending);
   // After a message did. What is flushed inside a turn is still in the cache.
-  void given() {
+  [[gnu::always_inline]] void given() {
     reactor_.mark_dirty(*this);
     if (outbound_.pending() >= (compresses_ ? kEarlyDeflate : kEarlyFlush) && !blocked_) flush();
   }
