@@ -91,7 +91,7 @@ void Server::Impl::on_accounts_changed() {
 }
 
 std::string Server::Impl::guard_consumer(const std::string& account, std::string_view stream,
-                                         std::string_view consumer, std::string_view) {
+                                         std::string_view consumer) {
   const std::shared_ptr<const Settings> settings = broker_.settings();
   for (const LeafRemote& remote : settings->options.leafnodes.remotes)
     if (consumer == kOutboxConsumer && !remote.outbox.subjects.empty() &&

@@ -71,7 +71,7 @@ class Server::Impl final : private BrokerOwner {
   void on_accounts_changed() override;
   void on_last_client_gone() override;
   std::string guard_consumer(const std::string& account, std::string_view stream,
-                             std::string_view consumer, std::string_view reply) override;
+                             std::string_view consumer) override;
 
   ReactorLoop& least_loaded();
   void place(Arrival&& arrival);

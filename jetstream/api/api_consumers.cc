@@ -241,8 +241,7 @@ ApiOutcome Api::consumer_delete(ApiCall& call) {
   if (ApiOutcome missing = find(call, stream, consumer)) return missing;
   if (settings_.consumer_guard && !call.by_server) {
     ApiError refusal = api_error(JsErr::bad_request);
-    refusal.description =
-        settings_.consumer_guard(settings_.account, call.stream, call.consumer, call.reply);
+    refusal.description = settings_.consumer_guard(settings_.account, call.stream, call.consumer);
     if (!refusal.description.empty()) return refusal;
   }
   if (ApiOutcome fault = consumers_.remove(stream, consumer)) return fault;

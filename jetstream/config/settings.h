@@ -73,7 +73,7 @@ struct Settings {
   // [the worker] Why a client may not delete a consumer, because a part of the server depends on that consumer; empty: it
   // may. Null: each consumer may be deleted.
   std::function<std::string(const std::string& account, std::string_view stream,
-                            std::string_view consumer, std::string_view reply)>
+                            std::string_view consumer)>
       consumer_guard;
 };
 

@@ -21,7 +21,7 @@ class BrokerOwner {
   virtual void on_last_client_gone() = 0;
   // [not a reactor] See js::Settings::consumer_guard.
   virtual std::string guard_consumer(const std::string& account, std::string_view stream,
-                                     std::string_view consumer, std::string_view reply) = 0;
+                                     std::string_view consumer) = 0;
 };
 
 // The part of a server that decides about logins.
