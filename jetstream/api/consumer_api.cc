@@ -21,16 +21,11 @@ constexpr size_t kNameLetters = 8;
 std::optional<ApiError> check_partition(const StreamSetup& stream, const ConsumerConfig& config) {
   if (stream.config.retention != Retention::workqueue || !config.is_counted()) return {};
   const std::vector<std::string> wanted = config.filters();
-  for (const ConsumerRef& other : stream.consumers->all()) {
-    if (!other->rules().is_counted() || other->name() == config.name) continue;
-    if (wanted.empty()) return api_error(JsErr::consumer_wq_multiple_unfiltered);
-    const std::vector<std::string> taken = other->filter().patterns();
-    for (const std::string& filter : wanted)
-      if (taken.empty() || std::any_of(taken.begin(), taken.end(), [&](const std::string& each) {
-            return proto::collide(filter, each);
-          }))
-        return api_error(JsErr::consumer_wq_not_unique);
-  }
+  if (wanted.empty() && stream.consumers->has_overlap(">", config.name))
+    return api_error(JsErr::consumer_wq_multiple_unfiltered);
+  for (const std::string& filter : wanted)
+    if (stream.consumers->has_overlap(filter, config.name))
+      return api_error(JsErr::consumer_wq_not_unique);
   return {};
 }
 

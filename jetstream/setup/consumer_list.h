@@ -3,8 +3,11 @@
 #pragma once
 #include <algorithm>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -45,7 +48,10 @@ class ConsumerList {
   void put(ConsumerRef consumer) {
     const std::lock_guard lock(mutex_);
     const auto at = place(consumer->name());
-    if (at != all_.end() && (*at)->name() == consumer->name())
+    const bool is_known = at != all_.end() && (*at)->name() == consumer->name();
+    if (is_known) remove_filters(**at);
+    add_filters(*consumer);
+    if (is_known)
       *at = std::move(consumer);
     else
       all_.insert(at, std::move(consumer));
@@ -53,10 +59,16 @@ class ConsumerList {
   void remove(std::string_view name) {
     const std::lock_guard lock(mutex_);
     const auto at = place(name);
-    if (at != all_.end() && (*at)->name() == name) all_.erase(at);
+    if (at == all_.end() || (*at)->name() != name) return;
+    remove_filters(**at);
+    all_.erase(at);
   }
+  // True if a counted consumer with another name than `except` may want a message that matches `filter`.
+  bool has_overlap(std::string_view filter, std::string_view except);
 
  private:
+  void add_filters(const ConsumerSetup& consumer);
+  void remove_filters(const ConsumerSetup& consumer);
   std::vector<ConsumerRef>::const_iterator place(std::string_view name) const {
     return std::lower_bound(
         all_.begin(), all_.end(), name,
@@ -68,6 +80,8 @@ class ConsumerList {
 
   mutable std::mutex mutex_;
   std::vector<ConsumerRef> all_;
+  // The filters of counted consumers. Made by the first has_overlap(), so only work queues have it.
+  std::optional<std::multimap<std::string, const ConsumerSetup*>> by_filter_;
   std::weak_ptr<const ConsumerRules> latest_rules_;
 };
 

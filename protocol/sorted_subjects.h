@@ -1,0 +1,30 @@
+// Searches a sorted map or multimap whose keys are subjects, with or without wildcards. Pure.
+//
+// The search jumps over the keys that differ from the pattern in a token. So it costs a few lookups for each branch that
+// a wildcard opens, however many keys lie below the other branches.
+#pragma once
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace pipit::proto {
+
+// Nothing if `key` and `pattern` have a subject in common. Otherwise a text above `key`, below which no key has one;
+// empty if no greater key has one.
+std::optional<std::string> skip_unless_colliding(std::string_view key, std::string_view pattern);
+
+// Calls `visit(entry)` in the order of the keys for those that have a subject in common with `pattern`, until it returns
+// true. Returns whether it did.
+template <class Map, class Visit>
+bool find_colliding(const Map& sorted, std::string_view pattern, const Visit& visit) {
+  for (auto at = sorted.begin(); at != sorted.end();) {
+    const std::optional<std::string> next = skip_unless_colliding(at->first, pattern);
+    if (!next && visit(*at)) return true;
+    if (next && next->empty()) break;
+    ++at;
+    if (next && at != sorted.end() && at->first < *next) at = sorted.lower_bound(*next);
+  }
+  return false;
+}
+
+}  // namespace pipit::proto
