@@ -1,7 +1,6 @@
 #include "server/tokens/jwt.h"
 
 #include <algorithm>
-#include <chrono>
 #include <initializer_list>
 #include <optional>
 #include <utility>
@@ -12,6 +11,7 @@
 #include "protocol/json_writer.h"
 #include "protocol/quote.h"
 #include "server/crypto/identity.h"
+#include "transport/platform/clock.h"
 
 namespace pipit::jwt {
 namespace {
@@ -210,10 +210,7 @@ std::string encode(const Claims& claims, const nkey::KeyPair& issuer, int64_t no
   return token.append(".").append(signature);
 }
 
-int64_t unix_seconds() {
-  using namespace std::chrono;
-  return duration_cast<seconds>(system_clock::now().time_since_epoch()).count();
-}
+int64_t unix_seconds() { return net::unix_clock_ns() / 1'000'000'000; }
 
 bool holds_at(const Claims& claims, int64_t now) {
   return (claims.expires == 0 || now <= claims.expires) &&

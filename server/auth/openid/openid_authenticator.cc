@@ -12,6 +12,7 @@
 #include "server/broker/broker.h"
 #include "server/tokens/openid/claim_template.h"
 #include "transport/loop.h"
+#include "transport/platform/clock.h"
 
 namespace pipit {
 namespace {
@@ -51,9 +52,7 @@ AuthResult turned_away(std::string reason) {
   return {AuthResult::Kind::denied, {}, std::move(reason)};
 }
 
-double token_time_s() {
-  return std::chrono::duration<double>(std::chrono::system_clock::now().time_since_epoch()).count();
-}
+double token_time_s() { return static_cast<double>(net::unix_clock_ns()) / 1e9; }
 
 // NATS's own tokens are for others.
 std::string_view token_in(const proto::Connect& connect) {

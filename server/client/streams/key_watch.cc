@@ -10,6 +10,7 @@
 
 #include "server/buffers/content_hash.h"
 #include "server/client/jetstream_calls.h"
+#include "transport/platform/clock.h"
 
 namespace pipit {
 namespace {
@@ -47,8 +48,7 @@ ConsumerConfig KeyWatch::consumer() const {
   if (options_.updates_only) {
     // The consumer is made a little later. What is written until then is new as well.
     config.deliver = DeliverFrom::time;
-    config.start_time =
-        std::chrono::time_point_cast<std::chrono::nanoseconds>(std::chrono::system_clock::now());
+    config.start_time = StoredTime(std::chrono::nanoseconds(net::unix_clock_ns()));
   }
   if (options_.from_revision > 0) {
     config.deliver = DeliverFrom::sequence;
