@@ -3,6 +3,7 @@
 #include <mutex>
 #include <utility>
 
+#include "protocol/sorted_subjects.h"
 #include "protocol/subject.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/own_copy.h"
@@ -71,10 +72,10 @@ std::vector<RetainedRef> Retained::find(std::string_view pattern) const {
       matching.push_back(found->second);
     return matching;
   }
-  const std::string_view prefix = proto::literal_prefix(pattern);
-  for (auto at = by_subject_.lower_bound(prefix);
-       at != by_subject_.end() && at->first.starts_with(prefix); ++at)
-    if (proto::matches(pattern, at->first)) matching.push_back(at->second);
+  proto::find_colliding(by_subject_, pattern, [&](const auto& entry) {
+    if (proto::matches(pattern, entry.first)) matching.push_back(entry.second);
+    return false;
+  });
   return matching;
 }
 
