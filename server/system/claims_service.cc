@@ -46,6 +46,7 @@ jwt::HubAccounts::Link ClaimsService::link_to_hub() {
         });
   };
   link.inbox = "$SYS._INBOX." + broker_.server_id + ".claims.";
+  link.system_account = broker_.settings()->system_account();
   return link;
 }
 

@@ -189,11 +189,15 @@ def test_a_deleted_account_leaves_a_cache():
 
 
 def test_an_account_that_was_deleted_while_the_link_was_down_leaves_a_cache():
-    """A preloaded account stays, although the hub does not know it either."""
+    """A preloaded account stays, although the hub does not know it. So does one whose file the hub cannot read."""
     local = {NOBODY: account_jwt(OPERATOR, NOBODY)}
-    for pair in pairs({SHOP: SHOP_JWT, PRICES: PRICES_JWT}, local, types=["cache"], minor=ANSWERS_EVERY_LOOKUP):
+    at_hub = {SHOP: SHOP_JWT, PRICES: PRICES_JWT}
+    for pair in pairs(at_hub, local, types=["cache"], timeout="5s", minor=ANSWERS_EVERY_LOOKUP):
         equal([log_in(pair.front, account) for account in (SHOP, PRICES, NOBODY)], ["PONG"] * 3)
         pair.line.cut()
+        unreadable = pair.hub.folder / "jwt" / f"{PRICES.public}.jwt"
+        unreadable.unlink()
+        unreadable.mkdir()
         pair.push(jwt("", OPERATOR, OPERATOR.public, {"accounts": [SHOP.public]}), "DELETE")
         pair.line.heal()
         pair.front.wait_log(f"the hub does not know the account {SHOP.public} any more")

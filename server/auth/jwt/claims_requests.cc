@@ -98,6 +98,8 @@ void ClaimsRequests::answer(std::string_view subject, const std::string& body, c
   if (const std::string account(account_in(subject, kLookupOf)); !account.empty()) {
     Result<std::string> token = std::string();
     if (nkey::is_public(account, nkey::Kind::account)) token = accounts_.resolver().fetch(account);
+    // An empty answer makes a cache drop the account. A failed read, or a miss of another cache, proves nothing.
+    if (!token && (is_cache() || token.error().code != Errc::not_found)) return;
     return send({false, token ? token.value() : std::string()});
   }
   Reply list{true, ",\"data\":"};

@@ -113,7 +113,8 @@ void HubAccounts::take_answer(const std::string& topic, std::string_view body) {
   } else if (!body.empty()) {
     finish(topic, keep(topic, std::string(body)));
   } else if (const auto found = lookups_.find(topic); found != lookups_.end()) {
-    if (!std::exchange(found->second.has_denial, true))
+    // No login waits for a refresh, so other servers get the whole timeout.
+    if (!std::exchange(found->second.has_denial, true) && !found->second.is_refresh)
       fail_after(kAfterDenialNs, topic, found->second.number);
   }
 }
@@ -150,7 +151,7 @@ void HubAccounts::fail_after(int64_t delay_ns, const std::string& account, uint6
 }
 
 void HubAccounts::drop(const std::string& account) {
-  if (accounts_.is_preloaded(account)) return;
+  if (account == link_.system_account || accounts_.is_preloaded(account)) return;
   const Result<void> removed = accounts_.remove(account);
   accounts_.warn("the hub does not know the account " + account +
                  " any more: " + (removed ? "it is deleted from the cache" : removed.error().text));

@@ -29,6 +29,7 @@ class HubAccounts final : public ClaimAccounts::Hub {
     std::function<bool()> configured;  // whether the system account has a remote
     std::function<void(std::string subject, std::string reply, std::string body)> publish;
     std::string inbox;  // answers go to this prefix and one more token
+    std::string system_account;
   };
 
   HubAccounts(ClaimAccounts& accounts, const ResolverOptions& options, Link link);
