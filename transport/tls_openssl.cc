@@ -32,8 +32,14 @@ constexpr const char* kLibrary = "libssl.so." PIPIT_TEXT_OF(OPENSSL_SHLIB_VERSIO
 // It stays for good: other parts of the program may use it as well.
 std::string find_functions() {
   static uv_lib_t library;
-  if (uv_dlopen(kLibrary, &library) != 0)
-    return std::string("TLS needs OpenSSL: ") + uv_dlerror(&library);
+  int status = uv_dlopen(kLibrary, &library);
+#ifdef __APPLE__
+  // The loader does not look in the folders of Homebrew.
+  for (const std::string prefix : {"/opt/homebrew", "/usr/local"})
+    if (status != 0)
+      status = uv_dlopen((prefix + "/opt/openssl@3/lib/" + kLibrary).c_str(), &library);
+#endif
+  if (status != 0) return std::string("TLS needs OpenSSL: ") + uv_dlerror(&library);
   const char* missing = nullptr;
   const auto find = [&](const char* name) {
     void* function = nullptr;

@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
+#include <filesystem>
 #include <map>
 #include <memory>
 #include <optional>
+#include <system_error>
 #include <utility>
 
 #include "jetstream/config/stream_config_json.h"
@@ -252,6 +254,9 @@ int import_store(const std::string& program, const ImportSource& source, Options
   if (streams.empty()) return fail("there are no streams of a nats-server in " + folder);
   if (const std::string user = find_user_of(folder, streams); !user.empty())
     return fail("the store is in use by " + user + "; stop it first");
+  if (std::error_code none; !std::filesystem::exists("/proc/self/fd", none))
+    std::fprintf(stderr, "%s: this system does not show whether nats-server still uses the store\n",
+                 program.c_str());
   auto secrets = store_secrets(source.nats_config);
   if (!secrets) return fail(secrets.error().text);
   open_accounts(options, streams);

@@ -17,7 +17,8 @@ uint64_t open_files_limit() {
 size_t count_open_descriptors(int first, size_t count) {
   std::array<pollfd, kMaxCountedDescriptors> some{};
   PIPIT_ASSERT(count <= some.size());
-  for (size_t i = 0; i < count; ++i) some[i].fd = first++;
+  // macOS looks at a descriptor only if an event is asked for.
+  for (size_t i = 0; i < count; ++i) some[i] = {first++, POLLIN, 0};
   if (poll(some.data(), static_cast<nfds_t>(count), 0) < 0) return 0;
   const auto is_closed = [](const pollfd& one) { return (one.revents & POLLNVAL) != 0; };
   return count - static_cast<size_t>(std::count_if(some.begin(), some.end(), is_closed));
