@@ -101,6 +101,11 @@ Delivered MqttConnection::deliver(const router::SubRef& ref, const proto::Messag
   Delivered result = Delivered::yes;
   const size_t size = is_live ? message.payload.size() : 0;
   const auto max_pending = to_size(reactor_.settings().options.max_pending);
+  // A client that keeps reading loses the order rather than its connection.
+  if (is_ordered && kept_->order->messages.bytes() > max_pending / 4) [[unlikely]] {
+    send_released(kept_->order->messages.release_until(UINT64_MAX));
+    if (closing_) return Delivered::no;
+  }
   const size_t held = is_ordered ? kept_->order->messages.bytes() : 0;
   if (outbound_.pending() + (waiting_ == nullptr ? 0 : waiting_->bytes) + held + size >
       max_pending / 4 * 3) [[unlikely]] {

@@ -498,8 +498,9 @@ void MqttConnection::refuse_publish(const proto::Message& message, bool) {
 
 void MqttConnection::publish_will() {
   std::unique_ptr<WillMessage> will = std::move(will_);
-  // Their PUBREL would come on the next connection, after the will.
-  if (kept_ != nullptr && session_expiry_s_ > 0) (void)publish_unreleased();
+  // Their PUBREL would come on the next connection, after the will. A stopping server cannot store that they are published.
+  if (kept_ != nullptr && session_expiry_s_ > 0 && reason_ != CloseReason::server_shutdown)
+    (void)publish_unreleased();
   const HeldMessage held = will->message(unix_time_ms());
   const HeldMessage* const other = mapped(held.message, held.slab);
   const proto::Message& named = other == nullptr ? held.message : other->message;

@@ -5,6 +5,7 @@ order_test.py PIPIT [CASE]
 """
 
 import random
+import signal
 import sys
 
 from tests.mqtt.device import PUBREC, Message
@@ -209,6 +210,38 @@ def case_across_a_leaf_link():
             plan = [(b"%d" % number, number % 2) for number in range(40)]
             publish_all(plug, "x", plan)
             equal(payloads(hub.take(40)), [payload for payload, _ in plan])
+
+
+def case_a_reader_with_a_backlog_is_not_closed_for_live_messages():
+    """They would exceed max_pending if all of them waited for the backlog."""
+    with Home(PATIENT, "max_payload: 64K, max_pending: 1M") as home:
+        hub, plug = home.keeper("hub", 5), home.device("plug")
+        hub.subscribe(("queued", 1), ("live", 0))
+        hub.goodbye()
+        publish_all(plug, "queued", [(b"x", 1)] * 199)
+        plug.publish("queued", "x", 1)
+        hub, camera = home.keeper("hub", 5, properties=[(RECEIVE_MAXIMUM, 1)]), home.device("camera")
+        topics = []
+        while len(topics) < 400:
+            topics.append(hub.next().topic)
+            if topics[-1] == "queued":
+                camera.publish("live", b"x" * 10_000)
+                camera.waiting()
+        equal(topics.count("live"), 200)
+
+
+def case_a_stop_publishes_no_message_twice_for_the_sake_of_a_will():
+    with Home(PATIENT) as home:
+        home.api("STREAM.CREATE.S", {"name": "S", "subjects": ["t"]})
+        plug = home.keeper("plug", will=WILL)
+        packet_id = plug.publish("t", "once", 2, wait=False)
+        plug.expect(PUBREC)
+        home.restart(signal.SIGTERM)
+        plug = home.keeper("plug")
+        plug.release(packet_id)
+        plug.publish("t", "end", 1)
+        wait_until(lambda: home.api("STREAM.MSG.GET.S", {"last_by_subj": "t"}).get("message", {}).get("data") == "ZW5k")
+        equal(home.stored("S"), 2)
 
 
 if __name__ == "__main__":
