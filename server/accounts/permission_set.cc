@@ -214,6 +214,13 @@ bool PermissionSet::may_receive(std::string_view subject, std::string_view queue
   return !denied(subject, queue);
 }
 
+std::vector<std::string> PermissionSet::readable() const {
+  if (!filters_) return {};
+  std::vector<std::string> patterns = subscribe_allow_.patterns();
+  std::erase_if(patterns, [](const std::string& rule) { return !split_rule(rule).second.empty(); });
+  return patterns;
+}
+
 bool PermissionSet::denied(std::string_view subject, std::string_view queue) const {
   if (subscribe_deny_.empty()) return false;
   const SubjectRules::Found found = subscribe_deny_.find(subject, queue, true);

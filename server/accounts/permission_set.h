@@ -74,6 +74,9 @@ class PermissionSet {
   bool overlaps_deny(std::string_view subject, std::string_view queue) const;
   bool may_receive(std::string_view subject, std::string_view queue) const;
 
+  // With `filters`, patterns that cover all that may_receive() allows without a queue. Empty: they cover everything.
+  std::vector<std::string> readable() const;
+
   // As they were given, but for their order.
   Permissions permissions() const;
   // Whether a rule has "{{". Here that is text: see PermissionSets::for_client().

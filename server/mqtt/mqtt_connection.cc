@@ -297,8 +297,15 @@ void MqttConnection::on_settings(const Settings& before) {
 
 void MqttConnection::apply_rights(std::shared_ptr<const PermissionSet> rights) {
   set_rights(std::move(rights));
-  if (state_ == State::open && kept_ != nullptr && !closing_ && leave_denied_groups())
-    save_session(nullptr);
+  if (state_ != State::open || kept_ == nullptr || closing_) return;
+  const bool has_left = leave_denied_groups();
+  if (note_readable() || has_left) save_session(nullptr);
+}
+
+bool MqttConnection::note_readable() {
+  std::vector<std::string> now;
+  if (access_ != nullptr) now = access_->rights().readable();
+  return std::exchange(session().readable, now) != now;
 }
 
 }  // namespace pipit::mqtt

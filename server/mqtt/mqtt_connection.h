@@ -172,6 +172,8 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
             proto::CloseReason reason = proto::CloseReason::protocol_violation);
   void end_session();
   void take_window();
+  // Updates Session::readable. True if that has changed.
+  bool note_readable();
   void begin_write_deadline();
   void on_idle_timer();
 
@@ -359,7 +361,6 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
   bool awaits_received_ : 1 = false;  // kHoldSession is held for publish_unreleased()
   bool refused_ : 1 = false;          // the message under way
   bool is_retained_ : 1 = false;      // the message under way has changed Retained
-  bool has_no_local_ : 1 = false;     // one of its subscriptions
 };
 
 }  // namespace pipit::mqtt

@@ -39,6 +39,7 @@ void MqttConnection::resume() {
   const Origin self = origin();
   realm_->upkeep().seats().be_present(own.client_id, own.collected, &self);
   kept_->resumed_ns = net::Loop::unix_ns();
+  (void)note_readable();
   if (!own.consumer.empty()) order().begin_backlog(kept_->resumed_ns);
   for (const SessionSubscription& sub : own.subscriptions)
     (void)add_filter({sub.filter, sub.qos, sub.no_local, sub.retain_as_published, 2}, sub.id,

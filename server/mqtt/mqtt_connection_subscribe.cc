@@ -176,7 +176,6 @@ MqttConnection::Reason MqttConnection::add_filter(const RequestedFilter& request
   granted.parent = true;
   if (wishes.size() > 1)
     (void)listen_to(wishes[1].pattern, wishes[1].group, parent_id(filter), granted);
-  has_no_local_ = has_no_local_ || granted.no_local;
   return static_cast<Reason>(granted.qos);
 }
 

@@ -112,12 +112,32 @@ def case_a_wide_filter_gets_what_its_user_may_receive():
             for topic in topics:
                 hub.publish(topic)
             equal(topics_of(lamp, hub), ["own/a/x"])
-            for user in "ab":  # the second one takes over the session, and its queue
+            # When b takes over the session, its queue has only what a may read.
+            for user, expected in (("a", ["own/a/x"]), ("b", []), ("b", ["own/b/x"])):
                 lamp.goodbye()
                 for topic in topics:
                     hub.publish(topic, qos=1)
                 lamp = home.keeper("lamp", 5, user=user, password="x")
-                equal(topics_of(lamp, hub), [f"own/{user}/x"])
+                equal(topics_of(lamp, hub), expected)
+
+
+def case_hidden_messages_take_no_room_in_a_queue():
+    """Without a store the oldest message is dropped at once. With one, the queue's filters show it."""
+    settings, rules = "filter_subscriptions: true, max_queued_messages: 5", 'subscribe: ["end", "*.mine.>"]'
+    for store in (STORE, MEMORY):
+        with Home(settings, users(rules, "a"), store) as home:
+            lamp = home.keeper("lamp", 5, user="a", password="x")
+            lamp.subscribe("end", "home/#", qos=1)
+            lamp.goodbye()
+            if store == STORE:
+                home.restart(signal.SIGTERM)
+            hub = home.device()
+            for topic in ["home/mine/x"] + ["home/other/x"] * 20:
+                hub.publish(topic, qos=1)
+            if store == STORE:
+                [queue] = home.api("CONSUMER.LIST.$MQTT_msgs")["consumers"]
+                equal(sorted(queue["config"]["filter_subjects"]), ["$MQTT.msgs.end", "$MQTT.msgs.home.mine.>"])
+            equal(topics_of(home.keeper("lamp", 5, user="a", password="x"), hub), ["home/mine/x"])
 
 
 def case_a_reload_applies_to_open_subscriptions():

@@ -9,6 +9,21 @@
 #include "server/router/match_result.h"
 
 namespace pipit::mqtt {
+namespace {
+
+// The pattern of the subjects that both match. The two have to collide.
+std::string common_pattern(std::string_view a, std::string_view b) {
+  for (std::string common;; common += '.') {
+    if (a == ">" || b == ">") return common.append(a == ">" ? b : a);
+    const std::string_view of_a = a.substr(0, a.find('.')), of_b = b.substr(0, b.find('.'));
+    common += of_a == "*" ? of_b : of_a;
+    if (of_a.size() == a.size()) return common;
+    a.remove_prefix(of_a.size() + 1);
+    b.remove_prefix(of_b.size() + 1);
+  }
+}
+
+}  // namespace
 
 std::optional<SharedFilter> split_shared(std::string_view filter) {
   constexpr std::string_view kShare = "$share/";
@@ -43,7 +58,12 @@ std::vector<QueueFilter> wishes_of(const Session& session) {
   for (const SessionSubscription& sub : session.subscriptions)
     if (sub.by_queue)
       for (QueueFilter& wish : wishes_of(sub.filter)) {
-        wishes.push_back(std::move(wish));
+        if (session.readable.empty() || !wish.group.empty())
+          wishes.push_back(std::move(wish));
+        else
+          for (const std::string& readable : session.readable)
+            if (proto::collide(wish.pattern, readable))
+              wishes.push_back({common_pattern(wish.pattern, readable), {}});
         if (sub.without_parent) break;
       }
   return wishes;

@@ -121,6 +121,9 @@ struct Session {
 
   std::string client_id;
   std::vector<SessionSubscription> subscriptions;
+  // With `filter_subscriptions`, the patterns that its user may read. The queue takes only these, so that other messages do
+  // not use up its limit. Empty: all.
+  std::vector<std::string> readable;
   std::vector<QueueFilter> collected;      // what the SessionCopier listens to for it
   std::unique_ptr<Unfinished> unfinished;  // null: all of it is empty
   std::string consumer;                    // the name of its queue; empty: it has none

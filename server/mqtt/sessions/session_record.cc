@@ -19,6 +19,7 @@ using proto::JsonReader;
 
 struct OwnPart {
   std::vector<SessionSubscription> subscriptions;
+  std::vector<std::string> readable;
   std::string consumer;
   int64_t expiry_s = Session::kNeverExpires;
   std::optional<WillMessage> will;
@@ -86,6 +87,7 @@ void write_will(proto::JsonWriter& json, const WillMessage& will) {
 constexpr proto::JsonField<OwnPart> kOwnFields[] = {
     {"subscriptions",
      [](JsonReader& json, OwnPart& o) { json.read(o.subscriptions, kSubscription, false); }},
+    {"readable", [](JsonReader& json, OwnPart& o) { json.read(o.readable); }},
     {"consumer", [](JsonReader& json, OwnPart& o) { json.read(o.consumer); }},
     {"expiry", [](JsonReader& json, OwnPart& o) { json.read(o.expiry_s); }},
     {"will", [](JsonReader& json, OwnPart& o) { json.read(o.will, kWill); }},
@@ -132,6 +134,11 @@ std::string write_session_record(const Session& session, std::string_view origin
   json.key("pipit").begin_object().field("expiry", session.expiry_s);
   json.field("consumer", session.consumer);
   if (session.will() != nullptr) write_will(json, *session.will());
+  if (!session.readable.empty()) {
+    json.key("readable").begin_array();
+    for (const std::string& pattern : session.readable) json.value(pattern);
+    json.end_array();
+  }
   json.key("subscriptions").begin_array();
   for (const SessionSubscription& sub : session.subscriptions) {
     json.begin_object().field("filter", sub.filter).field("qos", int{sub.qos});
@@ -158,6 +165,7 @@ std::optional<Session> read_session_record(std::string_view json) {
   session.client_id = std::move(record.id);
   if (record.own) {
     session.subscriptions = std::move(record.own->subscriptions);
+    session.readable = std::move(record.own->readable);
     session.consumer = std::move(record.own->consumer);
     session.expiry_s = static_cast<uint32_t>(record.own->expiry_s);
     if (std::optional<WillMessage>& will = record.own->will;
