@@ -75,7 +75,7 @@ endian = 'little'
             return
         shutil.rmtree(self.build, ignore_errors=True)
         cross_file.write_text(text)
-        run(self.meson, "setup", self.build, ROOT, "--cross-file", cross_file, *UNITY, *options)
+        run(self.meson, "setup", self.build, ROOT, "--cross-file", cross_file, *UNITY, *options, cwd=self.folder)
 
     def compile(self, *targets: str) -> None:
         run("ninja", "-C", self.build, "-k", "0", *targets)
