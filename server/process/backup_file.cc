@@ -144,7 +144,9 @@ BackupFile::BackupFile(const std::string& folder, std::string_view stream)
     : path_(folder + "/" + std::string(stream) + "/stream.arc.s2") {}
 
 BackupFile::~BackupFile() {
-  if (!fresh_.empty()) (void)std::remove(fresh_.c_str());
+  // std::remove() would also delete an empty folder that has kept the file from being written.
+  if (std::error_code none; std::filesystem::is_regular_file(fresh_, none))
+    std::filesystem::remove(fresh_, none);
 }
 
 bool BackupFile::exists() const { return net::file_status(path_).has_value(); }
