@@ -75,13 +75,15 @@ def texts_of_mqtt_clients(level):
     with logging(level) as broker:
         for password in ("wrong", "right", "right"):
             for version in (4, 5):
-                device = Device(broker.route(WAYS["mqtt"]).connect(), FORGED, version, user="ann", password=password,
-                                will=Message("x\x1bFORGED", b""), expect=None)
-                with contextlib.closing(device), contextlib.suppress(ConnectionError):
-                    if (answer := device.read()) and answer[1][1] == 0:
-                        device.ask_to_subscribe(FORGED)
-                        device.publish(FORGED)
-                        device.vanish()
+                # Control characters close the connection, so only a plain id gets as far as the topics.
+                for name, will in ((FORGED, "x"), ("FORGED", "x\x1bFORGED"), ("FORGED", "FORGED")):
+                    device = Device(broker.route(WAYS["mqtt"]).connect(), name, version, user="ann", password=password,
+                                    will=Message(will, FORGED.encode()), expect=None)
+                    with contextlib.closing(device), contextlib.suppress(ConnectionError):
+                        if (answer := device.read()) and answer[1][1] == 0:
+                            device.publish("FORGED", FORGED)
+                            (device.ask_to_subscribe if version == 4 else device.publish)(FORGED)
+                            device.vanish()
 
 
 @case(*LEVELS)

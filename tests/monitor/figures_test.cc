@@ -120,7 +120,8 @@ TEST_CASE("the limit of memory is the smallest of the control groups and the mac
   root.write("a/b/memory.max", "max\n");
   root.write("memory/c/memory.limit_in_bytes", "1048576\n");
   root.write("memory/memory.limit_in_bytes", "9223372036854771712\n");
-  const auto machine = static_cast<uint64_t>(sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE));
+  const auto machine =
+      static_cast<uint64_t>(int64_t{sysconf(_SC_PHYS_PAGES)} * sysconf(_SC_PAGESIZE));
   CHECK(memory_limit_bytes(root.path(), "0::/a/b\n") == 2097152);
   CHECK(memory_limit_bytes(root.path(), "3:cpu:/\n4:memory:/c\n") == 1048576);
   CHECK(memory_limit_bytes(root.path(), "4:memory:/\n") == machine);

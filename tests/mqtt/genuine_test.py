@@ -77,6 +77,8 @@ def day_a_session_over_a_restart(home):
     lamp, hub = home.keeper("lamp"), home.device("hub")
     told = [lamp.session_present, lamp.subscribe("s/+", qos=1)]
     lamp.goodbye()
+    # What nats-server sends to a client that is just leaving comes again only after ack_wait.
+    wait_until(lambda: home.json("/connz")["num_connections"] == 1)
     for number in range(50):
         hub.publish(f"s/{number % 3}", b"%d" % number, qos=1)
     hub.publish("s/0", "end", qos=1)

@@ -23,12 +23,14 @@ EMULATORS = {
     "aarch64": ("qemu-aarch64", "-cpu", "cortex-a53"),
     "armv7": ("qemu-arm", "-cpu", "cortex-a9,neon=off"),
 }
+# Not for brokers that zig builds: its malloc passes hints to mmap(), which qemu 7.2 with such pages may answer by ENOMEM.
 LARGE_PAGES = ("-p", "16384")
 UNIT_TESTS = ("protocol/protocol_tests", "router/router_test", "transport/transport_tests", "jetstream/store/store_test",
               "jetstream/jetstream_test", "server/server_tests", "server/tls_tests_openssl")
 # Each gets the broker as its first argument.
 BROKER_TESTS = ("released/stores_test.py", "released/accounts_store_test.py", "released/edge_store_test.py",
-                "server/tls_test.py alone", "mqtt/between_test.py", "torture/kill_test.py --cycles 12")
+                "server/tls_test.py alone", "server/large_values_test.py", "mqtt/between_test.py",
+                "torture/kill_test.py --cycles 12")
 
 
 @cache
@@ -63,7 +65,8 @@ def test_static(report: Report, cpu: str, broker: Command) -> None:
     tools = static_build(cpu)
     report.step(f"{cpu}, build of the unit tests", lambda: tools.compile(*(f"tests/{path}" for path in UNIT_TESTS)))
     for path in UNIT_TESTS:
-        report.test(f"{cpu}, {path}", *emulator, tools.build / "tests" / path)
+        report.test(f"{cpu}, {path}", "env", f"PIPIT_FORMAT_DOCUMENT={ROOT / 'docs/STORE_FORMAT.md'}",
+                    *emulator, tools.build / "tests" / path)
 
 
 def test_debian_13(report: Report, name: str, _: Command) -> None:
