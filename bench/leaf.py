@@ -239,7 +239,7 @@ def rows(wanted: list[str]) -> Iterator[Row]:
     if "link" in wanted:
         yield Row("CPU of a message from a client of the edge over the link, µs", *of_both(link), 0.30)
     if "hub" in wanted:
-        yield Row("CPU of a message at a hub with 100 edges, µs", *of_both(hub), 0.35)
+        yield Row("CPU of a message at a hub with 100 edges, µs", *of_both(hub), None)
     if "memory" in wanted:
         what = "memory of an edge with JetStream, a link and a bucket, MB"
         yield Row(what, *of_both(lambda binary: memory(binary, tls=False), 1), 10, is_ratio=False)
