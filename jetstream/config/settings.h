@@ -11,6 +11,7 @@
 
 #include "jetstream/config/account_limits.h"
 #include "jetstream/config/file_limit.h"
+#include "jetstream/store/memory_use.h"
 #include "protocol/time_zone.h"
 
 namespace pipit::js {
@@ -54,6 +55,7 @@ struct Settings {
   int64_t sync_interval_ns = 0;
   bool strict = true;
   std::shared_ptr<StoreLimits> max = std::make_shared<StoreLimits>();  // of all accounts
+  std::shared_ptr<store::MemoryUse> memory = std::make_shared<store::MemoryUse>();
   // Where `max->file` was left to the server: it is found when it is known what the streams hold.
   std::optional<DiskSpace> disk;
   // [any thread] Of streams that are created or updated now; a reload changes it. 0: no limit.
