@@ -13,6 +13,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -160,10 +161,15 @@ class ServerProcess:
     def __enter__(self):
         return self
 
-    def __exit__(self, *_):
+    def __exit__(self, failure=None, *_):
         if self.process.poll() is None:
             self.process.kill()
         self.process.wait()
+        if failure and not self.process.stderr.closed:
+            # A sanitizer ends the server, and the test sees only a closed connection.
+            log = self._text + (self.process.stderr.read() or b"").decode(errors="replace")
+            if "Sanitizer" in log:
+                print(log, file=sys.stderr)
         self.process.stderr.close()
         self.selector.close()
         shutil.rmtree(self.folder)
