@@ -94,9 +94,10 @@ def parts_of_libraries(root, build):
 
 
 def words_in(command, headers):
-    """All words that these headers have for a compiler, macros too."""
+    """All words that these headers have for a compiler, macros too. Headers of other systems are skipped."""
     read = subprocess.run([*command, "-E", "-P", "-dD", "-x", "c++", "-"], check=True, text=True,
-                          input="".join(f"#include <{name}>\n" for name in sorted(headers)),
+                          input="".join(f"#if __has_include(<{name}>)\n#include <{name}>\n#endif\n"
+                                        for name in sorted(headers)),
                           stdout=subprocess.PIPE)
     return set(WORD.findall(read.stdout))
 
