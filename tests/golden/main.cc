@@ -4,7 +4,7 @@
 //
 //   golden --folder DIR [--only NAME] --server genuine
 //   golden --folder DIR [--only NAME] --server FILE [--reactors N]
-//          [--transport tcp|split|ws|ws-deflate|tls|wss]
+//          [--transport tcp|split|ws|ws-deflate|tls|wss] [--without PART_OF_NAME]...
 //   golden --folder DIR [--only NAME] --server memory [--reactors N] [--transport tcp|split]
 #include <algorithm>
 #include <atomic>
@@ -37,6 +37,7 @@ constexpr unsigned kAtATime = 8;
 
 struct Arguments {
   std::string folder, only, server, transport = "tcp";
+  std::vector<std::string> without;  // for a server that is built without a feature
   int reactors = 0;
 };
 
@@ -47,6 +48,8 @@ bool parse(int argc, char** argv, Arguments& out) {
       out.folder = value;
     else if (key == "--only")
       out.only = value;
+    else if (key == "--without")
+      out.without.push_back(value);
     else if (key == "--server")
       out.server = value;
     else if (key == "--transport")
@@ -65,6 +68,10 @@ bool load(const Arguments& arguments, std::vector<Transcript>& out) {
     std::filesystem::path file = entry.path();
     if (file.extension() != ".nats") continue;
     if (!arguments.only.empty() && file.stem() != arguments.only) continue;
+    const auto is_in_name = [&](const std::string& part) {
+      return file.stem().string().find(part) != std::string::npos;
+    };
+    if (std::any_of(arguments.without.begin(), arguments.without.end(), is_in_name)) continue;
     std::ifstream in(file, std::ios::binary);
     std::string text{std::istreambuf_iterator<char>(in), {}};
     std::string fault = out.emplace_back().parse(file.stem().string(), text);

@@ -80,14 +80,17 @@ class Target:
     build: Callable[[], Command]  # returns the command that starts the broker
     runs_here: bool = True
     own_tests: Callable[[Report, str, Command], None] | None = None
+    left_out: Sequence[str] = ()  # features, as the names of their transcripts have them
 
 
 TARGETS = {
     **{cpu: Target(partial(static, cpu), own_tests=test_static) for cpu in EMULATORS},
-    "musl": Target(partial(by_zig, "musl", "x86_64-linux-musl", "linux", "-Dtls=mbedtls", "-Ddefault_library=static")),
-    "glibc-2.28": Target(partial(by_zig, "glibc-2.28", "x86_64-linux-gnu.2.28", "linux")),
+    "musl": Target(partial(by_zig, "musl", "x86_64-linux-musl", "linux", "-Dtls=mbedtls", "-Ddefault_library=static"),
+                   left_out=zig.LEFT_OUT),
+    "glibc-2.28": Target(partial(by_zig, "glibc-2.28", "x86_64-linux-gnu.2.28", "linux"), left_out=zig.LEFT_OUT),
     "macos": Target(partial(by_zig, "macos", "aarch64-macos", "darwin"), runs_here=False),
-    "freebsd": Target(partial(by_zig, "freebsd", "x86_64-freebsd", "freebsd"), runs_here=False),
+    # libuv is part of the shared library here, and it uses `environ`, which only programs define on FreeBSD.
+    "freebsd": Target(partial(by_zig, "freebsd", "x86_64-freebsd", "freebsd", "-Db_lundef=false"), runs_here=False),
     "oldest": Target(oldest.build),
     "debian-13": Target(debian_13.build, own_tests=test_debian_13),
 }
@@ -100,9 +103,10 @@ def transcript_player() -> Path:
 
 
 def test_broker(report: Report, name: str, broker: Path, player: Path) -> None:
+    without = [word for feature in TARGETS[name].left_out for word in ("--without", feature)]
     for transport in "tcp", "wss":
         report.test(f"{name}, transcripts over {transport}", player, "--folder", "tests/golden", "--server", broker,
-                    "--reactors", "2", "--transport", transport)
+                    "--reactors", "2", "--transport", transport, *without)
     for test in BROKER_TESTS:
         script, *arguments = test.split()
         report.test(f"{name}, {script}", sys.executable, f"tests/{script}", broker, *arguments)

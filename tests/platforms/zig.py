@@ -1,7 +1,6 @@
 """Builds Pipit, unoptimised, for a system whose C library comes with zig. The other libraries are compiled first.
 
 Their headers come from Debian's packages, which have the generated ones too. Of OpenSSL only the headers are needed.
-bcrypt and permessage-deflate are left out.
 """
 from dataclasses import dataclass
 
@@ -10,6 +9,7 @@ from server.package.dist.commands import ROOT, output_of
 from server.package.dist.toolchain import Toolchain
 
 TOOLS = ROOT / "build/platforms/tools/bin"  # `./dev platforms` installs tools.txt there
+LEFT_OUT = ("bcrypt", "deflate")
 
 
 @dataclass(frozen=True)
@@ -83,7 +83,7 @@ def toolchain(name: str, target: str, system: str) -> Toolchain:
 def build(name: str, target: str, system: str, *options: str) -> Toolchain:
     """Builds the library and the broker."""
     tools = toolchain(name, target, system)
-    tools.set_up("-Doptimization=0", "-Ddebug=false", "-Dtests=false", "-Dbcrypt=disabled", "-Ddeflate=disabled",
-                 "-Dnkeys=enabled", *options)
+    tools.set_up("-Doptimization=0", "-Ddebug=false", "-Dtests=false", "-Dnkeys=enabled",
+                 *(f"-D{feature}=disabled" for feature in LEFT_OUT), *options)
     tools.compile()
     return tools

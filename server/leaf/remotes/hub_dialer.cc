@@ -97,7 +97,7 @@ std::string pass_proxy(SecureSocket& socket, const LeafProxy& proxy, DialedHub& 
 
 std::string upgrade(SecureSocket& socket, bool compresses, DialedHub& dialed) {
   const LeafUrl& url = dialed.url;
-  std::array<uint8_t, 16> random;
+  std::array<uint8_t, 16> random{};
   fill_random(random.data(), random.size());
   const std::string key = proto::base64_encode(random);
   const std::string target =
