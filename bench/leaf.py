@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Compares Pipit with the genuine nats-server as a leaf node and as a hub.
+"""Compares Pipit with the genuine nats-server as a leaf node.
 
     PYTHONPATH=. python3 bench/leaf.py PIPIT [FIGURE ...]     genuine: $NATS_SERVER, else nats-server on the PATH
 
-Figures: link, hub, memory, heal, outbox. Prints a table of each with its limit, in about three minutes, and ends with status 1
+Figures: link, memory, heal, outbox. Prints a table of each with its limit, in about three minutes, and ends with status 1
 if one is missed. CPU time is that of the server's process, so other programs hardly matter for it; `outbox` needs a quiet machine.
 """
 
@@ -98,32 +98,6 @@ def link(binary: str, count: int = 1_000_000) -> float:
             speaker.send(chunk)
         wait_until(lambda: received.total >= count * each)
         return (cpu_seconds(near) - before) * 1e6 / count
-
-
-def hub(binary: str, edges: int = 100, count: int = 500_000) -> float:
-    """CPU µs of a hub for a message to one of 100 leaf nodes with subjects of their own. A hub that keeps up writes to
-    each of them once for every 1,000 messages, and these system calls are most of its cost.
-    """
-    with ServerProcess(binary, config=HUB) as server:
-        received = []
-        for number in range(edges):
-            leaf = socket.create_connection(("127.0.0.1", leaf_port(server)))
-            name = f"e{number}"
-            login = {"user": "app", "pass": "app", "server_id": name, "name": name, "cluster": name, "headers": True}
-            with leaf.makefile("rb") as lines:
-                lines.readline()
-                leaf.sendall(b"CONNECT " + json.dumps(login).encode() + b"\r\nLS+ %s.x\r\nPING\r\n" % name.encode())
-                while not lines.readline().startswith(b"PONG"):
-                    pass
-            received.append(Received(leaf, b"LMSG "))
-        speaker = NatsClient(server.port())
-        chunk = b"".join(NatsClient.frame(f"e{n % edges}.x", b"m" * SIZE) for n in range(1000))
-        before = cpu_seconds(server)
-        for sent in range(0, count, 1000):
-            wait_until(lambda sent=sent: (sent - sum(one.total for one in received)) * SIZE < IN_FLIGHT)
-            speaker.send(chunk)
-        wait_until(lambda: sum(one.total for one in received) >= count)
-        return (cpu_seconds(server) - before) * 1e6 / count
 
 
 def memory(binary: str, tls: bool) -> float:
@@ -238,8 +212,6 @@ def of_both(measure: Callable[[str], float], runs: int = RUNS) -> tuple[float, f
 def rows(wanted: list[str]) -> Iterator[Row]:
     if "link" in wanted:
         yield Row("CPU of a message from a client of the edge over the link, µs", *of_both(link), 0.30)
-    if "hub" in wanted:
-        yield Row("CPU of a message at a hub with 100 edges, µs", *of_both(hub), None)
     if "memory" in wanted:
         what = "memory of an edge with JetStream, a link and a bucket, MB"
         yield Row(what, *of_both(lambda binary: memory(binary, tls=False), 1), 10, is_ratio=False)
@@ -255,7 +227,7 @@ def rows(wanted: list[str]) -> Iterator[Row]:
 def main() -> int:
     print("| what | Pipit | nats-server | figure | limit | result |\n|---|---|---|---|---|---|")
     missed = False
-    for row in rows(sys.argv[2:] or ["link", "hub", "memory", "heal", "outbox"]):
+    for row in rows(sys.argv[2:] or ["link", "memory", "heal", "outbox"]):
         print(row.text(), flush=True)
         missed = missed or not row.is_reached()
     return int(missed)

@@ -149,15 +149,12 @@ bool run_consumers(const Plan& plan, const Target& target, Report& report) {
   client.fill();
   constexpr std::string_view kLasts = R"("deliver_policy":"last_per_subject")";
   constexpr std::string_view kAll = R"("deliver_policy":"all")";
-  std::vector<Reading> readings = {{"watch", kLasts, ">", plan.keys}};
-  if (plan.history == 1) {
-    readings.push_back(
-        {"keys", R"("deliver_policy":"last_per_subject","headers_only":true)", ">", plan.keys});
-    readings.push_back({"tenth", kLasts, "3.>", plan.keys / 10});
-  } else {
-    readings.push_back({"push", kAll, ">", plan.count});
-    readings.push_back({"pull", kAll, ">", plan.count, true});
-  }
+  const std::vector<Reading> readings = {
+      {"watch", kLasts, ">", plan.keys},
+      {"keys", R"("deliver_policy":"last_per_subject","headers_only":true)", ">", plan.keys},
+      {"tenth", kLasts, "3.>", plan.keys / 10},
+      {"push", kAll, ">", plan.count},
+      {"pull", kAll, ">", plan.count, true}};
   const Sample from = take_sample(target.pid);
   uint64_t expected = 0, faults = 0;
   for (const Reading& reading : readings) {

@@ -63,12 +63,19 @@ Device::Device(uint16_t port, std::string_view client_id, bool clean) {
 
 Device::~Device() { close(fd_); }
 
-void Device::subscribe(std::string_view filter, uint8_t qos) {
-  append_packet(out_, 0x82, 5 + filter.size());
-  out_.append({0, 1});
-  append_text(out_, filter);
-  out_ += static_cast<char>(qos);
+void Device::subscribe(std::span<const std::string> filters, uint8_t qos) {
+  std::string body{0, 1};
+  for (const std::string& filter : filters) {
+    append_text(body, filter);
+    body += static_cast<char>(qos);
+  }
+  append_packet(out_, 0x82, body.size());
+  out_ += body;
   wait_for(kSubackType);
+}
+
+void Device::subscribe(std::string_view filter, uint8_t qos) {
+  subscribe(std::array{std::string(filter)}, qos);
 }
 
 void Device::wait_for(uint8_t type) {
@@ -81,11 +88,12 @@ void Device::wait_for(uint8_t type) {
   }
 }
 
-void Device::publish(std::string_view topic, size_t payload_bytes, uint8_t qos, uint32_t count) {
+void Device::publish(std::string_view topic, size_t payload_bytes, uint8_t qos, uint32_t count,
+                     bool retain) {
   uint64_t& number = numbers_.at(static_cast<size_t>(topic.back() - '0'));
   const size_t payload = std::max(payload_bytes, sizeof number);
   for (; count > 0; --count, ++sent_messages_) {
-    append_packet(out_, static_cast<uint8_t>(0x30 | qos << 1),
+    append_packet(out_, static_cast<uint8_t>(0x30 | qos << 1 | (retain ? 1 : 0)),
                   2 + topic.size() + (qos > 0 ? 2 : 0) + payload);
     append_text(out_, topic);
     if (qos > 0) {
@@ -148,6 +156,8 @@ size_t Device::take_packets(std::string_view bytes) {
       last_type_ = first >> 4;
     if (first >> 4 == kConnackType && size > 1 && bytes[at + 1] != 0)
       fail("a CONNACK that refuses");
+    if (first >> 4 == kSubackType && bytes.substr(at, size).find('\x80', 2) != bytes.npos)
+      fail("a SUBACK that refuses");
     used = at + size;
   }
 }

@@ -5,6 +5,7 @@
 #pragma once
 #include <array>
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -19,9 +20,11 @@ class Device {
   Device(const Device&) = delete;
 
   // Waits for SUBACK.
+  void subscribe(std::span<const std::string> filters, uint8_t qos);
   void subscribe(std::string_view filter, uint8_t qos);
   // Queues `count` messages with the next numbers; flush() sends them.
-  void publish(std::string_view topic, size_t payload_bytes, uint8_t qos, uint32_t count);
+  void publish(std::string_view topic, size_t payload_bytes, uint8_t qos, uint32_t count,
+               bool retain = false);
   // Sends what the socket takes. False: something is left.
   bool flush();
   // Reads and answers what has arrived.

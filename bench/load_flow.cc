@@ -46,7 +46,7 @@ Flow::Flow(const Plan& plan, const Target& target)
   const auto subject = [&](uint32_t i) { return "load.flow." + std::to_string(i % plan.subjects); };
   for (uint32_t i = 0; i < plan.publishers; ++i) {
     images_.push_back(std::make_unique<Image>(plan, 0, [&](uint32_t number) {
-      return publish_line(subject(i), "", plan.payload_bytes) +
+      return first_line(plan, subject(i), "", plan.payload_bytes) +
              stamped_payload(plan.payload_bytes, {number, i}) + "\r\n";
     }));
   }
@@ -108,7 +108,8 @@ void Flow::drain() {
   }
   // Without subscribers it is the PONG that says that all has been read. With them, what comes
   // before their PONG would be a message too many.
-  for (auto& publisher : publishers_) publisher->fence();
+  if (!plan_.floor)
+    for (auto& publisher : publishers_) publisher->fence();
   for (auto& subscriber : subscribers_) subscriber->fence();
 }
 

@@ -43,4 +43,20 @@ bool run_idle(const Plan& plan, const Target& target, Report& report) {
   return true;
 }
 
+bool run_quiet(const Plan& plan, const Target& target, double seconds, Report& report) {
+  Loop loop;
+  std::vector<std::unique_ptr<MessagePeer>> peers;
+  while (peers.size() < plan.count)
+    peers.push_back(std::make_unique<MessagePeer>(loop, target, plan));
+  const auto rest = [&] {
+    for (const uint64_t end = now_ns() + static_cast<uint64_t>(seconds * 1e9); now_ns() < end;)
+      loop.turn(100);
+  };
+  rest();  // a server sends its first PING about two seconds after the login
+  const Sample from = take_sample(target.pid);
+  rest();
+  report_rate(report, from, take_sample(target.pid), 0);
+  return true;
+}
+
 }  // namespace pipit::load

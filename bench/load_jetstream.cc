@@ -1,12 +1,7 @@
 // JetStream: a closed loop of publishes that wait for their acknowledgement, of puts to a bucket of
 // keys, or of direct gets from one. A stream is made for it; in the end it has to hold what was
 // acknowledged.
-#include <fcntl.h>
-#include <unistd.h>
-
 #include <charconv>
-#include <cstdlib>
-#include <optional>
 
 #include "bench/load_api.h"
 #include "bench/load_meter.h"
@@ -124,40 +119,6 @@ class StreamClient : public ApiPeer {
   bool open_ = false, reading_ = false;
 };
 
-// What an fdatasync of 4 KiB takes, written to blocks that the file already has, where programs
-// keep what is temporary, as the server under test does here.
-class SyncMeter {
- public:
-  SyncMeter() {
-    const char* const folder = std::getenv("TMPDIR");
-    std::string name = std::string(folder != nullptr ? folder : "/tmp") + "/pipit_load.XXXXXX";
-    fd_ = mkstemp(name.data());
-    if (fd_ < 0) fail("mkstemp");
-    unlink(name.c_str());
-    measure();
-    times_.clear();
-  }
-  ~SyncMeter() { close(fd_); }
-  SyncMeter(const SyncMeter&) = delete;
-
-  void measure() {
-    const std::string block(kBlock, 'x');
-    for (size_t i = 0; i < kTimes; ++i) {
-      const uint64_t from = now_ns();
-      if (pwrite(fd_, block.data(), kBlock, static_cast<off_t>(i * kBlock)) < 0 ||
-          fdatasync(fd_) != 0)
-        fail("fdatasync");
-      times_.push_back(now_ns() - from);
-    }
-  }
-  double median_us() { return quantile_us(times_, 0.5); }
-
- private:
-  static constexpr size_t kBlock = 4096, kTimes = 100;
-  int fd_ = -1;
-  std::vector<uint64_t> times_;
-};
-
 }  // namespace
 
 bool run_stream(const Plan& plan, const Target& target, double seconds, Report& report) {
@@ -166,22 +127,13 @@ bool run_stream(const Plan& plan, const Target& target, double seconds, Report& 
   if (plan.reads) client.fill();
   bool whole = client.run(seconds * kWarmShare);
   client.latencies().clear();
-  // Half before and half after, as others may use the disk.
-  std::optional<SyncMeter> sync;
-  if (plan.outstanding == 1) sync.emplace().measure();
   const uint64_t before = client.answered();
   const Sample from = take_sample(target.pid);
   whole = whole && client.run(seconds);
   const Sample to = take_sample(target.pid);
   report_rate(report, from, to, client.answered() - before);
-  const double p50 = quantile_us(client.latencies(), 0.5);
-  report.set("p50_us", p50);
+  report.set("p50_us", quantile_us(client.latencies(), 0.5));
   report.set("p99_us", quantile_us(client.latencies(), 0.99));
-  if (sync) {
-    sync->measure();
-    report.set("sync_us", sync->median_us());
-    report.set("p50_over_sync_us", p50 - sync->median_us());
-  }
   const uint64_t kept = plan.keys > 0 ? plan.keys : client.answered();
   const std::string wanted = "\"messages\":" + std::to_string(kept) + ",";
   const bool there = plan.reads || client.api("STREAM.INFO.LOAD", "").find(wanted) != wanted.npos;

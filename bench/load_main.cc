@@ -1,6 +1,8 @@
 // pipit_load: puts a NATS server under load, and says what that cost it.
 //
-//   pipit_load SCENARIO --port N [--ws-port N] [--pid N] [--seconds S]
+//   pipit_load SCENARIO --port N [--ws-port N] [--mqtt-port N] [--leaf-port N] [--pid N]
+//              [--seconds S] [--rate N] [--count N] [--server floor]
+//   pipit_load floor --port N
 //   pipit_load startup --port N [--cpu N] -- SERVER [ARGUMENT ...]
 //   pipit_load list
 //
@@ -25,13 +27,19 @@ struct Arguments {
   std::string scenario;
   Target target;
   double seconds = 1;
+  double rate = 0;
+  uint32_t count = 0;  // 0: that of the plan
+  bool floor = false;
   int cpu = -1;
   std::vector<std::string> command;
 };
 
 [[noreturn]] void usage() {
   std::fputs(
-      "usage: pipit_load SCENARIO --port N [--ws-port N] [--pid N] [--seconds S]\n"
+      "usage: pipit_load SCENARIO --port N [--ws-port N] [--mqtt-port N] [--leaf-port N] [--pid "
+      "N]\n"
+      "                  [--seconds S] [--rate N] [--count N] [--server floor]\n"
+      "       pipit_load floor --port N\n"
       "       pipit_load startup --port N [--cpu N] -- SERVER [ARGUMENT ...]\n"
       "       pipit_load list\n",
       stderr);
@@ -54,6 +62,16 @@ Arguments arguments_of(std::span<char*> words) {
       arguments.target.port = static_cast<uint16_t>(std::atoi(value));
     else if (flag == "--ws-port")
       arguments.target.websocket_port = static_cast<uint16_t>(std::atoi(value));
+    else if (flag == "--mqtt-port")
+      arguments.target.mqtt_port = static_cast<uint16_t>(std::atoi(value));
+    else if (flag == "--leaf-port")
+      arguments.target.leaf_port = static_cast<uint16_t>(std::atoi(value));
+    else if (flag == "--rate")
+      arguments.rate = std::atof(value);
+    else if (flag == "--count")
+      arguments.count = static_cast<uint32_t>(std::atoi(value));
+    else if (flag == "--server" && std::string_view(value) == "floor")
+      arguments.floor = true;
     else if (flag == "--pid")
       arguments.target.pid = std::atoi(value);
     else if (flag == "--seconds")
@@ -72,14 +90,30 @@ bool run(const Arguments& arguments, Report& report) {
     if (arguments.command.empty()) usage();
     return run_startup(arguments.command, target.port, arguments.cpu, report);
   }
-  const auto plan = find_plan(arguments.scenario);
+  if (arguments.scenario == "floor") run_floor(target.port);
+  auto plan = find_plan(arguments.scenario);
   if (!plan) usage();
+  if (arguments.count > 0) plan->count = arguments.count;
+  if (arguments.floor) plan = for_floor(*plan);
   switch (plan->kind) {
+    case Kind::kDelay:
+      return run_delay(*plan, target, arguments.seconds, arguments.rate, report);
+    case Kind::kQuiet:
+      return run_quiet(*plan, target, arguments.seconds, report);
+    case Kind::kBucket:
+      return run_bucket(*plan, target, report);
+    case Kind::kWorkQueue:
+      return run_work_queue(*plan, target, report);
+    case Kind::kMqttRetained:
+      return run_mqtt_retained(*plan, target, report);
+    case Kind::kMqttFilters:
+      return run_mqtt_filters(*plan, target, report);
     case Kind::kRequest:
       return run_requests(*plan, target, arguments.seconds, report);
     case Kind::kInterest:
       return run_interest(*plan, target, arguments.seconds, report);
     case Kind::kStream:
+      if (plan->floor) return run_synced_writes(*plan, arguments.seconds, report);
       return run_stream(*plan, target, arguments.seconds, report);
     case Kind::kConsume:
       return run_consumers(*plan, target, report);

@@ -18,11 +18,11 @@ constexpr std::string_view kFlowTopic = "load/flow/0";
 class DeviceFlow {
  public:
   DeviceFlow(const Plan& plan, const Target& target)
-      : plan_(plan), publisher_(target.port, "load-publisher", true) {
+      : plan_(plan), publisher_(target.mqtt_port, "load-publisher", true) {
     // With QoS 1 the subscriber has a session, so that what is acknowledged has to be kept for it.
     for (uint32_t i = 0; i < plan.subscribers; ++i) {
       subscribers_.push_back(std::make_unique<Device>(
-          target.port, "load-subscriber-" + std::to_string(i), plan.qos == 0));
+          target.mqtt_port, "load-subscriber-" + std::to_string(i), plan.qos == 0));
       subscribers_.back()->subscribe(kFlowTopic, plan.qos);
       devices_.push_back(subscribers_.back().get());
     }
@@ -114,7 +114,7 @@ bool run_mqtt_idle(const Plan& plan, const Target& target, Report& report) {
     }
     // QoS 1 is for a session that stays, with a topic and a queue of its own.
     const std::string name = "idle-" + std::to_string(devices.size());
-    devices.push_back(std::make_unique<Device>(target.port, name, plan.qos == 0));
+    devices.push_back(std::make_unique<Device>(target.mqtt_port, name, plan.qos == 0));
     if (plan.qos > 0) devices.back()->subscribe("load/" + name + "/0", plan.qos);
   }
   report_rate(report, from, take_sample(target.pid), plan.count);
@@ -128,10 +128,11 @@ bool run_mqtt_fleet(const Plan& plan, const Target& target, double seconds, Repo
   const auto topic_of = [](size_t device) { return "load/" + std::to_string(device) + "/0"; };
   std::vector<std::unique_ptr<Device>> fleet;
   for (size_t i = 0; i < plan.count; ++i) {
-    fleet.push_back(std::make_unique<Device>(target.port, "fleet-" + std::to_string(i), false));
+    fleet.push_back(
+        std::make_unique<Device>(target.mqtt_port, "fleet-" + std::to_string(i), false));
     fleet.back()->subscribe(topic_of(i), 1);
   }
-  Device publisher(target.port, "load-publisher", true);
+  Device publisher(target.mqtt_port, "load-publisher", true);
   const Sample from = take_sample(target.pid);
   while (now_ns() < from.wall_ns + static_cast<uint64_t>(seconds * 1e9)) {
     std::vector<Device*> busy{&publisher};
@@ -157,10 +158,10 @@ bool run_mqtt_fleet(const Plan& plan, const Target& target, double seconds, Repo
 bool run_mqtt_return(const Plan& plan, const Target& target, Report& report) {
   constexpr std::string_view kTopics[] = {"load/away/0", "load/away/1"};
   {
-    Device away(target.port, "away", false);
+    Device away(target.mqtt_port, "away", false);
     for (const std::string_view topic : kTopics) away.subscribe(topic, 1);
   }
-  Device publisher(target.port, "load-publisher", true);
+  Device publisher(target.mqtt_port, "load-publisher", true);
   const std::vector<Device*> publishing{&publisher};
   constexpr uint32_t kAtOnce = 50;
   while (publisher.sent() < uint64_t{plan.count} * 2) {
@@ -170,7 +171,7 @@ bool run_mqtt_return(const Plan& plan, const Target& target, Report& report) {
       turn(publishing, 100);
   }
   const Sample from = take_sample(target.pid);
-  Device back(target.port, "away", false);
+  Device back(target.mqtt_port, "away", false);
   const std::vector<Device*> reading{&back};
   while (back.received() < publisher.sent()) {
     turn(reading, 100);

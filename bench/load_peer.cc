@@ -35,6 +35,14 @@ constexpr std::string_view kOfferDeflate =
     "Sec-WebSocket-Extensions: permessage-deflate; server_no_context_takeover; "
     "client_no_context_takeover\r\n";
 
+// A hub keeps one link for each name.
+std::string leaf_connect() {
+  static int edges = 0;
+  const std::string name = "edge" + std::to_string(++edges);
+  return R"(CONNECT {"headers":true,"name":")" + name + R"(","server_id":")" + name +
+         "\"}\r\nPING\r\n";
+}
+
 char* read_buffer() {
   static std::array<char, kReadSize> buffer;
   return buffer.data();
@@ -98,10 +106,12 @@ void Loop::turn(int timeout_ms) {
 }
 
 Peer::Peer(Loop& loop, const Target& target, const Plan& plan) : loop_(loop) {
-  fd_ = connect_to(plan.websocket ? target.websocket_port : target.port);
+  fd_ = connect_to(plan.leaf        ? target.leaf_port
+                   : plan.websocket ? target.websocket_port
+                                    : target.port);
   if (plan.tls) tls_ = std::make_unique<Tls>(fd_);
   if (plan.websocket) upgrade(plan.deflate);
-  shake_hands();
+  shake_hands(plan.leaf);
   loop_.watch(*this);
 }
 
@@ -131,9 +141,9 @@ void Peer::upgrade(bool deflate) {
   frames_->feed(std::exchange(handshake_, {}));
 }
 
-void Peer::shake_hands() {
+void Peer::shake_hands(bool as_leaf) {
   if (!handshake_until("\r\n").starts_with("INFO ")) fail("no INFO from the server");
-  text_ = kConnect;
+  text_ = as_leaf ? leaf_connect() : std::string(kConnect);
   speak();
   std::string line;
   while (!(line = handshake_until("\r\n")).starts_with("PONG"))

@@ -17,6 +17,8 @@ class Peer;
 struct Target {
   uint16_t port = 0;
   uint16_t websocket_port = 0;
+  uint16_t mqtt_port = 0;
+  uint16_t leaf_port = 0;
   int pid = 0;  // of the server
 };
 
@@ -78,7 +80,7 @@ class Peer {
   Loop& loop_;
 
  private:
-  void shake_hands();
+  void shake_hands(bool as_leaf);
   void upgrade(bool deflate);
   std::string handshake_until(std::string_view end);
   void take(std::string_view bytes);

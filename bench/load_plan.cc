@@ -25,6 +25,13 @@ Plan pairs(std::string name, size_t bytes, uint32_t count) {
   return plan;
 }
 
+Plan delay(std::string name, uint32_t publishers, uint32_t subscribers) {
+  Plan plan = fan(std::move(name), 128, subscribers);
+  plan.kind = Kind::kDelay;
+  plan.publishers = publishers;
+  return plan;
+}
+
 Plan requests(std::string name, size_t bytes, uint32_t outstanding) {
   Plan plan = fan(std::move(name), bytes, 1);
   plan.kind = Kind::kRequest;
@@ -79,68 +86,60 @@ Plan pages(std::string name, size_t bytes, uint32_t count) {
 
 std::vector<Plan> all_plans() {
   std::vector<Plan> plans = {
+      delay("delay-tcp", 1, 1),
+      over_websocket(delay("delay-ws", 1, 1)),
+      over_websocket(delay("delay-wss", 1, 1)),
+      delay("delay-mqtt", 1, 1),
+      delay("delay-pairs4", 4, 4),
+      delay("delay-hub20", 1, 20),
+      delay("delay-hub100", 1, 100),
       publish("pub-16", 16),
-      publish("pub-128", 128),
       fan("pubsub-16", 16, 1),
       fan("pubsub-128", 128, 1),
       fan("pubsub-1k", kKilo, 1),
       fan("pubsub-64k", 64 * kKilo, 1),
       pairs("nn4-16", 16, 4),
       pairs("nn4-128", 128, 4),
-      fan("fan10-16", 16, 10),
-      fan("fan10-128", 128, 10),
-      fan("fan10-1k", kKilo, 10),
-      fan("fan10-64k", 64 * kKilo, 10),
       fan("fan100-128", 128, 100),
       fan("queue4-128", 128, 4),
       requests("rr1-16", 16, 1),
       requests("rr64-16", 16, 64),
-      pairs("pubsub-small-writes-128", 128, 4),
-      fan("fanin4-small-writes-128", 128, 1),
       counted("subs-100k-mix", Kind::kInterest, 100'000),
       counted("subs-1M-mix", Kind::kInterest, 1'000'000),
-      over_websocket(fan("ws-pubsub-16", 16, 1)),
       over_websocket(fan("ws-pubsub-128", 128, 1)),
-      over_websocket(fan("ws-pubsub-1k", kKilo, 1)),
-      over_websocket(fan("ws-fan10-128", 128, 10)),
       pages("ws-fan1000-128", 128, 1000),
-      pages("ws-fan1000-1k", kKilo, 1000),
       over_websocket(fan("wss-pubsub-128", 128, 1)),
-      over_websocket(fan("wss-pubsub-1k", kKilo, 1)),
-      pages("wsz-fan100-500", 500, 100),
       pages("wsz-fan100-1k", kKilo, 100),
-      over_websocket(requests("ws-rr64-128", 128, 64)),
       over_websocket(fan("wsz-pubsub-b64-128", 128, 1)),
-      stream("js-pub1000-128", 128, 1000),
+      stream("js-pub1-128", 128, 1),
       stream("js-pub256-128", 128, 256),
-      stream("js-pub256-1k", kKilo, 256),
-      stream("js-pub256-64k", 64 * kKilo, 256),
-      stream("js-sync-128", 128, 1),
-      stream("js-sync2m-128", 128, 1),
       stream("js-kv-put", 128, 256, 1'000),
       stream("js-direct-get", 128, 256, 1'000),
-      stream("js-direct-get-1M", 128, 256, 1'000'000),
-      consume("js-watch-1M", 1'000'000, 1),
+      counted("js-bucket", Kind::kBucket, 200'000),
+      counted("js-work-queue", Kind::kWorkQueue, 500),
       consume("js-catchup-1M", 1'000'000, 2),
       counted("idle", Kind::kIdle, 5'000),
       over_websocket(counted("ws-idle", Kind::kIdle, 5'000)),
+      counted("quiet", Kind::kQuiet, 100),
       mqtt("mqtt-pubsub-128", Kind::kMqttFlow, 0, 1),
       mqtt("mqtt-fan100-128", Kind::kMqttFlow, 0, 100),
       mqtt("mqtt-single-128", Kind::kMqttFlow, 0, 1),
-      mqtt("mqtt-single-fan100-128", Kind::kMqttFlow, 0, 100),
       mqtt("mqtt-qos1-128", Kind::kMqttFlow, 1, 1),
       mqtt("mqtt-fleet-128", Kind::kMqttFleet, 1, 0, 1'000),
       mqtt("mqtt-idle", Kind::kMqttIdle, 0, 0, 1'000),
-      mqtt("mqtt-idle-qos1", Kind::kMqttIdle, 1, 0, 1'000),
+      // Each takes a consumer, of which nats-server allows 1,000.
+      mqtt("mqtt-idle-qos1", Kind::kMqttIdle, 1, 0, 900),
       mqtt("mqtt-return", Kind::kMqttReturn, 1, 1, 3'000),
+      mqtt("mqtt-retained", Kind::kMqttRetained, 0, 1, 5'000),
+      mqtt("mqtt-filters", Kind::kMqttFilters, 1, 1, 200),
   };
   for (Plan& plan : plans) {
     if (plan.name.starts_with("js-direct-get")) plan.reads = true;
     if (plan.name == "queue4-128") plan.queue_group = true;
-    if (plan.name.ends_with("-small-writes-128") || plan.name.starts_with("mqtt-single-"))
-      plan.single_writes = true;
-    if (plan.name.starts_with("fanin4-")) plan.publishers = 4;
-    if (plan.name.starts_with("wss-")) plan.tls = true;
+    if (plan.name.starts_with("mqtt-single-")) plan.single_writes = true;
+    if (plan.name == "delay-mqtt") plan.mqtt = true;
+    if (plan.name.starts_with("delay-hub")) plan.leaf = true;
+    if (plan.name.starts_with("wss-") || plan.name == "delay-wss") plan.tls = true;
     if (plan.name.starts_with("wsz-")) plan.deflate = true;
     if (plan.name == "fan100-128") plan.window_bytes = size_t{1} << 20;
     if (plan.name == "wsz-pubsub-b64-128") {
@@ -157,6 +156,12 @@ std::optional<Plan> find_plan(std::string_view name) {
   for (Plan& plan : all_plans())
     if (plan.name == name) return std::move(plan);
   return std::nullopt;
+}
+
+Plan for_floor(Plan plan) {
+  plan.floor = true;
+  plan.websocket = plan.deflate = plan.tls = plan.mqtt = plan.leaf = false;
+  return plan;
 }
 
 std::vector<std::string> plan_names() {

@@ -46,6 +46,12 @@ std::string publish_line(std::string_view subject, std::string_view reply, size_
   return line + std::to_string(payload_bytes) + "\r\n";
 }
 
+std::string first_line(const Plan& plan, std::string_view subject, std::string_view reply,
+                       size_t payload_bytes) {
+  if (!plan.floor) return publish_line(subject, reply, payload_bytes);
+  return publish_line(std::string(subject) + " 1", reply, payload_bytes).replace(0, 3, "MSG");
+}
+
 Image::Image(const Plan& plan, uint32_t least,
              const std::function<std::string(uint32_t)>& message) {
   messages_per_unit = plan.messages_per_frame;
@@ -71,13 +77,12 @@ Image::~Image() {
 }
 
 Publisher::Publisher(Loop& loop, const Target& target, const Plan& plan, const Image& image)
-    : MessagePeer(loop, target, plan), image_(image), single_writes_(plan.single_writes) {}
+    : MessagePeer(loop, target, plan), image_(image) {}
 
 bool Publisher::push() {
   if (!writable() || stopped()) return false;
   size_t size = std::min(image_.bytes.size() - offset_, kWriteBytes);
   size = static_cast<size_t>(std::min<uint64_t>(size, stop_at_ - sent_));
-  if (single_writes_) size = image_.unit_ends[unit_] - offset_;
   if (has_text()) {
     // A PONG is due: it goes out between two messages.
     if (may_speak() && !speak()) return false;

@@ -24,6 +24,9 @@ std::string stamped_payload(size_t size, Stamp stamp);
 inline constexpr std::string_view kInbox = "_INBOX.mL8qTz4RcW2nYk6HsVd0pB.";
 
 std::string publish_line(std::string_view subject, std::string_view reply, size_t payload_bytes);
+// As publish_line(). The floor server changes no byte, so it gets the line that subscribers expect.
+std::string first_line(const Plan& plan, std::string_view subject, std::string_view reply,
+                       size_t payload_bytes);
 
 struct Image {
   std::string bytes;
@@ -56,7 +59,6 @@ class Publisher : public MessagePeer {
   size_t unit_start() const { return unit_ == 0 ? 0 : image_.unit_ends[unit_ - 1]; }
 
   const Image& image_;
-  const bool single_writes_;
   uint64_t laps_ = 0, sent_ = 0, stop_at_ = kNever;
   size_t offset_ = 0, unit_ = 0;
 };

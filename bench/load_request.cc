@@ -14,7 +14,8 @@ constexpr std::string_view kSubject = "load.request";
 
 class Responder : public MessagePeer {
  public:
-  Responder(Loop& loop, const Target& target, const Plan& plan) : MessagePeer(loop, target, plan) {
+  Responder(Loop& loop, const Target& target, const Plan& plan)
+      : MessagePeer(loop, target, plan), plan_(plan) {
     say("SUB " + std::string(kSubject) + " 1\r\n");
     fence();
   }
@@ -22,11 +23,12 @@ class Responder : public MessagePeer {
  private:
   void on_message(std::string_view, std::string_view, std::string_view reply,
                   std::string_view payload) override {
-    answer_ = publish_line(reply, "", payload.size());
+    answer_ = first_line(plan_, reply, "", payload.size());
     answer_.append(payload).append("\r\n");
     say(answer_);
   }
 
+  const Plan& plan_;
   std::string answer_;
 };
 
@@ -35,8 +37,8 @@ class Requester : public MessagePeer {
   Requester(Loop& loop, const Target& target, const Plan& plan)
       : MessagePeer(loop, target, plan), asked_(plan.outstanding) {
     for (uint32_t slot = 0; slot < plan.outstanding; ++slot)
-      lines_.push_back(
-          publish_line(kSubject, std::string(kInbox) + std::to_string(slot), plan.payload_bytes));
+      lines_.push_back(first_line(plan, kSubject, std::string(kInbox) + std::to_string(slot),
+                                  plan.payload_bytes));
     payload_ = stamped_payload(plan.payload_bytes, {0, 0});
     say("SUB " + std::string(kInbox) + "* 1\r\n");
     fence();

@@ -10,15 +10,27 @@
 namespace pipit::load {
 
 bool run_flow(const Plan& plan, const Target& target, double seconds, Report& report);
+// `rate`: messages a second. 0: as many as the server delivers, and no delays are reported.
+bool run_delay(const Plan& plan, const Target& target, double seconds, double rate, Report& report);
 bool run_requests(const Plan& plan, const Target& target, double seconds, Report& report);
 bool run_interest(const Plan& plan, const Target& target, double seconds, Report& report);
 bool run_stream(const Plan& plan, const Target& target, double seconds, Report& report);
 bool run_consumers(const Plan& plan, const Target& target, Report& report);
 bool run_idle(const Plan& plan, const Target& target, Report& report);
+bool run_quiet(const Plan& plan, const Target& target, double seconds, Report& report);
+bool run_bucket(const Plan& plan, const Target& target, Report& report);
+bool run_work_queue(const Plan& plan, const Target& target, Report& report);
+bool run_mqtt_retained(const Plan& plan, const Target& target, Report& report);
+bool run_mqtt_filters(const Plan& plan, const Target& target, Report& report);
 bool run_mqtt_flow(const Plan& plan, const Target& target, double seconds, Report& report);
 bool run_mqtt_fleet(const Plan& plan, const Target& target, double seconds, Report& report);
 bool run_mqtt_idle(const Plan& plan, const Target& target, Report& report);
 bool run_mqtt_return(const Plan& plan, const Target& target, Report& report);
+
+// The floor of the network: a server that only moves bytes, until a signal ends the process.
+[[noreturn]] void run_floor(uint16_t port);
+// The floor of storage: the payloads of `plan.outstanding` messages are written and synced, again and again.
+bool run_synced_writes(const Plan& plan, double seconds, Report& report);
 
 // From exec() to the first accepted connection, several times. `command` is pinned to `cpu` unless
 // that is negative, and must listen on `port`.

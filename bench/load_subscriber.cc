@@ -13,13 +13,13 @@ Subscriber::Subscriber(Loop& loop, const Target& target, const Plan& plan, uint3
       image_messages_(image_messages),
       queue_group_(plan.queue_group),
       next_(plan.publishers, 0) {
-  const std::string sid = std::to_string(plan.pages ? 1 : index + 1);
-  line_ = "MSG ";
-  line_.append(subject).append(" ").append(sid).append(" ");
-  line_ += std::to_string(plan.payload_bytes) + "\r\n";
+  const std::string sid = std::to_string(plan.pages || plan.floor ? 1 : index + 1);
+  const std::string name(subject);
+  line_ = plan.leaf ? "LMSG " + name : "MSG " + name + ' ' + sid;
+  line_ += ' ' + std::to_string(plan.payload_bytes) + "\r\n";
   message_bytes_ = line_.size() + plan.payload_bytes + 2;
-  std::string text = "SUB ";
-  say(text.append(subject).append(queue_group_ ? " workers " : " ").append(sid).append("\r\n"));
+  say(plan.leaf ? "LS+ " + name : "SUB " + name + (queue_group_ ? " workers " : " ") + sid);
+  say("\r\n");
   fence();
 }
 
@@ -58,7 +58,7 @@ size_t Subscriber::take_boundary(std::string_view bytes) {
       break;
     }
     if (!message && begun_.ends_with('\n')) {
-      if (begun_.starts_with("MSG") || begun_.starts_with("HMSG")) fail("alien: " + begun_);
+      if (begun_.find("MSG ") <= 1) fail("alien: " + begun_);
       control(begun_);
       begun_.clear();
       break;

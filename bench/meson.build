@@ -1,14 +1,12 @@
-# Google Benchmark micro-benches, one executable a file (`meson test --benchmark` runs them), and
-# the load generator of compare.py. `ninja benches` builds all.
+# Google Benchmark micro-benches, one executable a file (`meson test --benchmark` runs them), the bench of
+# routing, and the load generator of compare.py. `ninja benches` builds all.
 benches_built = []
 fs = import('fs')
 benchmark_lib = dependency('benchmark', required: false)
 
 benches = {
   'bench_parser': [protocol],
-  'bench_trie': [router],
   'bench_inproc': [server],
-  'bench_match_cache': [router],
   'bench_outbound': [server],
   'bench_rings': [transport],
   'bench_server_life': [server, libuv],
@@ -23,15 +21,27 @@ foreach name, floor : benches
   endif
 endforeach
 
+bench_routing = executable('bench_routing', 'bench_routing.cc', 'routing_list.cc', dependencies: [router, protocol])
+benchmark('bench_routing', bench_routing, timeout: 300)
+benches_built += bench_routing
+
 load_tls = dependency('openssl', version: '>=3.0', required: false)
 if zlib.found() and load_tls.found()
-  pipit_load = executable('pipit_load', 'load_api.cc', 'load_consume.cc', 'load_device.cc', 'load_flow.cc', 'load_frame.cc',
+  pipit_load = executable('pipit_load', 'load_api.cc', 'load_consume.cc', 'load_delay.cc', 'load_device.cc',
+    'load_floor.cc', 'load_flow.cc', 'load_frame.cc', 'load_growth.cc',
     'load_idle.cc', 'load_interest.cc', 'load_jetstream.cc', 'load_main.cc', 'load_meter.cc', 'load_mqtt.cc', 'load_peer.cc', 'load_plan.cc',
     'load_publisher.cc', 'load_report.cc', 'load_request.cc', 'load_startup.cc',
     'load_subscriber.cc', 'load_tls.cc',
     include_directories: build_root, dependencies: [zlib, load_tls], override_options: ['optimization=3'])
   benches_built += pipit_load
 endif
-if benches_built.length() > 0
-  alias_target('benches', benches_built)
+alias_target('benches', benches_built)
+
+if get_option('tests')
+  test('routing of own lists', python, args: [files('../tests/bench/routing_test.py'), bench_routing],
+    env: python_env, suite: 'fast', protocol: 'tap', timeout: 60)
+  if is_variable('pipit_load') and not sanitized
+    test('comparison of servers', python, args: [files('../tests/bench/compare_test.py'), pipit, pipit_load],
+      env: python_env, suite: 'genuine', protocol: 'tap', timeout: 120)
+  endif
 endif

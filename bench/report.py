@@ -1,0 +1,137 @@
+"""Writes figures into docs/PERFORMANCE.md and bench/GOALS.md, and draws docs/delay.svg.
+
+The text of the pages is edited in place. Only what is between `<!--bench:NAME-->` and `<!--end-->` is replaced.
+"""
+
+import re
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from bench.chart import delay_chart
+from bench.figures import CPU, Figures, digits, table
+from bench.goals import GROWTH_FIELDS, goals_table
+from bench.scenarios import ALL, BROKERS, FIXED_RATES, PERCENTS, PIPIT
+
+BLOCK = re.compile(r"(<!--bench:(\w+)-->\n).*?(<!--end-->)", re.DOTALL)
+BUSY_PERCENT = 90  # a server that uses less of its core waits for the load generator
+KB, MB = 1 / 1024, 1 / 1e6
+
+
+class Row(NamedTuple):
+    what: str
+    scenario: str
+    field: str = CPU
+    scale: float = 1
+
+
+SUMMARY = [
+    Row("median delay of a message at a light load, µs", "delay-tcp-1", "p50_us"),
+    Row("CPU time of a message, µs", "pubsub-128"),
+    Row("CPU time of an MQTT message, µs", "mqtt-pubsub-128"),
+    Row("CPU time of a message that a stream stores, µs", "js-pub256-128"),
+    Row("memory of an idle web page, KB", "ws-idle", "resident_bytes_each", KB),
+    Row("memory without clients, MB", "startup", "idle_resident_bytes", MB),
+]
+MESSAGES = [
+    Row("16 bytes", "pubsub-16"),
+    Row("128 bytes", "pubsub-128"),
+    Row("1 KiB", "pubsub-1k"),
+    Row("64 KiB", "pubsub-64k"),
+    Row("to 100 subscribers", "fan100-128"),
+    Row("16 bytes, among 100,000 subscriptions", "subs-100k-mix"),
+    Row("16 bytes, request and reply", "rr64-16"),
+    Row("WebSocket", "ws-pubsub-128"),
+    Row("WebSocket with TLS", "wss-pubsub-128"),
+    Row("to 1,000 web pages", "ws-fan1000-128"),
+    Row("1 KiB, compressed, to 100 pages", "wsz-fan100-1k"),
+    Row("MQTT", "mqtt-pubsub-128"),
+    Row("MQTT, one at a time", "mqtt-single-128"),
+    Row("MQTT, QoS 1", "mqtt-qos1-128"),
+    Row("MQTT, QoS 1, 1,000 devices", "mqtt-fleet-128"),
+]
+SYNCED = [
+    Row("one publish until its acknowledgement, µs", "js-synced1-128", "p50_us"),
+    Row("messages a second, 256 at a time", "js-synced256-128", "per_second"),
+]
+UNSYNCED = [
+    Row("one publish until its acknowledgement, µs", "js-pub1-128", "p50_us"),
+    Row("messages a second, 256 at a time", "js-pub256-128", "per_second"),
+    Row("pulling a million messages, ms", "js-catchup-1M", "pull_ms"),
+    Row("watching 500,000 keys, ms", "js-catchup-1M", "watch_ms"),
+]
+REST = [
+    Row("TCP connection, KB", "idle", "resident_bytes_each", KB),
+    Row("WebSocket, KB", "ws-idle", "resident_bytes_each", KB),
+    Row("MQTT client with a session, KB", "mqtt-idle-qos1", "resident_bytes_each", KB),
+    Row("subscription, bytes", "subs-1M-mix", "resident_bytes_each"),
+    Row("CPU time with 100 idle clients, µs a second", "quiet", "server_cpu_percent", 1e4),
+    Row("start, ms", "startup", "accept_ms"),
+]
+CLIENTS = {"delay-tcp": "TCP", "delay-ws": "WebSocket", "delay-wss": "WebSocket with TLS", "delay-mqtt": "MQTT",
+           "delay-hub20": "hub, 20 edges", "delay-hub100": "hub, 100 edges", "delay-pairs4": "TCP, 4 publishers"}
+OPERATIONS = {"put_us": "put of a new key, among {} keys", "get_us": "get, among {} keys",
+              "create_us": "new filtered consumer of a work queue, among {}",
+              "filter_us": "MQTT filter `fleet/+/dev7/#`, on {} retained topics",
+              "subscribe_us": "SUBSCRIBE of an MQTT session with {} filters"}
+
+
+def without_empty_columns(head: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
+    kept = [column for column in range(len(head)) if column == 0 or any(row[column] for row in rows)]
+    return table([head[column] for column in kept], ([row[column] for column in kept] for row in rows))
+
+
+def plain_table(figures: Figures, title: str, rows: list[Row]) -> str:
+    return without_empty_columns([title, *ALL], [
+        [row.what, *(figures.cell(row.scenario, server, row.field, row.scale) for server in ALL)] for row in rows])
+
+
+def delay_table(figures: Figures) -> str:
+    def cell(scenario: str, server: str) -> str:
+        median, tail = (figures.cell(scenario, server, field) for field in ("p50_us", "p99_us"))
+        return f"{median} ({tail})" if median[:1].isdigit() else median
+
+    loads = [(CLIENTS[plan], f"{plan}-steady") for plan in FIXED_RATES]
+    loads += [(f"{clients}, {percent}%", f"{plan}-{percent}")
+              for plan, clients in CLIENTS.items() if f"{plan}-max" in figures.runs for percent in PERCENTS]
+    return without_empty_columns(["delay, µs", "messages a second", *ALL], [
+        [what, figures.cell(scenario, PIPIT, "rate"), *(cell(scenario, server) for server in ALL)]
+        for what, scenario in loads])
+
+
+def throughput_table(figures: Figures) -> str:
+    def cell(scenario: str, server: str) -> str:
+        busy = figures.median(scenario, server, "server_cpu_percent")
+        return figures.cell(scenario, server, "per_second", 1e-6) + ("+" if busy and busy < BUSY_PERCENT else "")
+
+    return without_empty_columns(["million messages a second", *ALL], [
+        [clients, *(cell(f"{plan}-max", server) for server in ALL)]
+        for plan, clients in CLIENTS.items() if f"{plan}-max" in figures.runs])
+
+
+def growth_rows(figures: Figures) -> Iterator[list[str]]:
+    for plan, field in GROWTH_FIELDS:
+        sizes = (f"{plan}-small", f"{plan}-large")
+        counts = " → ".join(digits(figures.median(size, PIPIT, "count") or 0) for size in sizes)
+        pairs = ([figures.cell(size, server, field) for size in sizes] for server in BROKERS)
+        yield [OPERATIONS[field].format(counts), *(" → ".join(pair) if any(pair) else "" for pair in pairs)]
+
+
+def write_pages(figures: Figures, root: Path) -> None:
+    blocks = {
+        "conditions": figures.conditions,
+        "summary": plain_table(figures, "", SUMMARY),
+        "delay": delay_table(figures),
+        "throughput": throughput_table(figures),
+        "messages": plain_table(figures, "CPU time, µs", MESSAGES),
+        "synced": plain_table(figures, "sync before each acknowledgement", SYNCED),
+        "unsynced": plain_table(figures, "sync every two minutes", UNSYNCED),
+        "growth": without_empty_columns(["CPU time, µs", *BROKERS], list(growth_rows(figures))),
+        "rest": plain_table(figures, "", REST),
+        "goals": goals_table(figures),
+    }
+    for page in (root / "docs/PERFORMANCE.md", root / "bench/GOALS.md"):
+        old = page.read_text(encoding="utf-8")
+        page.write_text(BLOCK.sub(lambda block: f"{block[1]}\n{blocks[block[2]]}\n\n{block[3]}", old), encoding="utf-8")
+    if chart := delay_chart(figures):
+        (root / "docs/delay.svg").write_text(chart, encoding="utf-8")

@@ -1,0 +1,99 @@
+#!/usr/bin/env python3
+"""bench/compare.py in short runs. Pipit stands in for nats-server, because no figure is judged.
+
+    compare_test.py PIPIT PIPIT_LOAD
+"""
+import json
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+from xml.etree import ElementTree
+
+from tests.support.server_process import check, equal, tap
+
+ROOT = Path(__file__).resolve().parents[2]
+PIPIT, LOAD = (str(Path(argument).resolve()) for argument in sys.argv[1:3])
+PAGES = ("docs/PERFORMANCE.md", "bench/GOALS.md")
+
+
+class Tree(tempfile.TemporaryDirectory):
+    """A copy of the pages, and a file of figures."""
+
+    def __enter__(self):
+        self.root = Path(self.name)
+        self.figures = self.root / "figures.json"
+        for page in PAGES:
+            (self.root / page).parent.mkdir()
+            shutil.copy(ROOT / page, self.root / page)
+        return self
+
+    def compare(self, *arguments, pipit=PIPIT, status=0):
+        done = subprocess.run([sys.executable, ROOT / "bench/compare.py", "--pipit", pipit, "--nats", PIPIT,
+                               "--load", LOAD, "--root", self.root, "--quick", *arguments],
+                              capture_output=True, text=True, check=False)
+        check(done.returncode == status, done.returncode, done.stdout, done.stderr)
+        return done.stdout + done.stderr
+
+    def runs(self):
+        return json.loads(self.figures.read_text())["runs"]
+
+    def pages(self):
+        return [(self.root / page).read_text() for page in PAGES]
+
+    def cells(self, title):
+        [row] = [line for line in self.pages()[0].splitlines() if line.startswith(f"| {title}")]
+        return [cell.strip() for cell in row.split("|")[2:-1]]
+
+
+def pages_come_from_saved_figures():
+    with Tree() as tree:
+        before = tree.pages()
+        tree.compare("--only", "delay-tcp-10$|hub20-steady|bucket-small", "--save", tree.figures)
+        equal(tree.pages(), before)
+        runs = tree.runs()
+        equal(list(runs), ["delay-tcp-max", "delay-tcp-10", "delay-hub20-steady", "js-bucket-small"])
+        tenth = runs["delay-tcp-max"]["nats-server"][0]["per_second"] / 10
+        for server in ("Pipit", "nats-server", "floor"):
+            check(abs(runs["delay-tcp-10"][server][0]["rate"] - tenth) < 1, runs["delay-tcp-10"])
+            equal(runs["delay-hub20-steady"][server][0]["messages"], 2000)  # all that are due in 0.2 s
+
+        tree.compare("--from", tree.figures, pipit="/nowhere")
+        equal(tree.runs(), runs)
+        equal(tree.cells("hub, 20 edges |")[0], "10,000")
+        check("`js-bucket-small`" not in tree.pages()[1] and "`delay-tcp-10`, `p99_us`" in tree.pages()[1])
+        equal(len(ElementTree.parse(tree.root / "docs/delay.svg").findall("{*}circle")), 6)
+        written = tree.pages()
+        tree.compare("--from", tree.figures)
+        equal(tree.pages(), written)
+
+
+def a_failure_loses_nothing():
+    with Tree() as tree:
+        tree.compare("--only", "^pubsub-16", "--save", tree.figures)
+        first = tree.runs()["pubsub-16"]
+        said = tree.compare("--from", tree.figures, "--only", "^pubsub-1k|rr64", pipit=shutil.which("false"), status=1)
+        check("FAILED pubsub-1k, Pipit: the server ended with 1" in said, said)
+        ours, theirs, floor = tree.cells("16 bytes, request")
+        check(ours == "failed" and theirs[0].isdigit() and floor[0].isdigit(), ours, theirs, floor)
+
+        tree.compare("--from", tree.figures, "--missing", "--only", "^pubsub-(16|1k)|rr64")
+        check("failed" not in tree.cells("1 KiB |") + tree.cells("16 bytes, request"))
+        equal(tree.runs()["pubsub-16"], first)
+
+
+def bad_arguments_are_named():
+    with Tree() as tree:
+        tree.figures.write_text("[]")
+        for arguments, fault in [(["--from", tree.figures], "it has no figures of this bench"),
+                                 (["--only", "nothing"], "matches none of delay-tcp-max"),
+                                 (["--only", "("], "regular expression"), (["--missing"], "needs --from")]:
+            said = tree.compare(*arguments, status=2)
+            check(fault in said, fault, said)
+
+
+if __name__ == "__main__":
+    tap([("pages and chart are written from saved figures", pages_come_from_saved_figures),
+         ("a failed scenario leaves the others, and is measured again", a_failure_loses_nothing),
+         ("bad arguments are named", bad_arguments_are_named)])

@@ -1,0 +1,53 @@
+#!/usr/bin/env python3
+"""bench_routing on lists as people save them.
+
+    routing_test.py BENCH_ROUTING
+"""
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from tests.support.server_process import check, equal, tap
+
+BENCH = Path(sys.argv[1]).resolve()
+
+
+def run(subjects, subscriptions):
+    """A list that is None has no file."""
+    with tempfile.TemporaryDirectory() as folder:
+        for name, content in (("a.txt", subjects), ("b.txt", subscriptions)):
+            if content is not None:
+                Path(folder, name).write_bytes(content)
+        return subprocess.run([BENCH, "a.txt", "b.txt"], cwd=folder, capture_output=True, text=True, check=False)
+
+
+def saved_lists_are_read():
+    done = run(b"\xef\xbb\xbforders.new\r\n\r\n  orders.k\xc3\xb6ln \t\r\nnobody\rorders.new",
+               b"\xef\xbb\xbforders.new\r\norders.* workers\n \norders.>\tworkers\n\n")
+    equal((done.returncode, done.stderr), (0, ""))
+    # Subscriptions, different subjects, and the average of 2, 1, 0 and 2 receivers.
+    equal(done.stdout.splitlines()[-1].split()[:5], ["your", "lists", "3", "3", "1.25"])
+
+
+def bad_lists_are_named():
+    for subjects, subscriptions, fault in [
+        (b"a\r\n\r\na..b\r\n", b"a", "a.txt: line 3: a subject has no empty token"),
+        (b"a\na.*\n", b"a", "a.txt: line 2: a published subject has no wildcards"),
+        (b"a b", b"a", "a.txt: line 1: a subject has no blanks"),
+        (b"a\0b", b"a", "a.txt: line 1: the line has a control character"),
+        (b"a" * 4097, b"a", "a.txt: line 1: the line is longer than 4,096 bytes"),
+        (b"a", b"a\n\na.>.b", "b.txt: line 3: a subject has no empty token, and nothing after '>'"),
+        (b"a", b"a workers 1", "b.txt: line 1: a subscription is a subject, and at most the name of a queue group"),
+        (b"a", "a\r\n".encode("utf-16"), "b.txt: the file is in UTF-16"),
+        (b"a", b"\xef\xbb\xbf\r\n", "b.txt: the list is empty"),
+        (None, b"a", "a.txt: No such file"),
+    ]:
+        done = run(subjects, subscriptions)
+        equal((done.returncode, done.stdout), (1, ""))
+        check(done.stderr.startswith(fault), fault, done.stderr)
+
+
+if __name__ == "__main__":
+    tap([("line ends, a byte order mark and blank lines are accepted", saved_lists_are_read),
+         ("a bad list is refused with its name and line", bad_lists_are_named)])
