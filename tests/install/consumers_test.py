@@ -148,7 +148,7 @@ def as_subproject(source_root, folder):
     run("meson", "setup", source / "build", source, "--force-fallback-for=pipit", "-Doptimization=s",
         "-Ddebug=false", "-Db_pch=false", "--unity=on", "--unity-size=100", env=dict(os.environ, PKG_CONFIG_PATH=""))
     targets = run("meson", "introspect", "--targets", source / "build")
-    for unwanted in ("server_tests", "bench_trie", '"name": "pipit", "id": "pipit@exe"'):
+    for unwanted in ("server_tests", "bench_routing", '"name": "pipit", "id": "pipit@exe"'):
         assert unwanted not in targets, f"a subproject builds {unwanted}"
     run("ninja", "-C", source / "build")
     run(source / "build/consumer", "without websocket")
