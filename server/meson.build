@@ -3,6 +3,7 @@
 server_needs = [protocol, transport_without_tls, router, jetstream, threads]
 server_libs = []
 subdir('buffers')
+subdir('memory')
 subdir('threads')
 subdir('files')
 subdir('crypto')

@@ -33,6 +33,7 @@ Broker::Broker(Options given, int64_t minute_ns)
       log(options),
       start_wall_ns(net::Loop::unix_ns()),
       wall_offset_ns(start_wall_ns - net::Loop::now_ns()),
+      memory(static_cast<uint64_t>(std::max<int64_t>(options.memory_limit, 0))),
       accounts(epoch),
       permission_sets(std::make_shared<PermissionSets>()),
       health_minute_ns(minute_ns),

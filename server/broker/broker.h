@@ -22,6 +22,7 @@
 #include "server/broker/stats.h"
 #include "server/broker/system_events.h"
 #include "server/crypto/nkey.h"
+#include "server/memory/ledger.h"
 #include "server/router/epoch.h"
 #include "transport/byte_stream.h"
 #include "transport/start_thread.h"
@@ -66,6 +67,7 @@ struct Broker {
       [this](const std::string& line) { log.line(LogLevel::error, line); }};
   const int64_t start_wall_ns;
   const int64_t wall_offset_ns;  // Unix time minus the monotonic clock, at start
+  mutable MemoryLedger memory;
   router::Epoch epoch;
   Accounts accounts;
   LoginService* logins = nullptr;  // set before the reactors run

@@ -256,6 +256,7 @@ void OptionsReader::top(ConfigValue& root) {
       {"max_connections", integer(o_.max_connections, -kMaxInt, kMaxInt)},
       {"max_conn", integer(o_.max_connections, -kMaxInt, kMaxInt)},
       {"max_pending", integer(o_.max_pending, 0, kMaxSize)},
+      {"memory_limit", integer(o_.memory_limit, -1, INT64_MAX / 64)},
       {"max_subscriptions", integer(o_.max_subscriptions, -1, kMaxInt)},
       {"max_subs", integer(o_.max_subscriptions, -1, kMaxInt)},
       {"max_sub_tokens", integer(o_.max_sub_tokens, 0, 255)},

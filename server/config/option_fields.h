@@ -386,7 +386,8 @@ inline constexpr auto kTableFor<Options> = all<Options>(
     taken("monitor_hosts", &Options::monitor_hosts), refused("listeners", &Options::listeners),
     taken("max_connect_line", &Options::max_connect_line),
     refused("allowed_algorithms", &Options::allowed_algorithms),
-    refused("default_js_domain", &Options::default_js_domain));
+    refused("default_js_domain", &Options::default_js_domain),
+    refused("memory_limit", &Options::memory_limit));
 
 template <>
 inline constexpr auto kTableFor<ProcessOptions> = all<ProcessOptions>(

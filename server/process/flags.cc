@@ -126,8 +126,9 @@ void judge_routes(Parsed& p) {
     std::from_chars(p.cluster_listen.data() + colon + 1,
                     p.cluster_listen.data() + p.cluster_listen.size(), port);
   if (const std::string other = foreign_route(p.routes, port); !other.empty())
-    p.fail("flag -routes asks for something that is not built in this version of pipit: the route " +
-           other + " leads to another server");
+    p.fail(
+        "flag -routes asks for something that is not built in this version of pipit: the route " +
+        other + " leads to another server");
   else
     p.flags.notices = {std::string("flag -routes: ") + kOnlyMember};
 }
@@ -174,6 +175,15 @@ void set_reactors(Parsed& p) {
     });
 }
 
+// With the suffixes of a configuration.
+void set_memory_limit(Parsed& p) {
+  const Result<Options> read = parse_options("memory_limit: " + p.value);
+  if (!read.ok() || p.value.find_first_of(" ,;\n") != std::string::npos)
+    return p.fail("flag -" + p.name + " needs a size such as 64MB, or -1 for no limit");
+  p.apply(
+      [bytes = read.value().memory_limit](Options& o, ProcessOptions&) { o.memory_limit = bytes; });
+}
+
 void set_tls(Parsed& p) {
   p.apply([v = p.value != "false"](Options& o, ProcessOptions&) {
     if (v)
@@ -202,6 +212,7 @@ const std::vector<Flag>& all_flags() {
       {{"m", "http_port"}, false, number(&O::http_port, -1, 65535)},
       {{"ms", "https_port"}, false, number(&O::https_port, -1, 65535)},
       {{"reactors"}, false, &set_reactors},
+      {{"memory_limit"}, false, &set_memory_limit},
       {{"user"}, false, credential(&Authorization::user)},
       {{"pass"}, false, credential(&Authorization::password)},
       {{"auth"}, false, credential(&Authorization::token)},
@@ -350,6 +361,7 @@ Server:
         --client_advertise H:P    address told to clients
         --ports_file_dir DIR      write the ports that are listened on to DIR
         --reactors N              threads that serve connections (default: one per usable CPU)
+        --memory_limit SIZE       the most memory to take, as 64MB (default: by the control group)
 
 Logging:
     -l, --log FILE                log to FILE instead of stderr

@@ -251,6 +251,10 @@ struct Options {
   // Account -> domain. Clients of an account without JetStream use that of this domain, behind a leaf
   // node link, without naming it. An empty domain: that of a hub that has none.
   std::map<std::string, std::string> default_js_domain = {};
+  // The most memory that the server takes, for everything together; at least 16 MB. Sizes that keep
+  // their defaults follow from it. -1: no limit. 0: no limit in the library; the binary takes the limit
+  // of its control group. A reload cannot change it.
+  int64_t memory_limit = 0;
 };
 
 // Reads the text of a nats-server configuration. Errc::invalid_config: the text of the error has

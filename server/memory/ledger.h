@@ -1,0 +1,109 @@
+// MemoryLedger: what holds the memory of one server, by kind, and how near that is to `memory_limit`.
+//
+// Any thread may use it, without a lock. It counts with and without a limit. Sizes are bytes as the allocator hands them
+// out. A holder reports through a MemoryCharge, so that a message costs no atomic operation.
+#pragma once
+#include <array>
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string_view>
+
+#include "jetstream/store/memory_use.h"
+
+namespace pipit {
+
+using js::store::MemoryPressure;
+
+enum class MemoryKind : uint8_t {
+  buffers,        // messages that wait for connections and links, or are being received
+  connections,    // their state, with that of TLS
+  subscriptions,  // with the caches of their matches
+  mqtt,           // sessions, their queues, and retained messages
+  outbox,         // messages on their way to a hub
+  monitoring,     // answers that are being built or sent
+  // The gauges of js::store::MemoryUse.
+  store_caches,
+  store_indexes,
+  store_writes,
+  memory_streams,
+  consumers,
+  other,  // the server at rest; in the binary, all anonymous memory that no other kind explains
+};
+inline constexpr size_t kMemoryKinds = static_cast<size_t>(MemoryKind::other) + 1;
+
+// The name of the enumerator, for JSON keys and labels of metrics.
+std::string_view name_of(MemoryKind kind);
+
+struct MemorySnapshot {
+  uint64_t limit = 0;                          // 0: none
+  std::array<uint64_t, kMemoryKinds> bytes{};  // by MemoryKind
+  uint64_t total = 0;
+  MemoryPressure pressure = MemoryPressure::none;
+  // When the limit last made the server close a client or refuse to grow, as Unix time; 0: never. While `pressure` is
+  // at_limit, the limit is reached whatever this time is.
+  int64_t reached_ns = 0;
+  MemoryKind largest = MemoryKind::other;  // the largest holder at that time
+  uint64_t largest_bytes = 0;
+  uint64_t closed_clients = 0,
+           refusals = 0;  // since the start; refusals of connections and subscriptions
+};
+
+class MemoryLedger {
+ public:
+  // `limit` 0: none.
+  explicit MemoryLedger(uint64_t limit);
+
+  // Options::memory_limit, or what the binary has inherited from its control group; 0: none. It never changes.
+  uint64_t limit() const { return use_->limit; }
+  // near_limit: caches shrink. at_limit: also, what would make memory grow is refused. Buffers alone never cause
+  // at_limit, because the server closes the clients that hold them. Cheap enough for each message.
+  MemoryPressure pressure() const { return use_->pressure.load(std::memory_order_relaxed); }
+  // For js::Settings::memory.
+  const std::shared_ptr<js::store::MemoryUse>& jetstream() const { return use_; }
+
+  // One atomic operation; `bytes` may be negative.
+  void add(MemoryKind kind, int64_t bytes) {
+    gauge(kind).fetch_add(bytes, std::memory_order_relaxed);
+  }
+  MemorySnapshot snapshot() const;
+
+ private:
+  std::atomic<int64_t>& gauge(MemoryKind kind) const;
+
+  const std::shared_ptr<js::store::MemoryUse> use_;
+  mutable std::array<std::atomic<int64_t>, kMemoryKinds> gauges_{};  // of the kinds that use_ lacks
+};
+
+// The bytes of one holder. The ledger has them rounded up, by at most two steps, and is touched only when they have
+// changed by a step. Many small holders should share one MemoryCharge, or have a small step.
+//
+// One thread at a time. The ledger outlives it. The destructor takes the bytes out of the ledger.
+class MemoryCharge {
+ public:
+  MemoryCharge(MemoryLedger& ledger, MemoryKind kind, uint32_t step = 16 * 1024)
+      : ledger_(ledger), step_(step), kind_(kind) {}
+  MemoryCharge(const MemoryCharge&) = delete;
+  ~MemoryCharge() { ledger_.add(kind_, -reported_); }
+
+  void add(size_t bytes) { change_to(bytes_ + static_cast<int64_t>(bytes)); }
+  void remove(size_t bytes) { change_to(bytes_ - static_cast<int64_t>(bytes)); }
+  void set(size_t bytes) { change_to(static_cast<int64_t>(bytes)); }
+  uint64_t bytes() const { return static_cast<uint64_t>(bytes_); }
+  MemoryLedger& ledger() const { return ledger_; }
+
+ private:
+  void change_to(int64_t bytes) {
+    bytes_ = bytes;
+    if (static_cast<uint64_t>(reported_ - bytes) > 2 * uint64_t{step_}) report();
+  }
+  void report();
+
+  MemoryLedger& ledger_;
+  int64_t bytes_ = 0, reported_ = 0;
+  const uint32_t step_;
+  const MemoryKind kind_;
+};
+
+}  // namespace pipit
