@@ -3,50 +3,19 @@
 #include <algorithm>
 #include <utility>
 
-#include "protocol/subject.h"
 #include "server/mqtt/own_copy.h"
 #include "transport/loop.h"
 
 namespace pipit::mqtt {
-namespace {
 
-std::string key_of_pattern(std::string_view pattern) {
-  const std::string dotted = std::string(pattern) + '.';
-  size_t end = 0;
-  while (end < dotted.size()) {
-    const size_t dot = dotted.find('.', end);
-    if (dot == end + 1 && (dotted[end] == '*' || dotted[end] == '>')) break;
-    end = dot + 1;
-  }
-  return dotted.substr(0, end);
-}
-
-}  // namespace
-
-void MemoryQueues::unlist(Queue& queue) {
-  for (const std::string& pattern : queue.patterns) {
-    const auto [from, to] = by_prefix_.equal_range(key_of_pattern(pattern));
-    by_prefix_.erase(
-        std::find_if(from, to, [&](const auto& each) { return each.second == &queue; }));
-  }
-}
-
-void MemoryQueues::set(const std::string& name, std::vector<std::string> patterns) {
+void MemoryQueues::create(const std::string& name) {
   const std::lock_guard lock(mutex_);
-  Queue& queue = queues_[name];
-  unlist(queue);
-  queue.name = name;
-  queue.patterns = std::move(patterns);
-  for (const std::string& pattern : queue.patterns)
-    by_prefix_.emplace(key_of_pattern(pattern), &queue);
+  queues_.try_emplace(name);
 }
 
 void MemoryQueues::drop(const std::string& name) {
   const std::lock_guard lock(mutex_);
-  const auto found = queues_.find(name);
-  if (found == queues_.end()) return;
-  unlist(found->second);
-  queues_.erase(found);
+  queues_.erase(name);
 }
 
 QueueStats MemoryQueues::look(const std::vector<std::string>& names) const {
@@ -58,7 +27,6 @@ QueueStats MemoryQueues::look(const std::vector<std::string>& names) const {
     if (found == queues_.end()) continue;
     QueueState& state = look.queues.emplace_back();
     state.name = name;
-    state.patterns = found->second.patterns;
     state.delivered_seq = last_seq_;
     for (const Queued& message : found->second.messages) {
       if (!message.was_taken) break;
@@ -87,26 +55,20 @@ std::vector<std::string> MemoryQueues::add(std::string_view subject, std::string
                                            std::string_view payload, const Limits& limits,
                                            Mailbox& mailbox) {
   std::vector<std::string> overflowing;
-  const std::string dotted = std::string(subject) + '.';
   const std::lock_guard lock(mutex_);
   Queued message{++last_seq_, nullptr, net::Loop::unix_ns()};
-  for (size_t end = 0;; end = dotted.find('.', end) + 1) {
-    const auto [from, to] = by_prefix_.equal_range(std::string_view(dotted).substr(0, end));
-    for (auto at = from; at != to; ++at) {
-      Queue& queue = *at->second;
-      const bool has_it = !queue.messages.empty() && queue.messages.back().seq == message.seq;
-      if (has_it || std::ranges::none_of(queue.patterns, [&](const std::string& pattern) {
-            return proto::matches(pattern, subject);
-          }))
-        continue;
-      if (message.held == nullptr) {
-        message.held = std::make_shared<HeldMessage>(own_copy(subject, {}, headers, payload));
-        mailbox.publish();
-      }
-      if (push(queue, message, limits)) overflowing.push_back(queue.name);
+  patterns_.find(subject, [&](const std::string& name) {
+    const auto found = queues_.find(name);
+    if (found == queues_.end()) return;
+    Queue& queue = found->second;
+    if (!queue.messages.empty() && queue.messages.back().seq == message.seq) return;
+    if (message.held == nullptr) {
+      message.held = std::make_shared<HeldMessage>(own_copy(subject, {}, headers, payload));
+      mailbox.publish();
     }
-    if (end == dotted.size()) return overflowing;
-  }
+    if (push(queue, message, limits)) overflowing.push_back(name);
+  });
+  return overflowing;
 }
 
 std::vector<MemoryQueues::Queued> MemoryQueues::take(const std::string& name, uint64_t after_seq,

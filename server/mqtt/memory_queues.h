@@ -4,14 +4,15 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <map>
 #include <memory>
 #include <mutex>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <vector>
 
 #include "server/buffers/held_message.h"
+#include "server/mqtt/queue_patterns.h"
 #include "server/mqtt/stream_queries.h"
 #include "server/threads/mailbox.h"
 
@@ -30,7 +31,10 @@ class MemoryQueues {
     size_t messages = 0, bytes = 0;
   };
 
-  void set(const std::string& name, std::vector<std::string> patterns);
+  explicit MemoryQueues(const QueuePatterns& patterns) : patterns_(patterns) {}
+
+  // Does nothing if the queue exists.
+  void create(const std::string& name);
   void drop(const std::string& name);
   QueueStats look(const std::vector<std::string>& names) const;
   // To all queues that take `subject`. Returns the names of those that have dropped a message for the first time.
@@ -46,21 +50,17 @@ class MemoryQueues {
 
  private:
   struct Queue {
-    std::string name;
-    std::vector<std::string> patterns;
     std::deque<Queued> messages;
     size_t bytes = 0;
     std::function<void()> wake;
     bool has_dropped = false;
   };
-  using Index = std::multimap<std::string, Queue*, std::less<>>;
-  void unlist(Queue& queue);
   // True: it has dropped a message for the first time.
   bool push(Queue& queue, const Queued& message, const Limits& limits);
 
+  const QueuePatterns& patterns_;
   mutable std::mutex mutex_;  // of what follows
-  std::map<std::string, Queue> queues_;
-  Index by_prefix_;  // of their patterns: the tokens before the first wildcard, each with a dot
+  std::unordered_map<std::string, Queue> queues_;
   uint64_t last_seq_ = 0;
   std::atomic<uint64_t> dropped_{0};
 };

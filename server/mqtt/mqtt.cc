@@ -46,7 +46,7 @@ std::vector<AbsentSession> absent_sessions(
       const auto& all = session.subscriptions;
       found.insert(std::ranges::upper_bound(found, since_ns, {}, &AbsentSession::since_ns),
                    {realm->account().name, session.client_id, since_ns, all.size(),
-                    all.empty() ? std::string() : all.front().filter});
+                    all.empty() ? std::string() : all.begin()->filter});
       if (found.size() > most) found.pop_back();
     });
   return found;

@@ -239,6 +239,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
   void bound_moved();
   Reason add_filter(const proto::mqtt::RequestedFilter& requested, uint32_t id, Way way);
   Way way_of(const proto::mqtt::RequestedFilter& requested);
+  void note_change(std::string_view filter, FilterChanges& changes) const;
   void remember_filter(std::string_view filter, Way before);
   bool listen_to(std::string_view pattern, std::string_view queue, const std::string& sid,
                  const Granted& granted);
@@ -283,7 +284,9 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
   void send_inherited(const DueMessage& due);
   bool may_inherit(std::string_view subject) const;
   // Saves the session, opens its queue, and calls `then` unless the device has closed. `then` may be null.
-  void save_session(std::function<void(MqttConnection&, const std::string& queue_error)> then);
+  // `changes`: all that has changed since the last save; null: that is not known.
+  void save_session(std::function<void(MqttConnection&, const std::string& queue_error)> then,
+                    const FilterChanges* changes = nullptr);
   void save_later();
   void open_queue();
   void rewind_queue(const QueueState* queue);

@@ -73,24 +73,28 @@ bool MqttConnection::may_inherit(std::string_view subject) const {
 }
 
 void MqttConnection::save_session(
-    std::function<void(MqttConnection&, const std::string& queue_error)> then) {
-  kept_->open->save([home = &reactor_, self = origin(),
-                     then = std::move(then)](const OpenSession::Saved& saved) {
-    auto* const device = static_cast<MqttConnection*>(home->find(self));
-    if (device == nullptr) return;
-    const std::string& error = saved.queue_error.empty() ? saved.record_error : saved.queue_error;
-    if (!error.empty()) device->save_later();
-    if (!error.empty() && device->refusals_ < kRefusalsLogged) {
-      ++device->refusals_;
-      device->say(LogLevel::error, "the session could not be stored yet: " + error);
-    }
-    if (saved.is_other_queue) {
-      device->close_queue();
-      device->kept_->last_seq = 0;
-    }
-    device->open_queue();
-    if (then) then(*device, saved.queue_error);
-  });
+    std::function<void(MqttConnection&, const std::string& queue_error)> then,
+    const FilterChanges* changes) {
+  std::function<void(const OpenSession::Saved&)> done =
+      [home = &reactor_, self = origin(), then = std::move(then)](const OpenSession::Saved& saved) {
+        auto* const device = static_cast<MqttConnection*>(home->find(self));
+        if (device == nullptr) return;
+        const std::string& error =
+            saved.queue_error.empty() ? saved.record_error : saved.queue_error;
+        if (!error.empty()) device->save_later();
+        if (!error.empty() && device->refusals_ < kRefusalsLogged) {
+          ++device->refusals_;
+          device->say(LogLevel::error, "the session could not be stored yet: " + error);
+        }
+        if (saved.is_other_queue) {
+          device->close_queue();
+          device->kept_->last_seq = 0;
+        }
+        device->open_queue();
+        if (then) then(*device, saved.queue_error);
+      };
+  if (changes == nullptr) return kept_->open->save(std::move(done));
+  kept_->open->save(*changes, std::move(done));
 }
 
 // A device that has not sent CONNACK yet is asked again.
@@ -359,9 +363,8 @@ bool MqttConnection::match_queued(Sending& sending, bool shared, std::vector<uin
     if (shared && access_ != nullptr && !access_->rights().may_receive(subject, record.queue()))
       return;
     const std::string_view filter = record.sid().substr(0, record.sid().size() - granted.parent);
-    const std::vector<SessionSubscription>& all = session().subscriptions;
-    const auto sub = std::ranges::find(all, filter, &SessionSubscription::filter);
-    if (sub == all.end()) return;
+    const auto sub = session().subscriptions.find(filter);
+    if (sub == session().subscriptions.end()) return;
     if (sub->by_queue && sending.stream_seq > sub->after_seq &&
         (missed_ns == 0 || missed_ns >= sub->since_ns)) {
       is_wanted = true;

@@ -63,8 +63,10 @@ void MqttConnection::on_subscribe(std::string_view body) {
   }
   last_activity_ns_ = last_read_ns_;
   Subscribing subscribing{packet.packet_id, {}};
+  FilterChanges changes;
   for (const RequestedFilter& requested : packet.filters) {
     admission_.pace(0);
+    note_change(requested.filter, changes);
     const SubscriptionRecord* const known = subscriptions_.find(requested.filter);
     const Way before = known == nullptr ? Way::live : granted_[known->slot].way;
     const bool retained =
@@ -77,11 +79,21 @@ void MqttConnection::on_subscribe(std::string_view body) {
   }
   if (kept_ == nullptr) return finish_subscribe(subscribing);
   hold(kHoldSession);
-  save_session([subscribing](MqttConnection& device, const std::string& error) mutable {
-    device.end_moves(subscribing, error);
-    device.finish_subscribe(subscribing);
-    device.release(kHoldSession);
-  });
+  save_session(
+      [subscribing](MqttConnection& device, const std::string& error) mutable {
+        device.end_moves(subscribing, error);
+        device.finish_subscribe(subscribing);
+        device.release(kHoldSession);
+      },
+      &changes);
+}
+
+// Before the filter is added or removed.
+void MqttConnection::note_change(std::string_view filter, FilterChanges& changes) const {
+  if (kept_ == nullptr) return;
+  const auto [change, is_first] = changes.try_emplace(std::string(filter));
+  const auto sub = session().subscriptions.find(filter);
+  if (is_first && sub != session().subscriptions.end()) change->second = *sub;
 }
 
 MqttConnection::Way MqttConnection::way_of(const RequestedFilter& requested) {
@@ -93,10 +105,7 @@ MqttConnection::Way MqttConnection::way_of(const RequestedFilter& requested) {
 
 void MqttConnection::remember_filter(std::string_view filter, Way before) {
   const Granted& granted = granted_[subscriptions_.find(filter)->slot];
-  std::vector<SessionSubscription>& all = session().subscriptions;
-  const auto found = std::ranges::find(all, filter, &SessionSubscription::filter);
-  SessionSubscription& sub = found != all.end() ? *found : all.emplace_back();
-  sub.filter = filter;
+  const SessionSubscription& sub = *session().subscriptions.insert({std::string(filter)}).first;
   sub.id = granted.id;
   sub.qos = granted.qos;
   sub.no_local = granted.no_local;
@@ -123,8 +132,11 @@ void MqttConnection::end_moves(Subscribing& subscribing, const std::string& erro
     if (!is_error(one.reason)) one = {one.filter, Reason::quota_exceeded, false};
   }
   if (is_changed) save_session(nullptr);
-  for (Granted& granted : granted_)
-    if (granted.way != Way::live) granted.way = Way::queue;
+  for (const Subscribing::One& one : subscribing.filters)
+    for (const std::string& sid : {one.filter, parent_id(one.filter)})
+      if (const SubscriptionRecord* const sub = subscriptions_.find(sid);
+          sub != nullptr && granted_[sub->slot].way != Way::live)
+        granted_[sub->slot].way = Way::queue;
   if (kept_->moved == nullptr || !std::exchange(kept_->moved->is_open, false)) return;
   tend_soon();
   if (kept_->moved->keys.empty()) return kept_->moved.reset();
@@ -240,20 +252,25 @@ void MqttConnection::on_unsubscribe(std::string_view body) {
   last_activity_ns_ = last_read_ns_;
   std::vector<Reason> reasons;
   reasons.reserve(packet.filters.size());
-  for (const std::string_view filter : packet.filters)
+  FilterChanges changes;
+  for (const std::string_view filter : packet.filters) {
+    note_change(filter, changes);
     reasons.push_back(remove_filter(filter) ? Reason::success : Reason::no_subscription_existed);
+  }
   const std::string answer = suback(Packet::unsuback, version_, packet.packet_id, reasons);
   if (kept_ == nullptr) return void(send_after_pubacks(answer));
   hold(kHoldSession);
-  save_session([answer](MqttConnection& device, const std::string&) {
-    if (device.send_after_pubacks(answer)) device.release(kHoldSession);
-  });
+  save_session(
+      [answer](MqttConnection& device, const std::string&) {
+        if (device.send_after_pubacks(answer)) device.release(kHoldSession);
+      },
+      &changes);
 }
 
 // A member of a group that may not subscribe any more would else take its share of the messages, and drop it.
 bool MqttConnection::leave_denied_groups() {
   bool is_changed = false;
-  for (SessionSubscription& sub : session().subscriptions) {
+  for (const SessionSubscription& sub : session().subscriptions) {
     const bool lacks = lacks_shared_parent(subscriptions_, sub.filter);
     is_changed |= std::exchange(sub.without_parent, lacks) != lacks;
   }
@@ -268,10 +285,8 @@ bool MqttConnection::leave_denied_groups() {
 
 // The session may have a filter that the user has no right to any more.
 bool MqttConnection::remove_filter(std::string_view filter) {
-  const bool was_kept = kept_ != nullptr && std::erase_if(session().subscriptions,
-                                                          [&](const SessionSubscription& kept) {
-                                                            return kept.filter == filter;
-                                                          }) > 0;
+  const bool was_kept = kept_ != nullptr &&
+                        session().subscriptions.erase(SessionSubscription{std::string(filter)}) > 0;
   if (SubscriptionRecord* const parent = subscriptions_.find(parent_id(filter)))
     remove_subscription(*parent);
   SubscriptionRecord* const sub = subscriptions_.find(filter);

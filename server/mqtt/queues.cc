@@ -9,6 +9,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/crypto/identity.h"
+#include "server/mqtt/sessions/filters.h"
 
 namespace pipit::mqtt {
 namespace {
@@ -43,11 +44,16 @@ void Queues::look(JsApiClient& api, std::vector<std::string> names,
 }
 
 void Queues::set(JsApiClient& api, const std::string& name, const QueueState* old,
-                 uint64_t start_seq, const std::vector<std::string>& patterns, Done done) {
+                 uint64_t start_seq, std::vector<std::string> patterns, Done done) {
   // A device asks for no more than it may have unacknowledged, so its consumer needs no limit.
   constexpr int64_t kNoLimit = -1;
   const MqttOptions& options = api.reactor().settings().options.mqtt;
-  if (!is_kept()) memory_.set(name, patterns);
+  if (is_kept()) {
+    patterns = widest_patterns(std::move(patterns));
+  } else {
+    memory_.create(name);
+    patterns_.set(name, patterns);
+  }
   if (!is_kept() || (old != nullptr && old->patterns == patterns &&
                      old->ack_wait_ns == options.ack_wait_ns && old->max_ack_pending == kNoLimit))
     return api.later([done = std::move(done)] { done({}); });
@@ -69,7 +75,16 @@ void Queues::set(JsApiClient& api, const std::string& name, const QueueState* ol
            std::move(done));
 }
 
+bool Queues::change(JsApiClient& api, const std::string& name,
+                    const std::vector<std::string>& removed, const std::vector<std::string>& added,
+                    Done done) {
+  if (removed != added && !patterns_.change(name, removed, added)) return false;
+  api.later([done = std::move(done)] { done({}); });
+  return true;
+}
+
 void Queues::drop(JsApiClient& api, const std::string& name, Done done) {
+  patterns_.set(name, {});
   if (is_kept()) return api.call(js::api::delete_consumer(kQueueStream, name), std::move(done));
   memory_.drop(name);
   if (done) api.later([done = std::move(done)] { done({}); });

@@ -15,6 +15,7 @@
 
 #include "server/js_client/js_api_client.h"
 #include "server/mqtt/memory_queues.h"
+#include "server/mqtt/queue_patterns.h"
 #include "server/mqtt/stream_queries.h"
 
 namespace pipit::mqtt {
@@ -44,7 +45,10 @@ class Queues {
   // The queue takes these patterns from now on, and has the settings of today. Nothing is written if that is so already.
   // `old`: null creates it; then it begins at `start_seq`, or for 0 with the next message.
   void set(JsApiClient& api, const std::string& name, const QueueState* old, uint64_t start_seq,
-           const std::vector<std::string>& patterns, Done done);
+           std::vector<std::string> patterns, Done done);
+  // The same for the patterns that have changed. False: this queue needs set(), and `done` is not called.
+  bool change(JsApiClient& api, const std::string& name, const std::vector<std::string>& removed,
+              const std::vector<std::string>& added, Done done);
   void drop(JsApiClient& api, const std::string& name, Done done);
 
   // Its unacknowledged messages are sent again before all others, the oldest first.
@@ -65,7 +69,8 @@ class Queues {
  private:
   std::atomic<bool> kept_{false}, paused_{false};
   std::atomic<uint8_t> remakes_{0};
-  MemoryQueues memory_;
+  QueuePatterns patterns_;  // of the queues in memory
+  MemoryQueues memory_{patterns_};
 };
 
 }  // namespace pipit::mqtt

@@ -80,15 +80,34 @@ void Records::save_session(JsApiClient& api, const Session& session, Done done) 
             });
 }
 
+void Records::save_change(JsApiClient& api, const Session& session,
+                          const std::vector<std::string>& filters, Done done) {
+  const std::string subject = std::string(kSessionSubjects) + proto::short_hash(session.client_id) +
+                              std::string(kChangeToken) + std::to_string(session.stored_changes);
+  api.reactor().delivery().expect_seldom(api.account(), subject);
+  api.write(subject, {}, write_session_change(session, filters),
+            [this, done = std::move(done)](const std::string& error, uint64_t) {
+              note(error);
+              done(error);
+            });
+}
+
+void Records::drop_changes(JsApiClient& api, std::string_view hash, Done done) {
+  const std::string subjects =
+      std::string(kSessionSubjects).append(hash).append(kChangeToken) + "*";
+  api.call(js::api::purge_stream(kSessionStream, subjects), std::move(done));
+}
+
 // The API executes them in this order, and only the record keeps the others in use.
 void Records::drop_session(JsApiClient& api, const Session& session, Done done) {
   if (!queues_.is_kept() || (session.record_hash == 0 && !session.has_side_records))
     return api.later([done = std::move(done)] { done({}); });
   const std::string hash = proto::short_hash(session.client_id);
   const std::string subject = std::string(kSessionSubjects) + hash;
-  if (!session.has_side_records)
+  if (!session.has_side_records && session.stored_changes == 0)
     return api.call(js::api::purge_stream(kSessionStream, subject), std::move(done));
   api.call(js::api::purge_stream(kSessionStream, subject), nullptr);
+  if (session.stored_changes > 0) drop_changes(api, hash, nullptr);
   if (session.unfinished != nullptr)
     for (const auto& [packet_id, publish] : session.unfinished->received)
       if (publish.stored_seq != 0) drop_received(api, publish.stored_seq, nullptr);

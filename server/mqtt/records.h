@@ -1,7 +1,7 @@
 // Records: what MQTT writes of one account to JetStream, in the streams and under the subjects of nats-server:
 //
-//   $MQTT_sess   a record for each session; the packet ids for which it waits for PUBREL; and up to which time messages
-//                of the account's streams were copied for sessions
+//   $MQTT_sess   a record for each session, and its changes; the packet ids for which it waits for PUBREL; and up to which
+//                time messages of the account's streams were copied for sessions
 //   $MQTT_rmsgs  retained messages
 //   $MQTT_qos2in messages with QoS 2 that wait for their PUBREL
 //   $MQTT_msgs   messages with QoS 1 and 2, as long as a session wants them (queues.h)
@@ -83,7 +83,12 @@ class Records {
           std::function<void(const std::string& queue)> overflows);
 
   void save_session(JsApiClient& api, const Session& session, Done done);
-  // Its record, its releases and the messages that it has received.
+  // Writes only what the session has for these filters. Session::stored_changes has to count them already.
+  void save_change(JsApiClient& api, const Session& session,
+                   const std::vector<std::string>& filters, Done done);
+  // `hash`: of the client id.
+  static void drop_changes(JsApiClient& api, std::string_view hash, Done done);
+  // Its record with the changes, its releases and the messages that it has received.
   void drop_session(JsApiClient& api, const Session& session, Done done);
   // Remembers which messages a client has with QoS 2.
   void save_releases(JsApiClient& api, std::string_view client_id,

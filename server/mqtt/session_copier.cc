@@ -43,13 +43,13 @@ SessionCopier::SessionCopier(Reactor& reactor, uint32_t slot, uint64_t cid, Mqtt
 }
 
 // A client may publish as soon as it has its SUBACK, so this cannot wait for the reactor. What stays is not interrupted.
-void SessionCopier::change(std::string_view client_id, const std::vector<QueueFilter>& before,
-                           const std::vector<QueueFilter>& now, const Origin* device) {
+void SessionCopier::change(std::string_view client_id, const QueueFilters& before,
+                           const QueueFilters& now, const Origin* device) {
   const std::string hash = proto::short_hash(client_id);
   const std::lock_guard lock(mutex_);
   for (const QueueFilter& wish : now) add(wish, hash, device);
   for (const QueueFilter& wish : before)
-    if (wish.group.empty() || std::ranges::find(now, wish) == now.end()) remove(wish, hash);
+    if (wish.group.empty() || !now.contains(wish)) remove(wish, hash);
 }
 
 void SessionCopier::add(const QueueFilter& wish, const std::string& hash, const Origin* device) {

@@ -35,10 +35,10 @@ class SessionCopier final : public InternalEndpoint {
   SessionCopier(Reactor& reactor, uint32_t slot, uint64_t cid, MqttAccount& realm,
                 SharedSubscriptions& seats, std::function<void()> closed);
 
-  // [any thread] A session wants other things than before. In effect when this returns.
+  // [any thread] A session wants `now` in place of `before`. Both may leave out what stays. In effect when this returns.
   // `device`: null if its client is away.
-  void change(std::string_view client_id, const std::vector<QueueFilter>& before,
-              const std::vector<QueueFilter>& now, const Origin* device);
+  void change(std::string_view client_id, const QueueFilters& before, const QueueFilters& now,
+              const Origin* device);
 
   // [the reactor] Whether there are copies that are not on the disk.
   bool is_copying() const { return !collected_.empty() || copying_ > 0; }

@@ -86,8 +86,8 @@ void SharedSubscriptions::remove(const QueueFilter& wish, const std::string& has
   is_empty_.store(numbers_.empty(), std::memory_order_release);
 }
 
-void SharedSubscriptions::be_present(std::string_view client_id,
-                                     const std::vector<QueueFilter>& wishes, const Origin* device) {
+void SharedSubscriptions::be_present(std::string_view client_id, const QueueFilters& wishes,
+                                     const Origin* device) {
   for (const QueueFilter& wish : wishes) {
     if (wish.group.empty()) continue;
     const Seat seat{wish.group, wish.pattern, proto::short_hash(client_id)};

@@ -49,8 +49,7 @@ class SharedSubscriptions {
   void add(const QueueFilter& wish, const std::string& hash, const Origin* device);
   void remove(const QueueFilter& wish, const std::string& hash);
   // Call it before a device subscribes to these wishes, and with null after its subscriptions have ended.
-  void be_present(std::string_view client_id, const std::vector<QueueFilter>& wishes,
-                  const Origin* device);
+  void be_present(std::string_view client_id, const QueueFilters& wishes, const Origin* device);
   bool empty() const { return is_empty_.load(std::memory_order_acquire); }
 
   // The session whose queue gets a message that has reached this seat. Its hash is empty if the seat does not take it.

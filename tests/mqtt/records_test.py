@@ -7,11 +7,13 @@ records_test.py PIPIT [CASE]
 import base64
 import json
 import re
+import statistics
 import sys
+from pathlib import Path
 
 from tests.mqtt.device import CONNACK, DISCONNECT, PUBACK, PUBREC, SUBACK, packet, text
 from tests.mqtt.home import MEMORY, STORE, Home, payloads, run_cases
-from tests.support.server_process import check, equal, wait_until
+from tests.support.server_process import Skipped, check, equal, wait_until
 
 SMALL = STORE.replace("1G", "2M")
 
@@ -233,6 +235,97 @@ def case_a_queue_without_a_session_is_deleted():
         home.restart()
         home.device()
         wait_until(lambda: home.queues() == ["own"])
+
+
+def stored_subjects(home):
+    return home.api("STREAM.INFO.$MQTT_sess", {"subjects_filter": ">"})["state"].get("subjects", {})
+
+
+def changes(home):
+    return [subject for subject in stored_subjects(home) if ".change." in subject]
+
+
+def written(home):
+    return int(re.search(r"wchar: (\d+)", Path(f"/proc/{home.pid}/io").read_text())[1])
+
+
+def bytes_for_a_subscribe(filters, qos):
+    with Home() as home:
+        hub = home.keeper("hub")
+        hub.subscribe(*(f"device/{number}/state" for number in range(filters)), qos=qos)
+        costs = []
+        for number in range(filters, filters + 20):
+            before = written(home)
+            hub.subscribe(f"device/{number}/state", qos=qos)
+            hub.unsubscribe(f"device/{number - filters}/state")
+            costs.append(written(home) - before)
+        # The store sometimes reserves room for its files.
+        return statistics.median(costs)
+
+
+def case_a_subscribe_writes_no_more_for_a_session_with_more_filters():
+    if not Path("/proc/self/io").exists():
+        raise Skipped("the system does not count written bytes")
+    for qos in (0,):
+        few, many = bytes_for_a_subscribe(300, qos), bytes_for_a_subscribe(3000, qos)
+        check(many <= 1.5 * few, (qos, few, many))
+
+
+def change_many_filters(home):
+    """Returns the client, which is still connected."""
+    hub = home.keeper("hub", 5)
+    hub.subscribe(*(f"old/{number}" for number in range(300)), "lowered", qos=1)
+    hub.subscribe("new/#", "gone", "$share/all/jobs", "old/+/x", qos=2)
+    hub.subscribe("old/1", "old/1/x", qos=1, properties=[(0x0B, 7)])
+    hub.subscribe("lowered")
+    hub.unsubscribe("old/0", "gone", "old/1/x", "never")
+    hub.subscribe("old/2", qos=1)
+    return hub
+
+
+def check_many_filters(home):
+    lamp = home.device()
+    for topic in ("old/0", "old/1", "other", "new", "gone", "new/x", "jobs", "lowered", "old/1/x", "old/299"):
+        lamp.publish(topic, "x", qos=2)
+    wanted = [("old/1", 1), ("new", 2), ("new/x", 2), ("jobs", 2), ("old/1/x", 2), ("old/299", 1)]
+    if "jetstream" in home.config.read_text():
+        wait_until(lambda: home.stored("$MQTT_msgs") == len(wanted))
+    hub = home.keeper("hub", 5)
+    equal([(message.topic, message.qos) for message in hub.take(len(wanted))], wanted)
+    equal(hub.waiting(), [])
+
+
+def case_changes_of_a_session_with_many_filters_survive_a_kill():
+    with Home() as home:
+        hub = change_many_filters(home)
+        equal(len(changes(home)), 4)
+        home.restart()
+        hub.close()
+        check_many_filters(home)
+        equal(changes(home), [])
+
+
+def case_changes_of_a_session_with_many_filters_end_in_its_record():
+    for store in (STORE, MEMORY):
+        with Home(store=store) as home:
+            change_many_filters(home).goodbye()
+            wait_until(lambda home=home: home.json("/varz")["mqtt"]["clients"] == 0)
+            if store:
+                wait_until(lambda home=home: not changes(home))
+            check_many_filters(home)
+
+
+def case_changes_end_with_their_session_and_do_not_pile_up():
+    with Home() as home:
+        hub = home.keeper("hub", 5)
+        hub.subscribe(*(f"old/{number}" for number in range(20)), qos=1)
+        for number in range(30):
+            hub.subscribe(f"new/{number}", qos=1)
+            hub.unsubscribe(f"new/{number}")
+        check(len(changes(home)) <= 20, changes(home))
+        hub.subscribe("last", qos=1)
+        home.device("hub", 5)
+        wait_until(lambda: set(stored_subjects(home)) <= {"$MQTT.sess.copied_until"})
 
 
 if __name__ == "__main__":

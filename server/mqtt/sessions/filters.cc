@@ -53,19 +53,22 @@ std::vector<QueueFilter> wishes_of(std::string_view filter) {
   return wishes;
 }
 
-std::vector<QueueFilter> wishes_of(const Session& session) {
-  std::vector<QueueFilter> wishes;
-  for (const SessionSubscription& sub : session.subscriptions)
-    if (sub.by_queue)
-      for (QueueFilter& wish : wishes_of(sub.filter)) {
-        if (session.readable.empty() || !wish.group.empty())
-          wishes.push_back(std::move(wish));
-        else
-          for (const std::string& readable : session.readable)
-            if (proto::collide(wish.pattern, readable))
-              wishes.push_back({common_pattern(wish.pattern, readable), {}});
-        if (sub.without_parent) break;
-      }
+void add_wishes(const Session& session, const SessionSubscription& sub, QueueFilters& wishes) {
+  if (!sub.by_queue) return;
+  for (QueueFilter& wish : wishes_of(sub.filter)) {
+    if (session.readable.empty() || !wish.group.empty())
+      wishes.insert(std::move(wish));
+    else
+      for (const std::string& readable : session.readable)
+        if (proto::collide(wish.pattern, readable))
+          wishes.insert({common_pattern(wish.pattern, readable), {}});
+    if (sub.without_parent) break;
+  }
+}
+
+QueueFilters wishes_of(const Session& session) {
+  QueueFilters wishes;
+  for (const SessionSubscription& sub : session.subscriptions) add_wishes(session, sub, wishes);
   return wishes;
 }
 
@@ -73,11 +76,16 @@ std::string own_prefix(std::string_view hash) {
   return std::string(kOwnSubjects).append(hash).append(".");
 }
 
-std::vector<std::string> queue_patterns(const Session& session) {
+std::vector<std::string> queue_patterns(std::string_view client_id, const QueueFilters& wishes) {
   std::vector<std::string> all;
-  for (QueueFilter& wish : wishes_of(session))
-    all.push_back(wish.group.empty() ? std::move(wish.pattern)
-                                     : own_prefix(proto::short_hash(session.client_id)) + ">");
+  all.reserve(wishes.size());
+  for (const QueueFilter& wish : wishes)
+    all.push_back(wish.group.empty() ? wish.pattern
+                                     : own_prefix(proto::short_hash(client_id)) + ">");
+  return all;
+}
+
+std::vector<std::string> widest_patterns(std::vector<std::string> all) {
   std::ranges::sort(all);
   all.erase(std::unique(all.begin(), all.end()), all.end());
   std::vector<std::string> wide;

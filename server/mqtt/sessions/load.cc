@@ -138,6 +138,11 @@ class Loader : public std::enable_shared_from_this<Loader> {
     } else if (name.ends_with(Records::kReleasedToken)) {
       name.remove_suffix(Records::kReleasedToken.size());
       releases_.emplace(name, message.body);
+    } else if (const std::string_view owner = owner_of_change(message.subject); !owner.empty()) {
+      // A change that comes before its record is part of it.
+      changed_.emplace(owner);
+      if (const auto found = sessions_.find(owner); found != sessions_.end())
+        has_unknown_ |= !apply_session_change(message.body, *found->second);
     } else if (auto session = read_session_record(message.body)) {
       const std::string hash = proto::short_hash(session->client_id);
       if (WillMessage* const will = session->will()) {
@@ -261,9 +266,11 @@ class Loader : public std::enable_shared_from_this<Loader> {
         session->make_unfinished().releases = Records::read_releases(text->second);
         session->has_side_records = true;
       }
-      std::vector<QueueFilter> wishes = wishes_of(*session);
+      session->stored_changes = changed_.contains(hash) ? 1 : 0;
+      QueueFilters wishes = wishes_of(*session);
       const bool is_whole =
-          session->record_hash != 0 && session->inherited().empty() &&
+          session->record_hash != 0 && session->stored_changes == 0 &&
+          session->inherited().empty() &&
           (wishes.empty() || std::ranges::binary_search(queues, session->consumer));
       realm_.upkeep().collect(session->client_id, {}, wishes, nullptr);
       session->collected = std::move(wishes);
@@ -285,6 +292,8 @@ class Loader : public std::enable_shared_from_this<Loader> {
     // A record that is missing or cannot be read may name them.
     if (!had_streams_ || has_unknown_) return;
     for (const uint64_t seq : unowned_) Records::drop_received(api_, seq, nullptr);
+    for (const std::string& hash : changed_)
+      if (!sessions_.contains(hash)) Records::drop_changes(api_, hash, nullptr);
     std::set<std::string_view> named;
     for (const auto& [hash, session] : sessions_) {
       named.insert(session->consumer);
@@ -331,6 +340,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
   const bool had_streams_;
   std::map<std::string, std::shared_ptr<Session>, std::less<>> sessions_;  // by hash
   std::map<std::string, std::string> releases_;            // by hash, as Records writes them
+  std::set<std::string> changed_;                          // the hashes that changes name
   std::map<ReceivedPublish*, ReceivedRecord> unreleased_;  // of `sessions_`
   // Sequences of what is to be deleted: in $MQTT_rmsgs, $MQTT_qos2in and $MQTT_sess.
   std::vector<uint64_t> markers_, unowned_, aliens_;
@@ -345,7 +355,7 @@ bool is_urgent(std::string_view record) {
   if (record.find("\"will\":") == record.npos && record.find("$share/") == record.npos)
     return false;
   const std::optional<Session> session = read_session_record(record);
-  if (!session) return false;
+  if (!session) return true;  // a change
   const auto is_shared = [](const QueueFilter& wish) { return !wish.group.empty(); };
   return session->will() != nullptr || std::ranges::any_of(wishes_of(*session), is_shared);
 }

@@ -19,6 +19,43 @@ void OpenSession::save(std::function<void(const Saved&)> done) {
   if (steps_.size() == 1) run_next();
 }
 
+void OpenSession::save(const FilterChanges& changes, std::function<void(const Saved&)> done) {
+  constexpr size_t kFewFilters = 16;
+  const Session& session = *session_;
+  // An earlier step may take a part of these changes with it.
+  const bool was_saved = steps_.empty() && !session.is_unsaved &&
+                         session.remakes == realm_.queues().remakes() &&
+                         (session.record_hash != 0 || !realm_.queues().is_kept());
+  // The record is written again when the changes have become as large as it is.
+  if (!was_saved || session.subscriptions.size() <=
+                        std::max(kFewFilters, session.stored_changes + changes.size()))
+    return save(std::move(done));
+  auto change = std::make_unique<Change>();
+  for (const auto& [filter, before] : changes) {
+    const auto now = session.subscriptions.find(filter);
+    const bool exists = now != session.subscriptions.end();
+    if (exists ? before == *now : !before) continue;
+    change->filters.push_back(filter);
+    if (before) add_wishes(session, *before, change->removed);
+    if (exists) add_wishes(session, *now, change->added);
+  }
+  steps_.push_back({false, std::move(done), std::move(change)});
+  run_next();
+}
+
+// The subscriptions that the current step saves.
+std::vector<const SessionSubscription*> OpenSession::affected() const {
+  std::vector<const SessionSubscription*> subs;
+  const SessionSubscriptions& all = session_->subscriptions;
+  if (const Change* const change = steps_.front().change.get()) {
+    for (const std::string& filter : change->filters)
+      if (const auto sub = all.find(filter); sub != all.end()) subs.push_back(&*sub);
+  } else {
+    for (const SessionSubscription& sub : all) subs.push_back(&sub);
+  }
+  return subs;
+}
+
 void OpenSession::drop(std::function<void()> done) {
   steps_.push_back({true, [done = std::move(done)](const Saved&) {
                       if (done) done();
@@ -40,11 +77,13 @@ void OpenSession::run_save(int patience_s) {
     return api().in_a_second(
         [self = shared_from_this(), patience_s] { self->run_save(patience_s - 1); });
   const uint8_t remakes = realm_.queues().remakes();
-  if (std::exchange(session_->remakes, remakes) != remakes && session_->record_hash != 0)
-    session_->record_hash = Session::kOutdated;
-  for (SessionSubscription& sub : session_->subscriptions)
-    if (sub.after_seq == SessionSubscription::kNotBegun)
-      sub.after_seq = SessionSubscription::kBeginning;
+  if (std::exchange(session_->remakes, remakes) != remakes) {
+    if (session_->record_hash != 0) session_->record_hash = Session::kOutdated;
+    steps_.front().change = nullptr;
+  }
+  for (const SessionSubscription* const sub : affected())
+    if (sub->after_seq == SessionSubscription::kNotBegun)
+      sub->after_seq = SessionSubscription::kBeginning;
   std::vector<std::string> names(session_->inherited().begin(), session_->inherited().end());
   if (!session_->consumer.empty()) names.push_back(session_->consumer);
   realm_.queues().look(
@@ -55,41 +94,55 @@ void OpenSession::run_save(int patience_s) {
 void OpenSession::set_queue(const QueueStats& look) {
   Session& session = *session_;
   const QueueState* const old = look.find(session.consumer);
-  const bool begins = std::ranges::count(session.subscriptions, SessionSubscription::kBeginning,
-                                         &SessionSubscription::after_seq) > 0;
-  for (SessionSubscription& sub : session.subscriptions)
+  const bool was_named = !session.consumer.empty();
+  std::unique_ptr<Change>& change = steps_.front().change;
+  const bool wants_queue =
+      change && session.collected.size() + change->added.size() > change->removed.size();
+  // The record names the queue, so it is written whenever a queue begins or ends.
+  if (wants_queue ? old == nullptr : was_named) change = nullptr;
+  bool begins = false;
+  for (const SessionSubscription* const sub : affected()) {
+    begins |= sub->after_seq == SessionSubscription::kBeginning;
     // Also for a stream that was made anew, and counts from the start.
-    if (sub.after_seq > look.last_seq && sub.after_seq != SessionSubscription::kNotBegun)
-      sub.after_seq = look.last_seq;
+    if (sub->after_seq > look.last_seq && sub->after_seq != SessionSubscription::kNotBegun)
+      sub->after_seq = look.last_seq;
+  }
   uint64_t start_seq = 0;
   if (old == nullptr) inherit(look, start_seq);
-  const std::vector<std::string> patterns = queue_patterns(session);
-  const bool was_named = !session.consumer.empty();
-  saved_->is_other_queue = was_named && (old == nullptr || patterns.empty());
-  const std::string name = patterns.empty() ? std::string()
-                           : was_named      ? session.consumer
-                                            : Queues::new_name(session.client_id);
-  const auto then = [self = shared_from_this(), name, begins,
-                     wishes = wishes_of(session)](const std::string& error) {
+  const auto wishes = std::make_shared<QueueFilters>(change ? QueueFilters() : wishes_of(session));
+  const bool has_queue = change ? wants_queue : !wishes->empty();
+  saved_->is_other_queue = was_named && (old == nullptr || !has_queue);
+  const std::string name = !has_queue  ? std::string()
+                           : was_named ? session.consumer
+                                       : Queues::new_name(session.client_id);
+  const auto then = [self = shared_from_this(), name, begins, wishes](const std::string& error) {
     if (!error.empty() && !name.empty()) {
       self->saved_->queue_error = error;
       return self->finish_step();
     }
     self->session_->consumer = name;
-    self->collect(wishes);
+    if (const Change* const part = self->steps_.front().change.get())
+      self->collect(part->removed, part->added);
+    else if (*wishes != self->session_->collected)
+      self->collect(QueueFilters(self->session_->collected), *wishes);
     if (!begins) return self->write_record();
     // A message that just missed the queue has to reach the device live, before the device relies on the queue.
     self->api().after_publishes([self] { self->write_record(); });
   };
-  if (!patterns.empty()) return realm_.queues().set(api(), name, old, start_seq, patterns, then);
-  if (old != nullptr) return realm_.queues().drop(api(), old->name, then);
-  then({});
+  Queues& queues = realm_.queues();
+  if (!has_queue) return old == nullptr ? then({}) : queues.drop(api(), old->name, then);
+  const std::string& id = session.client_id;
+  if (change && queues.change(api(), name, queue_patterns(id, change->removed),
+                              queue_patterns(id, change->added), then))
+    return;
+  queues.set(api(), name, old, start_seq, queue_patterns(id, change ? wishes_of(session) : *wishes),
+             then);
 }
 
 // One queue takes the place of the consumers that nats-server has made. Each subscription goes on where its own ones are.
 void OpenSession::inherit(const QueueStats& look, uint64_t& start_seq) {
   if (session_->inherited().empty()) return;
-  for (SessionSubscription& sub : session_->subscriptions) {
+  for (const SessionSubscription& sub : session_->subscriptions) {
     uint64_t done_seq = look.last_seq;
     for (const QueueFilter& wish : wishes_of(sub.filter))
       for (const QueueState& theirs : look.queues)
@@ -102,27 +155,52 @@ void OpenSession::inherit(const QueueStats& look, uint64_t& start_seq) {
   }
 }
 
-void OpenSession::collect(std::vector<QueueFilter> wishes) {
-  if (wishes == session_->collected) return;
-  realm_.upkeep().collect(session_->client_id, session_->collected, wishes,
+void OpenSession::collect(const QueueFilters& removed, const QueueFilters& added) {
+  realm_.upkeep().collect(session_->client_id, removed, added,
                           has_ended_ || holder_.cid == 0 ? nullptr : &holder_);
-  session_->collected = std::move(wishes);
+  QueueFilters& collected = session_->collected;
+  for (const QueueFilter& wish : removed)
+    if (const auto found = collected.find(wish); found != collected.end()) collected.erase(found);
+  collected.insert(added.begin(), added.end());
 }
 
 void OpenSession::write_record() {
+  if (!realm_.queues().is_kept()) return finish_step();
+  if (steps_.front().change != nullptr) return write_change();
   const uint64_t hash = hash_of_record(*session_);
-  if (!realm_.queues().is_kept() || hash == session_->record_hash) return finish_step();
+  if (hash == session_->record_hash && session_->stored_changes == 0) return finish_step();
   realm_.records().save_session(
       api(), *session_, [self = shared_from_this(), hash](const std::string& error) {
         self->saved_->record_error = error;
-        if (error.empty()) {
-          self->session_->record_hash = hash;
-          if (Unfinished* const rest = self->session_->unfinished.get())
-            for (const std::string& theirs : std::exchange(rest->inherited, {}))
-              self->realm_.queues().drop(self->api(), theirs, nullptr);
-        }
-        self->finish_step();
+        if (!error.empty()) return self->finish_step();
+        self->session_->record_hash = hash;
+        if (Unfinished* const rest = self->session_->unfinished.get())
+          for (const std::string& theirs : std::exchange(rest->inherited, {}))
+            self->realm_.queues().drop(self->api(), theirs, nullptr);
+        self->drop_changes();
       });
+}
+
+void OpenSession::write_change() {
+  const std::vector<std::string>& filters = steps_.front().change->filters;
+  if (filters.empty()) return finish_step();
+  session_->stored_changes += static_cast<uint32_t>(filters.size());
+  realm_.records().save_change(api(), *session_, filters,
+                               [self = shared_from_this()](const std::string& error) {
+                                 self->saved_->record_error = error;
+                                 self->finish_step();
+                               });
+}
+
+// The step waits for the purge, which would take a later change, too. If it fails, the changes are harmless: they come
+// before the record.
+void OpenSession::drop_changes() {
+  if (session_->stored_changes == 0) return finish_step();
+  Records::drop_changes(api(), proto::short_hash(session_->client_id),
+                        [self = shared_from_this()](const std::string&) {
+                          self->session_->stored_changes = 0;
+                          self->finish_step();
+                        });
 }
 
 void OpenSession::finish_step() {
@@ -143,7 +221,7 @@ void OpenSession::finish_step() {
 void OpenSession::run_drop() {
   drop_waits_ = writes_ > 0;
   if (drop_waits_) return;
-  collect({});
+  collect(QueueFilters(session_->collected), {});
   realm_.records().drop_session(api(), *session_, [self = shared_from_this()](const std::string&) {
     Session over = std::exchange(*self->session_, {});
     self->session_->client_id = std::move(over.client_id);
@@ -168,10 +246,11 @@ void OpenSession::end() {
   realm_.upkeep().seats().be_present(session.client_id, session.collected, nullptr);
   if (session.expiry_s == 0) return drop(nullptr);
   bool is_lowered = false;
-  for (SessionSubscription& sub : session.subscriptions)
+  for (const SessionSubscription& sub : session.subscriptions)
     if (sub.by_queue && sub.qos == 0) sub.by_queue = false, is_lowered = true;
   if (holder_.cid != 0 && realm_.queues().is_kept()) write_last_state();
-  if (is_lowered || (realm_.queues().is_kept() && hash_of_record(session) != session.record_hash))
+  if (is_lowered || session.stored_changes > 0 ||
+      (realm_.queues().is_kept() && hash_of_record(session) != session.record_hash))
     return save(nullptr);
   // Later, as the device may be closed in the middle of its own work.
   begin_write();

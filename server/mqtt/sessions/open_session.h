@@ -39,6 +39,8 @@ class OpenSession : public std::enable_shared_from_this<OpenSession> {
   // Makes the queue, the SessionCopier and the record agree with the session as it is now. It writes only what differs, and
   // makes a queue anew that is missing. `done` may be null.
   void save(std::function<void(const Saved&)> done);
+  // The same, if nothing else has changed since the last save. Its cost follows from `changes`, not from the session's size.
+  void save(const FilterChanges& changes, std::function<void(const Saved&)> done);
   // Deletes all that is kept of it. Then the session is a new one of the same client, which ends with its connection.
   void drop(std::function<void()> done);
   // The holder has gone. The session is saved or dropped, as its expiry says, and then given back to Sessions.
@@ -62,11 +64,14 @@ class OpenSession : public std::enable_shared_from_this<OpenSession> {
   // `patience_s`: how long it may wait for a missing $MQTT_msgs.
   void run_save(int patience_s);
   void set_queue(const QueueStats& look);
+  std::vector<const SessionSubscription*> affected() const;
   void inherit(const QueueStats& look, uint64_t& start_seq);
   void write_record();
+  void write_change();
+  void drop_changes();
   void finish_step();
   void run_drop();
-  void collect(std::vector<QueueFilter> wishes);
+  void collect(const QueueFilters& removed, const QueueFilters& added);
   void write_last_state();
   void give_back();
 
@@ -74,9 +79,14 @@ class OpenSession : public std::enable_shared_from_this<OpenSession> {
   void releases_saved(const std::vector<uint16_t>& written, const std::vector<uint16_t>& left_out);
   void settle(Release& release);
 
+  struct Change {
+    std::vector<std::string> filters;
+    QueueFilters removed, added;
+  };
   struct Step {
     bool drops = false;
     std::function<void(const Saved&)> done;
+    std::unique_ptr<Change> change = nullptr;  // null: the whole session is saved
   };
 
   MqttAccount& realm_;

@@ -5,8 +5,11 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
+#include <set>
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "server/buffers/held_message.h"
@@ -15,30 +18,46 @@
 
 namespace pipit::mqtt {
 
+// All members except the filter can be changed while it is in a SessionSubscriptions.
 struct SessionSubscription {
   static constexpr uint64_t kNotBegun = UINT64_MAX, kBeginning = kNotBegun - 1;
 
-  std::string filter;  // as in SUBSCRIBE
-  uint32_t id = 0;     // the subscription identifier; 0: none
-  uint8_t qos = 0;
-  bool no_local = false, retain_as_published = false;
+  std::string filter;       // as in SUBSCRIBE
+  mutable uint32_t id = 0;  // the subscription identifier; 0: none
+  mutable uint8_t qos = 0;
+  mutable bool no_local = false, retain_as_published = false;
   // Messages with QoS 1 and 2 reach it through the queue of the session. One that is lowered to QoS 0 keeps this way until
   // its connection ends, so that no message falls between the two ways.
-  bool by_queue = false;
-  // The queue may have earlier messages that match, which were kept for others.
-  uint64_t after_seq =
-      0;  // of $MQTT_msgs. OpenSession::save() replaces kNotBegun, by way of kBeginning
-  int64_t since_ns = 0;  // Unix time; for what catch_up() copies
+  mutable bool by_queue = false;
+  // The queue may have earlier messages that match, which were kept for others. A sequence of $MQTT_msgs;
+  // OpenSession::save() replaces kNotBegun, by way of kBeginning.
+  mutable uint64_t after_seq = 0;
+  mutable int64_t since_ns = 0;  // Unix time; for what catch_up() copies
   // The filter is a shared "a/#", and the user may not read "a". Not stored: each connection finds it out.
-  bool without_parent = false;
+  mutable bool without_parent = false;
+
+  bool operator==(const SessionSubscription&) const = default;
 };
+struct ByFilter {
+  using is_transparent = void;
+  static std::string_view key(std::string_view filter) { return filter; }
+  static std::string_view key(const SessionSubscription& sub) { return sub.filter; }
+  bool operator()(const auto& a, const auto& b) const { return key(a) < key(b); }
+};
+using SessionSubscriptions = std::set<SessionSubscription, ByFilter>;
+// The filters that a packet names, each with its subscription before that packet, if there was one.
+using FilterChanges = std::map<std::string, std::optional<SessionSubscription>>;
 
 // A subject pattern whose messages a session wants in its queue.
 struct QueueFilter {
   std::string pattern;
   std::string group;  // the queue group of a shared subscription; empty: it is not shared
   bool operator==(const QueueFilter&) const = default;
+  bool operator<(const QueueFilter& other) const {
+    return pattern != other.pattern ? pattern < other.pattern : group < other.group;
+  }
 };
+using QueueFilters = std::multiset<QueueFilter>;
 
 // A message that was sent with QoS 1 or 2, and that the client has not acknowledged completely.
 struct InflightMessage {
@@ -120,15 +139,16 @@ struct Session {
   static constexpr uint64_t kOutdated = 2;  // as `record_hash`: it equals the hash of no record
 
   std::string client_id;
-  std::vector<SessionSubscription> subscriptions;
+  SessionSubscriptions subscriptions;
   // With `filter_subscriptions`, the patterns that its user may read. The queue takes only these, so that other messages do
   // not use up its limit. Empty: all.
   std::vector<std::string> readable;
-  std::vector<QueueFilter> collected;      // what the SessionCopier listens to for it
+  QueueFilters collected;                  // what the SessionCopier listens to for it
   std::unique_ptr<Unfinished> unfinished;  // null: all of it is empty
   std::string consumer;                    // the name of its queue; empty: it has none
   uint64_t record_hash = 0;                // of the record on the disk; 0: there is none
   uint32_t expiry_s = 0;          // after the connection has ended; 0: the session ends with it
+  uint32_t stored_changes = 0;    // filters that the changes beside its record name
   bool has_side_records = false;  // the disk may have releases or received messages of it
   bool is_unsaved = false;        // the latest save failed
   uint8_t remakes = 0;            // Queues::remakes() when it was last saved

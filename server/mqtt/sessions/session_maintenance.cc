@@ -41,8 +41,8 @@ void SessionMaintenance::begin(Reactor& reactor) {
   });
 }
 
-void SessionMaintenance::collect(std::string_view client_id, const std::vector<QueueFilter>& before,
-                                 const std::vector<QueueFilter>& now, const Origin* device) {
+void SessionMaintenance::collect(std::string_view client_id, const QueueFilters& before,
+                                 const QueueFilters& now, const Origin* device) {
   const std::lock_guard lock(mutex_);
   if (collector_ != nullptr) collector_->change(client_id, before, now, device);
 }

@@ -29,8 +29,8 @@ class SessionMaintenance {
   // [the first reactor] Once.
   void begin(Reactor& reactor);
   // [any thread, after begin()] As SessionCopier::change().
-  void collect(std::string_view client_id, const std::vector<QueueFilter>& before,
-               const std::vector<QueueFilter>& now, const Origin* device);
+  void collect(std::string_view client_id, const QueueFilters& before, const QueueFilters& now,
+               const Origin* device);
   SharedSubscriptions& seats() { return seats_; }
   // [any thread] A queue in memory has begun to drop messages.
   void overflows(const std::string& queue);

@@ -108,6 +108,33 @@ constexpr proto::JsonField<Record> kRecordFields[] = {
 };
 constexpr proto::JsonShape<Record> kRecord{"mqttPersistedSession", kRecordFields};
 
+struct SessionChange {
+  std::vector<SessionSubscription> subscriptions;
+  std::vector<std::string> removed;
+};
+constexpr proto::JsonField<SessionChange> kChangeFields[] = {
+    {"subscriptions",
+     [](JsonReader& json, SessionChange& c) { json.read(c.subscriptions, kSubscription, false); }},
+    {"removed", [](JsonReader& json, SessionChange& c) { json.read(c.removed); }},
+};
+constexpr proto::JsonShape<SessionChange> kChange{"change", kChangeFields};
+
+void write_subscription(proto::JsonWriter& json, const SessionSubscription& sub) {
+  json.begin_object().field("filter", sub.filter).field("qos", int{sub.qos});
+  if (sub.id != 0) json.field("id", sub.id);
+  if (sub.qos > 0 && sub.after_seq != 0) json.field("after_seq", sub.after_seq);
+  if (sub.qos > 0 && sub.since_ns != 0) json.field("since", sub.since_ns);
+  if (sub.no_local) json.field("no_local", true);
+  if (sub.retain_as_published) json.field("retain_as_published", true);
+  json.end_object();
+}
+
+void put_subscription(Session& session, SessionSubscription sub) {
+  sub.by_queue = sub.qos > 0;
+  session.subscriptions.erase(sub);
+  session.subscriptions.insert(std::move(sub));
+}
+
 }  // namespace
 
 std::string write_session_record(const Session& session, std::string_view origin,
@@ -140,15 +167,7 @@ std::string write_session_record(const Session& session, std::string_view origin
     json.end_array();
   }
   json.key("subscriptions").begin_array();
-  for (const SessionSubscription& sub : session.subscriptions) {
-    json.begin_object().field("filter", sub.filter).field("qos", int{sub.qos});
-    if (sub.id != 0) json.field("id", sub.id);
-    if (sub.qos > 0 && sub.after_seq != 0) json.field("after_seq", sub.after_seq);
-    if (sub.qos > 0 && sub.since_ns != 0) json.field("since", sub.since_ns);
-    if (sub.no_local) json.field("no_local", true);
-    if (sub.retain_as_published) json.field("retain_as_published", true);
-    json.end_object();
-  }
+  for (const SessionSubscription& sub : session.subscriptions) write_subscription(json, sub);
   json.end_array().end_object().end_object();
   return text;
 }
@@ -164,7 +183,8 @@ std::optional<Session> read_session_record(std::string_view json) {
   Session session;
   session.client_id = std::move(record.id);
   if (record.own) {
-    session.subscriptions = std::move(record.own->subscriptions);
+    for (SessionSubscription& sub : record.own->subscriptions)
+      put_subscription(session, std::move(sub));
     session.readable = std::move(record.own->readable);
     session.consumer = std::move(record.own->consumer);
     session.expiry_s = static_cast<uint32_t>(record.own->expiry_s);
@@ -174,10 +194,9 @@ std::optional<Session> read_session_record(std::string_view json) {
   } else {
     session.expiry_s = record.clean ? 0 : Session::kNeverExpires;
     for (const auto& [pattern, qos] : record.subs)
-      session.subscriptions.push_back({proto::mqtt::filter_of_pattern(pattern), 0,
-                                       static_cast<uint8_t>(std::clamp<int64_t>(qos, 0, 2))});
+      put_subscription(session, {proto::mqtt::filter_of_pattern(pattern), 0,
+                                 static_cast<uint8_t>(std::clamp<int64_t>(qos, 0, 2))});
   }
-  for (SessionSubscription& sub : session.subscriptions) sub.by_queue = sub.qos > 0;
   session.record_hash = hash_of_record(session);
   for (const auto& [subject, config] : record.cons) {
     InheritedConsumer consumer;
@@ -186,6 +205,36 @@ std::optional<Session> read_session_record(std::string_view json) {
       session.make_unfinished().inherited.push_back(std::move(consumer.durable));
   }
   return session;
+}
+
+std::string write_session_change(const Session& session, const std::vector<std::string>& filters) {
+  std::string text;
+  proto::JsonWriter json(text);
+  json.begin_object().key("subscriptions").begin_array();
+  for (const std::string& filter : filters)
+    if (const auto sub = session.subscriptions.find(filter); sub != session.subscriptions.end())
+      write_subscription(json, *sub);
+  json.end_array().key("removed").begin_array();
+  for (const std::string& filter : filters)
+    if (!session.subscriptions.contains(filter)) json.value(filter);
+  json.end_array().end_object();
+  return text;
+}
+
+std::string_view owner_of_change(std::string_view subject) {
+  if (!subject.starts_with(kSessionSubjects)) return {};
+  subject.remove_prefix(kSessionSubjects.size());
+  const std::string_view hash = subject.substr(0, subject.find('.'));
+  return subject.substr(hash.size()).starts_with(kChangeToken) ? hash : std::string_view();
+}
+
+bool apply_session_change(std::string_view json, Session& session) {
+  SessionChange change;
+  if (!proto::read_json_request(json, false, change, kChange).empty()) return false;
+  for (std::string& filter : change.removed)
+    session.subscriptions.erase(SessionSubscription{std::move(filter)});
+  for (SessionSubscription& sub : change.subscriptions) put_subscription(session, std::move(sub));
+  return true;
 }
 
 }  // namespace pipit::mqtt

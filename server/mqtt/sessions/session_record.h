@@ -1,5 +1,6 @@
 // The record of a session in the stream $MQTT_sess, as nats-server writes it, with a member "pipit" for what that does
-// not know.
+// not know. A session with many filters is not written again for each SUBSCRIBE or UNSUBSCRIBE: a change follows the record
+// in the stream, until the next record replaces both.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -13,6 +14,8 @@
 namespace pipit::mqtt {
 
 inline constexpr std::string_view kSessionSubjects = "$MQTT.sess.";
+// The subject of a change is that of the record, this, and a number.
+inline constexpr std::string_view kChangeToken = ".change.";
 
 // A consumer of $MQTT_msgs as nats-server needs one for each pattern with QoS 1 or 2.
 struct TheirConsumer {
@@ -28,5 +31,12 @@ std::string write_session_record(const Session& session, std::string_view origin
 uint64_t hash_of_record(const Session& session);
 // Nothing: it is no such record.
 std::optional<Session> read_session_record(std::string_view json);
+
+// What `session` now has for these filters, which may be nothing.
+std::string write_session_change(const Session& session, const std::vector<std::string>& filters);
+// The hash of the client id in the subject of a change. Empty: it is another subject.
+std::string_view owner_of_change(std::string_view subject);
+// False: it is no such change.
+bool apply_session_change(std::string_view json, Session& session);
 
 }  // namespace pipit::mqtt
