@@ -1,6 +1,7 @@
 #include "jetstream/config/standing_streams.h"
 
 #include <algorithm>
+#include <functional>
 
 #include "protocol/subject.h"
 
@@ -18,7 +19,9 @@ std::string_view next_token(std::string_view& rest) {
 }  // namespace
 
 struct StandingStreams::Question {
-  std::string_view subject, except;
+  std::string_view subject;
+  const std::function<bool(const StreamConfig&)>&
+      ends;  // the search, at a stream that takes the subject
   uint64_t& compared;
 
   // `rest` is what `node` has not seen of the subject.
@@ -26,7 +29,7 @@ struct StandingStreams::Question {
     ++compared;
     for (const auto& [other, stream] : node.subjects) {
       ++compared;
-      if (stream->name != except && proto::collide(other, subject)) return true;
+      if (proto::collide(other, subject) && ends(*stream)) return true;
     }
     if (rest.empty()) return false;
     const std::string_view whole = rest, token = next_token(rest);
@@ -74,7 +77,20 @@ int64_t StandingStreams::reserved_by_all(StorageKind storage) const {
 
 bool StandingStreams::is_taken(std::string_view subject, std::string_view except,
                                uint64_t& compared) const {
-  return Question{subject, except, compared}.taken_in(root_, subject);
+  return Question{subject, [except](const StreamConfig& stream) { return stream.name != except; },
+                  compared}
+      .taken_in(root_, subject);
+}
+
+std::set<std::string_view> StandingStreams::takers(std::string_view subject) const {
+  std::set<std::string_view> names;
+  uint64_t compared = 0;
+  const auto add = [&names](const StreamConfig& stream) {
+    names.insert(stream.name);
+    return false;
+  };
+  Question{subject, add, compared}.taken_in(root_, subject);
+  return names;
 }
 
 void StandingStreams::count_in(const StreamConfig& stream, int64_t sign) {

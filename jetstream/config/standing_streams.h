@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -47,6 +48,8 @@ class StandingStreams {
   // Is there a message that `subject` and a subject of another stream than `except` both take?
   // `compared` rises by what was looked at: little, but for wildcards in front.
   bool is_taken(std::string_view subject, std::string_view except, uint64_t& compared) const;
+  // The names of the streams that take a message which `subject` takes. Valid until the next change.
+  std::set<std::string_view> takers(std::string_view subject) const;
 
  private:
   // Subjects by their first tokens, wildcards as they are written. Behind kDepth tokens they lie

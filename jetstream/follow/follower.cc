@@ -58,11 +58,20 @@ std::optional<Follower::Passed> Follower::passed() const {
   return Passed{met_, from_, under_way_ == 0 ? next_ : safe_next_, origin_.filter()};
 }
 
+bool Follower::has_nothing_new() const {
+  const auto state = met_->store->state(met_->id);
+  return state && state.value().committed_seq < next_;
+}
+
 bool Follower::step(const Progress::News& news) {
   if (!started_.load(std::memory_order_relaxed) || stopped_ || !settled(news)) return false;
   const int64_t now = world_.clock.monotonic_ns();
-  if (now < retry_at_ns_) return false;
+  // While the disk is behind, the batches of many followers would add up in memory.
+  if (now < retry_at_ns_ || stream_->store->is_behind()) return false;
   if (remote_) return step_remote();
+  // Every commit wakes all followers of the account, and most of them have nothing to do.
+  if (now < idle_until_ns_ && has_nothing_new()) return false;
+  idle_until_ns_ = 0;
   const SetupRef origin = world_.find(source_.name);
   if (!origin) {
     met_.reset();
@@ -77,7 +86,11 @@ bool Follower::step(const Progress::News& news) {
   see(copies.messages.size());
   at_rest(next_, copies.messages.size() + beyond_);
   prepare(copies);
-  if (copies.messages.empty() && copies.skip_to == 0) return false;
+  if (copies.messages.empty() && copies.skip_to == 0) {
+    constexpr int64_t kIdleNs = 500'000'000;
+    if (at_end_ && origin_keeps_all()) idle_until_ns_ = now + kIdleNs;
+    return false;
+  }
   const uint64_t behind = copies.messages.empty() ? next_ : copies.messages.back().seq + 1;
   if (!deliver(work)) return false;
   const CopyOutcome& outcome = work->outcome;

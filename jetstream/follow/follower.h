@@ -34,8 +34,8 @@ struct FollowerWorld {
   Homes& homes;
   store::Clock& clock;
   const Settings& settings;
-  SourceNotes* notes = nullptr;  // of streams on disk
-  uint64_t note_every = 8192;    // messages of the stream
+  SourceNotes* notes = nullptr;        // of streams on disk
+  uint64_t note_every = 8192;          // messages of the stream
   std::function<void()> wake = [] {};  // [any thread] step() is called soon
 };
 
@@ -69,6 +69,8 @@ class Follower : public std::enable_shared_from_this<Follower> {
     store::SubjectFilter wants;  // refers to the follower
   };
   std::optional<Passed> passed() const;
+  // [Followers] True if the origin, as it was seen last, keeps messages after they were copied.
+  bool origin_keeps_all() const { return met_ && met_->config.retention == Retention::limits; }
   // [any thread]
   FollowReport report() const;
 
@@ -118,6 +120,7 @@ class Follower : public std::enable_shared_from_this<Follower> {
     bool done = false;
   };
   bool settled(const Progress::News& news);
+  bool has_nothing_new() const;
   bool step_remote();
   bool hand_over_remote(std::vector<store::StoredMessage>& messages);
   bool meet(const SetupRef& origin);
@@ -132,19 +135,20 @@ class Follower : public std::enable_shared_from_this<Follower> {
   std::atomic<bool> started_ = false;
   const std::unique_ptr<RemoteOrigin> remote_;  // null: the origin is in the same account
   std::vector<store::StoredMessage> left_;      // read from there, and not stored yet
-  SetupRef met_;                          // the origin as it was met; null: not yet
-  bool begun_ = false;                    // next_ holds
-  SetupRef begun_with_;                   // the origin that it is of
-  std::optional<uint64_t> begin_behind_;  // the stream's last sequence when it wanted to
-  uint64_t from_ = 0;                     // of a work queue: nobody may have copied what is older
-  uint64_t next_ = 0;                     // the first sequence of the origin to read
-  uint64_t safe_next_ = 0;                // the same, if what is under way fails
+  SetupRef met_;                                // the origin as it was met; null: not yet
+  bool begun_ = false;                          // next_ holds
+  SetupRef begun_with_;                         // the origin that it is of
+  std::optional<uint64_t> begin_behind_;        // the stream's last sequence when it wanted to
+  uint64_t from_ = 0;       // of a work queue: nobody may have copied what is older
+  uint64_t next_ = 0;       // the first sequence of the origin to read
+  uint64_t safe_next_ = 0;  // the same, if what is under way fails
   store::Ticket under_way_ = 0;
   bool stopped_ = false;  // with the server
   bool at_end_ = false;   // nothing was left when it was last read
   uint64_t beyond_ = 0;   // else how much, at most
   int64_t retry_at_ns_ = 0;
-  std::string said_;  // the last trouble that was logged
+  int64_t idle_until_ns_ = 0;  // until then only a new message of the origin needs a whole step
+  std::string said_;           // the last trouble that was logged
 
   mutable std::mutex mutex_;  // of what follows
   FollowReport report_;

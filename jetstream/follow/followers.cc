@@ -1,6 +1,7 @@
 #include "jetstream/follow/followers.h"
 
 #include <algorithm>
+#include <set>
 
 #include "jetstream/config/stream_config_json.h"
 #include "jetstream/follow/mirror.h"
@@ -34,10 +35,21 @@ void Followers::set(const SetupRef& stream) {
   }
   for (const Shared& each : old)
     if (std::ranges::find(now, each) == now.end()) each->end();
+  unlist(old);
+  for (const Shared& each : now) by_origin_.emplace(each->source().name, each.get());
   if (now.empty())
     streams_.erase(stream->name());
   else
     streams_[stream->name()] = std::move(now);
+}
+
+// With the lock.
+void Followers::unlist(const std::vector<Shared>& followers) {
+  for (const Shared& each : followers) {
+    const auto [first, last] = by_origin_.equal_range(each->source().name);
+    by_origin_.erase(
+        std::find_if(first, last, [&](const auto& entry) { return entry.second == each.get(); }));
+  }
 }
 
 void Followers::begin(const StreamSetup& stream) {
@@ -54,6 +66,7 @@ void Followers::drop(const StreamSetup& stream) {
     const std::lock_guard lock(mutex_);
     if (const auto found = streams_.find(stream.name()); found != streams_.end()) {
       for (const Shared& each : found->second) each->end();
+      unlist(found->second);
       streams_.erase(found);
     }
   }
@@ -82,10 +95,10 @@ std::vector<Followers::Shared> Followers::all() const {
 
 bool Followers::wants(std::string_view stream, std::string_view subject) const {
   const std::lock_guard lock(mutex_);
-  for (const auto& [name, followers] : streams_)
-    for (const Shared& each : followers)
-      if (each->reads(stream) && each->takes(subject)) return true;
-  return false;
+  const auto [first, last] = by_origin_.equal_range(stream);
+  return std::any_of(first, last, [&](const auto& each) {
+    return each.second->reads(stream) && each.second->takes(subject);
+  });
 }
 
 void Followers::start(WorkerPool& pool) {
@@ -122,7 +135,12 @@ bool Followers::turn() {
 void Followers::release(const std::vector<Shared>& followers) {
   std::map<std::string, std::vector<Follower::Passed>> origins;
   std::map<std::string, uint64_t> below;
+  // All followers of such an origin count, also those that have not seen its new retention yet.
+  std::set<std::string_view> releasing;
+  for (const Shared& follower : followers)
+    if (!follower->origin_keeps_all()) releasing.insert(follower->source().name);
   for (const Shared& follower : followers) {
+    if (!releasing.contains(follower->source().name)) continue;
     const auto origin = world_.find(follower->source().name);
     if (!origin || !follower->reads(origin->name()) ||
         origin->config.retention == Retention::limits)

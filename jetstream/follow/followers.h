@@ -51,12 +51,15 @@ class Followers {
   using Shared = std::shared_ptr<Follower>;
   WorkerPool::Next step();
   std::vector<Shared> all() const;
+  void unlist(const std::vector<Shared>& followers);
   void release(const std::vector<Shared>& followers);
 
   FollowerWorld world_;
   Progress progress_;
   mutable std::mutex mutex_;
   std::map<std::string, std::vector<Shared>, std::less<>> streams_;  // those that have any
+  std::multimap<std::string_view, const Follower*>
+      by_origin_;                             // the same ones, by the name of their origin
   std::map<std::string, uint64_t> released_;  // origins that keep only what is needed: up to where
   bool stop_ = false;
   WorkerPool::Job job_{[this] { return step(); }};

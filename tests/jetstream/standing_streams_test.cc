@@ -78,6 +78,8 @@ TEST_CASE("among ten thousand streams a few are looked at") {
   CHECK_FALSE(streams.is_taken("x.new.>", "", compared));
   CHECK(streams.is_taken("x.s77.*", "", compared));
   CHECK(streams.is_taken("x.>", "", compared));
+  CHECK(streams.takers("x.s77.*").size() == 1);
+  CHECK(streams.takers("x.>").size() == streams.count());
   CHECK(compared < 20);
 }
 
