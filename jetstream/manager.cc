@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "jetstream/api/requester.h"
+#include "jetstream/config/memory_sizes.h"
 #include "protocol/to_size.h"
 
 namespace pipit::js {
@@ -104,18 +105,23 @@ void Manager::assemble() {
   };
   consumers_ = std::make_unique<ConsumerApi>(settings_, commits_, homes_, clock_);
   api_ = std::make_unique<Api>(settings_, *catalogue_, *consumers_, commits_, clock_);
-  transfers_ = std::make_unique<Transfers>(homes_, [this](std::function<void()> task) {
-    worker_->push([this, task = std::move(task)] {
-      task();
-      tell_changes();
-    });
-  });
+  transfers_ = std::make_unique<Transfers>(
+      homes_,
+      [this](std::function<void()> task) {
+        worker_->push([this, task = std::move(task)] {
+          task();
+          tell_changes();
+        });
+      },
+      *settings_.memory);
   backups_ = std::make_unique<BackupApi>(settings_, *catalogue_, homes_, clock_, *transfers_,
                                          [this](Advisory each) { advise(std::move(each)); });
   api_->set_backups(*backups_);
   api_->set_pause([this] { worker_->let_others(); });
-  worker_ = std::make_unique<Worker>(to_size(settings_.request_queue_limit),
-                                     [this](const ApiRequest& request) { execute(request); });
+  worker_ = std::make_unique<Worker>(
+      to_size(settings_.request_queue_limit),
+      [this](const ApiRequest& request) { execute(request); },
+      size_within(*settings_.memory, SIZE_MAX, 16));
   quick_info_ = std::make_unique<QuickInfo>(
       *api_, *catalogue_, *worker_, [this](const ApiRequest& request, std::string response) {
         answer(request, std::move(response), {});

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "jetstream/api/api.h"
+#include "jetstream/config/memory_sizes.h"
 #include "jetstream/config/stream_config_check.h"
 
 namespace pipit::js {
@@ -49,6 +50,8 @@ ApiOutcome Api::create_checked(std::string_view name, StreamConfigRequest& reque
     out = catalogue_.find(config.name);
     return {};
   }
+  if (is_at_limit(*settings_.memory))
+    return insufficient_memory("memory_limit leaves no room for another stream");
   return catalogue_.create(std::move(config), clock_.wall_ns(), out);
 }
 

@@ -1,12 +1,16 @@
 // Requests about streams as a whole.
 #include <algorithm>
 
+#include <map>
+
 #include "jetstream/api/api.h"
 #include "jetstream/api/stream_report.h"
 #include "jetstream/api/subject_page.h"
+#include "jetstream/config/memory_sizes.h"
 #include "jetstream/config/stream_config_json.h"
 #include "jetstream/formats/api_types.h"
 #include "jetstream/setup/pattern_set.h"
+#include "jetstream/store/memory_store.h"
 #include "protocol/subject.h"
 
 namespace pipit::js {
@@ -22,29 +26,23 @@ struct Page {
         end(std::min(total, offset + limit)) {}
 };
 
-bool takes(const StreamSetup& stream, const std::string& subject) {
-  const auto& subjects = stream.config.subjects;
-  return subject.empty() || std::any_of(subjects.begin(), subjects.end(), [&](const auto& each) {
-           return proto::collide(each, subject);
-         });
-}
-
 // Those that `subject` asks for: how many, and which are on the page.
 struct Selection {
   uint64_t total = 0, offset = 0;
   std::vector<SetupRef> streams;
 
   Selection(const Catalogue& catalogue, const std::string& subject, int64_t asked, uint64_t limit) {
-    const auto& all = catalogue.by_name();
-    for (const auto& [name, stream] : all) total += takes(*stream, subject);
+    std::map<std::string, SetupRef, std::less<>> takers;
+    if (!subject.empty())
+      for (const std::string_view name : catalogue.standing().takers(subject))
+        if (SetupRef stream = catalogue.find(name)) takers.emplace(name, std::move(stream));
+    const auto& all = subject.empty() ? catalogue.by_name() : takers;
+    total = all.size();
     const Page page(asked, total, limit);
     offset = page.offset;
     uint64_t at = 0;
-    for (auto each = all.begin(); each != all.end() && at < page.end; ++each) {
-      if (!takes(*each->second, subject)) continue;
+    for (auto each = all.begin(); at < page.end; ++each, ++at)
       if (at >= page.offset) streams.push_back(each->second);
-      ++at;
-    }
   }
 };
 
@@ -107,11 +105,14 @@ ApiOutcome Api::stream_info(ApiCall& call) {
   details.deleted = request.deleted_details;
   uint64_t total = 0, offset = 0, limit = 0;
   if (!request.subjects_filter.empty()) {
-    SubjectPage subjects(pause_);
+    SubjectPage subjects(pause_, size_within(*settings_.memory, SIZE_MAX, 8));
     const auto listed = stream->store->subjects(
         stream->id, filter_of(request.subjects_filter),
         [&](std::string_view subject, uint64_t count) { subjects.add(subject, count); });
     if (!listed) return stream_error(JsErr::stream_general, listed.error());
+    if (subjects.has_overflowed())
+      return insufficient_memory(
+          "memory_limit leaves no room to sort so many subjects; use a narrower subjects_filter");
     total = subjects.total();
     if (total > 0) {
       const Page page(request.offset, total, kSubjectsLimit);
@@ -192,6 +193,7 @@ ApiOutcome Api::stream_purge(ApiCall& call) {
   commits_.begin();
   const auto purged = stream->store->purge(stream->id, filter, request.seq, request.keep);
   if (!purged) return stream_error(JsErr::purge_failed, purged.error());
+  if (stream->memory_store != nullptr) (void)stream->memory_store->forget_ids(stream->id);
   const auto state = stream->store->state(stream->id);
   // Where nothing went, something of this stream that is under way may have been first.
   store::Ticket ticket = purged.value().seq > 0 ? purged.value().ticket

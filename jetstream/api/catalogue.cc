@@ -45,6 +45,8 @@ void Catalogue::derive(StreamSetup& setup) {
   setup.ack_when = ack_when(setup.config);
   const bool memory = setup.config.storage == StorageKind::memory;
   setup.store_limit = memory ? &settings_.max->memory : &settings_.max->file;
+  setup.memory_store = memory ? &stores_.memory : nullptr;
+  setup.memory = settings_.memory;
   setup.account = memory ? memory_room_ : file_room_;
   setup.internal = memory ? &stores_.memory_internal : &stores_.file_internal;
   // They were checked when they were asked for. An empty destination leaves subjects as they are.
@@ -71,12 +73,9 @@ void Catalogue::tell_recovered(const StreamSetup& stream, int64_t took_ns) const
 
 Result<void> Catalogue::recover(store::Clock& clock) {
   const int64_t now_ns = clock.wall_ns();
-  drop_unfinished();
   stores_.file_internal.drop_orphans();
-  for (const auto& [id, name] : stores_.file.streams()) {
-    if (stores_.file_internal.contains(id)) continue;
-    const std::string_view account = read_stored_name(name).account;
-    if (!account.empty() && account != settings_.account) continue;
+  for (const auto& [id, name] : stores_.file_streams.of(settings_.account)) {
+    if (drop_if_unfinished(id, name)) continue;
     const int64_t began_ns = clock.monotonic_ns();
     ++settings_.recovery->opened;
     const auto setup = std::make_shared<StreamSetup>();
@@ -186,14 +185,18 @@ Usage Catalogue::usage() const {
   return usage;
 }
 
-void Catalogue::count(const StreamSetup& stream) {
+void Catalogue::count(const StreamSetup& stream, bool evicts) {
   AccountRoom* const room =
       stream.config.storage == StorageKind::memory ? memory_room_ : file_room_;
   (void)stream.store->count_bytes(stream.id, room == nullptr ? nullptr : &room->held);
+  if (stream.memory_store != nullptr) stream.memory_store->bound(stream.id, evicts);
 }
 
 void Catalogue::keep(SetupRef setup) {
-  count(*setup);
+  // A work queue or an interest stream holds only messages that a consumer still needs, so it never evicts.
+  const StreamConfig& config = setup->config;
+  count(*setup, config.retention == Retention::limits && config.discard != Discard::newest &&
+                    (config.max_msgs > 0 || config.max_bytes > 0));
   standing_.put({setup, &setup->config});
   {
     const std::lock_guard lock(mutex_);

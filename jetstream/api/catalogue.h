@@ -108,8 +108,8 @@ class Catalogue {
   Result<void> open_internal(StreamSetup& setup);
   void tell_recovered(const StreamSetup& stream, int64_t took_ns) const;
   bool is_restoring(const StreamSetup& stream) const;
-  void drop_unfinished();
-  void count(const StreamSetup& stream);
+  bool drop_if_unfinished(store::StreamId id, const std::string& name);
+  void count(const StreamSetup& stream, bool evicts);  // as in MemoryStore::bound()
 
   const Settings& settings_;
   Stores& stores_;
@@ -119,7 +119,7 @@ class Catalogue {
   Followers* followers_ = nullptr;
   StandingStreams standing_{stores_.reserved};
   std::map<std::string, SetAside, std::less<>> set_aside_;
-  mutable std::mutex mutex_;  // of what follows
+  mutable std::mutex mutex_;                                  // of what follows
   std::map<std::string, std::string, std::less<>> unopened_;  // by name: why
   std::map<std::string, SetupRef, std::less<>> streams_;
 };

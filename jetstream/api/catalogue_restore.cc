@@ -42,14 +42,12 @@ ApiError restore_error(const Error& error) {
 }  // namespace
 
 // Before anything is known of the others: what belongs to it is an orphan then.
-void Catalogue::drop_unfinished() {
-  for (const auto& [id, name] : stores_.file.streams()) {
-    if (read_stored_name(name).account != settings_.account) continue;
-    const auto settings = stores_.file.settings(id);
-    if (!settings || settings.value().config != kUnfinished) continue;
-    settings_.log(Settings::Say::warning, "A stream whose restore did not end is removed: " + name);
-    (void)stores_.file.delete_stream(id);
-  }
+bool Catalogue::drop_if_unfinished(store::StreamId id, const std::string& name) {
+  const auto settings = stores_.file.settings(id);
+  if (!settings || settings.value().config != kUnfinished) return false;
+  settings_.log(Settings::Say::warning, "A stream whose restore did not end is removed: " + name);
+  if (stores_.file.delete_stream(id)) stores_.file_internal.drop(id);
+  return true;
 }
 
 std::optional<ApiError> Catalogue::begin_restore(StreamConfig config, int64_t now_ns,
@@ -66,7 +64,7 @@ std::optional<ApiError> Catalogue::begin_restore(StreamConfig config, int64_t no
   settings.config = kUnfinished;
   const auto made = setup->store->create_stream(store_name(setup->name()), settings, 1, setup->id);
   if (!made) return restore_error(made.error());
-  count(*setup);
+  count(*setup, false);
   if (const auto opened = Schedules::open(*setup); !opened) {
     (void)setup->store->delete_stream(setup->id);
     return restore_error(opened.error());

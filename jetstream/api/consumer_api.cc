@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "jetstream/config/memory_sizes.h"
 #include "jetstream/consumer/consumer_log.h"
 #include "jetstream/consumer/message_search.h"
 #include "jetstream/stream/stream.h"
@@ -105,6 +106,8 @@ std::optional<ApiError> ConsumerApi::create(const SetupRef& stream, ConsumerConf
     return {};
   }
   if (request.action == ConsumerAction::update) return api_error(JsErr::consumer_does_not_exist);
+  if (is_at_limit(*settings_.memory))
+    return insufficient_memory("memory_limit leaves no room for another consumer");
   if (auto full = check_room(context, *stream, config)) return full;
   if (auto fault = check_workqueue(*stream, config)) return fault;
   if (config.durable_name.size() > kNameBytesMax || config.name.size() > kNameBytesMax)
@@ -123,17 +126,18 @@ std::optional<ApiError> ConsumerApi::add(const SetupRef& stream, ConsumerConfig 
   if (!notes) return api_error(JsErr::consumer_store_failed, notes.error().text);
   const ConsumerRef consumer = stream->consumers->make(config, created_ns, notes.value());
   settle(*stream);
-  const auto start = find_start(*stream, config);
-  if (!start) return api_error(JsErr::consumer_store_failed, start.error().text);
-  if (auto failed = change(stream, [consumer, start = start.value()](Consumers& consumers) {
-        return consumers.add(consumer, start);
+  auto found = find_start(*stream, config);
+  if (!found) return api_error(JsErr::consumer_store_failed, found.error().text);
+  const auto start = std::make_shared<const ConsumerStart>(std::move(found).value());
+  if (auto failed = change(stream, [consumer, start](Consumers& consumers) {
+        return consumers.add(consumer, *start);
       }))
     return failed;
   // As it was when it was made: it may have delivered since.
   out.consumer = consumer;
-  out.report.delivered.stream = out.report.ack_floor.stream = start.value().told_seq - 1;
+  out.report.delivered.stream = out.report.ack_floor.stream = start->told_seq - 1;
   out.report.push_bound = consumer->rules().is_push() && is_heard(stream, consumer);
-  out.pending = start.value().pending.messages;
+  out.pending = start->pending.messages;
   return {};
 }
 

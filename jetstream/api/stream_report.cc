@@ -1,18 +1,19 @@
 #include "jetstream/api/stream_report.h"
 
+#include "jetstream/config/memory_sizes.h"
 #include "jetstream/config/stream_config_json.h"
 
 namespace pipit::js {
 namespace {
 
 // What one answer lists of deleted sequences; more of them make no difference to anybody.
-constexpr size_t kDeletedMax = 1'000'000;
+size_t max_listed(const StreamSetup& stream) { return size_within(*stream.memory, 1'000'000, 512); }
 
 void write_deleted(proto::JsonWriter& json, const StreamSetup& stream) {
-  const auto ranges = stream.store->deleted(stream.id, kDeletedMax);
+  const auto ranges = stream.store->deleted(stream.id, max_listed(stream));
   if (!ranges || ranges.value().empty()) return;
   json.key("deleted").begin_array();
-  size_t left = kDeletedMax;
+  size_t left = max_listed(stream);
   for (const store::SequenceRange& range : ranges.value())
     for (uint64_t seq = range.first; seq <= range.last && left > 0; ++seq, --left) json.value(seq);
   json.end_array();
@@ -22,7 +23,7 @@ void write_lost(proto::JsonWriter& json, const StreamSetup& stream) {
   const auto lost = stream.store->lost(stream.id);
   if (!lost || lost.value().empty()) return;
   json.key("lost").begin_object().key("msgs").begin_array();
-  size_t left = kDeletedMax;
+  size_t left = max_listed(stream);
   for (const store::SequenceRange& range : lost.value())
     for (uint64_t seq = range.first; seq <= range.last && left > 0; ++seq, --left) json.value(seq);
   json.end_array().field("bytes", 0).end_object();

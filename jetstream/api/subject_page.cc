@@ -11,6 +11,8 @@ constexpr size_t kSubjectsOfRun = 8192;
 }  // namespace
 
 void SubjectPage::add(std::string_view subject, uint64_t messages) {
+  bytes_ += sizeof(Subject) + subject.size();
+  if (has_overflowed()) return runs_.clear();
   if (runs_.empty() || runs_.back().size() == kSubjectsOfRun) {
     if (!runs_.empty()) {
       std::sort(runs_.back().begin(), runs_.back().end());

@@ -6,8 +6,8 @@
 
 namespace pipit::js {
 
-Worker::Worker(size_t limit, std::function<void(const ApiRequest&)> execute)
-    : limit_(limit), execute_(std::move(execute)) {}
+Worker::Worker(size_t limit, std::function<void(const ApiRequest&)> execute, size_t max_bytes)
+    : limit_(limit), max_bytes_(max_bytes), execute_(std::move(execute)) {}
 
 void Worker::start(WorkerPool& pool) {
   job_.begin(pool);
@@ -23,11 +23,13 @@ size_t Worker::push(ApiRequest request) {
   {
     const std::lock_guard lock(mutex_);
     if (stop_) return 0;
-    if (queue_.size() >= limit_) {
+    if (queue_.size() >= limit_ || queued_bytes_ > max_bytes_) {
       const size_t dropped = queue_.size() + 1;
       queue_.clear();
+      queued_bytes_ = 0;
       return dropped;
     }
+    queued_bytes_ += request.body.size();
     queue_.push_back(std::move(request));
   }
   job_.wake();
@@ -55,7 +57,10 @@ void Worker::release(std::optional<ApiRequest> undone) {
     const std::lock_guard lock(mutex_);
     PIPIT_ASSERT(claimed_);
     claimed_ = false;
-    if (undone && !stop_) queue_.push_front(std::move(*undone));
+    if (undone && !stop_) {
+      queued_bytes_ += undone->body.size();
+      queue_.push_front(std::move(*undone));
+    }
     if (!is_due()) return idle_.notify_all();
   }
   job_.wake();
@@ -78,6 +83,7 @@ void Worker::run_one(std::unique_lock<std::mutex>& lock) {
   } else {
     const ApiRequest request = std::move(queue_.front());
     queue_.pop_front();
+    queued_bytes_ -= request.body.size();
     lock.unlock();
     execute_(request);
   }

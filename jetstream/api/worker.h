@@ -24,7 +24,8 @@ struct ApiRequest {
 
 class Worker {
  public:
-  Worker(size_t limit, std::function<void(const ApiRequest&)> execute);
+  // At most `limit` requests wait, with bodies of `max_bytes` together; a single request may be larger.
+  Worker(size_t limit, std::function<void(const ApiRequest&)> execute, size_t max_bytes = SIZE_MAX);
   ~Worker() { stop(); }
 
   // [any thread] How many were dropped, this one included; 0: it waits its turn.
@@ -58,11 +59,12 @@ class Worker {
   // With the lock, which it gives back meanwhile. Requires: there is something to do.
   void run_one(std::unique_lock<std::mutex>& lock);
 
-  const size_t limit_;
+  const size_t limit_, max_bytes_;
   const std::function<void(const ApiRequest&)> execute_;
   std::mutex mutex_;
   std::condition_variable idle_;
   std::deque<ApiRequest> queue_;
+  size_t queued_bytes_ = 0;  // of the bodies in `queue_`
   std::deque<std::function<void()>> tasks_;
   bool stop_ = false, started_ = false, claimed_ = false;
   int executing_ = 0;  // more than one by let_others()

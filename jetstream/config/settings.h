@@ -11,6 +11,7 @@
 
 #include "jetstream/config/account_limits.h"
 #include "jetstream/config/file_limit.h"
+#include "jetstream/store/memory_share.h"
 #include "jetstream/store/memory_use.h"
 #include "protocol/time_zone.h"
 
@@ -56,6 +57,9 @@ struct Settings {
   bool strict = true;
   std::shared_ptr<StoreLimits> max = std::make_shared<StoreLimits>();  // of all accounts
   std::shared_ptr<store::MemoryUse> memory = std::make_shared<store::MemoryUse>();
+  std::shared_ptr<store::MemoryShare> memory_share = std::make_shared<store::MemoryShare>();
+  // The number of unacknowledged messages of all consumers.
+  std::shared_ptr<std::atomic<int64_t>> unacknowledged = std::make_shared<std::atomic<int64_t>>(0);
   // Where `max->file` was left to the server: it is found when it is known what the streams hold.
   std::optional<DiskSpace> disk;
   // [any thread] Of streams that are created or updated now; a reload changes it. 0: no limit.

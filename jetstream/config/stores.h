@@ -6,17 +6,20 @@
 
 #include "jetstream/config/internal_streams.h"
 #include "jetstream/config/standing_streams.h"
+#include "jetstream/config/stored_streams.h"
+#include "jetstream/store/memory_store.h"
 #include "jetstream/store/store.h"
 
 namespace pipit::js {
 
 struct Stores {
-  Stores(store::Store& on_disk, store::Store& in_memory)
+  Stores(store::Store& on_disk, store::MemoryStore& in_memory)
       : file(on_disk), memory(in_memory), file_internal(on_disk), memory_internal(in_memory) {}
 
   store::Store& file;
-  store::Store& memory;
+  store::MemoryStore& memory;
   InternalStreams file_internal, memory_internal;
+  StoredStreams file_streams{file, file_internal};
   ReservedBytes reserved;  // by the streams of all accounts
 };
 

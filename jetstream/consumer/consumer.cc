@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "jetstream/consumer/consumer_memory.h"
 #include "jetstream/consumer/later.h"
 
 namespace pipit::js {
@@ -27,7 +28,12 @@ Consumer::Consumer(World& world, ConsumerRef setup, DeliveryState state, Message
       state_(std::move(state)),
       feed_(std::move(feed)) {
   waiting_.is_active(world.now_ns());
-  if (config().flow_control) extras_.make().window.emplace();
+  if (config().flow_control) {
+    // Under a memory limit max_pending may be less than the usual window, and a client that is sent more is disconnected.
+    const Settings& settings = world.settings();
+    extras_.make().window.emplace(
+        settings.memory->limit == 0 ? UINT64_MAX : static_cast<uint64_t>(settings.max->batch / 2));
+  }
   set_pace();
   refiltered_ = !state_.pending().empty();
   if (refiltered_) expire_ns_ = 1;
@@ -172,6 +178,7 @@ void Consumer::plan(int64_t at_ns) {
 
 Consumer::Then Consumer::run() {
   next_ns_ = 0;
+  ack_window_ = ack_window(world_.settings());
   accept_all();
   const int64_t now = world_.now_ns();
   if (expire_ns_ != 0 && expire_ns_ <= now) {
@@ -191,7 +198,9 @@ Consumer::Then Consumer::run() {
   // For those who wait and take none of what there is, or may not, it is as if there were none.
   const bool at_end =
       stop == Stop::at_end || was_paused_ || (stop == Stop::nobody && !waiting_.empty());
-  if (stop == Stop::nobody && !searching_) feed_.rest();
+  const bool rests = stop == Stop::nobody ||
+                     (!feed_.is_empty() && lacks_room_to_read_ahead(*world_.settings().memory));
+  if (rests && !searching_) feed_.rest();
   if (pin()) plan(pin()->until_ns);
   if (!config().is_push()) {
     const auto none = at_end && stop != Stop::at_end ? UINT64_MAX : looked_through(stop, now);
@@ -325,6 +334,14 @@ ConsumerReport Consumer::report() {
   report.lasts = feed_.lasts_left();
   report.filter = filter_ref();
   return report;
+}
+
+Consumer::Holding Consumer::holding() const {
+  constexpr size_t kSetupBytes = 384, kRequestBytes = 192;
+  const uint64_t bytes = uint64_t{sizeof(Consumer) + kSetupBytes} + state_.memory_bytes() +
+                         feed_.memory_bytes() + kRequestBytes * waiting_.size();
+  return {static_cast<uint32_t>(std::min<uint64_t>(bytes, UINT32_MAX)),
+          static_cast<uint32_t>(state_.pending().size())};
 }
 
 ConsumerStats Consumer::stats() const {

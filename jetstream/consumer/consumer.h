@@ -146,6 +146,13 @@ class Consumer final : private PullQueue::Wire {
   bool& is_awake() { return awake_; }
   // True if it remembers single messages, so it has to be informed when they are deleted from the stream.
   bool remembers_messages() const { return !state_.pending().empty() || state_.redelivered() > 0; }
+  struct Holding {
+    uint32_t bytes = 0, unacknowledged = 0;
+  };
+  // The memory that it takes now, roughly.
+  Holding holding() const;
+  // [Consumers] What holding() said when it was last counted.
+  Holding& counted() { return counted_; }
   // [Consumers] Its place in the list of those that wait for a match, counted from 1; 0: it is not in the list.
   uint32_t& selective_at() { return selective_at_; }
 
@@ -236,6 +243,8 @@ class Consumer final : private PullQueue::Wire {
   Lazy<Extras> extras_;
   Lazy<Transient> transient_;
 
+  Holding counted_;
+  uint32_t ack_window_ = UINT32_MAX;  // ack_window() when run() began
   uint32_t selective_at_ = 0;
   uint8_t counted_again_ = 0;  // recounts since the last message was sent
   bool awake_ = false;

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/consumer/consumer_memory.h"
 #include "jetstream/consumer/later.h"
 #include "protocol/header_edit.h"
 #include "protocol/jetstream/ack_subject.h"
@@ -145,12 +146,18 @@ Consumer::Stop Consumer::next_again(uint64_t seq, MessageRef& message) {
 // Too many messages are not acknowledged: no new one may be delivered.
 bool Consumer::is_full() const {
   const int64_t most = config().max_ack_pending;
-  return most > 0 && state_.pending().size() >= static_cast<uint64_t>(most);
+  const size_t pending = state_.pending().size();
+  return pending >= ack_window_ || (most > 0 && pending >= static_cast<uint64_t>(most));
 }
 
 // Stop::budget: the feed has it.
 Consumer::Stop Consumer::next_new(size_t wanted) {
-  if (is_full()) return Stop::stalled;
+  if (is_full()) {
+    // Nothing wakes this consumer when others release memory.
+    constexpr int64_t kLookAgainNs = 1'000'000'000;
+    if (ack_window_ != kNoAckWindow) plan(turn_ns_ + kLookAgainNs);
+    return Stop::stalled;
+  }
   if (searching_) return Stop::searching;
   if (feed_.is_empty()) turn_ns_ = world_.now_ns();
   // In work queues what goes was consumed.

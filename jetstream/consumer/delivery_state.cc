@@ -359,6 +359,14 @@ std::string DeliveryState::take_changes() {
   return changes;
 }
 
+size_t DeliveryState::memory_bytes() const {
+  constexpr size_t kPendingNode = 80, kOtherNode = 64;
+  const size_t others =
+      repeats_ ? repeats_->queue.size() + repeats_->counts.runs().size() + repeats_->unseen.size()
+               : 0;
+  return kPendingNode * pending().size() + kOtherNode * others;
+}
+
 size_t DeliveryState::encoded_bytes() const {
   constexpr size_t kPendingBytes = 12, kCountBytes = 2, kRunBytes = 12;
   const size_t counts = redelivered() > kCountedSingly ? kRunBytes * repeats_->counts.runs().size()

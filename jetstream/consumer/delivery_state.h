@@ -132,6 +132,9 @@ class DeliveryState {
   // The stream ends at `last_seq`, earlier than this knows: damage took messages.
   void roll_back(uint64_t last_seq);
 
+  // What it takes on the heap.
+  size_t memory_bytes() const;
+
   bool has_changed() const { return has_told_ || (open_ && !open_->changes.empty()); }
   std::string take_changes();
   // The whole state, and about how many bytes that takes.

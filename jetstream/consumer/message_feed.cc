@@ -19,7 +19,7 @@ MessageFeed::Step MessageFeed::step(const StreamSetup& stream, const ConsumerFil
                                     size_t most, RecentMessages& recent) {
   if (ahead_at_ < ahead_.size()) return Step::ready;
   ahead_.clear();
-  ahead_at_ = 0;
+  ahead_at_ = ahead_bytes_ = 0;
   const auto state = stream.store->state(stream.id);
   if (!state) return Step::at_end;
   const uint64_t committed = state.value().committed_seq;
@@ -123,6 +123,7 @@ MessageFeed::Step MessageFeed::read_lasts(const StreamSetup& stream, size_t most
       last_is_gone(lasts_->seqs[lasts_->at]);
     }
   }
+  ahead_bytes_ = static_cast<uint32_t>(bytes);
   if (!ahead_.empty()) return Step::ready;
   if (has_unread_lasts()) return Step::search;
   lasts_.reset();
@@ -152,6 +153,7 @@ MessageFeed::Step MessageFeed::read_near(const StreamSetup& stream, const Consum
     bytes += message.value()->payload.size();
     ahead_.push_back(std::move(message).value());
   }
+  ahead_bytes_ = static_cast<uint32_t>(bytes);
   if (next_ > committed) pending_ = ahead_.size();  // as is known now
   if (!ahead_.empty()) return Step::ready;
   return next_ > committed ? Step::at_end : Step::search;
@@ -178,6 +180,7 @@ void MessageFeed::found(FoundMessages found) {
     is_counted_ = true;
   }
   missed_ = found.missed;
+  ahead_bytes_ = static_cast<uint32_t>(found.bytes);
   ahead_ = std::move(found.messages);
   ahead_at_ = 0;
   ahead_lasts_ = has_unread_lasts();
@@ -223,7 +226,7 @@ void MessageFeed::rest() {
       next_ = seq;
   }
   ahead_ = {};
-  ahead_at_ = 0;
+  ahead_at_ = ahead_bytes_ = 0;
 }
 
 }  // namespace pipit::js

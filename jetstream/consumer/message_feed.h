@@ -80,6 +80,11 @@ class MessageFeed {
   // A purge may have taken some of last_per_subject: the next ones are looked for.
   void drop_lasts(const StreamSetup& stream, RecentMessages& recent);
 
+  // What it takes on the heap.
+  size_t memory_bytes() const {
+    return ahead_bytes_ + (lasts_ ? lasts_->seqs.size() * sizeof(uint64_t) : 0);
+  }
+
   // For a report: what was not delivered begins there, behind so many of last_per_subject.
   uint64_t next_seq() const;
   size_t lasts_left() const;
@@ -110,6 +115,7 @@ class MessageFeed {
   uint64_t pending_ = 0, counted_ = 0;
   uint64_t gone_ = 0;  // when it was counted
   uint32_t ahead_at_ = 0;
+  uint32_t ahead_bytes_ = 0;  // of the payloads in ahead_
   bool ahead_lasts_ = false;  // the messages in ahead_ are of lasts_
   bool is_counted_ = false;
   bool missed_ = false;

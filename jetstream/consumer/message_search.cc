@@ -2,11 +2,15 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <string>
+
+#include "jetstream/config/memory_sizes.h"
+#include "jetstream/consumer/consumer_memory.h"
 
 namespace pipit::js {
 namespace {
 
-constexpr size_t kSearchBytes = 256 * 1024;
+constexpr size_t kSearchBytes = 256 * 1024, kShortSearchBytes = 16 * 1024;
 constexpr size_t kSubjectsMost = 10'000'000;
 
 // The newest message that the filter takes, found in the indexes alone; 0: none.
@@ -67,7 +71,12 @@ Result<ConsumerStart> find_start(const StreamSetup& stream, const ConsumerConfig
     case DeliverPolicy::last_per_subject: {
       // Where a subject has one message anyway, those are the messages.
       if (stream.config.max_msgs_per_subject == 1) break;
-      auto lasts = stream.store->last_each(stream.id, wanted, state.committed_seq, kSubjectsMost);
+      const size_t most = size_within(*stream.memory, kSubjectsMost, 128);
+      auto lasts = stream.store->last_each(stream.id, wanted, state.committed_seq, most);
+      if (!lasts && lasts.error().code == Errc::exhausted && most < kSubjectsMost)
+        return Error{Errc::exhausted, 0, "consumer",
+                     "memory_limit leaves room for the last messages of " + std::to_string(most) +
+                         " subjects; use a narrower filter"};
       if (!lasts) return lasts.take_error();
       start.lasts = std::move(lasts).value();
       start.first_seq = state.committed_seq + 1;
@@ -128,15 +137,17 @@ FoundMessages find_messages(const StreamSetup& stream, const MessageSearch& sear
     if (!listed) return found.failed = true, found;
     sequences = std::move(listed).value();
   }
-  size_t bytes = 0, looked = 0;
-  for (; looked < sequences.size() && bytes < kSearchBytes; ++looked) {
+  const size_t max_bytes =
+      lacks_room_to_read_ahead(*stream.memory) ? kShortSearchBytes : kSearchBytes;
+  size_t looked = 0;
+  for (; looked < sequences.size() && found.bytes < max_bytes; ++looked) {
     auto message = stream.store->read(stream.id, sequences[looked]);
     if (!message && is_shortage(message.error())) break;
     if (!message) {  // it went meanwhile, or damage took it
       found.missed = true;
       continue;
     }
-    bytes += message.value().headers.size() + message.value().payload.size();
+    found.bytes += message.value().headers.size() + message.value().payload.size();
     found.messages.push_back(keep(std::move(message).value()));
   }
   const auto after = stream.store->state(stream.id);

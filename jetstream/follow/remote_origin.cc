@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "jetstream/config/consumer_config_json.h"
+#include "jetstream/config/memory_sizes.h"
 #include "jetstream/follow/follower.h"
 #include "jetstream/formats/stream_identity.h"
 #include "protocol/header_edit.h"
@@ -76,7 +77,8 @@ RemoteOrigin::RemoteOrigin(FollowerWorld& world, const StreamSetup& stream,
       id_(proto::short_hash(world.settings.account + ' ' + stream.name() + ' ' +
                             std::to_string(stream.created_ns) + ' ' + source_key(source))),
       is_mirror_(stream.config.mirror.has_value()),
-      wire_(std::make_shared<RemoteWire>(world.homes, world.homes.of(stream.name()), world.wake)) {}
+      wire_(std::make_shared<RemoteWire>(world.homes, world.homes.of(stream.name()), world.wake,
+                                         size_within(*stream.memory, RemoteWire::kMostBytes, 8))) {}
 
 std::string RemoteOrigin::subject_of(const api::Request& request) const {
   if (!source_.external) return request.subject();
@@ -200,7 +202,7 @@ void RemoteOrigin::looked(const Reply& reply, const std::function<Start()>& anew
   state_ = State::closed;
   try_at_ns_ = 0;
   const std::string retention = reply.config ? reply.config->retention : std::string();
-  kept_ = retention == "workqueue" ? Kept::as_queue
+  kept_ = retention == "workqueue"  ? Kept::as_queue
           : retention == "interest" ? Kept::by_interest
                                     : Kept::by_limits;
   // The origin was deleted and created again: read it from its beginning, as its sequences begin at 1 again.

@@ -120,8 +120,7 @@ bool RemoteWire::Deliveries::receive(const HostMessage& message) {
   constexpr std::string_view kControl = "100";
   Arrival arrival;
   if (message.payload.empty() && proto::header_status(message.headers) == kControl) {
-    arrival.kind =
-        message.reply.empty() ? Arrival::Kind::heartbeat : Arrival::Kind::flow_request;
+    arrival.kind = message.reply.empty() ? Arrival::Kind::heartbeat : Arrival::Kind::flow_request;
     arrival.reply = message.reply;
     // A consumer that waits for an answer names it again with each heartbeat.
     if (const auto stalled = proto::header_value(message.headers, "Nats-Consumer-Stalled"))
@@ -141,7 +140,7 @@ bool RemoteWire::Deliveries::receive(const HostMessage& message) {
     const std::lock_guard lock(wire_.mutex_);
     ++wire_.count_;
     const size_t size = size_of(arrival);
-    if (wire_.bytes_ + size > kMostBytes) return true;
+    if (wire_.bytes_ > 0 && wire_.bytes_ + size > wire_.max_bytes_) return true;
     is_first = wire_.arrived_.empty();
     wire_.bytes_ += size;
     wire_.arrived_.push_back(std::move(arrival));

@@ -37,9 +37,10 @@ class RemoteWire final : public std::enable_shared_from_this<RemoteWire> {
   // nats-server sends at most 32 MiB before it waits for an answer.
   static constexpr size_t kMostBytes = 128u << 20;
 
-  // `home`: the reactor of the copying stream. `wake` is called when something has arrived. [any thread]
-  RemoteWire(Homes& homes, size_t home, std::function<void()> wake)
-      : homes_(homes), home_(home), wake_(std::move(wake)) {}
+  // `home`: the reactor of the copying stream. `wake` is called when something has arrived. Arrivals beyond
+  // `max_bytes` are dropped. [any thread]
+  RemoteWire(Homes& homes, size_t home, std::function<void()> wake, size_t max_bytes)
+      : homes_(homes), home_(home), max_bytes_(max_bytes), wake_(std::move(wake)) {}
 
   // Sends a request, whose answer comes by take_answer(). What was asked before is forgotten. False: nobody listens to
   // that API now.
@@ -75,7 +76,7 @@ class RemoteWire final : public std::enable_shared_from_this<RemoteWire> {
   void on_reactor(std::function<void(RemoteWire&, Host&)> task);
 
   Homes& homes_;
-  const size_t home_;
+  const size_t home_, max_bytes_;
   const std::function<void()> wake_;
   // Of the reactor:
   Answers answers_{*this};

@@ -12,10 +12,15 @@
 #include "jetstream/config/stream_config.h"
 #include "jetstream/setup/consumer_list.h"
 #include "jetstream/setup/refused_publishes.h"
+#include "jetstream/store/memory_use.h"
 #include "jetstream/store/store.h"
 #include "protocol/subject_transform.h"
 
 namespace pipit::js {
+
+namespace store {
+class MemoryStore;
+}
 
 // When a publish may be acknowledged.
 enum class AckWhen : uint8_t {
@@ -33,6 +38,9 @@ struct StreamSetup {
   store::StreamId schedules = 0;  // where it is noted when schedules are due (schedules.h); 0: none
   const std::atomic<int64_t>* store_limit = nullptr;  // bytes of all streams there; null: no limit
   const AccountRoom* account = nullptr;               // of its account there; null: no limit
+  store::MemoryStore* memory_store = nullptr;         // `store` of a memory stream; else null
+  std::shared_ptr<const store::MemoryUse> memory =
+      std::make_shared<store::MemoryUse>();  // of the server
   AckWhen ack_when = AckWhen::durable;
   // The same one over all updates.
   std::shared_ptr<ConsumerList> consumers = std::make_shared<ConsumerList>();

@@ -38,13 +38,18 @@ MemorySnapshot::MemorySnapshot(std::shared_ptr<GuardedStream> guarded)
   MemoryStream& stream = guarded_->stream;
   through_ = stream.last_seq;
   removals_ = stream.removals;
+  stream.snapshots_through = through_;
   ++stream.snapshots;
 }
 
 MemorySnapshot::~MemorySnapshot() {
   std::map<uint64_t, MemoryStream::Removed> removed;  // ends without the lock
   const std::lock_guard lock(guarded_->mutex);
-  if (--guarded_->stream.snapshots == 0) removed.swap(guarded_->stream.removed);
+  MemoryStream& stream = guarded_->stream;
+  if (--stream.snapshots > 0) return;
+  removed.swap(stream.removed);
+  stream.removed_bytes = 0;
+  stream.report_memory();
 }
 
 std::vector<MemorySnapshot::Gone> MemorySnapshot::removed(const SubjectFilter& filter,

@@ -1,13 +1,13 @@
 #include "jetstream/store/memory_store.h"
 
 #include <algorithm>
+#include <deque>
 #include <optional>
 #include <utility>
 
 #include "jetstream/store/memory_snapshot.h"
 #include "jetstream/store/memory_stream.h"
 #include "jetstream/store/refusals.h"
-#include "protocol/to_size.h"
 
 namespace pipit::js::store {
 
@@ -18,8 +18,10 @@ class MemoryStore::Hold {
   Hold(Hold&&) = default;
   // What came and what went for it count together.
   ~Hold() {
-    if (guarded_ && guarded_->stream.bytes != guarded_->bytes)
+    if (!guarded_) return;
+    if (guarded_->stream.bytes != guarded_->bytes)
       guarded_->bytes += guarded_->stream.bytes - guarded_->bytes;
+    guarded_->stream.report_memory();
   }
   MemoryStream* operator->() const { return &guarded_->stream; }
   ByteCount& bytes() const { return guarded_->bytes; }
@@ -56,6 +58,17 @@ Result<MemoryStore::Hold> MemoryStore::hold(StreamId id) {
   return Hold(std::move(found).value());
 }
 
+void MemoryStore::bound(StreamId id, bool evicts) {
+  using WhenFull = MemoryStream::WhenFull;
+  if (auto stream = hold(id))
+    stream.value()->when_full = evicts ? WhenFull::evicts : WhenFull::refuses;
+}
+
+int64_t MemoryStore::forget_ids(StreamId id) {
+  auto stream = hold(id);
+  return stream ? stream.value()->forget_ids(clock_.wall_ns()) : 0;
+}
+
 uint64_t MemoryStore::given_way(StreamId id) {
   const auto guarded = find(id);
   return guarded ? guarded.value()->mutex.given_way() : 0;
@@ -67,7 +80,7 @@ Result<Receipt> MemoryStore::create_stream(std::string_view name, const StreamSe
   const std::lock_guard lock(mutex_);
   if (!names_.emplace(name).second)
     return Error{Errc::invalid_argument, 0, "store", "there is a stream of that name"};
-  auto guarded = std::make_shared<GuardedStream>(counted_);
+  auto guarded = std::make_shared<GuardedStream>(counted_, share_);
   guarded->stream.name = name;
   guarded->stream.settings = settings;
   guarded->stream.last_seq = first_seq == 0 ? 0 : first_seq - 1;
@@ -209,18 +222,17 @@ Result<Receipt> MemoryStore::purge(StreamId id, const SubjectFilter& filter, Seq
                                    uint64_t keep) {
   constexpr size_t kRemovedAtOnce = 1024;
   MemoryStream::Listing listing{range.first, range.last, ~size_t{0}};
+  std::deque<uint64_t> matching;  // not removed yet
+  uint64_t removed = 0;
+  bool more = true;
   PIPIT_TRY(ask(id, [&](MemoryStream& stream) {
     listing.through = std::min(listing.through, stream.last_seq);
-    return stream.list_more(filter, listing);
-  }));
-  const std::vector<uint64_t>& matching = listing.found;
-  const size_t count = matching.size() - std::min(matching.size(), to_size(keep));
-  uint64_t removed = 0;
-  size_t at = 0;
-  PIPIT_TRY(ask(id, [&](MemoryStream& stream) {
-    for (size_t i = 0; i < kRemovedAtOnce && at < count; ++i, ++at)
-      removed += stream.remove({matching[at], matching[at]});
-    return at < count;
+    if (more) more = stream.list_more(filter, listing);
+    matching.insert(matching.end(), listing.found.begin(), listing.found.end());
+    listing.found.clear();
+    for (size_t i = 0; i < kRemovedAtOnce && matching.size() > keep; ++i, matching.pop_front())
+      removed += stream.remove({matching.front(), matching.front()});
+    return more || matching.size() > keep;
   }));
   return Receipt{removed, 0, 0};
 }

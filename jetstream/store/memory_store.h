@@ -1,15 +1,18 @@
 // MemoryStore: a Store in the memory of the process. What it holds ends with it. Everything takes
 // effect at once, so every ticket is 0, which is safe from the start, and there is no listener.
 //
-// Each stream has a lock of its own; a call waits for calls on its stream only. Memory is what the
-// messages take, about 200 bytes each on top; the limits of the streams bound it.
+// Each stream has a lock of its own; a call waits for calls on its stream only. A message takes about 90 bytes
+// more than its headers and payload, and a subject about 75 more than its text. The limits of the streams and the
+// MemoryShare bound that.
 #pragma once
 #include <atomic>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <unordered_set>
+#include <utility>
 
+#include "jetstream/store/memory_share.h"
 #include "jetstream/store/store.h"
 #include "jetstream/store/vfs.h"
 
@@ -75,6 +78,16 @@ class MemoryStore final : public Store {
       const std::function<void(std::string_view subject, uint64_t count)>& visit) override;
   Result<std::vector<SequenceRange>> deleted(StreamId id, size_t limit) override;
 
+  // Before the first stream is created.
+  void set_share(std::shared_ptr<MemoryShare> share) { share_ = std::move(share); }
+  // True if streams that would grow are refused.
+  bool is_full() const { return share_->level() != MemoryShare::Level::free; }
+  // From now on the share bounds this stream. `evicts`: it removes its oldest messages instead of refusing new ones.
+  void bound(StreamId id, bool evicts);
+  // Frees the ids of removed messages whose duplicate window is over. Returns when to call it again; 0: after the next
+  // message with an id.
+  int64_t forget_ids(StreamId id);
+
   // [any thread] How often long questions about a stream have let others have it.
   uint64_t given_way(StreamId id);
 
@@ -90,6 +103,7 @@ class MemoryStore final : public Store {
 
   Clock& clock_;
   CountedBytes& counted_;
+  std::shared_ptr<MemoryShare> share_ = std::make_shared<MemoryShare>();
   std::atomic<uint64_t> counted_bytes_{0};  // of streams, which it outlives
   std::mutex mutex_;                        // of what is below
   std::map<StreamId, std::shared_ptr<GuardedStream>> streams_;

@@ -1,6 +1,8 @@
 #include "jetstream/store/memory_stream.h"
 
 #include <algorithm>
+#include <cstring>
+#include <deque>
 
 #include "jetstream/store/refusals.h"
 
@@ -10,6 +12,7 @@ namespace {
 constexpr size_t kLookedAtOnce = 1024;   // messages, or subjects
 constexpr int kSubjectsLookedAt = 4096;  // subjects and messages
 constexpr size_t kFoundAtOnce = 16;      // of a subject, which may lie far apart
+constexpr size_t kNodeOverhead = 64;     // of an entry of a map, and its texts
 constexpr size_t kChangesMost = 4096;    // that are cheaper than a new count
 
 bool is_wanted(const SubjectFilter& filter, std::string_view subject) {
@@ -18,7 +21,91 @@ bool is_wanted(const SubjectFilter& filter, std::string_view subject) {
 
 }  // namespace
 
-Result<void> MemoryStream::admit(std::span<const NewMessage> group) const {
+MemoryStream::Message::Extras MemoryStream::Message::extras() const {
+  Extras extras;
+  if (has_extras != 0) std::memcpy(&extras, body + headers_size + payload_size, sizeof extras);
+  return extras;
+}
+
+size_t MemoryStream::Message::body_size() const {
+  return size_t{headers_size} + payload_size + (has_extras != 0 ? sizeof(Extras) : 0);
+}
+
+MemoryStream::MemoryStream(CountedBytes& counted, std::shared_ptr<MemoryShare> share)
+    : share_(std::move(share)), pool_(share_->pages), counted_as(counted) {}
+
+MemoryStream::~MemoryStream() {
+  for (const auto& [seq, message] : messages) pool_.release(message.body, message.body_size());
+  for (const auto& [text, chain] : subjects)
+    pool_.release(const_cast<char*>(text.data()), text.size());
+}
+
+char* MemoryStream::copy_of(std::initializer_list<std::string_view> parts) {
+  size_t size = 0;
+  for (const std::string_view part : parts) size += part.size();
+  auto* const block = static_cast<char*>(pool_.allocate(size));
+  char* end = block;
+  for (const std::string_view part : parts) end = std::copy(part.begin(), part.end(), end);
+  return block;
+}
+
+void MemoryStream::report_memory() {
+  constexpr uint64_t kLargestStep = uint64_t{32} << 10;
+  const uint64_t used = pool_.used() + removed_bytes;
+  if (std::exchange(last_used_, used) == used) return;
+  // Near the limit every deletion has to make room at once.
+  const uint64_t step =
+      share_->level() == MemoryShare::Level::free ? std::min(used / 32, kLargestStep) : 0;
+  used_.set(used, step);
+  resident_.set(pool_.resident() + removed_bytes, step);
+}
+
+Result<void> MemoryStream::admit(std::span<const NewMessage> group) {
+  PIPIT_TRY(check_limits(group));
+  const MemoryShare::Level level = share_->level();
+  if (level == MemoryShare::Level::free || when_full == WhenFull::grows) return {};
+  return make_room(group, level);
+}
+
+// True if the message takes the place of an older one of its subject.
+bool MemoryStream::replaces(const NewMessage& message, bool may_be_larger) const {
+  const Subject* const chain = find(message.subject);
+  const int64_t most = settings.max_msgs_per_subject;
+  if (chain == nullptr) return false;
+  if (!message.rollup && (most <= 0 || chain->count < static_cast<uint64_t>(most))) return false;
+  const Message& oldest = messages.at(chain->first);
+  return may_be_larger || message.headers.size() + message.payload.size() <=
+                              size_t{oldest.headers_size} + oldest.payload_size;
+}
+
+Result<void> MemoryStream::make_room(std::span<const NewMessage> group, MemoryShare::Level level) {
+  const bool in_reserve = level == MemoryShare::Level::reserve;
+  size_t count = 0;  // of the messages that would make the stream grow
+  uint64_t size = 0;
+  for (const NewMessage& message : group) {
+    if (message.absent || message.beyond_limits) continue;
+    if (level == MemoryShare::Level::exceeded) return no_room_in_memory();
+    if (replaces(message, in_reserve)) continue;
+    if (when_full != WhenFull::evicts) return no_room_in_memory();
+    ++count;
+    size += counted_as(message.subject.size(), message.headers.size(), message.payload.size());
+  }
+  if (in_reserve) return {};
+  if (count > messages.size() || size > bytes) return no_room_in_memory();
+  const bool is_early = count > 0 && !too_many(settings, messages.size() + count) &&
+                        !too_large(settings, bytes + size);
+  if (is_early && !std::exchange(has_evicted_, true) && share_->on_early_removal)
+    share_->on_early_removal(name);
+  const size_t messages_left = messages.size() - count;
+  const uint64_t bytes_left = bytes - size;
+  while (messages.size() > messages_left || bytes > bytes_left) remove(messages.begin());
+  // The ids of removed messages must not grow either.
+  for (const NewMessage& message : group)
+    if (!message.id.empty() && !outlived_.empty()) forget_oldest_id();
+  return {};
+}
+
+Result<void> MemoryStream::check_limits(std::span<const NewMessage> group) const {
   // What the group would leave, message by message, without doing it.
   struct Chain {
     uint64_t count = 0, next = 0;      // next: the oldest that is still there
@@ -69,29 +156,32 @@ void MemoryStream::append(const NewMessage& message, int64_t now_ns) {
   }
   auto subject = subjects.lower_bound(message.subject);
   if (subject == subjects.end() || subject->first != message.subject)
-    subject = subjects.emplace_hint(subject, message.subject, Subject{});
+    subject = subjects.emplace_hint(
+        subject, std::string_view(copy_of({message.subject}), message.subject.size()), Subject{});
   Subject& chain = subject->second;
   const uint64_t seq = ++last_seq;
   Message& added = messages.emplace_hint(messages.end(), seq, Message{})->second;
   added.subject = &*subject;
   added.ts_ns = last_ts_ns = message.ts_ns != 0 ? message.ts_ns : now_ns;
-  added.expires_ns = message.expires_ns;
-  added.headers_size = static_cast<uint32_t>(message.headers.size());
-  added.bytes.reserve(message.headers.size() + message.payload.size());
-  added.bytes.append(message.headers).append(message.payload);
+  const Message::Extras extras{message.expires_ns,
+                               message.id.empty() ? MessageId() : hash_id(message.id)};
+  const bool has_extras = extras.expires_ns != 0 || extras.id;
+  added.headers_size = message.headers.size() & 0x7fff'ffffU;
+  added.payload_size = static_cast<uint32_t>(message.payload.size());
+  added.has_extras = has_extras;
+  added.body = copy_of({message.headers,
+                        message.payload,
+                        {reinterpret_cast<const char*>(&extras), has_extras ? sizeof extras : 0}});
   added.prev = chain.last;
   if (chain.last != 0) messages.at(chain.last).next = seq;
   if (chain.first == 0) chain.first = seq;
   chain.last = seq;
   ++chain.count;
   bytes += counted(added);
-  if (added.expires_ns != 0 && added.expires_ns != kNeverExpires)
-    expiring_.emplace(added.expires_ns, seq);
-  if (!message.id.empty()) {
-    added.id = hash_id(message.id);
-    ids_[added.id] = {seq, added.ts_ns};
-  }
-  forget_ids();
+  if (extras.expires_ns != 0 && extras.expires_ns != kNeverExpires)
+    expiring_.emplace(extras.expires_ns, seq);
+  if (extras.id) ids_[extras.id] = {seq, added.ts_ns};
+  if (!outlived_.empty()) forget_ids(last_ts_ns);
 
   const int64_t most = settings.max_msgs_per_subject;
   if (most > 0 && chain.count > static_cast<uint64_t>(most))
@@ -127,26 +217,42 @@ void MemoryStream::enforce_bytes() {
 MemoryStream::Messages::iterator MemoryStream::remove(Messages::iterator message, bool erase) {
   Message& gone = message->second;
   ++removals;
-  if (snapshots > 0 && !erase) removed.emplace(message->first, Removed{stored(message), removals});
+  if (snapshots > 0 && !erase && message->first <= snapshots_through) {
+    removed.emplace(message->first, Removed{stored(message), removals});
+    removed_bytes += sizeof(Removed) + kNodeOverhead + counted(gone);
+  }
   removed_lately.add(removals, message->first, gone.subject->first);
   Subject& chain = gone.subject->second;
   (gone.prev != 0 ? messages.at(gone.prev).next : chain.first) = gone.next;
   (gone.next != 0 ? messages.at(gone.next).prev : chain.last) = gone.prev;
   bytes -= counted(gone);
-  if (gone.expires_ns != 0) expiring_.erase({gone.expires_ns, message->first});
-  if (gone.id) outlived_.push_back({gone.id, {message->first, gone.ts_ns}});
-  if (--chain.count == 0) subjects.erase(subjects.find(gone.subject->first));
+  const Message::Extras extras = gone.extras();
+  if (extras.expires_ns != 0) expiring_.erase({extras.expires_ns, message->first});
+  if (extras.id) outlived_.push_back({extras.id, {message->first, gone.ts_ns}});
+  pool_.release(gone.body, gone.body_size());
+  if (--chain.count == 0) {
+    const std::string_view text = gone.subject->first;
+    subjects.erase(subjects.find(text));
+    pool_.release(const_cast<char*>(text.data()), text.size());
+  }
   return messages.erase(message);
 }
 
-// Ids of what was removed go when the duplicate window is over for them.
-void MemoryStream::forget_ids() {
-  for (; !outlived_.empty(); outlived_.pop_front()) {
-    const auto& [id, remembered] = outlived_.front();
-    if (later(remembered.ts_ns, settings.duplicate_window_ns) > last_ts_ns) break;
-    const auto found = ids_.find(id);
-    if (found != ids_.end() && found->second.seq == remembered.seq) ids_.erase(found);
+int64_t MemoryStream::forget_ids(int64_t now_ns) {
+  while (!outlived_.empty()) {
+    const int64_t end_ns = later(outlived_.front().second.ts_ns, settings.duplicate_window_ns);
+    if (end_ns > now_ns) return end_ns;
+    forget_oldest_id();
   }
+  return ids_.empty() ? 0 : later(now_ns, settings.duplicate_window_ns);
+}
+
+void MemoryStream::forget_oldest_id() {
+  const auto& [id, remembered] = outlived_.front();
+  const auto found = ids_.find(id);
+  if (found != ids_.end() && found->second.seq == remembered.seq) ids_.erase(found);
+  outlived_.pop_front();
+  if (ids_.empty()) Ids(ids_.get_allocator()).swap(ids_);  // frees the buckets
 }
 
 uint64_t MemoryStream::remove(SequenceRange range, bool erase) {
@@ -268,7 +374,7 @@ std::optional<std::string> MemoryStream::visit_some(
   }
   auto at = subjects.lower_bound(std::max(from, filter.prefix));
   for (size_t looked = 0; at != subjects.end() && at->first.starts_with(filter.prefix); ++at) {
-    if (looked++ == kLookedAtOnce) return at->first;
+    if (looked++ == kLookedAtOnce) return std::string(at->first);
     if (is_wanted(filter, at->first)) visit(at->first, at->second);
   }
   return {};
@@ -338,7 +444,7 @@ uint64_t MemoryStream::first_since(int64_t ts_ns) const {
 
 MemoryStream::Messages::const_iterator MemoryStream::first_aging() {
   auto at = messages.lower_bound(age_from_);
-  while (at != messages.end() && at->second.expires_ns == kNeverExpires) ++at;
+  while (at != messages.end() && at->second.extras().expires_ns == kNeverExpires) ++at;
   age_from_ = at == messages.end() ? last_seq + 1 : at->first;
   return at;
 }
@@ -348,16 +454,16 @@ std::vector<Due> MemoryStream::due(int64_t now_ns, size_t limit) {
   uint64_t aged_through = 0;
   if (settings.max_age_ns > 0) {
     for (auto at = first_aging(); at != messages.end() && due.size() < limit; ++at) {
-      if (at->second.expires_ns == kNeverExpires) continue;
+      if (at->second.extras().expires_ns == kNeverExpires) continue;
       if (at->second.ts_ns > now_ns - settings.max_age_ns) break;
       aged_through = at->first;
-      due.push_back({at->first, at->second.subject->first});
+      due.push_back({at->first, std::string(at->second.subject->first)});
     }
   }
   for (auto at = expiring_.begin();
        at != expiring_.end() && at->first <= now_ns && due.size() < limit; ++at)
     if (at->second > aged_through)
-      due.push_back({at->second, messages.at(at->second).subject->first});
+      due.push_back({at->second, std::string(messages.at(at->second).subject->first)});
   std::sort(due.begin(), due.end(), [](const Due& a, const Due& b) { return a.seq < b.seq; });
   return due;
 }
@@ -388,8 +494,8 @@ StoredMessage MemoryStream::stored(Messages::const_iterator message) const {
   stored.seq = seq;
   stored.ts_ns = kept.ts_ns;
   stored.subject = kept.subject->first;
-  stored.headers = kept.bytes.substr(0, kept.headers_size);
-  stored.payload = kept.bytes.substr(kept.headers_size);
+  stored.headers = std::string_view(kept.body, kept.headers_size);
+  stored.payload = std::string_view(kept.body + kept.headers_size, kept.payload_size);
   return stored;
 }
 

@@ -1,17 +1,23 @@
 // MemoryStream: one stream of a MemoryStore. Messages of a subject are chained, so that its newest
 // and oldest are found at once. Not thread-safe: the stream's lock guards it.
 #pragma once
-#include <deque>
+#include <initializer_list>
+#include <list>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "jetstream/store/byte_count.h"
 #include "jetstream/store/fair_mutex.h"
+#include "jetstream/store/memory_pool.h"
+#include "jetstream/store/memory_share.h"
+#include "jetstream/store/memory_tally.h"
 #include "jetstream/store/recent_removals.h"
 #include "jetstream/store/record.h"
 #include "jetstream/store/store.h"
@@ -24,26 +30,53 @@ class MemoryStream {
     uint64_t first = 0, last = 0;  // sequences of its messages
     uint64_t count = 0;
   };
-  using Subjects = std::map<std::string, Subject, std::less<>>;
+  template <class Key, class Value>
+  using PoolMap = std::map<Key, Value, std::less<>, PoolAllocator<std::pair<const Key, Value>>>;
+  using Subjects = PoolMap<std::string_view, Subject>;  // the texts are blocks of the pool
   struct Message {
     Subjects::value_type* subject = nullptr;
     uint64_t prev = 0, next = 0;  // of the same subject; 0: none
-    int64_t ts_ns = 0, expires_ns = 0;
-    MessageId id;
-    std::string bytes;  // headers, then payload
-    uint32_t headers_size = 0;
+    int64_t ts_ns = 0;
+    char* body = nullptr;  // a block of the pool: headers, payload, and Extras if there are any
+    uint32_t payload_size = 0;
+    uint32_t headers_size : 31 = 0;
+    uint32_t has_extras : 1 = 0;
+
+    // What few messages have.
+    struct Extras {
+      int64_t expires_ns = 0;
+      MessageId id;
+    };
+    Extras extras() const;
+    size_t body_size() const;
   };
-  using Messages = std::map<uint64_t, Message>;
+  using Messages = PoolMap<uint64_t, Message>;
+  // What the MemoryShare does to a stream that it has no room for.
+  enum class WhenFull : uint8_t {
+    grows,    // nothing: the stream holds notes of JetStream, or has no clients yet
+    refuses,  // it refuses messages that replace no other one
+    evicts,   // it removes its oldest messages before its own limits are reached
+  };
 
-  explicit MemoryStream(CountedBytes& counted) : counted_as(counted) {}
+  MemoryStream(CountedBytes& counted, std::shared_ptr<MemoryShare> share);
+  ~MemoryStream();
+  MemoryStream(const MemoryStream&) = delete;
+  MemoryStream& operator=(const MemoryStream&) = delete;
 
+ private:
+  // These outlive the containers below.
+  const std::shared_ptr<MemoryShare> share_;
+  MemoryPool pool_;
+
+ public:
   CountedBytes& counted_as;
+  WhenFull when_full = WhenFull::grows;
   std::string name;
   StreamSettings settings;
   uint64_t last_seq = 0, bytes = 0;
   int64_t last_ts_ns = 0;
-  Messages messages;
-  Subjects subjects;
+  Messages messages{Messages::allocator_type(pool_)};
+  Subjects subjects{Subjects::allocator_type(pool_)};
   // While there are snapshots: what was removed since the first of them, with the number of its
   // removal.
   struct Removed {
@@ -51,16 +84,19 @@ class MemoryStream {
     uint64_t number = 0;
   };
   std::map<uint64_t, Removed> removed;
+  uint64_t removed_bytes = 0;      // of `removed`
+  uint64_t snapshots_through = 0;  // no snapshot has a later message
   uint64_t removals = 0;
   uint32_t snapshots = 0;
   RecentRemovals removed_lately;  // for changes_since()
 
   uint64_t counted(const Message& message) const {
-    return counted_as(message.subject->first.size(), message.headers_size,
-                      message.bytes.size() - message.headers_size);
+    return counted_as(message.subject->first.size(), message.headers_size, message.payload_size);
   }
-  // The words of a limit that refuses them; nothing has changed then.
-  Result<void> admit(std::span<const NewMessage> group) const;
+  // Makes room for messages that are appended next. An error names the limit that refuses them; no message is removed then.
+  Result<void> admit(std::span<const NewMessage> group);
+  // Tells the MemoryShare what has changed.
+  void report_memory();
   void append(const NewMessage& message, int64_t now_ns);
   void enforce_limits();  // after an update
   void enforce_bytes();   // after appends
@@ -100,6 +136,8 @@ class MemoryStream {
   std::optional<CountChanges> changes_since(const Counted& before, uint64_t from) const;
 
   uint64_t find_id(MessageId id, int64_t since_ns) const;
+  // Forgets the ids of removed messages whose duplicate window is over. Returns when to call it again; 0: it has no ids.
+  int64_t forget_ids(int64_t now_ns);
   uint64_t first_since(int64_t ts_ns) const;
   std::vector<Due> due(int64_t now_ns, size_t limit);
   int64_t next_due();
@@ -114,22 +152,34 @@ class MemoryStream {
     uint64_t seq = 0;
     int64_t ts_ns = 0;
   };
+  Result<void> check_limits(std::span<const NewMessage> group) const;
+  Result<void> make_room(std::span<const NewMessage> group, MemoryShare::Level level);
+  bool replaces(const NewMessage& message, bool may_be_larger) const;
+  char* copy_of(std::initializer_list<std::string_view> parts);
   Messages::const_iterator first_aging();
   Messages::const_iterator next_of(const Subjects::value_type& subject, uint64_t seq) const;
   // Lists the messages of the subjects that the filter names. False: they are too many, and `listing` is unchanged.
   bool list_named(const SubjectFilter& filter, Listing& listing) const;
   // The next message that the filter takes, found by the subjects; 0: none. Nothing: they are many.
   std::optional<uint64_t> next_by_subject(const SubjectFilter& filter, uint64_t seq) const;
-  void forget_ids();
+  void forget_oldest_id();
 
-  std::unordered_map<MessageId, Remembered, IdHash> ids_;  // the newest of each
-  std::deque<std::pair<MessageId, Remembered>> outlived_;  // ids of what was removed
-  std::set<std::pair<int64_t, uint64_t>> expiring_;        // time, sequence
+  using Id = std::pair<const MessageId, Remembered>;
+  using Ids = std::unordered_map<MessageId, Remembered, IdHash, std::equal_to<>, PoolAllocator<Id>>;
+  using Expiring = std::pair<int64_t, uint64_t>;                         // time, sequence
+  Ids ids_{PoolAllocator<Id>(pool_)};                                    // the newest of each
+  std::list<Id, PoolAllocator<Id>> outlived_{PoolAllocator<Id>(pool_)};  // ids of what was removed
+  std::set<Expiring, std::less<>, PoolAllocator<Expiring>> expiring_{
+      PoolAllocator<Expiring>(pool_)};
+  MemoryTally used_{share_->used}, resident_{share_->use->memory_streams};
+  uint64_t last_used_ = 0;  // at the last report_memory()
+  bool has_evicted_ = false;
   uint64_t age_from_ = 0;  // max_age can remove nothing in front of it
 };
 
 struct GuardedStream {
-  explicit GuardedStream(CountedBytes& counted) : stream(counted) {}
+  GuardedStream(CountedBytes& counted, std::shared_ptr<MemoryShare> share)
+      : stream(counted, std::move(share)) {}
   FairMutex mutex;
   MemoryStream stream;
   ByteCount bytes;  // of the stream, between two calls

@@ -3,7 +3,7 @@
 busy = get_option('b_sanitize').contains('address') ? ['optimization=1'] : []
 store_sources = files(
   'bloom_filter.cc', 'check.cc', 'checkpoint.cc', 'commit.cc', 'count.cc', 'due.cc', 'faults.cc', 'file_snapshot.cc', 'file_store.cc', 'index.cc',
-  'index_file.cc', 'lookup.cc', 'mark.cc', 'memory_snapshot.cc', 'memory_store.cc', 'memory_stream.cc',
+  'index_file.cc', 'lookup.cc', 'mark.cc', 'memory_pool.cc', 'memory_snapshot.cc', 'memory_store.cc', 'memory_stream.cc',
   'message_cache.cc', 'packing.cc', 'part_filters.cc', 'part_scan.cc', 'quick_read.cc', 'reads.cc', 'record.cc',
   'recovery.cc', 'removal.cc', 'scrub.cc', 'segment_files.cc', 'segment_scan.cc', 'sequence_set.cc', 'space.cc',
   'state.cc', 'store_thread.cc', 'stream_list.cc', 'subject_merge.cc', 'tidy.cc', 'trim.cc', 'vfs.cc')

@@ -94,8 +94,8 @@ class AckQueue {
     read_ += size_of(entries_.front());
     entries_.pop_front();
     if (entries_.empty()) {
-      if (bytes_.capacity() > kKeep) bytes_ = {};
-      if (told_.capacity() > kKeep) told_ = {};
+      if (bytes_.capacity() > kKeep) std::string().swap(bytes_);
+      if (told_.capacity() > kKeep) std::string().swap(told_);
       bytes_.clear();
       read_ = 0;
     } else if (read_ > bytes_.size() / 2 && read_ > kCompact) {
@@ -103,6 +103,8 @@ class AckQueue {
       read_ = 0;
     }
   }
+
+  size_t memory_bytes() const { return entries_.size() * sizeof(PendingAck) + bytes_.size(); }
 
   std::deque<PendingAck>& entries() { return entries_; }
 

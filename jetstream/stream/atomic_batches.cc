@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "jetstream/config/memory_sizes.h"
 #include "jetstream/formats/required_level.h"
 #include "protocol/header_edit.h"
 
@@ -85,6 +86,9 @@ AtomicBatches::Step AtomicBatches::take(const StreamConfig& config, std::string_
     const uint64_t bytes = kMessageCost + subject.size() + message.headers.size() + payload.size();
     if (bytes > room_.bytes_max - std::min(room_.bytes, room_.bytes_max))
       return drop(found, api_error(JsErr::atomic_too_many), kBatchLarge);
+    if (room_.memory != nullptr && is_at_limit(*room_.memory))
+      return drop(found, insufficient_memory("memory_limit leaves no room for a batch"),
+                  kBatchLarge);
     room_.bytes += bytes;
     batch.bytes += bytes;
     batch.messages.push_back(std::move(message));

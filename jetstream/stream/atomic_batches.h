@@ -13,6 +13,7 @@
 
 #include "jetstream/config/stream_config.h"
 #include "jetstream/formats/publish_headers.h"
+#include "jetstream/store/memory_use.h"
 #include "jetstream/stream/open_batches.h"
 #include "protocol/jetstream/api_errors.h"
 
@@ -22,6 +23,7 @@ namespace pipit::js {
 struct BatchRoom {
   uint64_t bytes_max = uint64_t{128} << 20;
   uint64_t bytes = 0;
+  const store::MemoryUse* memory = nullptr;  // at its limit no batch grows; null: no limit
 };
 
 // Why a batch came to nothing, as advisories name it.

@@ -17,7 +17,20 @@ constexpr std::string_view kNext = "$JS.API.CONSUMER.MSG.NEXT.", kFlow = "$JS.FC
 constexpr std::string_view kDeleted = "409 Consumer Deleted";
 
 constexpr size_t kSearchedAtOnce = 8192;
+// Without a limit, clean_up() of a long stream would queue reads faster than the disk answers them.
+constexpr uint8_t kFarReadsAtOnce = 4;
 constexpr int64_t kSearchRestNs = 10'000'000;
+
+// The result of a search, whose memory counts while it waits for the reactor.
+struct CountedSearch {
+  CountedSearch(FoundMessages found, std::shared_ptr<store::MemoryUse> use)
+      : messages(std::move(found)), memory(std::move(use)), tally(memory->consumers) {
+    tally.set(messages.bytes, 0);
+  }
+  FoundMessages messages;
+  std::shared_ptr<store::MemoryUse> memory;
+  store::MemoryTally tally;
+};
 
 // The last token but `behind`.
 std::string_view token_before_end(std::string_view subject, int behind) {
@@ -39,7 +52,9 @@ Consumers::Consumers(Shard& shard, Stream& stream)
       interest_([this](uint64_t seq, std::string_view subject) { return need(seq, subject); },
                 [this](std::string_view subject) {
                   return shard_.is_wanted(this->stream().name(), subject);
-                }) {}
+                }),
+      bytes_tally_(shard.settings().memory->consumers),
+      unacknowledged_tally_(*shard.settings().unacknowledged) {}
 
 Consumers::~Consumers() = default;
 
@@ -116,14 +131,19 @@ void Consumers::stream_changed() {
   shard_.deliver_soon(stream_);
 }
 
+// The filters of a work queue do not overlap, so one consumer is asked about a message.
+void Consumers::count_consumers() {
+  interest_.set_consumers(stream().config.retention == Retention::workqueue ? 1 : all_.size());
+}
+
 void Consumers::add_filters(Consumer& consumer) {
   for (const std::string& filter : filters_of(consumer)) filters_.add(filter, &consumer);
-  interest_.set_consumers(all_.size());
+  count_consumers();
 }
 
 void Consumers::remove_filters(Consumer& consumer) {
   for (const std::string& filter : filters_of(consumer)) filters_.remove(filter, &consumer);
-  interest_.set_consumers(all_.size());
+  count_consumers();
 }
 
 bool Consumers::wants(std::string_view subject) const {
@@ -162,11 +182,13 @@ void Consumers::copied_below(uint64_t seq) {
 
 // True: there is more.
 bool Consumers::clean_up() {
+  if (far_reads_ == kFarReadsAtOnce) return false;
   const bool more = interest_.run(stream(), recent_);
   std::vector<uint64_t> far = interest_.take_far();
   if (far.empty()) return more;
   MessageSearch search;
   search.listed = std::move(far);
+  ++far_reads_;
   shard_.reader().read(
       shard_.home(), [&shard = shard_, stream = stream_.setup_ref(), search = std::move(search)] {
         const auto found = std::make_shared<const FoundMessages>(find_messages(*stream, search));
@@ -185,7 +207,8 @@ void Consumers::judge(const StreamSetup& stream, const std::vector<uint64_t>& li
   interest_.judge(stream, std::span(listed).first(read), found.messages);
   // Large messages are not all read at once. What cannot be read is tried again when something happens.
   for (size_t i = read; i < listed.size(); ++i) interest_.done({listed[i], listed[i]});
-  if (!found.failed && found.next < listed.size()) shard_.deliver_soon(stream_);
+  const bool has_waited = far_reads_ > 0 && far_reads_-- == kFarReadsAtOnce;
+  if (!found.failed && (has_waited || found.next < listed.size())) shard_.deliver_soon(stream_);
 }
 
 // What they all listen to.
@@ -209,6 +232,7 @@ void Consumers::server_stops() {
 void Consumers::close() {
   for (const auto& [name, consumer] : all_) {
     consumer->end(kDeleted);
+    count(*consumer, {});
     advise(consumer_advisory({settings(), stream().name(), name}, now_ns(), "delete"));
     stream().consumers->remove(name);
   }
@@ -227,10 +251,24 @@ Consumer* Consumers::find(std::string_view name) const {
   return found == all_.end() ? nullptr : found->second.get();
 }
 
+void Consumers::count(Consumer& consumer, Consumer::Holding now) {
+  constexpr uint64_t kBytesStep = 4096, kMessagesStep = 8;
+  const Consumer::Holding before = std::exchange(consumer.counted(), now);
+  bytes_ = bytes_ - before.bytes + now.bytes;
+  unacknowledged_ = unacknowledged_ - before.unacknowledged + now.unacknowledged;
+  bytes_tally_.set(bytes_, kBytesStep);
+  // An atomic operation for every message would follow if each return to 0 were reported.
+  unacknowledged_tally_.set(unacknowledged_ / kMessagesStep * kMessagesStep, kMessagesStep);
+}
+
 void Consumers::insert(Shared consumer) {
   Consumer& one = *consumer;
   stream().consumers->put(one.setup_ref());
-  if (Consumer* const former = find(one.name())) remove_filters(*former);
+  if (Consumer* const former = find(one.name())) {
+    remove_filters(*former);
+    count(*former, {});
+  }
+  count(one, one.holding());
   all_.erase(one.name());
   all_.emplace(one.name(), std::move(consumer));
   listen();
@@ -300,6 +338,7 @@ std::optional<Result<store::Ticket>> Consumers::remove(std::string_view name) {
   if (found == all_.end()) return {};
   const Shared gone = std::move(found->second);
   gone->end(kDeleted);
+  count(*gone, {});
   advise(consumer_advisory({settings(), stream().name(), gone->name()}, now_ns(), "delete"));
   stream().consumers->remove(name);
   std::erase(awake_, gone.get());
@@ -515,13 +554,13 @@ void Consumers::answer(store::Ticket ticket, std::string_view reply) {
 void Consumers::search(Consumer& consumer, MessageSearch search) {
   const std::weak_ptr<Consumer> who = all_.find(consumer.name())->second;
   const uint64_t number = consumer.searches();
-  shard_.reader().read(
-      shard_.home(), [who, number, stream = stream_.setup_ref(), search = std::move(search)] {
-        auto found = std::make_shared<FoundMessages>(find_messages(*stream, search));
-        return [who, number, found] {
-          if (const Shared one = who.lock()) one->found(std::move(*found), number);
-        };
-      });
+  shard_.reader().read(shard_.home(), [who, number, memory = settings().memory,
+                                       stream = stream_.setup_ref(), search = std::move(search)] {
+    auto found = std::make_shared<CountedSearch>(find_messages(*stream, search), memory);
+    return [who, number, found] {
+      if (const Shared one = who.lock()) one->found(std::move(found->messages), number);
+    };
+  });
 }
 
 bool Consumers::run() {
@@ -559,6 +598,7 @@ bool Consumers::run() {
     if (then == Consumer::Then::go_on) more.push_back(each);
     if (then == Consumer::Then::expire) unused.push_back(each->name());
     timers_.set(*each, each->next_ns());
+    count(*each, each->holding());
     if (!lost) (void)save(*each, Consumer::Save::changes);
   }
   if (lost)

@@ -1,6 +1,14 @@
 #include "jetstream/stream/direct_reader.h"
 
+#include "jetstream/config/memory_sizes.h"
+
 namespace pipit::js {
+
+DirectReader::DirectReader(Homes& homes, const store::MemoryUse& memory)
+    : homes_(homes),
+      weight_max_(size_within(memory, size_t{8} << 20, 32)),
+      deferred_max_(size_within(memory, size_t{16} << 20, 32)),
+      posted_max_(size_within(memory, SIZE_MAX, 32)) {}
 
 bool DirectReader::push(size_t home, std::string_view reply, std::unique_ptr<DirectRead> read,
                         size_t weight) {
@@ -15,7 +23,7 @@ bool DirectReader::push(size_t home, std::string_view reply, std::unique_ptr<Dir
 
 bool DirectReader::admit(size_t weight) {
   const std::lock_guard lock(mutex_);
-  if (gets_ >= kGetsMax || (weight_ > 0 && weight_ + weight > kWeightMax)) return false;
+  if (gets_ >= kGetsMax || (weight_ > 0 && weight_ + weight > weight_max_)) return false;
   ++gets_;
   weight_ += weight;
   return true;
@@ -59,8 +67,10 @@ bool DirectReader::turn() {
 void DirectReader::read(const Gets& gets) {
   constexpr size_t kTogether = 256 * 1024;
   Delivery delivery;
-  for (const auto& get : gets) {
+  for (auto at = gets.begin(); at != gets.end(); ++at) {
     if (stop_) return;
+    if (posted_bytes_ > posted_max_ && postpone(gets, at)) break;
+    const auto& get = *at;
     if (get->home != delivery.home) deliver(delivery);
     delivery.home = get->home;
     Delivery::Piece& piece = delivery.pieces.emplace_back();
@@ -73,9 +83,18 @@ void DirectReader::read(const Gets& gets) {
   deliver(delivery);
 }
 
+// True: reactors are behind with publishing answers, so these gets wait for go_on().
+bool DirectReader::postpone(const Gets& gets, Gets::const_iterator from) {
+  const std::lock_guard lock(mutex_);
+  if (posted_bytes_ <= posted_max_) return false;
+  for (auto at = gets.end(); at != from;) queue_.push_front(*--at);
+  return true;
+}
+
 void DirectReader::deliver(Delivery& delivery) {
   if (delivery.pieces.empty()) return;
   const auto posted = std::make_shared<Delivery>(std::exchange(delivery, {}));
+  posted_bytes_ += posted->bytes;
   const bool open = homes_.post(posted->home, [this, posted] {
     if (Host* const host = homes_.shard(posted->home).host())
       for (const Delivery::Piece& piece : posted->pieces)
@@ -83,6 +102,7 @@ void DirectReader::deliver(Delivery& delivery) {
           host->publish({piece.get->reply, {}, answer.headers, answer.payload});
     go_on(*posted);
   });
+  if (!open) posted_bytes_ -= posted->bytes;
   finish(*posted, !open);
 }
 
@@ -90,6 +110,7 @@ void DirectReader::deliver(Delivery& delivery) {
 void DirectReader::go_on(const Delivery& delivery) {
   {
     const std::lock_guard lock(mutex_);
+    posted_bytes_ -= delivery.bytes;
     for (const Delivery::Piece& piece : delivery.pieces)
       if (piece.more) queue_.push_back(piece.get);
     if (queue_.empty()) return;

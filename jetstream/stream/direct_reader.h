@@ -12,13 +12,14 @@
 
 #include "jetstream/read/direct_read.h"
 #include "jetstream/runtime/worker_pool.h"
+#include "jetstream/store/memory_use.h"
 #include "jetstream/stream/homes.h"
 
 namespace pipit::js {
 
 class DirectReader {
  public:
-  explicit DirectReader(Homes& homes) : homes_(homes) {}
+  explicit DirectReader(Homes& homes, const store::MemoryUse& memory = {});
   ~DirectReader() { stop(); }
 
   // [home reactor] Answers to `reply`, on the reactor of this index. `weight`: bytes of the
@@ -34,9 +35,9 @@ class DirectReader {
   void read(size_t home, Reading reading);
   // [home reactor] Publishes wait for what it reads, and weigh that much. True: whoever publishes more
   // should pause until is_behind() says no.
-  bool defer(size_t bytes) { return deferred_bytes_.fetch_add(bytes) + bytes > kDeferredMax; }
+  bool defer(size_t bytes) { return deferred_bytes_.fetch_add(bytes) + bytes > deferred_max_; }
   void undefer(size_t bytes) { deferred_bytes_.fetch_sub(bytes); }
-  bool is_behind() const { return deferred_bytes_.load() > kDeferredMax / 2; }
+  bool is_behind() const { return deferred_bytes_.load() > deferred_max_ / 2; }
   // `pool` outlives this.
   void start(WorkerPool& pool);
   // Runs one turn of the work. False: there is nothing to do. Called by simulations, which do without
@@ -52,8 +53,7 @@ class DirectReader {
     std::unique_ptr<DirectRead> read;
     size_t weight = 0;
   };
-  static constexpr size_t kGetsMax = 4096, kWeightMax = size_t{8} << 20,
-                          kDeferredMax = size_t{16} << 20;
+  static constexpr size_t kGetsMax = 4096;
 
   using Gets = std::deque<std::shared_ptr<Get>>;
   // Answers that go to a reactor together.
@@ -68,15 +68,18 @@ class DirectReader {
   };
 
   void read(const Gets& gets);
+  bool postpone(const Gets& gets, Gets::const_iterator from);
   void deliver(Delivery& delivery);
   void go_on(const Delivery& delivery);
   void finish(const Delivery& delivery, bool all);
 
   Homes& homes_;
+  const size_t weight_max_, deferred_max_, posted_max_;
   std::mutex mutex_;
   Gets queue_;
   std::deque<std::pair<size_t, Reading>> readings_;
-  size_t gets_ = 0, weight_ = 0;  // of all that were admitted
+  size_t gets_ = 0, weight_ = 0;         // of all that were admitted
+  std::atomic<size_t> posted_bytes_{0};  // answers that a reactor has still to publish
   std::atomic<size_t> deferred_bytes_{0};
   std::atomic<bool> stop_{false};
   WorkerPool::Job job_{[this] {

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "jetstream/config/memory_sizes.h"
 #include "jetstream/formats/counter.h"
 #include "jetstream/formats/publish_headers.h"
 #include "jetstream/schedule/schedule_check.h"
@@ -57,8 +58,12 @@ struct Verdict {
 
 class Ingest {
  public:
-  // Both outlive this.
-  Ingest(JsClock& clock, TimeZones& zones) : clock_(clock), zones_(zones) {}
+  // All three outlive this.
+  Ingest(JsClock& clock, TimeZones& zones, store::MemoryUse& memory)
+      : clock_(clock),
+        zones_(zones),
+        counters_(size_within(memory, StreamCounters::kBytesMax, 128)),
+        skipped_(memory) {}
 
   // `publish` may be changed by it: a transformed subject, headers that are not kept.
   // `failures`: Progress::failures(). What is remembered of uncommitted messages is valid as long as this

@@ -9,6 +9,7 @@ namespace pipit::js {
 namespace {
 
 constexpr int64_t kTendAgainNs = 1'000'000'000;  // after the store failed
+constexpr uint64_t kMemoryStep = uint64_t{16} << 10;
 constexpr int64_t kLookAtLeastEveryNs = 10'000'000'000;
 
 }  // namespace
@@ -20,7 +21,9 @@ Shard::Shard(const Settings& settings, JsClock& clock, DirectReader& reader, Ser
       zones_(settings.read_time_zone),
       reader_(reader),
       home_(home),
-      batches_(batches) {
+      batches_(batches),
+      waiting_memory_(settings.memory->writes) {
+  batch_room_.memory = settings.memory.get();
   batch_room_.bytes_max = static_cast<uint64_t>(settings.max_buffered_bytes);
 }
 
@@ -75,16 +78,20 @@ void Shard::turn() {
   if (!closing_.empty()) bury();
   if (std::exchange(changed_, false) && tell_changes_) tell_changes_();
   write_out();  // what the answers have brought about
+  waiting_memory_.set(batch_room_.bytes + durable_.memory_bytes() + written_.memory_bytes(),
+                      kMemoryStep);
 }
 
 void Shard::deliver_soon(Stream& stream) {
-  if (std::find(to_deliver_.begin(), to_deliver_.end(), &stream) == to_deliver_.end())
-    to_deliver_.push_back(&stream);
+  if (!std::exchange(stream.delivers_soon(), true)) to_deliver_.push_back(&stream);
 }
 
 // Those who have more to do go on in the next turn, which comes at once.
 void Shard::deliver() {
-  for (Stream* const stream : std::exchange(to_deliver_, {})) stream->deliver();
+  for (Stream* const stream : std::exchange(to_deliver_, {})) {
+    stream->delivers_soon() = false;
+    stream->deliver();
+  }
 }
 
 void Shard::write_out() {

@@ -18,6 +18,7 @@
 #include "jetstream/runtime/timer_queue.h"
 #include "jetstream/schedule/time_zones.h"
 #include "jetstream/setup/stream_setup.h"
+#include "jetstream/store/memory_tally.h"
 #include "jetstream/stream/ack_queue.h"
 #include "jetstream/stream/atomic_batches.h"
 #include "jetstream/stream/js_clock.h"
@@ -113,6 +114,7 @@ class Shard final : public Guest {
   std::map<std::string, std::unique_ptr<Stream>, std::less<>> streams_;
   std::vector<std::unique_ptr<Stream>> closing_;
   AckQueue durable_, written_;
+  store::MemoryTally waiting_memory_;  // of batches and acknowledgements
   Progress progress_;
   bool waits_ = false;
   TimerQueue<Stream> timers_;  // for tend()

@@ -3,40 +3,57 @@
 #pragma once
 #include <cstdint>
 #include <deque>
-#include <string>
 #include <string_view>
 #include <unordered_map>
+
+#include "jetstream/config/memory_sizes.h"
+#include "jetstream/store/memory_tally.h"
+#include "jetstream/store/record.h"
 
 namespace pipit::js {
 
 class SkippedIds {
  public:
+  // `memory` outlives this.
+  explicit SkippedIds(store::MemoryUse& memory) : memory_(memory), tally_(memory.indexes) {}
+
   // The sequence of an id not older than that; 0: none.
   uint64_t find(std::string_view id, int64_t since_ns) {
     while (!order_.empty() && order_.front().ts_ns < since_ns) forget_oldest();
-    const auto found = seqs_.find(std::string(id));
+    const auto found = seqs_.find(store::hash_id(id));
     return found == seqs_.end() ? 0 : found->second;
   }
   void add(std::string_view id, uint64_t seq, int64_t ts_ns) {
-    if (order_.size() >= kMost) forget_oldest();
-    if (seqs_.insert_or_assign(std::string(id), seq).second)
-      order_.push_back({std::string(id), ts_ns});
+    if (order_.size() >= size_within(memory_, kMost, 32 * kBytesOfId) ||
+        (!order_.empty() && is_at_limit(memory_)))
+      forget_oldest();
+    const store::MessageId hash = store::hash_id(id);
+    if (seqs_.insert_or_assign(hash, seq).second) order_.push_back({hash, ts_ns});
+    tally_.set(order_.size() * kBytesOfId, 64 * kBytesOfId);
   }
 
  private:
   static constexpr size_t kMost = 100'000;
+  static constexpr uint64_t kBytesOfId = 88;
 
   struct Each {
-    std::string id;
+    store::MessageId id;
     int64_t ts_ns;
+  };
+  struct Hash {
+    size_t operator()(const store::MessageId& id) const noexcept {
+      return static_cast<size_t>(id.low);
+    }
   };
   void forget_oldest() {
     seqs_.erase(order_.front().id);
     order_.pop_front();
   }
 
+  const store::MemoryUse& memory_;
+  store::MemoryTally tally_;
   std::deque<Each> order_;
-  std::unordered_map<std::string, uint64_t> seqs_;
+  std::unordered_map<store::MessageId, uint64_t, Hash> seqs_;
 };
 
 }  // namespace pipit::js

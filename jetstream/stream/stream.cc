@@ -4,7 +4,9 @@
 #include <cstring>
 
 #include "jetstream/config/consumer_config_check.h"
+#include "jetstream/config/memory_sizes.h"
 #include "jetstream/setup/pattern_set.h"
+#include "jetstream/store/memory_store.h"
 #include "jetstream/stream/room.h"
 #include "jetstream/stream/shard.h"
 #include "protocol/headers.h"
@@ -13,6 +15,8 @@
 
 namespace pipit::js {
 namespace {
+
+constexpr int64_t kForgetIdsEveryNs = 2'000'000'000;  // at most
 
 // Of two times; 0 is none.
 int64_t earlier(int64_t a, int64_t b) { return a == 0 || (b != 0 && b < a) ? b : a; }
@@ -23,7 +27,7 @@ Stream::Stream(Shard& shard, SetupRef setup)
     : shard_(shard),
       setup_(std::move(setup)),
       acks_(setup_->name(), shard.settings().domain),
-      ingest_(shard.clock(), shard.zones()),
+      ingest_(shard.clock(), shard.zones(), *shard.settings().memory),
       schedules_(shard.zones()),
       batches_(shard.batch_room(), shard.batches().atomic),
       fast_(shard.batches().fast),
@@ -180,8 +184,9 @@ Schedules::Sent Stream::append(Publish& publish) {
       too_many(publish.reply);
     else
       refuse(publish.reply, store_error(appended.error()));
-    return appended.error().code == Errc::exhausted ? Schedules::Sent::refused
-                                                    : Schedules::Sent::later;
+    const bool is_final =
+        appended.error().code == Errc::exhausted && !store::is_no_room_in_memory(appended.error());
+    return is_final ? Schedules::Sent::refused : Schedules::Sent::later;
   }
   wait_and_republish(publish, appended.value(), place);
   return Schedules::Sent::stored;
@@ -246,6 +251,10 @@ void Stream::follow_up(const Publish& publish, store::Receipt& receipt) {
   if (setup_->config.max_age_ns > 0 || publish.expires_ns != 0) {
     expiry_.appended(*setup_, publish.ts_ns, publish.expires_ns);
     shard_.tend_at(*this, expiry_.next_ns());
+  }
+  if (!publish.id.empty() && setup_->memory_store != nullptr && forget_ids_ns_ == 0) {
+    forget_ids_ns_ = shard_.clock().wall_ns() + kForgetIdsEveryNs;
+    shard_.tend_at(*this, forget_ids_ns_);
   }
   if (setup_->ack_when == AckWhen::at_once)
     shard_.changed();
@@ -406,9 +415,13 @@ int64_t Stream::tend(int64_t now_ns) {
   for (const auto& gone : batches_.run_out(now_ns)) abandoned(gone.id, gone.reason);
   fast_.run_out(now_ns);
   if (tell_dropped_ns_ != 0 && tell_dropped_ns_ <= now_ns) tell_dropped();
+  if (forget_ids_ns_ != 0 && forget_ids_ns_ <= now_ns) {
+    const int64_t wanted_ns = setup_->memory_store->forget_ids(setup_->id);
+    forget_ids_ns_ = wanted_ns == 0 ? 0 : std::max(wanted_ns, now_ns + kForgetIdsEveryNs);
+  }
   int64_t next_ns = earlier(earlier(expiry_.next_ns(), tell_dropped_ns_),
                             earlier(batches_.next_ns(), fast_.next_ns()));
-  next_ns = earlier(next_ns, excess_markers_.next_ns());
+  next_ns = earlier(earlier(next_ns, excess_markers_.next_ns()), forget_ids_ns_);
   if (consumers_.next_ns() > now_ns) next_ns = earlier(next_ns, consumers_.next_ns());
   if (setup_->schedules == 0) return next_ns;
   const int64_t system_ns = shard_.clock().system_ns();
@@ -513,6 +526,7 @@ void Stream::too_many(std::string_view reply) {
 }
 
 ApiError store_error(const Error& error) {
+  if (store::is_no_room_in_memory(error)) return insufficient_memory(error.text);
   if (error.sys_errno == 0) return api_error(JsErr::store_failed, error.text);
   std::string text = std::strerror(error.sys_errno);
   text[0] = static_cast<char>(text[0] | 0x20);

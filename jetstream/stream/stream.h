@@ -66,6 +66,8 @@ class Stream final : public Receiver, private Schedules::Sink {
 
   // [Shard] Gives consumers their turn.
   void deliver();
+  // [Shard] True while it is on the list of those whose deliver() is due.
+  bool& delivers_soon() { return delivers_soon_; }
   // [Consumers] Somebody waits for messages: arrived() is told when there are new ones.
   void expect_messages();
   // Messages that were taken and cannot be read yet, by the ticket to wait for; 0: none.
@@ -200,6 +202,7 @@ class Stream final : public Receiver, private Schedules::Sink {
   FastBatches fast_;
   DirectGet direct_;
   Consumers consumers_;
+  bool delivers_soon_ = false;
   bool expects_ = false;  // that more messages are committed, for the consumers
   std::vector<Ear> ears_;
   uint64_t pending_ = 0, pending_bytes_ = 0;
@@ -207,7 +210,8 @@ class Stream final : public Receiver, private Schedules::Sink {
   uint64_t dropped_ = 0;
   std::string dropped_why_;
   int64_t tell_dropped_ns_ = 0;
-  bool near_origin_ = false;  // of a mirror
+  int64_t forget_ids_ns_ = 0;  // when a memory stream frees old message ids; 0: it has none
+  bool near_origin_ = false;   // of a mirror
   struct Deferred {
     std::function<void()> run;  // empty: it is being run
     size_t bytes = 0;

@@ -8,10 +8,10 @@ namespace pipit::js {
 namespace {
 
 constexpr size_t kGenerationMax = 10'000;  // subjects
-constexpr size_t kBytesMax = 8u << 20;
+constexpr size_t kBytesOfEntry = 192;      // without its texts
 
 size_t weight(std::string_view subject, const CounterState& state) {
-  size_t bytes = subject.size() + state.value.str().size();
+  size_t bytes = kBytesOfEntry + subject.size() + state.value.str().size();
   for (const auto& [stream, subjects] : state.sources)
     for (const auto& [name, value] : subjects) bytes += stream.size() + name.size() + value.size();
   return bytes;
@@ -50,7 +50,7 @@ StreamCounters::Found StreamCounters::find(const StreamSetup& stream, std::strin
 }
 
 void StreamCounters::set(std::string_view subject, const CounterState& state, uint64_t seq) {
-  if (young_.size() >= kGenerationMax || young_bytes_ >= kBytesMax) {
+  if (young_.size() >= kGenerationMax || young_bytes_ >= max_bytes_) {
     old_ = std::exchange(young_, {});
     young_bytes_ = 0;
   }

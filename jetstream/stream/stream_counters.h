@@ -20,6 +20,11 @@ struct CounterState {
 
 class StreamCounters {
  public:
+  static constexpr size_t kBytesMax = size_t{8} << 20;
+
+  // `max_bytes`: of one generation.
+  explicit StreamCounters(size_t max_bytes = kBytesMax) : max_bytes_(max_bytes) {}
+
   enum class Found : uint8_t {
     yes,      // or there is none yet: zero
     broken,   // what is stored there is no counter
@@ -39,6 +44,7 @@ class StreamCounters {
   };
   using Generation = std::unordered_map<std::string, Known>;
 
+  const size_t max_bytes_;
   Generation young_, old_;
   size_t young_bytes_ = 0;
   uint64_t known_at_ = UINT64_MAX;

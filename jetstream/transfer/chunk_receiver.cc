@@ -4,6 +4,8 @@
 #include <cstring>
 #include <utility>
 
+#include "jetstream/config/memory_sizes.h"
+
 namespace pipit::js {
 namespace {
 
@@ -18,7 +20,9 @@ bool ChunkReceiver::receive(const HostMessage& message) {
   const std::lock_guard lock(mutex_);
   if (closed_) return false;
   if (message.reply.empty()) without_reply_ = true;
-  if (waiting_bytes_ + message.payload.size() > kWaitingMost) too_many_ = true;
+  if (!waiting_.empty() &&
+      waiting_bytes_ + message.payload.size() > size_within(transfers_.memory(), kWaitingMost, 8))
+    too_many_ = true;
   arrived_.notify_one();
   if (without_reply_ || too_many_) return true;
   waiting_bytes_ += message.payload.size();

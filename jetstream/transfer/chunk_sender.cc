@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "jetstream/config/memory_sizes.h"
 #include "jetstream/stream/shard.h"
 
 namespace pipit::js {
@@ -25,7 +26,10 @@ ChunkSender::ChunkSender(Transfers& transfers, const Wish& wish, std::string ans
       to_(wish.to),
       answers_(std::move(answers)),
       chunk_size_(size_or(wish.chunk_size, 128 << 10, 1 << 20)),
-      room_(std::max<size_t>(size_or(wish.window_size, 8 << 20, 32 << 20) / chunk_size_, 1)) {}
+      room_(std::max<size_t>(
+          size_within(transfers.memory(), size_or(wish.window_size, 8 << 20, 32 << 20), 64) /
+              chunk_size_,
+          1)) {}
 
 Result<void> ChunkSender::write(std::string_view bytes) {
   while (!bytes.empty()) {

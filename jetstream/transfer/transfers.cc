@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "jetstream/config/memory_sizes.h"
 #include "jetstream/store/start_thread.h"
 #include "jetstream/stream/shard.h"
 
@@ -18,7 +19,8 @@ bool Transfers::is_full() {
     each = next;
   }
   for (Running& each : ended) each.thread.join();  // they have let go of the lock for the last time
-  return running_.size() >= kMost;
+  constexpr uint64_t kLimitForEach = uint64_t{32} << 20;  // one takes about 4 MB, and its window
+  return running_.size() >= size_within(memory_, 64, kLimitForEach);
 }
 
 bool Transfers::start(std::function<void()> work) {

@@ -13,19 +13,20 @@
 #include <vector>
 
 #include "jetstream/runtime/host.h"
+#include "jetstream/store/memory_use.h"
 #include "jetstream/stream/homes.h"
 
 namespace pipit::js {
 
 class Transfers {
  public:
-  static constexpr size_t kMost = 64;  // at a time
   // The reactor that they listen and publish on.
   static constexpr size_t kHome = 0;
 
   // `push`: runs something on the worker of the API, soon, or never if the server stops.
   using Push = std::function<void(std::function<void()>)>;
-  Transfers(Homes& homes, Push push) : homes_(homes), push_(std::move(push)) {}
+  Transfers(Homes& homes, Push push, const store::MemoryUse& memory)
+      : homes_(homes), push_(std::move(push)), memory_(memory) {}
   ~Transfers() { stop(); }
 
   // [worker] Too many are under way for another one.
@@ -49,6 +50,7 @@ class Transfers {
   void publish(std::string subject, std::string headers, std::string payload);
 
   Homes& homes() { return homes_; }
+  const store::MemoryUse& memory() const { return memory_; }
 
  private:
   struct Running {
@@ -58,6 +60,7 @@ class Transfers {
 
   Homes& homes_;
   const Push push_;
+  const store::MemoryUse& memory_;
   std::mutex mutex_;
   std::condition_variable changed_;
   bool stopped_ = false;

@@ -8,7 +8,8 @@ namespace skipped_ids_test {
 using namespace pipit::js;
 
 TEST_CASE("an id is found until it is too old") {
-  SkippedIds ids;
+  store::MemoryUse memory;
+  SkippedIds ids(memory);
   ids.add("a", 1, 100);
   ids.add("b", 2, 200);
   CHECK(ids.find("a", 100) == 1);
@@ -19,7 +20,8 @@ TEST_CASE("an id is found until it is too old") {
 }
 
 TEST_CASE("only so many are remembered, the latest") {
-  SkippedIds ids;
+  store::MemoryUse memory;
+  SkippedIds ids(memory);
   for (uint64_t i = 1; i <= 100'001; ++i) ids.add(std::to_string(i), i, 1);
   CHECK(ids.find("1", 0) == 0);
   CHECK(ids.find("2", 0) == 2);

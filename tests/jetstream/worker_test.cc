@@ -80,7 +80,7 @@ TEST_CASE("a request that is answered in place of the worker keeps its place in 
 
 TEST_CASE("a page of many subjects is in order, and gathered in pieces") {
   int pauses = 0;
-  SubjectPage all([&] { ++pauses; });
+  SubjectPage all([&] { ++pauses; }, SIZE_MAX);
   constexpr uint64_t kSubjects = 50'000;
   for (uint64_t i = 0; i < kSubjects; ++i) {
     const uint64_t mixed = i * 7'919 % kSubjects;
@@ -92,7 +92,7 @@ TEST_CASE("a page of many subjects is in order, and gathered in pieces") {
   for (uint64_t i = 0; i < 3; ++i)
     CHECK(page[i] == SubjectPage::Subject(std::to_string(130'000 + i), 30'000 + i));
   CHECK(pauses >= 9);
-  CHECK(SubjectPage([] {}).take(0, 10).empty());
+  CHECK(SubjectPage([] {}, SIZE_MAX).take(0, 10).empty());
 }
 
 }  // namespace

@@ -1,2 +1,4 @@
 # Tests that weigh the broker's process. `--full` runs them at the sizes of a real overload.
 memory_env = {'PYTHONPATH': meson.project_source_root(), 'PYTHONDONTWRITEBYTECODE': '1'}
+test('JetStream within memory_limit', python, args: [files('jetstream_test.py'), pipit], env: memory_env,
+  suite: 'torture', protocol: 'tap', timeout: 120)

@@ -1,5 +1,6 @@
 #include "server/jetstream_host/setup/jetstream_setup.h"
 
+#include "jetstream/config/memory_sizes.h"
 #include "jetstream/jetstream.h"
 #include "jetstream/store/posix_vfs.h"
 
@@ -13,6 +14,7 @@
 #include <vector>
 
 #include "protocol/go_duration.h"
+#include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/config/config_origins.h"
@@ -22,6 +24,7 @@
 #include "server/jetstream_host/setup/jetstream_accounts.h"
 #include "server/jetstream_host/setup/start_watch.h"
 #include "server/jetstream_host/setup/store_folder.h"
+#include "transport/platform/pages.h"
 #include "transport/platform/process.h"
 
 namespace pipit {
@@ -30,10 +33,19 @@ namespace {
 int64_t three_quarters(uint64_t bytes) { return static_cast<int64_t>(bytes / 4 * 3); }
 
 // With 32 bits, at most a quarter of the address space: the kernel, stacks and buffers need theirs.
-int64_t default_memory() {
+int64_t default_memory(uint64_t memory_limit) {
   const uint64_t bytes = net::physical_memory_bytes();
-  if (bytes == 0) return int64_t{256} << 20;
-  return std::min(three_quarters(bytes), int64_t{SIZE_MAX / 4 + 1});
+  const int64_t usual =
+      bytes == 0 ? int64_t{256} << 20 : std::min(three_quarters(bytes), int64_t{SIZE_MAX / 4 + 1});
+  return memory_limit == 0 ? usual : std::min(usual, static_cast<int64_t>(memory_limit / 4));
+}
+
+// What memory streams may take with their overhead; 0: no limit. A configured max_memory_store does not count the overhead.
+int64_t memory_streams_share(uint64_t memory_limit, int64_t max_memory_store) {
+  const auto configured = static_cast<uint64_t>(std::max<int64_t>(max_memory_store, 0));
+  return std::min(
+      static_cast<int64_t>(std::max(memory_limit / 4, 2 * std::min(configured, memory_limit / 2))),
+      three_quarters(memory_limit));
 }
 
 js::DiskSpace disk_space(const std::string& folder) {
@@ -53,6 +65,7 @@ js::DiskSpace disk_space(const std::string& folder) {
 js::Settings jetstream_settings(const Broker& broker) {
   const JetStreamOptions& o = broker.options.jetstream;
   js::Settings s;
+  s.memory = broker.memory.jetstream();
   s.domain = o.domain;
   s.server_name = broker.settings()->tcp_info.server_name;
   s.server_id = broker.server_id;
@@ -61,7 +74,9 @@ js::Settings jetstream_settings(const Broker& broker) {
   s.sync_always = o.sync_always;
   s.sync_interval_ns = o.sync_interval_ns;
   s.strict = o.strict;
-  s.max->memory = o.max_memory_store >= 0 ? o.max_memory_store : default_memory();
+  s.max->memory = o.max_memory_store >= 0 ? o.max_memory_store : default_memory(s.memory->limit);
+  s.memory_share->bytes = memory_streams_share(s.memory->limit, o.max_memory_store);
+  s.memory_share->pages = {&net::map_pages, &net::unmap_pages};
   s.max->file = o.max_file_store;
   s.duplicate_window_max_ns = [&broker] {
     return broker.settings()->options.jetstream.duplicate_window_max_ns;
@@ -75,6 +90,10 @@ js::Settings jetstream_settings(const Broker& broker) {
   s.request_queue_limit = o.request_queue_limit;
   s.max_buffered_msgs = o.max_buffered_msgs;
   s.max_buffered_bytes = o.max_buffered_size;
+  // Twice what may wait for the disk, so that publishers pause before they are refused.
+  if (o.max_buffered_size == JetStreamOptions().max_buffered_size)
+    s.max_buffered_bytes =
+        static_cast<int64_t>(js::size_within(*s.memory, to_size(o.max_buffered_size), 8));
   s.max->batch = broker.settings()->options.max_pending;
   s.new_id = &make_unique_id;
   s.log = [&broker](js::Settings::Say say, const std::string& line) {
@@ -152,6 +171,8 @@ void take_jetstream_options(Broker& broker, js::JetStream& jetstream) {
   js::StoreLimits& max = *jetstream.settings().max;
   max.batch = settings->options.max_pending;
   if (now.max_memory_store >= 0) max.memory = now.max_memory_store;
+  jetstream.settings().memory_share->bytes =
+      memory_streams_share(jetstream.settings().memory->limit, now.max_memory_store);
   if (now.max_file_store >= 0) max.file = now.max_file_store;
   jetstream.take_limits();
   change_jetstream_accounts(broker, jetstream);

@@ -1,0 +1,37 @@
+// StoredStreams: finds the streams of one account in the store on disk. The start asks for every account, so the first
+// call sorts all streams by account, and later calls take their part. Any thread.
+#pragma once
+#include <map>
+#include <mutex>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "jetstream/config/internal_streams.h"
+#include "jetstream/store/store.h"
+
+namespace pipit::js {
+
+class StoredStreams {
+ public:
+  using List =
+      std::vector<std::pair<store::StreamId, std::string>>;  // with their names in the store
+
+  // Both outlive this.
+  StoredStreams(store::Store& store, InternalStreams& internal)
+      : store_(store), internal_(internal) {}
+
+  // Without internal streams, and with those whose name has no account. Call it before the account creates a stream.
+  List of(const std::string& account);
+
+ private:
+  store::Store& store_;
+  InternalStreams& internal_;
+  std::mutex mutex_;
+  std::map<std::string, List> by_account_;
+  std::set<std::string>
+      asked_;  // accounts whose streams may have changed since by_account_ was made
+};
+
+}  // namespace pipit::js

@@ -1,0 +1,99 @@
+#!/usr/bin/env python3
+"""JetStream stays within memory_limit, and gives the memory of memory streams back. Reports in TAP.
+
+    jetstream_test.py PIPIT [--full]
+"""
+
+import json
+import sys
+from functools import partial
+
+from tests.memory.jetstream_scenarios import (
+    SCENARIOS,
+    api,
+    check_names_the_limit,
+    consume,
+    create_consumer,
+    create_stream,
+    publish_many,
+    state_of,
+)
+from tests.memory.weighing import MB, Peak, anonymous_bytes, wait_until_below
+from tests.support.nats_client import NatsClient, header_block
+from tests.support.server_process import ServerProcess, attempts, check, equal, tap
+
+PIPIT, FULL = sys.argv[1], "--full" in sys.argv
+
+
+def server_with(limit_mb=None, jetstream=""):
+    limit = f"memory_limit: {limit_mb}MB\n" if limit_mb else ""
+    return ServerProcess(PIPIT, f'''{limit}listen: "127.0.0.1:-1"
+        http: "127.0.0.1:-1"
+        reactors: 2
+        jetstream {{ store_dir: "@DIR@/store" {jetstream} }}''')
+
+
+def stays_within(scenario, limit_mb):
+    with server_with(limit_mb) as server, Peak(server.pid) as peak:
+        scenario(server.port(), FULL)
+        peak.check_below(limit_mb * MB)
+
+
+def memory_returns():
+    with server_with() as server, NatsClient(server.port()) as client:
+        create_stream(client, "KEPT", storage="memory")
+        before = anonymous_bytes(server.pid)
+        for request in ("STREAM.PURGE.GONE", "STREAM.DELETE.GONE"):
+            create_stream(client, "GONE", storage="memory")
+            # The messages that stay would keep the pages of a common heap in use.
+            equal(publish_many(client, lambda each: f"GONE.{each}" if each % 100 else "KEPT.x",
+                               500_000 if FULL else 30_000, b"m" * 1000), None)
+            check(anonymous_bytes(server.pid) > before + 25 * MB)
+            check(api(client, request)["success"])
+            wait_until_below(server.pid, before + state_of(client, "KEPT")["bytes"] + 10 * MB)
+
+
+def full_memory_keeps_working():
+    with server_with(32) as server, NatsClient(server.port()) as client, Peak(server.pid) as peak:
+        equal(server.json("/jsz")["config"]["max_memory"], 8 * MB)
+        create_stream(client, "RING", storage="memory", max_msgs=1_000_000)
+        create_stream(client, "KEYS", storage="memory", max_msgs_per_subject=2, discard="new", allow_rollup_hdrs=True)
+        create_stream(client, "JOBS", storage="memory", retention="workqueue", max_msgs=1_000_000)
+        create_consumer(client, "JOBS", "worker")
+        equal(publish_many(client, lambda each: f"KEYS.{each % 2}", 3, b"old"), None)
+        check_names_the_limit(publish_many(client, lambda _: "JOBS.x", 1_000_000, b"j" * 2000))
+        jobs = state_of(client, "JOBS")["messages"]
+
+        equal(publish_many(client, lambda _: "KEYS.0", 1, b"a longer value"), None)
+        check_names_the_limit(publish_many(client, lambda _: "KEYS.2", 1, b"new"))
+        equal(publish_many(client, lambda _: "RING.x", 3000, b"r" * 2000), None)
+        server.wait_log("Stream RING removes its oldest messages before it reaches its own limits: memory_limit")
+        deleted = client.request("KEYS.1", headers=header_block([(b"KV-Operation", b"DEL")]))
+        check("error" not in json.loads(deleted.data), deleted)
+
+        consume(client, "JOBS", "worker", jobs)
+        check(any(state_of(client, "JOBS")["messages"] == 0 for _ in attempts()))
+        equal(publish_many(client, lambda _: "JOBS.x", 1000, b"j" * 2000), None)
+        peak.check_below(32 * MB)
+
+
+def configured_store_counts_its_overhead():
+    with server_with(64, ", max_memory_store: 16MB") as server, NatsClient(server.port()) as client:
+        create_stream(client, "M", storage="memory")
+        with Peak(server.pid) as peak:
+            check_names_the_limit(publish_many(client, lambda each: f"M.{each}", 1_000_000, b"m" * 16))
+            peak.check_below(48 * MB)
+
+
+def too_many_subjects_are_not_sorted():
+    with server_with(32) as server, NatsClient(server.port()) as client:
+        create_stream(client, "S")
+        equal(publish_many(client, lambda each: f"S.{each % 10}.{each:01000}", 5000, b""), None)
+        check_names_the_limit(api(client, "STREAM.INFO.S", {"subjects_filter": ">"}).get("error"))
+        equal(api(client, "STREAM.INFO.S", {"subjects_filter": "S.1.*"})["total"], 500)
+
+
+tap([(f"{scenario.__name__} at {limit} MB", partial(stays_within, scenario, limit))
+     for limit in ((64, 32) if FULL else (32,)) for scenario in SCENARIOS]
+    + [(case.__name__, case) for case in (memory_returns, full_memory_keeps_working,
+                                          configured_store_counts_its_overhead, too_many_subjects_are_not_sorted)])
