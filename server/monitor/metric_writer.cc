@@ -66,24 +66,28 @@ std::string metric_labels(std::string_view labels, std::initializer_list<MetricL
 void MetricWriter::begin(std::string_view system, std::string_view part, std::string_view name,
                          std::string_view help, MetricType type) {
   name_.assign(system).append("_").append(part).append("_").append(name);
-  out_.append("# HELP ").append(name_).append(" ").append(help);
-  out_.append("\n# TYPE ").append(name_);
-  out_.append(type == MetricType::counter ? " counter\n" : " gauge\n");
+  std::string& out = page_.text();
+  out.append("# HELP ").append(name_).append(" ").append(help);
+  out.append("\n# TYPE ").append(name_);
+  out.append(type == MetricType::counter ? " counter\n" : " gauge\n");
 }
 
 void MetricWriter::sample(std::string_view labels, uint64_t value) {
-  append_metric_sample(out_, name_, labels, value);
+  append_metric_sample(page_.text(), name_, labels, value);
 }
 void MetricWriter::sample(std::string_view labels, int64_t value) {
-  append_metric_sample(out_, name_, labels, value);
+  append_metric_sample(page_.text(), name_, labels, value);
 }
 void MetricWriter::sample(std::string_view labels, double value) {
-  append_metric_sample(out_, name_, labels, value);
+  append_metric_sample(page_.text(), name_, labels, value);
 }
 
-std::string MetricWriter::finish() {
-  out_ += "# EOF\n";
-  return std::move(out_);
+void MetricWriter::samples(size_t count,
+                           std::function<void(MetricWriter& out, size_t item)> write) {
+  page_.add_items(
+      count, [out = *this, write = std::move(write)](size_t item) mutable { write(out, item); });
 }
+
+void MetricWriter::finish() { page_.text() += "# EOF\n"; }
 
 }  // namespace pipit

@@ -6,10 +6,13 @@
 #pragma once
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <initializer_list>
 #include <string>
 #include <string_view>
 #include <utility>
+
+#include "server/monitor/page_text.h"
 
 namespace pipit {
 
@@ -25,11 +28,8 @@ enum class MetricType : uint8_t { gauge, counter };
 
 class MetricWriter {
  public:
-  // Continues `text`, a result of text().
-  explicit MetricWriter(std::string text = {}) : out_(std::move(text)) {}
+  explicit MetricWriter(PageText& page) : page_(page) {}
 
-  // Makes room for `more` bytes, so that megabytes are not copied while the text grows.
-  void reserve(size_t more) { out_.reserve(out_.size() + more); }
   // Begins the metric `system`_`part`_`name`, such as gnatsd_varz_mem.
   void begin(std::string_view system, std::string_view part, std::string_view name,
              std::string_view help, MetricType type = MetricType::gauge);
@@ -37,13 +37,16 @@ class MetricWriter {
   void sample(std::string_view labels, uint64_t value);
   void sample(std::string_view labels, int64_t value);
   void sample(std::string_view labels, double value);
+  // Samples of many things, as PageText::add_items().
+  void samples(size_t count, std::function<void(MetricWriter& out, size_t item)> write);
 
-  // Do not write after one of these.
-  std::string text() { return std::move(out_); }
-  std::string finish();  // the complete text
+  PageText& page() const { return page_; }
+  // Ends the text.
+  void finish();
 
  private:
-  std::string out_, name_;
+  PageText& page_;
+  std::string name_;
 };
 
 }  // namespace pipit

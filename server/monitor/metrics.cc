@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
+#include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -105,13 +107,19 @@ void write_account_metrics(MetricWriter& out, std::string_view system, std::stri
                            const MonitorInput& in) {
   MonitorQuery all;
   all.unused = true;
-  const std::vector<AccountStats> accounts = account_stats(in, all);
-  std::vector<std::string> of_each;
-  of_each.reserve(accounts.size());
-  for (const AccountStats& each : accounts)
-    of_each.push_back(metric_labels(
-        labels,
-        {{"account", each.name}, {"account_id", each.name}, {"account_name", each.name_tag}}));
+  const auto accounts = std::make_shared<const std::vector<AccountStats>>(account_stats(in, all));
+  const auto write = [&](const char* name,
+                         const std::function<uint64_t(const AccountStats&)>& value) {
+    out.begin(system, "accstatz", name, name);
+    out.samples(accounts->size(),
+                [accounts, value, of_server = std::string(labels)](MetricWriter& to, size_t i) {
+                  const AccountStats& each = (*accounts)[i];
+                  to.sample(metric_labels(of_server, {{"account", each.name},
+                                                      {"account_id", each.name},
+                                                      {"account_name", each.name_tag}}),
+                            value(each));
+                });
+  };
   constexpr std::array<std::pair<const char*, uint64_t AccountStats::*>, 5> kCounts = {{
       {"current_connections", &AccountStats::connections},
       {"total_connections", &AccountStats::connections},
@@ -119,21 +127,17 @@ void write_account_metrics(MetricWriter& out, std::string_view system, std::stri
       {"leaf_nodes", &AccountStats::leaf_nodes},
       {"slow_consumers", &AccountStats::slow_consumers},
   }};
-  for (const auto& [name, member] : kCounts) {
-    out.begin(system, "accstatz", name, name);
-    for (size_t i = 0; i < accounts.size(); ++i) out.sample(of_each[i], accounts[i].*member);
-  }
+  for (const auto& [name, member] : kCounts)
+    write(name, [count = member](const AccountStats& each) { return each.*count; });
   constexpr std::array<std::pair<const char*, uint64_t Traffic::*>, 4> kTraffic = {{
       {"sent_messages", &Traffic::out_msgs},
       {"sent_bytes", &Traffic::out_bytes},
       {"received_messages", &Traffic::in_msgs},
       {"received_bytes", &Traffic::in_bytes},
   }};
-  for (const auto& [name, member] : kTraffic) {
-    out.begin(system, "accstatz", name, name);
-    for (size_t i = 0; i < accounts.size(); ++i)
-      out.sample(of_each[i], accounts[i].traffic.*member);
-  }
+  for (const auto& [name, member] : kTraffic)
+    write(name, [count = member](const AccountStats& each) { return each.traffic.*count; });
+  out.page().keep(accounts, accounts->size() * sizeof(AccountStats));
 }
 
 // A metric of connections: its name, and its value for a single one.
@@ -186,12 +190,13 @@ std::string labels_of_connection(std::string_view labels, const MonitorInput& in
                                 {"account_id", account}});
 }
 
+using LabeledConnections = std::vector<std::pair<std::string, const ConnectionSnapshot*>>;
+
 void write_connection_metrics(MetricWriter& out, std::string_view system, std::string_view labels,
                               const MonitorInput& in, const MonitorQuery& query) {
   ConnectionSnapshot sum;
   uint64_t connections = 0, dropped = 0, unheard = 0, violations = 0;
-  std::vector<const ConnectionSnapshot*> single;
-  std::vector<std::string> of_each;
+  const auto single = std::make_shared<LabeledConnections>();
   for (const ReactorSnapshot& reactor : in.reactors) {
     connections += reactor.connections;
     dropped += reactor.dropped_msgs;
@@ -201,9 +206,8 @@ void write_connection_metrics(MetricWriter& out, std::string_view system, std::s
     sum.pending_bytes += reactor.open_pending_bytes;
     sum.subscriptions += reactor.open_subscriptions;
     for (const ConnectionSnapshot& c : reactor.open) {
-      if (single.size() == to_size(query.limit)) break;
-      single.push_back(&c);
-      of_each.push_back(labels_of_connection(labels, in, c));
+      if (single->size() == to_size(query.limit)) break;
+      single->emplace_back(labels_of_connection(labels, in, c), &c);
     }
   }
   for (const char* const name : {"num_connections", "total"}) {
@@ -224,18 +228,22 @@ void write_connection_metrics(MetricWriter& out, std::string_view system, std::s
   out.sample(labels, uint64_t{0});
   out.begin(system, "connz", "limit", "limit");
   out.sample(labels, query.limit);
+  const auto write_single = [&](const ConnectionMetric& metric) {
+    out.samples(single->size(), [single, metric, now_ns = in.now_ns](MetricWriter& to, size_t i) {
+      to.sample((*single)[i].first, metric.value(*(*single)[i].second, now_ns));
+    });
+  };
   for (const ConnectionMetric& metric : kEveryConnection) {
     out.begin(system, "connz", metric.name, metric.name);
     out.sample(labels, metric.value(sum, in.now_ns));
-    for (size_t i = 0; i < single.size(); ++i)
-      out.sample(of_each[i], metric.value(*single[i], in.now_ns));
+    write_single(metric);
   }
-  if (single.empty()) return;
+  if (single->empty()) return;
   for (const ConnectionMetric& metric : kSingleConnection) {
     out.begin(system, "connz", metric.name, metric.name);
-    for (size_t i = 0; i < single.size(); ++i)
-      out.sample(of_each[i], metric.value(*single[i], in.now_ns));
+    write_single(metric);
   }
+  out.page().keep(single, single->size() * single->front().first.size());
 }
 
 void write_link_metrics(MetricWriter& out, std::string_view system, std::string_view labels,
@@ -258,9 +266,14 @@ void write_link_metrics(MetricWriter& out, std::string_view system, std::string_
   out.begin(system, "leafz", "conn_nodes_total", "Connections to leaf nodes and hubs");
   out.sample(labels, total);
   if (links.empty()) return;
+  const auto listed =
+      std::make_shared<const std::vector<std::pair<std::string, ConnectionSnapshot>>>(links.begin(),
+                                                                                      links.end());
   const auto write = [&](const char* name, const char* help, auto value) {
     out.begin(system, "leafz", name, help);
-    for (const auto& [its_labels, link] : links) out.sample(its_labels, value(link));
+    out.samples(listed->size(), [listed, value](MetricWriter& to, size_t i) {
+      to.sample((*listed)[i].first, value((*listed)[i].second));
+    });
   };
   using Link = const ConnectionSnapshot&;
   write("info", "1 for each connection", [](Link) { return uint64_t{1}; });
@@ -272,6 +285,8 @@ void write_link_metrics(MetricWriter& out, std::string_view system, std::string_
   write("conn_out_bytes", "Bytes sent", [](Link l) { return l.traffic.out_bytes; });
   write("conn_subscriptions_total", "Subscriptions of the other server",
         [](Link l) { return l.subscriptions; });
+  out.page().keep(listed,
+                  listed->size() * (sizeof(ConnectionSnapshot) + listed->front().first.size()));
 }
 
 void write_outbox_metrics(MetricWriter& out, std::string_view labels,
@@ -341,13 +356,14 @@ void write_health_metrics(MetricWriter& out, std::string_view system, std::strin
 
 }  // namespace
 
-std::string metrics_text(MonitorInput& in, const MonitorQuery& query) {
+void write_metrics(PageText& page, MonitorInput& in, const MonitorQuery& query) {
   const std::string labels = metric_labels({{"server_id", in.broker.server_id}});
   const std::string_view system = query.prefix.empty() ? "gnatsd" : std::string_view(query.prefix);
-  MetricWriter out;
+  MetricWriter out(page);
   PageMetrics varz(out, system, "varz", labels), subsz(out, system, "subsz", labels);
   write_varz(varz, in);
-  write_subsz(subsz, in, {});
+  write_subsz_counts(subsz, in, {}, 0);
+  subsz.end_object();
   write_connection_metrics(out, system, labels, in, query);
   write_account_metrics(out, system, labels, in);
   write_link_metrics(out, system, labels, in);
@@ -356,7 +372,6 @@ std::string metrics_text(MonitorInput& in, const MonitorQuery& query) {
   if (in.status.overview != nullptr)
     write_process_metrics(out, labels, in.status.overview->latest());
   write_jetstream_metrics(out, in, query);
-  return out.text();
 }
 
 }  // namespace pipit

@@ -1,7 +1,9 @@
 #include <algorithm>
 #include <cstddef>
+#include <deque>
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -19,20 +21,19 @@
 namespace pipit {
 namespace {
 
-// Labels are made once for each thing, and used by all of its metrics.
+// Labels take more memory than figures, so those of streams and consumers are made for each sample.
 struct AccountMetrics {
-  std::string labels;
+  std::string labels, server_name;
   js::Usage usage;
   js::AccountLimits limits;
 };
 struct StreamMetrics {
-  std::string labels;
-  js::store::StreamState state;
-  uint64_t subjects = 0;
+  const AccountMetrics* account;
   js::SetupRef setup;
+  uint64_t messages, bytes, first_seq, last_seq, consumers, subjects;
 };
 struct ConsumerMetrics {
-  std::string labels;
+  const StreamMetrics* stream;
   const js::ConsumerState* state;
 };
 struct FollowerMetrics {
@@ -47,11 +48,33 @@ T known(const Result<T>& result) {
 }
 
 struct AllOfJetStream {
-  std::vector<AccountMetrics> accounts;
-  std::vector<StreamMetrics> streams;
-  std::vector<ConsumerMetrics> consumers;
-  std::vector<FollowerMetrics> sources, mirrors;
+  std::deque<AccountMetrics> accounts;
+  std::deque<StreamMetrics> streams;
+  std::deque<ConsumerMetrics> consumers;
+  std::deque<FollowerMetrics> sources, mirrors;
+
+  size_t bytes() const {
+    constexpr size_t kLabelBytes = 512;
+    return streams.size() * sizeof(StreamMetrics) + consumers.size() * sizeof(ConsumerMetrics) +
+           (accounts.size() + sources.size() + mirrors.size()) * kLabelBytes;
+  }
 };
+
+const std::string& labels_of(const AccountMetrics& account) { return account.labels; }
+const std::string& labels_of(const FollowerMetrics& follower) { return follower.labels; }
+std::string labels_of(const StreamMetrics& stream) {
+  return metric_labels(stream.account->labels, {{"stream_name", stream.setup->name()},
+                                                {"stream_leader", stream.account->server_name},
+                                                {"is_stream_leader", "true"},
+                                                {"stream_raft_group", ""}});
+}
+std::string labels_of(const ConsumerMetrics& each) {
+  const js::ConsumerSetup& consumer = *each.state->consumer;
+  return metric_labels(labels_of(*each.stream), {{"consumer_name", consumer.name()},
+                                                 {"consumer_leader", ""},
+                                                 {"is_consumer_leader", "true"},
+                                                 {"consumer_desc", consumer.rules().description}});
+}
 
 // Sources that differ only in their filters have the same labels, and a series may occur only once: it has the worst
 // of their figures.
@@ -61,10 +84,11 @@ void collect_followers(AllOfJetStream& all, const js::Manager& account,
   std::map<std::string, js::FollowReport> series;
   for (const auto& [source, progress] : account.followers().reports(*stream.setup)) {
     const js::ExternalStream external = source.external.value_or(js::ExternalStream{});
-    const std::string labels = metric_labels(
-        stream.labels, {{mirror ? "mirror_name" : "source_name", source.name},
-                        {mirror ? "mirror_api" : "source_api", external.api_prefix},
-                        {mirror ? "mirror_deliver" : "source_deliver", external.deliver_prefix}});
+    const std::string labels =
+        metric_labels(labels_of(stream),
+                      {{mirror ? "mirror_name" : "source_name", source.name},
+                       {mirror ? "mirror_api" : "source_api", external.api_prefix},
+                       {mirror ? "mirror_deliver" : "source_deliver", external.deliver_prefix}});
     js::FollowReport& worst = series.try_emplace(labels, progress).first->second;
     worst.lag = std::max(worst.lag, progress.lag);
     const bool never = worst.active_ns < 0 || progress.active_ns < 0;
@@ -78,29 +102,21 @@ void collect_consumers(AllOfJetStream& all, const js::Manager::ConsumerSurvey& s
                        const StreamMetrics& stream) {
   const auto found = survey.find(stream.setup->name());
   if (found == survey.end()) return;
-  for (const js::ConsumerState& each : found->second) {
-    const js::ConsumerRules& config = each.consumer->rules();
-    if (config.direct) continue;
-    all.consumers.push_back({metric_labels(stream.labels, {{"consumer_name", each.consumer->name()},
-                                                           {"consumer_leader", ""},
-                                                           {"is_consumer_leader", "true"},
-                                                           {"consumer_desc", config.description}}),
-                             &each});
-  }
+  for (const js::ConsumerState& each : found->second)
+    if (!each.consumer->rules().direct) all.consumers.push_back({&stream, &each});
 }
 
-AllOfJetStream collect_all(const Broker& broker, const ConsumerDetailsRef& consumers,
-                           const std::string& of_server) {
+void collect_all(AllOfJetStream& all, const Broker& broker, const ConsumerDetailsRef& consumers,
+                 const std::string& of_server) {
   const js::Manager::ConsumerSurvey none;
   const ConsumerDetails::Subjects not_counted;
-  AllOfJetStream all;
   for (const js::Manager* const account : broker.jetstream->all()) {
     const js::Settings& settings = account->settings();
     const std::string tag = broker.name_tag(settings.account);
     all.accounts.push_back(
         {metric_labels(of_server,
                        {{"account", tag}, {"account_name", tag}, {"account_id", settings.account}}),
-         account->usage(), settings.account_limits()});
+         settings.server_name, account->usage(), settings.account_limits()});
     const js::Manager::ConsumerSurvey* survey = &none;
     const ConsumerDetails::Subjects* subjects = &not_counted;
     if (consumers != nullptr) {
@@ -113,46 +129,32 @@ AllOfJetStream collect_all(const Broker& broker, const ConsumerDetailsRef& consu
     }
     for (const js::SetupRef& setup : account->catalogue().all()) {
       const auto counted = subjects->find(setup->name());
-      StreamMetrics stream{
-          metric_labels(all.accounts.back().labels, {{"stream_name", setup->name()},
-                                                     {"stream_leader", settings.server_name},
-                                                     {"is_stream_leader", "true"},
-                                                     {"stream_raft_group", ""}}),
-          known(setup->store->state(setup->id)), counted == subjects->end() ? 0 : counted->second,
-          setup};
-      collect_followers(all, *account, stream);
-      collect_consumers(all, *survey, stream);
-      all.streams.push_back(std::move(stream));
+      const js::store::StreamState state = known(setup->store->state(setup->id));
+      all.streams.push_back({&all.accounts.back(), setup, state.messages, state.bytes,
+                             state.first_seq, state.last_seq, setup->consumers->count(),
+                             counted == subjects->end() ? 0 : counted->second});
+      collect_followers(all, *account, all.streams.back());
+      collect_consumers(all, *survey, all.streams.back());
     }
   }
-  return all;
-}
-
-// A little more than their metrics take.
-size_t bytes_of_metrics(const AllOfJetStream& all) {
-  constexpr size_t kOfAStream = 8, kOfAConsumer = 10, kNameAndValue = 64, kAllElse = 16384;
-  size_t bytes = kAllElse;
-  for (const StreamMetrics& each : all.streams)
-    bytes += kOfAStream * (each.labels.size() + kNameAndValue);
-  for (const ConsumerMetrics& each : all.consumers)
-    bytes += kOfAConsumer * (each.labels.size() + kNameAndValue);
-  return bytes;
 }
 
 // Writes one metric of each of `things`.
-template <class Things, class Value>
+template <class Thing, class Number>
 void write_each(MetricWriter& out, std::string_view system, const char* part, const char* name,
-                const char* help, const Things& things, Value value) {
+                const char* help, const std::deque<Thing>& things, Number (*value)(const Thing&)) {
   if (things.empty()) return;
   out.begin(system, part, name, help);
-  for (const auto& each : things) out.sample(each.labels, value(each));
+  out.samples(things.size(), [&things, value](MetricWriter& to, size_t i) {
+    to.sample(labels_of(things[i]), value(things[i]));
+  });
 }
 
 void write_accounts_and_streams(MetricWriter& out, std::string_view system,
                                 const AllOfJetStream& all) {
   using Account = AccountMetrics;
   const auto account = [&](const char* name, const char* help, auto value) {
-    write_each(out, system, "account", name, help, all.accounts, value);
+    write_each(out, system, "account", name, help, all.accounts, +value);
   };
   // No limit is -1, which nats-server prints without a sign.
   account("max_memory", "Most bytes in memory that the account may use",
@@ -166,17 +168,13 @@ void write_accounts_and_streams(MetricWriter& out, std::string_view system,
 
   using Stream = StreamMetrics;
   const auto stream = [&](const char* name, const char* help, auto value) {
-    write_each(out, system, "stream", name, help, all.streams, value);
+    write_each(out, system, "stream", name, help, all.streams, +value);
   };
-  stream("total_messages", "Messages in the stream",
-         [](const Stream& s) { return s.state.messages; });
-  stream("total_bytes", "Bytes in the stream", [](const Stream& s) { return s.state.bytes; });
-  stream("first_seq", "Sequence of the first message",
-         [](const Stream& s) { return s.state.first_seq; });
-  stream("last_seq", "Sequence of the last message",
-         [](const Stream& s) { return s.state.last_seq; });
-  stream("consumer_count", "Consumers of the stream",
-         [](const Stream& s) { return uint64_t{s.setup->consumers->count()}; });
+  stream("total_messages", "Messages in the stream", [](const Stream& s) { return s.messages; });
+  stream("total_bytes", "Bytes in the stream", [](const Stream& s) { return s.bytes; });
+  stream("first_seq", "Sequence of the first message", [](const Stream& s) { return s.first_seq; });
+  stream("last_seq", "Sequence of the last message", [](const Stream& s) { return s.last_seq; });
+  stream("consumer_count", "Consumers of the stream", [](const Stream& s) { return s.consumers; });
   stream("subject_count", "Subjects in the stream", [](const Stream& s) { return s.subjects; });
   stream("limit_bytes", "Most bytes that the stream keeps; -1: no limit",
          [](const Stream& s) { return s.setup->config.max_bytes; });
@@ -185,8 +183,8 @@ void write_accounts_and_streams(MetricWriter& out, std::string_view system,
 }
 
 void write_followers(MetricWriter& out, std::string_view system, const AllOfJetStream& all) {
-  const auto lag = [](const FollowerMetrics& f) { return f.progress.lag; };
-  const auto active = [](const FollowerMetrics& f) { return f.progress.active_ns; };
+  const auto lag = +[](const FollowerMetrics& f) { return f.progress.lag; };
+  const auto active = +[](const FollowerMetrics& f) { return f.progress.active_ns; };
   constexpr const char* kLag = "Messages of the origin that were not copied yet";
   constexpr const char* kActive = "Nanoseconds since the origin last answered; -1: never";
   write_each(out, system, "stream", "source_lag", kLag, all.sources, lag);
@@ -198,35 +196,38 @@ void write_followers(MetricWriter& out, std::string_view system, const AllOfJetS
 void write_consumers(MetricWriter& out, std::string_view system, const AllOfJetStream& all,
                      int64_t now_ns) {
   const auto consumer = [&](const char* name, const char* help, auto value) {
-    write_each(out, system, "consumer", name, help, all.consumers,
-               [&value](const ConsumerMetrics& c) { return value(c.state->report); });
+    write_each(out, system, "consumer", name, help, all.consumers, +value);
   };
   using Report = js::ConsumerReport;
+  using Consumer = const ConsumerMetrics&;
   consumer("delivered_consumer_seq", "Deliveries so far",
-           [](const Report& r) { return r.delivered.consumer; });
+           [](Consumer c) { return c.state->report.delivered.consumer; });
   consumer("delivered_stream_seq", "Stream sequence of the last message that was delivered",
-           [](const Report& r) { return r.delivered.stream; });
+           [](Consumer c) { return c.state->report.delivered.stream; });
   consumer("ack_floor_consumer_seq", "Delivery up to which all are acknowledged",
-           [](const Report& r) { return r.ack_floor.consumer; });
+           [](Consumer c) { return c.state->report.ack_floor.consumer; });
   consumer("ack_floor_stream_seq", "Stream sequence up to which all are acknowledged",
-           [](const Report& r) { return r.ack_floor.stream; });
+           [](Consumer c) { return c.state->report.ack_floor.stream; });
   consumer("num_ack_pending", "Messages that were delivered and not acknowledged yet",
-           [](const Report& r) { return r.ack_pending; });
+           [](Consumer c) { return c.state->report.ack_pending; });
   consumer("num_redelivered", "Messages of these that were delivered more than once",
-           [](const Report& r) { return r.redelivered; });
+           [](Consumer c) { return c.state->report.redelivered; });
   consumer("num_waiting", "Pull requests that wait for messages",
-           [](const Report& r) { return r.waiting; });
-  write_each(out, system, "consumer", "num_pending", "Messages that were not delivered yet",
-             all.consumers, [](const ConsumerMetrics& c) { return c.state->pending; });
+           [](Consumer c) { return c.state->report.waiting; });
+  consumer("num_pending", "Messages that were not delivered yet",
+           [](Consumer c) { return c.state->pending; });
 
   const auto since = [&](const char* name, const char* help, int64_t Report::*when) {
-    std::vector<const ConsumerMetrics*> known;
-    for (const ConsumerMetrics& each : all.consumers)
-      if (each.state->report.*when != 0) known.push_back(&each);
-    if (known.empty()) return;
+    const auto is_known = [when](const ConsumerMetrics& each) {
+      return each.state->report.*when != 0;
+    };
+    if (std::ranges::none_of(all.consumers, is_known)) return;
     out.begin(system, "consumer", name, help);
-    for (const ConsumerMetrics* const each : known)
-      out.sample(each->labels, static_cast<double>(now_ns - each->state->report.*when) / 1e9);
+    out.samples(all.consumers.size(), [&all, is_known, when, now_ns](MetricWriter& to, size_t i) {
+      const ConsumerMetrics& each = all.consumers[i];
+      if (is_known(each))
+        to.sample(labels_of(each), static_cast<double>(now_ns - each.state->report.*when) / 1e9);
+    });
   };
   since("last_delivery_seconds", "Seconds since the last delivery", &Report::delivered_ns);
   since("last_ack_seconds", "Seconds since the last acknowledgement", &Report::acked_ns);
@@ -320,21 +321,26 @@ void write_jetstream_metrics(MetricWriter& out, const MonitorInput& in, const Mo
 }
 
 void add_stream_metrics(Broker& broker, const MonitorQuery& query, ConsumerDetailsRef consumers,
-                        int64_t now_ns, std::string text,
-                        std::function<void(std::string text)> then) {
-  if (broker.jetstream == nullptr) return then(MetricWriter(std::move(text)).finish());
-  broker.jetstream->later([&broker, query, consumers = std::move(consumers), now_ns,
-                           text = std::move(text), then = std::move(then)]() mutable {
-    const std::string_view system = jetstream_system(query);
-    const AllOfJetStream all = collect_all(broker, consumers, labels_of_server(broker));
-    MetricWriter out(std::move(text));
-    out.reserve(bytes_of_metrics(all));
-    write_accounts_and_streams(out, system, all);
-    write_followers(out, system, all);
-    write_consumers(out, system, all, now_ns);
-    broker.reactors[0]->mailbox().post(
-        [then = std::move(then), whole = out.finish()]() mutable { then(std::move(whole)); });
-  });
+                        int64_t now_ns, const std::shared_ptr<PageText>& page,
+                        std::function<void()> then) {
+  if (broker.jetstream == nullptr) {
+    MetricWriter(*page).finish();
+    return then();
+  }
+  broker.jetstream->later(
+      [&broker, query, consumers = std::move(consumers), now_ns, page, then = std::move(then)] {
+        const std::string_view system = jetstream_system(query);
+        const auto all = std::make_shared<AllOfJetStream>();
+        collect_all(*all, broker, consumers, labels_of_server(broker));
+        MetricWriter out(*page);
+        write_accounts_and_streams(out, system, *all);
+        write_followers(out, system, *all);
+        write_consumers(out, system, *all, now_ns);
+        out.finish();
+        page->keep(all, all->bytes());
+        if (consumers != nullptr) page->keep(consumers, consumers->bytes());
+        broker.reactors[0]->mailbox().post(then);
+      });
 }
 
 }  // namespace pipit

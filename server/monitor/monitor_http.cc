@@ -39,7 +39,8 @@ constexpr int64_t kCrowdedRequestNs = kNsPerSecond, kCrowdedUnreadNs = 3 * kNsPe
 constexpr int64_t kCrowdedAnswerNs = 10 * kNsPerSecond;  // for the server's own answer
 constexpr int64_t kCrowdedLookNs = 100 * kNsPerMs;
 constexpr int64_t kLostLookNs = kNsPerSecond;
-constexpr size_t kFirstBuffer = 4096;  // of a request's head; it grows to net::kMaxHttpHead
+constexpr size_t kFirstBuffer = 4096;      // of a request's head; it grows to net::kMaxHttpHead
+constexpr size_t kPieceBytes = 32 * 1024;  // of an answer
 
 // How long a connection that was just accepted has waited in the kernel without sending anything.
 int64_t silent_in_backlog_ns(int fd) {
@@ -114,7 +115,7 @@ std::string clean_path(std::string_view path) {
 }  // namespace
 
 struct MonitorHttp::Impl {
-  using Body = std::shared_ptr<const std::string>;  // null: none
+  using Body = std::shared_ptr<PageText>;  // null: none
 
   // One request and its answer; then the connection is closed.
   class Peer final : public net::StreamHandler {
@@ -132,11 +133,29 @@ struct MonitorHttp::Impl {
     }
     ~Peer() override { owner_.home().timers().cancel(timer_); }
     void start() { stream_->start(this); }
-    // `body` is sent behind `text`, and not copied: it may be large.
+    // `body` is sent after `text`, piece by piece.
     void answer(std::string text, Body body = nullptr) {
       out_ = std::move(text);
       body_ = std::move(body);
       send();
+    }
+    void send() {
+      if (ended_) return;
+      if (sent_ == out_.size() && body_ != nullptr) {
+        out_.clear();
+        sent_ = 0;
+      }
+      if (sent_ == 0 && body_ != nullptr) body_->read(place_, out_, kPieceBytes);
+      if (out_.empty()) return end();
+      const iovec rest = {out_.data() + sent_, out_.size() - sent_};
+      sent_ += stream_->write({&rest, 1});
+      if (sent_ == out_.size()) {
+        if (body_ == nullptr || out_.size() < kPieceBytes) return end();
+        owner_.send_later(id_);  // the reactor serves its clients between two pieces
+      }
+      waited_since_ns_ = owner_.now_ns();
+      unsent_ = stream_->unsent_bytes();
+      arm(kUnreadDeadlineNs);
     }
     void turn_away() {
       answer(response(503, kText, "too many requests wait for an answer\n", "", head_only_));
@@ -202,19 +221,6 @@ struct MonitorHttp::Impl {
     void on_writable() override { send(); }
     void on_end(int, uint16_t, std::string_view) override { end(); }
     void on_deadline() { end(); }
-    void send() {
-      if (ended_) return;
-      const std::string_view body = body_ == nullptr ? std::string_view() : *body_;
-      const size_t of_body = sent_ - std::min(sent_, out_.size());
-      const std::array<iovec, 2> parts = {
-          {{out_.data() + (sent_ - of_body), out_.size() - (sent_ - of_body)},
-           {const_cast<char*>(body.data()) + of_body, body.size() - of_body}}};
-      sent_ += stream_->write(parts);
-      if (sent_ == out_.size() + body.size()) return end();
-      waited_since_ns_ = owner_.now_ns();
-      unsent_ = stream_->unsent_bytes();
-      arm(kUnreadDeadlineNs);
-    }
     void arm(int64_t span_ns) {
       Reactor& reactor = owner_.home();
       reactor.timers().arm(timer_, reactor.after(span_ns));
@@ -228,6 +234,7 @@ struct MonitorHttp::Impl {
     int64_t waited_since_ns_;  // for its request; later, for it to read
     std::string buffer_, out_;
     Body body_;
+    PageText::Place place_;
     size_t filled_ = 0, sent_ = 0;
     size_t unsent_ = 0;  // bytes in the kernel at waited_since_ns_
     bool asked_ = false, head_only_ = false, ended_ = false;
@@ -304,6 +311,12 @@ struct MonitorHttp::Impl {
     });
   }
 
+  void send_later(uint64_t id) {
+    home().mailbox().post([this, id] {
+      if (const auto found = peers.find(id); found != peers.end()) found->second->send();
+    });
+  }
+
   void serve(uint64_t id, const net::HttpHead& head);
   void reply(uint64_t id, std::string text, Body body = nullptr) {
     const auto found = peers.find(id);
@@ -316,7 +329,7 @@ struct MonitorHttp::Impl {
     std::erase_if(readers, [this](const Reader& each) { return !peers.contains(each.id); });
   }
   void gather(Gatherings::iterator entry);
-  void on_gathered(const std::string& target, std::string text);
+  void on_gathered(const std::string& target, const Body& body);
   void gather_lost();
   void serve_overview(uint64_t id, const net::HttpHead& head);
   void serve_socket(uint64_t id, const net::HttpHead& head);
@@ -435,15 +448,13 @@ void MonitorHttp::Impl::gather(Gatherings::iterator entry) {
   const auto target = std::make_shared<const std::string>(entry->first);
   one.work = target;
   if (!lost_timer.armed()) home().timers().arm(lost_timer, home().after(kLostLookNs));
-  answer_page(
-      status, one.page, one.query,
-      [this, target](std::string text) { on_gathered(*target, std::move(text)); }, true);
+  gather_page(status, one.page, one.query, true,
+              [this, target](const Body& text) { on_gathered(*target, text); });
 }
 
-void MonitorHttp::Impl::on_gathered(const std::string& target, std::string text) {
+void MonitorHttp::Impl::on_gathered(const std::string& target, const Body& body) {
   const auto entry = gatherings.find(target);
   if (entry == gatherings.end()) return;  // the port is closed
-  const Body body = std::make_shared<const std::string>(std::move(text));
   const std::string_view open =
       entry->second.page == MonitorPage::metrics ? "" : "Access-Control-Allow-Origin: *\r\n";
   for (const Reader& each : std::exchange(entry->second.readers, {}))

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <utility>
@@ -75,25 +76,30 @@ void write_api(proto::DocumentWriter& w, const ApiCounts& counts, int level) {
 }
 
 // Those of one stream that are `direct`, or those that are not.
-void write_consumers(JsonWriter& w, const MonitorInput& in, const MonitorQuery& query,
-                     const js::Manager& account, const js::StreamSetup& stream, bool direct) {
+void write_consumers(PageText& page, JsonWriter& w, const MonitorInput& in,
+                     const MonitorQuery& query, const std::shared_ptr<const js::Settings>& account,
+                     const js::SetupRef& stream, bool direct) {
   if (in.consumers == nullptr) return;
   const auto& accounts = in.consumers->of_accounts;
-  const auto survey = accounts.find(account.settings().account);
+  const auto survey = accounts.find(account->account);
   if (survey == accounts.end()) return;
-  const auto found = survey->second.find(stream.name());
+  const auto found = survey->second.find(stream->name());
   if (found == survey->second.end()) return;
-  bool any = false;
-  for (const js::ConsumerState& each : found->second) {
-    if (each.consumer->rules().direct != direct) continue;
-    if (!std::exchange(any, true))
-      w.key(direct ? "direct_consumer_detail" : "consumer_detail").begin_array();
-    w.begin_object();
-    js::write_consumer(w, account.settings(), stream, each, in.now_ns, js::WithServer::no,
-                       js::WithConfig{query.config});
-    w.end_object();
-  }
-  if (any) w.end_array();
+  std::vector<const js::ConsumerState*> listed;
+  for (const js::ConsumerState& each : found->second)
+    if (each.consumer->rules().direct == direct) listed.push_back(&each);
+  const size_t count = listed.size();
+  if (count == 0) return;
+  w.key(direct ? "direct_consumer_detail" : "consumer_detail").begin_array();
+  page.add_items(w, count,
+                 [listed = std::move(listed), account, stream, now_ns = in.now_ns,
+                  config = query.config](JsonWriter& json, size_t i) {
+                   json.begin_object();
+                   js::write_consumer(json, *account, *stream, *listed[i], now_ns,
+                                      js::WithServer::no, js::WithConfig{config});
+                   json.end_object();
+                 });
+  w.end_array();
 }
 
 // As ask_consumers() has counted them; nothing: the stream is newer.
@@ -106,8 +112,8 @@ std::optional<uint64_t> count_of_subjects(const MonitorInput& in, const std::str
   return found == streams->second.end() ? std::nullopt : std::optional(found->second);
 }
 
-void write_account(JsonWriter& w, const MonitorInput& in, const js::Manager& account,
-                   const MonitorQuery& query) {
+void write_account(PageText& page, JsonWriter& w, const MonitorInput& in,
+                   const js::Manager& account, const MonitorQuery& query) {
   const std::string& name = account.settings().account;
   const js::Usage usage = account.usage();
   const js::AccountLimits limits = account.settings().account_limits();
@@ -120,18 +126,23 @@ void write_account(JsonWriter& w, const MonitorInput& in, const js::Manager& acc
   write_api(w, {account.api().total(), account.api().errors()}, 0);
   const std::vector<js::SetupRef> streams = account.catalogue().all();
   if (query.streams && !streams.empty()) {
+    // The account may lose JetStream while the answer is read.
+    const auto settings = std::make_shared<const js::Settings>(account.settings());
     w.key("stream_detail").begin_array();
     for (const js::SetupRef& stream : streams) {
       w.begin_object().field("name", stream->name());
       w.field("created", proto::format_unix_ns(stream->created_ns));
       w.key("cluster").begin_object();
       w.field("leader", account.settings().server_name).end_object();
-      if (query.config) js::write_stream_config(w.key("config"), stream->config);
+      if (query.config)
+        page.add_items(w.key("config"), 1, [stream](JsonWriter& json, size_t) {
+          js::write_stream_config(json, stream->config);
+        });
       js::StateDetails counted;
       counted.subject_count = count_of_subjects(in, name, stream->name());
       js::write_state(w, *stream, &counted);
-      write_consumers(w, in, query, account, *stream, false);
-      if (query.direct_consumers) write_consumers(w, in, query, account, *stream, true);
+      write_consumers(page, w, in, query, settings, stream, false);
+      if (query.direct_consumers) write_consumers(page, w, in, query, settings, stream, true);
       account.followers().write(w, *stream);
       w.end_object();
     }
@@ -189,26 +200,24 @@ void ask_consumers(const Broker& broker, const MonitorQuery& query,
   }
 }
 
-std::string account_jsz_json(const MonitorInput& in, const MonitorQuery& query) {
-  std::string out;
-  JsonWriter w(out);
+void write_account_jsz(PageText& page, const MonitorInput& in, const MonitorQuery& query) {
+  JsonWriter w(page.text());
   // One that a reload has taken JetStream from meanwhile has nothing.
   const js::Manager* const account =
       in.broker.jetstream == nullptr ? nullptr : in.broker.jetstream->find(query.account);
   if (account != nullptr)
-    write_account(w, in, *account, query);
+    write_account(page, w, in, *account, query);
   else
     w.begin_object().end_object();
-  return out;
+  if (in.consumers != nullptr) page.keep(in.consumers, in.consumers->bytes());
 }
 
-std::string jsz_json(const MonitorInput& in, const MonitorQuery& query) {
+void write_jsz(PageText& page, const MonitorInput& in, const MonitorQuery& query) {
   const js::JetStream* const jetstream = in.broker.jetstream;
   const js::Usage usage = jetstream == nullptr ? js::Usage{} : jetstream->usage();
   const std::vector<js::Manager*> all =
       jetstream == nullptr ? std::vector<js::Manager*>() : jetstream->all();
-  std::string out;
-  JsonWriter w(out, in.indented);
+  JsonWriter w(page.text(), in.indented);
   w.begin_object();
   js::write_usage(w, usage);
   w.field("accounts", all.size()).field("ha_assets", 0);
@@ -230,11 +239,11 @@ std::string jsz_json(const MonitorInput& in, const MonitorQuery& query) {
           jetstream == nullptr ? std::vector<js::Manager*>() : asked_accounts(*jetstream, query);
       !asked.empty()) {
     w.key("account_details").begin_array();
-    for (const js::Manager* const account : asked) write_account(w, in, *account, query);
+    for (const js::Manager* const account : asked) write_account(page, w, in, *account, query);
     w.end_array();
   }
   w.field("total", all.size()).end_object();
-  return out;
+  if (in.consumers != nullptr) page.keep(in.consumers, in.consumers->bytes());
 }
 
 void write_jetstream_varz(proto::DocumentWriter& w, const MonitorInput& in) {

@@ -14,13 +14,13 @@
 
 namespace pipit {
 
-std::string jsz_json(const MonitorInput& in, const MonitorQuery& query);
+void write_jsz(PageText& page, const MonitorInput& in, const MonitorQuery& query);
 // The same for query.account alone.
-std::string account_jsz_json(const MonitorInput& in, const MonitorQuery& query);
+void write_account_jsz(PageText& page, const MonitorInput& in, const MonitorQuery& query);
 // The value of varz's "jetstream".
 void write_jetstream_varz(proto::DocumentWriter& json, const MonitorInput& in);
 
-// What jsz_json() says of consumers, and how many subjects streams have, if `query` wants to know. `then` is called by another thread, or
+// What write_jsz() says of consumers, and how many subjects streams have, if `query` wants to know. `then` is called by another thread, or
 // at once with nothing.
 using ConsumerDetailsRef = std::shared_ptr<const ConsumerDetails>;
 void ask_consumers(const Broker& broker, const MonitorQuery& query,

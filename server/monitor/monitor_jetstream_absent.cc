@@ -9,26 +9,27 @@
 
 namespace pipit {
 
-std::string jsz_json(const MonitorInput& in, const MonitorQuery&) {
-  std::string out;
-  proto::JsonWriter w(out, in.indented);
+void write_jsz(PageText& page, const MonitorInput& in, const MonitorQuery&) {
+  proto::JsonWriter w(page.text(), in.indented);
   w.begin_object()
       .field("server_id", in.broker.server_id)
       .field("now", proto::format_unix_ns(in.now_ns));
   w.field("disabled", true).end_object();
-  return out;
 }
 
-std::string account_jsz_json(const MonitorInput&, const MonitorQuery&) { return "{}"; }
+void write_account_jsz(PageText& page, const MonitorInput&, const MonitorQuery&) {
+  page.text() = "{}";
+}
 
 void write_jetstream_varz(proto::DocumentWriter& json, const MonitorInput&) {
   json.begin_object().end_object();
 }
 
 void write_jetstream_metrics(MetricWriter&, const MonitorInput&, const MonitorQuery&) {}
-void add_stream_metrics(Broker&, const MonitorQuery&, ConsumerDetailsRef, int64_t, std::string text,
-                        std::function<void(std::string text)> then) {
-  then(MetricWriter(std::move(text)).finish());
+void add_stream_metrics(Broker&, const MonitorQuery&, ConsumerDetailsRef, int64_t,
+                        const std::shared_ptr<PageText>& page, std::function<void()> then) {
+  MetricWriter(*page).finish();
+  then();
 }
 
 void ask_consumers(const Broker&, const MonitorQuery&,

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <thread>
 #include <tuple>
+#include <utility>
 
 #include "pipit_config.h"
 #include "protocol/document_writer.h"
@@ -390,9 +391,66 @@ bool has_matching_interest(const ConnectionSnapshot& c, const MonitorQuery& quer
          });
 }
 
+bool is_asked_for(const ConnectionSnapshot& c, const MonitorQuery& query) {
+  const bool is_client = query.mqtt_client.empty() ||
+                         (c.way.protocol == Protocol::mqtt && c.name == query.mqtt_client);
+  return is_client && (query.cid == 0 || shown_number(c.cid) == query.cid) &&
+         (query.user.empty() || c.user == query.user) &&
+         (query.account.empty() || c.account == query.account) && has_matching_interest(c, query);
+}
+
+bool is_listed_before(const SubscriptionSnapshot& a, const SubscriptionSnapshot& b) {
+  return std::tie(a.cid, a.sid, a.subject) < std::tie(b.cid, b.sid, b.subject);
+}
+
+// The entries from the first to the second are shown.
+std::pair<size_t, size_t> shown_part(size_t entries, const MonitorQuery& query) {
+  const size_t offset = std::min(to_size(query.offset), entries);
+  return {offset, offset + std::min(to_size(query.limit), entries - offset)};
+}
+
 }  // namespace
 
-std::string connz_json(MonitorInput& in, const MonitorQuery& query) {
+size_t add_to_connz(std::vector<ConnectionSnapshot>& kept, std::vector<ConnectionSnapshot> found,
+                    const MonitorQuery& query) {
+  for (ConnectionSnapshot& c : found)
+    if (is_asked_for(c, query)) kept.push_back(std::move(c));
+  const size_t before = kept.size(), needed = shown_part(before, query).second;
+  if (before / 2 < needed) return 0;
+  std::vector<const ConnectionSnapshot*> list;
+  list.reserve(before);
+  for (const ConnectionSnapshot& c : kept) list.push_back(&c);
+  sort_connections(list, query.sort, 0);  // open connections have the same order at any time
+  std::vector<ConnectionSnapshot> first;
+  first.reserve(needed);
+  for (size_t i = 0; i < needed; ++i)
+    first.push_back(std::move(kept[static_cast<size_t>(list[i] - kept.data())]));
+  kept = std::move(first);
+  return before - needed;
+}
+
+size_t add_to_subsz(std::vector<ConnectionSnapshot>& kept, std::vector<ConnectionSnapshot> found,
+                    const MonitorQuery& query) {
+  kept.resize(1);
+  std::vector<SubscriptionSnapshot>& subs = kept.front().subscriptions_list;
+  size_t removed = 0;
+  for (ConnectionSnapshot& c : found)
+    for (SubscriptionSnapshot& sub : c.subscriptions_list) {
+      if ((!query.test.empty() && !proto::matches(sub.subject, query.test)) ||
+          (!query.account.empty() && sub.account != query.account))
+        continue;
+      subs.push_back(std::move(sub));
+      const size_t needed = shown_part(subs.size(), query).second;
+      if (subs.size() / 2 < needed) continue;
+      std::ranges::nth_element(subs, subs.begin() + static_cast<std::ptrdiff_t>(needed),
+                               is_listed_before);
+      removed += subs.size() - needed;
+      subs.resize(needed);
+    }
+  return removed;
+}
+
+void write_connz(PageText& page, const MonitorInput& in, const MonitorQuery& query) {
   std::vector<const ConnectionSnapshot*> list, closed;
   for (const ReactorSnapshot& r : in.reactors) {
     for (const ConnectionSnapshot& c : r.open) list.push_back(&c);
@@ -401,31 +459,25 @@ std::string connz_json(MonitorInput& in, const MonitorQuery& query) {
   }
   keep_latest(closed, in.broker.settings()->options.max_closed_clients);
   list.insert(list.end(), closed.begin(), closed.end());
-  std::erase_if(list, [&](const ConnectionSnapshot* c) {
-    const bool is_client = query.mqtt_client.empty() ||
-                           (c->way.protocol == Protocol::mqtt && c->name == query.mqtt_client);
-    return (query.cid != 0 && shown_number(c->cid) != query.cid) || !is_client ||
-           (!query.user.empty() && c->user != query.user) ||
-           (!query.account.empty() && c->account != query.account) ||
-           !has_matching_interest(*c, query);
-  });
-  const size_t total = list.size();
+  std::erase_if(list, [&](const ConnectionSnapshot* c) { return !is_asked_for(*c, query); });
   sort_connections(list, query.sort, in.now_ns);
-  const auto offset = std::min(to_size(query.offset), list.size());
-  const auto end = std::min(offset + to_size(query.limit), list.size());
-  std::string out;
-  JsonWriter w(out, in.indented);
+  const auto [offset, end] = shown_part(list.size(), query);
+  JsonWriter w(page.text(), in.indented);
   w.begin_object();
   w.field("server_id", in.broker.server_id).field("now", proto::format_unix_ns(in.now_ns));
-  w.field("num_connections", uint64_t{end - offset}).field("total", uint64_t{total});
+  w.field("num_connections", uint64_t{end - offset})
+      .field("total", uint64_t{list.size() + in.left_out});
   w.field("offset", query.offset).field("limit", query.limit);
   w.key("connections").begin_array();
-  for (size_t i = offset; i < end; ++i) write_connection(w, in, *list[i], query);
+  page.add_items(w, end - offset,
+                 [&in, query, list = std::move(list), first = offset](JsonWriter& json, size_t i) {
+                   write_connection(json, in, *list[first + i], query);
+                 });
   w.end_array().end_object();
-  return out;
 }
 
-void write_subsz(DocumentWriter& w, const MonitorInput& in, const MonitorQuery& query) {
+void write_subsz_counts(DocumentWriter& w, const MonitorInput& in, const MonitorQuery& query,
+                        size_t total) {
   const Totals t = sum(in.reactors);
   router::TrieStats trie;
   for (const Account* account : in.broker.accounts.all()) {
@@ -435,20 +487,6 @@ void write_subsz(DocumentWriter& w, const MonitorInput& in, const MonitorQuery& 
     trie.inserts += one.inserts;
     trie.removes += one.removes;
   }
-  std::vector<const SubscriptionSnapshot*> list;
-  if (query.subs)
-    for (const ReactorSnapshot& r : in.reactors)
-      for (const ConnectionSnapshot& c : r.open)
-        for (const SubscriptionSnapshot& sub : c.subscriptions_list)
-          if ((query.test.empty() || proto::matches(sub.subject, query.test)) &&
-              (query.account.empty() || sub.account == query.account))
-            list.push_back(&sub);
-  std::sort(list.begin(), list.end(), [](const auto* a, const auto* b) {
-    return std::tie(a->cid, a->sid, a->subject) < std::tie(b->cid, b->sid, b->subject);
-  });
-  const size_t total = list.size();
-  const auto offset = std::min(to_size(query.offset), total);
-  const auto end = std::min(offset + to_size(query.limit), total);
   const auto ratio = [](uint64_t a, uint64_t b) {
     return b == 0 ? 0.0 : static_cast<double>(a) / static_cast<double>(b);
   };
@@ -459,9 +497,23 @@ void write_subsz(DocumentWriter& w, const MonitorInput& in, const MonitorQuery& 
   w.field("num_matches", t.lookups).field("cache_hit_rate", ratio(t.hits, t.lookups));
   w.field("max_fanout", t.fanout_max).field("avg_fanout", ratio(t.fanout_sum, t.matches));
   w.field("total", uint64_t{total}).field("offset", query.offset).field("limit", query.limit);
+}
+
+void write_subsz(PageText& page, const MonitorInput& in, const MonitorQuery& query) {
+  std::vector<const SubscriptionSnapshot*> list;
+  for (const ReactorSnapshot& r : in.reactors)
+    for (const ConnectionSnapshot& c : r.open)
+      for (const SubscriptionSnapshot& sub : c.subscriptions_list) list.push_back(&sub);
+  std::ranges::sort(list, [](const auto* a, const auto* b) { return is_listed_before(*a, *b); });
+  const auto [offset, end] = shown_part(list.size(), query);
+  JsonWriter w(page.text(), in.indented);
+  write_subsz_counts(w, in, query, list.size() + in.left_out);
   if (end > offset) {
     w.key("subscriptions_list").begin_array();
-    for (size_t i = offset; i < end; ++i) write_subscription(w, in.broker, *list[i], true);
+    page.add_items(w, end - offset,
+                   [&in, list = std::move(list), first = offset](JsonWriter& json, size_t i) {
+                     write_subscription(json, in.broker, *list[first + i], true);
+                   });
     w.end_array();
   }
   w.end_object();

@@ -1,6 +1,5 @@
 #include "server/monitor/monitor_page.h"
 
-#include <atomic>
 #include <cstddef>
 #include <memory>
 #include <utility>
@@ -24,43 +23,41 @@
 namespace pipit {
 namespace {
 
-std::string render_page(MonitorPage page, MonitorInput& in, const MonitorQuery& query) {
-  std::string out;
-  proto::JsonWriter json(out, in.indented);
+void write_page(PageText& text, MonitorPage page, MonitorInput& in, const MonitorQuery& query) {
+  std::string& out = text.text();
   switch (page) {
     case MonitorPage::connz:
-      return connz_json(in, query);
+      return write_connz(text, in, query);
     case MonitorPage::subsz:
-      write_subsz(json, in, query);
-      return out;
+      return write_subsz(text, in, query);
     case MonitorPage::jsz:
-      return jsz_json(in, query);
-    case MonitorPage::accountz:
-      return accountz_json(in, query);
-    case MonitorPage::accstatz:
-      return accstatz_json(in, query);
-    case MonitorPage::routez:
-      return routez_json(in);
-    case MonitorPage::gatewayz:
-      return gatewayz_json(in);
-    case MonitorPage::leafz:
-      return leafz_json(in, query);
-    case MonitorPage::metrics:
-      return metrics_text(in, query);
-    case MonitorPage::statsz:
-      return statsz_json(in);
-    case MonitorPage::account_info:
-      return account_info_json(in, query);
+      return write_jsz(text, in, query);
     case MonitorPage::account_jsz:
-      return account_jsz_json(in, query);
+      return write_account_jsz(text, in, query);
+    case MonitorPage::metrics:
+      return write_metrics(text, in, query);
+    case MonitorPage::accountz:
+      return void(out = accountz_json(in, query));
+    case MonitorPage::accstatz:
+      return void(out = accstatz_json(in, query));
+    case MonitorPage::routez:
+      return void(out = routez_json(in));
+    case MonitorPage::gatewayz:
+      return void(out = gatewayz_json(in));
+    case MonitorPage::leafz:
+      return void(out = leafz_json(in, query));
+    case MonitorPage::statsz:
+      return void(out = statsz_json(in));
+    case MonitorPage::account_info:
+      return void(out = account_info_json(in, query));
     case MonitorPage::account_conns:
-      return account_conns_json(in, query);
+      return void(out = account_conns_json(in, query));
     case MonitorPage::varz:
     case MonitorPage::healthz:  // answered without the reactors
       break;
   }
+  proto::JsonWriter json(out, in.indented);
   write_varz(json, in);
-  return out;
 }
 
 SnapshotRequest snapshots_for(MonitorPage page, const MonitorQuery& query) {
@@ -81,6 +78,64 @@ SnapshotRequest snapshots_for(MonitorPage page, const MonitorQuery& query) {
   return request;
 }
 
+// A page on its way. One reactor after the other uses it.
+struct PageRequest {
+  MonitorPage page;
+  MonitorQuery query;
+  std::function<void(std::shared_ptr<PageText>)> then;
+  std::shared_ptr<MonitorInput> in;
+};
+using PageRequestRef = std::shared_ptr<const PageRequest>;
+
+// [reactor 0]
+void finish_page(Broker& broker, const PageRequestRef& request) {
+  MonitorInput& in = *request->in;
+  in.now_ns = broker.wall_ns(broker.reactors[0]->now_ns());
+  const auto text = std::make_shared<PageText>();
+  write_page(*text, request->page, in, request->query);
+  size_t bytes = 0;
+  for (const ReactorSnapshot& reactor : in.reactors)
+    for (const auto* const list : {&reactor.open, &reactor.closed, &reactor.links})
+      for (const ConnectionSnapshot& connection : *list) bytes += connection.bytes();
+  text->keep(request->in, bytes);
+  if (request->page != MonitorPage::metrics) return request->then(text);
+  add_stream_metrics(broker, request->query, in.consumers, in.now_ns, text,
+                     [request, text] { request->then(text); });
+}
+
+// As collect_snapshots(), but of the open connections it keeps only those that the page may show.
+void collect_list(Broker& broker, const PageRequestRef& request, size_t index) {
+  if (index == broker.reactors.size())
+    return void(
+        broker.reactors[0]->mailbox().post([&broker, request] { finish_page(broker, request); }));
+  broker.reactors[index]->mailbox().post([&broker, request, index] {
+    constexpr size_t kSlotsOfAPart = 1;  // a client may have very many subscriptions
+    const Reactor& reactor = *broker.reactors[index];
+    const SnapshotRequest wanted = snapshots_for(request->page, request->query);
+    const auto add = request->page == MonitorPage::subsz ? &add_to_subsz : &add_to_connz;
+    MonitorInput& in = *request->in;
+    ReactorSnapshot& own = in.reactors.emplace_back(reactor.snapshot_of_counters(wanted));
+    // One list for all reactors.
+    std::vector<ConnectionSnapshot> kept = std::exchange(in.reactors.front().open, {});
+    size_t slot = 0;
+    do {
+      slot = reactor.add_connections(own, wanted, slot, kSlotsOfAPart);
+      in.left_out += add(kept, std::exchange(own.open, {}), request->query);
+    } while (slot != 0);
+    in.reactors.front().open = std::move(kept);
+    collect_list(broker, request, index + 1);
+  });
+}
+
+void collect_page(Broker& broker, const PageRequestRef& request) {
+  const SnapshotRequest wanted = snapshots_for(request->page, request->query);
+  if (wanted.open) return collect_list(broker, request, 0);
+  collect_snapshots(broker, wanted, [&broker, request](std::vector<ReactorSnapshot> snapshots) {
+    request->in->reactors = std::move(snapshots);
+    finish_page(broker, request);
+  });
+}
+
 }  // namespace
 
 std::string fault_of_query(const Broker& broker, MonitorPage page, const MonitorQuery& query) {
@@ -95,32 +150,25 @@ std::string fault_of_query(const Broker& broker, MonitorPage page, const Monitor
   return {};
 }
 
-void answer_page(StatusSources& status, MonitorPage page, const MonitorQuery& query,
-                 std::function<void(std::string json)> then, bool indented) {
+void gather_page(StatusSources& status, MonitorPage page, const MonitorQuery& query, bool indented,
+                 std::function<void(std::shared_ptr<PageText> text)> then) {
   Broker& broker = status.broker;
-  const auto answer = [&broker, &status, page, query, indented,
-                       then = std::move(then)](const ConsumerDetailsRef& consumers) {
-    collect_snapshots(broker, snapshots_for(page, query),
-                      [&broker, &status, page, query, then, consumers,
-                       indented](std::vector<ReactorSnapshot> snapshots) {
-                        MonitorInput in{broker,
-                                        status,
-                                        std::move(snapshots),
-                                        broker.wall_ns(broker.reactors[0]->now_ns()),
-                                        consumers,
-                                        indented};
-                        std::string text = render_page(page, in, query);
-                        if (page != MonitorPage::metrics) return then(std::move(text));
-                        add_stream_metrics(broker, query, consumers, in.now_ns, std::move(text),
-                                           then);
-                      });
-  };
+  const auto request = std::make_shared<const PageRequest>(PageRequest{
+      page, query, std::move(then),
+      std::make_shared<MonitorInput>(MonitorInput{broker, status, {}, 0, nullptr, indented})});
   if (page != MonitorPage::jsz && page != MonitorPage::account_jsz && page != MonitorPage::metrics)
-    return answer(nullptr);
-  ask_consumers(broker, query, [&broker, answer](ConsumerDetailsRef consumers) {
-    broker.reactors[0]->mailbox().post(
-        [answer, consumers = std::move(consumers)] { answer(consumers); });
+    return collect_page(broker, request);
+  ask_consumers(broker, query, [&broker, request](ConsumerDetailsRef consumers) {
+    request->in->consumers = std::move(consumers);
+    broker.reactors[0]->mailbox().post([&broker, request] { collect_page(broker, request); });
   });
+}
+
+void answer_page(StatusSources& status, MonitorPage page, const MonitorQuery& query,
+                 std::function<void(std::string json)> then) {
+  gather_page(
+      status, page, query, false,
+      [then = std::move(then)](const std::shared_ptr<PageText>& text) { then(text->whole()); });
 }
 
 }  // namespace pipit

@@ -1,9 +1,11 @@
 // The answers of monitoring pages, whoever asks for them: HTTP, or a request in the system account.
 #pragma once
 #include <functional>
+#include <memory>
 #include <string>
 
 #include "server/monitor/monitor_query.h"
+#include "server/monitor/page_text.h"
 
 namespace pipit {
 
@@ -13,9 +15,12 @@ struct StatusSources;
 // Empty, or why there is no such answer.
 std::string fault_of_query(const Broker& broker, MonitorPage page, const MonitorQuery& query);
 
-// [reactor 0] Gathers what all reactors know, and calls `then` there with the JSON; nobody does if the
+// [reactor 0] Gathers what all reactors know, and calls `then` there with the answer; nobody does if the
 // server stops first. Not for MonitorPage::healthz, which health.h answers at once.
+void gather_page(StatusSources& status, MonitorPage page, const MonitorQuery& query, bool indented,
+                 std::function<void(std::shared_ptr<PageText> text)> then);
+// The same for an answer that has to be one message.
 void answer_page(StatusSources& status, MonitorPage page, const MonitorQuery& query,
-                 std::function<void(std::string json)> then, bool indented = false);
+                 std::function<void(std::string json)> then);
 
 }  // namespace pipit

@@ -1,0 +1,59 @@
+// PageText: an answer of monitoring that is not in memory as a whole. Its long lists are kept as the figures that they are
+// made of, and are written in pieces as each reader takes them.
+//
+// One thread at a time: one writes it, then reactor 0 reads it.
+#pragma once
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "protocol/json_writer.h"
+
+namespace pipit {
+
+class PageText {
+ public:
+  PageText() = default;
+  PageText(const PageText&) = delete;
+
+  // What is appended here is kept as it is.
+  std::string& text() { return text_; }
+  // Adds a list. `write` appends one item to text(). It is called now, to learn the size, and again for each reader, so it
+  // has to write the same each time.
+  void add_items(size_t count, std::function<void(size_t item)> write);
+  // The same for values of JSON. `json` writes to text().
+  void add_items(proto::JsonWriter& json, size_t count,
+                 std::function<void(proto::JsonWriter& json, size_t item)> write);
+  // After the last list that refers to `figures`, which take `bytes` of memory.
+  void keep(std::shared_ptr<const void> figures, size_t bytes);
+
+  size_t size() const { return text_.size() + listed_; }
+  // Bytes of memory, roughly.
+  size_t memory() const { return text_.capacity() + lists_.size() * kListBytes + kept_bytes_; }
+
+  // How far a reader has come.
+  struct Place {
+    size_t offset = 0, list = 0, item = 0;
+  };
+  // Appends to `out` until it has `bytes`, or at most one item more. It appends nothing at the end.
+  void read(Place& place, std::string& out, size_t bytes);
+  std::string whole();
+
+ private:
+  static constexpr size_t kListBytes = 256;  // with what its function captures
+  struct List {
+    size_t offset;  // in text_
+    size_t first, count;
+    std::function<void(size_t)> write;
+  };
+
+  std::string text_;
+  std::vector<List> lists_;
+  std::vector<std::shared_ptr<const void>> kept_;
+  size_t listed_ = 0;  // bytes of all lists
+  size_t kept_bytes_ = 0;
+};
+
+}  // namespace pipit
