@@ -135,8 +135,11 @@ def case_a_stream_and_shared_subscriptions_add_no_copies():
         sensor = edge.device("sensor")
         for topic, payload in (("t/stored", "a"), ("t/live", "b"), ("t/live", "end")):
             sensor.publish(topic, payload, qos=2, retain=True)
-        for device in (reader, worker):
-            equal(until_the_end(device), [(b"a", 2), (b"b", 2)])
+        equal(until_the_end(reader), [(b"a", 2), (b"b", 2)])
+        # A shared subscription keeps no order: a message for the worker's own subscription is passed on to its seat.
+        equal(sorted((each.payload, each.qos) for each in worker.take(3)), [(b"a", 2), (b"b", 2), (b"end", 2)])
+        sensor.publish("t/live", "end", qos=2)
+        equal(until_the_end(worker), [])
 
 
 def denied_subjects_stay(hub_kind):
