@@ -21,6 +21,9 @@ Result<void> Storage::open_store() {
     settings_.log(Settings::Say::warning, "JetStream store: " + warning);
   vfs_ = std::move(vfs).value();
   store::FileStoreOptions options;
+  options.memory = settings_.memory;
+  // A limit that was left to the server follows the disk, and so do the segments.
+  if (!settings_.disk) options.disk_limit = &settings_.max->file;
   options.sync_always = settings_.sync_always;
   if (!settings_.sync_always) options.sync_interval_ns = settings_.sync_interval_ns;
   auto file = store::FileStore::open(*vfs_, clock_, *this, options);

@@ -1,12 +1,14 @@
 #include "jetstream/store/bloom_filter.h"
 
+#include <algorithm>
 #include <array>
 
 namespace pipit::js::store {
 namespace {
 
-constexpr size_t kKeysPerBlock = 32;
-constexpr int kBitsPerKey = 7;  // each is chosen by nine bits of the key's low half
+constexpr uint64_t kBitsOfBlock = 512;
+constexpr uint32_t kMostHashes =
+    7;  // each is nine bits of the key's low half, whose lowest bit is always set in an id
 
 // The high half of a key chooses the block. The low half has to differ between the keys of one block in all its bits.
 MessageId key_of_subject(uint64_t hash) {
@@ -20,8 +22,16 @@ MessageId key_of_subject(uint64_t hash) {
 
 }  // namespace
 
+// The best number of hashes is ln 2 times the bits for each key.
+BloomFilter::BloomFilter(size_t blocks, Budget& budget)
+    : budget_(budget),
+      bits_per_key_(budget.bits_per_key),
+      hashes_(std::min((bits_per_key_ * 7 + 4) / 10, kMostHashes)),
+      blocks_(blocks) {}
+
 std::shared_ptr<BloomFilter> BloomFilter::make(uint32_t keys, Budget& budget) {
-  const size_t blocks = keys / kKeysPerBlock + 1, bytes = blocks * sizeof(Block);
+  const auto blocks = static_cast<size_t>(uint64_t{keys} * budget.bits_per_key / kBitsOfBlock + 1);
+  const size_t bytes = blocks * sizeof(Block);
   if (budget.bytes.fetch_add(bytes) + bytes > budget.most) {
     budget.bytes -= bytes;
     return nullptr;
@@ -57,8 +67,8 @@ size_t BloomFilter::block_of(MessageId key) const {
 
 void BloomFilter::add(MessageId key) {
   Block& block = blocks_[block_of(key)];
-  for (int bit = 0; bit < kBitsPerKey; ++bit) {
-    const uint64_t at = key.low >> 9 * bit & 511;
+  for (uint32_t bit = 0; bit < hashes_; ++bit) {
+    const uint64_t at = key.low >> (9 * bit + 1) & 511;
     block.words[at / 64] |= uint64_t{1} << at % 64;
   }
 }
@@ -67,8 +77,8 @@ void BloomFilter::add(MessageId key) {
 bool BloomFilter::may_have(MessageId id) const {
   const Block& block = blocks_[block_of(id)];
   uint64_t all = 1;
-  for (int bit = 0; bit < kBitsPerKey; ++bit) {
-    const uint64_t at = id.low >> 9 * bit & 511;
+  for (uint32_t bit = 0; bit < hashes_; ++bit) {
+    const uint64_t at = id.low >> (9 * bit + 1) & 511;
     all &= block.words[at / 64] >> at % 64;
   }
   return all != 0;

@@ -1,5 +1,6 @@
 // BloomFilter: tells from memory that a sealed part does not have a message id, or a subject. A lookup then reads only
-// the index of the segment that has it, and none for a new id or key. It takes two bytes for each id or subject.
+// the index of the segment that has it, and none for a new id or key. It takes two bytes for each id or subject,
+// or less where memory is short.
 //
 // Immutable, so any thread may read it.
 #pragma once
@@ -15,10 +16,13 @@ namespace pipit::js::store {
 
 class BloomFilter {
  public:
-  // The memory of all filters of one kind. It outlives them.
+  static constexpr uint32_t kMostBitsPerKey = 16;
+  // The memory of all filters. It outlives them.
   struct Budget {
     const size_t most;
     std::atomic<size_t> bytes{0};
+    uint32_t bits_per_key =
+        kMostBitsPerKey;  // of new filters, at least 1; for the thread that makes them
   };
   // Null: the budget has no room for the filter. Errors are those of the index.
   using Made = Result<std::shared_ptr<const BloomFilter>>;
@@ -28,7 +32,8 @@ class BloomFilter {
   BloomFilter(const BloomFilter&) = delete;
   BloomFilter& operator=(const BloomFilter&) = delete;
 
-  // False is certain. True is wrong for about one in a thousand.
+  uint32_t bits_per_key() const { return bits_per_key_; }
+  // False is certain. True is wrong for about one in a thousand with 16 bits for each key, and one in forty with 8.
   bool may_have(MessageId id) const;
   // `hash`: of hash_subject().
   bool may_have_subject(uint64_t hash) const;
@@ -38,12 +43,14 @@ class BloomFilter {
   struct alignas(64) Block {
     uint64_t words[8] = {};
   };
-  BloomFilter(size_t blocks, Budget& budget) : budget_(budget), blocks_(blocks) {}
+  BloomFilter(size_t blocks, Budget& budget);
   static std::shared_ptr<BloomFilter> make(uint32_t keys, Budget& budget);
   size_t block_of(MessageId key) const;
   void add(MessageId key);
 
   Budget& budget_;
+  const uint32_t bits_per_key_;
+  const uint32_t hashes_;  // how many bits a key sets
   std::vector<Block> blocks_;
 };
 

@@ -12,6 +12,7 @@ namespace pipit::js::store {
 namespace {
 
 constexpr size_t kCacheBytes = 1u << 20;
+constexpr const char* kDamagedIndex = "the index is damaged";
 
 std::string span_of(SequenceRange range) {
   const std::string first = std::to_string(range.first);
@@ -75,12 +76,13 @@ class Checker {
     }
     const auto mark = load_mark(vfs_, segment.key);
     if (mark && mark->number == 0) return {};
-    auto bytes = load(segment, segment.capacity);
+    auto bytes = open(name, segment.capacity);
     if (!bytes) return bytes.take_error();
     uint64_t places = 0, bodies = 0;
-    const Bytes view = bytes_of(bytes.value());
+    FileWindow& view = bytes.value();
     SegmentHeader header;
-    const bool has_header = read_segment_header(view, header) == SegmentVerdict::good;
+    const bool has_header =
+        read_segment_header(view.at(0, kSegmentHeader), header) == SegmentVerdict::good;
     std::optional<CutBatch> cut;
     if (has_header && header.boot != 0 && header.boot == vfs_.boot())
       cut = cut_batch(view, segment.key);
@@ -95,6 +97,7 @@ class Checker {
       else
         count(scan.parsed());
     }
+    PIPIT_TRY(view.status());
     if (places + bodies > 0)
       tell(Finding::Kind::loss, name,
            std::to_string(places) + " damaged places and " + std::to_string(bodies) +
@@ -120,25 +123,25 @@ class Checker {
       lose_all(*segment, name, "the segment is missing");
       return {};
     }
-    auto bytes = load(*segment, segment->end);
+    auto bytes = open(name, segment->end);
     if (!bytes) return bytes.take_error();
-    const Bytes view = bytes_of(bytes.value());
-    std::map<StreamId, std::set<uint64_t>> good;
+    FileWindow& view = bytes.value();
+    std::map<StreamId, SequenceSet> good;
     scanned_.clear();
+    PIPIT_TRY(open_index(*segment));
     SegmentScan scan(view, segment->key);
     for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;) {
       if (found != SegmentScan::Found::record) continue;
       const ParsedRecord& parsed = scan.parsed();
       if (parsed.record.kind != RecordKind::message) continue;
-      std::shared_ptr<LiveIndex>& index = scanned_[parsed.record.stream];
-      if (!index) index = std::make_shared<LiveIndex>();
-      index->add(parsed.record, scan.offset(), parsed.counted);
+      if (!index_) SegmentFiles::add_to_index(scanned_, parsed, scan.offset());
       if (!parsed.body_good) continue;
-      good[parsed.record.stream].insert(parsed.record.seq);
+      good[parsed.record.stream].insert({parsed.record.seq, parsed.record.seq});
       count(parsed);
     }
-    PIPIT_TRY(check_index(*segment));
     auto damaged = damaged_sequences(view, segment->key, segment->end);
+    PIPIT_TRY(view.status());
+    if (!index_) PIPIT_TRY(report_index(*segment));
     for (const auto& [id, stream] : state_.streams)
       for (const auto& part : std::vector(stream->parts))
         if (part->segment == segment && part->live > 0)
@@ -146,33 +149,33 @@ class Checker {
     return {};
   }
 
-  // Leaves in index_ what is to be believed: the file, or what the records say.
-  Result<void> check_index(const Segment& segment) {
+  // Leaves index_ null if the file is missing or damaged.
+  Result<void> open_index(const Segment& segment) {
     index_.reset();
     const std::string name = SegmentFiles::index_name(segment.id);
-    if (scanned_.empty() && !names_.contains(name)) return {};
-    Error wrong{Errc::io, 0, "check", "the index is missing"};
-    if (names_.contains(name)) {
-      auto file = vfs_.open(name, Vfs::Mode::existing);
-      if (!file) return file.take_error();
-      auto size = file.value()->size();
-      if (!size) return size.take_error();
-      auto bytes = SegmentFiles::load(*file.value(), size.value());
-      if (!bytes) return bytes.take_error();
-      wrong.text = "the index is damaged";
-      if (index_is_sound(bytes.value(), segment.key, segment.end)) {
-        cache_.forget(segment.id);
-        auto opened = IndexFile::open(file.value(), segment.id, segment.key, segment.end, cache_,
-                                      [wrong]() -> Result<std::string> { return wrong; });
-        if (!opened) return opened.take_error();
-        index_ = std::move(opened).value();
-        return {};
-      }
-    }
-    Finding& finding = tell(Finding::Kind::repairable, name, wrong.text);
+    if (!names_.contains(name)) return {};
+    auto file = vfs_.open(name, Vfs::Mode::existing);
+    auto bytes = FileWindow::open(file, ~uint64_t{0});
+    if (!bytes) return bytes.take_error();
+    if (!index_is_sound(bytes.value(), segment.key, segment.end)) return bytes.value().status();
+    cache_.forget(segment.id);
+    auto opened = IndexFile::open(file.value(), segment.id, segment.key, segment.end, cache_,
+                                  []() -> Result<std::string> {
+                                    return Error{Errc::io, 0, "check", kDamagedIndex};
+                                  });
+    if (!opened) return opened.take_error();
+    index_ = std::move(opened).value();
+    return {};
+  }
+
+  Result<void> report_index(const Segment& segment) {
+    const std::string name = SegmentFiles::index_name(segment.id);
+    const bool exists = names_.contains(name);
+    if (scanned_.empty() && !exists) return {};
+    Finding& finding =
+        tell(Finding::Kind::repairable, name, exists ? kDamagedIndex : "the index is missing");
     if (!repair_) return {};
-    PIPIT_TRY(
-        SegmentFiles::write_index(vfs_, segment, SegmentFiles::encode(segment, scanned_), true));
+    PIPIT_TRY(SegmentFiles::write_index(vfs_, segment, scanned_, true));
     PIPIT_TRY(vfs_.sync_names());
     finding.repaired = true;
     return {};
@@ -187,8 +190,7 @@ class Checker {
   }
 
   Result<void> check_part(Stream& stream, Part& part, const std::string& file,
-                          const std::set<uint64_t>& good,
-                          const std::vector<SequenceRange>& damaged) {
+                          const SequenceSet& good, const std::vector<SequenceRange>& damaged) {
     auto index = index_of(part, stream.id);
     std::vector<SequenceRange> missing;
     IndexEntry entry;
@@ -267,10 +269,8 @@ class Checker {
     return vfs_.sync_names();
   }
 
-  Result<std::string> load(const Segment& segment, uint64_t size) {
-    auto file = vfs_.open(SegmentFiles::data_name(segment.id), Vfs::Mode::existing);
-    if (!file) return file.take_error();
-    return SegmentFiles::load(*file.value(), size);
+  Result<FileWindow> open(const std::string& name, uint64_t most) {
+    return FileWindow::open(vfs_.open(name, Vfs::Mode::existing), most);
   }
   void count(const ParsedRecord& parsed) {
     ++report_.messages;
@@ -284,7 +284,7 @@ class Checker {
   State state_;
   BlockCache cache_{kCacheBytes};
   std::shared_ptr<IndexFile> index_;  // of the segment that is looked at
-  LiveParts scanned_;                 // what its records say
+  LiveParts scanned_;                 // what its records say, if there is no index_
   bool changed_ = false;
 };
 

@@ -250,7 +250,7 @@ Result<void> State::decode(std::string_view bytes) {
   return {};
 }
 
-std::string encode_checkpoint(const Checkpoint& checkpoint) {
+std::string encode_checkpoint_header(const Checkpoint& checkpoint) {
   std::string out(kHeader, '\0');
   put(out.data(), kCheckpointMagic);
   put(out.data() + 4, uint32_t{kFormatVersion});
@@ -258,7 +258,7 @@ std::string encode_checkpoint(const Checkpoint& checkpoint) {
   put(out.data() + 16, uint64_t{checkpoint.body.size()});
   put(out.data() + 24, checksum(bytes_of(checkpoint.body)));
   put(out.data() + 32, checksum(bytes_of(out).first(32)));
-  return out + checkpoint.body;
+  return out;
 }
 
 CheckpointVerdict decode_checkpoint(std::string_view bytes, Checkpoint& checkpoint) {
@@ -276,12 +276,13 @@ CheckpointVerdict decode_checkpoint(std::string_view bytes, Checkpoint& checkpoi
 }
 
 Result<void> save_checkpoint(Vfs& vfs, const Checkpoint& checkpoint, bool* replaces) {
-  const std::string bytes = encode_checkpoint(checkpoint);
+  const std::string header = encode_checkpoint_header(checkpoint);
   for (const char* copy : kCopies) {
     auto file = vfs.open(kFresh, Vfs::Mode::create);
     if (!file) return file.take_error();
     PIPIT_TRY(file.value()->truncate(0));
-    PIPIT_TRY(write_all(*file.value(), bytes_of(bytes), 0));
+    PIPIT_TRY(write_all(*file.value(), bytes_of(header), 0));
+    PIPIT_TRY(write_all(*file.value(), bytes_of(checkpoint.body), kHeader));
     PIPIT_TRY(file.value()->sync());
     if (replaces != nullptr) *replaces = true;
     PIPIT_TRY(vfs.rename(kFresh, copy));

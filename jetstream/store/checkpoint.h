@@ -15,7 +15,8 @@ struct Checkpoint {
   std::string body;
 };
 
-std::string encode_checkpoint(const Checkpoint& checkpoint);
+// In the file, the body follows it.
+std::string encode_checkpoint_header(const Checkpoint& checkpoint);
 enum class CheckpointVerdict : uint8_t { good, damaged, newer };
 CheckpointVerdict decode_checkpoint(std::string_view bytes, Checkpoint& checkpoint);
 

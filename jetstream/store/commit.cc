@@ -12,9 +12,6 @@ namespace pipit::js::store {
 namespace {
 
 constexpr uint64_t kSmallestSegment = 64u << 10;
-// So many sealed segments have their index in memory; then whoever writes the next one writes
-// theirs first.
-constexpr size_t kUnindexedMost = 2;
 // What has gathered is written without waiting for more from here on, and by whoever appended it up
 // to there: a copy into the kernel's memory takes as long as waking a thread.
 constexpr size_t kTellBytes = 256u << 10;
@@ -42,6 +39,7 @@ FileStore::Batch& FileStore::batch_for(size_t size, bool message, bool more_come
   const Segment& active = state_.active();
   const uint64_t room = active.capacity - (message ? kept_for_removals(active.capacity) : 0);
   const bool fits = !must_roll_ && records_ < options_.segment_records &&
+                    active.index_bytes < options_.index_bytes &&
                     active.end + kBatchHeader + size <= room;
   if (fits && !pending_.empty() && !pending_.back().in_flight &&
       pending_.back().bytes.size() + size <= options_.batch_bytes) {
@@ -51,8 +49,16 @@ FileStore::Batch& FileStore::batch_for(size_t size, bool message, bool more_come
   }
 
   // Nothing is added to the one before.
-  if (!pending_.empty()) tell(pending_.back());
+  if (!pending_.empty()) {
+    tell(pending_.back());
+    report_writes();
+  }
   Batch& batch = pending_.emplace_back();
+  if (!spares_.empty()) {
+    batch.bytes = std::move(spares_.back().bytes);
+    batch.undo = std::move(spares_.back().undo);
+    spares_.pop_back();
+  }
   batch.number_before = number_;
   batch.records_before = records_;
   if (!fits) plan_segment(batch, size);
@@ -61,10 +67,6 @@ FileStore::Batch& FileStore::batch_for(size_t size, bool message, bool more_come
   batch.first_bytes = size;
   batch.number = ++number_;
   batch.offset = state_.active().end;
-  if (!spare_bytes_.empty()) {
-    batch.bytes = std::move(spare_bytes_.back());
-    spare_bytes_.pop_back();
-  }
   batch.bytes.resize(kBatchHeader);
   state_.active().end += kBatchHeader;
   if (!more_comes) tell(batch);
@@ -96,8 +98,7 @@ uint64_t FileStore::next_capacity() {
   if (free && free.value() >= tight_.until_free) tight_ = {};
   // What is left of any segment fits into `room` (space.cc).
   const uint64_t share = free ? free.value() / 16 : options_.segment_bytes;
-  return std::min(options_.segment_bytes,
-                  std::max(kSmallestSegment, std::min(share, tight_.capacity)));
+  return std::min(segment_bytes(), std::max(kSmallestSegment, std::min(share, tight_.capacity)));
 }
 
 bool FileStore::tighten(uint64_t capacity) {
@@ -146,7 +147,7 @@ bool FileStore::take_turn() {
     return true;
   }
   if (pending_.empty()) {
-    if (!spare_bytes_.empty() && clock_.monotonic_ns() >= idle_at_ns_) spare_bytes_ = {};
+    if (!spares_.empty() && clock_.monotonic_ns() >= idle_at_ns_) spares_.clear();
     lock.unlock();
     return sync_if_due();
   }
@@ -154,7 +155,7 @@ bool FileStore::take_turn() {
   batch.in_flight = true;
   lock.unlock();
   std::optional<Failure> failure = write_batch(batch);
-  const bool tight = !failure && batch.begins && is_tight();
+  const bool tight = !failure && batch.begins && cuts_segments();
   lock.lock();
   if (failure) {
     const Ticket from = (failure->poisons ? durable_ : written_) + 1, through = next_ticket_ - 1;
@@ -173,7 +174,7 @@ bool FileStore::take_turn() {
                                                                                  : nullptr;
   commit(done);
   keep_bytes(done);
-  const bool index_now = done.begins && unindexed_.size() > kUnindexedMost;
+  const bool index_now = done.begins && unindexed_.size() > options_.unindexed_segments;
   lock.unlock();
 
   if (roomy) shrink(*roomy);
@@ -190,9 +191,12 @@ bool FileStore::take_turn() {
 
 // Memory that was just freed costs much to get again: the kernel clears it, page by page.
 void FileStore::keep_bytes(Batch& batch) {
-  if (spare_bytes_.size() < kSpareBytes && batch.bytes.capacity() <= 2 * options_.batch_bytes) {
+  if (spares_.size() < kSpareBytes &&
+      std::max(batch.bytes.capacity(), batch.undo.capacity() * sizeof(UndoStep)) <=
+          2 * options_.batch_bytes) {
     batch.bytes.clear();
-    spare_bytes_.push_back(std::move(batch.bytes));
+    batch.undo.clear();
+    spares_.push_back({std::move(batch.bytes), std::move(batch.undo)});
   }
   idle_at_ns_ = clock_.monotonic_ns() + kIdleNs;
 }
@@ -323,10 +327,8 @@ Result<void> FileStore::keep_poisoned_index(const Segment& next) {
     if (!before || !before->poisoned) return {};
     parts = before->live_parts;
   }
-  PIPIT_TRY(SegmentFiles::write_index(vfs_, *before, SegmentFiles::encode(*before, parts)));
-  auto file = vfs_.open(SegmentFiles::index_name(before->id), Vfs::Mode::existing);
-  if (!file) return file.take_error();
-  return file.value()->sync();  // its name is synced with the next segment's
+  // Its name is synced with the next segment's.
+  return SegmentFiles::write_index(vfs_, *before, parts, true);
 }
 
 Result<void> FileStore::create_segment_file(const Segment& segment, std::shared_ptr<File>& file) {
@@ -379,13 +381,13 @@ void FileStore::commit(Batch& batch) {
   if (batch.begins) {
     // In front of the one that has begun; later ones may have been planned already.
     const auto begun = std::find(state_.segments.begin(), state_.segments.end(), batch.segment);
-    if (begun != state_.segments.begin()) {
-      unindexed_.push_back(*std::prev(begun));
-      if (on_sealed) on_sealed();
-    }
+    if (begun != state_.segments.begin()) unindexed_.push_back(*std::prev(begun));
     if (!batch.given_up.empty()) forget(batch.given_up);
-    half_begun_ = full_ = false;
+    half_begun_ = full_ = cannot_rewrite_ = false;
     written_to_ = batch.segment;
+    weigh_folder();
+    report_indexes();
+    if (on_sealed) on_sealed();
   }
   if (batch.begins) room_wanted_ = room_bytes();
   committed_end_ = batch.offset + batch.bytes.size();
@@ -443,10 +445,16 @@ void FileStore::fail_all(const Failure& failure) {
   blocked_until_ns_ = clock_.monotonic_ns() + options_.retry_ns;
   if (!displaced_) blocked_by_ = failure.error;
   failing_ = true;
+  waits_for_space_ = false;  // publishers have to learn of the failure
 }
 
 // With the lock. What is damaged stays as it was found.
 bool FileStore::may_shrink(const Segment& segment) { return !segment.damaged && !segment.poisoned; }
+
+// True if each sealed segment is cut to its records. Under a memory limit, segments end long before they are full.
+bool FileStore::cuts_segments() {
+  return options_.disk_limit != nullptr || options_.memory->limit != 0 || is_tight();
+}
 
 bool FileStore::is_roomy(const Segment& segment) {
   return may_shrink(segment) && segment.end <= segment.capacity / 2;

@@ -18,11 +18,10 @@ FileStore::FileStore(Vfs& vfs, Clock& clock, StoreListener& listener,
     : vfs_(vfs),
       clock_(clock),
       listener_(&listener),
-      options_(options),
-      id_filters_{options.id_filter_bytes},
-      subject_filters_{options.subject_filter_bytes},
-      files_(vfs, options.cache_bytes, options.verify),
-      messages_(options.message_cache_bytes),
+      options_(within_memory_limit(options)),
+      filters_{options_.filter_bytes},
+      files_(vfs, options_.cache_bytes, options_.verify),
+      messages_(options_.message_cache_bytes),
       state_([this](const Part& part, StreamId stream, Patience patience) {
         return files_.index(part.segment, part.count, stream, patience);
       }) {
@@ -42,15 +41,19 @@ Result<Stream*> FileStore::stream_of(StreamId id) {
 Result<void> FileStore::admit(size_t bytes) {
   if (blocked_until_ns_ != 0 && (displaced_ || clock_.monotonic_ns() < blocked_until_ns_))
     return blocked_by_;
-  if (pending_bytes_ + bytes > options_.pending_bytes &&
-      (pending_bytes_ > 0 || bytes > kMaxRecord + kRecordMost))
+  if (pending_bytes_ + bytes <= options_.pending_bytes / 4) return {};
+  const bool has_memory =
+      options_.memory->pressure.load(std::memory_order_relaxed) == MemoryPressure::none;
+  if (has_memory && pending_bytes_ + bytes <= options_.pending_bytes) return {};
+  // A large message is not refused for the few that are usually under way.
+  if (pending_bytes_ > options_.pending_bytes / 16 || bytes > kMaxRecord + kRecordMost)
     return Error{Errc::slow_consumer, 0, "store", "too much is waiting for the disk"};
   return {};
 }
 
 void FileStore::is_written(size_t bytes) {
   pending_bytes_ -= bytes;
-  if (pending_bytes_ <= options_.behind_bytes / 2) behind_.store(false, std::memory_order_relaxed);
+  if (pending_bytes_ <= behind_bytes_ / 2) behind_.store(false, std::memory_order_relaxed);
 }
 
 Result<Receipt> FileStore::put(Record& record, std::span<const Erase> erases, Batch* in,
@@ -67,12 +70,13 @@ Result<Receipt> FileStore::put(Record& record, std::span<const Erase> erases, Ba
     state_.take_back(part);
     return applied.take_error();
   }
+  batch.bytes.make_room(size);
   write_record(batch.bytes, record, batch.segment->key, offset);
   batch.segment->end = offset + size;
   ++batch.count;
   ++records_;
   pending_bytes_ += size;
-  if (pending_bytes_ > options_.behind_bytes) behind_.store(true, std::memory_order_relaxed);
+  if (pending_bytes_ > behind_bytes_) behind_.store(true, std::memory_order_relaxed);
   batch.last_stream = record.stream;
   batch.last_seq = record.seq;
   batch.makes_room = batch.makes_room || record.kind == RecordKind::remove ||

@@ -24,6 +24,8 @@
 #include "jetstream/store/fair_mutex.h"
 #include "jetstream/store/file_snapshot.h"
 #include "jetstream/store/mark.h"
+#include "jetstream/store/memory_tally.h"
+#include "jetstream/store/memory_use.h"
 #include "jetstream/store/message_cache.h"
 #include "jetstream/store/segment_files.h"
 #include "jetstream/store/state.h"
@@ -34,22 +36,30 @@
 namespace pipit::js::store {
 
 struct FileStoreOptions {
-  uint64_t segment_bytes = 32u << 20;   // smaller ones are made where the disk is small
-  uint32_t segment_records = 1u << 17;  // bounds the index that is held in memory
-  size_t cache_bytes = 16u << 20;       // of indexes
+  uint64_t segment_bytes = 32u << 20;  // smaller ones are made where the disk is small
+  // These bound the index of a segment, which is in memory until the segment is sealed.
+  uint32_t segment_records = 1u << 17;
+  uint64_t index_bytes = 32u << 20;
+  size_t unindexed_segments =
+      2;  // with more sealed ones whose index is in memory, the writer waits for an index
+  size_t cache_bytes = 16u << 20;  // of indexes
   size_t message_cache_bytes = 4u << 20;
-  // For Bloom filters. Ids and subjects beyond these sizes are looked up on the disk.
-  size_t id_filter_bytes = 16u << 20;
-  size_t subject_filter_bytes = 128u << 20;
-  size_t behind_bytes = 16u << 20;     // under way; then is_behind(), until half of it is written
-  size_t pending_bytes = 256u << 20;   // under way; then Errc::slow_consumer
+  size_t filter_bytes = 144u << 20;  // for the Bloom filters of ids and subjects
+  size_t behind_bytes = 16u << 20;   // under way; then is_behind(), until half of it is written
+  size_t pending_bytes =
+      256u << 20;  // under way; then Errc::slow_consumer, under memory pressure from a quarter on
   size_t batch_bytes = 4u << 20;
   bool sync_always = true;  // else every sync_interval_ns
   int64_t sync_interval_ns = 120'000'000'000;
   int64_t retry_ns = 250'000'000;  // how long publishes are refused after a failure
   // How long fault() reports a message that found no room, unless there is room for it earlier.
   int64_t no_room_ns = 30'000'000'000;
-  bool verify = true;              // off only to show that the tests notice it
+  bool verify = true;  // off only to show that the tests notice it
+  // Not null. With a limit in it, the store lowers the sizes above to fit.
+  std::shared_ptr<MemoryUse> memory = std::make_shared<MemoryUse>();
+  // The most that streams may hold, in bytes as they count them; it may be raised at any time. The size of the folder
+  // follows from it (disk_limit.cc). Null: no limit.
+  const std::atomic<int64_t>* disk_limit = nullptr;
 };
 
 // What open() found.
@@ -88,7 +98,10 @@ class FileStore final : public Store {
   Result<Receipt> append_at(StreamId id, uint64_t expected_last, uint64_t seq,
                             const NewMessage& message) override;
   void write_out() override;
-  bool is_behind() const override { return behind_.load(std::memory_order_relaxed); }
+  bool is_behind() const override {
+    return behind_.load(std::memory_order_relaxed) ||
+           waits_for_space_.load(std::memory_order_relaxed);
+  }
   Result<Receipt> skip(StreamId id, uint64_t seq, int64_t ts_ns) override;
   Result<Receipt> remove(StreamId id, SequenceRange range, bool erase) override;
   Result<Receipt> purge(StreamId id, const SubjectFilter& filter, uint64_t below,
@@ -128,6 +141,11 @@ class FileStore final : public Store {
   bool turn();
   // [one thread at a time] A piece of the work behind, at most one segment of it. False: none.
   bool tidy();
+  // [any thread] True if the folder has nearly as much as the disk limit allows: tidy() should not pause.
+  bool is_near_disk_limit() const { return is_near_disk_limit_; }
+  // [any thread] Shrinks the caches under memory pressure, and updates the gauges of caches and writes. To be called
+  // several times a second.
+  void watch_memory();
   // How many bytes tidy() has written, and scrub() has read, since the last call.
   uint64_t take_moved() { return moved_.exchange(0); }
   // [any thread] Writes the index of a segment that was sealed, which is in memory until then.
@@ -159,7 +177,7 @@ class FileStore final : public Store {
   // [any thread] How often long questions have let others have the store.
   uint64_t given_way() const { return mutex_.given_way(); }
   const RecoveryReport& recovery() const { return report_; }
-  uint64_t segment_bytes() const { return options_.segment_bytes; }
+  uint64_t segment_bytes() const;  // [any thread] of new segments, where the disk has room
   // Records of sealed segments that are read again, to find damage before somebody needs them.
   // Reads one segment a call; false at the end of a round. [one thread at a time]
   bool scrub();
@@ -175,7 +193,7 @@ class FileStore final : public Store {
     uint64_t offset = 0;
     uint32_t number = 0, count = 0, last_stream = 0;
     uint64_t last_seq = 0;
-    std::string bytes;  // with room for the header
+    LargeString bytes;       // with room for the header
     size_t first_bytes = 0;  // the most that its first record, or group of records, takes
     Undo undo;
     Ticket first_ticket = 0, last_ticket = 0;
@@ -254,7 +272,8 @@ class FileStore final : public Store {
   bool has_part(StreamId id, const std::shared_ptr<Part>& part);
   Result<uint64_t> last_seq(StreamId id);
   Result<uint64_t> committed(StreamId id);  // where readers see the stream end
-  Result<void> look_through(StreamId id, uint64_t seq, Way way, const Look& look, std::string_view subject = {});
+  Result<void> look_through(StreamId id, uint64_t seq, Way way, const Look& look,
+                            std::string_view subject = {});
   void remember(StreamId id, const SubjectFilter& filter, const Stream::LastMatch& match);
   // The newest message of a subject up to `through`, or the n-th newest; 0: none.
   Result<uint64_t> newest(StreamId id, std::string_view subject, uint64_t through, View view,
@@ -307,6 +326,7 @@ class FileStore final : public Store {
   void keep_bytes(Batch& batch);
   void fail_all(const Failure& failure);
   static bool may_shrink(const Segment& segment);
+  bool cuts_segments();
   static bool is_roomy(const Segment& segment);
   void shrink(const Segment& segment);
   void give_up(const std::vector<std::shared_ptr<Segment>>& segments);
@@ -327,9 +347,10 @@ class FileStore final : public Store {
   bool rewrite_some();
   struct Rewrite;
   std::optional<Rewrite> choose_rewrite();
-  template <class IsUsable, class Kept>
-  std::vector<std::shared_ptr<Segment>> choose_for_space(uint64_t room, const IsUsable& is_usable,
-                                                         const Kept& kept) const;
+  template <class IsUsable>
+  std::vector<std::shared_ptr<Segment>> choose_for_space(uint64_t room,
+                                                         const IsUsable& is_usable) const;
+  Result<void> copy_records(Rewrite& rewrite, File* file);
   Result<void> copy(Rewrite& rewrite);
   void adopt(Rewrite& rewrite);
   void drop_copy(const Rewrite& rewrite);
@@ -339,6 +360,8 @@ class FileStore final : public Store {
   bool keep(const char* name, uint64_t size);
   uint64_t reserve_bytes() const;
   uint64_t room_bytes() const;
+  void shorten_to(const std::string& name, uint64_t size);
+  void shorten_reserves();
   void keep_reserve();
   bool free_file(const std::string& name);
   bool use_reserve();
@@ -347,6 +370,17 @@ class FileStore final : public Store {
   uint64_t file_size(const std::string& name);
   Result<std::shared_ptr<File>> open_copy(const std::string& name, uint64_t size);
   void recycle(const std::vector<std::string>& names);
+
+  // disk_limit.cc, with the lock
+  void weigh_folder();
+  size_t most_wasteful_segment(
+      const std::function<bool(const std::shared_ptr<Segment>&)>& is_usable) const;
+
+  // memory_limit.cc
+  static FileStoreOptions within_memory_limit(FileStoreOptions options);
+  // With the lock.
+  void report_writes();
+  void report_indexes();
 
   // faults.cc
   void keep_checkpoint();
@@ -360,10 +394,13 @@ class FileStore final : public Store {
   const FileStoreOptions options_;
   RecoveryReport report_;
 
-  BloomFilter::Budget id_filters_, subject_filters_;  // outlive the filters
+  BloomFilter::Budget filters_;  // outlives the filters
 
   std::atomic<uint64_t> counted_bytes_{0};  // of streams in `state_`, which it outlives
   std::atomic<bool> behind_{false};
+  std::atomic<bool> is_near_disk_limit_{false};
+  std::atomic<bool> waits_for_space_{
+      false};  // publishers pause until tidy() has made the folder smaller
   std::atomic<uint64_t> checkpoint_bytes_{0};
   CommitCounts counts_;
   std::atomic<bool> reserve_used_{false};  // the file `reserve` was used and is not restored yet
@@ -377,9 +414,20 @@ class FileStore final : public Store {
   State state_;
   std::unordered_set<std::string> names_;  // of its streams; empty: to be gathered again
   std::deque<Batch> pending_;
-  std::vector<std::string> spare_bytes_;  // of batches that were written, for the next ones
-  int64_t idle_at_ns_ = 0;                // then these are given back
+  struct Spare {
+    LargeString bytes;
+    Undo undo;
+  };
+  std::vector<Spare> spares_;  // empty buffers of batches that were written, for the next ones
+  int64_t idle_at_ns_ = 0;     // then these are given back
   size_t pending_bytes_ = 0;
+  size_t behind_bytes_ = options_.behind_bytes;  // less under a small disk limit
+  MemoryTally caches_tally_{options_.memory->caches}, indexes_tally_{options_.memory->indexes},
+      writes_tally_{options_.memory->writes};
+  uint64_t dead_bytes_ =
+      0;  // of segments that the next checkpoint releases, as weigh_folder() found them
+  bool cannot_rewrite_ =
+      false;  // the last attempt found nothing or failed, and no segment was begun since
   Ticket next_ticket_ = 1;
   std::shared_ptr<Segment> written_to_;      // the last one that was begun on the disk
   uint64_t committed_end_ = kSegmentHeader;  // of it

@@ -10,6 +10,11 @@
 #include "pipit/result.h"
 
 namespace pipit::js::store {
+namespace {
+
+constexpr size_t kExpiryNodeBytes = 64;  // in a std::set
+
+}  // namespace
 
 uint64_t hash_subject(std::string_view subject) {
   return XXH3_64bits(subject.data(), subject.size());
@@ -120,10 +125,16 @@ bool LiveIndex::find_more(std::string_view prefix, size_t most, uint32_t& next,
   return next < rows_.size() && found.size() < most;
 }
 
+size_t LiveIndex::slot_of(MessageId id) const {
+  const size_t mask = by_id_.size() - 1;
+  size_t slot = static_cast<size_t>(id.high) & mask;
+  while (by_id_[slot] != kNone && ids_[by_id_[slot]].id != id) slot = (slot + 1) & mask;
+  return slot;
+}
+
 Result<uint64_t> LiveIndex::find_id(MessageId id, int64_t since_ns) {
-  const auto found = by_id_.find(id.low);
-  uint32_t row = found == by_id_.end() ? kNone : found->second;
-  while (row != kNone && (ids_[row].id != id || ids_[row].ts_ns < since_ns)) row = id_before_[row];
+  uint32_t row = by_id_.empty() ? kNone : by_id_[slot_of(id)];
+  while (row != kNone && ids_[row].ts_ns < since_ns) row = id_before_[row];
   return row == kNone ? uint64_t{0} : ids_[row].seq;
 }
 
@@ -154,14 +165,26 @@ bool LiveIndex::copy_more(uint32_t count, LiveIndex& copy) const {
   return copy.size() < last;
 }
 
+size_t LiveIndex::bytes() const {
+  return sizeof *this + entries_.capacity() * sizeof(IndexEntry) +
+         rows_.capacity() * sizeof(SubjectRow) + texts_.capacity() +
+         ids_.capacity() * sizeof(IdRow) +
+         (by_hash_.capacity() + id_before_.capacity() + by_id_.capacity()) * sizeof(uint32_t) +
+         expiries_.size() * kExpiryNodeBytes + expiries_added_.capacity() * sizeof(ExpiryRow);
+}
+
 void LiveIndex::add_id(const IdRow& row) {
-  const auto [slot, is_new] = by_id_.try_emplace(row.id.low, ids());
-  id_before_.push_back(is_new ? kNone : slot->second);
-  slot->second = ids();
+  if (by_id_.size() < 2 * (ids_.size() + 1)) {  // by age, as in add_slots()
+    by_id_.assign(std::bit_ceil(2 * (ids_.size() + 1)), kNone);
+    for (uint32_t i = 0; i < ids(); ++i) by_id_[slot_of(ids_[i].id)] = i;
+  }
+  uint32_t& newest = by_id_[slot_of(row.id)];
+  id_before_.push_back(newest);
+  newest = ids();
   ids_.push_back(row);
 }
 
-void LiveIndex::add(const Record& record, uint64_t offset, uint64_t counted_bytes) {
+size_t LiveIndex::add(const Record& record, uint64_t offset, uint64_t counted_bytes) {
   const auto number = static_cast<uint32_t>(entries_.size());
   const std::string_view subject = record.subject;
   IndexEntry entry;
@@ -169,15 +192,20 @@ void LiveIndex::add(const Record& record, uint64_t offset, uint64_t counted_byte
   entry.ts_ns = record.ts_ns;
   entry.offset = static_cast<uint32_t>(offset) & 0x7fffffff;
   entry.bytes = static_cast<uint32_t>(counted_bytes);
+  size_t added = sizeof entry;
   if (subject.empty()) {
     entries_.push_back(entry);
-    return;
+    return added;
   }
-  if (record.id) add_id({record.id, record.seq, record.ts_ns});
+  if (record.id) {
+    add_id({record.id, record.seq, record.ts_ns});
+    added += kIdBytes;
+  }
   if (record.expires_ns == kNeverExpires) entry.ageless = 1;
   if (record.expires_ns != 0 && record.expires_ns != kNeverExpires) {
     expiries_added_.push_back({record.expires_ns, number});
     expiries_.insert(expiries_added_.back());
+    added += sizeof(ExpiryRow) + kExpiryNodeBytes;
   }
   if (by_hash_.size() < 2 * (rows_.size() + 1)) add_slots();
   const uint64_t hash = hash_subject(subject);
@@ -186,13 +214,16 @@ void LiveIndex::add(const Record& record, uint64_t offset, uint64_t counted_byte
     row = static_cast<uint32_t>(rows_.size());
     rows_.push_back({hash, kNone, 0, static_cast<uint32_t>(texts_.size()),
                      static_cast<uint32_t>(subject.size())});
+    texts_.make_room(subject.size());
     texts_.append(subject);
+    added += sizeof(SubjectRow) + 2 * sizeof(uint32_t) + subject.size();
   }
   entry.subject = row;
   entry.prev = rows_[row].last;
   entries_.push_back(entry);
   rows_[row].last = number;
   ++rows_[row].count;
+  return added;
 }
 
 void LiveIndex::pop() {
@@ -201,10 +232,7 @@ void LiveIndex::pop() {
   entries_.pop_back();
   if (entry.subject == kNone) return;
   if (!ids_.empty() && ids_.back().seq == entry.seq) {
-    if (id_before_.back() == kNone)
-      by_id_.erase(ids_.back().id.low);
-    else
-      by_id_[ids_.back().id.low] = id_before_.back();
+    by_id_[slot_of(ids_.back().id)] = id_before_.back();
     ids_.pop_back();
     id_before_.pop_back();
   }

@@ -12,9 +12,9 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <vector>
 
+#include "jetstream/store/large_blocks.h"
 #include "jetstream/store/record.h"
 
 namespace pipit::js::store {
@@ -31,6 +31,11 @@ struct IndexEntry {
   uint32_t prev = kNone;     // the entry before it with the same subject
 };
 static_assert(sizeof(IndexEntry) == 32);
+
+// The record of the entry is not longer than this.
+constexpr uint64_t most_record_bytes(const IndexEntry& entry) {
+  return aligned(uint64_t{entry.bytes} + kRecordHeader + front_size(0xff) - 30);
+}
 
 struct SubjectRow {
   uint64_t hash = 0;
@@ -105,7 +110,7 @@ class LiveIndex final : public Index {
   Result<SubjectRow> row(uint32_t subject) override { return rows_[subject]; }
   Result<size_t> rows(uint32_t subject, std::span<SubjectRow> into) override;
   Result<std::string> text(const SubjectRow& row) override { return std::string(view(row)); }
-  Result<std::string> all_texts() override { return texts_; }
+  Result<std::string> all_texts() override { return texts(); }
   Result<uint32_t> find(std::string_view subject) override { return row_of(subject); }
   Result<std::vector<uint32_t>> find_all(std::string_view prefix, size_t most) override;
   Result<uint32_t> count_all(std::string_view prefix) override {
@@ -122,8 +127,11 @@ class LiveIndex final : public Index {
   bool expires() const override { return !expiries_.empty(); }
   Result<std::optional<ExpiryRow>> expiry_from(ExpiryRow from) override;
 
-  // The record's message. One whose body is damaged has no subject, nor anything else.
-  void add(const Record& record, uint64_t offset, uint64_t counted_bytes);
+  // The bytes of memory that an id takes, about.
+  static constexpr size_t kIdBytes = sizeof(IdRow) + 3 * sizeof(uint32_t);
+  // The record's message. One whose body is damaged has no subject, nor anything else. Returns about how many bytes of
+  // memory it takes.
+  size_t add(const Record& record, uint64_t offset, uint64_t counted_bytes);
   void pop();  // takes back the last add()
   uint64_t pops() const {
     return pops_;
@@ -133,10 +141,11 @@ class LiveIndex final : public Index {
   // them, only find_all(). Its rows count what it has. False: it has the first `count` entries.
   bool copy_more(uint32_t count, LiveIndex& copy) const;
 
-  const std::vector<IndexEntry>& entries() const { return entries_; }
-  const std::vector<SubjectRow>& rows() const { return rows_; }
+  size_t bytes() const;  // as they were allocated
+  const LargeVector<IndexEntry>& entries() const { return entries_; }
+  const LargeVector<SubjectRow>& rows() const { return rows_; }
   const std::string& texts() const { return texts_; }
-  const std::vector<IdRow>& id_rows() const { return ids_; }
+  const LargeVector<IdRow>& id_rows() const { return ids_; }
   const std::set<ExpiryRow>& expiries() const { return expiries_; }
 
  private:
@@ -147,15 +156,16 @@ class LiveIndex final : public Index {
   // The slot of `by_hash_` that has the row of this subject, or else the free slot for it. Requires: there are slots.
   size_t slot_of(std::string_view subject, uint64_t hash) const;
   void add_slots();
+  size_t slot_of(MessageId id) const;  // the same in `by_id_`
 
-  std::vector<IndexEntry> entries_;
-  std::vector<SubjectRow> rows_;
-  std::string texts_;
+  LargeVector<IndexEntry> entries_;
+  LargeVector<SubjectRow> rows_;
+  LargeString texts_;
   // A hash table of rows with linear probing; kNone: a free slot. Its size is a power of two, and half of it is free.
   std::vector<uint32_t> by_hash_;
-  std::vector<IdRow> ids_;
-  std::vector<uint32_t> id_before_;  // by id row: the row before it with the same low half
-  std::unordered_map<uint64_t, uint32_t> by_id_;  // the low half: the newest row
+  LargeVector<IdRow> ids_;
+  std::vector<uint32_t> id_before_;  // by id row: the row before it with the same id
+  std::vector<uint32_t> by_id_;      // like `by_hash_`: the newest row of each id
   std::set<ExpiryRow> expiries_;
   std::vector<ExpiryRow> expiries_added_;  // as they came
   uint64_t pops_ = 0;

@@ -1,9 +1,12 @@
 #include "jetstream/store/index_file.h"
 
+#include <xxhash.h>
+
 #include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstring>
+#include <numeric>
 
 #include "protocol/to_size.h"
 
@@ -39,6 +42,50 @@ uint64_t block_checksum(const void* bytes, uint64_t key, uint32_t number, uint32
   const uint64_t place[2] = {key, uint64_t{content} << 32 | number};
   return checksum({static_cast<const std::byte*>(bytes), kPayload},
                   checksum(std::as_bytes(std::span(place))));
+}
+
+using Sink = std::function<void(std::string_view)>;
+
+// Passes the blocks of an index file to `out`, a few at a time. `contents` passes the header and all that follows to its
+// argument. It is called twice, because the checksum of each block depends on the whole contents.
+void make_blocks(uint64_t key, const std::function<void(const Sink&)>& contents, const Sink& out) {
+  constexpr size_t kBlock = BlockCache::kBlock;
+  XXH3_state_t state;
+  XXH3_INITSTATE(&state);
+  XXH3_64bits_reset(&state);
+  size_t header = sizeof(IndexHeader);  // what is left of it
+  contents([&](std::string_view bytes) {
+    const size_t skipped = std::min(header, bytes.size());
+    header -= skipped;
+    XXH3_64bits_update(&state, bytes.data() + skipped, bytes.size() - skipped);
+  });
+  const auto content = static_cast<uint32_t>(XXH3_64bits_digest(&state));
+
+  std::string blocks;
+  blocks.reserve(FileWindow::kBytes);
+  size_t start = 0;  // of the block that is being filled
+  uint32_t number = 0;
+  const auto end_block = [&] {
+    blocks.resize(start + kBlock);
+    char* const block = blocks.data() + start;
+    if (number == 0) put(block + offsetof(IndexHeader, content), content);
+    put(block + kBlock - 8, block_checksum(block, key, number++, content));
+    if (blocks.size() == FileWindow::kBytes) {
+      out(blocks);
+      blocks.clear();
+    }
+    start = blocks.size();
+  };
+  contents([&](std::string_view bytes) {
+    while (!bytes.empty()) {
+      const size_t count = std::min(bytes.size(), start + kPayload - blocks.size());
+      blocks.append(bytes.substr(0, count));
+      bytes.remove_prefix(count);
+      if (blocks.size() == start + kPayload) end_block();
+    }
+  });
+  if (blocks.size() > start || number == 0) end_block();
+  out(blocks);
 }
 
 }  // namespace
@@ -82,100 +129,151 @@ void BlockCache::forget(uint64_t segment) {
   });
 }
 
+void BlockCache::set_size(size_t bytes) {
+  const std::lock_guard lock(mutex_);
+  blocks_max_ = std::max<size_t>(bytes / kBlock, 8);
+  for (; order_.size() > blocks_max_; order_.pop_back())
+    by_place_.erase({order_.back().place.segment, order_.back().place.number});
+}
+
 size_t BlockCache::bytes() {
   const std::lock_guard lock(mutex_);
   return order_.size() * kBlock;
 }
 
-std::string encode_index(uint64_t key, uint64_t data_end,
-                         const std::map<uint32_t, const LiveIndex*>& parts) {
-  std::string plain;
-  const auto append = [&plain](const void* bytes, size_t size) {
-    plain.append(static_cast<const char*>(bytes), size);
-  };
-  IndexHeader header;
-  header.data_end = data_end;
-  header.parts = static_cast<uint32_t>(parts.size());
-  append(&header, sizeof header);
-  uint64_t at = sizeof header + parts.size() * sizeof(IndexFile::Part);
-  for (const auto& [stream, index] : parts) {
-    IndexFile::Part part{};
-    part.stream = stream;
-    part.entries = index->size();
-    part.subjects = index->subjects();
-    part.ids = index->ids();
-    part.expiries = static_cast<uint32_t>(index->expiries().size());
-    part.entries_at = at;
-    part.rows_at = part.entries_at + uint64_t{part.entries} * sizeof(IndexEntry);
-    part.ids_at = part.rows_at + uint64_t{part.subjects} * sizeof(SubjectRow);
-    part.expiries_at = part.ids_at + uint64_t{part.ids} * sizeof(IdRow);
-    part.order_at = part.expiries_at + uint64_t{part.expiries} * sizeof(ExpiryRow);
-    part.texts_at = part.order_at + uint64_t{part.subjects} * sizeof(uint32_t);
-    part.texts_size = index->texts().size();
-    at = aligned(part.texts_at + part.texts_size);
-    append(&part, sizeof part);
+// Lays out the contents of an index file. It sorts numbers of rows, and copies nothing.
+class IndexEncoder {
+ public:
+  IndexEncoder(uint64_t data_end, const IndexedParts& parts) : data_end_(data_end) {
+    uint64_t at = sizeof(IndexHeader) + parts.size() * sizeof(IndexFile::Part);
+    parts_.reserve(parts.size());
+    for (const auto& [stream, index] : parts) {
+      Sorted& sorted = parts_.emplace_back();
+      sorted.index = index;
+      sort(sorted);
+      IndexFile::Part& part = sorted.part;
+      part.stream = stream;
+      part.entries = index->size();
+      part.subjects = index->subjects();
+      part.ids = index->ids();
+      part.expiries = static_cast<uint32_t>(index->expiries().size());
+      part.entries_at = at;
+      part.rows_at = part.entries_at + uint64_t{part.entries} * sizeof(IndexEntry);
+      part.ids_at = part.rows_at + uint64_t{part.subjects} * sizeof(SubjectRow);
+      part.expiries_at = part.ids_at + uint64_t{part.ids} * sizeof(IdRow);
+      part.order_at = part.expiries_at + uint64_t{part.expiries} * sizeof(ExpiryRow);
+      part.texts_at = part.order_at + uint64_t{part.subjects} * sizeof(uint32_t);
+      part.texts_size = index->texts().size();
+      at = aligned(part.texts_at + part.texts_size);
+    }
   }
-  plain.reserve(to_size(at));
-  for (const auto& [stream, index] : parts) {
+
+  void write(uint64_t key, const Sink& out) const {
+    make_blocks(
+        key, [this](const Sink& sink) { pass_contents(sink); }, out);
+  }
+
+ private:
+  struct Sorted {
+    const LiveIndex* index = nullptr;
+    IndexFile::Part part{};
+    std::vector<uint32_t> by_hash, by_text, ids;  // numbers of rows in `index`
+    std::vector<uint32_t> place;                  // of each subject row in the file
+  };
+
+  static std::vector<uint32_t> numbers(uint32_t count) {
+    std::vector<uint32_t> all(count);
+    std::iota(all.begin(), all.end(), 0);
+    return all;
+  }
+
+  static void sort(Sorted& sorted) {
+    const LiveIndex& index = *sorted.index;
+    const auto& rows = index.rows();
     // Rows go by hash, so that a subject is found by bisection; entries name rows by position.
-    const uint32_t count = index->subjects();
-    std::vector<uint32_t> order(count), place(count);
-    for (uint32_t i = 0; i < count; ++i) order[i] = i;
-    std::sort(order.begin(), order.end(), [&rows = index->rows()](uint32_t a, uint32_t b) {
+    sorted.by_hash = sorted.by_text = sorted.place = numbers(index.subjects());
+    std::sort(sorted.by_hash.begin(), sorted.by_hash.end(), [&rows](uint32_t a, uint32_t b) {
       return rows[a].hash != rows[b].hash ? rows[a].hash < rows[b].hash : a < b;
     });
-    for (uint32_t i = 0; i < count; ++i) place[order[i]] = i;
-    for (IndexEntry entry : index->entries()) {
-      if (entry.subject != kNone) entry.subject = place[entry.subject];
-      append(&entry, sizeof entry);
-    }
-    for (const uint32_t row : order) append(&index->rows()[row], sizeof(SubjectRow));
-    std::vector<IdRow> ids = index->id_rows();
-    std::sort(ids.begin(), ids.end(), by_id);
-    append(ids.data(), ids.size() * sizeof(IdRow));
-    for (const ExpiryRow& expiry : index->expiries()) append(&expiry, sizeof expiry);
-    const auto text = [&texts = index->texts(), &rows = index->rows()](uint32_t row) {
-      return std::string_view(texts).substr(rows[row].text_at, rows[row].text_size);
+    for (uint32_t i = 0; i < index.subjects(); ++i) sorted.place[sorted.by_hash[i]] = i;
+    const auto text = [&](uint32_t row) {
+      return std::string_view(index.texts()).substr(rows[row].text_at, rows[row].text_size);
     };
-    std::sort(order.begin(), order.end(),
+    std::sort(sorted.by_text.begin(), sorted.by_text.end(),
               [&text](uint32_t a, uint32_t b) { return text(a) < text(b); });
-    for (const uint32_t row : order) append(&place[row], sizeof(uint32_t));
-    plain.append(index->texts());
-    plain.resize(to_size(aligned(plain.size())));
+    sorted.ids = numbers(index.ids());
+    std::sort(sorted.ids.begin(), sorted.ids.end(),
+              [&ids = index.id_rows()](uint32_t a, uint32_t b) { return by_id(ids[a], ids[b]); });
   }
-  return frame_index(key, std::move(plain));
+
+  void pass_contents(const Sink& sink) const {
+    const auto pass = [&sink](const void* bytes, size_t size) {
+      sink({static_cast<const char*>(bytes), size});
+    };
+    IndexHeader header;
+    header.data_end = data_end_;
+    header.parts = static_cast<uint32_t>(parts_.size());
+    pass(&header, sizeof header);
+    for (const Sorted& sorted : parts_) pass(&sorted.part, sizeof sorted.part);
+    for (const Sorted& sorted : parts_) {
+      const LiveIndex& index = *sorted.index;
+      for (IndexEntry entry : index.entries()) {
+        if (entry.subject != kNone) entry.subject = sorted.place[entry.subject];
+        pass(&entry, sizeof entry);
+      }
+      for (const uint32_t row : sorted.by_hash) pass(&index.rows()[row], sizeof(SubjectRow));
+      for (const uint32_t row : sorted.ids) pass(&index.id_rows()[row], sizeof(IdRow));
+      for (const ExpiryRow& expiry : index.expiries()) pass(&expiry, sizeof expiry);
+      for (const uint32_t row : sorted.by_text) pass(&sorted.place[row], sizeof(uint32_t));
+      sink(index.texts());
+      const uint64_t end = sorted.part.texts_at + sorted.part.texts_size, zeros = 0;
+      pass(&zeros, to_size(aligned(end) - end));
+    }
+  }
+
+  const uint64_t data_end_;
+  std::vector<Sorted> parts_;
+};
+
+Result<void> write_index_file(File& file, uint64_t key, uint64_t data_end,
+                              const IndexedParts& parts) {
+  PIPIT_TRY(file.truncate(0));
+  Result<void> written;
+  uint64_t offset = 0;
+  IndexEncoder(data_end, parts).write(key, [&](std::string_view blocks) {
+    if (written) written = write_all(file, bytes_of(blocks), offset);
+    offset += blocks.size();
+  });
+  return written;
 }
 
-std::string frame_index(uint64_t key, std::string plain) {
-  plain.resize(std::max(plain.size(), sizeof(IndexHeader)));
-  const auto content =
-      static_cast<uint32_t>(checksum(bytes_of(plain).subspan(sizeof(IndexHeader))));
-  put(plain.data() + offsetof(IndexHeader, content), content);
-
+std::string encode_index(uint64_t key, uint64_t data_end, const IndexedParts& parts) {
   std::string out;
-  out.reserve((plain.size() / kPayload + 1) * BlockCache::kBlock);
-  for (uint32_t number = 0; number * kPayload < plain.size(); ++number) {
-    const size_t start = out.size();
-    out.append(plain, number * kPayload, kPayload);
-    out.resize(start + BlockCache::kBlock);
-    put(out.data() + start + BlockCache::kBlock - 8,
-        block_checksum(out.data() + start, key, number, content));
-  }
+  IndexEncoder(data_end, parts).write(key, [&out](std::string_view blocks) { out += blocks; });
   return out;
 }
 
-bool index_is_sound(std::string_view bytes, uint64_t key, uint64_t data_end) {
-  if (bytes.empty() || bytes.size() % BlockCache::kBlock != 0) return false;
-  const auto header = get<IndexHeader>(bytes.data());
-  if (header.magic != kIndexMagic || header.version != kIndexVersion || header.data_end != data_end)
-    return false;
-  for (uint32_t number = 0; number < bytes.size() / BlockCache::kBlock; ++number) {
-    const char* const block = bytes.data() + number * BlockCache::kBlock;
-    if (get<uint64_t>(block + BlockCache::kBlock - 8) !=
-        block_checksum(block, key, number, header.content))
+std::string frame_index(uint64_t key, std::string_view plain) {
+  std::string out;
+  make_blocks(
+      key, [plain](const Sink& sink) { sink(plain); },
+      [&out](std::string_view blocks) { out += blocks; });
+  return out;
+}
+
+bool index_is_sound(FileWindow& bytes, uint64_t key, uint64_t data_end) {
+  constexpr size_t kBlock = BlockCache::kBlock;
+  IndexHeader header;
+  for (uint32_t number = 0; number == 0 || uint64_t{number} * kBlock < bytes.size(); ++number) {
+    const Bytes block = bytes.at(uint64_t{number} * kBlock, kBlock);
+    if (block.size() < kBlock) return false;
+    if (number == 0) header = get<IndexHeader>(block.data());
+    if (get<uint64_t>(block.data() + kBlock - 8) !=
+        block_checksum(block.data(), key, number, header.content))
       return false;
   }
-  return true;
+  return header.magic == kIndexMagic && header.version == kIndexVersion &&
+         header.data_end == data_end;
 }
 
 class IndexFile::DiskIndex final : public Index {
@@ -447,12 +545,7 @@ Result<IndexFile::SharedContents> IndexFile::renew(const SharedContents& bad) {
   auto bytes = rebuild_();
   if (!bytes) return bytes.take_error();
   cache_.forget(segment_);
-  // Where it could be written it is read from the file, and takes no memory. A file that was not
-  // written may be sound but for one block.
-  std::string there(bytes.value().size(), '\0');
-  const auto n = read_all(*file_, std::as_writable_bytes(std::span(there)), 0);
-  const bool written = n && n.value() == there.size() && there == bytes.value();
-  auto fresh = read_parts(written ? std::string() : std::move(bytes).value(), Patience::wait);
+  auto fresh = read_parts(std::move(bytes).value(), Patience::wait);
   if (!fresh) return fresh.take_error();
   const std::lock_guard lock(mutex_);
   contents_ = fresh.value();

@@ -10,6 +10,7 @@
 #include <mutex>
 #include <unordered_map>
 
+#include "jetstream/store/file_window.h"
 #include "jetstream/store/index.h"
 #include "jetstream/store/record.h"
 #include "jetstream/store/vfs.h"
@@ -20,7 +21,7 @@ namespace pipit::js::store {
 class BlockCache {
  public:
   static constexpr size_t kBlock = 4096;
-  explicit BlockCache(size_t bytes) : blocks_max_(bytes / kBlock < 8 ? 8 : bytes / kBlock) {}
+  explicit BlockCache(size_t bytes) { set_size(bytes); }
 
   // Which block of which index: one that was made again has another `content`.
   struct Place {
@@ -32,7 +33,9 @@ class BlockCache {
   bool read(const Place& place, size_t from, std::span<std::byte> into);
   void put(const Place& place, std::span<const std::byte, kBlock> bytes);
   void forget(uint64_t segment);
-  size_t bytes();
+  // Frees the oldest blocks beyond that size. There is always room for eight.
+  void set_size(size_t bytes);
+  size_t bytes();  // of the blocks
 
  private:
   struct Block {
@@ -45,28 +48,34 @@ class BlockCache {
       return static_cast<size_t>(key.first * 0x9E3779B97F4A7C15 + key.second);
     }
   };
-  const size_t blocks_max_;
-  std::mutex mutex_;        // of the rest
+  std::mutex mutex_;  // of the rest
+  size_t blocks_max_ = 0;
   std::list<Block> order_;  // the latest used first
   std::unordered_map<Key, std::list<Block>::iterator, KeyHash> by_place_;
 };
 
-// The bytes of an index file over the parts of a segment, by stream.
-std::string encode_index(uint64_t key, uint64_t data_end,
-                         const std::map<uint32_t, const LiveIndex*>& parts);
+using IndexedParts = std::map<uint32_t, const LiveIndex*>;  // by stream
+
+// Replaces the contents of `file` with the index of these parts of a segment. It needs 12 bytes of memory for each subject
+// and 4 for each id.
+Result<void> write_index_file(File& file, uint64_t key, uint64_t data_end,
+                              const IndexedParts& parts);
+// The same bytes in memory.
+std::string encode_index(uint64_t key, uint64_t data_end, const IndexedParts& parts);
 
 // The blocks of an index file whose contents, one after another, are `plain`: a header and what it
 // tells of. The checksum of what follows the header is filled in.
-std::string frame_index(uint64_t key, std::string plain);
+std::string frame_index(uint64_t key, std::string_view plain);
 
 // Every block of an index file is what was written for these records.
-bool index_is_sound(std::string_view bytes, uint64_t key, uint64_t data_end);
+bool index_is_sound(FileWindow& bytes, uint64_t key, uint64_t data_end);
 
 // An open index file. Hands out the index of each stream that has messages in the segment. Any
 // thread may read; nobody waits for another's read but where the index is made again.
 class IndexFile : public std::enable_shared_from_this<IndexFile> {
  public:
-  // Gives the bytes of the index anew; called when the file's are not good.
+  // Called when the file is damaged. Writes it again and returns an empty string, or returns the bytes of the index if
+  // they cannot be written.
   using Rebuild = std::function<Result<std::string>()>;
 
   // Fails if neither the file nor `rebuild` gives the index of exactly these bytes.
@@ -86,7 +95,7 @@ class IndexFile : public std::enable_shared_from_this<IndexFile> {
   };
   static_assert(sizeof(Part) == 80);
   class DiskIndex;
-  friend std::string encode_index(uint64_t, uint64_t, const std::map<uint32_t, const LiveIndex*>&);
+  friend class IndexEncoder;
 
   IndexFile(std::shared_ptr<File> file, uint64_t segment, uint64_t key, BlockCache& cache,
             uint64_t data_end, Rebuild rebuild)

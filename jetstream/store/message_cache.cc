@@ -3,6 +3,13 @@
 #include <algorithm>
 
 namespace pipit::js::store {
+namespace {
+
+size_t text_bytes_of(const StoredMessage& message) {
+  return message.subject.size() + message.headers.size() + message.payload.size();
+}
+
+}  // namespace
 
 MessageCache::Entry* MessageCache::set_of(StreamId stream, uint64_t seq) {
   // Neighbours lie in different sets, and so do those of different streams.
@@ -22,12 +29,15 @@ const StoredMessage* MessageCache::find(StreamId stream, uint64_t seq) {
 }
 
 void MessageCache::keep(StreamId stream, const StoredMessage& message) {
-  if (sets_ == 0 || counted_bytes(message.subject.size(), message.headers.size(),
-                                  message.payload.size()) > kMessageMax)
+  if (sets_ == 0 || is_paused_ ||
+      counted_bytes(message.subject.size(), message.headers.size(), message.payload.size()) >
+          kMessageMax)
     return;
   if (find(stream, message.seq) != nullptr) return;
   if (entries_.empty()) entries_.resize(sets_ * kWays);
-  set_of(stream, message.seq)[kWays - 1] = {stream, message};
+  Entry& entry = set_of(stream, message.seq)[kWays - 1];
+  text_bytes_ += text_bytes_of(message) - text_bytes_of(entry.message);
+  entry = {stream, message};
 }
 
 }  // namespace pipit::js::store

@@ -20,10 +20,17 @@ class MessageCache {
   void keep(StreamId stream, const StoredMessage& message);
   // Erased messages must not outlive their bytes on the disk.
   void clear() {
-    entries_ = {};
+    entries_ = std::vector<Entry>();
+    text_bytes_ = 0;
     ++clears_;
   }
   uint64_t clears() const { return clears_; }
+  // While it is paused, it is empty.
+  void set_paused(bool paused) {
+    is_paused_ = paused;
+    if (paused) clear();
+  }
+  size_t bytes() const { return entries_.capacity() * sizeof(Entry) + text_bytes_; }
 
  private:
   // A message has these places; one that is asked for moves to the front, the last is given up.
@@ -36,6 +43,8 @@ class MessageCache {
 
   const size_t sets_;
   uint64_t clears_ = 0;
+  size_t text_bytes_ = 0;  // of all entries
+  bool is_paused_ = false;
   std::vector<Entry> entries_;  // none before the first message
 };
 

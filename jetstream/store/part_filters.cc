@@ -1,5 +1,7 @@
 // Makes the Bloom filters of sealed parts, in the background. They are not stored, so a start need not wait for them:
-// a lookup reads the index of a part that has no filter yet.
+// a lookup reads the index of a part that has no filter yet. When the filters do not fit into their memory, they are made
+// again with fewer bits for each key, because one missing filter costs more reads than many that are less exact.
+#include <algorithm>
 #include <memory>
 #include <mutex>
 #include <utility>
@@ -37,6 +39,24 @@ std::shared_ptr<Part> part_without_subject_filter(const Stream& stream) {
   return nullptr;
 }
 
+// Takes one step towards room for another filter: frees one that is denser than new ones, or makes new ones less dense.
+// False: there is no such step now.
+bool thin_out(State& state, BloomFilter::Budget& budget) {
+  for (const auto& [id, stream] : state.streams) {
+    for (const auto& part : stream->parts) {
+      for (auto* filter : {&part->id_filter, &part->subject_filter}) {
+        if (!*filter || (*filter)->bits_per_key() <= budget.bits_per_key) continue;
+        if (filter->use_count() > 1) return false;  // a snapshot would keep its memory
+        filter->reset();
+        return true;
+      }
+    }
+  }
+  if (budget.bits_per_key == 1) return false;
+  budget.bits_per_key -= budget.bits_per_key > 8 ? 2 : 1;
+  return true;
+}
+
 }  // namespace
 
 bool FileStore::make_filters() {
@@ -55,21 +75,23 @@ bool FileStore::make_filters() {
       if (auto part = part_without_subject_filter(*stream)) for_subjects = {part, id, part->count};
     }
   }
-  const auto make = [this](const Chosen& chosen, auto of_index, BloomFilter::Budget& budget,
+  if (!for_ids.part && !for_subjects.part && filters_.bytes < filters_.most / 2)
+    filters_.bits_per_key = std::min(filters_.bits_per_key + 1, BloomFilter::kMostBitsPerKey);
+  const auto make = [this](const Chosen& chosen, auto of_index,
                            std::shared_ptr<const BloomFilter> Part::*member) {
     if (!chosen.part) return false;
     auto index = files_.index(chosen.part->segment, chosen.count, chosen.stream);
     // If messages are missing, find_missing() comes first.
     if (!index || index.value()->size() != chosen.count) return false;
-    auto filter = of_index(*index.value(), budget);
-    if (!filter || !filter.value()) return false;
+    auto filter = of_index(*index.value(), filters_);
+    if (!filter) return false;
     const std::lock_guard lock(mutex_);
+    if (!filter.value()) return thin_out(state_, filters_);
     (*chosen.part).*member = std::move(filter).value();
     return true;
   };
-  const bool has_made_one = make(for_ids, BloomFilter::of_ids, id_filters_, &Part::id_filter);
-  return make(for_subjects, BloomFilter::of_subjects, subject_filters_, &Part::subject_filter) ||
-         has_made_one;
+  const bool has_made_one = make(for_ids, BloomFilter::of_ids, &Part::id_filter);
+  return make(for_subjects, BloomFilter::of_subjects, &Part::subject_filter) || has_made_one;
 }
 
 }  // namespace pipit::js::store

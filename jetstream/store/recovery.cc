@@ -61,11 +61,12 @@ Result<void> FileStore::recover() {
     for (const std::string& name : names.value()) {
       if (!name.ends_with(".seg")) continue;
       // The first start may have been cut short, before anything was promised.
-      auto file = vfs_.open(name, Vfs::Mode::existing);
-      if (!file) return file.take_error();
-      auto bytes = SegmentFiles::load(*file.value(), kSegmentHeader + kBatchHeader);
+      auto bytes =
+          FileWindow::open(vfs_.open(name, Vfs::Mode::existing), kSegmentHeader + kBatchHeader);
       if (!bytes) return bytes.take_error();
-      if (bytes.value().find_first_not_of('\0', kSegmentHeader) < bytes.value().size())
+      const Bytes batch = bytes.value().at(kSegmentHeader, kBatchHeader);
+      PIPIT_TRY(bytes.value().status());
+      if (std::ranges::any_of(batch, [](std::byte each) { return each != std::byte{0}; }))
         return Error{Errc::io, 0, "store", "there are segments but no checkpoint"};
     }
     return start_afresh();
@@ -95,6 +96,12 @@ Result<void> FileStore::recover() {
   std::erase_if(state_.segments, [&](const auto& segment) {
     return segment != active && !there.contains(SegmentFiles::data_name(segment->id));
   });
+
+  // An index takes about as much memory as its file has bytes.
+  if (options_.memory->limit != 0)
+    for (const auto& segment : state_.segments)
+      if (segment != active)
+        segment->index_bytes = file_size(SegmentFiles::index_name(segment->id));
 
   std::set<StreamId> changed;  // their settings, since the checkpoint or just before
   for (const auto& [id, stream] : state_.streams)
@@ -140,8 +147,11 @@ Result<void> FileStore::recover() {
     const std::lock_guard lock(mutex_);
     commit(batch);
   }
-  if (is_roomy(*active)) shrink(*active);
+  if (options_.disk_limit != nullptr ? may_shrink(*active) : is_roomy(*active)) shrink(*active);
   give_up(batch.given_up);
+  shorten_reserves();
+  // An index that was made under a higher memory limit is freed before anything else needs memory.
+  if (active->index_bytes > 2 * options_.index_bytes) write_an_index();
   std::unique_lock lock(mutex_);
   for (const auto& [id, stream] : state_.streams) {
     // What cannot be looked up now is not the reason to open nothing.
@@ -190,12 +200,11 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
   if (!file) return file.take_error();
   // What is in the kernel's cache only is to be counted as committed: it has to be on the disk.
   PIPIT_TRY(file.value()->sync());
-  auto loaded = SegmentFiles::load(*file.value(), segment.capacity);
-  if (!loaded) return loaded.take_error();
-  const std::string bytes = std::move(loaded).value();
-  const Bytes view = bytes_of(bytes);
+  auto opened = FileWindow::open(std::move(file), segment.capacity);
+  if (!opened) return opened.take_error();
+  FileWindow& view = opened.value();
   SegmentHeader header;
-  const SegmentVerdict verdict = read_segment_header(view, header);
+  const SegmentVerdict verdict = read_segment_header(view.at(0, kSegmentHeader), header);
   if (verdict == SegmentVerdict::newer)
     return Error{Errc::not_built, 0, "store", "the store was written by a later version of Pipit"};
 
@@ -203,9 +212,10 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
   for (const auto& [id, stream] : state_.streams) known_lost[id] = stream->lost;
   const SegmentSurvey seen = survey(view, segment.key, mark ? mark->number : 0, options_.verify);
   std::vector<Erase> erases;
-  std::set<std::pair<StreamId, uint64_t>> unreadable;  // messages, until a record says that they were erased
+  std::set<std::pair<StreamId, uint64_t>>
+      unreadable;  // messages, until a record says that they were erased
   uint64_t damage_begin = ~uint64_t{0};
-  const bool shortened = bytes.size() < segment.capacity;
+  const bool shortened = view.size() < segment.capacity;
   const bool intact = !shortened && verdict == SegmentVerdict::good && header.key == segment.key;
   // After a power cut the disk may hold any part of what was written, and of much more than one
   // batch.
@@ -257,6 +267,7 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
     }
     PIPIT_TRY(state_.apply(record, scan.offset(), good, nullptr));
   }
+  PIPIT_TRY(view.status());  // what could not be read must not count as missing
   segment.end = cut ? cut->end : scan.data_end();
   // Of a batch that was acknowledged not even the header is there.
   const bool ends_early = mark && mark->number > scan.batch().number;

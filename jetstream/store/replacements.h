@@ -52,6 +52,7 @@ class Replacements {
       if (next->seq >= from && next->seq <= after) found.push_back(*next);
     return found;
   }
+  size_t bytes() const { return 512 + all_.size() * sizeof(One); }  // an empty deque has a block
 
  private:
   bool is_kept_ = false;

@@ -73,15 +73,16 @@ bool FileStore::scrub() {
     if (!opened) return true;
     file = opened.value();
   }
-  auto bytes = SegmentFiles::load(*file, end);
+  FileWindow bytes(file, end);
   moved_ += end;
-  if (!bytes) return true;
-  std::map<StreamId, std::vector<uint64_t>> good;
-  SegmentScan scan(bytes_of(bytes.value()), segment->key, options_.verify);
+  std::map<StreamId, SequenceSet> good;
+  SegmentScan scan(bytes, segment->key, options_.verify);
   for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;)
     if (found == SegmentScan::Found::record && scan.parsed().body_good &&
         scan.parsed().record.kind == RecordKind::message)
-      good[scan.parsed().record.stream].push_back(scan.parsed().record.seq);
+      good[scan.parsed().record.stream].insert(
+          {scan.parsed().record.seq, scan.parsed().record.seq});
+  if (bytes.has_failed()) return true;
 
   std::vector<std::pair<StreamId, SequenceRange>> parts;
   {
@@ -93,14 +94,13 @@ bool FileStore::scrub() {
   }
   std::vector<std::pair<StreamId, uint64_t>> missing;
   for (const auto& [id, range] : parts) {
-    const std::vector<uint64_t>& found = good[id];  // rises, as sequences do
+    const SequenceSet& found = good[id];
     for (uint64_t from = range.first; from <= range.last;) {
       std::vector<IndexEntry> wanted;
       auto resume = search(id, {}, {from, range.last}, kComparedAtOnce, wanted);
       if (!resume || wanted.empty()) break;  // the rest went meanwhile
       for (const IndexEntry& entry : wanted)
-        if (!std::binary_search(found.begin(), found.end(), entry.seq))
-          missing.emplace_back(id, entry.seq);
+        if (!found.contains(entry.seq)) missing.emplace_back(id, entry.seq);
       from = std::max(resume.value(), from + 1);
     }
   }
@@ -123,12 +123,11 @@ bool FileStore::scrub() {
 bool FileStore::find_missing() {
   const std::shared_ptr<Segment> segment = files_.incomplete();
   if (!segment) return false;
-  auto file = files_.data(*segment);
-  auto bytes = file ? SegmentFiles::load(*file.value(), segment->end)
-                    : Result<std::string>(file.take_error());
-  if (bytes) {
-    auto damaged =
-        damaged_sequences(bytes_of(bytes.value()), segment->key, segment->end, options_.verify);
+  auto bytes = FileWindow::open(files_.data(*segment), segment->end);
+  std::map<StreamId, std::vector<SequenceRange>> damaged;
+  if (bytes)
+    damaged = damaged_sequences(bytes.value(), segment->key, segment->end, options_.verify);
+  if (bytes && !bytes.value().has_failed()) {
     const std::lock_guard lock(mutex_);
     for (const auto& [id, stream] : state_.streams) {
       for (const auto& part : stream->parts) {

@@ -20,12 +20,14 @@ std::string name_of(uint64_t id, const char* kind) {
 }
 
 Error would_wait() { return {Errc::timeout, 0, "store", "it would have to wait for the disk"}; }
-// At least as long as any record that counts for so many bytes.
-uint64_t room_of(const IndexEntry& entry) {
-  return aligned(uint64_t{entry.bytes} + kRecordHeader + front_size(0xff) - 30);
-}
-
 Error damaged(const char* what) { return {Errc::io, 0, "store", what}; }
+
+IndexedParts to_be_indexed(const LiveParts& parts) {
+  IndexedParts views;
+  for (const auto& [stream, index] : parts)
+    if (index->size() + index->ids() > 0) views[stream] = index.get();  // as when made again
+  return views;
+}
 
 }  // namespace
 
@@ -49,6 +51,12 @@ void SegmentFiles::forget(const Segment& segment) {
   const std::lock_guard lock(mutex_);
   open_.remove_if([&segment](const auto& open) { return open->id == segment.id; });
   cache_.forget(segment.id);
+}
+
+size_t SegmentFiles::bytes() {
+  const size_t blocks = cache_.bytes() / 32 * 33;  // with the nodes that find them
+  const std::lock_guard lock(mutex_);
+  return blocks + open_.size() * (sizeof(Open) + sizeof(IndexFile));
 }
 
 Result<std::shared_ptr<File>> SegmentFiles::data(const Segment& segment) {
@@ -77,8 +85,8 @@ Result<std::shared_ptr<Index>> SegmentFiles::index(const std::shared_ptr<Segment
       auto file = vfs_.open(index_name(segment->id), Vfs::Mode::create);
       if (!file) return file.take_error();
       auto index = IndexFile::open(
-          std::move(file).value(), segment->id, segment->key, segment->end, cache_,
-          [this, segment] { return rebuild(*segment); }, patience);
+          file.value(), segment->id, segment->key, segment->end, cache_,
+          [this, segment, to = file.value()] { return rebuild(*segment, to); }, patience);
       if (!index) return index.take_error();
       open->index = std::move(index).value();
     }
@@ -106,31 +114,28 @@ void SegmentFiles::counted(const std::shared_ptr<Segment>& segment) {
   incomplete_.erase(segment);
 }
 
-Result<std::string> SegmentFiles::rebuild(const Segment& segment) {
-  auto file = vfs_.open(data_name(segment.id), Vfs::Mode::existing);
-  if (!file) return file.take_error();
+Result<std::string> SegmentFiles::rebuild(const Segment& segment,
+                                          const std::shared_ptr<File>& file) {
+  const std::lock_guard lock(rebuilding_);
+  auto bytes = FileWindow::open(vfs_.open(data_name(segment.id), Vfs::Mode::existing), segment.end);
+  if (!bytes) return bytes.take_error();
   LiveParts parts;
-  {
-    auto bytes = load(*file.value(), segment.end);
-    if (!bytes) return bytes.take_error();
-    parts = scan(bytes.value(), segment.key);
+  SegmentScan scan(bytes.value(), segment.key, verify_);
+  for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;)
+    if (found == SegmentScan::Found::record && scan.parsed().record.kind == RecordKind::message)
+      add_to_index(parts, scan.parsed(), scan.offset());
+  PIPIT_TRY(bytes.value().status());
+  const IndexedParts views = to_be_indexed(parts);
+  if (write_index_file(*file, segment.key, segment.end, views)) {
+    auto written = FileWindow::open(file, ~uint64_t{0});
+    if (written && index_is_sound(written.value(), segment.key, segment.end)) return std::string();
   }
-  std::string index = encode(segment, parts);
-  // A full or failing disk: the answer is right all the same, only not kept.
-  (void)write_index(vfs_, segment, index);
-  return index;
-}
-
-std::string SegmentFiles::encode(const Segment& segment, const LiveParts& parts) {
-  std::map<uint32_t, const LiveIndex*> views;
-  for (const auto& [stream, index] : parts)
-    if (index->size() + index->ids() > 0) views[stream] = index.get();  // as when made again
-  return encode_index(segment.key, segment.end, views);
+  return encode_index(segment.key, segment.end, views);  // the disk is full or failing
 }
 
 Result<StoredMessage> SegmentFiles::read(File& file, uint64_t key, const IndexEntry& entry,
                                          Patience patience) const {
-  std::string bytes(to_size(room_of(entry)), '\0');
+  std::string bytes(to_size(most_record_bytes(entry)), '\0');
   auto n = read_all(file, std::as_writable_bytes(std::span(bytes)), entry.offset, patience);
   if (!n) return n.take_error();
   std::string unpacked;
@@ -145,7 +150,7 @@ BlockRef SegmentFiles::read_now(File& file, uint64_t key, std::span<const IndexE
                                 uint64_t first_seq) const {
   PIPIT_ASSERT(!entries.empty() && entries.front().offset <= entries.back().offset);
   const uint64_t begin = entries.front().offset;
-  const size_t size = to_size(entries.back().offset + room_of(entries.back()) - begin);
+  const size_t size = to_size(entries.back().offset + most_record_bytes(entries.back()) - begin);
   auto block = std::make_shared<MessageBlock>();
   block->bytes = std::make_unique_for_overwrite<char[]>(size);
   const std::span bytes(reinterpret_cast<std::byte*>(block->bytes.get()), size);
@@ -178,36 +183,17 @@ Result<MessageView> SegmentFiles::message_in(Bytes bytes, uint64_t key, const In
   return MessageView{record.seq, record.ts_ns, record.subject, record.headers, record.payload};
 }
 
-Result<std::string> SegmentFiles::load(File& file, uint64_t size) {
-  auto there = file.size();
-  if (!there) return there.take_error();
-  std::string bytes(to_size(std::min(size, there.value())), '\0');
-  auto n = read_all(file, std::as_writable_bytes(std::span(bytes)), 0);
-  if (!n) return n.take_error();
-  bytes.resize(n.value());
-  return bytes;
+void SegmentFiles::add_to_index(LiveParts& parts, const ParsedRecord& parsed, uint64_t offset) {
+  std::shared_ptr<LiveIndex>& index = parts[parsed.record.stream];
+  if (!index) index = std::make_shared<LiveIndex>();
+  index->add(parsed.record, offset, parsed.counted);
 }
 
-LiveParts SegmentFiles::scan(std::string_view bytes, uint64_t key) const {
-  LiveParts parts;
-  SegmentScan scan(bytes_of(bytes), key, verify_);
-  for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;) {
-    if (found != SegmentScan::Found::record) continue;
-    const ParsedRecord& parsed = scan.parsed();
-    if (parsed.record.kind != RecordKind::message) continue;
-    std::shared_ptr<LiveIndex>& index = parts[parsed.record.stream];
-    if (!index) index = std::make_shared<LiveIndex>();
-    index->add(parsed.record, scan.offset(), parsed.counted);
-  }
-  return parts;
-}
-
-Result<void> SegmentFiles::write_index(Vfs& vfs, const Segment& segment, std::string_view index,
+Result<void> SegmentFiles::write_index(Vfs& vfs, const Segment& segment, const LiveParts& parts,
                                        bool sync) {
   auto file = vfs.open(index_name(segment.id), Vfs::Mode::create);
   if (!file) return file.take_error();
-  PIPIT_TRY(file.value()->truncate(0));
-  PIPIT_TRY(write_all(*file.value(), bytes_of(index), 0));
+  PIPIT_TRY(write_index_file(*file.value(), segment.key, segment.end, to_be_indexed(parts)));
   if (sync) return file.value()->sync();
   return {};
 }

@@ -42,15 +42,13 @@ class SegmentFiles {
   // A message's record, checked to be the one of `seq`.
   Result<StoredMessage> read(File& file, uint64_t key, const IndexEntry& entry,
                              Patience patience = Patience::wait) const;
-  // The bytes of a segment as far as they are records; shorter if the file is.
-  static Result<std::string> load(File& file, uint64_t size);
-  // What a segment holds, by looking at every record.
-  LiveParts scan(std::string_view bytes, uint64_t key) const;
-  // The index file of a segment, and its writing; not worth a sync where it can be made
-  // again.
-  static std::string encode(const Segment& segment, const LiveParts& parts);
-  static Result<void> write_index(Vfs& vfs, const Segment& segment, std::string_view index,
+  // Adds a message that a scan of its segment has found to the index of its stream.
+  static void add_to_index(LiveParts& parts, const ParsedRecord& parsed, uint64_t offset);
+  // A sync is needed only for an index that cannot be made again from the records.
+  static Result<void> write_index(Vfs& vfs, const Segment& segment, const LiveParts& parts,
                                   bool sync = false);
+  BlockCache& cache() { return cache_; }
+  size_t bytes();  // of memory, for the cache and the open files
   static std::string data_name(uint64_t id);
   static std::string index_name(uint64_t id);
 
@@ -62,13 +60,14 @@ class SegmentFiles {
     std::shared_ptr<IndexFile> index;
   };
   std::shared_ptr<Open> open(uint64_t id);
-  Result<std::string> rebuild(const Segment& segment);
+  Result<std::string> rebuild(const Segment& segment, const std::shared_ptr<File>& file);
   Result<MessageView> message_in(Bytes bytes, uint64_t key, const IndexEntry& entry,
                                  std::string& unpacked) const;
 
   Vfs& vfs_;
   BlockCache cache_;
   const bool verify_;
+  std::mutex rebuilding_;                  // only one index at a time is in memory for that
   std::mutex mutex_;                       // of what is below
   std::list<std::shared_ptr<Open>> open_;  // the latest used first
   std::set<std::shared_ptr<Segment>> incomplete_;

@@ -11,14 +11,20 @@ namespace {
 constexpr uint64_t kZerosInFront = 64;
 
 // The end of the bytes in [begin, end) that are not zero.
-uint64_t end_of_content(Bytes bytes, uint64_t begin, uint64_t end) {
-  while (end > begin && bytes[to_size(end - 1)] == std::byte{0}) --end;
+uint64_t end_of_content(FileWindow& bytes, uint64_t begin, uint64_t end) {
+  while (end > begin) {
+    const size_t size = to_size(std::min<uint64_t>(end - begin, FileWindow::kBytes));
+    const Bytes piece = bytes.at(end - size, size);
+    if (piece.size() < size) break;
+    for (size_t left = size; left > 0; --left, --end)
+      if (piece[left - 1] != std::byte{0}) return end;
+  }
   return end;
 }
 
 }  // namespace
 
-SegmentScan::SegmentScan(Bytes bytes, uint64_t key, bool verify)
+SegmentScan::SegmentScan(FileWindow& bytes, uint64_t key, bool verify)
     : bytes_(bytes), key_(key), verify_(verify) {
   if (bytes_.size() < kSegmentHeader) {
     position_ = batch_end_ = bytes_.size();
@@ -26,15 +32,25 @@ SegmentScan::SegmentScan(Bytes bytes, uint64_t key, bool verify)
   }
 }
 
+uint64_t SegmentScan::find_header(uint64_t from) {
+  for (;;) {
+    const Bytes piece = bytes_.at(from, kAlignment);
+    if (piece.size() < kAlignment) return bytes_.size();
+    const uint64_t found = next_header(piece, 0);
+    if (found < piece.size()) return from + found;
+    from += piece.size() / kAlignment * kAlignment;
+  }
+}
+
 bool SegmentScan::batch_at(uint64_t position) {
-  const auto header = read_batch_header(bytes_.subspan(to_size(position)), key_, position);
+  const auto header = read_batch_header(bytes_.at(position, kBatchHeader), key_, position);
   if (!header || header->number <= number_) return false;
   batch_ = *header;
   return true;
 }
 
 bool SegmentScan::record_at(uint64_t position) {
-  const auto parsed = read_record(bytes_.subspan(to_size(position)), key_, position, verify_);
+  const auto parsed = bytes_.record_at(position, key_, verify_);
   if (!parsed || parsed->record.batch < number_) return false;
   parsed_ = *parsed;
   return true;
@@ -42,9 +58,12 @@ bool SegmentScan::record_at(uint64_t position) {
 
 // A batch header in its place ends the batch early: that is for next() to find.
 bool SegmentScan::damaged_record_at(uint64_t position) {
-  const Bytes rest = bytes_.subspan(std::min(to_size(position), bytes_.size()));
+  const Bytes rest = bytes_.at(position, kRecordHeader);
   if (read_batch_header(rest, key_, position)) return false;
-  const auto parsed = read_record_but_for_a_bit(rest, key_, position, mended_);
+  auto parsed = read_record_but_for_a_bit(rest, key_, position, mended_);
+  if (parsed && parsed->record.kind != RecordKind::message && parsed->end > rest.size())
+    parsed = read_record_but_for_a_bit(bytes_.at(position, to_size(parsed->end)), key_, position,
+                                       mended_);
   if (!parsed || parsed->record.batch != number_) return false;
   parsed_ = *parsed;
   has_bad_header_ = true;
@@ -52,13 +71,18 @@ bool SegmentScan::damaged_record_at(uint64_t position) {
 }
 
 SegmentScan::Found SegmentScan::next() {
+  const Found found = find_next();
+  return bytes_.has_failed() ? Found::end : found;
+}
+
+SegmentScan::Found SegmentScan::find_next() {
   offset_ = position_;
   has_bad_header_ = false;
   const bool expected = remaining_ > 0 || batch_end_ == 0;  // a record
   if (expected && (record_at(position_) || damaged_record_at(position_))) return take_record();
   // Where a batch should begin there may be a record of it, if its own header is damaged.
-  for (uint64_t at = next_header(bytes_, position_); at + kBatchHeader <= bytes_.size();
-       at = next_header(bytes_, at + kAlignment)) {
+  for (uint64_t at = find_header(position_); at + kBatchHeader <= bytes_.size();
+       at = find_header(at + kAlignment)) {
     const bool batch = batch_at(at);
     if (!batch && !record_at(at)) continue;
     if (at != position_) {
@@ -100,13 +124,13 @@ bool SegmentSurvey::is_erased(uint32_t stream, uint64_t seq) const {
          });
 }
 
-SegmentSurvey survey(Bytes bytes, uint64_t key, uint32_t synced, bool verify) {
+SegmentSurvey survey(FileWindow& bytes, uint64_t key, uint32_t synced, bool verify) {
   struct Group {
     uint64_t last = 0;
     std::set<uint64_t> found;
     uint32_t batch = 0;
   };
-  std::map<GroupName, Group> groups;
+  std::map<GroupName, Group> groups;  // that are not complete
   SegmentSurvey seen;
   seen.synced = synced;
   SegmentScan scan(bytes, key, verify);
@@ -124,6 +148,7 @@ SegmentSurvey survey(Bytes bytes, uint64_t key, uint32_t synced, bool verify) {
     group.last = record.group_last;
     group.batch = record.batch;
     group.found.insert(record.seq);
+    if (group.found.size() == group.last - record.group_first + 1) groups.erase(group_of(record));
   }
   for (const auto& [name, group] : groups) {
     if (group.batch <= seen.synced) continue;
@@ -136,7 +161,7 @@ SegmentSurvey survey(Bytes bytes, uint64_t key, uint32_t synced, bool verify) {
   return seen;
 }
 
-std::map<uint32_t, std::vector<SequenceRange>> damaged_sequences(Bytes bytes, uint64_t key,
+std::map<uint32_t, std::vector<SequenceRange>> damaged_sequences(FileWindow& bytes, uint64_t key,
                                                                  uint64_t end, bool verify) {
   struct Seen {
     uint64_t last_seq = 0;
@@ -161,7 +186,7 @@ std::map<uint32_t, std::vector<SequenceRange>> damaged_sequences(Bytes bytes, ui
   return gaps;
 }
 
-std::optional<CutBatch> cut_batch(Bytes bytes, uint64_t key, bool verify) {
+std::optional<CutBatch> cut_batch(FileWindow& bytes, uint64_t key, bool verify) {
   uint64_t begin = 0, end = 0;  // of the last batch, and of its whole records
   uint64_t broken_end = 0;      // of the record behind them, if its header is whole; 0: it is not
   bool more = false;            // behind the one that is broken
@@ -206,7 +231,7 @@ std::optional<CutBatch> cut_batch(Bytes bytes, uint64_t key, bool verify) {
   // Not zeros: then records of the file's earlier life, or of a batch that failed.
   for (uint64_t at = broken_end != 0 ? end + kRecordHeader : end; at < batch_end;
        at += kAlignment) {
-    const auto old = read_record_header(bytes.subspan(to_size(at)), key, at, false);
+    const auto old = read_record_header(bytes.at(at, kRecordHeader), key, at, false);
     if (!old) continue;
     const bool before = old->record.stream == last.stream && old->record.seq <= last.seq;
     if (before || old->record.batch != batch.number) return CutBatch{batch.number, end};

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "jetstream/store/file_window.h"
 #include "jetstream/store/record.h"
 #include "jetstream/store/store.h"
 
@@ -21,12 +22,14 @@ class SegmentScan {
  public:
   enum class Found : uint8_t { batch, record, damage, end };
 
-  // `bytes` is the segment from its first byte; they must outlive the scan.
-  SegmentScan(Bytes bytes, uint64_t key, bool verify = true);
+  // `bytes` outlives the scan. A failed read ends the scan: check `bytes.status()` then, also after the functions below.
+  SegmentScan(FileWindow& bytes, uint64_t key, bool verify = true);
 
   Found next();
-  const BatchHeader& batch() const { return batch_; }      // the last one found
-  const ParsedRecord& parsed() const { return parsed_; }   // of `record`
+  const BatchHeader& batch() const { return batch_; }  // the last one found
+  const ParsedRecord& parsed() const {
+    return parsed_;
+  }  // of `record`; until `bytes` is read again
   bool has_bad_header() const { return has_bad_header_; }  // by one bit
   uint64_t offset() const { return offset_; }              // of what was found
   uint64_t damage_end() const { return position_; }        // of `damage`: [offset, damage_end)
@@ -37,12 +40,14 @@ class SegmentScan {
   bool whole_tail() const { return whole_tail_; }
 
  private:
+  Found find_next();
+  uint64_t find_header(uint64_t from);
   bool batch_at(uint64_t position);
   bool record_at(uint64_t position);
   bool damaged_record_at(uint64_t position);
   Found take_record();
 
-  const Bytes bytes_;
+  FileWindow& bytes_;
   const uint64_t key_;
   const bool verify_;
   BatchHeader batch_;
@@ -71,13 +76,13 @@ struct SegmentSurvey {
   bool is_erased(uint32_t stream, uint64_t seq) const;
 };
 // `synced`: what is known of it otherwise.
-SegmentSurvey survey(Bytes bytes, uint64_t key, uint32_t synced, bool verify = true);
+SegmentSurvey survey(FileWindow& bytes, uint64_t key, uint32_t synced, bool verify = true);
 inline GroupName group_of(const Record& record) { return {record.stream, record.group_first}; }
 
 // Where messages of a segment may have been whose records cannot be found any more: of each stream
 // the sequences between what stands in front of damage and what stands behind it. The records ended
 // at `end`. A stream that is not told has all of its records there, or none.
-std::map<uint32_t, std::vector<SequenceRange>> damaged_sequences(Bytes bytes, uint64_t key,
+std::map<uint32_t, std::vector<SequenceRange>> damaged_sequences(FileWindow& bytes, uint64_t key,
                                                                  uint64_t end, bool verify = true);
 
 // A last batch that a kill has cut: the kernel had written so many pages of it and no more.
@@ -89,6 +94,6 @@ struct CutBatch {
   uint32_t number = 0;
   uint64_t end = 0;  // of its last whole record
 };
-std::optional<CutBatch> cut_batch(Bytes bytes, uint64_t key, bool verify = true);
+std::optional<CutBatch> cut_batch(FileWindow& bytes, uint64_t key, bool verify = true);
 
 }  // namespace pipit::js::store

@@ -153,7 +153,7 @@ void SequenceSet::erase_behind(uint64_t seq) {
 
 void SequenceSet::drop_empty_words() {
   if (std::any_of(words_.begin(), words_.end(), [](uint64_t word) { return word != 0; })) return;
-  words_ = {};
+  words_ = std::vector<uint64_t>();
   base_ = 0;
 }
 
@@ -164,7 +164,7 @@ void SequenceSet::choose_form() {
   base_ = base;
   words_.assign(word_of(span) + 1, 0);
   for (const SequenceRange run : runs_) set_bits(run);
-  runs_ = {};
+  runs_ = std::vector<SequenceRange>();  // `= {}` would keep the memory
 }
 
 bool SequenceSet::assign(std::vector<SequenceRange> runs, uint64_t base,

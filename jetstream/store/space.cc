@@ -35,8 +35,20 @@ bool FileStore::keep(const char* name, uint64_t size) {
 }
 
 uint64_t FileStore::reserve_bytes() const {
-  return std::max(kReserveLeast, options_.segment_bytes / kReserveShare) +
+  return std::max(kReserveLeast, segment_bytes() / kReserveShare) +
          2 * checkpoint_bytes_.load(std::memory_order_relaxed);
+}
+
+void FileStore::shorten_to(const std::string& name, uint64_t size) {
+  if (file_size(name) <= size) return;
+  if (auto file = vfs_.open(name, Vfs::Mode::existing)) (void)file.value()->truncate(size);
+}
+
+// For a store that was written with larger segments. Only at the start: later another thread may just be using these files.
+void FileStore::shorten_reserves() {
+  if (segment_bytes() == options_.segment_bytes || is_tight()) return;
+  shorten_to(kReserveName, reserve_bytes());
+  shorten_to(kRoomName, segment_bytes());
 }
 
 void FileStore::keep_reserve() {
@@ -45,7 +57,7 @@ void FileStore::keep_reserve() {
   if (free.value() > 8 * kReserveLeast)
     keep(kReserveName, std::clamp(free.value() / 8, kReserveLeast, reserve_bytes()));
   // A little larger than the segments that are begun from now on; see next_capacity().
-  const uint64_t room = std::min(options_.segment_bytes, free.value() / 12);
+  const uint64_t room = std::min(segment_bytes(), free.value() / 12);
   if (free.value() < kRoomSegments * options_.segment_bytes && room >= kReserveLeast)
     keep(kRoomName, room);
 }
@@ -111,7 +123,10 @@ Result<std::shared_ptr<File>> FileStore::open_copy(const std::string& name, uint
 // space until the next start.
 void FileStore::recycle(const std::vector<std::string>& names) {
   if (!is_tight()) {
-    for (const std::string& name : names) (void)vfs_.rename(name, "spare");
+    for (const std::string& name : names) {
+      if (options_.disk_limit != nullptr) shorten_to(name, segment_bytes());
+      (void)vfs_.rename(name, "spare");
+    }
     return;
   }
   const uint64_t wanted = room_wanted_;

@@ -88,7 +88,7 @@ std::optional<bool> State::has_subject(Stream& stream, std::string_view subject,
 // That of the newest entry, which nothing else counts yet.
 void State::count_subject(Stream& stream, const Part& part, std::string_view subject) {
   if (!stream.subjects) return;
-  const std::vector<IndexEntry>& entries = part.live_index->entries();
+  const auto& entries = part.live_index->entries();
   uint32_t entry = entries.back().prev;
   for (int looked = 0; looked < 8 && entry != kNone; ++looked) {
     if (!part.gone.contains(entries[entry].seq)) return;
@@ -135,7 +135,7 @@ void State::append(Stream& stream, const Record& record, uint64_t offset, bool b
   Part& part = *stream.parts.back();
   const uint64_t bytes = body_good ? record.counted() : 0;
   if (body_good) {  // no `?:` in the call: it would copy the record
-    part.live_index->add(record, offset, bytes);
+    part.segment->index_bytes += part.live_index->add(record, offset, bytes);
     count_subject(stream, part, record.subject);
   } else {
     part.live_index->add(bare(record), offset, bytes);

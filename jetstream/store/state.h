@@ -32,6 +32,7 @@ struct Segment {
   uint64_t end = kSegmentHeader;  // of its records
   uint64_t live_bytes = 0;        // what the messages that are not deleted count for
   uint64_t counted = 0;           // what all of them counted for
+  uint64_t index_bytes = 0;       // about what its index takes in memory; 0: not known
   uint32_t live = 0;              // messages
   int64_t ids_until_ns = 0;       // until then it is kept for the ids of what was deleted
   uint32_t erased = 0;            // bodies overwritten since it was opened
@@ -43,6 +44,12 @@ struct Segment {
   std::shared_ptr<const bool> hold = std::make_shared<bool>(true);
   LiveParts live_parts;  // until its index is written; also of streams that were deleted
 
+  // About what the records of the messages take that are not deleted.
+  uint64_t kept_bytes() const {
+    if (live_bytes >= counted) return counted == 0 ? 0 : end;
+    return static_cast<uint64_t>(static_cast<double>(end) * static_cast<double>(live_bytes) /
+                                 static_cast<double>(counted));
+  }
   bool is_dead(int64_t now_ns) const { return live == 0 && ids_until_ns <= now_ns; }
   // A hold begins only under the store's lock, and may end at any time: then this becomes true.
   bool may_go(int64_t now_ns) const { return is_dead(now_ns) && hold.use_count() == 1; }
@@ -177,7 +184,7 @@ struct UndoStep {
 
   bool removes_one() const { return kind == Kind::remove || kind == Kind::replace; }
 };
-using Undo = std::vector<UndoStep>;
+using Undo = LargeVector<UndoStep>;
 
 class State {
  public:

@@ -51,8 +51,14 @@ void StoreThread::run() {
   using namespace std::chrono;
   constexpr auto kLookEvery = std::chrono::milliseconds(500);
   auto look_at = steady_clock::now() + kLookEvery;
+  auto watch_at = steady_clock::now();
   const auto look = [&] {
-    if (steady_clock::now() < look_at) return;
+    const auto now = steady_clock::now();
+    if (now >= watch_at) {
+      store_.watch_memory();
+      watch_at = now + milliseconds(50);
+    }
+    if (now < look_at) return;
     store_.check_place();
     look_at = steady_clock::now() + kLookEvery;
   };
@@ -92,13 +98,15 @@ void StoreThread::run_behind(uint64_t tidy_bytes_per_second, int64_t scrub_perio
     lock.unlock();
     while (store_.write_an_index() || (goes_on() && store_.find_missing())) {
     }
-    if (steady_clock::now() >= work_at) {
+    if (steady_clock::now() >= work_at || store_.is_near_disk_limit()) {
       bool worked = store_.tidy();
+      const bool hurries = worked && store_.is_near_disk_limit();
       if (!worked && scrub_period_ns > 0 && steady_clock::now() >= scrub_at) {
         worked = store_.scrub();
         if (!worked) scrub_at = steady_clock::now() + nanoseconds(scrub_period_ns);
       }
       work_at = steady_clock::now() + (worked ? pause() : nanoseconds(std::chrono::seconds(1)));
+      if (hurries) work_at = steady_clock::now();
     }
     // Behind the rest: they are made anew at each start, and who dies again and again has to come to
     // putting the small segments of its lives together. A stop need not wait for them.

@@ -21,11 +21,10 @@ Result<std::map<StreamId, StreamSettings>> read_stream_list(Vfs& vfs) {
   for (const auto& [id, stream] : state.streams) streams[id] = stream->settings;
   // The active segment has what was created and deleted since the checkpoint.
   const Segment& active = state.active();
-  auto file = vfs.open(SegmentFiles::data_name(active.id), Vfs::Mode::existing);
-  if (!file) return file.take_error();
-  const auto bytes = SegmentFiles::load(*file.value(), active.capacity);
-  if (!bytes) return bytes.error();
-  SegmentScan scan(bytes_of(bytes.value()), active.key);
+  auto bytes = FileWindow::open(vfs.open(SegmentFiles::data_name(active.id), Vfs::Mode::existing),
+                                active.capacity);
+  if (!bytes) return bytes.take_error();
+  SegmentScan scan(bytes.value(), active.key);
   for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;) {
     if (found != SegmentScan::Found::record || !scan.parsed().body_good) continue;
     const Record& record = scan.parsed().record;
@@ -34,6 +33,7 @@ Result<std::map<StreamId, StreamSettings>> read_stream_list(Vfs& vfs) {
     if (record.kind == RecordKind::stream_put && decode_settings(record.payload, settings))
       streams[record.stream] = std::move(settings);
   }
+  PIPIT_TRY(bytes.value().status());
   return streams;
 }
 

@@ -2,10 +2,10 @@
 // for damage. Sealed segments do not change but by erasure, so all reading and writing is done
 // without the lock; what happened meanwhile is looked at again before the result is taken.
 #include <algorithm>
-#include <set>
+#include <span>
 
 #include "jetstream/store/file_store.h"
-#include "jetstream/store/segment_scan.h"
+#include "jetstream/store/file_window.h"
 #include "protocol/to_size.h"
 
 namespace pipit::js::store {
@@ -14,6 +14,64 @@ namespace {
 // Small segments that become one. Where a process dies again and again, each life leaves one, and
 // the next has to come to an end with some of them.
 constexpr size_t kTogetherMost = 64;
+constexpr uint32_t kCopiedAtOnce = 1024;  // entries of an index
+
+// Writes the records of a new segment, one small batch at a time. Without a file it only measures them.
+class SegmentWriter {
+ public:
+  SegmentWriter(File* file, uint64_t key) : file_(file), key_(key) {}
+
+  // Returns the offset of the record.
+  Result<uint64_t> add(Record record) {
+    if (bytes_.size() + record.size() > FileWindow::kBytes) PIPIT_TRY(end_batch());
+    if (batch_.count++ == 0) {
+      bytes_.reserve(kBatchHeader + to_size(aligned(record.size())));
+      bytes_.resize(kBatchHeader);
+      ++batch_.number;
+    }
+    batch_.stream = record.stream;
+    batch_.last_seq = record.seq;
+    record.batch = batch_.number;
+    // What was in between is not in this segment; that it is not lost is known already.
+    record.evicts = 0;
+    record.group_first = record.group_last = 0;
+    const uint64_t offset = end();
+    write_record(bytes_, record, key_, offset);
+    return offset;
+  }
+
+  Result<void> end_batch() {
+    if (batch_.count == 0) return {};
+    batch_.length = static_cast<uint32_t>(bytes_.size());
+    write_batch_header(bytes_.data(), batch_, key_, offset_);
+    if (file_ != nullptr) PIPIT_TRY(write_all(*file_, bytes_of(bytes_), offset_));
+    offset_ = end();
+    bytes_.clear();
+    batch_.count = 0;
+    return {};
+  }
+
+  uint64_t end() const { return offset_ + bytes_.size(); }
+
+ private:
+  File* const file_;
+  const uint64_t key_;
+  BatchHeader batch_;
+  std::string bytes_;                 // of that batch
+  uint64_t offset_ = kSegmentHeader;  // where it begins
+};
+
+// How many bytes to read for the first of these entries: also those of the next ones, as long as they are close together.
+size_t bytes_worth_reading(std::span<const IndexEntry> entries) {
+  constexpr uint64_t kGapMost = 4096;
+  const uint64_t first = entries.front().offset;
+  uint64_t end = first;
+  for (const IndexEntry& entry : entries) {
+    if (entry.offset > end + kGapMost || end - first >= FileWindow::kBytes) break;
+    end = std::max(end, entry.offset + most_record_bytes(entry));
+  }
+  return to_size(std::min<uint64_t>(end - first, FileWindow::kBytes));
+}
 
 }  // namespace
 
@@ -21,18 +79,15 @@ struct FileStore::Rewrite {
   struct Source {
     std::shared_ptr<Segment> segment;
     uint32_t erased = 0;
-    std::string bytes;
   };
   struct Target {
     int64_t ids_after_ns = 0;  // younger ids go along, also those of what is deleted
     std::shared_ptr<Part> part;
     std::vector<std::shared_ptr<Part>> sources;
-    std::vector<std::shared_ptr<Part>> copied;  // by entry of the target: where it was
   };
   // A stream's parts, with what was deleted when they were chosen.
   struct Wanted {
     std::shared_ptr<Part> part;
-    std::shared_ptr<Index> index;
     SequenceSet gone;
   };
   std::vector<Source> sources;
@@ -40,15 +95,22 @@ struct FileStore::Rewrite {
   std::shared_ptr<Segment> segment;
   std::map<StreamId, Target> targets;
   std::vector<std::pair<StreamId, uint64_t>> damaged;
-  bool makes_room = false;  // on a disk that is full, or nearly
+  bool makes_room = false;   // on a disk that is full, or nearly
+  bool ids_outlive = false;  // their messages, so the index cannot be made again from the records
 };
 
 bool FileStore::tidy() {
-  if (roll_for_space() || write_an_index() || find_missing() || rewrite_some() || make_filters() ||
-      try_again())
-    return true;
-  keep_reserve();
-  return false;
+  {
+    const std::lock_guard lock(mutex_);
+    weigh_folder();
+  }
+  const bool has_worked = roll_for_space() || write_an_index() || find_missing() ||
+                          rewrite_some() || make_filters() || try_again();
+  if (!has_worked) keep_reserve();
+  const std::lock_guard lock(mutex_);
+  weigh_folder();
+  report_indexes();
+  return has_worked;
 }
 
 bool FileStore::write_an_index() {
@@ -63,9 +125,8 @@ bool FileStore::write_an_index() {
     segment->being_indexed = true;
     parts = segment->live_parts;
   }
-  const bool written =
-      parts.empty() || segment->poisoned ||  // that one was written and synced
-      SegmentFiles::write_index(vfs_, *segment, SegmentFiles::encode(*segment, parts)).ok();
+  const bool written = parts.empty() || segment->poisoned ||  // that one was written and synced
+                       SegmentFiles::write_index(vfs_, *segment, parts).ok();
   const std::lock_guard lock(mutex_);
   // One that could not be written is made from the segment when it is wanted.
   files_.forget(*segment);
@@ -83,14 +144,15 @@ bool FileStore::write_an_index() {
 bool FileStore::roll_for_space() {
   constexpr uint64_t kWorthRolling = 128u << 10;
   const bool tight = is_tight();
-  const uint64_t enough = tight ? kWorthRolling : 4 * options_.segment_bytes;
+  const uint64_t enough = tight ? kWorthRolling : (is_near_disk_limit_ ? 1 : 4) * segment_bytes();
   const std::lock_guard lock(mutex_);
   if (displaced_) return false;
   uint64_t dead = 0;
   const int64_t now = dead_at();
   for (const auto& segment : state_.segments)
     if (segment->may_go(now) && segment != state_.segments.back())
-      dead += tight && is_roomy(*segment) ? segment->end : segment->capacity;
+      dead +=
+          (tight || is_near_disk_limit_) && is_roomy(*segment) ? segment->end : segment->capacity;
   const auto begins = [](const Batch& batch) { return batch.begins; };
   if (dead == 0 || std::any_of(pending_.begin(), pending_.end(), begins)) return false;
   // Publishers who try again and again would keep a full disk blocked, and this is what ends it.
@@ -102,12 +164,19 @@ bool FileStore::roll_for_space() {
 }
 
 bool FileStore::rewrite_some() {
-  auto rewrite = choose_rewrite();
-  if (!rewrite) return false;
-  if (!copy(*rewrite)) {
-    drop_copy(*rewrite);
-    return false;
+  {
+    // Another copy would only add to the folder while its sources wait for a checkpoint.
+    const std::lock_guard lock(mutex_);
+    if (is_near_disk_limit_ && dead_bytes_ >= segment_bytes() && !failing_) return false;
   }
+  auto rewrite = choose_rewrite();
+  const bool is_copied = rewrite && copy(*rewrite);
+  {
+    const std::lock_guard lock(mutex_);
+    cannot_rewrite_ = !is_copied;
+  }
+  if (rewrite && !is_copied) drop_copy(*rewrite);
+  if (!is_copied) return false;
   adopt(*rewrite);
   // Until a checkpoint says so, a start begins with the old ones again.
   (void)roll_for_space();
@@ -125,10 +194,9 @@ void FileStore::drop_copy(const Rewrite& rewrite) {
 
 // The run of segments whose copy frees most space. Small segments are copied together, since one alone may free less than
 // its files take.
-template <class IsUsable, class Kept>
+template <class IsUsable>
 std::vector<std::shared_ptr<Segment>> FileStore::choose_for_space(uint64_t room,
-                                                                  const IsUsable& is_usable,
-                                                                  const Kept& kept) const {
+                                                                  const IsUsable& is_usable) const {
   constexpr uint64_t kLeastGain = 64u << 10;
   const auto& all = state_.segments;
   const int64_t now = dead_at();
@@ -136,19 +204,21 @@ std::vector<std::shared_ptr<Segment>> FileStore::choose_for_space(uint64_t room,
   uint64_t best_gain = kLeastGain;
   for (size_t first = 0; first < all.size(); ++first) {
     std::vector<std::shared_ptr<Segment>> run;
-    uint64_t size = 0, copied = 0, records = 0;
+    uint64_t size = 0, copied = 0, records = 0, indexed = 0;
     for (size_t i = first; i < all.size() && all[i] != written_to_; ++i) {
       const Segment& segment = *all[i];
       if (!run.empty() && segment.is_dead(now) && pending_.empty()) continue;
-      const uint64_t left = std::min(segment.end, kept(segment));
+      const uint64_t left = segment.kept_bytes();
       if (!is_usable(all[i]) || run.size() == kTogetherMost || copied + left > room ||
-          records + segment.live > options_.segment_records ||
-          (!run.empty() && size + segment.end > options_.segment_bytes))
+          (!run.empty() && (records + segment.live > options_.segment_records ||
+                            indexed + segment.index_bytes > options_.index_bytes ||
+                            size + segment.end > options_.segment_bytes)))
         break;
       run.push_back(all[i]);
       size += segment.end;
       copied += left;
       records += segment.live;
+      indexed += segment.index_bytes;
       const uint64_t gain = size - copied;
       if (left == segment.end || gain <= best_gain || gain < size / 16) continue;
       best_gain = gain;
@@ -170,66 +240,84 @@ std::optional<FileStore::Rewrite> FileStore::choose_rewrite() {
   const std::lock_guard lock(mutex_);
   // A stream whose deletion is taken back wants its parts where they were, with their ids.
   if (!state_.dropping.empty()) return {};
-  std::map<const Segment*, uint32_t> streams;
-  for (const auto& [id, stream] : state_.streams)
-    for (const auto& part : stream->parts) streams[part->segment.get()] += part->live > 0;
-  const auto small = [&](const Segment& segment) {
-    return segment.live_bytes < options_.segment_bytes / 4;
+  struct Contents {
+    uint64_t streams = 0, entries = 0, ids = 0;
   };
+  std::map<const Segment*, Contents> contents;
+  for (const auto& [id, stream] : state_.streams) {
+    for (const auto& part : stream->parts) {
+      Contents& sum = contents[part->segment.get()];
+      sum.streams += part->live > 0;
+      sum.entries += part->count;
+      sum.ids += part->ids;
+    }
+  }
+  const int64_t now = dead_at();
+  const uint64_t usual_bytes = segment_bytes();
+  // About what the index of its copy takes in memory.
+  const auto index_bytes = [&](const Segment& segment) {
+    const Contents& sum = contents[&segment];
+    return std::max(segment.index_bytes * segment.live / std::max<uint64_t>(sum.entries, 1),
+                    segment.ids_until_ns > now ? sum.ids * LiveIndex::kIdBytes : 0);
+  };
+  const auto small = [&](const Segment& segment) { return segment.live_bytes < usual_bytes / 4; };
   const auto wanting = [&](const Segment& segment) {
-    const bool interleaved = !segment.sorted && streams[&segment] > 1 &&
-                             segment.live_bytes / std::max(1u, segment.live) < (32u << 10);
+    // Faster reads are not worth the memory for a segment that was written under a higher limit.
+    const bool interleaved = !segment.sorted && contents[&segment].streams > 1 &&
+                             segment.live_bytes / std::max(1u, segment.live) < (32u << 10) &&
+                             index_bytes(segment) <= 2 * options_.index_bytes;
     return segment.poisoned || segment.live_bytes < segment.counted / 2 || interleaved;
   };
-  const int64_t now = dead_at();
   const auto is_usable = [&](const std::shared_ptr<Segment>& segment) {
     return !segment->is_dead(now) &&
            std::find(unindexed_.begin(), unindexed_.end(), segment) == unindexed_.end();
   };
-  // What the records take of which the message is still there.
-  const auto kept = [](const Segment& segment) {
-    const auto share = static_cast<double>(segment.live_bytes) /
-                       static_cast<double>(std::max<uint64_t>(segment.counted, 1));
-    return static_cast<uint64_t>(static_cast<double>(segment.end) * share);
-  };
   // Where space is short, whatever gives most of it comes first.
+  const auto& all = state_.segments;
   std::vector<std::shared_ptr<Segment>> run;
-  if (tight) run = choose_for_space(room, is_usable, kept);
-  uint64_t total = 0, to_read = 0, records = 0, copied = 0;
+  if (tight) run = choose_for_space(room, is_usable);
   const bool chosen = !run.empty();
-  for (const auto& segment : state_.segments) {
-    if (chosen || segment == written_to_)
-      break;  // what may be planned behind it is not all written
+  const size_t worst = is_near_disk_limit_ ? most_wasteful_segment(is_usable) : all.size();
+  const auto is_worth_a_copy = [&](const std::shared_ptr<Segment>& segment) {
+    return (worst < all.size() && segment == all[worst]) || wanting(*segment);
+  };
+  uint64_t total = 0, to_read = 0, records = 0, copied = 0, indexed = 0;
+  // What may be planned after the segment that is written to is not all written.
+  for (size_t i = worst < all.size() ? worst : 0;
+       !chosen && i < all.size() && all[i] != written_to_; ++i) {
+    const std::shared_ptr<Segment>& segment = all[i];
     const bool usable = is_usable(segment);
     // Dead ones in between do not part a run, unless they may yet be called back.
     if (segment->is_dead(now) && pending_.empty()) continue;
     const bool joins =
-        usable && run.size() < kTogetherMost && (wanting(*segment) || small(*segment)) &&
-        total + segment->live_bytes <= options_.segment_bytes && copied + kept(*segment) <= most &&
+        usable && run.size() < kTogetherMost && (is_worth_a_copy(segment) || small(*segment)) &&
+        total + segment->live_bytes <= usual_bytes && copied + segment->kept_bytes() <= most &&
         records + segment->live <= options_.segment_records &&
+        indexed + index_bytes(*segment) <= options_.index_bytes &&
         to_read + segment->end <= 2 * options_.segment_bytes;
     if (joins) {
       run.push_back(segment);
       total += segment->live_bytes;
-      copied += kept(*segment);
+      copied += segment->kept_bytes();
       to_read += segment->end;
       records += segment->live;
+      indexed += index_bytes(*segment);
       continue;
     }
-    if (run.size() > 1 || (run.size() == 1 && wanting(*run.front()))) break;
+    if (run.size() > 1 || (run.size() == 1 && is_worth_a_copy(run.front()))) break;
     run.clear();
-    total = to_read = records = copied = 0;
-    if (usable && wanting(*segment) && kept(*segment) <= most) {
+    total = to_read = records = copied = indexed = 0;
+    if (usable && is_worth_a_copy(segment) && segment->kept_bytes() <= most) {
       run.push_back(segment);
       break;
     }
   }
-  if (run.empty() || (!chosen && run.size() == 1 && !wanting(*run.front()))) return {};
+  if (run.empty() || (!chosen && run.size() == 1 && !is_worth_a_copy(run.front()))) return {};
 
   Rewrite rewrite;
   rewrite.makes_room = chosen;
   for (const auto& segment : run) {
-    rewrite.sources.push_back({segment, segment->erased, {}});
+    rewrite.sources.push_back({segment, segment->erased});
   }
   for (const auto& [id, stream] : state_.streams) {
     for (const auto& part : stream->parts) {
@@ -244,7 +332,8 @@ std::optional<FileStore::Rewrite> FileStore::choose_rewrite() {
           gone.erase(step->seq);
         }
       }
-      rewrite.wanted[id].push_back({part, nullptr, std::move(gone)});
+      rewrite.wanted[id].push_back({part, std::move(gone)});
+      rewrite.targets[id].sources.push_back(part);
       rewrite.targets[id].ids_after_ns = now - stream->settings.duplicate_window_ns;
     }
   }
@@ -255,110 +344,103 @@ std::optional<FileStore::Rewrite> FileStore::choose_rewrite() {
   return rewrite;
 }
 
-Result<void> FileStore::copy(Rewrite& rewrite) {
-  std::map<const Segment*, const Rewrite::Source*> sources;
-  for (Rewrite::Source& source : rewrite.sources) {
-    auto file = files_.data(*source.segment);
-    if (!file) return file.take_error();
-    auto bytes = SegmentFiles::load(*file.value(), source.segment->end);
-    if (!bytes) return bytes.take_error();
-    source.bytes = std::move(bytes).value();
-    sources[source.segment.get()] = &source;
-  }
+// Sets the end of the new segment, and makes its index. Without a file it writes nothing.
+Result<void> FileStore::copy_records(Rewrite& rewrite, File* file) {
   Segment& segment = *rewrite.segment;
-  std::string out(kSegmentHeader, '\0');
-  BatchHeader batch;
-  bool ids_outlive = false;  // then the index cannot be made again from the records
-  size_t batch_start = 0;
-  const auto end_batch = [&] {
-    if (batch.count == 0) return;
-    batch.length = static_cast<uint32_t>(out.size() - batch_start);
-    write_batch_header(out.data() + batch_start, batch, segment.key, batch_start);
-    batch.count = 0;
-  };
-  for (auto& [id, wanted] : rewrite.wanted) {
+  SegmentWriter writer(file, segment.key);
+  segment.index_bytes = 0;
+  rewrite.damaged.clear();
+  std::vector<IndexEntry> entries;
+  MemoryTally tally(options_.memory->indexes);
+  for (const auto& [id, wanted] : rewrite.wanted) {
     Rewrite::Target& target = rewrite.targets[id];
     target.part = std::make_shared<Part>();
     target.part->segment = rewrite.segment;
     target.part->live_index = std::make_shared<LiveIndex>();
-    std::set<uint64_t> with_id;
-    for (Rewrite::Wanted& from : wanted) {
-      target.sources.push_back(from.part);
-      auto index = files_.index(from.part->segment, from.part->count, id);
-      if (!index) return index.take_error();
-      from.index = std::move(index).value();
-      if (from.index->size() < from.part->count)  // find_missing() comes first
+    LiveIndex& made = *target.part->live_index;
+    std::vector<std::shared_ptr<Index>> indexes;
+    for (const Rewrite::Wanted& from : wanted) {
+      const std::shared_ptr<Segment>& source = from.part->segment;
+      auto opened = files_.index(source, from.part->count, id);
+      if (!opened) return opened.take_error();
+      Index& index = *indexes.emplace_back(std::move(opened).value());
+      if (index.size() < from.part->count)  // find_missing() comes first
         return Error{Errc::io, 0, "store", "messages of a segment are missing"};
-      const Rewrite::Source& source = *sources.at(from.part->segment.get());
-      for (uint32_t i = 0; i < from.index->size(); ++i) {
-        auto entry = from.index->entry(i);
-        if (!entry) return entry.take_error();
-        if (from.gone.contains(entry.value().seq)) continue;
-        const uint64_t offset = entry.value().offset;
-        const Bytes rest =
-            bytes_of(source.bytes).subspan(std::min(to_size(offset), source.bytes.size()));
-        auto parsed = read_record(rest, source.segment->key, offset, options_.verify);
-        if (!parsed || !parsed->body_good) {
-          rewrite.damaged.emplace_back(id, entry.value().seq);
-          continue;
+      auto data = files_.data(*source);
+      if (!data) return data.take_error();
+      FileWindow bytes(std::move(data).value(), source->end);
+      for (uint32_t next = 0; next < index.size(); next += kCopiedAtOnce) {
+        entries.resize(std::min(kCopiedAtOnce, index.size() - next));
+        PIPIT_TRY(index.entries(next, entries));
+        std::erase_if(entries,
+                      [&from](const IndexEntry& entry) { return from.gone.contains(entry.seq); });
+        tally.set(segment.index_bytes, FileWindow::kBytes);
+        uint64_t read_end = 0;
+        for (size_t i = 0; i < entries.size(); ++i) {
+          const IndexEntry& entry = entries[i];
+          if (entry.offset + most_record_bytes(entry) > read_end) {
+            const size_t ahead = bytes_worth_reading(std::span(entries).subspan(i));
+            bytes.set_ahead(ahead);
+            read_end = entry.offset + ahead;
+          }
+          const auto parsed = bytes.record_at(entry.offset, source->key, options_.verify);
+          if (bytes.has_failed()) return bytes.status();
+          if (!parsed || !parsed->body_good) {
+            rewrite.damaged.emplace_back(id, entry.seq);
+            continue;
+          }
+          auto offset = writer.add(parsed->record);
+          if (!offset) return offset.take_error();
+          segment.index_bytes += made.add(parsed->record, offset.value(), entry.bytes);
         }
-        if (batch.count > 0 && out.size() - batch_start > (1u << 20)) end_batch();
-        if (batch.count == 0) {
-          batch_start = out.size();
-          out.resize(out.size() + kBatchHeader);
-          ++batch.number;
-        }
-        Record record = parsed->record;
-        record.batch = batch.number;
-        // What was in between is not in this segment; that it is not lost is known already.
-        record.evicts = 0;
-        record.group_first = record.group_last = 0;
-        const size_t at = out.size();
-        write_record(out, record, segment.key, at);
-        ++batch.count;
-        batch.stream = id;
-        batch.last_seq = record.seq;
-        target.part->live_index->add(record, at, entry.value().bytes);
-        target.copied.push_back(from.part);
-        if (record.id) with_id.insert(record.seq);
       }
     }
-    for (Rewrite::Wanted& from : wanted) {
-      for (uint32_t i = 0; i < from.index->ids(); ++i) {
-        auto row = from.index->id(i);
+    const uint32_t with_message = made.ids();  // these are sorted by sequence
+    for (const std::shared_ptr<Index>& index : indexes) {
+      for (uint32_t i = 0; i < index->ids(); ++i) {
+        auto row = index->id(i);
         if (!row) return row.take_error();
-        if (row.value().ts_ns <= target.ids_after_ns || with_id.contains(row.value().seq)) continue;
-        target.part->live_index->add_id(row.value());
-        ids_outlive = true;
+        if (row.value().ts_ns <= target.ids_after_ns ||
+            std::ranges::binary_search(std::span(made.id_rows()).first(with_message),
+                                       row.value().seq, {}, &IdRow::seq))
+          continue;
+        made.add_id(row.value());
+        rewrite.ids_outlive = true;
       }
     }
   }
-  end_batch();
-  segment.end = out.size();
-  segment.capacity = out.size();
+  PIPIT_TRY(writer.end_batch());
+  segment.end = segment.capacity = writer.end();
+  return {};
+}
+
+Result<void> FileStore::copy(Rewrite& rewrite) {
+  const Segment& segment = *rewrite.segment;
+  const std::string name = SegmentFiles::data_name(segment.id);
+  // On a full disk the copy needs all of its space at once, so its size has to be known first.
+  if (rewrite.makes_room) PIPIT_TRY(copy_records(rewrite, nullptr));
+  auto file =
+      rewrite.makes_room ? open_copy(name, segment.end) : vfs_.open(name, Vfs::Mode::create);
+  if (!file) return file.take_error();
+  PIPIT_TRY(copy_records(rewrite, file.value().get()));
   std::string header;
   write_segment_header(header, {segment.id, segment.key, segment.capacity});
-  out.replace(0, kSegmentHeader, header);
-  const std::string name = SegmentFiles::data_name(segment.id);
-  auto file = rewrite.makes_room ? open_copy(name, out.size()) : vfs_.open(name, Vfs::Mode::create);
-  if (!file) return file.take_error();
-  PIPIT_TRY(write_all(*file.value(), bytes_of(out), 0));
-  moved_ += out.size();
+  PIPIT_TRY(write_all(*file.value(), bytes_of(header), 0));
+  moved_ += segment.end;
   if (rewrite.makes_room) {
     const std::lock_guard turn(turn_mutex_);  // a publisher would take what the copy leaves
     const auto had = file.value()->size();
-    PIPIT_TRY(file.value()->truncate(out.size()));
+    PIPIT_TRY(file.value()->truncate(segment.end));
     restore_reserve();
-    if (had && had.value() > out.size() && file_size("room") == 0)
-      keep("room", had.value() - out.size());
+    if (had && had.value() > segment.end && file_size("room") == 0)
+      keep("room", had.value() - segment.end);
   }
   PIPIT_TRY(file.value()->sync());
   PIPIT_TRY(vfs_.sync_names());
   LiveParts parts;
   for (const auto& [id, target] : rewrite.targets) parts[id] = target.part->live_index;
-  const auto indexed =
-      SegmentFiles::write_index(vfs_, segment, SegmentFiles::encode(segment, parts), ids_outlive);
-  return ids_outlive || !rewrite.makes_room ? indexed : Result<void>();
+  const auto indexed = SegmentFiles::write_index(vfs_, segment, parts, rewrite.ids_outlive);
+  return rewrite.ids_outlive || !rewrite.makes_room ? indexed : Result<void>();
 }
 
 void FileStore::adopt(Rewrite& rewrite) {
@@ -387,9 +469,12 @@ void FileStore::adopt(Rewrite& rewrite) {
     const auto& entries = part.live_index->entries();
     part.count = static_cast<uint32_t>(entries.size());
     uint64_t messages = 0, bytes = 0;
+    auto copied_from = target.sources.begin();
     for (uint32_t i = 0; i < part.count; ++i) {
       rewrite.segment->counted += entries[i].bytes;
-      if (target.copied[i]->gone.contains(entries[i].seq)) {
+      while ((*copied_from)->last_seq < entries[i].seq && copied_from + 1 != target.sources.end())
+        ++copied_from;
+      if ((*copied_from)->gone.contains(entries[i].seq)) {
         part.gone.insert({entries[i].seq, entries[i].seq});
         continue;
       }

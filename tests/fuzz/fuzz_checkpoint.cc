@@ -28,7 +28,7 @@ void open_store(std::string_view body, const State& state) {
   sim::SimVfs vfs(1);
   sim::SimClock clock;
   Deaf listener;
-  const std::string file = encode_checkpoint({1, std::string(body)});
+  const std::string file = encode_checkpoint_header({1, std::string(body)}).append(body);
   (void)vfs.open("checkpoint.a", Vfs::Mode::create);
   vfs.bytes("checkpoint.a") = file;
   for (size_t i = 0; i < state.segments.size() && i < 4; ++i)
@@ -62,7 +62,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view bytes(reinterpret_cast<const char*>(data), size);
   Checkpoint checkpoint;
   if (decode_checkpoint(bytes, checkpoint) == CheckpointVerdict::good &&
-      encode_checkpoint(checkpoint) != bytes)
+      encode_checkpoint_header(checkpoint) + checkpoint.body != bytes)
     std::abort();
   StreamSettings settings;
   if (decode_settings(bytes, settings)) {

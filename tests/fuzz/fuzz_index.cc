@@ -82,8 +82,9 @@ void read_index(std::string_view bytes) {
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view bytes(reinterpret_cast<const char*>(data), size);
-  (void)index_is_sound(bytes, kKey, kDataEnd);
+  FileWindow window(bytes_of(bytes));
+  (void)index_is_sound(window, kKey, kDataEnd);
   read_index(bytes);
-  read_index(frame_index(kKey, std::string(bytes)));
+  read_index(frame_index(kKey, bytes));
   return 0;
 }

@@ -10,7 +10,8 @@ using namespace pipit::js::store;
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const Bytes bytes = std::as_bytes(std::span(data, size));
   for (const bool verify : {true, false}) {
-    SegmentScan scan(bytes, 0x0123456789abcdef, verify);
+    FileWindow window(bytes);
+    SegmentScan scan(window, 0x0123456789abcdef, verify);
     uint64_t before = 0;
     for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;) {
       if (scan.offset() < before || scan.data_end() > size) std::abort();

@@ -2,6 +2,7 @@
 // benches that count instead of measuring time. One thread.
 #pragma once
 #include <algorithm>
+#include <cerrno>
 #include <functional>
 #include <set>
 #include <string>
@@ -21,7 +22,9 @@ class CountingVfs final : public js::store::Vfs {
 
   uint64_t syncs = 0;  // of files
   uint64_t bytes_read = 0, reads = 0;
-  std::function<void()> on_read;  // before each
+  size_t largest_read = 0, largest_write = 0;
+  uint64_t failing_read = ~uint64_t{0};  // a read fails when `reads` has this value
+  std::function<void()> on_read;         // before each
   // Blocks of the disk, each counted once: what a cold cache would have to fetch.
   uint64_t blocks_read() const { return blocks_.size(); }
   // The same for files whose names end so.
@@ -57,12 +60,15 @@ class CountingVfs final : public js::store::Vfs {
         : vfs_(vfs), name_(std::move(name)), file_(std::move(file)) {}
     Result<size_t> read(std::span<std::byte> into, uint64_t offset) override {
       if (vfs_.on_read) vfs_.on_read();
+      if (vfs_.reads == vfs_.failing_read) return Error{Errc::io, EIO, "read", "the disk fails"};
+      vfs_.largest_read = std::max(vfs_.largest_read, into.size());
       return counted(offset, file_->read(into, offset));
     }
     Result<size_t> read_now(std::span<std::byte> into, uint64_t offset) override {
       return counted(offset, file_->read_now(into, offset));
     }
     Result<size_t> write(std::span<const std::byte> bytes, uint64_t offset) override {
+      vfs_.largest_write = std::max(vfs_.largest_write, bytes.size());
       return file_->write(bytes, offset);
     }
     Result<void> sync() override {

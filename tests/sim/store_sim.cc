@@ -36,6 +36,8 @@ class Simulation final : public StoreListener {
     if (below(2) == 0) window_ns_ = int64_t{1} << 60;
     if (below(4) == 0) vfs_.capacity = (600u << 10) + below(1000) * 1024;
     vfs_.spares = below(2) == 0;
+    if (seed % 3 == 0) options_.index_bytes = 2000 + below(10'000);
+    if (seed % 5 == 0) options_.filter_bytes = below(2000);
   }
 
   // Empty: all held. Else what did not.

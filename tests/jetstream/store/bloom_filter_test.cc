@@ -45,7 +45,7 @@ TEST_CASE_FIXTURE(StoreFixture, "a new id is new without a look at the segments 
   SUBCASE("while it has time") {}
   SUBCASE("when they are too old") { clock.wall += 2'000'000'000'000; }
   SUBCASE("unless there is no room to tell it") {
-    options.id_filter_bytes = 0;
+    options.filter_bytes = 0;
     room = false;
   }
   sim::CountingVfs counting(vfs);
@@ -77,7 +77,7 @@ TEST_CASE_FIXTURE(StoreFixture, "a key costs the same blocks in a bucket of many
   bool has_room = true;
   SUBCASE("with filters") {}
   SUBCASE("unless there is no room for them") {
-    options.subject_filter_bytes = 0;
+    options.filter_bytes = 0;
     has_room = false;
   }
   sim::CountingVfs counting(vfs);

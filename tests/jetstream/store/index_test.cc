@@ -152,8 +152,9 @@ TEST_CASE_FIXTURE(Fixture, "an index that could be written again is read from it
   const auto damage = [&] { vfs.bytes("index").assign(good.size(), 'x'); };
   const auto rebuild = [&]() -> Result<std::string> {
     ++made;
-    if (writes) PIPIT_TRY(write_all(*file.value(), std::as_bytes(std::span(good)), 0));
-    return good;
+    if (!writes) return good;
+    PIPIT_TRY(write_index_file(*file.value(), 99, 1000, {{4, &index}}));
+    return std::string();
   };
   auto opened = IndexFile::open(file.value(), 1, 99, 1000, cache, rebuild);
   REQUIRE(opened.ok());

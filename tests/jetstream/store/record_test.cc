@@ -11,6 +11,7 @@
 #include <doctest/doctest.h>
 
 #include "jetstream/store/segment_scan.h"
+#include "tests/sim/sim_vfs.h"
 
 namespace pipit::js::store::record_test {
 namespace {
@@ -57,7 +58,12 @@ struct Seen {
 
 Seen scan(std::string_view bytes, bool verify = true) {
   Seen seen;
-  SegmentScan scan(bytes_of(bytes), kKey, verify);
+  // The window is small, so headers and records lie across its edges.
+  sim::SimVfs vfs(1);
+  auto file = vfs.open("segment", Vfs::Mode::create);
+  vfs.bytes("segment") = bytes;
+  FileWindow window(file.value(), bytes.size(), bytes.size() % 3 * 100);
+  SegmentScan scan(window, kKey, verify);
   for (;;) {
     const SegmentScan::Found found = scan.next();
     if (found == SegmentScan::Found::end) break;
@@ -182,7 +188,8 @@ TEST_CASE("without checksums flipped bits go unnoticed, so the flips above prove
   for (size_t bit = kSegmentHeader * 8; bit < good.size() * 8; ++bit) {
     std::string bytes = good;
     bytes[bit / 8] = static_cast<char>(bytes[bit / 8] ^ (1 << bit % 8));
-    SegmentScan scan(bytes_of(bytes), kKey, false);
+    FileWindow window(bytes_of(bytes));
+    SegmentScan scan(window, kKey, false);
     while (scan.next() != SegmentScan::Found::end)
       wrong += scan.parsed().body_good &&
                scan.parsed().record.subject != "m." + std::to_string(scan.parsed().record.seq);

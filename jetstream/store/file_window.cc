@@ -1,0 +1,47 @@
+#include "jetstream/store/file_window.h"
+
+#include <algorithm>
+#include <span>
+
+#include "protocol/to_size.h"
+
+namespace pipit::js::store {
+
+Result<FileWindow> FileWindow::open(Result<std::shared_ptr<File>> file, uint64_t most) {
+  if (!file) return file.take_error();
+  auto size = file.value()->size();
+  if (!size) return size.take_error();
+  return FileWindow(std::move(file).value(), std::min(most, size.value()));
+}
+
+Bytes FileWindow::at(uint64_t offset, size_t least) {
+  if (offset >= size_ || has_failed()) return {};
+  const uint64_t end = std::min(offset + least, size_);
+  if (offset >= loaded_at_ && end <= loaded_at_ + loaded_.size())
+    return loaded_.subspan(to_size(offset - loaded_at_));
+  const size_t wanted = to_size(std::min<uint64_t>(std::max(least, ahead_), size_ - offset));
+  if (wanted > capacity_) {
+    buffer_.reset();  // first, so that two large buffers never exist at once
+    buffer_ = std::make_unique_for_overwrite<std::byte[]>(wanted);
+    capacity_ = wanted;
+  }
+  auto count = read_all(*file_, std::span(buffer_.get(), wanted), offset);
+  if (!count) {
+    status_ = count.take_error();
+    return {};
+  }
+  if (count.value() < wanted) size_ = offset + count.value();
+  loaded_at_ = offset;
+  loaded_ = Bytes(buffer_.get(), count.value());
+  return loaded_;
+}
+
+std::optional<ParsedRecord> FileWindow::record_at(uint64_t offset, uint64_t key, bool verify) {
+  const Bytes first = at(offset, kRecordHeader);
+  auto parsed = read_record(first, key, offset, verify);
+  // Only the size in a valid header makes the buffer grow.
+  if (!parsed || parsed->body_good || parsed->end <= first.size()) return parsed;
+  return read_record(at(offset, to_size(parsed->end)), key, offset, verify);
+}
+
+}  // namespace pipit::js::store

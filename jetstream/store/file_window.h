@@ -1,0 +1,51 @@
+// FileWindow: reads a file through one small buffer, so that a pass over a segment takes the same memory whatever its
+// size. One thread.
+//
+// After a read has failed, the file appears to be empty. Check status() before acting on what was not found.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "jetstream/store/record.h"
+#include "jetstream/store/vfs.h"
+#include "pipit/result.h"
+
+namespace pipit::js::store {
+
+class FileWindow {
+ public:
+  static constexpr size_t kBytes = size_t{64} << 10;
+
+  // The first `size` bytes of the file, `ahead` bytes with each read. size() becomes less if a read finds the end earlier.
+  FileWindow(std::shared_ptr<File> file, uint64_t size, size_t ahead = kBytes)
+      : file_(std::move(file)), size_(size), ahead_(ahead) {}
+  // Bytes that are in memory already. They outlive this.
+  explicit FileWindow(Bytes bytes) : size_(bytes.size()), loaded_(bytes) {}
+  // At most `most` bytes of the file, with an exact size(). Passes on the error of opening it.
+  static Result<FileWindow> open(Result<std::shared_ptr<File>> file, uint64_t most);
+
+  uint64_t size() const { return size_; }
+  void set_ahead(size_t bytes) { ahead_ = bytes; }
+  // The bytes from `offset` on: at least `least`, unless the file ends before. Valid until the next call.
+  Bytes at(uint64_t offset, size_t least);
+  // read_record() at `offset`. The buffer grows for a large record. The views in the result are valid until the next call.
+  std::optional<ParsedRecord> record_at(uint64_t offset, uint64_t key, bool verify);
+
+  bool has_failed() const { return !status_.ok(); }
+  Result<void> status() const { return status_; }
+
+ private:
+  std::shared_ptr<File> file_;
+  uint64_t size_ = 0;
+  size_t ahead_ = 0;
+  std::unique_ptr<std::byte[]> buffer_;
+  size_t capacity_ = 0;
+  uint64_t loaded_at_ = 0;
+  Bytes loaded_;
+  Result<void> status_;
+};
+
+}  // namespace pipit::js::store

@@ -1,0 +1,80 @@
+// How a FileStore keeps to its share of the server's memory limit, and reports what it holds.
+#include <algorithm>
+#include <bit>
+#include <cstddef>
+#include <cstdint>
+#include <mutex>
+
+#include "jetstream/store/file_store.h"
+#include "protocol/to_size.h"
+
+namespace pipit::js::store {
+namespace {
+
+constexpr uint64_t kGaugeStep = 16u << 10;
+constexpr size_t kSmallestCache = 128u << 10;
+constexpr size_t kAroundObject = 32;  // the allocator's header, and the counters of a shared_ptr
+
+}  // namespace
+
+// Filters, caches and the indexes of two segments take a quarter of the limit together. Publishers pause at a 64th, because
+// buffers that double and the undo steps make the records take up to four times their size.
+FileStoreOptions FileStore::within_memory_limit(FileStoreOptions options) {
+  const uint64_t limit = options.memory->limit;
+  if (limit == 0) return options;
+  const auto lower = [](size_t& size, uint64_t most) {
+    size = to_size(std::min<uint64_t>(size, most));
+  };
+  lower(options.filter_bytes, limit / 64 * 9);
+  lower(options.cache_bytes, limit / 48);
+  lower(options.message_cache_bytes, limit / 256);
+  lower(options.batch_bytes, limit / 128);
+  lower(options.behind_bytes, limit / 64);
+  lower(options.pending_bytes, limit / 4);
+  options.index_bytes = std::min(options.index_bytes, limit / 28);
+  // A power of two fills the vectors of the index.
+  options.segment_records = static_cast<uint32_t>(
+      std::min<uint64_t>(options.segment_records, std::bit_floor(limit / 1024 + 1)));
+  options.unindexed_segments = 1;
+  return options;
+}
+
+void FileStore::watch_memory() {
+  const bool is_short =
+      options_.memory->pressure.load(std::memory_order_relaxed) != MemoryPressure::none;
+  files_.cache().set_size(is_short ? std::min(kSmallestCache, options_.cache_bytes)
+                                   : options_.cache_bytes);
+  const size_t blocks = files_.bytes();
+  const std::lock_guard lock(mutex_);
+  messages_.set_paused(is_short);
+  if (is_short) spares_.clear();
+  caches_tally_.set(blocks + messages_.bytes(), kGaugeStep);
+  report_writes();
+}
+
+void FileStore::report_writes() {
+  uint64_t bytes = 0;
+  const auto add = [&bytes](const auto& each) {
+    bytes += each.bytes.capacity() + each.undo.capacity() * sizeof(UndoStep);
+  };
+  for (const Batch& batch : pending_) add(batch);
+  for (const Spare& spare : spares_) add(spare);
+  writes_tally_.set(bytes, kGaugeStep);
+}
+
+void FileStore::report_indexes() {
+  uint64_t bytes = filters_.bytes;
+  for (const auto& segment : state_.segments) {
+    bytes += sizeof(Segment) + 2 * kAroundObject;
+    for (const auto& [id, index] : segment->live_parts) bytes += index->bytes() + 4 * kAroundObject;
+  }
+  for (const auto& [id, stream] : state_.streams) {
+    bytes += sizeof(Stream) + stream->settings.config.size() + stream->replacements.bytes() +
+             8 * kAroundObject;
+    for (const auto& part : stream->parts)
+      bytes += sizeof(Part) + kAroundObject + part->gone.bytes();
+  }
+  indexes_tally_.set(bytes, kGaugeStep);
+}
+
+}  // namespace pipit::js::store
