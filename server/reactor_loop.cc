@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "pipit_config.h"
+#include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/client/inproc_clients.h"
 #include "server/leaf/inbound_leaf_link.h"
@@ -134,10 +135,12 @@ void ReactorLoop::adopt_here(Arrival&& arrival) {
     net::close_socket(arrival.fd);
     return;
   }
-  ingress_.accept(reactor_,
-                  std::make_unique<net::TcpStream>(loop_, arrival.fd, std::move(arrival.peer),
-                                                   std::move(arrival.read_already)),
-                  arrival.way);
+  auto stream = std::make_unique<net::TcpStream>(loop_, arrival.fd, std::move(arrival.peer),
+                                                 std::move(arrival.read_already));
+  constexpr uint64_t kLeastUnsent = 16 * 1024, kAnyUnsent = 1024 * 1024;
+  if (const uint64_t unsent = broker_.memory.shares().part(2048, kAnyUnsent); unsent < kAnyUnsent)
+    stream->limit_kernel_buffers(to_size(std::max(unsent, kLeastUnsent)));
+  ingress_.accept(reactor_, std::move(stream), arrival.way);
 }
 
 void ReactorLoop::serve_page(std::unique_ptr<net::ByteStream> stream,
@@ -167,6 +170,7 @@ void ReactorLoop::turn() {
   if (ended_) return;
   reactor_.turn();
   ingress_.end_turn(reactor_.settings());
+  ingress_.count_tls(reactor_);
   load_.store(static_cast<int64_t>(reactor_.client_count() + ingress_.handshakes()),
               std::memory_order_relaxed);
   // Clients that began while all were closed, as JetStream of one more account does after a reload.

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "server/client/client_link.h"
+#include "server/config/config_memory.h"
 #include "server/config/config_origins.h"
 #include "server/config/left_out.h"
 #include "server/connected_clients.h"
@@ -37,7 +38,8 @@ Result<std::unique_ptr<Server>> Server::create(Options options) noexcept {
   return Impl::create(std::move(options), kHealthMinuteNs);
 }
 
-Result<std::unique_ptr<Server>> Server::Impl::create(Options options, int64_t health_minute_ns) {
+Result<std::unique_ptr<Server>> Server::Impl::create(Options options, int64_t health_minute_ns,
+                                                     uint64_t inherited_memory_limit) {
   ConfigFaults faults;
   validate(options, faults);
   if (auto faulty = faults.result("Server::create"); !faulty.ok()) {
@@ -46,7 +48,11 @@ Result<std::unique_ptr<Server>> Server::Impl::create(Options options, int64_t he
     return error;
   }
   const net::SignalsBlocked blocked;
-  auto impl = std::make_unique<Impl>(std::move(options), health_minute_ns);
+  const uint64_t limit = memory_limit_of(options, inherited_memory_limit);
+  const std::string misfit = memory_misfit(options, limit);
+  follow_memory_limit(options, limit);
+  auto impl = std::make_unique<Impl>(std::move(options), health_minute_ns, inherited_memory_limit);
+  impl->warn_of(misfit);
   PIPIT_TRY(impl->bind());
   return std::unique_ptr<Server>(new Server(std::move(impl)));
 }

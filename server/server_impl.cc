@@ -6,6 +6,7 @@
 #include "pipit_config.h"
 #include "protocol/quote.h"
 #include "server/auth/logins.h"
+#include "server/config/config_memory.h"
 #include "server/config/config_origins.h"
 #include "server/config/reload_check.h"
 #include "server/jetstream_host/setup/jetstream_accounts.h"
@@ -76,6 +77,11 @@ Result<void> Server::Impl::bind() {
   broker_.owner = this;
   drive_ = Drive::make(options, loops_);
   return {};
+}
+
+void Server::Impl::warn_of(const std::string& misfit) {
+  if (!misfit.empty())
+    broker_.log.line(LogLevel::warning, "The control group limits the memory, and " + misfit);
 }
 
 int Server::Impl::listener_port(size_t index) const {
@@ -276,6 +282,8 @@ Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
     return Error{Errc::invalid_argument, 0, kWhere, std::move(fault)};
   const std::lock_guard lock(reload_mutex_);
   PIPIT_TRY(listeners_.load_certificates(options));
+  warn_of(memory_misfit(options, broker_.memory.limit()));
+  follow_memory_limit(options, broker_.memory.limit());
   const int64_t limit = std::max<int64_t>(options.max_connections, 0);
   const bool lowered = limit < broker_.settings()->options.max_connections;
   if (logins_.claims != nullptr) logins_.claims->preload(options.operators.preload);

@@ -33,9 +33,12 @@ namespace pipit {
 
 class Server::Impl final : private BrokerOwner {
  public:
-  // Like Server::create(), with a value for Broker::health_minute_ns.
-  static Result<std::unique_ptr<Server>> create(Options options, int64_t health_minute_ns);
-  Impl(Options options, int64_t health_minute_ns) : broker_(std::move(options), health_minute_ns) {}
+  // Like Server::create(), with the arguments of Broker.
+  static Result<std::unique_ptr<Server>> create(Options options, int64_t health_minute_ns,
+                                                uint64_t inherited_memory_limit = 0);
+  static MemoryLedger& memory_of(Server& server) { return server.impl_->broker_.memory; }
+  Impl(Options options, int64_t health_minute_ns, uint64_t inherited_memory_limit)
+      : broker_(std::move(options), health_minute_ns, inherited_memory_limit) {}
   ~Impl() override;
 
   Result<void> bind();
@@ -73,6 +76,8 @@ class Server::Impl final : private BrokerOwner {
   std::string guard_consumer(const std::string& account, std::string_view stream,
                              std::string_view consumer) override;
 
+  // `misfit`: a memory_misfit(), which only an inherited limit lets pass.
+  void warn_of(const std::string& misfit);
   ReactorLoop& least_loaded();
   void place(Arrival&& arrival);
   // A client whose credentials are checked.

@@ -50,6 +50,8 @@ class ByteStream {
   // Bytes taken by write() and held by the stream itself (framing, compression): count them as
   // pending too.
   virtual size_t held_bytes() const { return 0; }
+  // The memory that the stream and those below it have for bytes on their way, in both directions.
+  virtual size_t buffer_bytes() const { return held_bytes(); }
   // Bytes that write() accepted and the peer's machine has not confirmed. The kernel reports room again only when a
   // third of them is confirmed. 0: none, or not known.
   virtual size_t unsent_bytes() const { return 0; }

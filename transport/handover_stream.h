@@ -20,6 +20,7 @@ class HandoverStream final : public ByteStream, private StreamHandler {
 
   size_t write(std::span<const iovec> parts) override { return below_->write(parts); }
   size_t held_bytes() const override { return below_->held_bytes(); }
+  size_t buffer_bytes() const override { return below_->buffer_bytes(); }
   size_t unsent_bytes() const override { return below_->unsent_bytes(); }
   void keep_unsent_below(size_t bytes) override { below_->keep_unsent_below(bytes); }
   void pause_reading() override;

@@ -1,39 +1,21 @@
 // Slabs: counted blocks of bytes. A read lands in one and stays there; large payloads are slices.
 //
 // The count is atomic, because a slice may be held on another reactor; it is touched once per slice
-// per reactor, never per subscriber. The last release, on whatever thread, brings the block home to
-// its pool, which keeps a few for the next reads, or gives it to malloc.
+// per reactor, never per subscriber. A pool knows the memory of all its slabs, wherever they are held.
+// Large ones are pages of their own, so that freeing them shrinks the process with any allocator. The
+// last release, on whatever thread, leaves such a slab to its pool as a spare, or frees it.
 //
-// I1  Pool and releasing threads meet in SlabHome only. It outlives the pool: the pool and each
-//     pooled slab count as one reference to it.
-// I2  Nobody waits there for a turn: who does not get the lock goes to malloc instead. (Only the
-//     pool's destructor waits, for a push of a few instructions.)
+// I1  Sources and releasing threads meet in SlabHome only. It lives as long as a source or a slab of it.
+// I2  No thread waits there to make or release a slab: without the lock it uses no spare.
 #pragma once
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <mutex>
 #include <utility>
 
 namespace pipit::net {
 
-struct Slab;
-
-// Where slabs of one pool are kept.
-struct SlabHome {
-  static constexpr uint32_t kKept = 16;
-
-  // False: free it yourself.
-  bool take_back(Slab* slab);
-  // Nothing kept, or somebody is at it: nullptr.
-  Slab* hand_out();
-
-  std::atomic<uint32_t> refs{1};
-  std::mutex mutex;  // guards the rest; see I2
-  bool closed = false;
-  uint32_t kept_count = 0;
-  Slab* kept[kKept];
-};
+struct SlabHome;
 
 // Bytes that lie elsewhere and live as long as a slab: the last release, on its thread, calls this.
 struct Foreign {
@@ -43,9 +25,10 @@ struct Foreign {
 
 struct Slab {
   std::atomic<uint32_t> refs;
-  uint32_t capacity;  // of bytes()
-  SlabHome* home;     // nullptr: of no pool
-  Foreign foreign;    // of no pool only
+  uint32_t capacity : 31;  // of bytes()
+  uint32_t mapped : 1;     // by map_pages()
+  SlabHome* home;          // nullptr: of no pool
+  Foreign foreign;         // of no pool only
   std::byte* bytes() { return reinterpret_cast<std::byte*>(this + 1); }
 };
 
@@ -90,20 +73,43 @@ class SlabRef {
   Slab* slab_ = nullptr;
 };
 
-// Makes slabs, on one thread; keeps up to SlabHome::kKept of the standard size. May die before its
-// slabs: those go to malloc then.
-class SlabPool {
+// A handle of a pool, for any thread. It may outlive the pool.
+class SlabSource {
+ public:
+  SlabSource() = default;  // of no pool: its slabs are those of make_slab()
+  SlabSource(const SlabSource& other);
+  SlabSource& operator=(const SlabSource&) = delete;
+  ~SlabSource();
+
+  // A slab with one reference.
+  SlabRef make(uint32_t capacity) const;
+  // The memory of all slabs of the pool, spares included, and one byte for each handle.
+  size_t bytes() const;
+
+ protected:
+  SlabHome* home_ = nullptr;
+};
+
+// Owns the spares. It may die before its slabs. One thread.
+class SlabPool : public SlabSource {
  public:
   static constexpr uint32_t kStandard = 64 * 1024;
+  static constexpr size_t kMaxSpare = 32 * 1024 * 1024;
+  static constexpr size_t kAlarmStep = 128 * 1024;
 
-  SlabPool();
+  // `max_spare`: bytes, of which at most kMaxSpare are used. make() sets `*alarm`, unless that is null, whenever bytes()
+  // grows beyond a multiple of kAlarmStep.
+  explicit SlabPool(size_t max_spare = kMaxSpare, bool* alarm = nullptr);
   SlabPool(const SlabPool&) = delete;
   ~SlabPool();
-  // A slab with one reference. Other sizes than the standard one are never kept.
+
   SlabRef make(uint32_t capacity = kStandard);
+  void free_spares() { free_spares(false); }
 
  private:
-  SlabHome* home_;
+  void free_spares(bool for_good);
+
+  bool* const alarm_;
 };
 
 // [any thread] A slab of no pool: `capacity` bytes of its own, and what goes with them.

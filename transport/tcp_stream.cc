@@ -83,7 +83,17 @@ size_t TcpStream::write(std::span<const iovec> parts) {
 size_t TcpStream::unsent_bytes() const { return fd_ >= 0 ? unconfirmed_bytes(fd_) : 0; }
 
 void TcpStream::keep_unsent_below(size_t bytes) {
+  if (max_unsent_ != 0 && (bytes == 0 || bytes > max_unsent_)) bytes = max_unsent_;
   if (fd_ >= 0) limit_unsent_bytes(fd_, bytes);
+}
+
+// A fixed receive buffer ends the kernel's tuning, and Linux allows no large one. With less than a segment of the loopback
+// device, transfers wait for timers.
+void TcpStream::limit_kernel_buffers(size_t bytes) {
+  constexpr size_t kLeastToReceive = 64 * 1024, kMostToReceive = 192 * 1024;
+  max_unsent_ = static_cast<uint32_t>(bytes);
+  keep_unsent_below(0);
+  if (bytes <= kMostToReceive) limit_unread_bytes(fd_, std::max(bytes, kLeastToReceive));
 }
 
 void TcpStream::close(uint16_t, std::string_view) {

@@ -5,6 +5,7 @@
 // After a failed write everything is taken and thrown away; on_end() tells of it in a later turn,
 // when what the peer had still sent is read.
 #pragma once
+#include <cstdint>
 #include <memory>
 
 #include "transport/byte_stream.h"
@@ -20,6 +21,9 @@ class TcpStream final : public ByteStream {
   // was read from the socket by somebody else and comes first.
   TcpStream(Loop& loop, int fd, PeerAddress peer, std::string read_already = {});
   ~TcpStream() override;
+
+  // Has the kernel hold about `bytes` that wait to be sent, and little that waits to be read. Bytes in flight are not limited.
+  void limit_kernel_buffers(size_t bytes);
 
   size_t write(std::span<const iovec> parts) override;
   size_t unsent_bytes() const override;
@@ -49,6 +53,7 @@ class TcpStream final : public ByteStream {
   bool want_write_ = false;
   bool input_ended_ = false;  // the peer may still read
   bool ended_ = false;
+  uint32_t max_unsent_ = 0;  // of limit_kernel_buffers(); 0: none
 };
 
 }  // namespace pipit::net

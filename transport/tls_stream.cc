@@ -83,12 +83,14 @@ class TlsStream::Impl final : public StreamHandler {
       : below_(std::move(below)),
         settings_(std::move(settings)),
         events_(std::move(events)),
+        counted_(settings_.scratch->user()),
         handshake_(std::make_shared<Handshake>()) {
     handshake_->stream = this;
   }
   Impl(std::unique_ptr<ByteStream> below, std::unique_ptr<TlsSession> session, std::string sealed,
        TlsScratch& scratch)
       : below_(std::move(below)),
+        counted_(scratch.user()),
         session_(std::move(session)),
         rest_(std::move(sealed)),
         state_(State::open) {
@@ -107,6 +109,7 @@ class TlsStream::Impl final : public StreamHandler {
   size_t write(std::span<const iovec> parts);
   bool begun() const { return begun_; }
   size_t held_bytes() const { return held_.size() - held_sent_; }
+  size_t buffer_bytes() const { return text_memory(held_) + text_memory(rest_); }
   size_t unsent_bytes() const { return below_->unsent_bytes(); }
   void keep_unsent_below(size_t bytes) { below_->keep_unsent_below(bytes); }
   void pause();
@@ -148,6 +151,7 @@ class TlsStream::Impl final : public StreamHandler {
   std::unique_ptr<ByteStream> below_;
   Settings settings_;
   Events events_;
+  const std::shared_ptr<char> counted_;  // TlsScratch::user()
   StreamHandler* handler_ = nullptr;
   std::shared_ptr<Handshake> handshake_;  // null once it is over
   std::unique_ptr<TlsSession> session_;
@@ -466,6 +470,7 @@ bool TlsStream::greet(std::string_view text) { return impl_->greet(text); }
 bool TlsStream::begun() const { return impl_->begun(); }
 size_t TlsStream::write(std::span<const iovec> parts) { return impl_->write(parts); }
 size_t TlsStream::held_bytes() const { return impl_->held_bytes(); }
+size_t TlsStream::buffer_bytes() const { return impl_->buffer_bytes(); }
 size_t TlsStream::unsent_bytes() const { return impl_->unsent_bytes(); }
 void TlsStream::keep_unsent_below(size_t bytes) { impl_->keep_unsent_below(bytes); }
 void TlsStream::pause_reading() { impl_->pause(); }

@@ -33,11 +33,16 @@ class TlsScratch {
     if (read_ == nullptr) read_.reset(new std::byte[kRead]);
     return {read_.get(), kRead};
   }
+  // Each stream holds a user().
+  const std::shared_ptr<char>& user() const { return user_; }
+  size_t streams() const { return static_cast<size_t>(user_.use_count()) - 1; }
+
   std::string plain;   // one record's worth, gathered
   std::string cipher;  // records on their way
 
  private:
   std::unique_ptr<std::byte[]> read_;
+  std::shared_ptr<char> user_ = std::make_shared<char>();
 };
 
 class TlsStream final : public ByteStream {
@@ -79,6 +84,7 @@ class TlsStream final : public ByteStream {
   // or the handshake fails.
   size_t write(std::span<const iovec> parts) override;
   size_t held_bytes() const override;
+  size_t buffer_bytes() const override;
   size_t unsent_bytes() const override;
   void keep_unsent_below(size_t bytes) override;
   void pause_reading() override;

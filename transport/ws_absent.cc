@@ -37,6 +37,7 @@ size_t WsStream::write(std::span<const iovec> parts) {
   return total;
 }
 size_t WsStream::held_bytes() const { return 0; }
+size_t WsStream::buffer_bytes() const { return 0; }
 size_t WsStream::unsent_bytes() const { return 0; }
 void WsStream::keep_unsent_below(size_t) {}
 void WsStream::pause_reading() {}

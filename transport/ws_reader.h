@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "transport/byte_stream.h"
+#include "transport/free_text.h"
 #include "transport/ws_frame.h"
 #include "transport/ws_scratch.h"
 #include "transport/ws_slow_lane.h"
@@ -58,10 +59,15 @@ class WsReader final : private WsSlowLane::Target {
   bool running() const { return running_; }
   // There is something to resume with.
   bool unfinished() const { return !backlog_.empty() || lane_ == Lane::unpack; }
+  size_t buffer_bytes() const {
+    return text_memory(backlog_) + packed_.capacity() + (inflater_ == nullptr ? 0 : kInflaterBytes);
+  }
   // Null: it has not ended.
   const End* end() const { return end_.get(); }
 
  private:
+  static constexpr size_t kInflaterBytes = 40 * 1024;
+
   enum class Lane : uint8_t { head, plain, packed, slow, control, unpack };
 
   bool going() const { return !paused_ && !stopped_ && !end_; }

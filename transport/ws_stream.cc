@@ -64,6 +64,9 @@ class WsStream::Impl final : public StreamHandler {
   bool compresses() const { return writer_.compresses(); }
   bool faulted() const { return reader_.end() && reader_.end()->fault; }
   size_t held_bytes() const { return writer_.held_bytes(); }
+  size_t buffer_bytes() const {
+    return writer_.buffer_bytes() + reader_.buffer_bytes() + below_->buffer_bytes();
+  }
   size_t unsent_bytes() const { return below_->unsent_bytes(); }
   void keep_unsent_below(size_t bytes) { below_->keep_unsent_below(bytes); }
   const PeerAddress& peer() const { return below_->peer(); }
@@ -299,6 +302,7 @@ WsStream::~WsStream() = default;
 
 size_t WsStream::write(std::span<const iovec> parts) { return impl_->write(parts); }
 size_t WsStream::held_bytes() const { return impl_->held_bytes(); }
+size_t WsStream::buffer_bytes() const { return impl_->buffer_bytes(); }
 size_t WsStream::unsent_bytes() const { return impl_->unsent_bytes(); }
 void WsStream::keep_unsent_below(size_t bytes) { impl_->keep_unsent_below(bytes); }
 void WsStream::pause_reading() { impl_->pause(); }

@@ -65,6 +65,7 @@ class WsStream final : public ByteStream {
 
   size_t write(std::span<const iovec> parts) override;
   size_t held_bytes() const override;
+  size_t buffer_bytes() const override;
   size_t unsent_bytes() const override;
   void keep_unsent_below(size_t bytes) override;
   void pause_reading() override;

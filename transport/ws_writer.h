@@ -14,6 +14,7 @@
 #include <string_view>
 
 #include "transport/byte_stream.h"
+#include "transport/free_text.h"
 #include "transport/platform/iovec.h"
 #include "transport/ws_scratch.h"
 
@@ -48,6 +49,7 @@ class WsWriter {
   // The last frame, with this payload, unless a data frame is half sent.
   void close(std::string_view payload);
   size_t held_bytes() const { return owed_.size() + control_.size(); }
+  size_t buffer_bytes() const { return text_memory(owed_); }
 
  private:
   struct Cursor;

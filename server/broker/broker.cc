@@ -10,6 +10,7 @@
 #include "pipit_config.h"
 #include "server/broker/domain_prefix.h"
 #include "server/broker/reactor.h"
+#include "server/config/config_memory.h"
 #include "server/config/reload_check.h"
 #include "server/crypto/identity.h"
 #include "server/https/host_port.h"
@@ -25,7 +26,7 @@ std::optional<nkey::KeyPair> new_key(nkey::Kind kind) {
 
 }  // namespace
 
-Broker::Broker(Options given, int64_t minute_ns)
+Broker::Broker(Options given, int64_t minute_ns, uint64_t inherited_memory_limit)
     : options(without_users(given)),
       server_key(new_key(nkey::Kind::server)),
       curve_key(new_key(nkey::Kind::curve)),
@@ -33,7 +34,7 @@ Broker::Broker(Options given, int64_t minute_ns)
       log(options),
       start_wall_ns(net::Loop::unix_ns()),
       wall_offset_ns(start_wall_ns - net::Loop::now_ns()),
-      memory(static_cast<uint64_t>(std::max<int64_t>(options.memory_limit, 0))),
+      memory(memory_limit_of(options, inherited_memory_limit)),
       accounts(epoch),
       permission_sets(std::make_shared<PermissionSets>()),
       health_minute_ns(minute_ns),

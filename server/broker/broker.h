@@ -35,7 +35,9 @@ class JetStream;
 }
 
 struct Broker {
-  explicit Broker(Options given, int64_t minute_ns = kHealthMinuteNs);
+  // `inherited_memory_limit` applies if Options::memory_limit is 0.
+  explicit Broker(Options given, int64_t minute_ns = kHealthMinuteNs,
+                  uint64_t inherited_memory_limit = 0);
 
   int64_t wall_ns(int64_t monotonic_ns) const { return monotonic_ns + wall_offset_ns; }
   // After the ports are known, before the threads run.
@@ -86,6 +88,7 @@ struct Broker {
   std::atomic<int64_t> connections{0};  // open, past the handshake
   std::atomic<int64_t> surplus{0};      // of them to be closed, as a reload has lowered the limit
   std::atomic<bool> lame_duck{false};
+  std::atomic<bool> memory_round{false};  // one is under way: see MemoryGuard
 
  private:
   void build_infos(Settings& settings) const;

@@ -30,9 +30,11 @@ bool is_of_link(const router::SubRef& ref) { return ref.import >= router::kByLin
 
 Delivery::Delivery(Reactor& reactor)
     : reactor_(reactor),
-      match_memory_(kMaxMatchMemory / std::max(reactor.broker().options.reactors, 1U)),
+      match_memory_(reactor.broker().memory.shares().part(32, kMaxMatchMemory) /
+                    std::max(reactor.broker().options.reactors, 1U)),
       domain_(domain_of(reactor.broker().options.jetstream)),
-      answers_(reactor.index(), reactor.random()) {}
+      answers_(reactor.index(), reactor.random()),
+      area_(reactor.slabs()) {}
 
 MailItem Delivery::mail(MailItem::Kind kind, const router::MatchResult& match,
                         const Parcel& parcel) {
@@ -104,6 +106,7 @@ router::CacheStats Delivery::cache_stats() const {
   reactor_.counters().count_fanout(match->plain.size());
   if (reactor_.mailbox().congested()) [[unlikely]]
     reactor_.hold_congested(publisher);
+  reactor_.memory().check(&publisher);
   if (!taken && publisher.no_responders() && !message.reply.empty()) [[unlikely]]
     answer_no_responders(publisher, message);
   busy_ = false;
@@ -200,6 +203,7 @@ void Delivery::publish_run(std::string_view to, Endpoint& publisher,
     reactor_.counters().count_fanout(match->plain.size());
   reactor_.mailbox().end_message();
   if (reactor_.mailbox().congested()) reactor_.hold_congested(publisher);
+  reactor_.memory().check(&publisher);
   busy_ = false;
 }
 
@@ -285,6 +289,7 @@ void Delivery::route(const router::MatchResult* match, std::string_view to, Acco
     taken = deliver_here(*match, here, picked_here_, parcel);
     reactor_.mailbox().end_message();
     if (publisher != nullptr && reactor_.mailbox().congested()) reactor_.hold_congested(*publisher);
+    reactor_.memory().check(publisher);
   } else if (publisher != nullptr && publisher->is_client()) {
     reactor_.counters().unheard.add(to, account.name, reactor_.now_ns());
   }
@@ -349,7 +354,10 @@ bool Delivery::to_plain(const router::MatchResult& match, const router::ReactorS
       reactor_.shared_text().begin(parcel.message))
     return to_many(match.plain_on(slice), parcel);
   bool delivered = false;
-  for (const router::SubRef& ref : match.plain_on(slice)) delivered |= to_one(ref, parcel);
+  for (const router::SubRef& ref : match.plain_on(slice)) {
+    delivered |= to_one(ref, parcel);
+    reactor_.memory().check();
+  }
   return delivered;
 }
 
@@ -358,6 +366,7 @@ bool Delivery::to_many(std::span<const router::SubRef> refs, const Parcel& parce
   SharedText& texts = reactor_.shared_text();
   bool delivered = false;
   for (const router::SubRef& ref : refs) {
+    reactor_.memory().check();
     Endpoint* const target = ref.import == 0 ? reactor_.at(ref.connection) : nullptr;
     if (target == nullptr) {
       delivered |= to_one(ref, parcel);

@@ -120,6 +120,8 @@ class Delivery {
   void handle(MailItem& item);
   // Frees the match caches of accounts without clients. Do not call it inside publish() or handle().
   void drop_idle_caches();
+  // Shrink it only while the delivery is not busy().
+  router::MatchMemory& match_memory() { return match_memory_; }
 
   // See MatchCache::expect_seldom().
   void expect_seldom(const Account& account, std::string_view subject) {

@@ -59,6 +59,7 @@ Endpoint::Endpoint(Reactor& reactor, uint32_t slot, uint64_t cid, WayIn way)
 
 Endpoint::~Endpoint() {
   reactor_.timers().cancel(stall_timer_);
+  if (holds_ != 0) reactor_.memory().count_paused(false);
   // The last client of an account has left, and so have its subscriptions.
   if (is_client() && account_->connections.load(std::memory_order_relaxed) == 0)
     account_->interest.forget_changes();
@@ -69,14 +70,19 @@ Origin Endpoint::origin() const { return {cid_, slot_, reactor_.index()}; }
 const net::PeerAddress& Endpoint::peer() const { return broker_.own_address; }
 
 void Endpoint::hold(uint16_t why) {
-  if (holds_ == 0) on_held();
+  if (holds_ == 0) {
+    reactor_.memory().count_paused(true);
+    on_held();
+  }
   holds_ |= why;
 }
 
 void Endpoint::release(uint16_t why) {
   if ((holds_ & why) == 0) return;
   holds_ &= static_cast<uint16_t>(~why);
-  if (holds_ == 0 && !closing_) on_released();
+  if (holds_ != 0) return;
+  reactor_.memory().count_paused(false);
+  if (!closing_) on_released();
 }
 
 void Endpoint::never_stall() { stalls_taken_ = kStalls; }
@@ -143,8 +149,13 @@ std::string Endpoint::subscribe(std::string_view subject, std::string_view group
   if (subject.size() > Subscriptions::kMaxText || group.size() > Subscriptions::kMaxText ||
       sid.size() > Subscriptions::kMaxText || !proto::is_valid_subject(subject))
     return std::string(proto::err::kInvalidSubject);
+  // A client that was let in can always make requests.
+  constexpr size_t kGrantedSubscriptions = 2;
+  if (by_wire && subscriptions_.size() >= kGrantedSubscriptions && !reactor_.memory().admits())
+    return std::string(proto::err::kNoMemoryForSubscription);
   const SubscriptionRecord& sub =
       subscriptions_.add(subject, group, sid, reactor_.next_generation());
+  reactor_.memory().count_subscription(sub, true);
   filtered_ |= access_ != nullptr && access_->rights().overlaps_deny(subject, queue);
   listen(*account_, subject, sub, true, 0);
   if (const StreamImports* const imports = reactor_.delivery().imports(*account_)) [[unlikely]]
@@ -293,6 +304,7 @@ void Endpoint::remove_subscription(SubscriptionRecord& sub) {
     for (const StreamRoute& route : imports->routes()) listen_abroad(route, sub, false);
   reactor_.delivery().stopped_listening(*account_, sub.subject());
   on_removed(sub);
+  reactor_.memory().count_subscription(sub, false);
   subscriptions_.remove(sub);
 }
 

@@ -68,6 +68,17 @@ enum class Delivered : uint8_t {
   link_full,
 };
 
+// The messages that wait for one client, or that it has begun to send.
+struct ClientBacklog {
+  static constexpr size_t kLeast = 4096;  // less is not worth closing a client
+
+  size_t bytes = 0;
+  int64_t idle_ns = 0;  // since the client last took or sent some of them
+
+  // High for a client that holds much and reads little.
+  uint64_t weight() const { return bytes * (static_cast<uint64_t>(idle_ns / kNsPerMs) + 1); }
+};
+
 // The beginning of a line of the log about a connection: "203.0.113.7/127.0.0.1:4711 - wid:7 - ". `info` may be null.
 std::string log_prefix(const net::PeerAddress& peer, const PeerInfo* info, WayIn way, uint64_t cid);
 
@@ -134,6 +145,10 @@ class Endpoint {
   void count_dropped(uint64_t messages);
   // Closes a client on a socket, and says that there are too many. False: it is none, and stays.
   virtual bool close_as_surplus() { return false; }
+  // For MemoryGuard. The server's own endpoints have no backlog, and so are never closed.
+  virtual ClientBacklog backlog() const { return {}; }
+  virtual void count_buffers() {}  // calls MemoryGuard::charge()
+  void close_for_memory() { slow_consumer(proto::CloseReason::slow_consumer_pending); }
 
   uint64_t cid() const { return cid_; }
   // As people see it: in monitoring, in events and in the log.
@@ -196,6 +211,7 @@ class Endpoint {
   // Queue groups of this name belong to the server.
   static constexpr std::string_view kSystemQueue = "_sys_";
 
+  uint32_t charged_bytes = 0;  // of MemoryGuard::charge()
   // The dirty list's mark.
   bool dirty = false;
 

@@ -25,6 +25,7 @@ Reactor::Reactor(Broker& broker, uint16_t index, uint32_t reactors, std::functio
       tracing_(broker.log.trace()),
       clock_(clock),
       now_ns_(clock()),
+      memory_(*this, broker.memory, reactors),
       random_(random),
       mailbox_(index, reactors, std::move(wake), mail_capacity),
       delivery_(*this),
@@ -86,7 +87,7 @@ void Reactor::add(std::unique_ptr<Endpoint> endpoint) {
   cids_.resize(slots_.size());
   cids_[endpoint->slot()] = endpoint->cid();
   slots_[endpoint->slot()] = std::move(endpoint);
-  ++open_;
+  memory_.count_connections(++open_);
 }
 
 void Reactor::turn() {
@@ -99,9 +100,10 @@ void Reactor::turn() {
   timers_.run(now_ns_);
   if (local_clients_ != nullptr) local_clients_->turn();
   for (Endpoint* worker : workers_) worker->work();
+  memory_.turn(now_ns_);
   // Publishing before flushing: a PONG must not leave while what came before it is still staged.
   mailbox_.publish();
-  if (!congested_.empty() && !mailbox_.congested()) resume_congested();
+  if (may_resume()) resume_congested();
   flush_dirty();
   if (!events_.empty()) {
     const CallbackScope scope;
@@ -125,7 +127,7 @@ void Reactor::clear_graveyard() {
       if (!endpoint.is_client()) --own_;
       slots_[slot].reset();
       free_slots_.push_back(slot);
-      --open_;
+      memory_.count_connections(--open_);
     } else {
       waiting.push_back(slot);
     }
@@ -139,9 +141,18 @@ void Reactor::flush_dirty() {
     for (Endpoint* endpoint : flushing_) {
       endpoint->dirty = false;
       endpoint->flush();
+      memory_.check();
     }
     flushing_.clear();
   }
+}
+
+// A link may be collecting the subscriptions of the message under way. The list may grow meanwhile.
+void Reactor::flush_clients_early() {
+  for (const std::vector<Endpoint*>* list : {&flushing_, &dirty_})
+    for (size_t i = 0; i < list->size(); ++i)
+      if (Endpoint& each = *(*list)[i]; each.dirty && each.is_client() && each.way() != kInProcess)
+        each.flush();
 }
 
 void Reactor::hold_congested(Endpoint& endpoint) {
@@ -170,7 +181,7 @@ bool Reactor::prepare_sleep() {
                   [](const Endpoint* worker) { return worker->busy(); }))
     return false;
   // There is room again since this turn looked: nobody else will wake us for that.
-  if (!congested_.empty() && !mailbox_.congested()) return false;
+  if (may_resume()) return false;
   if (!mailbox_.prepare_sleep()) return false;
   if (!doorbell_->prepare_sleep()) {
     mailbox_.woke();
@@ -237,7 +248,9 @@ void Reactor::remember_closed(const Endpoint& endpoint) {
   // The list of a connection with very many subscriptions would outweigh everything else here.
   closed_.push_back(endpoint.snapshot(endpoint.subscription_count() <= 256));
   closed_bytes_ += closed_.back().bytes();
-  while (closed_.size() > max || closed_bytes_ > kClosedBytes) {
+  const uint64_t reactors = std::max(broker_.options.reactors, 1U);
+  const uint64_t max_bytes = broker_.memory.shares().part(64, kClosedBytes * reactors) / reactors;
+  while (closed_.size() > max || closed_bytes_ > max_bytes) {
     closed_bytes_ -= closed_.front().bytes();
     closed_.pop_front();
   }

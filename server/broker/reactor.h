@@ -20,6 +20,7 @@
 #include "server/broker/endpoint.h"
 #include "server/broker/event_queue.h"
 #include "server/broker/extensions.h"
+#include "server/broker/memory_guard.h"
 #include "server/broker/settings.h"
 #include "server/broker/stats.h"
 #include "server/buffers/inbound.h"
@@ -134,6 +135,8 @@ class Reactor {
     endpoint.dirty = true;
     dirty_.push_back(&endpoint);
   }
+  // Writes what waits for clients on sockets before the turn ends. May be called inside a delivery.
+  void flush_clients_early();
   void hold_congested(Endpoint& endpoint);
   // More is published to streams than the disk has taken.
   bool disk_is_behind() const;
@@ -192,6 +195,8 @@ class Reactor {
     return observer != nullptr && observer->observes(account) ? observer : nullptr;
   }
   net::TimerHeap& timers() { return timers_; }
+  MemoryGuard& memory() { return memory_; }
+  net::SlabPool& slabs() { return memory_.slabs(); }
   ChunkPool& chunks() { return chunks_; }
   SharedText& shared_text() { return shared_text_; }
   ReadArea& read_area() { return read_area_; }
@@ -203,6 +208,9 @@ class Reactor {
   void wake_up();
   void flush_dirty();
   void clear_graveyard();
+  bool may_resume() const {
+    return !congested_.empty() && !mailbox_.congested() && !memory_.pauses_publishers();
+  }
   void resume_congested();
   void on_lame_duck_timer();
   void close_surplus();
@@ -215,11 +223,11 @@ class Reactor {
   int64_t now_ns_;
   uint32_t generation_ = 0;
   bool asleep_ = true;  // and so not in the epoch, until the first turn
-  net::SlabPool slabs_;
-  ReadArea read_area_{slabs_};
-  SharedText shared_text_{slabs_};
-  ChunkPool chunks_;
   net::TimerHeap timers_;
+  MemoryGuard memory_;
+  ReadArea read_area_{slabs()};
+  SharedText shared_text_{slabs()};
+  ChunkPool chunks_{&slabs()};
   Random random_;
   PermissionCache verdicts_;
   Mailbox mailbox_;
@@ -227,7 +235,7 @@ class Reactor {
   Delivery delivery_;
   std::unique_ptr<InterestObserver> interest_observer_;
   const std::shared_ptr<Doorbell> doorbell_;
-  ComposeArea compose_area_;
+  ComposeArea compose_area_{slabs()};
   std::unique_ptr<LocalClients> local_clients_;
   EventQueue events_;
   std::vector<std::unique_ptr<Endpoint>> slots_;
@@ -237,7 +245,7 @@ class Reactor {
   std::vector<Endpoint*> dirty_, flushing_;
   std::vector<Origin> congested_;
   std::vector<uint32_t> graveyard_;
-  std::deque<ConnectionSnapshot> closed_;  // the latest: max_closed_clients, kClosedBytes
+  std::deque<ConnectionSnapshot> closed_;  // the latest: max_closed_clients, and a limit of bytes
   size_t closed_bytes_ = 0;
   size_t open_ = 0, own_ = 0;
   MemberTimer<Reactor> lame_duck_timer_;

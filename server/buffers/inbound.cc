@@ -1,5 +1,6 @@
 #include "server/buffers/inbound.h"
 
+#include <algorithm>
 #include <cstring>
 
 namespace pipit {
@@ -10,10 +11,11 @@ void Inbound::restore(ReadArea& area) {
   tail_.reset();
 }
 
-std::span<std::byte> Inbound::alloc(ReadArea& area) {
+std::span<std::byte> Inbound::alloc(ReadArea& area, size_t most) {
   if (!large_) restore(area);
   const net::SlabRef& target = slab();
-  return {target.bytes() + size_, target.capacity() - size_};
+  const size_t room = target.capacity() - size_;
+  return {target.bytes() + size_, large_ ? room : std::min(room, most)};
 }
 
 std::string_view Inbound::filled(size_t n) {

@@ -6,6 +6,7 @@
 // where they stay. An idle connection owns nothing.
 #pragma once
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <span>
 #include <string_view>
@@ -36,8 +37,8 @@ class ReadArea {
 
 class Inbound {
  public:
-  // Room for the next read.
-  std::span<std::byte> alloc(ReadArea& area);
+  // Room for the next read: at most `most` bytes, unless they belong to a large operation.
+  std::span<std::byte> alloc(ReadArea& area, size_t most = SIZE_MAX);
   // Everything unparsed, after a read of `n` bytes into alloc()'s span.
   std::string_view filled(size_t n);
   // Everything unparsed, without a read: parsing goes on after a pause.
@@ -48,6 +49,9 @@ class Inbound {
   // whose payload is not complete, else 0; checked against max_payload, as a slab of that size may be made.
   void keep(std::string_view rest, size_t operation_size, ReadArea& area);
   void clear();
+  // The memory that it holds between reads, outside of slabs and in a slab of its own.
+  size_t tail_bytes() const { return tail_ == nullptr ? 0 : size_; }
+  size_t slab_bytes() const { return large_ ? large_.capacity() : 0; }
 
  private:
   // From this size on an incomplete operation gets its own slab.

@@ -1,16 +1,22 @@
 #include "server/buffers/outbound.h"
 
 #include <algorithm>
-#include <cstdlib>
 #include <cstring>
 #include <new>
 #include <utility>
 
 namespace pipit {
+namespace {
 
-ChunkPool::~ChunkPool() {
-  for (Chunk* chunk : kept_)
-    while (chunk != nullptr) std::free(std::exchange(chunk, chunk->next));
+void free_chunk(Chunk* chunk) { net::SlabRef(reinterpret_cast<net::Slab*>(chunk) - 1).reset(); }
+
+}  // namespace
+
+void ChunkPool::free_kept() {
+  for (Chunk*& chunk : kept_)
+    while (chunk != nullptr) free_chunk(std::exchange(chunk, chunk->next));
+  count_ = {};
+  queues_.clear();
 }
 
 Chunk* ChunkPool::take(size_t at_least, uint8_t size_class) {
@@ -22,9 +28,10 @@ Chunk* ChunkPool::take(size_t at_least, uint8_t size_class) {
     return chunk;
   }
   const size_t capacity = size_class < kOdd ? kCapacity[size_class] : at_least;
-  void* memory = std::malloc(sizeof(Chunk) + capacity);
-  if (memory == nullptr) std::abort();
-  return new (memory) Chunk{nullptr, static_cast<uint32_t>(capacity), 0, 0, size_class};
+  const auto size = static_cast<uint32_t>(sizeof(Chunk) + capacity);
+  net::SlabRef slab = slabs_ == nullptr ? net::make_slab(size) : slabs_->make(size);
+  return new (slab.detach()->bytes())
+      Chunk{nullptr, static_cast<uint32_t>(capacity), 0, 0, size_class};
 }
 
 void ChunkPool::give(Chunk* chunk) {
@@ -33,7 +40,7 @@ void ChunkPool::give(Chunk* chunk) {
     chunk->next = std::exchange(kept_[c], chunk);
     ++count_[c];
   } else {
-    std::free(chunk);
+    free_chunk(chunk);
   }
 }
 

@@ -77,23 +77,27 @@ struct OutboundQueue {
   uint8_t size_class = 0;
 };
 
-// A reactor's stock of empty chunks and queues. Bounded; what is over goes to malloc.
+// A reactor's stock of empty chunks and queues, which is bounded. Each chunk fills a slab.
 class ChunkPool {
  public:
-  ChunkPool() = default;
-  ~ChunkPool();
+  // `slabs` outlives it. Null: the slabs are of no pool.
+  explicit ChunkPool(net::SlabPool* slabs = nullptr) : slabs_(slabs) {}
+  ~ChunkPool() { free_kept(); }
   ChunkPool(const ChunkPool&) = delete;
   Chunk* take(size_t at_least, uint8_t size_class);
   void give(Chunk* chunk);
+  void free_kept();
   std::unique_ptr<OutboundQueue> take_queue();
   void give_queue(std::unique_ptr<OutboundQueue> queue);
 
-  static constexpr std::array<uint32_t, 3> kCapacity = {1024, 8 * 1024, 64 * 1024};
+  static constexpr std::array<uint32_t, 3> kCapacity = {1024, 8 * 1024,
+                                                        net::SlabPool::kStandard - sizeof(Chunk)};
   static constexpr std::array<uint32_t, 3> kKept = {256, 64, 16};
   static constexpr uint8_t kOdd = 3;  // size class of a chunk made to measure
   static constexpr size_t kQueuesKept = 256;
 
  private:
+  net::SlabPool* const slabs_;
   std::array<Chunk*, 3> kept_{};
   std::array<uint32_t, 3> count_{};
   std::vector<std::unique_ptr<OutboundQueue>> queues_;
@@ -107,6 +111,10 @@ class Outbound {
 
   size_t pending() const { return pending_; }
   bool empty() const { return pending_ == 0; }
+  // The memory of its list of parts, which lies in no slab.
+  size_t list_bytes() const {
+    return queue_ == nullptr ? 0 : queue_->parts.capacity() * sizeof(OutboundPart);
+  }
   // Remembers what is pending, however small it gets by compression.
   void mark() {
     if (queue_ != nullptr) queue_->marked = pending_;

@@ -27,7 +27,7 @@ proto::Message Outgoing::write(TextCursor& at, bool apart) const {
 char* ComposeArea::room(size_t size, bool keep) {
   if (slab_ && !keep && slab_.unique()) used_ = 0;
   if (!slab_ || kCapacity - used_ < size) {
-    slab_ = net::make_slab(kCapacity);
+    slab_ = slabs_.make(kCapacity);
     used_ = 0;
   }
   char* const begin = reinterpret_cast<char*>(slab_.bytes()) + used_;
@@ -43,7 +43,7 @@ Composed compose(const Outgoing& out, ComposeArea& area, bool keep) {
     const auto [release, context] = out.owned->detach();
     composed.own = net::make_slab(static_cast<uint32_t>(size), {release, context});
   } else if (!ComposeArea::fits(size)) {
-    composed.own = net::make_slab(static_cast<uint32_t>(size));
+    composed.own = area.slabs().make(static_cast<uint32_t>(size));
   }
   TextCursor at{composed.own ? reinterpret_cast<char*>(composed.own.bytes())
                              : area.room(size, keep)};

@@ -36,12 +36,17 @@ class ComposeArea {
  public:
   static constexpr uint32_t kCapacity = 32 * 1024;
 
+  ComposeArea() = default;
+  // The memory of its messages counts as that of `slabs`.
+  explicit ComposeArea(const net::SlabSource& slabs) : slabs_(slabs) {}
   // `keep`: what was composed before is still needed, though nobody may hold a count of it.
   char* room(size_t size, bool keep);
   const net::SlabRef& slab() const { return slab_; }
+  const net::SlabSource& slabs() const { return slabs_; }
   static bool fits(size_t size) { return size <= kCapacity / 4; }
 
  private:
+  net::SlabSource slabs_;
   net::SlabRef slab_;
   uint32_t used_ = 0;
 };

@@ -94,7 +94,8 @@ class CallQueue {
     over,  // nothing was added; the queue is sealed
   };
 
-  explicit CallQueue(const ClientLimits& limits) : limits_(limits) {}
+  CallQueue(const ClientLimits& limits, const net::SlabSource& slabs)
+      : limits_(limits), area_(slabs) {}
   ~CallQueue() { delete queue_.load(std::memory_order_acquire); }
   CallQueue(const CallQueue&) = delete;
 

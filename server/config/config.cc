@@ -18,6 +18,7 @@
 #include "server/config/config_jetstream.h"
 #include "server/config/config_leafnodes.h"
 #include "server/config/config_listeners.h"
+#include "server/config/config_memory.h"
 #include "server/config/config_mqtt.h"
 #include "server/config/config_openid.h"
 #include "server/config/config_operator.h"
@@ -422,6 +423,8 @@ void validate(const Options& options, ConfigFaults& faults) {
     fault(at(options.reactors),
           "on a host's loop there is one reactor, not " + std::to_string(options.reactors));
   for (std::string& text : left_out(options)) faults.errors.push_back(std::move(text));
+  if (const std::string text = memory_misfit(options, memory_limit_of(options, 0)); !text.empty())
+    fault(at(options.memory_limit), text);
   validate_authorization(options, faults);
   validate_passwords(options, faults);
   validate_accounts(options, faults);

@@ -54,6 +54,7 @@ class Session final : public net::ByteStream,
   // ByteStream, for the Connection
   size_t write(std::span<const iovec> parts) override;
   size_t held_bytes() const override { return out_.size(); }
+  size_t buffer_bytes() const override;
   size_t unsent_bytes() const override { return below_ == nullptr ? 0 : below_->unsent_bytes(); }
   void keep_unsent_below(size_t bytes) override {
     if (below_ != nullptr) below_->keep_unsent_below(bytes);

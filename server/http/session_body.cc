@@ -23,6 +23,13 @@ int64_t Session::max_payload() const {
   return max < 0 ? proto::kMaxSize : max;
 }
 
+size_t Session::buffer_bytes() const {
+  size_t bytes = below_ == nullptr ? 0 : below_->buffer_bytes();
+  for (const std::string* text : {&in_, &out_, &told_, &collected_})
+    bytes += net::text_memory(*text);
+  return bytes;
+}
+
 bool Session::is_too_large(uint64_t body_size) const {
   return body_size + request_.headers.size() > static_cast<uint64_t>(max_payload());
 }
@@ -82,7 +89,7 @@ void Session::judge_collected() {
     keeps_alive_ = false;
     return body_.fault().empty() ? refuse(413, size_fault()) : refuse(400, body_.fault());
   }
-  if (!body_.complete()) return;
+  if (!body_.complete()) return client_->count_buffers();
   client_->admission().book_bytes(collected_.size());
   begin_publish(collected_.size());
   tell(std::exchange(collected_, {}));

@@ -64,10 +64,12 @@ void Admission::open() {
   apply_account_limits();
   client_.greet();
   apply_rates();
-  if (has_room)
-    refuse_full_address();
-  else
+  if (!has_room)
     client_.close_as_surplus();
+  else if (client_.is_client() && !reactor().memory().admits())
+    client_.reject(CloseReason::max_connections, proto::err::kNoMemoryForConnection);
+  else
+    refuse_full_address();
 }
 
 void Admission::stop() {

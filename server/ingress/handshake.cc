@@ -94,8 +94,15 @@ void Handshake::start_websocket(const net::WsHandshakeRules& rules) {
   stream_->start(this);
 }
 
-// A handshake is expensive. An address that goes on connecting after it was refused gets none.
+// A handshake is expensive. An address that goes on connecting after it was refused gets none. At the memory limit
+// only a few clients get one, and with it the reason for their refusal.
 bool Handshake::refuse_flood() {
+  constexpr size_t kHandshakesAtLimit = 8;
+  ingress_.count_tls(reactor_);
+  if (ingress_.handshakes() > kHandshakesAtLimit && !reactor_.memory().admits()) {
+    fail(proto::CloseReason::max_connections);
+    return true;
+  }
   if (address_.excess(reactor_) <= 1) return false;
   log(LogLevel::warning, address_.count_limit(reactor_, AbuseGuard::Limit::connections));
   fail(proto::CloseReason::address_limit);

@@ -1,11 +1,13 @@
 #include "server/ingress/ingress.h"
 
+#include <algorithm>
 #include <string>
 
 #include "protocol/limits.h"
 #include "protocol/to_size.h"
 #include "server/config/config.h"
 #include "server/ingress/handshake.h"
+#include "server/memory/shares.h"
 
 namespace pipit {
 
@@ -85,6 +87,12 @@ const net::WsHandshakeRules& Ingress::websocket_rules(const Options& options, Wa
 void Ingress::follow_max_payload(const Settings& now) {
   const int64_t max = now.options.max_payload;
   ws_max_message_ = to_size(max < 0 ? proto::kMaxSize : max);
+}
+
+void Ingress::count_tls(Reactor& reactor) const {
+  const size_t streams = tls_scratch_.streams();
+  reactor.memory().count_tls(
+      to_size(streams * kMemoryOfTls + std::min(handshakes_, streams) * kMemoryOfTlsHandshake));
 }
 
 void Ingress::end_turn(const Settings& now) {

@@ -43,6 +43,8 @@ class Ingress {
 
   // Call it after each turn of the reactor.
   void end_turn(const Settings& now);
+  // Reports the memory of TLS to the reactor.
+  void count_tls(Reactor& reactor) const;
   size_t handshakes() const { return handshakes_; }  // under way
   net::TlsScratch& tls_scratch() { return tls_scratch_; }
   const net::WsScratch& websocket_scratch() const { return ws_scratch_; }

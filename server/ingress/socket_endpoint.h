@@ -7,11 +7,13 @@
 //
 // P may also replace the functions in the section "Defaults". `Out` is the buffer of pending bytes.
 #pragma once
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <span>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 
 #include "protocol/errors.h"
@@ -37,6 +39,7 @@ class SocketEndpoint : public RemoteEndpoint {
   ~SocketEndpoint() override {
     reactor_.timers().cancel(write_timer_);
     outbound_.clear(reactor_.chunks());
+    if (charged_bytes != 0) reactor_.memory().charge(*this, 0);
   }
 
   bool may_parse() const { return !closing_ && !held(); }
@@ -57,7 +60,9 @@ class SocketEndpoint : public RemoteEndpoint {
   void write_pending() {
     // A PONG may be among them: the messages that came before it must be on their way to other reactors first.
     reactor_.mailbox().publish();
+    if (!blocked_) taken_ns_ = reactor_.now_ns();
     blocked_ = !outbound_.flush(*stream_, reactor_.chunks());
+    count_buffers();
     if (closing_) return;
     if (blocked_)
       self().watch_write();
@@ -83,10 +88,25 @@ class SocketEndpoint : public RemoteEndpoint {
   int64_t stays_open_ns() const { return 0; }
   // The stream is closed.
   void on_hang_up() {}
+  // The memory of further messages that wait in P, unless P reports it.
+  size_t queued_bytes() const { return 0; }
 
   // Endpoint
   size_t pending_bytes() const override {
     return outbound_.pending() + (finished_ ? 0 : stream_->held_bytes());
+  }
+  void count_buffers() final {
+    if (reactor_.memory().has_limit()) [[unlikely]]
+      charge_buffers();
+  }
+  ClientBacklog backlog() const final {
+    const size_t bytes = std::max<size_t>(pending_bytes(), charged_bytes) + inbound_.slab_bytes();
+    // A few bytes may keep a whole slab alive.
+    if (blocked_ && !closing_)
+      return {bytes + ClientBacklog::kLeast, reactor_.now_ns() - taken_ns_};
+    const bool is_sending = inbound_.slab_bytes() + inbound_.tail_bytes() > 0;
+    const int64_t since_ns = is_sending ? last_read_ns_ : std::max(last_read_ns_, taken_ns_);
+    return {bytes, held() ? 0 : reactor_.now_ns() - since_ns};
   }
   // StreamHandler
   void on_end(int sys_errno, uint16_t code, std::string_view why) override {
@@ -108,6 +128,7 @@ class SocketEndpoint : public RemoteEndpoint {
   Inbound inbound_;
   Out outbound_;
   int64_t last_read_ns_;  // of any bytes
+  int64_t taken_ns_ = 0;  // when the stream last took bytes, while blocked_
   bool blocked_ = false;  // the stream took less than all
   bool compresses_;       // the stream does
 
@@ -134,7 +155,7 @@ class SocketEndpoint : public RemoteEndpoint {
   // StreamHandler
   std::span<std::byte> on_alloc() final {
     reactor_.awake();
-    return inbound_.alloc(reactor_.read_area());
+    return inbound_.alloc(reactor_.read_area(), reactor_.memory().read_size());
   }
   void on_read(size_t n) final {
     // The client may have seen effects of messages that still wait here for others.
@@ -146,6 +167,8 @@ class SocketEndpoint : public RemoteEndpoint {
     process(bytes);
     if (traffic_.in_msgs != had) last_activity_ns_ = last_read_ns_;
     if (compresses_) let_others_read(n);
+    if (charged_bytes > inbound_.tail_bytes()) reactor_.memory().count_again(*this);
+    reactor_.memory().check(this);
   }
   void on_writable() final {
     reactor_.awake();
@@ -186,6 +209,12 @@ class SocketEndpoint : public RemoteEndpoint {
       inbound_.clear();
     else
       inbound_.keep(bytes, operation_size, reactor_.read_area());
+    count_buffers();
+  }
+  [[gnu::noinline]] void charge_buffers() {
+    size_t bytes = inbound_.tail_bytes() + self().queued_bytes();
+    if constexpr (std::is_same_v<Out, Outbound>) bytes += outbound_.list_bytes();
+    reactor_.memory().charge(*this, bytes + (finished_ ? 0 : stream_->buffer_bytes()));
   }
   // The stream's own limit for a turn counts compressed bytes, which may become a thousand times as many.
   void let_others_read(size_t n) {

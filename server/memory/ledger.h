@@ -8,9 +8,13 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "jetstream/store/memory_use.h"
+#include "server/memory/shares.h"
+#include "transport/slab.h"
 
 namespace pipit {
 
@@ -35,6 +39,8 @@ inline constexpr size_t kMemoryKinds = static_cast<size_t>(MemoryKind::other) + 
 
 // The name of the enumerator, for JSON keys and labels of metrics.
 std::string_view name_of(MemoryKind kind);
+// "12.5 MB"
+std::string megabytes_text(uint64_t bytes);
 
 struct MemorySnapshot {
   uint64_t limit = 0;                          // 0: none
@@ -69,11 +75,34 @@ class MemoryLedger {
   }
   MemorySnapshot snapshot() const;
 
+  // The rest is for the parts that keep the limit.
+  MemoryShares shares() const { return {limit()}; }
+  // Counts the slabs of a pool as buffers. Call it before other threads use the ledger.
+  void add_slabs(const net::SlabSource& slabs) { slabs_.push_back(slabs); }
+  // Sets MemoryKind::other to a measured size, but to at least kMemoryAtRest.
+  void set_unreported(int64_t bytes);
+  MemoryPressure update_pressure();
+  // With a limit: by how many bytes buffers exceed what it leaves them. Negative: they have room.
+  int64_t excess() const;
+  // With a limit: whether there is room for more connections and subscriptions.
+  bool admits_clients() const;
+  // For MemorySnapshot. True: the limit was not reached in the minute before.
+  bool note_reached(int64_t unix_ns);
+  void count_closed_client() { closed_clients_.fetch_add(1, std::memory_order_relaxed); }
+  void count_refusal() { refusals_.fetch_add(1, std::memory_order_relaxed); }
+
  private:
   std::atomic<int64_t>& gauge(MemoryKind kind) const;
+  uint64_t bytes_of(MemoryKind kind) const;
+  // Of all kinds except buffers.
+  uint64_t firm_bytes() const;
 
   const std::shared_ptr<js::store::MemoryUse> use_;
   mutable std::array<std::atomic<int64_t>, kMemoryKinds> gauges_{};  // of the kinds that use_ lacks
+  std::vector<net::SlabSource> slabs_;
+  std::atomic<int64_t> reached_ns_{0};
+  std::atomic<uint64_t> largest_{0};  // its bytes, times kMemoryKinds, plus its kind
+  std::atomic<uint64_t> closed_clients_{0}, refusals_{0};
 };
 
 // The bytes of one holder. The ledger has them rounded up, by at most two steps, and is touched only when they have

@@ -218,8 +218,10 @@ bool Connection::send_no_responders(const router::SubRef& ref, const proto::Mess
 }
 
 size_t Connection::pending_bytes() const {
-  return SocketEndpoint::pending_bytes() + (late_ == nullptr ? 0 : late_->messages.bytes());
+  return SocketEndpoint::pending_bytes() + queued_bytes();
 }
+
+size_t Connection::queued_bytes() const { return late_ == nullptr ? 0 : late_->messages.bytes(); }
 
 void Connection::say_ok() {
   if (reactor_.tracing()) [[unlikely]]

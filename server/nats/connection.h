@@ -51,6 +51,7 @@ class Connection final : public SocketEndpoint<Connection> {
   void before_close();
   void on_room();
   void on_write_deadline();
+  size_t queued_bytes() const;
 
   // connection_verbs.cc
   void handle(proto::Event event);
@@ -141,8 +142,7 @@ class Connection final : public SocketEndpoint<Connection> {
   proto::Parser parser_;
   MemberTimer<Connection> liveness_timer_;
   int64_t last_ping_ns_ = 0;
-  int64_t taken_ns_ = 0;       // when the client last took bytes, while blocked_
-  size_t unsent_ = 0;          // ByteStream::unsent_bytes() at that time
+  size_t unsent_ = 0;          // ByteStream::unsent_bytes() at taken_ns_
   uint64_t flushed_msgs_ = 0;  // of traffic_.out_msgs
   // With more bytes pending, deliver() looks closer: three quarters of max_pending, or 0 while late_ may be needed.
   size_t unjudged_max_ = 0;

@@ -74,6 +74,7 @@ bool Connection::keep_late(const router::SubRef& ref, const SubscriptionRecord& 
   }
   if (const uint64_t dropped = late.take_dropped(); dropped > 0) count_dropped(dropped);
   await_receipt();
+  count_buffers();
   return true;
 }
 
@@ -116,6 +117,7 @@ void Connection::send_late_until(bool (Connection::*has_enough)() const) {
   late_->catching_up = false;
   if (!late.empty()) await_receipt();
   renew_unjudged();
+  count_buffers();
 }
 
 }  // namespace pipit

@@ -1,7 +1,7 @@
 # What only a process of its own needs: flags, signals, log files. It is not part of libpipit.
 subdir('platform')
-sources = files('cpu_count.cc', 'flags.cc', 'log_file.cc', 'log_output.cc', 'ports_file.cc', 'reload.cc',
-  'run.cc')
+sources = files('cpu_count.cc', 'flags.cc', 'heap_watch.cc', 'log_file.cc', 'log_output.cc', 'ports_file.cc',
+  'reload.cc', 'run.cc')
 if get_option('jetstream')
   sources += files('check_store.cc', 'earlier_copy.cc', 'encrypted_files.cc', 'import_accounts.cc',
     'import_store.cc', 'nats_store.cc', 'store_secrets.cc')

@@ -19,6 +19,7 @@
 #include "server/accounts/password_hash.h"
 #include "server/broker/settings.h"
 #include "server/config/config_listeners.h"
+#include "server/config/config_memory.h"
 #include "server/config/config_origins.h"
 #include "server/https/host_port.h"
 #include "server/ingress/listener.h"
@@ -26,6 +27,7 @@
 #include "server/process/cpu_count.h"
 #include "server/process/export_backup.h"
 #include "server/process/flags.h"
+#include "server/process/heap_watch.h"
 #include "server/process/import_store.h"
 #include "server/process/log_file.h"
 #include "server/process/log_output.h"
@@ -298,7 +300,9 @@ void change_files(const ProcessOptions& was, const ProcessOptions& now, LogFile&
 // Runs until a signal ends it.
 int serve(Options options, ProcessOptions process, const Flags& flags,
           const std::vector<std::string>& notices, const std::string& program,
-          int64_t health_minute_ns) {
+          int64_t health_minute_ns, uint64_t inherited_limit) {
+  const uint64_t memory_limit = memory_limit_of(options, inherited_limit);
+  tune_allocator(memory_limit);
   LogFile log(log_settings(process));
   const Say say = [&log](LogLevel level, const std::string& text) { log.write(level, text); };
   std::optional<StartSignals> start_signals(std::in_place, [&](const char* name) {
@@ -341,8 +345,11 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
   say(LogLevel::info, "Starting " + program);
   say(LogLevel::info, "  Version:  " PIPIT_NATS_VERSION " (pipit " PIPIT_VERSION ")");
   say(LogLevel::info, "  Git:      [not set]");
+  if (memory_limit != 0)
+    say(LogLevel::info, "  Memory:   at most " + megabytes_text(memory_limit) +
+                            (shown.memory_limit == 0 ? ", by the control group" : ""));
   for (const std::string& text : notices) say(LogLevel::warning, text);
-  auto created = Server::Impl::create(std::move(options), health_minute_ns);
+  auto created = Server::Impl::create(std::move(options), health_minute_ns, inherited_limit);
   if (!created.ok()) {
     say(LogLevel::fatal, created.error().text);
     return kExitFailed;
@@ -361,6 +368,7 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
   }
   start_signals.reset();
   return_free_memory();
+  const HeapWatch heap_watch(Server::Impl::memory_of(server));
   announce_clients(server, shown, say);
   {
     const std::lock_guard lock(reload_mutex);
@@ -474,7 +482,12 @@ int run_program(int argc, char** argv, int64_t health_minute_ns) {
   if (!flags.test_reload.empty() && !flags.test_config)
     faults.errors.push_back("--test_reload can only be used together with -t");
   for (const auto& apply : flags.overrides) apply(options, process);
-  if (!process.reactors_given) options.reactors = usable_cpus();
+  const uint64_t inherited_limit = inherited_memory_limit();
+  if (!process.reactors_given) {
+    const MemoryShares shares{memory_limit_of(options, inherited_limit)};
+    options.reactors =
+        static_cast<uint32_t>(std::max<uint64_t>(shares.part(kLeastMemoryLimit, usable_cpus()), 1));
+  }
   if (faults.errors.empty()) validate(options, faults);
   faults.notices.insert(faults.notices.end(), flags.notices.begin(), flags.notices.end());
   // A start tells them in its log.
@@ -507,7 +520,8 @@ int run_program(int argc, char** argv, int64_t health_minute_ns) {
   if (imports) return import_store(program, source, std::move(options));
   hold_signals({Signal::interrupt, Signal::terminate, Signal::reopen_log, Signal::lame_duck,
                 Signal::reload});
-  return serve(std::move(options), process, flags, faults.notices, program, health_minute_ns);
+  return serve(std::move(options), process, flags, faults.notices, program, health_minute_ns,
+               inherited_limit);
 }
 
 }  // namespace pipit

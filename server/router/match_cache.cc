@@ -384,6 +384,13 @@ void MatchCache::Impl::set_result(Entry& entry, MatchRef result) {
 
 // Near the limit it looks at a few sets each time, so that no message waits until all entries were
 // looked at.
+void MatchMemory::shrink_to(uint64_t bytes) {
+  if (bytes_ <= bytes) return;
+  const uint64_t max = std::exchange(max_, bytes);
+  make_room(nullptr);
+  max_ = max;
+}
+
 void MatchMemory::make_room(const void* spared) {
   constexpr int kSetsAtOnce = 16;
   for (int looks = 0; bytes_ > max_ - max_ / 16 && entries_ > 1; ++looks) {

@@ -53,12 +53,14 @@ class MatchMemory {
   // The memory of all entries and of the tables that index them. A single entry may exceed the
   // limit.
   uint64_t bytes() const { return bytes_; }
+  // Removes entries until about so many bytes are left. Like MatchCache::find(), it ends the life of earlier results.
+  void shrink_to(uint64_t bytes);
 
  private:
   friend struct MatchCache::Impl;
   void make_room(const void* spared);
 
-  const uint64_t max_;
+  uint64_t max_;
   uint64_t bytes_ = 0, entries_ = 0;
   std::vector<MatchCache::Impl*> caches_;
   size_t cache_ = 0, set_ = 0;  // where make_room() looks next

@@ -56,17 +56,41 @@ TEST_CASE("a released slab is the next one made, also when another thread releas
 }
 
 TEST_CASE("a pool keeps no more than its share") {
+  constexpr size_t kShare = 1024 * 1024;
+  bool alarm = false;
+  SlabPool pool(kShare, &alarm);
+  const size_t empty = pool.bytes();
+  std::vector<SlabRef> slabs;
+  for (uint32_t i = 1; i <= 100; ++i) slabs.push_back(pool.make(i * 1000));
+  CHECK(alarm);
+  CHECK(pool.bytes() > 5'050'000);
+  CHECK(pool.bytes() < 5'500'000);
+  slabs.clear();
+  CHECK(pool.bytes() > kShare / 2);
+  CHECK(pool.bytes() <= empty + kShare);
+  pool.free_spares();
+  CHECK(pool.bytes() == empty);
+}
+
+TEST_CASE("a spare has room for each size that it is given out for") {
   SlabPool pool;
-  auto batch = [&] {
-    std::vector<SlabRef> slabs;
-    for (uint32_t i = 0; i < 3 * SlabHome::kKept; ++i) slabs.push_back(pool.make());
-    return slabs;
-  };
-  batch();
-  std::set<const std::byte*> distinct;
-  auto again = batch();
-  for (const SlabRef& slab : again) distinct.insert(slab.bytes());
-  CHECK(distinct.size() == 3 * SlabHome::kKept);
+  for (uint32_t capacity = 16'000; capacity < 3'000'000; capacity += capacity / 50) {
+    const SlabRef slab = pool.make(capacity);
+    REQUIRE(slab.capacity() == capacity);
+    CHECK(pool.bytes() > capacity);
+    slab.bytes()[capacity - 1] = std::byte{1};
+  }
+}
+
+TEST_CASE("a source makes slabs of its pool, also when that has ended") {
+  auto pool = std::make_unique<SlabPool>();
+  const SlabSource source = *pool;
+  SlabRef slab = source.make(100'000);
+  CHECK(pool->bytes() > 100'000);
+  pool.reset();
+  slab = source.make(50'000);
+  slab.reset();
+  CHECK(source.bytes() == 1);
 }
 
 TEST_CASE("slabs may outlive their pool") {

@@ -44,6 +44,8 @@ bool has_hung_up(int socket);
 size_t unconfirmed_bytes(int socket);
 // Makes the kernel take no more while it holds `bytes` that it has not sent; 0: no limit. FreeBSD ignores it.
 void limit_unsent_bytes(int socket, size_t bytes);
+// Sets the size of the receive buffer. Linux doubles it, for its own overhead.
+void limit_unread_bytes(int socket, size_t bytes);
 // The time since the last data arrived, or since the connection was made. 0: not known, as on all systems but Linux.
 int64_t silent_for_ns(int socket);
 

@@ -139,6 +139,10 @@ size_t unconfirmed_bytes(int socket) {
   return bytes > 0 ? static_cast<size_t>(bytes) : 0;
 }
 
+void limit_unread_bytes(int socket, size_t bytes) {
+  set_option(socket, SOL_SOCKET, SO_RCVBUF, static_cast<int>(bytes));
+}
+
 void limit_unsent_bytes([[maybe_unused]] int socket, [[maybe_unused]] size_t bytes) {
 #ifdef TCP_NOTSENT_LOWAT
   set_option(socket, IPPROTO_TCP, TCP_NOTSENT_LOWAT, static_cast<int>(bytes));

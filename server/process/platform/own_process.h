@@ -1,5 +1,6 @@
 // Settings of the whole process, which a library must not touch. Call them on the main thread, unless one says otherwise.
 #pragma once
+#include <cstdint>
 
 namespace pipit {
 
@@ -9,7 +10,9 @@ void open_standard_streams();
 void raise_descriptor_limit();
 // A write to a pipe without a reader fails, and does not end the process.
 void ignore_broken_pipes();
-// [any thread] Returns the memory that reading a large configuration took to the system.
+// Sets how much free memory malloc keeps. `memory_limit`: bytes; 0: none.
+void tune_allocator(uint64_t memory_limit);
+// [any thread] Returns the free memory of malloc to the system.
 void return_free_memory();
 
 }  // namespace pipit

@@ -4,6 +4,9 @@
 #ifdef __GLIBC__
 #include <malloc.h>
 #endif
+#ifdef __linux__
+#include <sys/prctl.h>
+#endif
 
 #include <algorithm>
 #include <cerrno>
@@ -28,6 +31,22 @@ void raise_descriptor_limit() {
 }
 
 void ignore_broken_pipes() { signal(SIGPIPE, SIG_IGN); }
+
+// By default glibc keeps up to 64 MB at the end of each thread's heap, which malloc_trim() does not return.
+void tune_allocator([[maybe_unused]] uint64_t memory_limit) {
+#ifdef __GLIBC__
+  constexpr uint64_t kLeastKept = 128 * 1024, kMostKept = 4 * 1024 * 1024;
+  const auto kept = static_cast<int>(
+      memory_limit == 0 ? kMostKept : std::clamp(memory_limit / 256, kLeastKept, kMostKept));
+  mallopt(M_TRIM_THRESHOLD, kept);
+  mallopt(M_MMAP_THRESHOLD, kept);
+#endif
+#ifdef PR_SET_THP_DISABLE
+  // With transparent huge pages, each heap and stack would take 2 MB at once.
+  constexpr uint64_t kRoomForHugePages = 1 << 30;
+  if (memory_limit != 0 && memory_limit < kRoomForHugePages) prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
+#endif
+}
 
 void return_free_memory() {
 #ifdef __GLIBC__

@@ -1,0 +1,263 @@
+#include "server/broker/memory_guard.h"
+
+#include <algorithm>
+#include <atomic>
+#include <string>
+#include <utility>
+
+#include "protocol/subject.h"
+#include "protocol/to_size.h"
+#include "server/broker/broker.h"
+#include "server/broker/reactor.h"
+#include "server/memory/shares.h"
+
+namespace pipit {
+namespace {
+
+constexpr int64_t kReportEveryNs = 10 * kNsPerMs;     // while the reactor has work
+constexpr int64_t kWatchPressureNs = 100 * kNsPerMs;  // while it has none, and memory is short
+constexpr int64_t kReturnEveryNs = 2 * kNsPerSecond;  // spare memory
+constexpr uint64_t kKeptWhenIdle = 2 * 1024 * 1024;   // of slabs, and of matches, by all reactors
+
+}  // namespace
+
+struct MemoryGuard::Round {
+  enum class Step : uint8_t { weigh, close, end };
+  Step step = Step::weigh;  // changed only by the last reactor that has run it
+  std::atomic<size_t> running{0};
+  std::atomic<uint64_t> heaviest{0};
+  std::atomic<bool> has_closed{false};
+};
+
+MemoryGuard::MemoryGuard(Reactor& reactor, MemoryLedger& ledger, uint32_t reactors)
+    : has_limit_(ledger.limit() != 0),
+      reactor_(reactor),
+      ledger_(ledger),
+      reactors_(reactors),
+      slabs_(to_size(ledger.shares().part(uint64_t{16} * reactors, net::SlabPool::kMaxSpare)),
+             &alarm_),
+      buffers_(ledger, MemoryKind::buffers),
+      connections_(ledger, MemoryKind::connections),
+      tls_(ledger, MemoryKind::connections),
+      subscriptions_(ledger, MemoryKind::subscriptions),
+      matches_(ledger, MemoryKind::subscriptions) {
+  ledger.add_slabs(slabs_);
+}
+
+MemoryGuard::~MemoryGuard() { reactor_.timers().cancel(timer_); }
+
+// ---- Counting.
+
+void MemoryGuard::charge(Endpoint& endpoint, size_t bytes) {
+  const uint64_t before = buffers_.bytes();
+  const auto counted = static_cast<uint32_t>(std::min<size_t>(bytes, UINT32_MAX));
+  buffers_.remove(std::exchange(endpoint.charged_bytes, counted));
+  buffers_.add(counted);
+  if (buffers_.bytes() / net::SlabPool::kAlarmStep > before / net::SlabPool::kAlarmStep)
+    alarm_ = true;
+}
+
+// The trie's part is that of a subject that shares its first two tokens with others.
+void MemoryGuard::count_subscription(const SubscriptionRecord& sub, bool added) {
+  constexpr size_t kTables = 96, kTrieNode = 96;
+  const size_t nodes = std::max<size_t>(proto::count_tokens(sub.subject()), 3) - 2;
+  const size_t bytes = sizeof sub + kTables + sub.sid_size + nodes * kTrieNode +
+                       2 * (size_t{sub.subject_size} + sub.queue_size);
+  if (added)
+    subscriptions_.add(bytes);
+  else
+    subscriptions_.remove(bytes);
+}
+
+void MemoryGuard::count_paused(bool paused) {
+  constexpr uint64_t kLeastRead = 4096, kAnyRead = 1 << 30;
+  paused_ = paused ? paused_ + 1 : paused_ - 1;
+  const uint64_t parts = uint64_t{64} * reactors_ * (paused_ + 1);
+  read_size_ = to_size(std::max(ledger_.shares().part(parts, kAnyRead), kLeastRead));
+}
+
+void MemoryGuard::report() {
+  matches_.set(to_size(reactor_.delivery().match_memory().bytes()));
+  if (!has_limit_) return;
+  if (ledger_.update_pressure() == MemoryPressure::at_limit) note_limit_reached();
+}
+
+bool MemoryGuard::admits() {
+  if (!has_limit_) return true;
+  report();
+  if (ledger_.admits_clients()) return true;
+  ledger_.count_refusal();
+  note_limit_reached();
+  return false;
+}
+
+void MemoryGuard::note_limit_reached() {
+  Broker& broker = reactor_.broker();
+  if (!ledger_.note_reached(broker.wall_ns(reactor_.now_ns()))) return;
+  const MemorySnapshot now = ledger_.snapshot();
+  broker.log.line(LogLevel::warning, "The memory_limit of " + megabytes_text(now.limit) +
+                                         " is reached; the largest holder is " +
+                                         std::string(name_of(now.largest)) + " with " +
+                                         megabytes_text(now.largest_bytes));
+}
+
+// ---- Returning memory.
+
+void MemoryGuard::on_turn() {
+  const int64_t now_ns = reactor_.now_ns();
+  for (const uint32_t slot : to_count_)
+    if (Endpoint* const endpoint = reactor_.at(slot)) endpoint->count_buffers();
+  to_count_.clear();
+  const bool is_due = now_ns >= next_report_ns_ || (alarm_ && !timer_.armed());
+  if (is_due || alarm_) on_alarm(nullptr);
+  if (!is_due) return;
+  next_report_ns_ = now_ns + kReportEveryNs;
+  report();
+  router::MatchMemory& matches = reactor_.delivery().match_memory();
+  const bool is_short = ledger_.pressure() != MemoryPressure::none;
+  if (is_short) {
+    matches.shrink_to(ledger_.limit() / 256 / reactors_);
+    reactor_.chunks().free_kept();
+    slabs_.free_spares();
+  }
+  if (timer_.armed()) return;
+  if (is_short)
+    reactor_.timers().arm(timer_, now_ns + kWatchPressureNs);
+  else if (std::max<uint64_t>(slabs_.bytes(), matches.bytes()) > kKeptWhenIdle / reactors_)
+    reactor_.timers().arm(timer_, now_ns + kReturnEveryNs);
+}
+
+// The turn that follows arms the timer again if there is still much.
+void MemoryGuard::on_timer() {
+  next_report_ns_ = 0;
+  reactor_.chunks().free_kept();
+  slabs_.free_spares();
+  // Matches are worth their memory while they are looked up.
+  const router::CacheStats stats = reactor_.delivery().cache_stats();
+  if (stats.lookups - std::exchange(lookups_, stats.lookups) < stats.entries / 16)
+    reactor_.delivery().match_memory().shrink_to(kKeptWhenIdle / reactors_);
+}
+
+// ---- Keeping the limit.
+
+void MemoryGuard::on_alarm(Endpoint* publisher) {
+  if (busy_) return;
+  busy_ = true;
+  next_report_ns_ = 0;
+  const auto step = static_cast<int64_t>(ledger_.limit() / 64);
+  if (in_round_) {
+    if (own_bytes() > bytes_before_round_ + to_size(step) / reactors_) {
+      if (make_room() > 2 * step) close_heaviest(0, step);
+      bytes_before_round_ = own_bytes();
+    }
+  } else if (has_limit_ && ledger_.excess() > 0 && make_room() > 0) {
+    if (reactors_ == 1)
+      close_heaviest(0, -step);
+    else
+      begin_round();
+  }
+  if (in_round_ && publisher != nullptr && !publisher->closing())
+    reactor_.hold_congested(*publisher);
+  alarm_ = in_round_;
+  busy_ = false;
+}
+
+int64_t MemoryGuard::make_room() {
+  reactor_.flush_clients_early();
+  reactor_.chunks().free_kept();
+  slabs_.free_spares();
+  report();
+  return ledger_.excess();
+}
+
+MemoryGuard::Survey MemoryGuard::survey() {
+  // A link stands for many clients, and makes its publishers pause.
+  constexpr uint64_t kClientsOfLink = 64;
+  Survey found;
+  const bool may_close_links = !reactor_.delivery().busy();
+  for (uint32_t slot = 0; slot < reactor_.slot_count(); ++slot) {
+    Endpoint* const endpoint = reactor_.at(slot);
+    if (endpoint == nullptr) continue;
+    const ClientBacklog backlog = endpoint->backlog();
+    if (endpoint->closing())
+      found.freed_soon += static_cast<int64_t>(backlog.bytes);
+    else if (backlog.bytes >= ClientBacklog::kLeast && (!endpoint->is_leaf() || may_close_links))
+      found.heap.push_back(
+          {backlog.weight() / (endpoint->is_leaf() ? kClientsOfLink : 1), endpoint});
+  }
+  std::ranges::make_heap(found.heap, {}, &Candidate::weight);
+  return found;
+}
+
+bool MemoryGuard::close_heaviest(uint64_t least_weight, int64_t allowed) {
+  Survey found = survey();
+  bool has_closed = false;
+  for (; !found.heap.empty() && found.heap.front().weight >= least_weight &&
+         ledger_.excess() - found.freed_soon > allowed;
+       found.heap.pop_back()) {
+    std::ranges::pop_heap(found.heap, {}, &Candidate::weight);
+    Endpoint& endpoint = *found.heap.back().endpoint;
+    if (!std::exchange(has_closed, true)) note_limit_reached();
+    ledger_.count_closed_client();
+    endpoint.close_for_memory();
+    found.freed_soon += static_cast<int64_t>(endpoint.backlog().bytes);
+    reactor_.chunks().free_kept();
+    slabs_.free_spares();
+  }
+  return has_closed;
+}
+
+void MemoryGuard::join_round() {
+  if (std::exchange(in_round_, true)) return;
+  alarm_ = true;
+  bytes_before_round_ = own_bytes();
+}
+
+// If another reactor has begun one, the end of that round is still to be posted here.
+void MemoryGuard::begin_round() {
+  join_round();
+  if (!reactor_.broker().memory_round.exchange(true)) post_step(std::make_shared<Round>());
+}
+
+// The mailbox of a reactor that has ended takes no task. Then the server stops, and the round stays unfinished.
+void MemoryGuard::post_step(const std::shared_ptr<Round>& round) {
+  const std::vector<Reactor*>& all = reactor_.broker().reactors;
+  round->running = all.size();
+  for (Reactor* const each : all)
+    each->mailbox().post([each, round] { each->memory().run_step(round); });
+}
+
+void MemoryGuard::run_step(const std::shared_ptr<Round>& round) {
+  using Step = Round::Step;
+  if (round->step == Step::end) {
+    in_round_ = false;
+    return;
+  }
+  join_round();
+  busy_ = true;
+  const bool is_over_limit = make_room() > 0;
+  if (is_over_limit && round->step == Step::weigh) {
+    const Survey found = survey();
+    const uint64_t own = found.heap.empty() ? 0 : found.heap.front().weight;
+    for (uint64_t known = 0; known < own && !round->heaviest.compare_exchange_weak(known, own);) {
+    }
+  } else if (is_over_limit && round->heaviest > 0 &&
+             close_heaviest(round->heaviest / 2, -static_cast<int64_t>(ledger_.limit() / 64))) {
+    round->has_closed = true;
+  }
+  busy_ = false;
+  if (--round->running > 0) return;
+  const bool has_helped = round->step == Step::weigh || round->has_closed.exchange(false);
+  if (!has_helped || ledger_.excess() <= 0) {
+    round->step = Step::end;
+    reactor_.broker().memory_round = false;
+  } else if (round->step == Step::weigh) {
+    round->step = Step::close;
+  } else {
+    round->step = Step::weigh;
+    round->heaviest = 0;
+  }
+  post_step(round);
+}
+
+}  // namespace pipit

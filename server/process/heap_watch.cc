@@ -1,0 +1,94 @@
+#include "server/process/heap_watch.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdlib>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "server/files/read_file.h"
+#include "server/monitor/control_groups.h"
+#include "server/monitor/process_usage.h"
+#include "server/process/platform/own_process.h"
+#include "transport/platform/process.h"
+#include "transport/start_thread.h"
+
+namespace pipit {
+namespace {
+
+// 0: not known, as on all systems but Linux, or without a free descriptor.
+int64_t anonymous_bytes() {
+  constexpr std::string_view kField = "\nRssAnon:";
+  const auto status = read_file("/proc/self/status", size_t{1} << 16);
+  const size_t at = status.ok() ? status.value().find(kField) : std::string::npos;
+  if (at == std::string::npos) return 0;
+  return std::strtoll(status.value().c_str() + at + kField.size(), nullptr, 10) * 1024;
+}
+
+int64_t reported_bytes(const MemoryLedger& ledger) {
+  const MemorySnapshot now = ledger.snapshot();
+  return static_cast<int64_t>(now.total - now.bytes[static_cast<size_t>(MemoryKind::other)]);
+}
+
+}  // namespace
+
+uint64_t inherited_memory_limit() {
+  const uint64_t bytes = memory_limit_bytes(kControlGroupRoot, own_control_groups());
+  return bytes < net::physical_memory_bytes() ? bytes / 4 * 3 : 0;
+}
+
+HeapWatch::HeapWatch(MemoryLedger& ledger) : ledger_(ledger) {
+  if (auto started = net::start_thread([this] { run(); })) thread_ = std::move(started).value();
+}
+
+HeapWatch::~HeapWatch() {
+  {
+    const std::lock_guard lock(mutex_);
+    stops_ = true;
+  }
+  stop_.notify_one();
+  if (thread_.joinable()) thread_.join();
+}
+
+// Buffers may change by megabytes while the process is weighed.
+int64_t HeapWatch::unreported() const {
+  const int64_t before = reported_bytes(ledger_);
+  const int64_t weight = anonymous_bytes();
+  return weight - std::max(before, reported_bytes(ledger_));
+}
+
+void HeapWatch::run() {
+  using namespace std::chrono_literals;
+  using Clock = std::chrono::steady_clock;
+  constexpr int64_t kWorthReturning = 4 << 20;
+  const uint64_t limit = ledger_.limit();
+  const auto step = static_cast<int64_t>(limit / 64);
+  int64_t least = INT64_MAX;  // ever
+  int64_t least_since_return = 0;
+  Clock::time_point next_return;
+  std::unique_lock lock(mutex_);
+  for (auto pause = 0ms; !stop_.wait_for(lock, pause, [this] { return stops_; });) {
+    int64_t bytes = unreported();
+    least = std::min(least, std::max<int64_t>(bytes, 0));
+    least_since_return = std::min(least_since_return, bytes);
+    const uint64_t total =
+        static_cast<uint64_t>(reported_bytes(ledger_) + std::max<int64_t>(bytes, 0));
+    const bool is_filling = limit != 0 && total > limit / 2;
+    // Free memory must not count as held. Otherwise there is no hurry, and returning it locks the heap.
+    if (const auto began = Clock::now();
+        (is_filling && bytes > least_since_return + step) ||
+        (bytes > least + kWorthReturning && began >= next_return)) {
+      return_free_memory();
+      const int64_t before = std::exchange(bytes, unreported());
+      least_since_return = bytes;
+      const auto in_vain =
+          before - bytes < kWorthReturning ? Clock::now() - began : Clock::duration();
+      next_return = began + std::max<Clock::duration>(3s, 500 * in_vain);
+    }
+    ledger_.set_unreported(bytes);
+    pause = is_filling ? 20ms : limit != 0 ? 250ms : 1000ms;
+  }
+}
+
+}  // namespace pipit

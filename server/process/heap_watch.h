@@ -1,0 +1,36 @@
+// HeapWatch: a thread of the binary that weighs the process. It returns the free memory of malloc to the system, and tells
+// the ledger what no holder has reported. A library can do neither, because the heap belongs to its host.
+#pragma once
+#include <condition_variable>
+#include <cstdint>
+#include <mutex>
+#include <thread>
+
+#include "server/memory/ledger.h"
+
+namespace pipit {
+
+// The memory limit that follows from the control group: three quarters of its limit. The rest is for the kernel's socket
+// buffers and the pages of the program. 0: it has no limit below the memory of the machine.
+uint64_t inherited_memory_limit();
+
+class HeapWatch {
+ public:
+  // `ledger` outlives it. If the system has no thread for it, the server runs without it.
+  explicit HeapWatch(MemoryLedger& ledger);
+  ~HeapWatch();
+  HeapWatch(const HeapWatch&) = delete;
+
+ private:
+  void run();
+  // Anonymous memory that no holder has reported. Negative if buffers have pages that were never written to.
+  int64_t unreported() const;
+
+  MemoryLedger& ledger_;
+  std::mutex mutex_;
+  std::condition_variable stop_;
+  bool stops_ = false;
+  std::thread thread_;
+};
+
+}  // namespace pipit
