@@ -2,3 +2,7 @@
 memory_env = {'PYTHONPATH': meson.project_source_root(), 'PYTHONDONTWRITEBYTECODE': '1'}
 test('JetStream within memory_limit', python, args: [files('jetstream_test.py'), pipit], env: memory_env,
   suite: 'torture', protocol: 'tap', timeout: 120)
+if not sanitized and get_option('jetstream') and get_option('websocket')
+  test('memory, clients', python, args: [files('clients_test.py'), pipit], env: memory_env,
+    suite: 'torture', protocol: 'tap', timeout: 180)
+endif

@@ -1,0 +1,158 @@
+#!/usr/bin/env python3
+"""Whatever clients do, the broker stays below its memory_limit and serves the healthy ones, and memory returns.
+
+clients_test.py PIPIT [--full] [PATTERN]
+"""
+
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+from contextlib import ExitStack, closing
+from functools import partial
+from pathlib import Path
+
+from tests.docs.markdown import pages
+from tests.memory import clients
+from tests.memory.weighing import MB, Peak, anonymous_bytes, wait_until_below
+from tests.support.nats_client import NatsClient
+from tests.support.server_process import Client, ServerProcess, Skipped, check, equal, tap, wait_until
+
+PIPIT = str(Path(sys.argv[1]).resolve())
+FULL = "--full" in sys.argv
+REACHED = "the server has reached its memory_limit"
+
+
+def start(config="", **more):
+    return ServerProcess(PIPIT, config=clients.LISTENERS + config, **more)
+
+
+def stays_below(server, limit, scenarios):
+    before = anonymous_bytes(server.ready().pid)
+    with Peak(server.pid) as peak, clients.healthy_client(server.port()):
+        for scenario in scenarios:
+            scenario(server, full=FULL)
+    peak.check_below(limit)
+    wait_until_below(server.pid, before + 10 * MB)
+
+
+def overload(scenario, limit_mb, reactors):
+    with start(f"memory_limit: {limit_mb}MB\nreactors: {reactors}") as server:
+        stays_below(server, limit_mb * MB, [scenario])
+
+
+def memory_returns_without_a_limit():
+    with start("memory_limit: -1") as server, clients.healthy_client(server.ready().port()):
+        before = anonymous_bytes(server.pid)
+        with Peak(server.pid) as peak:
+            clients.subscribers_stall(server, full=FULL)
+        check(peak.bytes > before + 30 * MB, "that was no overload")
+        wait_until_below(server.pid, before + 10 * MB)
+
+
+def subscriptions_and_connections_are_refused():
+    with start("memory_limit: 16MB") as server, ExitStack() as stack:
+        peak = stack.enter_context(Peak(server.ready().pid))
+        stack.enter_context(clients.healthy_client(server.port()))
+        greedy = stack.enter_context(closing(Client(server.port(), name="greedy")))
+        errors = []
+        for first in range(0, 200_000, 500):
+            greedy.send("\r\n".join(f"SUB many.{n}.{'x' * 200} {n}" for n in range(first, first + 500)))
+            if errors := [line for line in greedy.flush() if line.startswith("-ERR")]:
+                break
+        equal(errors[:1], [f"-ERR 'maximum subscriptions exceeded: {REACHED}'"])
+        server.wait_log(r"The memory_limit of 16.0 MB is reached; the largest holder is subscriptions with")
+
+        def answer_to_a_new_client():
+            client = stack.enter_context(closing(Client(server.port())))
+            client.send("PING")
+            return client.line()
+
+        wait_until(lambda: answer_to_a_new_client() == f"-ERR 'maximum connections exceeded: {REACHED}'")
+        peak.check_below(16 * MB)
+        greedy.close()
+        wait_until(lambda: answer_to_a_new_client() == "PONG")
+
+
+def sizes_follow_unless_they_are_configured():
+    with start(args=["--memory_limit", "64MB"]) as server:
+        equal(server.ready().json("/varz")["max_pending"], 8 * MB)
+        for count, (line, expected) in enumerate([("max_pending: 20MB", 20 * MB), ("", 8 * MB)], 1):
+            server.config.write_text(clients.LISTENERS + line)
+            server.send(signal.SIGHUP)
+            server.wait_log("Reloaded server configuration", count)
+            equal(server.json("/varz")["max_pending"], expected)
+        server.config.write_text(clients.LISTENERS + "max_pending: 64MB")
+        server.send(signal.SIGHUP)
+        server.wait_log("Failed to reload.* 64.0 MB for max_pending")
+
+
+def what_cannot_fit_is_refused():
+    for config, flags, text in [
+        ("memory_limit: 64", [], "server.conf:4:1: a memory_limit of 0.0 MB is too little: the server needs 16.0 MB"),
+        ("memory_limit: 32MB\nmax_payload: 16MB", [], "26.0 MB of it can be planned"),
+        ("memory_limit: 64MB\nmax_connections: 50000", [], "122.1 MB for max_connections"),
+        ("jetstream { max_memory_store: 1GB }", ["--memory_limit=1GB"], "1024.0 MB for max_memory_store"),
+        ("", ["--memory_limit", "much"], "needs a size such as 64MB"),
+    ]:
+        with start(config, args=["-t", *flags]) as server:
+            code, log = server.end()
+            check(code == 1 and text in log, config, log)
+
+
+def the_control_group_sets_the_default():
+    """In a mount namespace, files of the test stand for those of the kernel."""
+    if subprocess.run(["unshare", "--mount", "true"], capture_output=True, check=False).returncode != 0:
+        raise Skipped("needs the right to make a mount namespace")
+    with tempfile.TemporaryDirectory(prefix="pipit-test-") as folder:
+        Path(folder, "memory").mkdir()
+        for name in ("memory.max", "memory/memory.limit_in_bytes"):
+            Path(folder, name).write_text(f"{64 * MB}\n", encoding="utf-8")
+        args = ["--mount", "sh", "-c", 'mount --bind "$0" /sys/fs/cgroup && exec "$@"', folder, PIPIT]
+        for config, pending_mb, warns in [("", 6, False), ("max_pending: 64MB", 64, True), ("memory_limit: -1", 64, False)]:
+            with ServerProcess("unshare", config=clients.LISTENERS + config, args=args) as server:
+                equal(server.ready().json("/varz")["max_pending"], pending_mb * MB)
+                log = server.stop()[1]
+                equal("at most 48.0 MB, by the control group" in log, "-1" not in config)
+                equal("a memory_limit of 48.0 MB is too little" in log, warns)
+
+
+def the_small_device_of_the_manual():
+    manual = pages(Path(__file__).resolve().parents[2])["docs/OPERATING.md"]
+    [block] = [block for block in manual.blocks if block.path == "small.conf"]
+    limit = int(re.search(r"memory_limit: (\d+)MB", block.text)[1]) * MB
+
+    def streams_fill(server, *, full):
+        with NatsClient(server.port()) as client:
+            for name in ("A", "B"):
+                made = client.request(f"$JS.API.STREAM.CREATE.{name}", f'{{"name":"{name}","max_bytes":{40 * MB}}}')
+                check(b'"error"' not in made.data, made.data)
+            for name in "AB" * (200 if full else 10):
+                client.send(client.frame(name, b"x" * 4000) * 100)
+                check(b'"seq"' in client.request(name).data, "not stored")
+
+    with ServerProcess(PIPIT, config=re.sub(r"0\.0\.0\.0:\d+", "127.0.0.1:-1", block.text)) as server:
+        stays_below(server, limit, [streams_fill, *(clients.SCENARIOS if FULL else clients.SCENARIOS[:1])])
+
+
+SIZES = [(64, 1), (64, 2), (32, 1), (32, 2)]
+CASES = [
+    (f"{scenario.__name__}, {limit} MB, {reactors} reactors", partial(overload, scenario, limit, reactors))
+    for scenario in clients.SCENARIOS
+    for limit, reactors in (SIZES if FULL else SIZES[2:])
+] + [
+    (case.__name__, case)
+    for case in (
+        memory_returns_without_a_limit,
+        subscriptions_and_connections_are_refused,
+        sizes_follow_unless_they_are_configured,
+        what_cannot_fit_is_refused,
+        the_control_group_sets_the_default,
+        the_small_device_of_the_manual,
+    )
+]
+
+if __name__ == "__main__":
+    PATTERN = next((word for word in sys.argv[2:] if word != "--full"), "")
+    tap([case for case in CASES if re.search(PATTERN, case[0])], at_once=1 if FULL else 3)
