@@ -6,3 +6,7 @@ if not sanitized and get_option('jetstream') and get_option('websocket')
   test('memory, clients', python, args: [files('clients_test.py'), pipit], env: memory_env,
     suite: 'torture', protocol: 'tap', timeout: 180)
 endif
+if not sanitized and get_option('jetstream')
+  test('memory, the file store', python, args: [files('store_test.py'), pipit], env: memory_env,
+    suite: 'torture', protocol: 'tap', timeout: 180)
+endif
