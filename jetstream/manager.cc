@@ -96,6 +96,7 @@ void Manager::assemble() {
     shard->watch(storage_.stores().file);
     shard->progress().share(storage_.commits(), [this] { expect_commit(); });
     shard->tell_changes([this] { followers_->wake(); });
+    shard->tell_rousing([this](const std::string& stream) { followers_->rouse(stream); });
     shard->ask_wants([this](std::string_view stream, std::string_view subject) {
       return followers_->wants(stream, subject);
     });

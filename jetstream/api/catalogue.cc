@@ -276,7 +276,7 @@ std::optional<ApiError> Catalogue::remove(const StreamSetup& stream) {
     const std::lock_guard lock(mutex_);
     streams_.erase(name);
   }
-  followers_->wake();  // those that followed it
+  followers_->rouse_all();  // those that followed it
   if (!gone) return stream_error(JsErr::stream_delete, gone.error());
   const AckWhen when = settings_.sync_always && stream.ack_when != AckWhen::at_once
                            ? AckWhen::durable

@@ -58,20 +58,21 @@ std::optional<Follower::Passed> Follower::passed() const {
   return Passed{met_, from_, under_way_ == 0 ? next_ : safe_next_, origin_.filter()};
 }
 
-bool Follower::has_nothing_new() const {
+// The lock of the store orders the flag and the state: either this sees a new message, or the stream sees the flag.
+bool Follower::rest() {
+  if (!is_idle_ || !origin_keeps_all()) return false;
+  *met_->has_resting_followers = true;
   const auto state = met_->store->state(met_->id);
-  return state && state.value().committed_seq < next_;
+  return state && state.value().last_seq < next_;
 }
 
 bool Follower::step(const Progress::News& news) {
+  is_idle_ = false;
   if (!started_.load(std::memory_order_relaxed) || stopped_ || !settled(news)) return false;
   const int64_t now = world_.clock.monotonic_ns();
   // While the disk is behind, the batches of many followers would add up in memory.
   if (now < retry_at_ns_ || stream_->store->is_behind()) return false;
   if (remote_) return step_remote();
-  // Every commit wakes all followers of the account, and most of them have nothing to do.
-  if (now < idle_until_ns_ && has_nothing_new()) return false;
-  idle_until_ns_ = 0;
   const SetupRef origin = world_.find(source_.name);
   if (!origin) {
     met_.reset();
@@ -87,8 +88,7 @@ bool Follower::step(const Progress::News& news) {
   at_rest(next_, copies.messages.size() + beyond_);
   prepare(copies);
   if (copies.messages.empty() && copies.skip_to == 0) {
-    constexpr int64_t kIdleNs = 500'000'000;
-    if (at_end_ && origin_keeps_all()) idle_until_ns_ = now + kIdleNs;
+    is_idle_ = at_end_;
     return false;
   }
   const uint64_t behind = copies.messages.empty() ? next_ : copies.messages.back().seq + 1;

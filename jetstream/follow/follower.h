@@ -69,6 +69,8 @@ class Follower : public std::enable_shared_from_this<Follower> {
     store::SubjectFilter wants;  // refers to the follower
   };
   std::optional<Passed> passed() const;
+  // [Followers, after step()] True: it needs no step before its origin has a new message, and Followers::rouse() is called.
+  bool rest();
   // [Followers] True if the origin, as it was seen last, keeps messages after they were copied.
   bool origin_keeps_all() const { return met_ && met_->config.retention == Retention::limits; }
   // [any thread]
@@ -120,7 +122,6 @@ class Follower : public std::enable_shared_from_this<Follower> {
     bool done = false;
   };
   bool settled(const Progress::News& news);
-  bool has_nothing_new() const;
   bool step_remote();
   bool hand_over_remote(std::vector<store::StoredMessage>& messages);
   bool meet(const SetupRef& origin);
@@ -147,8 +148,8 @@ class Follower : public std::enable_shared_from_this<Follower> {
   bool at_end_ = false;   // nothing was left when it was last read
   uint64_t beyond_ = 0;   // else how much, at most
   int64_t retry_at_ns_ = 0;
-  int64_t idle_until_ns_ = 0;  // until then only a new message of the origin needs a whole step
-  std::string said_;           // the last trouble that was logged
+  bool is_idle_ = false;  // the last step found nothing to copy
+  std::string said_;      // the last trouble that was logged
 
   mutable std::mutex mutex_;  // of what follows
   FollowReport report_;

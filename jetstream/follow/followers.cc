@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
 
 #include "jetstream/config/stream_config_json.h"
 #include "jetstream/follow/mirror.h"
@@ -36,7 +37,8 @@ void Followers::set(const SetupRef& stream) {
   for (const Shared& each : old)
     if (std::ranges::find(now, each) == now.end()) each->end();
   unlist(old);
-  for (const Shared& each : now) by_origin_.emplace(each->source().name, each.get());
+  all_due_ns_ = 0;
+  for (const Shared& each : now) by_origin_.emplace(each->source().name, each);
   if (now.empty())
     streams_.erase(stream->name());
   else
@@ -48,7 +50,7 @@ void Followers::unlist(const std::vector<Shared>& followers) {
   for (const Shared& each : followers) {
     const auto [first, last] = by_origin_.equal_range(each->source().name);
     by_origin_.erase(
-        std::find_if(first, last, [&](const auto& entry) { return entry.second == each.get(); }));
+        std::find_if(first, last, [&](const auto& entry) { return entry.second == each; }));
   }
 }
 
@@ -58,12 +60,13 @@ void Followers::begin(const StreamSetup& stream) {
     if (const auto found = streams_.find(stream.name()); found != streams_.end())
       for (const Shared& each : found->second) each->start();
   }
-  job_.wake();  // also those of others, which may have waited for this stream
+  rouse_all();  // also those of others, which may have waited for this stream
 }
 
 void Followers::drop(const StreamSetup& stream) {
   {
     const std::lock_guard lock(mutex_);
+    all_due_ns_ = 0;
     if (const auto found = streams_.find(stream.name()); found != streams_.end()) {
       for (const Shared& each : found->second) each->end();
       unlist(found->second);
@@ -75,6 +78,44 @@ void Followers::drop(const StreamSetup& stream) {
   if (world_.notes != nullptr && !stream.config.sources.empty() &&
       stream.config.storage != StorageKind::memory)
     world_.notes->forget(stream.id);
+}
+
+void Followers::rouse(const std::string& origin) {
+  {
+    const std::lock_guard lock(mutex_);
+    for (auto [at, end] = by_origin_.equal_range(origin); at != end; ++at)
+      awake_.insert(at->second);
+  }
+  job_.wake();
+}
+
+void Followers::rouse_all() {
+  {
+    const std::lock_guard lock(mutex_);
+    all_due_ns_ = 0;
+  }
+  job_.wake();
+}
+
+std::vector<Followers::Shared> Followers::take_due() {
+  constexpr int64_t kAllEveryNs = 900'000'000;
+  const int64_t now_ns = world_.clock.monotonic_ns();
+  std::unique_lock lock(mutex_);
+  const std::set<Shared> awake = std::exchange(awake_, {});
+  if (now_ns < all_due_ns_) return {awake.begin(), awake.end()};
+  all_due_ns_ = now_ns + kAllEveryNs;
+  lock.unlock();
+  return all();
+}
+
+std::vector<Followers::Shared> Followers::of_origins(
+    const std::set<std::string_view>& names) const {
+  const std::lock_guard lock(mutex_);
+  std::vector<Shared> followers;
+  for (const std::string_view name : names)
+    for (auto [at, end] = by_origin_.equal_range(name); at != end; ++at)
+      followers.push_back(at->second);
+  return followers;
 }
 
 void Followers::wake() {
@@ -112,14 +153,19 @@ WorkerPool::Next Followers::step() {
     const std::lock_guard lock(mutex_);
     if (stop_) return WorkerPool::Next::when_woken;
   }
-  if (turn()) return WorkerPool::Next::at_once;
+  std::vector<Shared> due = take_due();
+  const bool more = step_all(due);
+  std::erase_if(due, [](const Shared& each) { return each->rest(); });
   const std::lock_guard lock(mutex_);
+  awake_.insert(due.begin(), due.end());
+  if (more) return WorkerPool::Next::at_once;
   // Followers look once a second, as often as nats-server's consumers say that they are there.
   return streams_.empty() ? WorkerPool::Next::when_woken : WorkerPool::Next::in_a_second;
 }
 
-bool Followers::turn() {
-  const std::vector<Shared> followers = all();
+bool Followers::turn() { return step_all(all()); }
+
+bool Followers::step_all(const std::vector<Shared>& followers) {
   if (followers.empty()) {
     progress_.rest();
     return false;
@@ -139,8 +185,7 @@ void Followers::release(const std::vector<Shared>& followers) {
   std::set<std::string_view> releasing;
   for (const Shared& follower : followers)
     if (!follower->origin_keeps_all()) releasing.insert(follower->source().name);
-  for (const Shared& follower : followers) {
-    if (!releasing.contains(follower->source().name)) continue;
+  for (const Shared& follower : of_origins(releasing)) {
     const auto origin = world_.find(follower->source().name);
     if (!origin || !follower->reads(origin->name()) ||
         origin->config.retention == Retention::limits)

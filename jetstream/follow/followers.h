@@ -4,6 +4,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -27,6 +28,10 @@ class Followers {
   void drop(const StreamSetup& stream);
   // [any thread] Something may be new.
   void wake();
+  // [any thread] This stream has a new message for followers that rest.
+  void rouse(const std::string& origin);
+  // [any thread] A stream has been created or deleted.
+  void rouse_all();
   // [store thread]
   Progress& progress() { return progress_; }
 
@@ -50,7 +55,10 @@ class Followers {
  private:
   using Shared = std::shared_ptr<Follower>;
   WorkerPool::Next step();
+  bool step_all(const std::vector<Shared>& followers);
   std::vector<Shared> all() const;
+  std::vector<Shared> take_due();
+  std::vector<Shared> of_origins(const std::set<std::string_view>& names) const;
   void unlist(const std::vector<Shared>& followers);
   void release(const std::vector<Shared>& followers);
 
@@ -58,9 +66,11 @@ class Followers {
   Progress progress_;
   mutable std::mutex mutex_;
   std::map<std::string, std::vector<Shared>, std::less<>> streams_;  // those that have any
-  std::multimap<std::string_view, const Follower*>
-      by_origin_;                             // the same ones, by the name of their origin
+  std::multimap<std::string_view, Shared> by_origin_;  // the same ones, by the name of their origin
   std::map<std::string, uint64_t> released_;  // origins that keep only what is needed: up to where
+  // On a pool only these take a step, except that all do about once a second, and after a stream has changed.
+  std::set<Shared> awake_;
+  int64_t all_due_ns_ = 0;
   bool stop_ = false;
   WorkerPool::Job job_{[this] { return step(); }};
 };

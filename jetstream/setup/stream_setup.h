@@ -49,6 +49,10 @@ struct StreamSetup {
   // The same one over all updates.
   std::shared_ptr<RefusedPublishes> refused = std::make_shared<RefusedPublishes>();
 
+  // Set by a follower that rests until the next message, and cleared with that message. The same one over all updates.
+  std::shared_ptr<std::atomic<bool>> has_resting_followers =
+      std::make_shared<std::atomic<bool>>(false);
+
   const std::string& name() const { return config.name; }
 };
 

@@ -80,6 +80,11 @@ class Shard final : public Guest {
   void watch(const store::Store& store) { watched_ = &store; }
   // Before the reactor runs: who is told so, once a turn.
   void tell_changes(std::function<void()> tell) { tell_changes_ = std::move(tell); }
+  // For Stream: followers rest, and it has a new message. Before the reactor runs: who is told so.
+  void rouse_followers(const std::string& stream) const { rouse_(stream); }
+  void tell_rousing(std::function<void(const std::string& stream)> rouse) {
+    rouse_ = std::move(rouse);
+  }
   // For Stream: does another one copy this message? Before the reactor runs: who knows.
   using Wants = std::function<bool(std::string_view stream, std::string_view subject)>;
   bool is_wanted(std::string_view stream, std::string_view subject) const {
@@ -127,6 +132,7 @@ class Shard final : public Guest {
   std::atomic<int> deferring_{0};
   bool changed_ = false;
   std::function<void()> tell_changes_;
+  std::function<void(const std::string&)> rouse_;
   Wants wants_;
 };
 

@@ -256,6 +256,11 @@ void Stream::follow_up(const Publish& publish, store::Receipt& receipt) {
     forget_ids_ns_ = shard_.clock().wall_ns() + kForgetIdsEveryNs;
     shard_.tend_at(*this, forget_ids_ns_);
   }
+  if (std::atomic<bool>& resting = *setup_->has_resting_followers;
+      resting.load(std::memory_order_relaxed)) [[unlikely]] {
+    resting = false;
+    shard_.rouse_followers(setup_->name());
+  }
   if (setup_->ack_when == AckWhen::at_once)
     shard_.changed();
   else
