@@ -16,6 +16,8 @@ struct Reading {
   std::string stream, consumer;
   std::function<void(const JsApiClient::Answer& message)> take;
   std::function<void(const std::string& error)> done;
+  decltype(StreamRead::pause) pause;
+  int64_t asked = 0;
   uint64_t question = 0;
   bool over = false;
 };
@@ -26,7 +28,13 @@ void read_all(const std::shared_ptr<Reading>& reading) {
     if (reading->over) return;
     const bool is_status = message == nullptr || message->headers.starts_with("NATS/1.0 ");
     if (!is_status) reading->take(*message);
-    if (!is_status && !message->reply.ends_with(".0")) return;
+    if (!is_status && !message->reply.ends_with(".0")) {
+      if (--reading->asked > 0) return;
+      return reading->api.later([reading] {
+        reading->api.stop(reading->question);
+        reading->pause([reading] { read_all(reading); });
+      });
+    }
     reading->over = true;
     std::string error = message == nullptr ? error_in(message) : std::string();
     if (is_status && message != nullptr && !message->headers.starts_with("NATS/1.0 404") &&
@@ -38,8 +46,10 @@ void read_all(const std::shared_ptr<Reading>& reading) {
       reading->done(error);
     });
   };
+  constexpr int64_t kFew = 8;
+  reading->asked = reading->pause ? kFew : 1'000'000'000;
   reading->question = reading->api.pull(
-      js::api::pull(reading->stream, reading->consumer, {.batch = 1'000'000'000, .no_wait = true}),
+      js::api::pull(reading->stream, reading->consumer, {.batch = reading->asked, .no_wait = true}),
       reading->api.timeout_ns(), take_one);
 }
 
@@ -60,7 +70,7 @@ void read_stream(JsApiClient& api, const StreamRead& what,
   config.inactive_threshold = std::chrono::minutes(1);
   config.more = R"("mem_storage":true)";
   const auto reading = std::make_shared<Reading>(
-      Reading{api, what.stream, config.name, std::move(take), std::move(done)});
+      Reading{api, what.stream, config.name, std::move(take), std::move(done), what.pause});
   api.call(
       js::api::create_consumer(
           {.stream = what.stream, .name = config.name, .config = write_consumer_config(config)}),

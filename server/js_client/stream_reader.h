@@ -13,6 +13,8 @@ struct StreamRead {
   std::string filter = {};       // a subject or pattern; empty: all messages
   bool last_of_subject = false;  // only the latest message of each subject
   int64_t since_unix_ns = 0;     // only messages that were stored then or later; 0: all
+  // If not null, it is called outside of deliveries after every few messages, and reading waits until it calls `go_on`.
+  std::function<void(std::function<void()> go_on)> pause = nullptr;
 };
 
 // [the reactor of `api`, not inside a delivery] `take` is called inside a delivery with each message; then `done`,

@@ -21,12 +21,17 @@ using HealthKind = HealthReason::Kind;
 using Show = HealthReason::Show;
 
 // Both kinds of a certificate have one name, so that an alert on it does not end when the certificate does.
-constexpr auto kKindNames = std::to_array<std::string_view>(
-    {"store",     "stream_not_opened", "disk_full_soon", "storage_limit",  "stream_full",
-     "damaged",   "no_connections",    "certificate",    "link_lost",      "stopped",
-     "will_miss", "disk_full_later",   "link_lost",      "outbox_stalled", "unread",
-     "slower",    "gave_up",           "cut_off",        "failed_logins",  "certificate",
-     "reload"});
+constexpr auto kKindNames = std::to_array<std::string_view>({"store",           "stream_not_opened",
+                                                             "disk_full_soon",  "storage_limit",
+                                                             "memory_limit",    "stream_full",
+                                                             "damaged",         "no_connections",
+                                                             "certificate",     "link_lost",
+                                                             "stopped",         "will_miss",
+                                                             "disk_full_later", "link_lost",
+                                                             "outbox_stalled",  "unread",
+                                                             "slower",          "gave_up",
+                                                             "cut_off",         "failed_logins",
+                                                             "certificate",     "reload"});
 static_assert(kKindNames.size() == static_cast<size_t>(HealthKind::reload) + 1);
 
 constexpr uint64_t kFailedLogins = 30;  // from one address in ten minutes
@@ -122,6 +127,48 @@ void judge_storage_limit(const HealthFigures& now, std::vector<HealthReason>& re
     reason.stream = found ? most->name : refusal.stream;
     reason.show = Show::stream;
   }
+  reasons.push_back(std::move(reason));
+}
+
+struct MemoryHolder {
+  const char *name, *advice;
+};
+// By MemoryKind.
+constexpr auto kMemoryHolders = std::to_array<MemoryHolder>({
+    {"messages that wait for clients", "look for clients that read slowly"},
+    {"connections", "set max_connections"},
+    {"subscriptions", "set max_subscriptions"},
+    {"MQTT sessions, queues and retained messages",
+     "lower max_queued_messages, max_absent_sessions or max_retained_bytes"},
+    {"outboxes", "use fewer outboxes"},
+    {"answers of monitoring", "ask for shorter lists"},
+    {"caches of the store", "delete streams"},
+    {"indexes of streams", "purge or delete streams"},
+    {"writes that wait for the disk", "use a faster disk"},
+    {"memory streams", "give them limits or store them in files"},
+    {"consumers", "set their max_ack_pending, or delete those that nobody reads"},
+    {"other parts of the server", "use fewer reactors and accounts"},
+});
+static_assert(kMemoryHolders.size() == kMemoryKinds);
+
+void judge_memory(const MemorySnapshot& memory, const HealthFigures& now,
+                  std::vector<HealthReason>& reasons) {
+  const bool is_at_limit = memory.pressure == MemoryPressure::at_limit;
+  if (!is_at_limit && (memory.reached_ns == 0 || now.now_ns - memory.reached_ns >= now.minute_ns))
+    return;
+  const auto* const most = std::ranges::max_element(memory.bytes);
+  const MemoryHolder& holder =
+      kMemoryHolders[is_at_limit ? static_cast<size_t>(most - memory.bytes.data())
+                                 : static_cast<size_t>(memory.largest)];
+  HealthReason reason{HealthKind::memory_limit,
+                      std::string("memory_limit is reached, mostly by ") + holder.name,
+                      {},
+                      {}};
+  reason.what = reason.text;
+  reason.more = "They hold " + size_text(is_at_limit ? *most : memory.largest_bytes) +
+                ", and the limit is " + size_text(memory.limit) +
+                ". Clients were closed, or something was dropped or refused; the log says what.";
+  reason.todo = std::string("Raise memory_limit, or ") + holder.advice + ".";
   reasons.push_back(std::move(reason));
 }
 
@@ -471,6 +518,7 @@ std::vector<HealthReason> judge_health(const Broker& broker, const Listeners& li
     }
   judge_disk(figures, reasons);
   judge_storage_limit(figures, reasons);
+  judge_memory(broker.memory.snapshot(), figures, reasons);
   judge_streams(figures, reasons);
   for (const ConsumerFigures& each : figures.store.behind) judge_consumer(each, figures, reasons);
   judge_links(figures, reasons);

@@ -24,6 +24,7 @@ struct HealthReason {
     // Messages are refused or lost, or soon will be:
     disk_full_soon,
     storage_limit,      // all streams together hold as much as they may
+    memory_limit,       // it has made the server drop or refuse something
     stream_full,        // this stream refuses messages
     damaged,            // the disk has damaged messages of this stream
     no_connections,     // no client can connect

@@ -325,6 +325,14 @@ void write_process_metrics(MetricWriter& out, std::string_view labels,
   out.sample(labels, seen.open_files_limit);
 }
 
+// The other figures of the ledger come from /varz.
+void write_memory_metrics(MetricWriter& out, std::string_view labels, const MemorySnapshot& now) {
+  out.begin("pipit", "memory", "bytes", "Memory of the server, by what holds it");
+  for (size_t i = 0; i < kMemoryKinds; ++i)
+    out.sample(metric_labels(labels, {{"kind", name_of(static_cast<MemoryKind>(i))}}),
+               now.bytes[i]);
+}
+
 void write_health_metrics(MetricWriter& out, std::string_view system, std::string_view labels,
                           const StatusSources& status) {
   const Broker& broker = status.broker;
@@ -368,6 +376,7 @@ void write_metrics(PageText& page, MonitorInput& in, const MonitorQuery& query) 
   write_account_metrics(out, system, labels, in);
   write_link_metrics(out, system, labels, in);
   if (in.status.outboxes) write_outbox_metrics(out, labels, in.status.outboxes());
+  write_memory_metrics(out, labels, in.broker.memory.snapshot());
   write_health_metrics(out, system, labels, in.status);
   if (in.status.overview != nullptr)
     write_process_metrics(out, labels, in.status.overview->latest());

@@ -175,6 +175,7 @@ struct MonitorHttp::Impl {
       waited_since_ns_ = now_ns;
       return false;
     }
+    bool is_reading() const { return !ended_ && !out_.empty(); }
     bool waits_for_answer() const { return asked_ && !ended_ && out_.empty(); }
     int64_t waited_since_ns() const { return waited_since_ns_; }
     const net::PeerAddress& address() const { return stream_->peer(); }
@@ -308,6 +309,7 @@ struct MonitorHttp::Impl {
     home().mailbox().post([this, id] {
       peers.erase(id);
       keep_room();
+      if (broker.memory.limit() != 0) gather_lost();
     });
   }
 
@@ -329,13 +331,15 @@ struct MonitorHttp::Impl {
     std::erase_if(readers, [this](const Reader& each) { return !peers.contains(each.id); });
   }
   void gather(Gatherings::iterator entry);
-  void on_gathered(const std::string& target, const Body& body);
+  void on_gathered(const std::string& target, const Body& text);
   void gather_lost();
+  bool has_room_for(MonitorPage page);
   void serve_overview(uint64_t id, const net::HttpHead& head);
   void serve_socket(uint64_t id, const net::HttpHead& head);
 
   StatusSources& status;
   Broker& broker;
+  MemoryCharge answers{broker.memory, MemoryKind::monitoring};  // that readers have not taken yet
   ServePage serve_page;
   net::TcpListener listener;
   net::TlsScratch tls_scratch;
@@ -445,16 +449,37 @@ void MonitorHttp::Impl::gather(Gatherings::iterator entry) {
     gatherings.erase(entry);
     return;
   }
+  if (!lost_timer.armed()) home().timers().arm(lost_timer, home().after(kLostLookNs));
+  if (!has_room_for(one.page)) return;
   const auto target = std::make_shared<const std::string>(entry->first);
   one.work = target;
-  if (!lost_timer.armed()) home().timers().arm(lost_timer, home().after(kLostLookNs));
   gather_page(status, one.page, one.query, true,
               [this, target](const Body& text) { on_gathered(*target, text); });
 }
 
-void MonitorHttp::Impl::on_gathered(const std::string& target, const Body& body) {
+// Under `memory_limit`, a page with lists waits while two others are gathered, or while readers hold a sixteenth of the limit.
+// Readers that have stopped then make room.
+bool MonitorHttp::Impl::has_room_for(MonitorPage page) {
+  const uint64_t limit = broker.memory.limit();
+  if (limit == 0 || page == MonitorPage::varz) return true;
+  const auto is_gathered = [](const auto& each) {
+    return each.second.page != MonitorPage::varz && !each.second.work.expired();
+  };
+  if (std::ranges::count_if(gatherings, is_gathered) >= 2) return false;
+  if (answers.bytes() <= limit / 16) return true;
+  for (const auto& [id, peer] : peers)
+    if (peer->is_reading() && peer->is_idle(now_ns())) peer->end();
+  return false;
+}
+
+void MonitorHttp::Impl::on_gathered(const std::string& target, const Body& text) {
   const auto entry = gatherings.find(target);
   if (entry == gatherings.end()) return;  // the port is closed
+  entry->second.work.reset();
+  const size_t bytes = text->memory() + kPieceBytes;
+  answers.add(bytes);
+  // Counted until its last reader has ended.
+  const Body body(text.get(), [this, text, bytes](PageText*) { answers.remove(bytes); });
   const std::string_view open =
       entry->second.page == MonitorPage::metrics ? "" : "Access-Control-Allow-Origin: *\r\n";
   for (const Reader& each : std::exchange(entry->second.readers, {}))
@@ -463,11 +488,12 @@ void MonitorHttp::Impl::on_gathered(const std::string& target, const Body& body)
   gather(entry);
 }
 
-// An account that loses JetStream by a reload drops the questions that wait for it.
+// Also for pages that have waited for memory. An account that loses JetStream by a reload drops the questions that wait for it.
 void MonitorHttp::Impl::gather_lost() {
   for (auto entry = gatherings.begin(); entry != gatherings.end();)
     if (const auto each = entry++; each->second.work.expired()) gather(each);
-  if (!gatherings.empty()) home().timers().arm(lost_timer, home().after(kLostLookNs));
+  if (!gatherings.empty() && !lost_timer.armed())
+    home().timers().arm(lost_timer, home().after(kLostLookNs));
 }
 
 void MonitorHttp::Impl::serve_overview(uint64_t id, const net::HttpHead& head) {

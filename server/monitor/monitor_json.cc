@@ -266,6 +266,16 @@ void write_mqtt(DocumentWriter& w, const StatusSources& status, const Settings& 
   w.end_object();
 }
 
+void write_memory(DocumentWriter& w, const Broker& broker) {
+  const MemorySnapshot now = broker.memory.snapshot();
+  w.key("memory").begin_object().field("limit", now.limit).field("total", now.total);
+  w.field("closed_clients", now.closed_clients).field("refusals", now.refusals);
+  w.key("held_by").begin_object();
+  for (size_t i = 0; i < kMemoryKinds; ++i)
+    w.field(name_of(static_cast<MemoryKind>(i)), now.bytes[i]);
+  w.end_object().end_object();
+}
+
 void write_varz(DocumentWriter& w, const MonitorInput& in) {
   const Broker& broker = in.broker;
   const std::shared_ptr<const Settings> settings = broker.settings();
@@ -378,6 +388,7 @@ void write_varz(DocumentWriter& w, const MonitorInput& in) {
   w.field("max_wait_time", t.disk_waits.longest_ns).end_object();
   write_certificate_end(w, in.status.listeners, kNatsTcp);
   write_abuse(w, broker, *settings);
+  write_memory(w, broker);
   w.end_object();
 }
 

@@ -29,6 +29,8 @@ struct MonitorInput {
   size_t left_out = 0;  // entries of the list that lie beyond the limit of the query
 };
 
+// The member "memory": the limit, and what holds how much.
+void write_memory(proto::DocumentWriter& w, const Broker& broker);
 void write_varz(proto::DocumentWriter& w, const MonitorInput& in);
 // `page` refers to `in`.
 void write_connz(PageText& page, const MonitorInput& in, const MonitorQuery& query);

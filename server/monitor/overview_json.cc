@@ -11,6 +11,7 @@
 #include "protocol/json_writer.h"
 #include "server/broker/broker.h"
 #include "server/monitor/monitor_accounts.h"
+#include "server/monitor/monitor_json.h"
 #include "server/monitor/status_sources.h"
 
 namespace pipit {
@@ -58,6 +59,7 @@ void write_server(JsonWriter& w, const Broker& broker, const Overview::Picture& 
   w.field("max_pending", o.max_pending).field("max_connections", o.max_connections);
   w.field("mem_limit", now.mem_limit).field("open_files", now.open_files);
   w.field("open_files_limit", now.open_files_limit);
+  write_memory(w, broker);
   w.field("jetstream", now.store.enabled);
   if (now.store.enabled) {
     w.field("store_dir", now.store.folder).field("disk_size", now.store.disk_size);

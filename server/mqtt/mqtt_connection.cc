@@ -202,6 +202,13 @@ size_t MqttConnection::pending_bytes() const {
          (kept_ == nullptr || kept_->order == nullptr ? 0 : kept_->order->messages.bytes());
 }
 
+size_t MqttConnection::queued_bytes() const {
+  size_t bytes = pending_bytes() - SocketEndpoint::pending_bytes();
+  if (kept_ != nullptr && !closing_ && session().unfinished != nullptr)
+    for (const DueMessage& due : session().unfinished->due) bytes += due.weight();
+  return bytes;
+}
+
 // ---- Its life.
 
 // Checks the keep-alive, and plans the next check.

@@ -155,6 +155,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
   // SocketEndpoint
   friend SocketEndpoint;
   size_t parse(std::string_view& bytes);
+  size_t queued_bytes() const;
   void before_close();
   int64_t stays_open_ns() const;
   void on_hang_up();
@@ -238,11 +239,12 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
   void end_moves(Subscribing& subscribing, const std::string& error);
   void bound_moved();
   Reason add_filter(const proto::mqtt::RequestedFilter& requested, uint32_t id, Way way);
+  bool has_room_for(const proto::mqtt::RequestedFilter& requested);
   Way way_of(const proto::mqtt::RequestedFilter& requested);
   void note_change(std::string_view filter, FilterChanges& changes) const;
   void remember_filter(std::string_view filter, Way before);
-  bool listen_to(std::string_view pattern, std::string_view queue, const std::string& sid,
-                 const Granted& granted);
+  Reason listen_to(std::string_view pattern, std::string_view queue, const std::string& sid,
+                   const Granted& granted);
   bool remove_filter(std::string_view filter);
   // True: the session has changed.
   bool leave_denied_groups();

@@ -172,6 +172,11 @@ void MqttConnection::collect_session() {
 // Before it sends CONNACK, the device deletes a delayed will from the disk, and also a session that is not resumed.
 void MqttConnection::take_session(const std::shared_ptr<Session>& former, bool is_over) {
   if (former == nullptr && session_expiry_s_ == 0) return begin(false);
+  // The last room is for the subscriptions of the sessions that exist.
+  constexpr int64_t kRoomForASession = 64 * 1024;
+  if (former == nullptr && !realm_->sessions().may_grow(kRoomForASession))
+    return refuse(Reason::quota_exceeded, "memory_limit leaves no room for another session",
+                  CloseReason::kicked);
   kept_ = std::make_unique<Kept>();
   kept_->open = std::make_shared<OpenSession>(*realm_, reactor_, origin(),
                                               former ? former : std::make_shared<Session>());

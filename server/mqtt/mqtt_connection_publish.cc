@@ -32,7 +32,7 @@ constexpr std::string_view kSystemTopics[] = {"$JS", "$MQTT", "$SYS"};
 constexpr uint16_t kMaxAlias = 32;
 constexpr size_t kMaxAliasBytes = 64 * 1024;
 // A message that waits for the disk counts once, and once more for each unit of its bytes.
-constexpr uint32_t kMaxUnstored = 1024, kUnstoredUnit = 16 * 1024;
+constexpr uint32_t kMaxUnstored = 1024;
 constexpr std::string_view kNoRight = "not authorized";  // as StoredPublish::refusal
 
 proto::mqtt::Reason reason_of(const std::string& store_error) {
@@ -246,7 +246,8 @@ void MqttConnection::send_held_answer(std::string& answer) {
 
 // The JsApiClient that writes for all devices is never paused, so each of them pauses itself.
 uint32_t MqttConnection::count_unstored(const proto::Message& message) {
-  const auto units = static_cast<uint32_t>(1 + message.payload.size() / kUnstoredUnit);
+  const uint32_t unit = bytes_in_transit(broker_.memory) / kMaxUnstored;
+  const auto units = static_cast<uint32_t>(1 + message.payload.size() / unit);
   unstored_ += units;
   if (unstored_ >= kMaxUnstored) hold(kHoldStore);
   if (reactor_.disk_is_behind()) wait_for_disk();
@@ -475,15 +476,17 @@ void MqttConnection::keep_retained(std::string_view subject) {
     is_retained_ = realm_->retained().remove(subject) || publishing_->qos > 0;
     return;
   }
-  is_retained_ = realm_->retained().set(
+  const Retained::Kept kept = realm_->retained().set(
       subject, message.reply, message.headers(), message.body(), publishing_->qos,
       {options.max_retained_messages, options.max_retained_bytes});
+  is_retained_ = kept == Retained::Kept::yes;
   if (is_retained_) return;
   if (refusals_ < kRefusalsLogged) {
     ++refusals_;
-    say(LogLevel::warning,
-        "a retained message on " + proto::quoted(subject) +
-            " is not kept: max_retained_messages or max_retained_bytes is reached");
+    say(LogLevel::warning, "a retained message on " + proto::quoted(subject) + " is not kept: " +
+                               (kept == Retained::Kept::refused
+                                    ? "max_retained_messages or max_retained_bytes is reached"
+                                    : "memory_limit leaves no room for it"));
   }
 }
 

@@ -41,9 +41,14 @@ void MqttConnection::resume() {
   kept_->resumed_ns = net::Loop::unix_ns();
   (void)note_readable();
   if (!own.consumer.empty()) order().begin_backlog(kept_->resumed_ns);
-  for (const SessionSubscription& sub : own.subscriptions)
-    (void)add_filter({sub.filter, sub.qos, sub.no_local, sub.retain_as_published, 2}, sub.id,
-                     sub.by_queue ? Way::queue : Way::live);
+  for (const SessionSubscription& sub : own.subscriptions) {
+    const Reason why = add_filter({sub.filter, sub.qos, sub.no_local, sub.retain_as_published, 2},
+                                  sub.id, sub.by_queue ? Way::queue : Way::live);
+    // Without the filter, the connection would drop the queued messages that match it.
+    if (why == Reason::quota_exceeded)
+      return fail(why, "memory_limit leaves no room for the filters of its session",
+                  proto::CloseReason::kicked);
+  }
   (void)leave_denied_groups();
   // The client may remember ids of messages that a restart has lost.
   last_packet_id_ = static_cast<uint16_t>(kLastQueuedId + reactor_.now_ns() % (kLastQueuedId - 1));
@@ -119,6 +124,7 @@ void MqttConnection::leave_session() {
   constexpr size_t kMostDue = 1024;
   close_queue();
   Session& own = session();
+  realm_->queues().memory().leave(own.consumer);
   if (state_ == State::open) own.expiry_s = session_expiry_s_;
   for (const uint64_t seq : std::exchange(kept_->settled, {}))
     realm_->queues().acknowledge(api(), own.consumer, seq);
@@ -224,15 +230,15 @@ void MqttConnection::take_from_memory(size_t count) {
   const auto wake = [home = &reactor_, again = on_me([](MqttConnection& me) {
                                          me.ask_for_more();
                                        })] { home->mailbox().post(again); };
-  std::vector<MemoryQueues::Queued> taken =
-      realm_->queues().memory().take(session().consumer, kept_->last_seq, count, wake);
-  if (taken.empty()) return;
+  const auto taken = std::make_shared<const std::vector<MemoryQueues::Queued>>(
+      realm_->queues().memory().take(session().consumer, kept_->last_seq, count, wake));
+  if (taken->empty()) return;
   kept_->asked = 1;
   // The live copies may still be in the mailbox. A posted task runs after them.
-  reactor_.mailbox().post(on_me([taken = std::move(taken)](MqttConnection& me) {
+  reactor_.mailbox().post(on_me([taken](MqttConnection& me) {
     me.kept_->asked = 0;
-    for (const MemoryQueues::Queued& next : taken)
-      me.take_queued(next.held->message, next.held->slab, next.seq, next.stored_ns, next.was_taken);
+    for (const MemoryQueues::Queued& next : *taken)
+      me.take_queued(next.held.message, next.held.slab, next.seq, next.stored_ns, next.was_taken);
   }));
 }
 

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "protocol/errors.h"
 #include "protocol/mqtt/topics.h"
 #include "protocol/quote.h"
 #include "protocol/subject.h"
@@ -72,7 +73,9 @@ void MqttConnection::on_subscribe(std::string_view body) {
     const bool retained =
         requested.retain_handling == 0 || (requested.retain_handling == 1 && known == nullptr);
     const Reason reason =
-        add_filter(requested, packet.properties.subscription_id, way_of(requested));
+        has_room_for(requested)
+            ? add_filter(requested, packet.properties.subscription_id, way_of(requested))
+            : Reason::quota_exceeded;
     if (kept_ != nullptr && !is_error(reason)) remember_filter(requested.filter, before);
     subscribing.filters.push_back(
         {std::string(requested.filter), reason, retained && !is_error(reason)});
@@ -96,6 +99,19 @@ void MqttConnection::note_change(std::string_view filter, FilterChanges& changes
   if (is_first && sub != session().subscriptions.end()) change->second = *sub;
 }
 
+bool MqttConnection::has_room_for(const RequestedFilter& requested) {
+  if (kept_ == nullptr || session().subscriptions.contains(requested.filter) ||
+      realm_->sessions().may_grow(weight_of(SessionSubscription{
+          .filter = std::string(requested.filter), .by_queue = requested.qos > 0})))
+    return true;
+  if (refusals_ < kRefusalsLogged) {
+    ++refusals_;
+    say(LogLevel::error, "the filter " + proto::quoted(requested.filter) +
+                             " is refused: memory_limit leaves no room for it");
+  }
+  return false;
+}
+
 MqttConnection::Way MqttConnection::way_of(const RequestedFilter& requested) {
   const SubscriptionRecord* const known = subscriptions_.find(requested.filter);
   if (known != nullptr && granted_[known->slot].way != Way::live) return granted_[known->slot].way;
@@ -105,13 +121,16 @@ MqttConnection::Way MqttConnection::way_of(const RequestedFilter& requested) {
 
 void MqttConnection::remember_filter(std::string_view filter, Way before) {
   const Granted& granted = granted_[subscriptions_.find(filter)->slot];
-  const SessionSubscription& sub = *session().subscriptions.insert({std::string(filter)}).first;
+  const auto [entry, is_new] = session().subscriptions.insert({std::string(filter)});
+  const SessionSubscription& sub = *entry;
+  const int64_t weight = is_new ? 0 : weight_of(sub);
   sub.id = granted.id;
   sub.qos = granted.qos;
   sub.no_local = granted.no_local;
   sub.retain_as_published = granted.retain_as_published;
   sub.by_queue = granted.way != Way::live;
   sub.without_parent = lacks_shared_parent(subscriptions_, filter);
+  realm_->sessions().add_weight(details().name, weight_of(sub) - weight);
   if (before != Way::live || !sub.by_queue) return;
   sub.after_seq = SessionSubscription::kNotBegun;
   sub.since_ns = net::Loop::unix_ns();
@@ -182,18 +201,25 @@ MqttConnection::Reason MqttConnection::add_filter(const RequestedFilter& request
   granted.shared = !split->group.empty();
   const std::vector<QueueFilter> wishes = wishes_of(is_narrowed ? kAllFigures : requested.filter);
   const std::string filter(requested.filter);
-  if (!listen_to(wishes[0].pattern, wishes[0].group, filter, granted))
-    return Reason::not_authorized;
+  const bool is_new = subscriptions_.find(filter) == nullptr;
+  if (const Reason why = listen_to(wishes[0].pattern, wishes[0].group, filter, granted);
+      is_error(why))
+    return why;
   // Whoever may not receive "a" still gets all below it.
   granted.parent = true;
-  if (wishes.size() > 1)
-    (void)listen_to(wishes[1].pattern, wishes[1].group, parent_id(filter), granted);
+  if (wishes.size() > 1 &&
+      listen_to(wishes[1].pattern, wishes[1].group, parent_id(filter), granted) ==
+          Reason::quota_exceeded &&
+      is_new) {
+    remove_subscription(*subscriptions_.find(filter));
+    return Reason::quota_exceeded;
+  }
   return static_cast<Reason>(granted.qos);
 }
 
 // A filter that is there already gets the new options, and no message is lost meanwhile.
-bool MqttConnection::listen_to(std::string_view pattern, std::string_view queue,
-                               const std::string& sid, const Granted& granted) {
+MqttConnection::Reason MqttConnection::listen_to(std::string_view pattern, std::string_view queue,
+                                                 const std::string& sid, const Granted& granted) {
   const SubscriptionRecord* sub = subscriptions_.find(sid);
   if (sub == nullptr) {
     if (!granted.shared && !overlaps_) look_for_overlaps(pattern);
@@ -202,13 +228,14 @@ bool MqttConnection::listen_to(std::string_view pattern, std::string_view queue,
         ++refusals_;
         say(LogLevel::error, "Subscription Violation - " + why);
       }
-      return false;
+      return why == proto::err::kNoMemoryForSubscription ? Reason::quota_exceeded
+                                                         : Reason::not_authorized;
     }
     sub = subscriptions_.find(sid);
   }
   if (granted_.size() <= sub->slot) granted_.resize(sub->slot + 1);
   granted_[sub->slot] = granted;
-  return true;
+  return Reason::success;
 }
 
 void MqttConnection::look_for_overlaps(std::string_view pattern) {
@@ -285,8 +312,11 @@ bool MqttConnection::leave_denied_groups() {
 
 // The session may have a filter that the user has no right to any more.
 bool MqttConnection::remove_filter(std::string_view filter) {
-  const bool was_kept = kept_ != nullptr &&
-                        session().subscriptions.erase(SessionSubscription{std::string(filter)}) > 0;
+  const bool was_kept = kept_ != nullptr && session().subscriptions.contains(filter);
+  if (was_kept) {
+    const auto kept = session().subscriptions.extract(session().subscriptions.find(filter));
+    realm_->sessions().add_weight(details().name, -weight_of(kept.value()));
+  }
   if (SubscriptionRecord* const parent = subscriptions_.find(parent_id(filter)))
     remove_subscription(*parent);
   SubscriptionRecord* const sub = subscriptions_.find(filter);

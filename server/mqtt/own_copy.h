@@ -1,5 +1,6 @@
 // A message in memory of its own, for whoever keeps it long: the slab that it came in holds many others.
 #pragma once
+#include <cstddef>
 #include <cstdint>
 #include <string_view>
 
@@ -21,5 +22,10 @@ inline HeldMessage own_copy(std::string_view subject, std::string_view reply,
 inline HeldMessage own_copy(const proto::Message& message) {
   return own_copy(message.subject, message.reply, message.headers(), message.body());
 }
+
+// What a slab takes beside its capacity: its header, and that of the allocator.
+inline constexpr size_t kSlabOverhead = sizeof(net::Slab) + 32;
+// The memory that such a copy refers to.
+inline size_t weight_of(const HeldMessage& copy) { return copy.slab.capacity() + kSlabOverhead; }
 
 }  // namespace pipit::mqtt

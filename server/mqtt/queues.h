@@ -24,6 +24,8 @@ class Queues {
  public:
   using Done = JsApiClient::Done;
 
+  explicit Queues(MemoryShare& share) : memory_(patterns_, share) {}
+
   // [any thread] Whether the account's sessions are in JetStream.
   bool is_kept() const { return kept_.load(std::memory_order_acquire); }
   void be_kept() { kept_.store(true, std::memory_order_release); }
@@ -70,7 +72,7 @@ class Queues {
   std::atomic<bool> kept_{false}, paused_{false};
   std::atomic<uint8_t> remakes_{0};
   QueuePatterns patterns_;  // of the queues in memory
-  MemoryQueues memory_{patterns_};
+  MemoryQueues memory_;
 };
 
 }  // namespace pipit::mqtt

@@ -55,10 +55,10 @@ void answer_in_turn(std::shared_ptr<StoredPublish> publish) {
 }  // namespace
 
 Records::Records(const Broker& broker, Retained& retained, Queues& queues,
-                 std::function<void(const std::string& queue)> overflows)
+                 std::function<void(MemoryQueues::Overflowing)> queued)
     : retained_(retained),
       queues_(queues),
-      overflows_(std::move(overflows)),
+      queued_(std::move(queued)),
       origin_(proto::short_hash(broker.options.server_name.empty() ? broker.server_id
                                                                    : broker.options.server_name)) {}
 
@@ -250,11 +250,10 @@ void Records::write_queued(JsApiClient& api, const std::shared_ptr<StoredPublish
                      part_done(api, publish, part, error_in(answer));
                    });
   const Options& options = api.reactor().settings().options;
-  for (const std::string& queue : queues_.memory().add(
-           std::string_view(subject).substr(kQueueSubjects.size()), headers, message.body(),
-           {to_size(options.mqtt.max_queued_messages), to_size(options.max_pending)},
-           api.reactor().mailbox()))
-    overflows_(queue);
+  queued_(queues_.memory().add(
+      std::string_view(subject).substr(kQueueSubjects.size()), headers, message.body(),
+      {to_size(options.mqtt.max_queued_messages), to_size(options.max_pending)},
+      api.reactor().mailbox()));
   part_done(api, publish, part, {});
 }
 
@@ -383,21 +382,21 @@ void Records::end_attempt(JsApiClient& api, const std::shared_ptr<StoredPublish>
   });
 }
 
-bool Records::set_retained(const proto::Message& message, const MqttOptions& options) {
+Retained::Kept Records::set_retained(const proto::Message& message, const MqttOptions& options) {
   retained_writes_.cross(
       message.subject.substr(std::min(kRetained.size(), message.subject.size())));
   return take_retained(message.subject, message.headers(), message.body(),
                        {options.max_retained_messages, options.max_retained_bytes});
 }
 
-bool Records::take_retained(std::string_view subject, std::string_view headers,
-                            std::string_view payload, const Retained::Limits& limits) {
+Retained::Kept Records::take_retained(std::string_view subject, std::string_view headers,
+                                      std::string_view payload, const Retained::Limits& limits) {
   subject.remove_prefix(std::min(kRetained.size(), subject.size()));
   const std::string_view flags =
       proto::header_value(headers, kRetainedFlags).value_or(std::string_view());
   if (payload.empty() || flags.starts_with('-') || subject.empty()) {
     retained_.remove(subject);
-    return false;
+    return Retained::Kept::refused;
   }
   std::string rest(headers);
   for (const std::string_view name :

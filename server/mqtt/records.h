@@ -78,9 +78,9 @@ class Records {
   static constexpr std::string_view kQueuedCopies = "Nmqtt-Queued", kCommonCopy = "+",
                                     kOutboxCopy = "#", kAllCopies = "*";
 
-  // `overflows` is told the name of a queue in memory that has begun to drop messages.
+  // `queued` is called after each message for the queues in memory, with those that have begun to drop messages.
   Records(const Broker& broker, Retained& retained, Queues& queues,
-          std::function<void(const std::string& queue)> overflows);
+          std::function<void(MemoryQueues::Overflowing)> queued);
 
   void save_session(JsApiClient& api, const Session& session, Done done);
   // Writes only what the session has for these filters. Session::stored_changes has to count them already.
@@ -99,11 +99,11 @@ class Records {
   // [any thread] The headers of a retained message in $MQTT_rmsgs. Without a body, it deletes that of its subject.
   std::string retained_headers(std::string_view subject, const proto::Message& message,
                                uint8_t qos) const;
-  // [any thread] A retained message as $MQTT_rmsgs has it. False: it says that there is none.
-  bool take_retained(std::string_view subject, std::string_view headers, std::string_view payload,
-                     const Retained::Limits& limits);
+  // [any thread] A retained message as $MQTT_rmsgs has it. Refused, too, if it says that there is none.
+  Retained::Kept take_retained(std::string_view subject, std::string_view headers,
+                               std::string_view payload, const Retained::Limits& limits);
   // [any thread] The same for a message that a NATS client or a link has just published to that stream.
-  bool set_retained(const proto::Message& message, const MqttOptions& options);
+  Retained::Kept set_retained(const proto::Message& message, const MqttOptions& options);
   // Makes $MQTT_rmsgs agree with Retained for this subject.
   void rewrite_retained(JsApiClient& api, std::string subject);
   // A message of $MQTT_rmsgs that says that there is none.
@@ -150,7 +150,7 @@ class Records {
   RetainedWrites retained_writes_;
   Handovers handovers_;
   Queues& queues_;
-  const std::function<void(const std::string& queue)> overflows_;
+  const std::function<void(MemoryQueues::Overflowing)> queued_;
   const std::string origin_;
   std::atomic<bool> was_full_{false}, has_queued_{false};
   std::atomic<size_t> retrying_{0};

@@ -1,5 +1,6 @@
 #include "server/mqtt/retained.h"
 
+#include <algorithm>
 #include <mutex>
 #include <utility>
 
@@ -14,14 +15,20 @@ namespace {
 constexpr int64_t kRetainedOverhead =
     200;  // bytes of memory that a message takes besides its texts
 
+// The memory of a topic that weight() leaves out.
+int64_t entry_bytes(std::string_view subject) {
+  return static_cast<int64_t>(subject.size() + sizeof(RetainedMessage) + kSlabOverhead);
+}
+
 }  // namespace
 
 int64_t Retained::weight(const RetainedMessage& message) {
   return static_cast<int64_t>(message.held.slab.capacity()) + kRetainedOverhead;
 }
 
-bool Retained::set(std::string_view subject, std::string_view reply, std::string_view headers,
-                   std::string_view payload, uint8_t qos, const Limits& limits) {
+Retained::Kept Retained::set(std::string_view subject, std::string_view reply,
+                             std::string_view headers, std::string_view payload, uint8_t qos,
+                             const Limits& limits) {
   auto made = std::make_shared<RetainedMessage>();
   made->held = own_copy(subject, reply, headers, payload);
   made->qos = qos;
@@ -30,16 +37,26 @@ bool Retained::set(std::string_view subject, std::string_view reply, std::string
   auto found = by_subject_.find(subject);
   const bool known = found != by_subject_.end();
   const int64_t more = weight(*made) - (known ? weight(*found->second) : 0);
-  if (bytes_ + more > limits.bytes && more > 0) return false;
-  if (!known && static_cast<int64_t>(by_subject_.size()) >= limits.messages) return false;
+  if (bytes_ + more > limits.bytes && more > 0) return Kept::refused;
+  if (!known && static_cast<int64_t>(by_subject_.size()) >= limits.messages) return Kept::refused;
+  const MemoryShare& share = charge_.share();
+  const int64_t growth = more + (known ? 0 : entry_bytes(subject));
+  // New topics leave some room, so that the known ones do not keep an old value for a few bytes more.
+  const int64_t room =
+      known ? share.most() - std::max<int64_t>(share.used(), 0) : share.room() - share.most() / 16;
+  if (growth > std::max<int64_t>(room, 0) && !limits.is_own) {
+    share.note_reached();
+    return Kept::no_memory;
+  }
   bytes_ += more;
+  charge_.add(growth);
   if (known)
     by_expiry_.erase({found->second->expires_ms, subject});
   else
     found = by_subject_.emplace(subject, nullptr).first;
   if (made->expires_ms != 0) by_expiry_.emplace(made->expires_ms, found->first);
   found->second = std::move(made);
-  return true;
+  return Kept::yes;
 }
 
 bool Retained::remove(std::string_view subject) {
@@ -52,6 +69,7 @@ bool Retained::remove(std::string_view subject) {
 
 void Retained::erase(BySubject::iterator entry) {
   bytes_ -= weight(*entry->second);
+  charge_.add(-weight(*entry->second) - entry_bytes(entry->first));
   by_expiry_.erase({entry->second->expires_ms, entry->first});
   by_subject_.erase(entry);
 }

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "server/buffers/held_message.h"
+#include "server/mqtt/memory_share.h"
 
 namespace pipit::mqtt {
 
@@ -29,9 +30,18 @@ class Retained {
  public:
   struct Limits {
     int64_t messages = 0, bytes = 0;
+    bool is_own =
+        false;  // one of the few messages of the server itself, for which there is always room
   };
-  // In place of the former message of its subject. False: a limit is reached, and nothing was changed.
-  bool set(std::string_view subject, std::string_view reply, std::string_view headers,
+  enum class Kept : uint8_t {
+    yes,
+    refused,    // one of the Limits is reached
+    no_memory,  // its share of `memory_limit` is
+  };
+  explicit Retained(MemoryShare& share) : charge_(share) {}
+
+  // In place of the former message of its subject, which stays if this one is not kept.
+  Kept set(std::string_view subject, std::string_view reply, std::string_view headers,
            std::string_view payload, uint8_t qos, const Limits& limits);
   // False: there was none.
   bool remove(std::string_view subject);
@@ -52,8 +62,9 @@ class Retained {
   mutable std::shared_mutex mutex_;
   BySubject by_subject_;
   std::set<std::pair<int64_t, std::string_view>>
-      by_expiry_;  // the views are of keys of by_subject_
-  int64_t bytes_ = 0;
+      by_expiry_;      // the views are of keys of by_subject_
+  int64_t bytes_ = 0;  // as Limits counts them
+  MemoryShare::Charge charge_;
 };
 
 }  // namespace pipit::mqtt

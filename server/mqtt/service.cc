@@ -1,5 +1,6 @@
 #include "server/mqtt/service.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "protocol/short_hash.h"
@@ -24,10 +25,10 @@ void tell_device(Broker& broker, const Origin& device, std::function<void(MqttCo
 
 }  // namespace
 
-MqttAccount::MqttAccount(Broker& broker, const Account& account, Senders& senders)
+MqttAccount::MqttAccount(Broker& broker, const Account& account, Service& service)
     : broker_(broker),
       account_(account),
-      senders_(senders),
+      senders_(service.senders()),
       locals_(broker.reactors.size()),
       sessions_(
           {[&broker](const Origin& holder) {
@@ -38,9 +39,18 @@ MqttAccount::MqttAccount(Broker& broker, const Account& account, Senders& sender
            },
            [&broker](const Origin& waiting) {
              tell_device(broker, waiting, [](MqttConnection& device) { device.yield_session(); });
-           }}),
-      records_(broker, retained_, queues_,
-               [this](const std::string& queue) { upkeep_.overflows(queue); }),
+           }},
+          service.shares().sessions),
+      retained_(service.shares().retained),
+      queues_(service.shares().queues),
+      records_(
+          broker, retained_, queues_,
+          [this, &service](MemoryQueues::Overflowing queues) {
+            upkeep_.overflows(
+                std::move(queues),
+                "it has more messages than max_queued_messages, or more bytes than max_pending");
+            service.limit_queues();
+          }),
       upkeep_(broker, account, *this) {
   Reactor& first = *broker.reactors[0];
   first.mailbox().post([this, &first] { upkeep_.begin(first); });
@@ -119,7 +129,8 @@ void MqttAccount::publish_will(JsApiClient& api, Session& session) {
   else if (will.retain)
     publish->to_retained =
         retained_.set(will.subject, will.reply, message.headers(), will.payload, will.qos,
-                      {options.max_retained_messages, options.max_retained_bytes});
+                      {options.max_retained_messages, options.max_retained_bytes}) ==
+        Retained::Kept::yes;
   api.publish(will.subject, message.headers(), will.payload, will.reply);
   send_copies(api.reactor(), api, records_, will.subject, message, will.qos, will.retain);
   publish->subject = will.subject;
@@ -130,7 +141,7 @@ void MqttAccount::publish_will(JsApiClient& api, Session& session) {
 }
 
 Service::Service(Broker& broker, int port)
-    : broker_(broker), port_(port), senders_(broker.reactors.size()) {
+    : broker_(broker), port_(port), shares_(broker.memory), senders_(broker.reactors.size()) {
   Reactor& first = *broker.reactors[0];
   first.mailbox().post([this, &first] { RetainedListener::open(first, *this); });
   for (const Account* const account : broker.accounts.all())
@@ -142,7 +153,7 @@ Service::Service(Broker& broker, int port)
 MqttAccount& Service::realm(const Account& account) {
   const std::lock_guard lock(mutex_);
   std::unique_ptr<MqttAccount>& realm = realms_[account.index];
-  if (realm == nullptr) realm = std::make_unique<MqttAccount>(broker_, account, senders_);
+  if (realm == nullptr) realm = std::make_unique<MqttAccount>(broker_, account, *this);
   return *realm;
 }
 
@@ -152,6 +163,26 @@ std::vector<MqttAccount*> Service::realms() const {
   all.reserve(realms_.size());
   for (const auto& [account, realm] : realms_) all.push_back(realm.get());
   return all;
+}
+
+void Service::limit_queues() const {
+  const MemoryShare& share = shares_.queues;
+  const int64_t excess = -share.room();
+  if (excess <= 0) return;
+  share.note_reached();
+  MqttAccount* largest = nullptr;
+  int64_t its_bytes = -1;
+  for (MqttAccount* const realm : realms())
+    if (const int64_t bytes = realm->queues().memory().bytes(); bytes > its_bytes) {
+      largest = realm;
+      its_bytes = bytes;
+    }
+  // Somewhat more than the excess, because it takes a look at each queue. While the whole server is at its limit, the queues
+  // become shorter step by step, until that is over.
+  const int64_t step = share.most() / 32;
+  const int64_t wanted = std::max(std::min(excess, step), share.used() - share.most()) + step;
+  largest->upkeep().overflows(largest->queues().memory().shorten(wanted),
+                              "memory_limit leaves no room, and its queue is among the longest");
 }
 
 Figures Service::figures() const {

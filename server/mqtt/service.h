@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "server/accounts/account.h"
+#include "server/mqtt/memory_share.h"
 #include "server/mqtt/mqtt.h"
 #include "server/mqtt/queues.h"
 #include "server/mqtt/records.h"
@@ -26,10 +27,12 @@ struct Broker;
 
 namespace pipit::mqtt {
 
+class Service;
+
 // What the MQTT clients of an account share.
 class MqttAccount {
  public:
-  MqttAccount(Broker& broker, const Account& account, Senders& senders);
+  MqttAccount(Broker& broker, const Account& account, Service& service);
 
   // [any reactor] True: clients can be served. Else `ready` is called on that reactor, with false if they cannot. A load
   // that has failed is tried again for the next client, and so is one that has found no JetStream if there is no session.
@@ -88,10 +91,14 @@ class Service {
   std::vector<MqttAccount*> realms() const;  // those that were made so far
   Figures figures() const;
   Senders& senders() { return senders_; }
+  MemoryShares& shares() { return shares_; }
+  // If the queues in memory exceed their share, those of the account that has most lose messages.
+  void limit_queues() const;
 
  private:
   Broker& broker_;
   const int port_;
+  MemoryShares shares_;
   Senders senders_;
   mutable std::mutex mutex_;
   std::map<uint32_t, std::unique_ptr<MqttAccount>> realms_;  // by Account::index

@@ -35,7 +35,8 @@ SessionCopier::SessionCopier(Reactor& reactor, uint32_t slot, uint64_t cid, Mqtt
       realm_(realm),
       seats_(seats),
       closed_(std::move(closed)),
-      heard_since_(reactor.next_generation()) {
+      heard_since_(reactor.next_generation()),
+      copying_bytes_(broker_.memory, MemoryKind::mqtt, 1024) {
   wants_.headers = wants_.echo = true;
   never_stall();
   enter(realm.account().name);
@@ -127,9 +128,11 @@ Delivered SessionCopier::deliver(const router::SubRef& ref, const proto::Message
   return is_for_seat ? Delivered::yes : Delivered::no;
 }
 
-// The stream stores every such message, so one that is beyond a limit, or that only deletes another, is removed there.
+// The stream stores every such message, so one that is beyond a limit, or that only deletes another, is removed there. One
+// for which memory is short stays, because the stream has acknowledged it.
 void SessionCopier::take_retained(const proto::Message& message) {
-  if (realm_.records().set_retained(message, reactor_.settings().options.mqtt) ||
+  if (realm_.records().set_retained(message, reactor_.settings().options.mqtt) !=
+          Retained::Kept::refused ||
       !message.subject.starts_with(kMqttRetained) || !realm_.queues().is_kept())
     return;
   reactor_.mailbox().post([home = &reactor_, self = origin(), realm = &realm_,
@@ -154,12 +157,12 @@ void SessionCopier::flush() {
       copy->to_queues = each.share.hash.empty();
       if (!copy->to_queues) copy->shares.push_back(std::move(each.share));
       copy->qos = each.qos;
-      copy->insists = copying_bytes_ < kMaxRetriedBytes;
+      copy->insists = copying_bytes_.bytes() < bytes_in_transit(broker_.memory);
       copy->held = std::move(each.held);
     }
     copy->from = each.sender;
     ++copying_;
-    copying_bytes_ += bytes;
+    copying_bytes_.add(bytes);
     copy->done = [home = &reactor_, self = origin(), bytes](const std::string& error) {
       if (Endpoint* const found = home->find(self))
         static_cast<SessionCopier*>(found)->end_copy(bytes, error);
@@ -171,7 +174,7 @@ void SessionCopier::flush() {
 
 void SessionCopier::end_copy(size_t bytes, const std::string& error) {
   --copying_;
-  copying_bytes_ -= bytes;
+  copying_bytes_.remove(bytes);
   if (std::exchange(loses_copies_, !error.empty()) || error.empty()) return;
   broker_.log.line(LogLevel::warning, "MQTT: messages for sessions of account " + account().name +
                                           " are lost: " + error);

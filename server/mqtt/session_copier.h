@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "server/broker/internal_endpoint.h"
+#include "server/memory/ledger.h"
 #include "server/mqtt/sessions/session.h"
 #include "server/mqtt/shared_subscriptions.h"
 
@@ -60,9 +61,6 @@ class SessionCopier final : public InternalEndpoint {
     Sender sender = kNoSender;
   };
 
-  // While the store is full, copies wait in memory for another attempt. Beyond these bytes they get only one.
-  static constexpr size_t kMaxRetriedBytes = 16 * 1024 * 1024;
-
   void on_close() override;
   void take_retained(const proto::Message& message);
   void end_copy(size_t bytes, const std::string& error);
@@ -81,7 +79,9 @@ class SessionCopier final : public InternalEndpoint {
   std::map<std::string, uint32_t, std::less<>> wanted_by_;  // patterns, and how many have them
   // Of the reactor:
   std::vector<Collected> collected_;
-  size_t copying_ = 0, copying_bytes_ = 0;
+  size_t copying_ = 0;
+  // While the store is full, copies wait in memory for another attempt. Beyond bytes_in_transit() they get only one.
+  MemoryCharge copying_bytes_;
   bool loses_copies_ = false;  // the last one could not be stored
   bool has_copied_ = false;
 };

@@ -24,6 +24,7 @@ max_payload: 1000, ping_interval: "1m", server_tags: [ a, b ]
 # Fields that only nats-server has, or that only pipit has.
 FIELDS = {
     "there is no JetStream": {"/varz.feature_flags"},
+    "only pipit tells what holds its memory": {"/varz.memory"},
     "of closed connections nats-server forgets it": {
         "/connz.connections[].subscriptions_list_detail[].max"},
 }

@@ -9,6 +9,7 @@
 #include "protocol/json_writer.h"
 #include "protocol/sha256.h"
 #include "protocol/subject.h"
+#include "protocol/to_size.h"
 #include "server/auth/jwt/operator_mode.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
@@ -53,6 +54,7 @@ Outbox::Outbox(Broker& broker, Reactor& home, const LeafRemote& remote)
       options_(remote.outbox),
       deny_exports_(remote.deny_exports),
       answer_inbox_("_INBOX." + make_unique_id() + "."),
+      window_charge_(broker.memory, MemoryKind::outbox),
       lookup_(make_lookup()) {
   window_.set_ordered(options_.ordered);
   status_.warning = warning_of(remote);
@@ -153,6 +155,7 @@ void Outbox::stop_reading() {
     if (entry->attempt > 0 && (entry->state != Entry::State::waiting || entry->may_repeat))
       marks_.suspect(entry->message);
   window_.clear();
+  window_charge_.set(0);
   marks_.forget_answers();
 }
 
@@ -268,15 +271,32 @@ void Outbox::begin_reading() {
 
 // ---- Reading ahead.
 
+// Under `memory_limit` all outboxes share a sixteenth of it, and less while memory is short.
+size_t Outbox::most_read_ahead() const {
+  constexpr size_t kLeast = 128u << 10;
+  if (broker_.memory.limit() == 0) return kMostBytes;
+  if (broker_.memory.pressure() != MemoryPressure::none) return kLeast;
+  const auto outboxes =
+      std::ranges::count_if(home_.settings().options.leafnodes.remotes,
+                            [](const LeafRemote& each) { return !each.outbox.subjects.empty(); });
+  const size_t share =
+      to_size(broker_.memory.limit() / 16) / std::max<size_t>(to_size(outboxes), 1);
+  return std::clamp(share, kLeast, kMostBytes);
+}
+
 void Outbox::pull() {
+  window_charge_.set(window_.memory());
   if (!pulled_ || stopped_ || link_ == nullptr) return;
   const int64_t now = home_.now_ns();
   if (asked_ > 0 && now - asked_ns_ > 2 * std::chrono::nanoseconds(kPullExpires).count())
     asked_ = 0;
   const auto room = static_cast<int64_t>(kMostMessages - std::min(kMostMessages, window_.count()));
-  const auto bytes = static_cast<int64_t>(kMostBytes - std::min(kMostBytes, window_.bytes()));
-  constexpr int64_t kBatch = 1024, kLeastBytes = 1 << 20;
-  if (asked_ > 0 || room < kBatch || bytes < kLeastBytes) return;
+  constexpr int64_t kBatch = 1024;
+  if (asked_ > 0 || room < kBatch) return;
+  const size_t most = most_read_ahead();
+  const size_t held = broker_.memory.limit() == 0 ? window_.bytes() : window_.memory();
+  const auto bytes = static_cast<int64_t>(most - std::min(most, held));
+  if (to_size(bytes) < most / 16) return;
   js::PullRequest request;
   request.batch = large_ ? 1 : kBatch;
   request.max_bytes = large_ ? 0 : bytes;

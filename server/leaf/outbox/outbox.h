@@ -35,6 +35,7 @@
 #include "server/leaf/outbox/hub_streams.h"
 #include "server/leaf/outbox/outbox_marks.h"
 #include "server/leaf/outbox/outbox_window.h"
+#include "server/memory/ledger.h"
 
 namespace pipit {
 
@@ -78,6 +79,7 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   void begin_counting();
   void begin_reading();
   void ask(const js::api::Request& request, const Then& then);
+  size_t most_read_ahead() const;
   void pull();
   void on_pulled(const MessageView& message);
   void on_pull_status(const MessageView& message);
@@ -150,6 +152,7 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   std::set<std::string> said_;
   HubStreams streams_;
   OutboxWindow window_{streams_};
+  MemoryCharge window_charge_;
   OutboxMarks marks_;
 
   // Reading:

@@ -110,6 +110,8 @@ class OutboxWindow {
   // With those that only keep their places.
   size_t count() const { return entries_.size(); }
   size_t bytes() const { return bytes_; }
+  // The same with the entries, their ids and the subjects of their acknowledgements.
+  size_t memory() const { return bytes_ + entries_.size() * (sizeof(Entry) + 192); }
   // Forgets all messages.
   void clear();
 

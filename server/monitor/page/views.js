@@ -5,7 +5,7 @@ const rowsOfHour = s => [
   ...(s.jetstream ? [["Waiting to be read", "waiting", figure, ""]] : []), ["Clients", "clients", figure, ""],
   ...(s.jetstream ? [s.disk_size < 10 * GB ? ["Disk used", "disk", b => num(b / MB), `MB of ${num(s.disk_size / MB)}`, s.disk_size]
     : ["Disk used", "disk", b => (b / GB).toFixed(1), `GB of ${num(s.disk_size / GB)}`, s.disk_size]] : []),
-  ["CPU", "cpu", v => v.toFixed(0), `% of ${s.cores > 1 ? s.cores + " cores" : "a core"}`], ["Memory", "memory", b => num(b / MB), `MB of ${s.mem_limit < 10 * GB ? num(s.mem_limit / MB) : num(s.mem_limit / GB) + " GB"}`]];
+  ["CPU", "cpu", v => v.toFixed(0), `% of ${s.cores > 1 ? s.cores + " cores" : "a core"}`], ["Memory", "memory", b => num(b / MB), `MB of ${(b => b < 10 * GB ? num(b / MB) : num(b / GB) + " GB")(s.memory.limit || s.mem_limit)}`]];
 
 function hourTable() {
   const s = data.server, i = cursor, step = data.history.step, back = (kPoints - 1 - i) * step;
@@ -21,7 +21,7 @@ function hourTable() {
       `<path class="area" d="M${p[0].split(" ")[0]} 100L${p.join("L")}L${p.at(-1).split(" ")[0]} 100z"/><path d="M${p.join("L")}"/>`).join("")}${
       limit ? mark("limit", 0, y(limit), kPoints, y(limit)) : ""}${marks.map(x => mark("event", x.toFixed(1))).join("")}${back ? mark("", i) : ""}</svg>`;
   };
-  const reasonOf = key => data.reasons.find(r => ({ disk: /^(store|disk)/, waiting: /^(stopped|will_miss|unread|slower)$/, clients: /^no_connections$/ })[key]?.test(r.kind));
+  const reasonOf = key => data.reasons.find(r => ({ disk: /^(store|disk)/, waiting: /^(stopped|will_miss|unread|slower)$/, clients: /^no_connections$/, memory: /^memory/ })[key]?.test(r.kind));
   const body = rowsOfHour(s).map(([title, key, show, unit, limit]) => {
     const row = values(key), known = row.filter(v => v !== null);
     return `<tr><th scope="row">${title} <small>${unit}</small></th><td class="now${{ trouble: " bad", attention: " warn" }[reasonOf(key)?.level] ?? ""}">${row[i] === null ? "–" : show(row[i])}</td>` +
@@ -67,6 +67,14 @@ function strayFacts() {
 }
 const facts = html => `<section><dl class="facts">${html}</dl></section>`;
 
+const kHolders = { buffers: "Messages that wait for clients", connections: "Connections", subscriptions: "Subscriptions", mqtt: "MQTT", outbox: "Outboxes", monitoring: "Monitoring",
+  store_caches: "Caches of the store", store_indexes: "Indexes of streams", store_writes: "Writes that wait", memory_streams: "Memory streams", consumers: "Consumers", other: "Other" };
+function memoryHolders() {
+  const m = data.server.memory, rows = Object.entries(m.held_by).filter(([, size]) => size >= MB / 10).map(([kind, size]) => ({ name: kHolders[kind], size }));
+  return rows.length ? section("Memory", m.limit ? `memory_limit is ${bytes(m.limit)}` : "", table("memory", "What holds the memory", [column("Held by", r => r.name), column("Size", r => r.size, r => bytes(r.size, "MB"), "n"),
+    ...(m.limit ? [column("Of the limit", r => r.size, r => share(r.size, m.limit), "n")] : [])], rows, { column: 1, way: -1 })) : "";
+}
+
 function happened() {
   const row = e => `<tr><td class="n soft" style="width:6em">${time(e.at)}</td><td>${esc(e.text)}</td></tr>`;
   return section("What happened", "the latest 50", data.events.length ? `<table><tbody>${data.events.map(row).join("")}</tbody></table>` : "<p>Nothing yet.</p>", "last");
@@ -103,7 +111,7 @@ const views = {
     if (!data.clients && !data.streams_total)
       return `${state()}<div class="two">${hourTable()}<div class="stack">${linksInOverview()}${welcome()}${noStreams()}</div></div>`;
     const consumers = data.consumers.slice(0, 6), n = data.consumers_total;
-    return `${state()}<div class="two"><div class="stack">${hourTable()}${happened()}</div><div class="stack">${linksInOverview()}${
+    return `${state()}<div class="two"><div class="stack">${hourTable()}${memoryHolders()}${happened()}</div><div class="stack">${linksInOverview()}${
       n ? section("Consumers", consumers.length < n ? `the ${consumers.length} furthest behind of ${num(n)}` : "", table("behind", "Consumers furthest behind", [
         column("Consumer", consumerName, c => `<a href="${href("stream", c.account, c.stream)}">${own(consumerName(c))}</a><small>${c.owner === "mqtt" ? "MQTT session" : own(c.stream)}${inAccount(c.account)}</small>`), ...consumerColumns()], consumers, { column: 2, way: -1 })) : ""}${
       section("Slow clients", data.slow.length ? "in the last minute, more than 1 MB has waited for them or messages were dropped" : "", data.slow.length ? table("slow", "Slow clients", [clientName, column("Address", c => c.ip, null, "wideonly"), { ...unsent, css: "n wideonly" }, peak, ...(data.slow.some(c => c.dropped) ? [dropped] : [ofLimit]), trip], data.slow, { column: 3, way: -1 }) : "<p>None.</p>")}${

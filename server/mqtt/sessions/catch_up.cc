@@ -14,6 +14,7 @@
 #include "server/broker/reactor.h"
 #include "server/buffers/content_hash.h"
 #include "server/js_client/stream_reader.h"
+#include "server/mqtt/memory_share.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/own_copy.h"
 #include "server/mqtt/sessions/filters.h"
@@ -31,7 +32,7 @@ struct CatchingUp {
   std::multiset<uint64_t> copied = {};  // what copies there are, as copy_key()
   std::deque<std::shared_ptr<StoredPublish>> missed = {};
   std::deque<size_t> copies_of_each = {};  // how many entries of `missed` each stream message made
-  size_t storing = 0;
+  size_t missed_bytes = 0, storing = 0;
   size_t turn = 0;  // of the members of groups
 };
 using CatchingUpRef = std::shared_ptr<CatchingUp>;
@@ -59,6 +60,7 @@ void add_copy(CatchingUp& work, const JsApiClient::Answer& message, int64_t stor
               Share share) {
   const auto copy = work.copied.find(copy_key(message.subject, message.body, share.group));
   if (copy != work.copied.end()) return void(work.copied.erase(copy));
+  work.missed_bytes += 2 * sizeof(StoredPublish) + message.headers.size() + message.body.size();
   work.missed.push_back(
       copy_of_missed(message.subject, message.headers, message.body, stored_ns, std::move(share)));
 }
@@ -88,19 +90,19 @@ bool is_cut_short(const std::string& error) {
   return is_shutdown(error) || error == kNoJetStream || error.starts_with("NATS/1.0 503");
 }
 
-void read_next(const CatchingUpRef& work);
-
 // Some at a time: a stream refuses messages if too many wait for the disk.
-void store_missed(const CatchingUpRef& work) {
+void store_missed(const CatchingUpRef& work, const std::function<void()>& then) {
   constexpr size_t kAtOnce = 1024;
-  if (work->missed.empty()) return read_next(work);
+  work->copies_of_each.clear();
+  work->missed_bytes = 0;
+  if (work->missed.empty()) return then();
   work->storing = std::min(work->missed.size(), kAtOnce);
   for (size_t left = work->storing; left > 0; --left) {
     const std::shared_ptr<StoredPublish> copy = std::move(work->missed.front());
     work->missed.pop_front();
     copy->insists = false;  // nobody makes room before clients are served
-    copy->done = [work](const std::string&) {
-      if (--work->storing == 0) work->api.later([work] { store_missed(work); });
+    copy->done = [work, then](const std::string&) {
+      if (--work->storing == 0) work->api.later([work, then] { store_missed(work, then); });
     };
     work->records.store(work->api, copy);
   }
@@ -112,12 +114,17 @@ void read_next(const CatchingUpRef& work) {
   read.stream = work->streams.back().name;
   read.since_unix_ns = work->what.since_unix_ns;
   work->streams.pop_back();
-  work->copies_of_each.clear();
+  // Under a limit, copies cannot wait in memory until it is known which are the latest. SessionMaintenance drops the others.
+  if (const MemoryLedger& memory = work->api.reactor().broker().memory; memory.limit() != 0)
+    read.pause = [work, most = bytes_in_transit(memory)](const std::function<void()>& go_on) {
+      if (work->missed_bytes < most) return go_on();
+      store_missed(work, go_on);
+    };
   const auto take = [work](const JsApiClient::Answer& message) { take_missed(*work, message); };
   // A stream that cannot be read so, such as a work queue, is for others.
   read_stream(work->api, read, take, [work](const std::string& error) {
     if (is_cut_short(error)) return work->done(false);
-    store_missed(work);
+    store_missed(work, [work] { read_next(work); });
   });
 }
 

@@ -125,9 +125,10 @@ class Loader : public std::enable_shared_from_this<Loader> {
   void take(size_t which, const JsApiClient::Answer& message) {
     if (which == kSessions) return take_session(message);
     if (which == kReceivedMessages) return take_received(message);
-    if (!realm_.records().take_retained(message.subject, message.headers, message.body,
-                                        {INT64_MAX, INT64_MAX}))
-      markers_.push_back(message.place().stream_seq);
+    const Retained::Kept kept = realm_.records().take_retained(
+        message.subject, message.headers, message.body, {INT64_MAX, INT64_MAX});
+    if (kept == Retained::Kept::refused) markers_.push_back(message.place().stream_seq);
+    if (kept == Retained::Kept::no_memory) ++unloaded_;
   }
 
   void take_session(const JsApiClient::Answer& message) {
@@ -255,6 +256,12 @@ class Loader : public std::enable_shared_from_this<Loader> {
   // Each session gets its queue back before a message can be published.
   void mend() {
     realm_.queues().be_kept();
+    if (unloaded_ > 0)
+      broker_.log.line(LogLevel::warning, "MQTT: " + std::to_string(unloaded_) +
+                                              " retained messages of account " +
+                                              api_.account().name +
+                                              " stay on the disk, and no subscriber gets them: "
+                                              "memory_limit leaves no room for them");
     for (const RetainedRef& retained : std::exchange(unstored_, {}))
       if (const std::string_view subject = retained->held.message.subject;
           !subject.starts_with("$SYS.broker."))
@@ -347,6 +354,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
   std::vector<RetainedRef> unstored_;  // set before the streams were created
   int64_t copied_until_ns_ = 0;        // see Records::save_progress()
   size_t saving_ = 0;
+  size_t unloaded_ = 0;                             // retained messages
   bool has_unknown_ = false, has_unsaved_ = false;  // records
 };
 

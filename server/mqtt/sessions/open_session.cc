@@ -6,6 +6,7 @@
 
 #include "protocol/short_hash.h"
 #include "server/broker/reactor.h"
+#include "server/mqtt/own_copy.h"
 #include "server/mqtt/service.h"
 #include "server/mqtt/sessions/filters.h"
 #include "server/mqtt/sessions/session_record.h"
@@ -207,6 +208,8 @@ void OpenSession::finish_step() {
   const std::unique_ptr<Saved> saved = std::move(saved_);
   session_->is_unsaved = !saved->queue_error.empty() || !saved->record_error.empty();
   realm_.sessions().confirm(session_->client_id, session_->remakes);
+  if (steps_.front().change == nullptr)
+    realm_.sessions().set_weight(session_->client_id, weight_of(*session_));
   const auto done = std::move(steps_.front().done);
   steps_.erase(steps_.begin());
   if (steps_.empty())
@@ -283,7 +286,10 @@ void OpenSession::give_back() {
   if (Unfinished* const rest = session->unfinished.get()) {
     // The client has no PUBREC for these, and sends them again.
     std::erase_if(rest->received, [](const auto& each) { return !each.second.is_stored; });
-    for (auto& [packet_id, publish] : rest->received) publish.answers_due = 0;
+    for (auto& [packet_id, publish] : rest->received) {
+      publish.answers_due = 0;
+      publish.held = own_copy(publish.held.message);
+    }
     for (Release& release : rest->releases) release.is_settling = release.is_settled;
   }
   const std::string client_id = session->client_id;

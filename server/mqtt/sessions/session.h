@@ -164,4 +164,9 @@ struct Session {
   }
 };
 
+// The memory of a session and of all that is kept for it, roughly, except the messages of its queue and its consumer.
+int64_t weight_of(const Session& session);
+// The part of it that one subscription causes.
+int64_t weight_of(const SessionSubscription& sub);
+
 }  // namespace pipit::mqtt

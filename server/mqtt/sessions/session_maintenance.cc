@@ -56,9 +56,10 @@ void SessionMaintenance::tend() {
   tend_sessions();
   note_progress();
   expire_retained();
+  tell_overflows();
   if (std::vector<uint64_t> cids = realm_.senders().take_retired(); !cids.empty())
     api_->after_publishes([this, retired = std::move(cids)] { realm_.senders().forget(retired); });
-  if (!looks_ && shortening_ == 0) {
+  if (!looks_ && to_shorten_.empty()) {
     const bool full = realm_.records().was_full();
     if (full || reactor_->now_ns() >= look_ns_) look_at_queues(full);
   }
@@ -208,27 +209,48 @@ void SessionMaintenance::shorten_all(const std::vector<LongQueue>& queues, bool 
     if (queue.messages > most) {
       tell_dropped(queue.name, client->second.id,
                    "it has more messages than max_queued_messages (" + std::to_string(most) + ")");
-      shorten(queue.name, queue.messages - most);
+      to_shorten_.emplace_back(queue.name, queue.messages - most);
       full = false;
     }
     if (longest != nullptr && queue.messages <= longest->messages) continue;
     longest = &queue;
     its_client = client->second.id;
   }
-  if (!full || longest == nullptr) return;
-  tell_dropped(longest->name, its_client,
-               "the store is full (max_file_store, the limit of the account, or the disk), and "
-               "its queue is the longest");
-  shorten(longest->name, (longest->messages + 1) / 2);
+  if (full && longest != nullptr) {
+    tell_dropped(longest->name, its_client,
+                 "the store is full (max_file_store, the limit of the account, or the disk), and "
+                 "its queue is the longest");
+    to_shorten_.emplace_back(longest->name, (longest->messages + 1) / 2);
+  }
+  shorten_next();
 }
 
-void SessionMaintenance::overflows(const std::string& queue) {
-  reactor_->mailbox().post([this, queue] {
-    const auto clients = realm_.sessions().clients();
+// One queue at a time, because the messages to be dropped are read.
+void SessionMaintenance::shorten_next() {
+  if (!to_shorten_.empty()) shorten(to_shorten_.back().first, to_shorten_.back().second);
+}
+
+void SessionMaintenance::finish_shortening() {
+  to_shorten_.pop_back();
+  shorten_next();
+}
+
+void SessionMaintenance::overflows(std::vector<std::string> queues, std::string_view why) {
+  if (queues.empty()) return;
+  const std::lock_guard lock(mutex_);
+  for (std::string& queue : queues) overflowing_.emplace_back(std::move(queue), why);
+}
+
+// Together, because finding the clients means looking at all sessions.
+void SessionMaintenance::tell_overflows() {
+  std::unique_lock lock(mutex_);
+  const auto overflowing = std::exchange(overflowing_, {});
+  lock.unlock();
+  if (overflowing.empty()) return;
+  const auto clients = realm_.sessions().clients();
+  for (const auto& [queue, why] : overflowing)
     if (const auto client = clients.find(Queues::hash_in(queue)); client != clients.end())
-      tell_dropped(queue, client->second.id,
-                   "it has more messages than max_queued_messages, or more bytes than max_pending");
-  });
+      tell_dropped(queue, client->second.id, why);
 }
 
 void SessionMaintenance::tell_dropped(const std::string& queue, std::string_view client_id,
@@ -242,20 +264,20 @@ void SessionMaintenance::tell_dropped(const std::string& queue, std::string_view
 // The oldest messages are acknowledged in place of the client: first those that it was sent.
 void SessionMaintenance::shorten(const std::string& queue, uint64_t count) {
   realm_.queues().look(*api_, {queue}, [this, queue, count](const QueueStats& look) {
-    if (look.queues.empty()) return;
+    if (look.queues.empty()) return finish_shortening();
     const std::vector<QueueState::Sent>& sent = look.queues.front().unacknowledged;
     const uint64_t known = std::min<uint64_t>(count, sent.size());
     for (size_t i = 0; i < known; ++i)
       realm_.queues().acknowledge(*api_, queue, sent[i].stream_seq);
     dropped_.fetch_add(known, std::memory_order_relaxed);
-    if (count > known) drop_next(queue, std::min(count - known, kDroppedAtOnce));
+    if (count > known) return drop_next(queue, std::min(count - known, kDroppedAtOnce));
+    finish_shortening();
   });
 }
 
 void SessionMaintenance::drop_next(const std::string& queue, uint64_t count) {
   const auto question = std::make_shared<uint64_t>(0);
   const auto left = std::make_shared<uint64_t>(count);
-  ++shortening_;
   *question = api_->pull(
       js::api::pull(kQueueStream, queue, {.batch = static_cast<int64_t>(count), .no_wait = true}),
       10 * kNsPerSecond, [this, question, left](const JsApiClient::Answer* answer) {
@@ -269,7 +291,7 @@ void SessionMaintenance::drop_next(const std::string& queue, uint64_t count) {
         if (*left > 0) return;
         api_->later([this, question] {
           api_->stop(*question);
-          --shortening_;
+          finish_shortening();
         });
       });
 }
@@ -311,7 +333,8 @@ void SessionMaintenance::tell(std::string_view topic, const std::string& value) 
   if (before == value) return;
   before = value;
   const std::string subject = proto::mqtt::subject_of_topic("$SYS/broker/" + std::string(topic));
-  (void)realm_.retained().set(subject, {}, plain_headers(0), value, 0, {INT64_MAX, INT64_MAX});
+  (void)realm_.retained().set(subject, {}, plain_headers(0), value, 0,
+                              {INT64_MAX, INT64_MAX, true});
   api_->publish(subject, plain_headers(0), value);
 }
 

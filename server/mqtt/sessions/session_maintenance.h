@@ -32,8 +32,8 @@ class SessionMaintenance {
   void collect(std::string_view client_id, const QueueFilters& before, const QueueFilters& now,
                const Origin* device);
   SharedSubscriptions& seats() { return seats_; }
-  // [any thread] A queue in memory has begun to drop messages.
-  void overflows(const std::string& queue);
+  // [any thread] These queues in memory have begun to drop messages. `why`: static text.
+  void overflows(std::vector<std::string> queues, std::string_view why);
   // [any thread] Messages that were dropped, because a client had too many.
   uint64_t dropped() const;
 
@@ -54,8 +54,11 @@ class SessionMaintenance {
   // `full`: there was no room for a message.
   void look_at_queues(bool full);
   void shorten_all(const std::vector<LongQueue>& queues, bool full, int64_t began_ns);
+  void shorten_next();
+  void finish_shortening();
   void shorten(const std::string& queue, uint64_t count);
   void drop_next(const std::string& queue, uint64_t count);
+  void tell_overflows();
   void tell_dropped(const std::string& queue, std::string_view client_id, std::string_view why);
   void tell_figures();
   void tell(std::string_view topic, const std::string& value);
@@ -68,15 +71,18 @@ class SessionMaintenance {
   JsApiClient* api_ = nullptr;          // null: the reactor closes
   std::mutex mutex_;                    // of what follows
   SessionCopier* collector_ = nullptr;  // null: the reactor closes, or has not begun
+  std::vector<std::pair<std::string, std::string_view>>
+      overflowing_;  // queues that the log is to name, and why
   // Of the reactor:
   int64_t look_ns_ = 0;                                   // when the queues are looked at next
   int64_t figures_ns_ = 0;                                // when the figures are told next
   bool looks_ = false;                                    // at the queues
   std::map<std::string, std::string, std::less<>> told_;  // the latest value of each topic
   std::set<std::string> shortened_;                       // queues that the log has named
-  size_t shortening_ = 0;                                 // requests for messages to be dropped
-  int progress_writes_ = 0;                               // that are due, one a second
-  bool has_long_queues_ = false;                          // at the latest look
+  // Queues, and how many messages each is to lose. The last one is being shortened.
+  std::vector<std::pair<std::string, uint64_t>> to_shorten_;
+  int progress_writes_ = 0;       // that are due, one a second
+  bool has_long_queues_ = false;  // at the latest look
   bool had_surplus_ = false;
   bool is_remaking_ = false, remake_failed_ = false;
   bool awaits_saves_ = false;  // a stream was recreated, and some sessions may be outdated

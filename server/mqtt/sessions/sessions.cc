@@ -62,6 +62,7 @@ void Sessions::release(const std::string& client_id, const Origin& device,
   else
     entry.parked_ns = now_ns;
   if (entry.parked != nullptr) session = std::move(entry.parked);
+  weigh(entry, session == nullptr ? 0 : weight_of(*session));
   entry.holder.reset();
   if (const std::unique_ptr<Origin> next = std::move(entry.waiting)) {
     entry.holder = *next;
@@ -80,9 +81,32 @@ void Sessions::park(std::shared_ptr<Session> session, int64_t now_ns) {
   const std::lock_guard lock(mutex_);
   Entry& entry = entries_[session->client_id];
   if (entry.holder || entry.parked != nullptr) return;
+  weigh(entry, weight_of(*session));
   entry.parked = std::move(session);
   entry.parked_ns = now_ns;
   ++absent_;
+}
+
+void Sessions::weigh(Entry& entry, int64_t bytes) {
+  charge_.add(bytes - std::exchange(entry.weight, bytes));
+}
+
+void Sessions::set_weight(const std::string& client_id, int64_t bytes) {
+  const std::lock_guard lock(mutex_);
+  if (const auto found = entries_.find(client_id); found != entries_.end())
+    weigh(found->second, bytes);
+}
+
+void Sessions::add_weight(const std::string& client_id, int64_t bytes) {
+  const std::lock_guard lock(mutex_);
+  if (const auto found = entries_.find(client_id); found != entries_.end())
+    weigh(found->second, found->second.weight + bytes);
+}
+
+bool Sessions::may_grow(int64_t bytes) const {
+  if (bytes <= charge_.share().room()) return true;
+  charge_.share().note_reached();
+  return false;
 }
 
 Sessions::Due Sessions::take_due(int64_t now_ns, int64_t max_ns, size_t most) {

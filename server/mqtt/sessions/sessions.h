@@ -15,6 +15,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "server/mqtt/memory_share.h"
 #include "server/mqtt/sessions/session.h"
 #include "server/threads/mailbox.h"
 
@@ -33,7 +34,7 @@ class Sessions {
     // A newer connection waits in its place.
     std::function<void(const Origin& waiting)> turn_away;
   };
-  explicit Sessions(Notify notify) : notify_(std::move(notify)) {}
+  Sessions(Notify notify, MemoryShare& share) : notify_(std::move(notify)), charge_(share) {}
 
   struct Claimed {
     std::shared_ptr<Session> session;  // null: there was none
@@ -48,6 +49,11 @@ class Sessions {
                int64_t now_ns);
   // A session that was read from its record.
   void park(std::shared_ptr<Session> session, int64_t now_ns);
+  // A session that somebody holds now has this weight_of(), or that much more.
+  void set_weight(const std::string& client_id, int64_t bytes);
+  void add_weight(const std::string& client_id, int64_t bytes);
+  // False: `memory_limit` leaves no room for sessions to grow by `bytes`, and the caller refuses that.
+  bool may_grow(int64_t bytes) const;
   struct Due {
     // Sessions that have expired, followed by `surplus` ones: those absent longest, if there are more than `most`.
     std::vector<std::shared_ptr<Session>> to_drop;
@@ -86,15 +92,18 @@ class Sessions {
     std::unique_ptr<Origin> waiting;  // null: nobody waits, as is usual
     std::shared_ptr<Session> parked;  // null: the holder has it; with a holder: not collected yet
     int64_t parked_ns = 0;
+    int64_t weight = 0;
     bool is_outdated = false;
   };
   static bool is_over(const Entry& entry, int64_t now_ns, int64_t max_ns);
+  void weigh(Entry& entry, int64_t bytes);
 
   const Notify notify_;
   mutable std::mutex mutex_;
   std::unordered_map<std::string, Entry> entries_;
   size_t absent_ = 0, with_server_ = 0;
   uint8_t remakes_ = 0;
+  MemoryShare::Charge charge_;
 };
 
 }  // namespace pipit::mqtt

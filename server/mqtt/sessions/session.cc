@@ -1,0 +1,34 @@
+#include "server/mqtt/sessions/session.h"
+
+#include "server/mqtt/own_copy.h"
+
+namespace pipit::mqtt {
+
+int64_t weight_of(const SessionSubscription& sub) {
+  constexpr size_t kNodeBytes = 48;
+  // Session::collected, the SessionCopier, the account's trie and QueuePatterns each have a copy of the pattern.
+  constexpr size_t kCopies = 4, kOfACopy = 120;
+  const size_t copies = sub.by_queue ? kCopies * (kOfACopy + sub.filter.size()) : 0;
+  return static_cast<int64_t>(sizeof(sub) + kNodeBytes + sub.filter.size() + copies);
+}
+
+int64_t weight_of(const Session& session) {
+  constexpr size_t kEntryBytes = 256;  // in Sessions, and the name of its queue
+  constexpr size_t kQueueBytes = 896;  // an empty one in MemoryQueues
+  size_t bytes = sizeof(session) + kEntryBytes + 2 * session.client_id.size();
+  if (session.record_hash == 0 && !session.consumer.empty()) bytes += kQueueBytes;
+  for (const std::string& pattern : session.readable) bytes += sizeof(std::string) + pattern.size();
+  if (const Unfinished* const rest = session.unfinished.get()) {
+    bytes += sizeof(*rest) + rest->releases.size() * sizeof(Release);
+    for (const DueMessage& due : rest->due) bytes += due.weight();
+    for (const auto& [packet_id, publish] : rest->received)
+      bytes += sizeof(publish) + publish.held.message.payload.size() + kSlabOverhead;
+    if (rest->will)
+      bytes += sizeof(WillMessage) + rest->will->headers.size() + rest->will->payload.size();
+  }
+  auto sum = static_cast<int64_t>(bytes);
+  for (const SessionSubscription& sub : session.subscriptions) sum += weight_of(sub);
+  return sum;
+}
+
+}  // namespace pipit::mqtt
