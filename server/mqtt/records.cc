@@ -246,7 +246,6 @@ void Records::write_queued(JsApiClient& api, const std::shared_ptr<StoredPublish
   if (queues_.is_kept())
     return api.ask(subject, headers, message.body(), api.patience_ns(),
                    [this, &api, publish, &part](const JsApiClient::Answer* answer) {
-                     if (!has_queued_.load(std::memory_order_relaxed)) has_queued_ = true;
                      part_done(api, publish, part, error_in(answer));
                    });
   const Options& options = api.reactor().settings().options;

@@ -127,8 +127,6 @@ class Records {
   bool was_full() { return was_full_.exchange(false); }
   // [any thread] Whether a message waits for another attempt to store it.
   bool is_retrying() const { return retrying_ > 0; }
-  // [any thread] Whether a message was written to the queues since the last call.
-  bool has_queued() { return has_queued_.exchange(false); }
 
  private:
   void note(const std::string& error);
@@ -152,7 +150,7 @@ class Records {
   Queues& queues_;
   const std::function<void(MemoryQueues::Overflowing)> queued_;
   const std::string origin_;
-  std::atomic<bool> was_full_{false}, has_queued_{false};
+  std::atomic<bool> was_full_{false};
   std::atomic<size_t> retrying_{0};
 };
 

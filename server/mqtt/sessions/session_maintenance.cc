@@ -162,14 +162,21 @@ void SessionMaintenance::note_progress() {
 void SessionMaintenance::look_at_queues([[maybe_unused]] bool full) {
   look_ns_ = reactor_->now_ns() + kQueuesEveryNs;
 #if PIPIT_JETSTREAM
-  // The client of a long queue may hang later. While all are idle and connected, nothing is done.
-  const bool may_be_long =
-      realm_.records().has_queued() || has_long_queues_ || realm_.sessions().counts().absent > 0;
-  if (!realm_.queues().is_kept() || (!full && !may_be_long)) return;
+  // Before the load is over, a queue may count the messages of others.
+  if (!realm_.is_loaded()) return;
   js::Manager* const manager = broker_.jetstream->find(account_.name);
-  if (manager == nullptr) return;
-  looks_ = true;
+  const js::SetupRef stream = manager ? manager->catalogue().find(kQueueStream) : nullptr;
+  if (stream == nullptr) return;
+  const auto stored = stream->store->state(stream->id);
   const MqttOptions& options = reactor_->settings().options.mqtt;
+  if (!stored) return;
+  // A look costs something for each session. The client of a long queue may hang later, so that is looked at again.
+  const std::pair now(stored.value().last_seq, options.max_queued_messages);
+  const bool has_changed = std::exchange(looked_at_, now) != now;
+  if (!full && (std::cmp_less_equal(stored.value().messages, options.max_queued_messages) ||
+                (!has_changed && !has_long_queues_)))
+    return;
+  looks_ = true;
   manager->survey_consumers([this, full, began_ns = reactor_->now_ns(), home = reactor_,
                              most = full ? 0 : static_cast<uint64_t>(options.max_queued_messages),
                              stuck_ns = broker_.wall_ns(reactor_->now_ns()) - options.ack_wait_ns](

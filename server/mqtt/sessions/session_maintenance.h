@@ -81,8 +81,9 @@ class SessionMaintenance {
   std::set<std::string> shortened_;                       // queues that the log has named
   // Queues, and how many messages each is to lose. The last one is being shortened.
   std::vector<std::pair<std::string, uint64_t>> to_shorten_;
-  int progress_writes_ = 0;       // that are due, one a second
-  bool has_long_queues_ = false;  // at the latest look
+  int progress_writes_ = 0;                 // that are due, one a second
+  bool has_long_queues_ = false;            // at the latest look
+  std::pair<uint64_t, int64_t> looked_at_;  // the last sequence and max_queued_messages then
   bool had_surplus_ = false;
   bool is_remaking_ = false, remake_failed_ = false;
   bool awaits_saves_ = false;  // a stream was recreated, and some sessions may be outdated

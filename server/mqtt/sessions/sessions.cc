@@ -15,11 +15,18 @@ bool is_same(const std::optional<Origin>& a, const Origin& b) {
 
 }  // namespace
 
-bool Sessions::is_over(const Entry& entry, int64_t now_ns, int64_t max_ns) {
-  const int64_t absent_ns = now_ns - entry.parked_ns;
+int64_t Sessions::end_of(const Entry& entry, int64_t max_ns) {
   const uint32_t own = entry.parked->expiry_s;
-  return (own != Session::kNeverExpires && absent_ns >= int64_t{own} * kNsPerSecond) ||
-         (max_ns > 0 && absent_ns >= max_ns);
+  int64_t span_ns = own == Session::kNeverExpires ? INT64_MAX : int64_t{own} * kNsPerSecond;
+  if (max_ns > 0) span_ns = std::min(span_ns, max_ns);
+  return entry.parked_ns + std::min(span_ns, INT64_MAX - entry.parked_ns);
+}
+
+void Sessions::plan(const Entry& entry) {
+  next_due_ns_ = std::min(next_due_ns_, end_of(entry, max_ns_));
+  if (const WillMessage* const will = entry.parked->will())
+    next_due_ns_ = std::min(next_due_ns_, will->due_ns);
+  if (entry.is_outdated || entry.parked->is_unsaved) next_due_ns_ = 0;
 }
 
 Sessions::Claimed Sessions::claim(const std::string& client_id, const Origin& device,
@@ -30,7 +37,7 @@ Sessions::Claimed Sessions::claim(const std::string& client_id, const Origin& de
     entry.holder = device;
     if (entry.parked == nullptr) return {};
     --absent_;
-    const bool over = is_over(entry, now_ns, 0);
+    const bool over = end_of(entry, 0) <= now_ns;
     return {std::move(entry.parked), false, over};
   }
   if (entry.waiting) notify_.turn_away(*entry.waiting);
@@ -75,6 +82,7 @@ void Sessions::release(const std::string& client_id, const Origin& device,
   }
   entry.parked = std::move(session);
   ++absent_;
+  plan(entry);
 }
 
 void Sessions::park(std::shared_ptr<Session> session, int64_t now_ns) {
@@ -85,6 +93,7 @@ void Sessions::park(std::shared_ptr<Session> session, int64_t now_ns) {
   entry.parked = std::move(session);
   entry.parked_ns = now_ns;
   ++absent_;
+  plan(entry);
 }
 
 void Sessions::weigh(Entry& entry, int64_t bytes) {
@@ -114,6 +123,9 @@ Sessions::Due Sessions::take_due(int64_t now_ns, int64_t max_ns, size_t most) {
   constexpr size_t kRetriesAtOnce = 250;
   Due due;
   const std::lock_guard lock(mutex_);
+  if (std::exchange(max_ns_, max_ns) == max_ns && now_ns < next_due_ns_ && absent_ <= most)
+    return due;
+  next_due_ns_ = INT64_MAX;
   const auto take = [&](Entry& entry, std::vector<std::shared_ptr<Session>>& to) {
     to.push_back(std::move(entry.parked));
     entry.holder = kServer;
@@ -123,11 +135,13 @@ Sessions::Due Sessions::take_due(int64_t now_ns, int64_t max_ns, size_t most) {
   for (auto& [client_id, entry] : entries_) {
     if (entry.holder) continue;
     const WillMessage* const will = entry.parked->will();
-    if (is_over(entry, now_ns, max_ns))
+    if (end_of(entry, max_ns) <= now_ns)
       take(entry, due.to_drop);
     else if ((will != nullptr && will->due_ns <= now_ns) || entry.is_outdated ||
              (entry.parked->is_unsaved && due.to_save.size() < kRetriesAtOnce))
       take(entry, due.to_save);
+    else
+      plan(entry);
   }
   if (absent_ <= most) return due;
   due.surplus = absent_ - most;
@@ -143,6 +157,7 @@ Sessions::Due Sessions::take_due(int64_t now_ns, int64_t max_ns, size_t most) {
 void Sessions::outdate(uint8_t remakes) {
   const std::lock_guard lock(mutex_);
   remakes_ = remakes;
+  next_due_ns_ = 0;
   for (auto& [client_id, entry] : entries_) entry.is_outdated = true;
 }
 

@@ -95,13 +95,17 @@ class Sessions {
     int64_t weight = 0;
     bool is_outdated = false;
   };
-  static bool is_over(const Entry& entry, int64_t now_ns, int64_t max_ns);
+  // Of an entry whose session is parked.
+  static int64_t end_of(const Entry& entry, int64_t max_ns);
+  void plan(const Entry& entry);
   void weigh(Entry& entry, int64_t bytes);
 
   const Notify notify_;
   mutable std::mutex mutex_;
   std::unordered_map<std::string, Entry> entries_;
   size_t absent_ = 0, with_server_ = 0;
+  int64_t next_due_ns_ = 0;  // take_due() finds nothing before
+  int64_t max_ns_ = 0;       // of its latest call
   uint8_t remakes_ = 0;
   MemoryShare::Charge charge_;
 };
