@@ -17,9 +17,10 @@ namespace pipit::js::store {
 
 struct MemoryShare {
   enum class Level : uint8_t {
-    free,      // all messages are stored
-    reserve,   // only streams that remove old messages for new ones may grow
-    full,      // these streams store a message only in place of as many bytes
+    free,     // all messages are stored
+    reserve,  // only streams that remove old messages for new ones may grow
+    paused,  // the server is at its limit: a message is stored only in place of one that its stream's limits remove
+    full,    // streams that remove old messages store a message only in place of as many bytes
     exceeded,  // only deletions are stored
   };
 
@@ -30,8 +31,9 @@ struct MemoryShare {
     const int64_t taken = std::max(used.load(std::memory_order_relaxed),
                                    use->memory_streams.load(std::memory_order_relaxed) / 5 * 4);
     if (taken >= most + most / 4) return Level::exceeded;
-    if (taken >= most || use->pressure.load(std::memory_order_relaxed) == MemoryPressure::at_limit)
-      return Level::full;
+    if (taken >= most) return Level::full;
+    if (use->pressure.load(std::memory_order_relaxed) == MemoryPressure::at_limit)
+      return Level::paused;
     return taken >= most - most / 8 ? Level::reserve : Level::free;
   }
 

@@ -94,6 +94,8 @@ Result<void> MemoryStream::make_room(std::span<const NewMessage> group, MemorySh
   if (count > messages.size() || size > bytes) return no_room_in_memory();
   const bool is_early = count > 0 && !too_many(settings, messages.size() + count) &&
                         !too_large(settings, bytes + size);
+  // What others hold is no reason to remove acknowledged messages.
+  if (is_early && level == MemoryShare::Level::paused) return no_room_in_memory();
   if (is_early && !std::exchange(has_evicted_, true) && share_->on_early_removal)
     share_->on_early_removal(name);
   const size_t messages_left = messages.size() - count;

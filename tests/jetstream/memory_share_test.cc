@@ -134,6 +134,18 @@ TEST_CASE("at the share a key gets a new value, and no new key is stored") {
   CHECK(streams.store.state(keys).value().messages == static_cast<uint64_t>(stored));
 }
 
+TEST_CASE("a stream loses no message early because others hold the server's memory") {
+  Streams streams;
+  const StreamId roomy = streams.create("A", {.max_msgs = 100}, true);
+  const StreamId ring = streams.create("B", {.max_msgs = 10}, true);
+  CHECK(streams.fill(roomy, 10) + streams.fill(ring, 10) == 20);
+  streams.share->use->pressure = MemoryPressure::at_limit;
+  CHECK(streams.fill(roomy, 5) == 0);
+  CHECK(streams.store.state(roomy).value().first_seq == 1);
+  CHECK(streams.fill(ring, 5) == 5);
+  CHECK(streams.warned.empty());
+}
+
 TEST_CASE("the ids of purged messages are freed after the duplicate window") {
   Streams streams;
   const StreamId id = streams.create("S", {.duplicate_window_ns = 1000}, false);
