@@ -124,9 +124,9 @@ class Endpoint {
 
   // Writes what deliver() left to the end of the turn.
   virtual void flush() = 0;
-  // Has work of its own in each turn, as the next three say. Asked once, by Reactor::add().
+  // Has work of its own, as the next three say. The answer never changes.
   virtual bool works() const { return false; }
-  // Late in the turn, before what is published leaves.
+  // After Reactor::work_soon(): late in the turn, before what is published leaves.
   virtual void work() {}
   // Something is left for the next turn: the reactor may not sleep.
   virtual bool busy() const { return false; }

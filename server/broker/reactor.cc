@@ -99,7 +99,9 @@ void Reactor::turn() {
   for (const auto& task : tasks) task();
   timers_.run(now_ns_);
   if (local_clients_ != nullptr) local_clients_->turn();
-  for (Endpoint* worker : workers_) worker->work();
+  working_.swap(due_workers_);
+  for (Endpoint* worker : working_) worker->work();
+  working_.clear();
   memory_.turn(now_ns_);
   // Publishing before flushing: a PONG must not leave while what came before it is still staged.
   mailbox_.publish();
@@ -123,7 +125,10 @@ void Reactor::clear_graveyard() {
     const bool none = endpoint.drop_subscriptions(left);
     left -= had - endpoint.subscription_count();
     if (none) {
-      std::erase(workers_, &endpoint);
+      if (endpoint.works()) {
+        std::erase(workers_, &endpoint);
+        std::erase(due_workers_, &endpoint);
+      }
       if (!endpoint.is_client()) --own_;
       slots_[slot].reset();
       free_slots_.push_back(slot);
@@ -177,7 +182,7 @@ void Reactor::resume_congested() {
 bool Reactor::prepare_sleep() {
   if (!dirty_.empty() || !graveyard_.empty() || !events_.empty()) return false;
   if (local_clients_ != nullptr && local_clients_->busy()) return false;
-  if (std::any_of(workers_.begin(), workers_.end(),
+  if (std::any_of(due_workers_.begin(), due_workers_.end(),
                   [](const Endpoint* worker) { return worker->busy(); }))
     return false;
   // There is room again since this turn looked: nobody else will wake us for that.

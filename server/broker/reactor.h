@@ -114,6 +114,8 @@ class Reactor {
                          size_t count) const;
 
   // For Endpoint and Delivery.
+  // Has work() of this endpoint called once, late in this turn or in the next one. Call it once for each work().
+  void work_soon(Endpoint& worker) { due_workers_.push_back(&worker); }
   size_t slot_count() const { return slots_.size(); }
   Endpoint* at(uint32_t slot) { return slot < slots_.size() ? slots_[slot].get() : nullptr; }
   Endpoint* find(const Origin& origin) {
@@ -241,7 +243,8 @@ class Reactor {
   std::vector<std::unique_ptr<Endpoint>> slots_;
   std::vector<uint64_t> cids_;  // by slot, of who is or was there
   std::vector<uint32_t> free_slots_;
-  std::vector<Endpoint*> workers_;  // those of the slots that work()
+  std::vector<Endpoint*> workers_;                // those of the slots that work()
+  std::vector<Endpoint*> due_workers_, working_;  // for the next turn, and of this one
   std::vector<Endpoint*> dirty_, flushing_;
   std::vector<Origin> congested_;
   std::vector<uint32_t> graveyard_;

@@ -78,6 +78,7 @@ Delivered JsHost::deliver(const router::SubRef& ref, const proto::Message& messa
   js::Receiver& receiver = *receivers_[sub->slot];
   const auto passed = message_for(receiver, ref, message, origin_cid);
   if (!passed) return Delivered::no;
+  wake();
   const bool taken = receiver.receive(*passed);
   if (std::exchange(hold_back_, false)) [[unlikely]]
     return Delivered::flooding;
@@ -91,6 +92,7 @@ Delivered JsHost::deliver_traced(const router::SubRef& ref, const proto::Message
   js::Receiver& receiver = *receivers_[sub->slot];
   const auto passed = message_for(receiver, ref, message, origin_cid);
   if (!passed) return Delivered::no;
+  wake();
   MessageTrace& trace = MessageTrace::of(slab);
   // Whoever is not a stream, or is gone before it can tell, lets go of this instead.
   trace.expect();
@@ -123,6 +125,7 @@ void JsHost::publish(const js::HostMessage& message) {
   net::SlabRef slab = composed.own ? std::move(composed.own) : area_.slab().share();
   if (now) return send(composed.message, slab, message.to);
   waiting_.push_back({composed.message, std::move(slab), std::string(message.to)});
+  if (!in_turn_) wake();
 }
 
 // False: it has to go alone.
@@ -251,13 +254,19 @@ void JsHost::describe(uint64_t from, std::string_view headers,
       [then](std::optional<std::string> found) { then(std::move(found).value_or("")); });
 }
 
+void JsHost::wake() {
+  has_news_ = true;
+  if (!std::exchange(is_due_, true)) reactor_.work_soon(*this);
+}
+
 void JsHost::work() {
   drain();
-  if (guest_ == nullptr) return;
+  is_due_ = has_news_ = false;
   in_turn_ = true;
-  guest_->turn();
+  if (guest_ != nullptr) guest_->turn();
   in_turn_ = false;
   if (!run_.empty()) send_run();
+  if (!waiting_.empty() && !std::exchange(is_due_, true)) reactor_.work_soon(*this);
 }
 
 // What one turn brings about by publishing to streams again waits for the next.

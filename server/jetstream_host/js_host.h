@@ -27,7 +27,12 @@ class JsHost final : public InternalEndpoint, public js::Host {
   JsHost(Reactor& reactor, uint32_t slot, uint64_t cid, std::string_view account);
   ~JsHost() override;
   // Before the reactor runs. Not called after the reactor has ended.
-  void take_in(js::Guest& guest) { guest_ = &guest; }
+  void take_in(js::Guest& guest) {
+    guest_ = &guest;
+    wake();
+  }
+  // The guest gets a turn. Only hosts that were woken get one, so an idle account costs the reactor nothing.
+  void wake();
 
   // js::Host
   void publish(const js::HostMessage& message) override;
@@ -54,7 +59,7 @@ class JsHost final : public InternalEndpoint, public js::Host {
   void link_has_room(const Origin& link) override;
   bool works() const override { return true; }
   void work() override;
-  bool busy() const override { return !waiting_.empty() && !held(); }
+  bool busy() const override { return has_news_ || (!waiting_.empty() && !held()); }
   bool is_behind() const override { return guest_ != nullptr && guest_->is_behind(); }
 
  private:
@@ -81,6 +86,7 @@ class JsHost final : public InternalEndpoint, public js::Host {
   void drain();
   void on_wake_timer() {
     if (guest_ != nullptr) guest_->alarm();
+    wake();
   }
 
   js::Guest* guest_ = nullptr;
@@ -93,6 +99,8 @@ class JsHost final : public InternalEndpoint, public js::Host {
   MessageRun run_;
   std::string run_to_;
   bool in_turn_ = false;
+  bool is_due_ = false;    // the reactor will call work()
+  bool has_news_ = false;  // wake() was called since work() began
   MemberTimer<JsHost> wake_timer_;
   uint64_t next_sid_ = 1;
   bool hold_back_ = false;  // who publishes what is delivered just now

@@ -50,6 +50,17 @@ std::map<std::string, js::AccountLimits> tiers_of(const Broker& broker,
 
 using Hosts = std::vector<JsHost*>;  // one a reactor
 
+// js::Home::post, which may be called after `host` has ended.
+std::function<bool(std::function<void()>)> poster_for(Reactor& reactor, const JsHost& host) {
+  const Origin place{host.cid(), host.slot(), reactor.index()};
+  return [&reactor, place](std::function<void()> fn) {
+    return reactor.mailbox().post([&reactor, place, fn = std::move(fn)] {
+      fn();
+      if (Endpoint* const found = reactor.find(place)) static_cast<JsHost*>(found)->wake();
+    });
+  };
+}
+
 js::Manager& add(Broker& broker, js::JetStream& jetstream, const std::string& account,
                  const Hosts& hosts) {
   js::Settings settings = jetstream.settings();
@@ -59,9 +70,7 @@ js::Manager& add(Broker& broker, js::JetStream& jetstream, const std::string& ac
   std::vector<js::Home> homes;
   homes.reserve(hosts.size());
   for (size_t i = 0; i < hosts.size(); ++i)
-    homes.push_back({hosts[i], [reactor = broker.reactors[i]](std::function<void()> fn) {
-                       return reactor->mailbox().post(std::move(fn));
-                     }});
+    homes.push_back({hosts[i], poster_for(*broker.reactors[i], *hosts[i])});
   return jetstream.add(std::move(settings), homes);
 }
 
