@@ -139,23 +139,25 @@ MemoryQueues::Overflowing MemoryQueues::shorten(int64_t wanted) {
 }
 
 std::vector<MemoryQueues::Queued> MemoryQueues::take(const std::string& name, uint64_t after_seq,
-                                                     size_t most, std::function<void()> wake) {
+                                                     size_t most, size_t bytes,
+                                                     std::function<void()> wake) {
   std::vector<Queued> taken;
   const std::lock_guard lock(mutex_);
   const auto found = queues_.find(name);
   if (found == queues_.end()) return taken;
   Queue& queue = found->second;
   queue.is_read = true;
-  for (auto at = std::ranges::upper_bound(queue.messages, after_seq, {}, seq_of);
-       at != queue.messages.end() && taken.size() < most; ++at) {
+  auto at = std::ranges::upper_bound(queue.messages, after_seq, {}, seq_of);
+  for (; at != queue.messages.end() && taken.size() < most && bytes > 0; ++at) {
     const Stored& message = **at;
+    bytes -= std::min(bytes, message.weight());
     taken.push_back({message.seq,
                      {message.held.message, message.held.slab.share()},
                      message.stored_ns,
                      message.seq <= queue.taken_seq});
     queue.taken_seq = std::max(queue.taken_seq, message.seq);
   }
-  if (taken.size() < most) queue.wake = std::move(wake);
+  if (at == queue.messages.end()) queue.wake = std::move(wake);
   return taken;
 }
 

@@ -47,8 +47,8 @@ class MemoryQueues {
   // `mailbox`: of the caller. The live copies in it become visible in the same step, because subscribers rely on both.
   Overflowing add(std::string_view subject, std::string_view headers, std::string_view payload,
                   const Limits& limits, Mailbox& mailbox);
-  // The next messages behind `after_seq`. If there are fewer than `most`, add() calls `wake` once, with a lock held.
-  std::vector<Queued> take(const std::string& name, uint64_t after_seq, size_t most,
+  // The next messages behind `after_seq`. The last one may exceed `bytes`. If none is left, add() calls `wake` once, with a lock held.
+  std::vector<Queued> take(const std::string& name, uint64_t after_seq, size_t most, size_t bytes,
                            std::function<void()> wake);
   // The client that has called take() is gone.
   void leave(const std::string& name);

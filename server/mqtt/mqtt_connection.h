@@ -140,6 +140,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
     bool has_work = false;     // for flush()
     bool repeats = false;      // the queue has sent a message again since it was asked
     bool is_ahead = false;     // too many bytes are pending to ask for more
+    bool got_none = false;     // the latest request has brought no message
     bool saves_again = false;  // in a second
   };
 
@@ -294,10 +295,11 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
   void rewind_queue(const QueueState* queue);
   void close_queue();
   std::string inbox() const;
+  size_t bytes_ahead() const;
   void ask_for_more();
   void tend_soon();
   Delivered deliver_stored(const proto::Message& message, const net::SlabRef& slab);
-  void take_from_memory(size_t count);
+  void take_from_memory(size_t count, size_t bytes);
   void take_queued(const proto::Message& message, const net::SlabRef& slab, uint64_t seq,
                    int64_t stored_ns, bool duplicate);
   void send_queued(Sending sending, bool shared);

@@ -205,33 +205,49 @@ void MqttConnection::close_queue() {
   kept_->queue = Kept::Queue::closed;
 }
 
+// A long queue of large messages must not make a slow consumer of the client. Under `memory_limit`, all clients may come
+// back at once, each to a long queue.
+size_t MqttConnection::bytes_ahead() const {
+  constexpr uint64_t kParts = 16, kLeast = 2048;
+  const auto clients = static_cast<uint64_t>(
+      std::max<int64_t>(broker_.connections.load(std::memory_order_relaxed), 1));
+  const auto most = static_cast<uint64_t>(reactor_.settings().options.max_pending / 8);
+  return to_size(
+      std::max(broker_.memory.shares().part(kParts * clients, most), std::min(kLeast, most)));
+}
+
 // Outside of deliveries.
 void MqttConnection::ask_for_more() {
   if (kept_->queue != Kept::Queue::open || kept_->asked > 0 || closing_) return;
   const size_t taken = flights_.size() + (waiting_ == nullptr ? 0 : waiting_->messages.size());
   if (taken >= window_) return;
   const size_t free = window_ - taken;
-  // A long queue of large messages must not make a slow consumer of the client.
   const Options& options = reactor_.settings().options;
-  const size_t ahead = to_size(options.max_pending) / 8;
+  const size_t ahead = bytes_ahead();
+  const bool has_limit = broker_.memory.limit() != 0;
   // Held messages do not count, because they wait for the queue.
   kept_->is_ahead =
       SocketEndpoint::pending_bytes() + (waiting_ == nullptr ? 0 : waiting_->bytes) > ahead;
   if (kept_->is_ahead) return;
-  if (kept_->generation == 0) return take_from_memory(free);
+  if (kept_->generation == 0) return take_from_memory(free, has_limit ? ahead : SIZE_MAX);
   constexpr size_t kMostBesidePayload = 256 * 1024;
   // Messages whose ack_wait is over come first, and must not use up the request.
   kept_->asked = std::exchange(kept_->repeats, false) ? window_ : static_cast<uint32_t>(free);
   kept_->asked_bytes = std::max(ahead, to_size(options.max_payload) + kMostBesidePayload);
+  // Only a message that has not fit is asked for without the small limit.
+  if (has_limit && std::exchange(kept_->got_none, true))
+    kept_->asked = 1;
+  else if (has_limit)
+    kept_->asked_bytes = ahead;
   Queues::ask(api(), session().consumer, kept_->asked, kept_->asked_bytes, inbox());
 }
 
-void MqttConnection::take_from_memory(size_t count) {
+void MqttConnection::take_from_memory(size_t count, size_t bytes) {
   const auto wake = [home = &reactor_, again = on_me([](MqttConnection& me) {
                                          me.ask_for_more();
                                        })] { home->mailbox().post(again); };
   const auto taken = std::make_shared<const std::vector<MemoryQueues::Queued>>(
-      realm_->queues().memory().take(session().consumer, kept_->last_seq, count, wake));
+      realm_->queues().memory().take(session().consumer, kept_->last_seq, count, bytes, wake));
   if (taken->empty()) return;
   kept_->asked = 1;
   // The live copies may still be in the mailbox. A posted task runs after them.
@@ -260,6 +276,7 @@ Delivered MqttConnection::deliver_stored(const proto::Message& message, const ne
       }));
     return Delivered::yes;
   }
+  kept_->got_none = false;
   kept_->asked_bytes -= std::min(Queues::size_of(message), kept_->asked_bytes);
   kept_->asked = kept_->asked == 0 || kept_->asked_bytes == 0 ? 0 : kept_->asked - 1;
   proto::Message own = message;

@@ -105,6 +105,21 @@ def case_absent_devices_with_jetstream():
             equal(len(broadcasts_to_absent_devices(home, devices, messages, size)), messages)
 
 
+def case_all_devices_come_back_at_once():
+    for store in (FILES, MEMORY):
+        with limited(32 * MB, store) as home:
+            names = [f"lamp {number}" for number in range(2000 if FULL else 300)]
+            leave(home, names)
+            publish_all(device(home), "fleet/all", range(60), 1900)
+            publish_all(device(home), "fleet/all", range(60, 62), 20_000)
+            lamps = [keeper(home, name, expect=None) for name in names]
+            for lamp in lamps:
+                lamp.connack()
+                equal(int(lamp.next().payload), 0)
+            equal([int(each) for each in payloads(lamps[-1].take(61))], list(range(1, 62)))
+            equal(home.json("/varz")["memory"]["closed_clients"], 0)
+
+
 def case_the_queues_of_all_absent_devices_are_too_long():
     devices = 2000 if FULL else 100
     for limit in LIMITS:
