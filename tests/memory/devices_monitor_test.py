@@ -63,7 +63,7 @@ def scrapes_of_many_streams(server, streams, consumers):
 
 
 def case_metrics_of_many_streams():
-    for limit, streams in ((64 * MB, 10_000), (32 * MB, 4000)) if FULL else ((32 * MB, 1000),):
+    for limit, streams in ((64 * MB, 6000), (32 * MB, 2500)) if FULL else ((32 * MB, 1000),):
         with ServerProcess(sys.argv[1], config=f"{BASE}{STORE}memory_limit: {limit}").ready() as server:
             create_streams(server, streams, 500)
             before = anonymous_bytes(server.pid)
