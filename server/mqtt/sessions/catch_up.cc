@@ -123,7 +123,8 @@ void read_next(const CatchingUpRef& work) {
   const auto take = [work](const JsApiClient::Answer& message) { take_missed(*work, message); };
   // A stream that cannot be read so, such as a work queue, is for others.
   read_stream(work->api, read, take, [work](const std::string& error) {
-    if (is_cut_short(error)) return work->done(false);
+    if (is_cut_short(error) || error.find("memory_limit") != std::string::npos)
+      return work->done(false);
     store_missed(work, [work] { read_next(work); });
   });
 }
