@@ -40,7 +40,8 @@ Consumer::Consumer(World& world, ConsumerRef setup, DeliveryState state, Message
 }
 
 void Consumer::update(ConsumerRef setup) {
-  const bool filters = setup->filter().patterns() != filter().patterns();
+  const bool filters = setup->filter().patterns() != filter().patterns() ||
+                       setup->filter().is_narrowed() || filter().is_narrowed();
   const bool target = setup->rules().deliver_subject != config().deliver_subject;
   setup_ = std::move(setup);
   rules_ = &setup_->rules();

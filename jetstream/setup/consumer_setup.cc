@@ -7,8 +7,14 @@
 
 namespace pipit::js {
 
-ConsumerFilter::ConsumerFilter(const ConsumerConfig& config) {
+ConsumerFilter::ConsumerFilter(const ConsumerConfig& config, Narrowing narrowing) {
   std::vector<std::string> given = config.filters();
+  if (narrowing) {
+    several_ = std::make_unique<Several>();
+    several_->patterns = std::move(given);
+    several_->narrowing = std::move(narrowing);
+    return;
+  }
   all_ = given.empty() || std::find(given.begin(), given.end(), ">") != given.end();
   if (given.size() == 1) only_ = std::move(given.front());
   if (given.size() <= 1) return;
@@ -40,6 +46,7 @@ std::vector<std::string> ConsumerFilter::patterns() const {
 bool ConsumerFilter::takes(std::string_view subject) const {
   if (all_) return true;
   if (several_ == nullptr) return proto::matches(only_, subject);
+  if (several_->narrowing) return several_->narrowing(subject);
   return several_->literals.contains(subject) ||
          (several_->wildcards && several_->wildcards->takes(subject));
 }
@@ -70,12 +77,13 @@ Result<store::Counted> ConsumerFilter::count(store::Store& store, store::StreamI
 }
 
 ConsumerSetup::ConsumerSetup(const ConsumerConfig& config, int64_t created_ns,
-                             store::StreamId notes, std::shared_ptr<const ConsumerRules> known)
+                             store::StreamId notes, std::shared_ptr<const ConsumerRules> known,
+                             Narrowing narrowing)
     : rules_(known != nullptr && *known == static_cast<const ConsumerRules&>(config)
                  ? std::move(known)
                  : std::make_shared<const ConsumerRules>(config)),
       name_(config.name),
-      filter_(config),
+      filter_(config, std::move(narrowing)),
       created_ns_(created_ns),
       notes_(notes),
       is_durable_(config.is_durable()),

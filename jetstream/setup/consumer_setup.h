@@ -3,6 +3,7 @@
 #pragma once
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -15,17 +16,22 @@
 
 namespace pipit::js {
 
+// Which of the subjects of its one filter a consumer wants. The host uses it for sets of patterns that are too large to be
+// stored again with each change. It is not stored, and an update by the API ends it. Called on any thread.
+using Narrowing = std::function<bool(std::string_view subject)>;
+
 // Which subjects a consumer wants, as the store and a comparison with one subject need it. With many filters, construction
 // is expensive and takes() is cheap.
 class ConsumerFilter {
  public:
-  explicit ConsumerFilter(const ConsumerConfig& config);
+  explicit ConsumerFilter(const ConsumerConfig& config, Narrowing narrowing = nullptr);
   ConsumerFilter(const ConsumerFilter&) = delete;
 
   // As ConsumerConfig::filters().
   std::vector<std::string> patterns() const;
   bool takes(std::string_view subject) const;
   bool takes_all() const { return all_; }
+  bool is_narrowed() const { return several_ != nullptr && several_->narrowing; }
   store::SubjectFilter for_store() const;
 
   // [any thread] The number of messages from `from` on that match. The filter remembers its latest count, so that the next
@@ -42,6 +48,7 @@ class ConsumerFilter {
     std::unordered_set<std::string_view> literals;
     std::unique_ptr<PatternSet> wildcards;  // the patterns with wildcards; null: there are none
     std::string_view prefix;                // the common beginning of all patterns
+    Narrowing narrowing;                    // decides in place of the patterns; may be null
   };
 
   std::string only_;                  // the pattern, if there is a single one
@@ -57,7 +64,8 @@ class ConsumerSetup {
   // `config` was checked and has a name. `known`: rules of another consumer, which this one shares if they are equal
   // to its own; may be null.
   ConsumerSetup(const ConsumerConfig& config, int64_t created_ns, store::StreamId notes,
-                std::shared_ptr<const ConsumerRules> known = nullptr);
+                std::shared_ptr<const ConsumerRules> known = nullptr,
+                Narrowing narrowing = nullptr);
 
   const std::string& name() const { return name_; }
   const ConsumerRules& rules() const { return *rules_; }

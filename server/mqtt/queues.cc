@@ -15,6 +15,8 @@ namespace pipit::mqtt {
 namespace {
 
 constexpr size_t kHashLetters = 8, kUniqueLetters = 22;
+// JetStream asks each narrowed consumer about each message, so only large sessions get one.
+constexpr size_t kManyFilters = 256;
 
 // JetStream needs only the two sequences to find the delivery.
 std::string ack_subject(std::string_view queue, uint64_t stream_seq, uint64_t consumer_seq) {
@@ -44,15 +46,21 @@ void Queues::look(JsApiClient& api, std::vector<std::string> names,
 }
 
 void Queues::set(JsApiClient& api, const std::string& name, const QueueState* old,
-                 uint64_t start_seq, std::vector<std::string> patterns, Done done) {
+                 uint64_t start_seq, std::vector<std::string> patterns, size_t filters, Done done) {
   // A device asks for no more than it may have unacknowledged, so its consumer needs no limit.
   constexpr int64_t kNoLimit = -1;
   const MqttOptions& options = api.reactor().settings().options.mqtt;
-  if (is_kept()) {
-    patterns = widest_patterns(std::move(patterns));
-  } else {
+  if (!is_kept()) {
     memory_.create(name);
-    patterns_.set(name, patterns);
+    patterns_->set(name, patterns);
+  } else if (filters > kManyFilters || patterns_->knows(name)) {
+    patterns_->set(name, std::exchange(patterns, {">"}));
+    done = [this, &api, name, then = std::move(done)](const std::string& error) {
+      if (!error.empty()) return then(error);
+      narrow(api, name, then);
+    };
+  } else {
+    patterns = widest_patterns(std::move(patterns));
   }
   if (!is_kept() || (old != nullptr && old->patterns == patterns &&
                      old->ack_wait_ns == options.ack_wait_ns && old->max_ack_pending == kNoLimit))
@@ -78,13 +86,28 @@ void Queues::set(JsApiClient& api, const std::string& name, const QueueState* ol
 bool Queues::change(JsApiClient& api, const std::string& name,
                     const std::vector<std::string>& removed, const std::vector<std::string>& added,
                     Done done) {
-  if (removed != added && !patterns_.change(name, removed, added)) return false;
-  api.later([done = std::move(done)] { done({}); });
+  if (removed != added && !patterns_->change(name, removed, added)) return false;
+  if (removed != added && is_kept())
+    narrow(api, name, std::move(done));
+  else
+    api.later([done = std::move(done)] { done({}); });
   return true;
 }
 
+void Queues::narrow(JsApiClient& api, const std::string& name, Done done) {
+  const auto takes = [patterns = patterns_, name](std::string_view subject) {
+    return subject.starts_with(kQueueSubjects) &&
+           patterns->takes(name, subject.substr(kQueueSubjects.size()));
+  };
+  narrow_consumer(
+      api.reactor(), api.account(), name, takes,
+      [home = &api.reactor(), self = api.origin(), done = std::move(done)](const QueueStats&) {
+        if (home->find(self) != nullptr) done({});
+      });
+}
+
 void Queues::drop(JsApiClient& api, const std::string& name, Done done) {
-  patterns_.set(name, {});
+  patterns_->set(name, {});
   if (is_kept()) return api.call(js::api::delete_consumer(kQueueStream, name), std::move(done));
   memory_.drop(name);
   if (done) api.later([done = std::move(done)] { done({}); });

@@ -1,6 +1,9 @@
 // Queues: the messages with QoS 1 and 2 that wait for the sessions of one account. Each session has one queue, which is a
 // consumer of the stream $MQTT_msgs; in an account without JetStream it is one of MemoryQueues.
 //
+// The consumer of a session with many filters is stored with the one filter ">", because JetStream writes all filters for
+// each change. QueuePatterns narrows it while the server runs.
+//
 // A queue sends each message once, in the order of their sequences, and keeps it until it is acknowledged.
 //
 // [the reactor of `api`, not inside a delivery] All functions that take a JsApiClient. Callbacks are called there, later and
@@ -9,6 +12,7 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -24,7 +28,7 @@ class Queues {
  public:
   using Done = JsApiClient::Done;
 
-  explicit Queues(MemoryShare& share) : memory_(patterns_, share) {}
+  explicit Queues(MemoryShare& share) : memory_(*patterns_, share) {}
 
   // [any thread] Whether the account's sessions are in JetStream.
   bool is_kept() const { return kept_.load(std::memory_order_acquire); }
@@ -45,9 +49,9 @@ class Queues {
   void look(JsApiClient& api, std::vector<std::string> names,
             const std::function<void(const QueueStats&)>& then);
   // The queue takes these patterns from now on, and has the settings of today. Nothing is written if that is so already.
-  // `old`: null creates it; then it begins at `start_seq`, or for 0 with the next message.
+  // `old`: null creates it; then it begins at `start_seq`, or for 0 with the next message. `filters`: how many the session has.
   void set(JsApiClient& api, const std::string& name, const QueueState* old, uint64_t start_seq,
-           std::vector<std::string> patterns, Done done);
+           std::vector<std::string> patterns, size_t filters, Done done);
   // The same for the patterns that have changed. False: this queue needs set(), and `done` is not called.
   bool change(JsApiClient& api, const std::string& name, const std::vector<std::string>& removed,
               const std::vector<std::string>& added, Done done);
@@ -69,9 +73,12 @@ class Queues {
   void acknowledge(JsApiClient& api, const std::string& name, uint64_t seq, Done done = nullptr);
 
  private:
+  void narrow(JsApiClient& api, const std::string& name, Done done);
+
   std::atomic<bool> kept_{false}, paused_{false};
   std::atomic<uint8_t> remakes_{0};
-  QueuePatterns patterns_;  // of the queues in memory
+  // Of the queues in memory, and of the narrowed ones. JetStream shares it.
+  const std::shared_ptr<QueuePatterns> patterns_ = std::make_shared<QueuePatterns>();
   MemoryQueues memory_;
 };
 

@@ -51,7 +51,7 @@ QueueState state_of(const js::ConsumerConfig& config, const js::DeliveryState& d
 
 // False: the stream does not live on this reactor.
 bool look_here(Reactor& here, const Account& account, const std::vector<std::string>& names,
-               QueueStats& look) {
+               const js::Narrowing& narrowing, QueueStats& look) {
   js::Manager* const manager = manager_of(here.broker(), account);
   if (manager == nullptr) return false;
   js::Stream* const stream =
@@ -63,6 +63,11 @@ bool look_here(Reactor& here, const Account& account, const std::vector<std::str
     const js::ConsumerRef consumer = setup.consumers->find(name);
     const auto encoded = stream->consumers().state_of(name);
     if (consumer == nullptr || !encoded) continue;
+    // The filter is in effect even if the consumer's state cannot be written now.
+    if (narrowing)
+      (void)stream->consumers().update(std::make_shared<const js::ConsumerSetup>(
+          consumer->config(), consumer->created_ns(), consumer->notes(), consumer->rules_ref(),
+          narrowing));
     js::DeliveryState delivery(consumer->rules().ack_policy, 1);
     if (delivery.decode(*encoded)) look.queues.push_back(state_of(consumer->config(), delivery));
   }
@@ -77,6 +82,14 @@ std::vector<std::string> queue_names(const Broker& broker, const Account& accoun
   if (const js::SetupRef stream = manager ? manager->catalogue().find(kQueueStream) : nullptr)
     for (const js::ConsumerRef& each : stream->consumers->all()) names.push_back(each->name());
   return names;
+}
+
+bool takes_all_messages(const Broker& broker, const Account& account, std::string_view queue) {
+  const js::Manager* const manager = manager_of(broker, account);
+  const js::SetupRef stream = manager ? manager->catalogue().find(kQueueStream) : nullptr;
+  const js::ConsumerRef consumer = stream ? stream->consumers->find(queue) : nullptr;
+  return consumer != nullptr &&
+         consumer->filter().patterns() == std::vector{std::string(kQueueSubjects) + ">"};
 }
 
 void look_at_queued_ids(const Broker& broker, const Account& account,
@@ -150,12 +163,14 @@ bool StreamSubjects::take(const Broker& broker, const Account& account,
 }
 #else
 namespace {
-bool look_here(Reactor&, const Account&, const std::vector<std::string>&, QueueStats&) {
+bool look_here(Reactor&, const Account&, const std::vector<std::string>&,
+               const std::function<bool(std::string_view)>&, QueueStats&) {
   return false;
 }
 }  // namespace
 
 std::vector<std::string> queue_names(const Broker&, const Account&) { return {}; }
+bool takes_all_messages(const Broker&, const Account&, std::string_view) { return false; }
 void look_at_queued_ids(const Broker&, const Account&, std::function<void(const HasQueuedId&)>,
                         std::function<void()>) {}
 void if_any_session_record(const Broker&, const Account&, bool (*)(std::string_view),
@@ -173,6 +188,7 @@ struct Looking {
   const Account& account;
   std::vector<std::string> names;
   std::function<void(const QueueStats&)> then;
+  std::function<bool(std::string_view)> narrowing = nullptr;
   QueueStats look = {};
 };
 
@@ -184,7 +200,8 @@ void look_from(const std::shared_ptr<Looking>& looking, size_t index) {
     return;
   }
   reactors[index]->mailbox().post([looking, index, here = reactors[index], end = reactors.size()] {
-    const bool found = look_here(*here, looking->account, looking->names, looking->look);
+    const bool found =
+        look_here(*here, looking->account, looking->names, looking->narrowing, looking->look);
     here->mailbox().publish();
     look_from(looking, found ? end : index + 1);
   });
@@ -196,6 +213,15 @@ void look_at_consumers(Reactor& reactor, const Account& account, std::vector<std
                        std::function<void(const QueueStats&)> then) {
   reactor.mailbox().publish();
   look_from(std::make_shared<Looking>(Looking{reactor, account, std::move(names), std::move(then)}),
+            0);
+}
+
+void narrow_consumer(Reactor& reactor, const Account& account, const std::string& name,
+                     std::function<bool(std::string_view subject)> takes,
+                     std::function<void(const QueueStats&)> then) {
+  reactor.mailbox().publish();
+  look_from(std::make_shared<Looking>(
+                Looking{reactor, account, {name}, std::move(then), std::move(takes)}),
             0);
 }
 

@@ -1,5 +1,5 @@
-// What MQTT reads of JetStream directly, because the API does not tell it, or only after a wait for the disk. Nothing here
-// changes anything. In a build without JetStream there are no streams.
+// What MQTT reads of JetStream directly, because the API does not tell it, or only after a wait for the disk. Only
+// narrow_consumer() changes something. In a build without JetStream there are no streams.
 //
 // [a reactor] All of it.
 #pragma once
@@ -29,6 +29,8 @@ inline constexpr std::string_view kSessionStream = "$MQTT_sess";
 bool awaits_stream(const JsApiClient& api, std::string_view error);
 // The names of the consumers of $MQTT_msgs, sorted.
 std::vector<std::string> queue_names(const Broker& broker, const Account& account);
+// Whether this consumer is stored with the filter for all messages.
+bool takes_all_messages(const Broker& broker, const Account& account, std::string_view queue);
 
 // The two that follow read the disk. So they call `look` and `test` on the thread of JetStream's API, and `then` on the first
 // reactor, unless the server stops. They may be called before the reactors run.
@@ -84,5 +86,9 @@ struct QueueStats {
 // `reactor` has published or received before.
 void look_at_consumers(Reactor& reactor, const Account& account, std::vector<std::string> names,
                        std::function<void(const QueueStats&)> then);
+// The same for one consumer, which first gets `takes` as its js::Narrowing. Call it again when the answers of `takes` change.
+void narrow_consumer(Reactor& reactor, const Account& account, const std::string& name,
+                     std::function<bool(std::string_view subject)> takes,
+                     std::function<void(const QueueStats&)> then);
 
 }  // namespace pipit::mqtt

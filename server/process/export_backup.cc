@@ -90,6 +90,9 @@ class SessionExport {
     if (auto session = mqtt::read_session_record(message.payload)) {
       const std::string hash = proto::short_hash(session->client_id);
       sessions_.insert_or_assign(hash, std::move(*session));
+    } else if (const auto owner = sessions_.find(mqtt::owner_of_change(message.subject));
+               owner != sessions_.end()) {
+      (void)mqtt::apply_session_change(message.payload, owner->second);
     }
   }
 
@@ -133,6 +136,8 @@ class SessionExport {
   void translate(BackedUpMessage& message) const {
     std::optional<Session> session = mqtt::read_session_record(message.payload);
     if (!session) return;
+    // With the changes that follow the record.
+    session->subscriptions = sessions_.at(proto::short_hash(session->client_id)).subscriptions;
     message.subject = std::string(mqtt::kSessionSubjects) + (domain_.empty() ? "" : domain_ + ".") +
                       proto::short_hash(session->client_id);
     if (session->consumer.empty()) return;

@@ -95,6 +95,16 @@ def move_to(binary, domain=None):
             go_on(home)
 
 
+def case_the_changes_of_a_connected_session_are_exported():
+    with tempfile.TemporaryDirectory() as name, Home() as home:
+        lamp = home.keeper("lamp")
+        lamp.subscribe(*(f"old/{number}" for number in range(20)), qos=1)
+        lamp.subscribe("new/1", "new/2", qos=1)
+        lamp.unsubscribe("old/0")
+        back_up(home, Path(name))
+        equal(export(name).stdout, "1 MQTT sessions, 21 consumers written for nats-server\n")
+
+
 def case_nats_server_goes_on():
     genuine = beside_genuine(sys.argv[1], 15)[1:]
     if not genuine:

@@ -266,7 +266,7 @@ def bytes_for_a_subscribe(filters, qos):
 def case_a_subscribe_writes_no_more_for_a_session_with_more_filters():
     if not Path("/proc/self/io").exists():
         raise Skipped("the system does not count written bytes")
-    for qos in (0,):
+    for qos in (0, 1):
         few, many = bytes_for_a_subscribe(300, qos), bytes_for_a_subscribe(3000, qos)
         check(many <= 1.5 * few, (qos, few, many))
 

@@ -278,7 +278,9 @@ class Loader : public std::enable_shared_from_this<Loader> {
       const bool is_whole =
           session->record_hash != 0 && session->stored_changes == 0 &&
           session->inherited().empty() &&
-          (wishes.empty() || std::ranges::binary_search(queues, session->consumer));
+          (wishes.empty() || std::ranges::binary_search(queues, session->consumer)) &&
+          !takes_all_messages(broker_, api_.account(),
+                              session->consumer);  // it may have to be narrowed
       realm_.upkeep().collect(session->client_id, {}, wishes, nullptr);
       session->collected = std::move(wishes);
       if (is_whole) continue;

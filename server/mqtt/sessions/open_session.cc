@@ -137,7 +137,7 @@ void OpenSession::set_queue(const QueueStats& look) {
                               queue_patterns(id, change->added), then))
     return;
   queues.set(api(), name, old, start_seq, queue_patterns(id, change ? wishes_of(session) : *wishes),
-             then);
+             session.subscriptions.size(), then);
 }
 
 // One queue takes the place of the consumers that nats-server has made. Each subscription goes on where its own ones are.
