@@ -5,6 +5,7 @@ queue_test.py PIPIT [CASE]
 """
 
 import itertools
+import json
 import sys
 import threading
 
@@ -178,7 +179,8 @@ def case_one_that_is_missing_is_made_anew():
             home.api("STREAM.PURGE.$MQTT_msgs")
             name = "$MQTT_msgs." + home.queues()[0]
             config = {**home.api("CONSUMER.INFO." + name)["config"], "inactive_threshold": 10**8}
-            home.api("CONSUMER.CREATE." + name, {"stream_name": "$MQTT_msgs", "config": config})
+            with home.program() as program:  # the consumer may expire before the answer, which is an error then
+                program.request("$JS.API.CONSUMER.CREATE." + name, json.dumps({"stream_name": "$MQTT_msgs", "config": config}))
             wait_until(lambda: not home.queues())
             if is_there:
                 lamp.acknowledge(message)
