@@ -243,7 +243,7 @@ bool WsWriter::flush() {
 }
 
 void WsWriter::close(std::string_view payload) {
-  if (frame_left_ > 0) return;
+  if (frame_left_ > 0) return free_text(owed_);
   char head[10];
   std::string frame(head, write_ws_head(head, kWsFin | kWsClose, payload.size()));
   frame.append(payload);

@@ -340,12 +340,21 @@ bool Endpoint::has_dropped_lately() const {
          reactor_.now_ns() - details_->dropped_ns < broker_.health_minute_ns;
 }
 
-void Endpoint::slow_consumer(proto::CloseReason reason) {
+void Endpoint::close_for_memory() {
+  slow_consumer(proto::CloseReason::slow_consumer_pending,
+                "the server is at its memory_limit, and holds " + std::to_string(backlog().bytes) +
+                    " bytes for this client");
+}
+
+void Endpoint::slow_consumer(proto::CloseReason reason, std::string_view cause) {
   if (closing_) return;
   ++reactor_.counters().slow_consumers;
   account_->slow_consumers.fetch_add(1, std::memory_order_relaxed);
-  say(LogLevel::info, "Slow Consumer Detected: " + std::string(proto::reason_text(reason)) +
-                          " of " + std::to_string(pending_bytes()) + " bytes pending");
+  std::string line = "Slow Consumer Detected: ";
+  if (cause.empty())
+    line += std::string(proto::reason_text(reason)) + " of " + std::to_string(pending_bytes()) +
+            " bytes pending";
+  say(LogLevel::info, line.append(cause));
   ConnectionSnapshot client = snapshot(false);
   client.stop_ns = broker_.wall_ns(reactor_.now_ns());
   client.reason = proto::reason_text(reason);

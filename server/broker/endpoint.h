@@ -148,7 +148,7 @@ class Endpoint {
   // For MemoryGuard. The server's own endpoints have no backlog, and so are never closed.
   virtual ClientBacklog backlog() const { return {}; }
   virtual void count_buffers() {}  // calls MemoryGuard::charge()
-  void close_for_memory() { slow_consumer(proto::CloseReason::slow_consumer_pending); }
+  void close_for_memory();
 
   uint64_t cid() const { return cid_; }
   // As people see it: in monitoring, in events and in the log.
@@ -297,7 +297,8 @@ class Endpoint {
   void note_pending_peak();
   // With `pending` bytes to come it is behind, or too slow and closed (no), or fine.
   Delivered judge(size_t pending);
-  void slow_consumer(proto::CloseReason reason);
+  // `cause` is for the log; empty: the reason.
+  void slow_consumer(proto::CloseReason reason, std::string_view cause = {});
   // Counts it among the broker's connections until finish(). False: one too many.
   bool count_connection();
   // The same for one that the broker has counted already.

@@ -5,22 +5,35 @@
 
 namespace pipit {
 
+void ReadArea::prepare(size_t at_least) {
+  constexpr size_t kStandard = net::SlabPool::kStandard;
+  if (slab_) {
+    begin_ = slab_.unique() ? 0 : end_;
+    if (slab_.capacity() - begin_ >= std::max(at_least, kStandard / 2)) return;
+  }
+  slab_ = pool_.make(static_cast<uint32_t>(std::max(at_least, kStandard)));
+  begin_ = end_ = 0;
+}
+
 void Inbound::restore(ReadArea& area) {
-  current_ = &area.slab(size_ + kMinRead);
-  if (size_ > 0) std::memcpy(current_->bytes(), tail_.get(), size_);
+  current_ = &area;
+  area.prepare(size_ + kMinRead);
+  if (size_ > 0) std::memcpy(area.room().data(), tail_.get(), size_);
   tail_.reset();
 }
 
 std::span<std::byte> Inbound::alloc(ReadArea& area, size_t most) {
-  if (!large_) restore(area);
-  const net::SlabRef& target = slab();
-  const size_t room = target.capacity() - size_;
-  return {target.bytes() + size_, large_ ? room : std::min(room, most)};
+  if (large_) return {large_.bytes() + size_, large_.capacity() - size_};
+  restore(area);
+  const std::span<std::byte> room = area.room().subspan(size_);
+  return room.first(std::min(room.size(), most));
 }
 
 std::string_view Inbound::filled(size_t n) {
   size_ += n;
-  return {reinterpret_cast<const char*>(slab().bytes()), size_};
+  if (large_) return {reinterpret_cast<const char*>(large_.bytes()), size_};
+  current_->use(size_);
+  return {reinterpret_cast<const char*>(current_->room().data()), size_};
 }
 
 std::string_view Inbound::kept(ReadArea& area) {

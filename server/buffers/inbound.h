@@ -15,24 +15,23 @@
 
 namespace pipit {
 
-// One a reactor: the slab that the next read goes to. Replaced once somebody holds slices of it.
+// One a reactor: the slab that the next read goes to. While slices of it are held, reads go behind them, so that many
+// small reads share it. It is replaced when half of it is used in that way.
 class ReadArea {
  public:
   explicit ReadArea(net::SlabPool& pool) : pool_(pool) {}
-  net::SlabRef& slab(size_t at_least) {
-    if (!slab_ || !slab_.unique() || slab_.capacity() < at_least)
-      slab_ = pool_.make(size_for(at_least));
-    return slab_;
-  }
+  // Chooses the room() of the next read.
+  void prepare(size_t at_least);
+  std::span<std::byte> room() const { return {slab_.bytes() + begin_, slab_.capacity() - begin_}; }
+  // So many bytes of room() may be sliced.
+  void use(size_t size) { end_ = begin_ + size; }
+  const net::SlabRef& slab() const { return slab_; }
   net::SlabPool& pool() { return pool_; }
 
  private:
-  static uint32_t size_for(size_t at_least) {
-    return at_least <= net::SlabPool::kStandard ? net::SlabPool::kStandard
-                                                : static_cast<uint32_t>(at_least);
-  }
   net::SlabPool& pool_;
   net::SlabRef slab_;
+  size_t begin_ = 0, end_ = 0;  // of the last read
 };
 
 class Inbound {
@@ -44,7 +43,7 @@ class Inbound {
   // Everything unparsed, without a read: parsing goes on after a pause.
   std::string_view kept(ReadArea& area);
   // The slab that the last view lies in.
-  const net::SlabRef& slab() const { return large_ ? large_ : *current_; }
+  const net::SlabRef& slab() const { return large_ ? large_ : current_->slab(); }
   // What parsing left of that view. `operation_size`: of the operation that is at its front and
   // whose payload is not complete, else 0; checked against max_payload, as a slab of that size may be made.
   void keep(std::string_view rest, size_t operation_size, ReadArea& area);
@@ -64,9 +63,9 @@ class Inbound {
   void restore(ReadArea& area);
 
   std::unique_ptr<char[]> tail_;
-  size_t size_ = 0;  // bytes unparsed: in tail_, in large_, or at current_'s front
+  size_t size_ = 0;  // bytes unparsed: in tail_, in large_, or in current_'s room
   net::SlabRef large_;
-  net::SlabRef* current_ = nullptr;  // the ReadArea's, between alloc() and keep()
+  ReadArea* current_ = nullptr;  // between alloc() and keep()
 };
 
 }  // namespace pipit

@@ -540,8 +540,9 @@ void Session::close(uint16_t code, std::string_view why) {
   send();
   std::string_view rest = in_;
   body_.take(rest, nullptr);
+  std::string unsent = std::exchange(out_, {});
   if (body_.complete() || below_ended_) return below_->close(code, why);
-  shared_.lingering_close->keep(reactor_, std::move(below_), std::exchange(out_, {}), body_);
+  shared_.lingering_close->keep(reactor_, std::move(below_), std::move(unsent), body_);
 }
 
 }  // namespace pipit::http_api

@@ -100,7 +100,9 @@ class SocketEndpoint : public RemoteEndpoint {
       charge_buffers();
   }
   ClientBacklog backlog() const final {
-    const size_t bytes = std::max<size_t>(pending_bytes(), charged_bytes) + inbound_.slab_bytes();
+    // What a paused client keeps of a read is bounded by MemoryGuard::read_size().
+    const size_t excused = held() ? std::min<size_t>(inbound_.tail_bytes(), charged_bytes) : 0;
+    const size_t bytes = std::max(pending_bytes(), charged_bytes - excused) + inbound_.slab_bytes();
     // A few bytes may keep a whole slab alive.
     if (blocked_ && !closing_)
       return {bytes + ClientBacklog::kLeast, reactor_.now_ns() - taken_ns_};
@@ -155,6 +157,7 @@ class SocketEndpoint : public RemoteEndpoint {
   // StreamHandler
   std::span<std::byte> on_alloc() final {
     reactor_.awake();
+    reading_ = true;
     return inbound_.alloc(reactor_.read_area(), reactor_.memory().read_size());
   }
   void on_read(size_t n) final {
@@ -165,6 +168,7 @@ class SocketEndpoint : public RemoteEndpoint {
     if (n > 0) last_read_ns_ = reactor_.now_ns();
     allow_stalls();
     process(bytes);
+    reading_ = false;
     if (traffic_.in_msgs != had) last_activity_ns_ = last_read_ns_;
     if (compresses_) let_others_read(n);
     if (charged_bytes > inbound_.tail_bytes()) reactor_.memory().count_again(*this);
@@ -181,7 +185,9 @@ class SocketEndpoint : public RemoteEndpoint {
   // Endpoint
   void on_held() final { stream_->pause_reading(); }
   void on_released() final {
+    const bool was_reading = std::exchange(reading_, true);
     process(inbound_.kept(reactor_.read_area()));
+    reading_ = was_reading;
     if (may_parse()) stream_->resume_reading();
   }
   void on_close() final {
@@ -229,10 +235,14 @@ class SocketEndpoint : public RemoteEndpoint {
     reactor_.timers().cancel(write_timer_);
     stream_->close(proto::websocket_close_code(reason_), proto::reason_text(reason_));
     outbound_.clear(reactor_.chunks());
+    // Others may need the memory before this turn ends.
+    if (!reading_) inbound_.clear();
     finish();
+    count_buffers();
     self().on_hang_up();
   }
 
+  bool reading_ = false;   // a stream or the parser uses the bytes of inbound_
   uint32_t inflated_ = 0;  // bytes read since the last pause for other clients
   WriteTimer write_timer_{*this};
 };

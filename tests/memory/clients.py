@@ -1,10 +1,11 @@
-"""Overloads by clients. Each scenario takes a running server with a WebSocket port, and closes its clients at the end.
+"""Overloads by clients. Each scenario takes a running server with LISTENERS, and closes its clients at the end.
 
 `full`: at the size of a real overload. The subjects begin with "overload.".
 """
 
 import resource
 import selectors
+import signal
 import socket
 import threading
 from collections.abc import Iterator
@@ -13,7 +14,10 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import PATIENCE_S, Client, ServerProcess, WebClient, check, equal
 
-LISTENERS = 'listen: "127.0.0.1:-1"\nhttp: "127.0.0.1:-1"\nwebsocket { listen: "127.0.0.1:-1", no_tls: true }\n'
+LISTENERS = """listen: "127.0.0.1:-1"
+http: "127.0.0.1:-1"
+websocket { listen: "127.0.0.1:-1", no_tls: true, http_api: true }
+"""
 MARK = b"<end of a round>"
 
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
@@ -148,4 +152,37 @@ def uploads_stall(server: ServerProcess, *, full: bool) -> None:
                 client.socket.sendall(b"PUB overload.upload %d\r\n%s" % (largest, b"x" * (largest - 1)))
 
 
-SCENARIOS = [pages_stop_reading, subscribers_stall, burst_of_largest_messages, uploads_stall]
+def event_streams_stall(server: ServerProcess, *, full: bool) -> None:
+    """Each has its own text of a message, unlike a WebSocket."""
+    with ExitStack() as pages, NatsClient(server.port()) as publisher:
+        for _ in range(1000 if full else 300):
+            line = pages.enter_context(narrow_socket(server.port("websocket clients")))
+            line.sendall(b"GET /sub/overload.events HTTP/1.1\r\nHost: localhost\r\n\r\n")
+            check(line.recv(4096).startswith(b"HTTP/1.1 200"))
+        publisher.send(publisher.frame("overload.events", b"x" * 60_000) * 4)
+        publisher.flush()
+
+
+def all_publish_at_once(server: ServerProcess, *, full: bool) -> None:
+    """Their messages wait for a subscriber on another reactor. No client is closed for that."""
+    with ExitStack() as stack, Audience(server, "overload.crowd") as subscribers:
+        subscribers.add(4, Client, reads=True)
+        crowd = [stack.enter_context(NatsClient(server.port())) for _ in range(1200 if full else 900)]
+        server.send(signal.SIGSTOP)
+        for client in crowd:
+            client.send(client.frame("overload.crowd", b"x" * 100) + b"PUB overload.none 9000\r\n" + b"x" * 5000)
+        server.send(signal.SIGCONT)
+        for client in crowd:
+            client.send(b"x" * 4000 + b"\r\n")
+            client.flush()
+        equal(subscribers.send_round(crowd[0], b"", 0), 0)
+
+
+SCENARIOS = [
+    pages_stop_reading,
+    subscribers_stall,
+    burst_of_largest_messages,
+    uploads_stall,
+    all_publish_at_once,
+    event_streams_stall,
+]

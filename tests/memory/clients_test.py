@@ -133,7 +133,7 @@ def the_small_device_of_the_manual():
                 check(b'"seq"' in client.request(name).data, "not stored")
 
     with ServerProcess(PIPIT, config=re.sub(r"0\.0\.0\.0:\d+", "127.0.0.1:-1", block.text)) as server:
-        stays_below(server, limit, [streams_fill, *(clients.SCENARIOS if FULL else clients.SCENARIOS[:1])])
+        stays_below(server, limit, [streams_fill, *clients.SCENARIOS[: 4 if FULL else 1]])
 
 
 SIZES = [(64, 1), (64, 2), (32, 1), (32, 2)]

@@ -299,7 +299,7 @@ TEST_CASE("everything parsed: the next read starts at the front of the area, not
   CHECK(room.data() == front);
 }
 
-TEST_CASE("the area is replaced while somebody holds bytes of it") {
+TEST_CASE("reads go behind bytes that are held, until half of the area is used") {
   net::SlabPool pool;
   ReadArea area(pool);
   Inbound inbound;
@@ -307,7 +307,11 @@ TEST_CASE("the area is replaced while somebody holds bytes of it") {
   inbound.filled(10);
   net::SlabRef holder = inbound.slab().share();
   inbound.keep("", 0, area);
-  CHECK(inbound.alloc(area).data() != front);
+  CHECK(inbound.alloc(area).data() == front + 10);
+  inbound.filled(net::SlabPool::kStandard / 2);
+  inbound.keep("", 0, area);
+  CHECK(inbound.alloc(area).size() == net::SlabPool::kStandard);
+  CHECK(inbound.slab().get() != holder.get());
 }
 
 }  // namespace inbound_test
