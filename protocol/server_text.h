@@ -19,6 +19,8 @@ class ServerText {
   // call, and while the caller keeps `bytes`.
   Event next(std::string_view& bytes);
 
+  // The memory of a payload that came in parts.
+  size_t held_bytes() const { return held_payload_.size(); }
   // The next byte begins an operation.
   bool between_operations() const {
     return !in_payload_ && to_skip_ == 0 && (line_over_ || held_line_.empty());

@@ -163,7 +163,14 @@ void MemoryGuard::on_alarm(Endpoint* publisher) {
 }
 
 int64_t MemoryGuard::make_room() {
-  reactor_.flush_clients_early();
+  // A write may also need memory: TLS, compression and event streams keep their own text of what the socket does not take.
+  const auto step = static_cast<int64_t>(ledger_.limit() / 64);
+  uint64_t before = buffers_.bytes();
+  reactor_.flush_clients_early([&] {
+    if (buffers_.bytes() <= before + to_size(step) / reactors_) return;
+    if (ledger_.excess() > step) close_heaviest(0, 0);
+    before = buffers_.bytes();
+  });
   reactor_.chunks().free_kept();
   slabs_.free_spares();
   report();

@@ -153,11 +153,14 @@ void Reactor::flush_dirty() {
 }
 
 // A link may be collecting the subscriptions of the message under way. The list may grow meanwhile.
-void Reactor::flush_clients_early() {
+void Reactor::flush_clients_early(const std::function<void()>& after_each) {
   for (const std::vector<Endpoint*>* list : {&flushing_, &dirty_})
     for (size_t i = 0; i < list->size(); ++i)
-      if (Endpoint& each = *(*list)[i]; each.dirty && each.is_client() && each.way() != kInProcess)
+      if (Endpoint& each = *(*list)[i];
+          each.dirty && each.is_client() && each.way() != kInProcess) {
         each.flush();
+        after_each();
+      }
 }
 
 void Reactor::hold_congested(Endpoint& endpoint) {

@@ -138,7 +138,7 @@ class Reactor {
     dirty_.push_back(&endpoint);
   }
   // Writes what waits for clients on sockets before the turn ends. May be called inside a delivery.
-  void flush_clients_early();
+  void flush_clients_early(const std::function<void()>& after_each);
   void hold_congested(Endpoint& endpoint);
   // More is published to streams than the disk has taken.
   bool disk_is_behind() const;

@@ -24,7 +24,7 @@ int64_t Session::max_payload() const {
 }
 
 size_t Session::buffer_bytes() const {
-  size_t bytes = below_ == nullptr ? 0 : below_->buffer_bytes();
+  size_t bytes = from_server_.held_bytes() + (below_ == nullptr ? 0 : below_->buffer_bytes());
   for (const std::string* text : {&in_, &out_, &told_, &collected_})
     bytes += net::text_memory(*text);
   return bytes;

@@ -102,7 +102,9 @@ class SocketEndpoint : public RemoteEndpoint {
   ClientBacklog backlog() const final {
     // What a paused client keeps of a read is bounded by MemoryGuard::read_size().
     const size_t excused = held() ? std::min<size_t>(inbound_.tail_bytes(), charged_bytes) : 0;
-    const size_t bytes = std::max(pending_bytes(), charged_bytes - excused) + inbound_.slab_bytes();
+    // The client is not to blame for bytes that the stream has not been offered yet.
+    const size_t waiting = pending_bytes() - (blocked_ ? 0 : outbound_.pending());
+    const size_t bytes = std::max(waiting, charged_bytes - excused) + inbound_.slab_bytes();
     // A few bytes may keep a whole slab alive.
     if (blocked_ && !closing_)
       return {bytes + ClientBacklog::kLeast, reactor_.now_ns() - taken_ns_};

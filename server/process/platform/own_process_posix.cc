@@ -39,7 +39,8 @@ void tune_allocator([[maybe_unused]] uint64_t memory_limit) {
   const auto kept = static_cast<int>(
       memory_limit == 0 ? kMostKept : std::clamp(memory_limit / 256, kLeastKept, kMostKept));
   mallopt(M_TRIM_THRESHOLD, kept);
-  mallopt(M_MMAP_THRESHOLD, kept);
+  // The buffers of a client that is closed for the limit have to leave the process at once.
+  mallopt(M_MMAP_THRESHOLD, memory_limit == 0 ? kept : kept / 4);
 #endif
 #ifdef PR_SET_THP_DISABLE
   // With transparent huge pages, each heap and stack would take 2 MB at once.
