@@ -28,12 +28,7 @@ Consumer::Consumer(World& world, ConsumerRef setup, DeliveryState state, Message
       state_(std::move(state)),
       feed_(std::move(feed)) {
   waiting_.is_active(world.now_ns());
-  if (config().flow_control) {
-    // Under a memory limit max_pending may be less than the usual window, and a client that is sent more is disconnected.
-    const Settings& settings = world.settings();
-    extras_.make().window.emplace(
-        settings.memory->limit == 0 ? UINT64_MAX : static_cast<uint64_t>(settings.max->batch / 2));
-  }
+  if (config().flow_control) extras_.make().window.emplace();
   set_pace();
   refiltered_ = !state_.pending().empty();
   if (refiltered_) expire_ns_ = 1;
@@ -65,6 +60,12 @@ void Consumer::send_status(std::string_view subject, std::string_view headers) {
 }
 
 bool Consumer::is_heard(std::string_view subject) { return world_.is_heard(subject); }
+
+bool Consumer::is_backed_up(std::string_view subject) {
+  if (!world_.is_backed_up(subject)) return false;
+  has_skipped_ = true;
+  return true;
+}
 
 void Consumer::refuse(std::string_view reply, std::string_view status) {
   send_status(reply, status_headers(status));

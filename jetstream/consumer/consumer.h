@@ -60,6 +60,7 @@ class Consumer final : private PullQueue::Wire {
     // As in Host.
     virtual uint64_t pause_of(std::string_view) { return 0; }
     virtual bool lasts(uint64_t) { return false; }
+    virtual bool is_backed_up(std::string_view) { return false; }
     virtual RecentMessages& recent() = 0;
     // Reads elsewhere, and calls found() if the consumer is still there.
     virtual void search(Consumer& consumer, MessageSearch search) = 0;
@@ -163,7 +164,7 @@ class Consumer final : private PullQueue::Wire {
     std::string reply, body;
     uint64_t stream_end = UINT64_MAX;  // the stream's last sequence when accept_all() first saw it
   };
-  enum class Stop : uint8_t { nobody, at_end, stalled, searching, budget };
+  enum class Stop : uint8_t { nobody, at_end, stalled, backed_up, searching, budget };
   struct Pin {
     std::string id, group;
     int64_t since_ns = 0, until_ns = 0;
@@ -191,6 +192,7 @@ class Consumer final : private PullQueue::Wire {
   // PullQueue::Wire
   void send_status(std::string_view subject, std::string_view headers) override;
   bool is_heard(std::string_view subject) override;
+  bool is_backed_up(std::string_view subject) override;
 
   const ConsumerRules& config() const { return *rules_; }
   const ConsumerFilter& filter() const { return setup_->filter(); }
@@ -222,6 +224,7 @@ class Consumer final : private PullQueue::Wire {
   std::optional<uint64_t> looked_through(Stop stop, int64_t now_ns) const;
   Stop deliver();
   bool waits_for_line();
+  Stop wait_for_client();
   Stop next_again(uint64_t seq, MessageRef& message);
   Stop next_new(size_t wanted);
   bool send(const store::MessageView& message, bool again);
@@ -251,7 +254,8 @@ class Consumer final : private PullQueue::Wire {
   bool searching_ = false;  // `transient_` exists meanwhile
   bool heard_ = false;      // of push consumers
   bool was_paused_ = false;
-  bool refiltered_ = false;  // it may have messages that its filters do not take any more
+  bool has_skipped_ = false;  // a client that is backed up, since this was last reset
+  bool refiltered_ = false;   // it may have messages that its filters do not take any more
   int64_t next_ns_ = 0, due_ns_ = 0;
   int64_t turn_ns_ = 0;     // the time of what is delivered together, which was read at once
   int64_t recount_ns_ = 0;  // when it may count again

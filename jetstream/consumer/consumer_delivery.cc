@@ -50,6 +50,17 @@ bool Consumer::waits_for_line() {
   return true;
 }
 
+// Looks again soon after a delivery, so that a fast client is kept busy, and later less often. The times vary, because
+// otherwise the same one of a client's consumers would always find its room first.
+Consumer::Stop Consumer::wait_for_client() {
+  constexpr int64_t kLeastNs = 1'000'000, kMostNs = 10'000'000;
+  const int64_t span_ns = std::clamp(turn_ns_ - delivered_ns_, kLeastNs, kMostNs);
+  const uint64_t mixed =
+      (static_cast<uint64_t>(turn_ns_) + state_.delivered().consumer) * 0x9e3779b97f4a7c15;
+  plan(turn_ns_ + span_ns + static_cast<int64_t>(mixed >> 32) % span_ns);
+  return Stop::backed_up;
+}
+
 Consumer::Stop Consumer::deliver() {
   if (is_paused()) {
     plan(config().pause_until->unix_ns());
@@ -64,6 +75,8 @@ Consumer::Stop Consumer::deliver() {
     const size_t most = wanted();
     if (most == 0) return Stop::nobody;
     if (waits_for_line()) return Stop::stalled;
+    if (config().is_push() ? is_backed_up(config().deliver_subject) : waiting_.is_backed_up(*this))
+      return wait_for_client();
     MessageRef held;  // of one that is delivered again
     const auto again = state_.next_again();
     if (again)
@@ -103,7 +116,8 @@ Consumer::Stop Consumer::deliver() {
       }
     }
     bytes += message->headers.size() + message->payload.size();
-    if (!send(*message, again.has_value())) return Stop::nobody;
+    has_skipped_ = false;
+    if (!send(*message, again.has_value())) return has_skipped_ ? wait_for_client() : Stop::nobody;
   }
   return Stop::budget;
 }

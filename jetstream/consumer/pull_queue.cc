@@ -22,6 +22,11 @@ uint64_t PullQueue::wanted(uint64_t most) const {
   return wanted;
 }
 
+bool PullQueue::is_backed_up(Wire& wire) const {
+  return std::ranges::all_of(
+      waiting_, [&wire](const Waiting& each) { return wire.is_backed_up(each.reply); });
+}
+
 bool PullQueue::is_due(int64_t now_ns) const {
   const auto is_over = [now_ns](int64_t at_ns) { return at_ns != 0 && now_ns >= at_ns; };
   return std::any_of(waiting_.begin(), waiting_.end(), [&](const Waiting& each) {
@@ -92,7 +97,8 @@ std::optional<PullQueue::Taker> PullQueue::take(uint64_t bytes, int64_t now_ns, 
   for (auto next = waiting_.begin(); next != waiting_.end();) {
     const auto first = next++;
     const Claim claim = PullQueue::claim(*first, turn);
-    if (claim == Claim::waits && (first->expires_ns == 0 || now_ns < first->expires_ns)) continue;
+    const bool waits = claim == Claim::waits || wire.is_backed_up(first->reply);
+    if (waits && (first->expires_ns == 0 || now_ns < first->expires_ns)) continue;
     if (first->expires_ns != 0 && now_ns >= first->expires_ns) {
       time_out(*first, wire);
     } else if (claim == Claim::mistaken) {

@@ -25,6 +25,8 @@ class PullQueue {
     virtual ~Wire() = default;
     virtual void send_status(std::string_view subject, std::string_view headers) = 0;
     virtual bool is_heard(std::string_view subject) = 0;
+    // True: a request with this reply subject gets no message now, and keeps its place.
+    virtual bool is_backed_up(std::string_view) { return false; }
   };
   // The request that gets a message. Views are valid until the next call.
   struct Taker {
@@ -53,6 +55,8 @@ class PullQueue {
   // Messages that are asked for, at most `most`.
   uint64_t wanted(uint64_t most) const;
   bool has_no_wait() const { return std::ranges::any_of(waiting_, &Waiting::no_wait); }
+  // True if every request has to wait for its client.
+  bool is_backed_up(Wire& wire) const;
   // True if the next sweep() ends an expired request or sends a heartbeat.
   bool is_due(int64_t now_ns) const;
   // Where the latest requests want their messages: those that wait, and the one that was answered last. At most

@@ -12,10 +12,6 @@ namespace pipit::js {
 
 class PushWindow {
  public:
-  // The window never exceeds `max_bytes`.
-  explicit PushWindow(uint64_t max_bytes = kMost)
-      : max_bytes_(std::min(max_bytes, kMost)), window_(std::min(max_bytes, kMost / 16)) {}
-
   bool is_open() const { return on_way_ <= window_; }
   // Messages of this size were sent.
   void sent(uint64_t bytes) {
@@ -33,16 +29,16 @@ class PushWindow {
   // False: it answers nothing that is still open.
   bool answered(std::string_view reply) {
     if (asked_.empty() || reply != asked_) return false;
-    window_ = std::min(2 * window_, max_bytes_);
+    window_ = std::min(2 * window_, kMost);
     on_way_ -= std::min(on_way_, asked_bytes_);
     asked_.clear();
     return true;
   }
-  void reset() { *this = PushWindow(max_bytes_); }
+  void reset() { *this = {}; }
 
  private:
   static constexpr uint64_t kMost = 32u << 20;
-  uint64_t max_bytes_, window_, on_way_ = 0, asked_bytes_ = 0;
+  uint64_t window_ = kMost / 16, on_way_ = 0, asked_bytes_ = 0;
   std::string asked_;
 };
 

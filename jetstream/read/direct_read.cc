@@ -14,6 +14,7 @@ constexpr std::string_view kNotFound = "404 Message Not Found";
 constexpr size_t kSubjectsMax = 1024;  // of one request, as nats-server has it
 // Of one piece.
 constexpr size_t kPieceBytes = 64 * 1024, kPieceMessages = 256;
+constexpr int64_t kLineBytes = 64;  // an estimate of the protocol line of an answer
 
 DirectAnswer status(std::string_view text) { return {status_block(text), {}}; }
 
@@ -44,10 +45,12 @@ class SingleRead final : public DirectRead {
 // Answers of which each says how many follow, and an end.
 class SeriesRead : public DirectRead {
  public:
-  SeriesRead(SetupRef stream, MessageGetRequest request, int64_t max_bytes)
+  SeriesRead(SetupRef stream, MessageGetRequest request, int64_t max_bytes,
+             int64_t max_answer_bytes)
       : stream_(std::move(stream)),
         request_(std::move(request)),
-        max_bytes_(request_.max_bytes != 0 ? request_.max_bytes : max_bytes) {}
+        max_bytes_(request_.max_bytes != 0 ? request_.max_bytes : max_bytes),
+        answer_bytes_left_(max_answer_bytes) {}
 
   bool read(std::vector<DirectAnswer>& answers) final {
     if (!snapshot_ && !start(answers)) return false;
@@ -84,11 +87,13 @@ class SeriesRead : public DirectRead {
     sent_bytes_ += static_cast<int64_t>(weight(message));
     ++sent_;
     answer.payload = std::move(message.payload);
+    answer_bytes_left_ -=
+        kLineBytes + static_cast<int64_t>(answer.headers.size() + answer.payload.size());
     answers.push_back(std::move(answer));
   }
   bool full() const {
-    return sent_ > 0 &&
-           (sent_bytes_ >= max_bytes_ || (request_.batch > 0 && sent_ >= request_.batch));
+    return sent_ > 0 && (sent_bytes_ >= max_bytes_ || answer_bytes_left_ <= 0 ||
+                         (request_.batch > 0 && sent_ >= request_.batch));
   }
   store::Store& store() const { return *stream_->store; }
   // All is read as it was when the reading began, so that no value is missed that is overwritten
@@ -113,6 +118,7 @@ class SeriesRead : public DirectRead {
   }
 
   const int64_t max_bytes_;
+  int64_t answer_bytes_left_;
   int64_t sent_bytes_ = 0;
   std::unique_ptr<store::Snapshot> snapshot_;
 };
@@ -120,8 +126,8 @@ class SeriesRead : public DirectRead {
 // From one message on, all that the filter takes.
 class BatchRead final : public SeriesRead {
  public:
-  BatchRead(SetupRef stream, MessageGetRequest request, int64_t max_bytes)
-      : SeriesRead(std::move(stream), std::move(request), max_bytes) {
+  BatchRead(SetupRef stream, MessageGetRequest request, int64_t max_bytes, int64_t max_answer_bytes)
+      : SeriesRead(std::move(stream), std::move(request), max_bytes, max_answer_bytes) {
     filter_ = filter_of(request_.next_by_subject);
   }
 
@@ -285,11 +291,13 @@ class MultiRead final : public SeriesRead {
 }  // namespace
 
 std::unique_ptr<DirectRead> direct_read(SetupRef stream, MessageGetRequest request,
-                                        int64_t max_bytes) {
+                                        int64_t max_bytes, int64_t max_answer_bytes) {
   if (!request.multi_last.empty())
-    return std::make_unique<MultiRead>(std::move(stream), std::move(request), max_bytes);
+    return std::make_unique<MultiRead>(std::move(stream), std::move(request), max_bytes,
+                                       max_answer_bytes);
   if (request.batch != 0)
-    return std::make_unique<BatchRead>(std::move(stream), std::move(request), max_bytes);
+    return std::make_unique<BatchRead>(std::move(stream), std::move(request), max_bytes,
+                                       max_answer_bytes);
   return std::make_unique<SingleRead>(std::move(stream), std::move(request));
 }
 

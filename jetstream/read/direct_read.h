@@ -19,8 +19,9 @@ class DirectRead {
 };
 
 // `request`: one that read_direct_request() accepted. `max_bytes`: of one that does not say.
+// `max_answer_bytes`: a batch ends when its answers take so much on the wire, whatever it says.
 std::unique_ptr<DirectRead> direct_read(SetupRef stream, MessageGetRequest request,
-                                        int64_t max_bytes);
+                                        int64_t max_bytes, int64_t max_answer_bytes = INT64_MAX);
 
 // A message, or why there is none.
 DirectAnswer direct_answer(const StreamSetup& stream, Result<store::StoredMessage> found,

@@ -76,6 +76,10 @@ uint64_t Consumers::pause_of(std::string_view subject) {
   return shard_.host() == nullptr ? 0 : shard_.host()->pause_of(subject);
 }
 
+bool Consumers::is_backed_up(std::string_view subject) {
+  return shard_.host() != nullptr && shard_.host()->is_backed_up(subject);
+}
+
 bool Consumers::lasts(uint64_t pause) {
   return shard_.host() != nullptr && shard_.host()->lasts(pause);
 }

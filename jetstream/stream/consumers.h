@@ -112,6 +112,7 @@ class Consumers final : public Receiver, public Consumer::World {
   bool is_heard(std::string_view subject) override;
   uint64_t pause_of(std::string_view subject) override;
   bool lasts(uint64_t pause) override;
+  bool is_backed_up(std::string_view subject) override;
   RecentMessages& recent() override { return recent_; }
   void search(Consumer& consumer, MessageSearch search) override;
   void wake(Consumer& consumer) override;

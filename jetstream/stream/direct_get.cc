@@ -101,7 +101,10 @@ bool DirectGet::answer(const HostMessage& message, bool any_under_way) {
     }
   }
   const size_t weight = message.reply.size() + message.payload.size();
-  auto read = direct_read(setup_, std::move(request), shard_.settings().max->batch);
+  // A batch cannot pause for its client, so under a memory limit it has to stay well below max_pending.
+  const int64_t max_pending = shard_.settings().max->batch;
+  auto read = direct_read(setup_, std::move(request), max_pending,
+                          shard_.settings().memory->limit == 0 ? INT64_MAX : max_pending / 4);
   if (!shard_.reader().push(shard_.home(), message.reply, std::move(read), weight))
     refuse(message.reply, kTooManyWait);
   return true;

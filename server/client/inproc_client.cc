@@ -275,7 +275,13 @@ Delivered InprocClient::deliver(const router::SubRef& ref, const proto::Message&
   push(*states_[sub->slot], message, with_headers, slab);
   count_out(*sub, message.reply, message.body().size() + (with_headers ? message.header_size : 0),
             account_traffic());
+  if (is_from_consumer(message, origin_cid) && inbox_.bytes() > consumer_pause_limit(reactor_))
+    return Delivered::link_full;
   return result;
+}
+
+void InprocClient::pause_publisher(const Origin& publisher) {
+  if (!closing_) paused_.pause(reactor_, origin(), publisher);
 }
 
 void InprocClient::give_back(std::string_view reply) {
@@ -421,6 +427,8 @@ size_t InprocClient::run_callbacks(size_t budget) {
     inbox_.pop(reactor_.chunks());
     done_with(state);
   }
+  if (!paused_.empty() && inbox_.bytes() <= consumer_pause_limit(reactor_))
+    paused_.resume_all(reactor_, origin());
   if (late_ != nullptr) catch_up(ran);
   if (running_ != nullptr) {
     running_ = nullptr;
@@ -568,6 +576,7 @@ void InprocClient::close_at_home() {
 
 void InprocClient::on_close() {
   link_->end(reason_);
+  paused_.resume_all(reactor_, origin());
   // Perhaps inside a delivery or one of our callbacks: end() comes in a turn.
   InprocClients::of(reactor_).make_due(*this);
 }

@@ -11,6 +11,7 @@
 #include "server/accounts/auth.h"
 #include "server/broker/conflation_queue.h"
 #include "server/broker/endpoint.h"
+#include "server/broker/paused_publishers.h"
 #include "server/buffers/inbox.h"
 #include "server/client/api_window.h"
 #include "server/client/callback_pace.h"
@@ -66,6 +67,7 @@ class InprocClient final : public Endpoint {
   };
 
   // Endpoint
+  void pause_publisher(const Origin& publisher) override;
   void on_held() override {}
   void on_released() override;
   void on_close() override;
@@ -123,6 +125,7 @@ class InprocClient final : public Endpoint {
 
   const std::shared_ptr<ClientLink> link_;
   Inbox inbox_;
+  PausedPublishers paused_;
   std::unique_ptr<ConflationQueue> late_;   // null: no message may be dropped
   CallbackPace::Share share_;               // only used with late_
   std::vector<SubscriptionState*> states_;  // by slot of their records

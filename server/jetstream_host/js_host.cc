@@ -50,6 +50,22 @@ std::optional<js::HostMessage> message_for(const js::Receiver& receiver, const r
   return passed;
 }
 
+// Whether a message may reach a subscriber for which `is_meant` is true. In another account it may reach any.
+template <class Predicate>
+bool may_reach(const router::MatchResult& match, const Predicate& is_meant) {
+  const auto has_one = [&is_meant](const router::QueueGroup& group) {
+    return std::ranges::any_of(group.members, is_meant);
+  };
+  return match.crosses_border() || std::ranges::any_of(match.plain, is_meant) ||
+         std::ranges::any_of(match.groups, has_one);
+}
+
+bool may_reach_endpoint(const router::MatchResult& match, const Origin& endpoint) {
+  return may_reach(match, [&endpoint](const router::SubRef& ref) {
+    return ref.reactor == endpoint.reactor && ref.connection == endpoint.slot;
+  });
+}
+
 }  // namespace
 
 JsHost& JsHost::open(Reactor& reactor, std::string_view account) {
@@ -112,6 +128,11 @@ void JsHost::publish(const js::HostMessage& message) {
                .reply = message.reply,
                .headers = message.headers,
                .bytes = message.payload};
+  if (reactor_.memory().has_limit() && !message.to.empty()) {
+    progress_.resize(broker_.reactors.size());
+    delivered_bytes_ += message.subject.size() + message.reply.size() + message.headers.size() +
+                        message.payload.size();
+  }
   // Imports can bring it to a link of any account.
   if (reactor_.interest_observer() != nullptr) [[unlikely]]
     out.to = message.to;
@@ -164,34 +185,72 @@ void JsHost::send(const proto::Message& message, const net::SlabRef& slab, std::
   reactor_.delivery().publish_to(to, *this, message, slab);
 }
 
-void JsHost::wait_for_link(const Origin& link) { full_links_.push_back({link, ++last_pause_}); }
+void JsHost::wait_for_link(const Origin& link) {
+  full_links_.push_back({link, (link.cid & kOfLink) != 0 ? ++last_pause_ : 0});
+}
 
+// Only the oldest pause ends: a receiver on this reactor may have begun the next one already.
 void JsHost::link_has_room(const Origin& link) {
-  std::erase_if(full_links_, [&link](const FullLink& full) { return full.link.cid == link.cid; });
+  const auto oldest = std::ranges::find_if(
+      full_links_, [&link](const FullLink& full) { return full.link.cid == link.cid; });
+  if (oldest != full_links_.end()) full_links_.erase(oldest);
 }
 
 uint64_t JsHost::pause_of(std::string_view subject) {
-  if (full_links_.empty()) [[likely]]
+  if (std::ranges::none_of(full_links_, &FullLink::pause)) [[likely]]
     return 0;
   const router::MatchRef found = account().interest.match(subject);
   if (!found) return 0;
-  for (const FullLink& full : full_links_) {
-    const auto is_link = [&full](const router::SubRef& ref) {
-      return ref.reactor == full.link.reactor && ref.connection == full.link.slot;
-    };
-    const auto has_link = [&is_link](const router::QueueGroup& group) {
-      return std::ranges::any_of(group.members, is_link);
-    };
-    // In another account the message may reach any link.
-    if (found->crosses_border() || std::ranges::any_of(found->plain, is_link) ||
-        std::ranges::any_of(found->groups, has_link))
-      return full.pause;
-  }
+  for (const FullLink& full : full_links_)
+    if (full.pause != 0 && may_reach_endpoint(*found, full.link)) return full.pause;
   return 0;
 }
 
 bool JsHost::lasts(uint64_t pause) {
   return std::ranges::find(full_links_, pause, &FullLink::pause) != full_links_.end();
+}
+
+bool JsHost::is_backed_up(std::string_view subject) {
+  if (progress_.empty()) [[likely]]
+    return false;
+  router::MatchRef found;
+  const auto look_up = [&] {
+    if (!found) found = account().interest.match(subject);
+    return static_cast<bool>(found);
+  };
+  for (const FullLink& full : full_links_)
+    if (full.pause == 0 && look_up() && may_reach_endpoint(*found, full.link)) return true;
+  for (size_t index = 0; index < progress_.size(); ++index) {
+    const auto lives_there = [index](const router::SubRef& ref) { return ref.reactor == index; };
+    if (lags(index) && look_up() && may_reach(*found, lives_there)) return true;
+  }
+  return false;
+}
+
+uint64_t JsHost::mail_window() const {
+  return static_cast<uint64_t>(reactor_.settings().options.max_pending) / 8;
+}
+
+bool JsHost::lags(size_t reactor) const {
+  if (reactor == reactor_.index() && waiting_.empty()) return false;
+  return delivered_bytes_ - progress_[reactor].taken > mail_window();
+}
+
+// A reactor takes its mail before it runs a task. So a client that the mail has filled reports that before the answer.
+void JsHost::ask_for_progress(uint64_t sent) {
+  progress_[reactor_.index()].taken = sent;
+  for (size_t index = 0; index < progress_.size(); ++index) {
+    Progress& progress = progress_[index];
+    if (progress.is_asked || sent - progress.taken <= mail_window() / 2) continue;
+    progress.is_asked = true;
+    reactor_.mailbox().publish();
+    broker_.reactors[index]->mailbox().post([&home = reactor_, host = origin(), index, sent] {
+      home.mailbox().post([&home, host, index, sent] {
+        if (Endpoint* const found = home.find(host))
+          static_cast<JsHost*>(found)->progress_[index] = {sent, false};
+      });
+    });
+  }
 }
 
 bool JsHost::has_interest(std::string_view subject) {
@@ -260,12 +319,19 @@ void JsHost::wake() {
 }
 
 void JsHost::work() {
+  const uint64_t before = delivered_bytes_;
   drain();
+  const bool has_drained = !held();
   is_due_ = has_news_ = false;
   in_turn_ = true;
   if (guest_ != nullptr) guest_->turn();
   in_turn_ = false;
   if (!run_.empty()) send_run();
+  if (progress_.empty()) return;
+  if (waiting_.empty())
+    ask_for_progress(delivered_bytes_);
+  else if (has_drained)
+    ask_for_progress(before);
   if (!waiting_.empty() && !std::exchange(is_due_, true)) reactor_.work_soon(*this);
 }
 

@@ -4,7 +4,9 @@
 //
 // It is no client: not counted, not listed, not closed by lame duck, never a slow consumer, and not
 // held back for a subscriber who is far behind (that one is closed in the end), only for full
-// rings. While a link is full, only the consumers that deliver to it pause.
+// rings. While a link is full, only the consumers that deliver to it pause. Under a memory limit the same holds for a
+// client with much waiting, and for a reactor that has not taken much of what consumers have sent: its clients cannot
+// report yet that they are full.
 #pragma once
 #include <deque>
 #include <functional>
@@ -39,6 +41,7 @@ class JsHost final : public InternalEndpoint, public js::Host {
   void hold_back() override { hold_back_ = true; }
   uint64_t pause_of(std::string_view subject) override;
   bool lasts(uint64_t pause) override;
+  bool is_backed_up(std::string_view subject) override;
   bool has_interest(std::string_view subject) override;
   bool has_own_interest(std::string_view subject) override;
   bool has_group_interest(std::string_view subject, std::string_view group) override;
@@ -71,7 +74,13 @@ class JsHost final : public InternalEndpoint, public js::Host {
 
   struct FullLink {
     Origin link;
-    uint64_t pause = 0;
+    uint64_t pause = 0;  // 0: it is a client
+  };
+
+  // How far a reactor has taken what consumers have delivered.
+  struct Progress {
+    uint64_t taken = 0;  // of delivered_bytes_
+    bool is_asked = false;
   };
 
   // Endpoint
@@ -84,6 +93,11 @@ class JsHost final : public InternalEndpoint, public js::Host {
   void take_back(std::string_view reply);
   void send(const proto::Message& message, const net::SlabRef& slab, std::string_view to);
   void drain();
+  // Bytes that consumers may deliver before a reactor confirms that it has taken them.
+  uint64_t mail_window() const;
+  bool lags(size_t reactor) const;
+  // `sent`: so many of delivered_bytes_ have left waiting_.
+  void ask_for_progress(uint64_t sent);
   void on_wake_timer() {
     if (guest_ != nullptr) guest_->alarm();
     wake();
@@ -94,6 +108,8 @@ class JsHost final : public InternalEndpoint, public js::Host {
   std::deque<Waiting> waiting_;
   std::vector<FullLink> full_links_;
   uint64_t last_pause_ = 0;
+  uint64_t delivered_bytes_ = 0;    // by consumers; counted only under a memory limit
+  std::vector<Progress> progress_;  // by reactor; empty while delivered_bytes_ is 0
   ComposeArea area_;
   // Messages that consumers deliver in this turn one after another to the same subject, for other reactors.
   MessageRun run_;

@@ -25,6 +25,7 @@
 #include "pipit/leafnodes.h"
 #include "protocol/leaf/leaf_hello.h"
 #include "protocol/leaf/leaf_parser.h"
+#include "server/broker/paused_publishers.h"
 #include "server/buffers/outgoing.h"
 #include "server/ingress/socket_endpoint.h"
 #include "server/leaf/interest_table.h"
@@ -156,7 +157,6 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   void say_too_large(std::string_view subject, size_t size);
   size_t pause_limit() const;
   Delivered judge_full(size_t size);
-  void resume(Origin& publisher);
   void resume_publishers();
   void resume_links();
   void gather(const proto::Message& message, const net::SlabRef& slab);
@@ -180,7 +180,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   LeafCompression compression_;             // as agreed
   Gathered gathered_;
   Peer peer_;
-  std::map<uint64_t, Origin> paused_;              // publishers by their cid; a cid of 0: resumed
+  PausedPublishers paused_;
   std::set<std::string, std::less<>> fixed_;       // announced even without a subscription
   std::set<std::string, std::less<>> answers_;     // announced: "_R_.<6>.>", see ReplyMap::root()
   std::unique_ptr<const PermissionSet> forwards_;  // null: allow_forwarding() was not called

@@ -87,42 +87,21 @@ Delivered LeafLink::judge_full(size_t size) {
 }
 
 void LeafLink::pause_publisher(const Origin& publisher) {
-  if (closing_ || publisher.cid == 0 || !paused_.emplace(publisher.cid, publisher).second) return;
+  if (closing_ || !paused_.pause(reactor_, origin(), publisher)) return;
   ++stalls_;
   reactor_.mark_dirty(*this);
   if ((publisher.cid & kOfLink) != 0 && !long_pause_timer_.armed())
     reactor_.timers().arm(long_pause_timer_, reactor_.after(kLongestLinkPauseNs));
-  Reactor& home = *broker_.reactors[publisher.reactor];
-  const auto pause = [&home, publisher, link = origin()] {
-    if (Endpoint* const found = home.find(publisher)) found->wait_for_link(link);
-  };
-  if (&home == &reactor_)
-    pause();
-  else
-    home.mailbox().post(pause);
-}
-
-// By a task even on this reactor: a publisher goes on at once, which it must not do inside a delivery.
-void LeafLink::resume(Origin& publisher) {
-  if (publisher.cid == 0) return;
-  Reactor& home = *broker_.reactors[publisher.reactor];
-  home.mailbox().post([&home, publisher, link = origin()] {
-    if (Endpoint* const found = home.find(publisher)) found->link_has_room(link);
-  });
-  publisher.cid = 0;
 }
 
 void LeafLink::resume_publishers() {
   overflows_ = false;
   reactor_.timers().cancel(long_pause_timer_);
-  for (auto& paused : std::exchange(paused_, {})) resume(paused.second);
+  paused_.resume_all(reactor_, origin());
 }
 
-// They stay in paused_, so they are not paused again until this link has room. Their messages go into its reserve.
-void LeafLink::resume_links() {
-  for (auto& [cid, publisher] : paused_)
-    if ((cid & kOfLink) != 0) resume(publisher);
-}
+// Their further messages go into the reserve of this link.
+void LeafLink::resume_links() { paused_.resume_links(reactor_, origin()); }
 
 void LeafLink::say_too_large(std::string_view subject, size_t size) {
   if (dropped_++ < kRefusalsSaid)

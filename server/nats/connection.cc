@@ -104,7 +104,7 @@ Delivered Connection::deliver(const router::SubRef& ref, const proto::Message& m
       2;
   if (message.header_size > 0 || size > kInlinePayloadMax ||
       outbound_.pending() + bound > unjudged_max_ || reactor_.tracing()) [[unlikely]]
-    return deliver_any(ref, *sub, message, slab);
+    return deliver_any(ref, *sub, message, slab, origin_cid);
   char* const begin = outbound_.room(bound, reactor_.chunks());
   // The processor's own prefetcher follows only a few buffers at a time.
   __builtin_prefetch(begin + kPrefetchAhead, 1);
@@ -123,7 +123,7 @@ Delivered Connection::deliver(const router::SubRef& ref, const proto::Message& m
 [[gnu::noinline]] Delivered Connection::deliver_any(const router::SubRef& ref,
                                                     SubscriptionRecord& sub,
                                                     const proto::Message& message,
-                                                    const net::SlabRef& slab) {
+                                                    const net::SlabRef& slab, uint64_t origin_cid) {
   const bool with_headers = message.header_size > 0 && wants_.headers;
   // The header block in front, unless it lies elsewhere.
   const bool apart = with_headers && message.block_apart != nullptr;
@@ -180,7 +180,14 @@ Delivered Connection::deliver(const router::SubRef& ref, const proto::Message& m
   }
   count_out(sub, message.reply, size, account_traffic());
   given();
+  if (outbound_.pending() > unjudged_max_ && outbound_.pending() > consumer_pause_limit(reactor_) &&
+      is_from_consumer(message, origin_cid)) [[unlikely]]
+    return Delivered::link_full;
   return result;
+}
+
+void Connection::pause_publisher(const Origin& publisher) {
+  if (!closing_) paused_.pause(reactor_, origin(), publisher);
 }
 
 // With `more` bytes to come.
@@ -346,6 +353,8 @@ void Connection::flush() {
   }
   if (std::exchange(flushed_msgs_, traffic_.out_msgs) != traffic_.out_msgs)
     last_activity_ns_ = reactor_.now_ns();
+  if (!paused_.empty() && outbound_.pending() <= consumer_pause_limit(reactor_)) [[unlikely]]
+    paused_.resume_all(reactor_, origin());
   if (late_ != nullptr) {
     late_->receipts.wrote(had - outbound_.pending());
     if (reads_too_slowly()) unjudged_max_ = 0;
@@ -362,7 +371,10 @@ void Connection::on_write_deadline() {
   SocketEndpoint::on_write_deadline();
 }
 
-void Connection::before_close() { reactor_.timers().cancel(liveness_timer_); }
+void Connection::before_close() {
+  reactor_.timers().cancel(liveness_timer_);
+  paused_.resume_all(reactor_, origin());
+}
 
 void Connection::arm_liveness(int64_t delay_ns) {
   reactor_.timers().arm(liveness_timer_, reactor_.after(delay_ns));

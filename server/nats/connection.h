@@ -7,6 +7,7 @@
 
 #include "protocol/connect_info.h"
 #include "protocol/parser.h"
+#include "server/broker/paused_publishers.h"
 #include "server/ingress/socket_endpoint.h"
 
 namespace pipit {
@@ -28,6 +29,7 @@ class Connection final : public SocketEndpoint<Connection> {
                           const net::SlabRef& slab, uint64_t origin_cid,
                           SharedText& texts) override;
   bool send_no_responders(const router::SubRef& ref, const proto::Message& message) override;
+  void pause_publisher(const Origin& publisher) override;
   void flush() override;
   bool send_lame_duck() override;
   void on_settings(const Settings& before) override;
@@ -96,7 +98,8 @@ class Connection final : public SocketEndpoint<Connection> {
   void take_receipt();  // a PONG has come
 
   Delivered deliver_any(const router::SubRef& ref, SubscriptionRecord& sub,
-                        const proto::Message& message, const net::SlabRef& slab);
+                        const proto::Message& message, const net::SlabRef& slab,
+                        uint64_t origin_cid);
   Delivered judge_with(size_t more);
   // For a client that judge() has found to be behind. `pending`: bytes that wait for it.
   Delivered how_far_behind(size_t pending);
@@ -139,12 +142,14 @@ class Connection final : public SocketEndpoint<Connection> {
   static constexpr size_t kTakenMin = 32 * 1024;
 
   std::unique_ptr<SlowReader> late_;  // null: no message may be dropped
+  PausedPublishers paused_;
   proto::Parser parser_;
   MemberTimer<Connection> liveness_timer_;
   int64_t last_ping_ns_ = 0;
   size_t unsent_ = 0;          // ByteStream::unsent_bytes() at taken_ns_
   uint64_t flushed_msgs_ = 0;  // of traffic_.out_msgs
-  // With more bytes pending, deliver() looks closer: three quarters of max_pending, or 0 while late_ may be needed.
+  // With more bytes pending, deliver() looks closer: three quarters of max_pending, consumer_pause_limit() if that is
+  // less, or 0 while late_ may be needed.
   size_t unjudged_max_ = 0;
   uint32_t pings_out_ = 0;
   uint8_t protocol_ = 0;

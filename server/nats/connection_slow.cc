@@ -2,6 +2,7 @@
 // ConflationQueue instead of Outbound, until the socket has room and no PONG is overdue.
 #include "server/nats/connection_slow.h"
 
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <vector>
@@ -57,7 +58,8 @@ void Connection::await_receipt() {
 
 void Connection::renew_unjudged() {
   const bool may_keep = late_ != nullptr && (reads_too_slowly() || !late_->messages.empty());
-  unjudged_max_ = may_keep ? 0 : to_size(reactor_.settings().options.max_pending) / 4 * 3;
+  const size_t behind = to_size(reactor_.settings().options.max_pending) / 4 * 3;
+  unjudged_max_ = may_keep ? 0 : std::min(behind, consumer_pause_limit(reactor_));
 }
 
 bool Connection::keep_late(const router::SubRef& ref, const SubscriptionRecord& sub,

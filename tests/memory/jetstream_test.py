@@ -20,16 +20,25 @@ from tests.memory.jetstream_scenarios import (
 )
 from tests.memory.weighing import MB, Peak, anonymous_bytes, wait_until_below
 from tests.support.nats_client import NatsClient, header_block
-from tests.support.server_process import ServerProcess, attempts, check, equal, tap
+from tests.support.server_process import (
+    ServerProcess,
+    WebSocket,
+    attempts,
+    check,
+    equal,
+    tap,
+    wait_until,
+)
 
 PIPIT, FULL = sys.argv[1], "--full" in sys.argv
 
 
-def server_with(limit_mb=None, jetstream=""):
+def server_with(limit_mb=None, jetstream="", reactors=2, more=""):
     limit = f"memory_limit: {limit_mb}MB\n" if limit_mb else ""
     return ServerProcess(PIPIT, f'''{limit}listen: "127.0.0.1:-1"
         http: "127.0.0.1:-1"
-        reactors: 2
+        reactors: {reactors}
+        {more}
         jetstream {{ store_dir: "@DIR@/store" {jetstream} }}''')
 
 
@@ -93,7 +102,94 @@ def too_many_subjects_are_not_sorted():
         equal(api(client, "STREAM.INFO.S", {"subjects_filter": "S.1.*"})["total"], 500)
 
 
+BACKLOG, LARGE = 200, b"b" * 100_000  # five times the max_pending of a limit of 32 MB
+
+
+def store_backlog(client):
+    create_stream(client, "B", allow_direct=True)
+    equal(publish_many(client, lambda _: "B.x", BACKLOG, LARGE), None)
+
+
+def ask_for_backlog(client, reader, name, push):
+    """Returns when the consumer has begun. `reader` has read nothing."""
+    inbox = reader.new_inbox()
+    create_consumer(client, "B", name, **({"deliver_subject": inbox.decode()} if push else {}))
+    if not push:
+        reader.publish(f"$JS.API.CONSUMER.MSG.NEXT.B.{name}", str(BACKLOG), reply=inbox)
+    wait_until(lambda: delivered_by(client, name) > 0)
+
+
+def delivered_by(client, name):
+    return api(client, f"CONSUMER.INFO.B.{name}")["delivered"]["consumer_seq"]
+
+
+def read_sequences(reader, count):
+    return [int(reader.next().reply.split(b".")[5]) for _ in range(count)]
+
+
+def consumers_wait_for_their_client(reactors):
+    more = 'write_deadline: "60s", websocket { listen: "127.0.0.1:-1", no_tls: true }'
+    with server_with(32, reactors=reactors, more=more) as server, NatsClient(server.port()) as client:
+        store_backlog(client)
+        # Neighbours in this list live on different reactors.
+        kinds = [(push, web) for push in (True, False) for web in (False, False, True)]
+        readers = [NatsClient(server.port(), WebSocket(server.port("websocket clients")) if web else None)
+                   for _, web in kinds]
+        for number, (push, _) in enumerate(kinds):
+            ask_for_backlog(client, readers[number], f"c{number}", push)
+        # Each gets everything while those behind it read nothing.
+        for number, reader in enumerate(readers):
+            with reader:
+                check(delivered_by(client, f"c{number}") < BACKLOG)
+                equal(read_sequences(reader, BACKLOG), list(range(1, BACKLOG + 1)))
+        equal(server.json("/varz")["slow_consumers"], 0)
+
+
+def full_worker_does_not_stop_others():
+    with server_with(32) as server, NatsClient(server.port()) as client, NatsClient(server.port()) as full:
+        store_backlog(client)
+        ask_for_backlog(client, full, "shared", push=False)
+        with NatsClient(server.port()) as worker:
+            worker.publish("$JS.API.CONSUMER.MSG.NEXT.B.shared", "100", reply=worker.new_inbox())
+            taken = read_sequences(worker, 100)
+        equal(sorted(taken + read_sequences(full, BACKLOG - 100)), list(range(1, BACKLOG + 1)))
+
+
+def many_consumers_share_one_client():
+    with server_with(32) as server, NatsClient(server.port()) as client, NatsClient(server.port()) as reader:
+        store_backlog(client)
+        for number in range(100):
+            create_consumer(client, "B", f"c{number}", deliver_subject=reader.new_inbox().decode(), max_ack_pending=3)
+        equal(sorted(read_sequences(reader, 300)), sorted([1, 2, 3] * 100))
+
+
+def write_deadline_ends_the_pause():
+    with server_with(32, more='write_deadline: "500ms"') as server, NatsClient(server.port()) as client:
+        store_backlog(client)
+        with NatsClient(server.port()) as stuck:
+            ask_for_backlog(client, stuck, "c", push=False)
+            server.wait_log("Slow Consumer Detected.*Write Deadline")
+        with NatsClient(server.port()) as successor:
+            successor.publish("$JS.API.CONSUMER.MSG.NEXT.B.c", "1", reply=successor.new_inbox())
+            equal(successor.next().data, LARGE)
+
+
+def direct_batch_fits_its_client():
+    with server_with(32) as server, NatsClient(server.port()) as client:
+        store_backlog(client)
+        request = json.dumps({"seq": 1, "batch": BACKLOG, "max_bytes": 64 * MB})
+        client.publish("$JS.API.DIRECT.GET.B", request, reply=client.new_inbox())
+        count = 0
+        while not (last := client.next()).status:
+            count += 1
+        check(0 < count * len(LARGE) < 2 * MB and b"Nats-Num-Pending: %d\r" % (BACKLOG - count) in last.headers, last)
+
+
 tap([(f"{scenario.__name__} at {limit} MB", partial(stays_within, scenario, limit))
      for limit in ((64, 32) if FULL else (32,)) for scenario in SCENARIOS]
+    + [(f"consumers_wait_for_their_client on {count} reactors", partial(consumers_wait_for_their_client, count))
+       for count in (1, 2)]
     + [(case.__name__, case) for case in (memory_returns, full_memory_keeps_working,
-                                          configured_store_counts_its_overhead, too_many_subjects_are_not_sorted)])
+                                          configured_store_counts_its_overhead, too_many_subjects_are_not_sorted,
+                                          full_worker_does_not_stop_others, many_consumers_share_one_client,
+                                          write_deadline_ends_the_pause, direct_batch_fits_its_client)])

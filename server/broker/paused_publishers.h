@@ -1,0 +1,37 @@
+// PausedPublishers: the publishers that wait until one receiver has room again. A leaf link pauses all that publish to
+// it. A client pauses only JetStream's consumers, and only under a memory limit.
+//
+// Used on the reactor of the receiver; the publishers may live on any reactor. Each gets one call of
+// Endpoint::wait_for_link(), and later one of link_has_room(). So a receiver that closes has to call resume_all().
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+
+#include "protocol/message.h"
+#include "server/threads/mailbox.h"
+
+namespace pipit {
+
+class Reactor;
+
+class PausedPublishers {
+ public:
+  bool empty() const { return by_cid_ == nullptr; }
+  // May be called inside a delivery, like the others. False: it is paused already, or is no endpoint.
+  bool pause(Reactor& reactor, const Origin& receiver, const Origin& publisher);
+  void resume_all(Reactor& reactor, const Origin& receiver);
+  // Resumes the leaf links among them. They are not paused again before resume_all().
+  void resume_links(Reactor& reactor, const Origin& receiver);
+
+ private:
+  std::unique_ptr<std::map<uint64_t, Origin>> by_cid_;  // an Origin with a cid of 0 was resumed
+};
+
+// Consumers pause while more bytes wait for their client. SIZE_MAX without a memory limit.
+size_t consumer_pause_limit(Reactor& reactor);
+// Whether a consumer of this server delivers `message`.
+bool is_from_consumer(const proto::Message& message, uint64_t origin_cid);
+
+}  // namespace pipit
