@@ -68,6 +68,8 @@ struct Settings {
   std::function<ConsumerServerLimits()> consumer_limits = [] { return ConsumerServerLimits{}; };
   int64_t request_queue_limit = 0;
   int64_t max_buffered_msgs = 0, max_buffered_bytes = 0;  // under way, of one stream
+  int64_t max_held_bytes =
+      INT64_MAX;  // lowers max_buffered_bytes for atomic batches and deferred requests
   // [any thread] A name that nobody else has: 22 letters and digits.
   std::function<std::string()> new_id;
   // [any thread] A line for the log.

@@ -41,19 +41,23 @@ Result<Stream*> FileStore::stream_of(StreamId id) {
 Result<void> FileStore::admit(size_t bytes) {
   if (blocked_until_ns_ != 0 && (displaced_ || clock_.monotonic_ns() < blocked_until_ns_))
     return blocked_by_;
-  if (pending_bytes_ + bytes <= options_.pending_bytes / 4) return {};
-  const bool has_memory =
-      options_.memory->pressure.load(std::memory_order_relaxed) == MemoryPressure::none;
-  if (has_memory && pending_bytes_ + bytes <= options_.pending_bytes) return {};
+  uint64_t most = options_.pending_bytes;
+  // Below the limit, the server keeps it by pausing publishers.
+  if (options_.memory->pressure.load(std::memory_order_relaxed) == MemoryPressure::at_limit)
+    most = std::min(most, options_.memory->limit / 16);
+  if (pending_bytes_ + bytes <= most) return {};
   // A large message is not refused for the few that are usually under way.
-  if (pending_bytes_ > options_.pending_bytes / 16 || bytes > kMaxRecord + kRecordMost)
+  if (pending_bytes_ > std::min<uint64_t>(options_.pending_bytes / 16, most / 4) ||
+      bytes > kMaxRecord + kRecordMost)
     return Error{Errc::slow_consumer, 0, "store", "too much is waiting for the disk"};
   return {};
 }
 
 void FileStore::is_written(size_t bytes) {
   pending_bytes_ -= bytes;
-  if (pending_bytes_ <= behind_bytes_ / 2) behind_.store(false, std::memory_order_relaxed);
+  if (pending_bytes_ > behind_bytes_ / 2 || !behind_.load(std::memory_order_relaxed)) return;
+  behind_.store(false, std::memory_order_relaxed);
+  report_writes();  // publishers wait for that memory
 }
 
 Result<Receipt> FileStore::put(Record& record, std::span<const Erase> erases, Batch* in,

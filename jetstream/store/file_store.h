@@ -44,10 +44,9 @@ struct FileStoreOptions {
       2;  // with more sealed ones whose index is in memory, the writer waits for an index
   size_t cache_bytes = 16u << 20;  // of indexes
   size_t message_cache_bytes = 4u << 20;
-  size_t filter_bytes = 144u << 20;  // for the Bloom filters of ids and subjects
-  size_t behind_bytes = 16u << 20;   // under way; then is_behind(), until half of it is written
-  size_t pending_bytes =
-      256u << 20;  // under way; then Errc::slow_consumer, under memory pressure from a quarter on
+  size_t filter_bytes = 144u << 20;   // for the Bloom filters of ids and subjects
+  size_t behind_bytes = 16u << 20;    // under way; then is_behind(), until half of it is written
+  size_t pending_bytes = 256u << 20;  // under way; then Errc::slow_consumer, at_limit sooner
   size_t batch_bytes = 4u << 20;
   bool sync_always = true;  // else every sync_interval_ns
   int64_t sync_interval_ns = 120'000'000'000;

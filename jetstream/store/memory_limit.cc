@@ -30,7 +30,6 @@ FileStoreOptions FileStore::within_memory_limit(FileStoreOptions options) {
   lower(options.message_cache_bytes, limit / 256);
   lower(options.batch_bytes, limit / 128);
   lower(options.behind_bytes, limit / 64);
-  lower(options.pending_bytes, limit / 4);
   options.index_bytes = std::min(options.index_bytes, limit / 28);
   // A power of two fills the vectors of the index.
   options.segment_records = static_cast<uint32_t>(

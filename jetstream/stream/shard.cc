@@ -24,7 +24,8 @@ Shard::Shard(const Settings& settings, JsClock& clock, DirectReader& reader, Ser
       batches_(batches),
       waiting_memory_(settings.memory->writes) {
   batch_room_.memory = settings.memory.get();
-  batch_room_.bytes_max = static_cast<uint64_t>(settings.max_buffered_bytes);
+  batch_room_.bytes_max =
+      static_cast<uint64_t>(std::min(settings.max_buffered_bytes, settings.max_held_bytes));
 }
 
 Shard::~Shard() = default;

@@ -84,7 +84,8 @@ bool Stream::search_first(std::vector<std::string> patterns, std::function<void(
 void Stream::defer(const HostMessage& message, std::function<void(const HostMessage&)> take) {
   const Settings& settings = shard_.settings();
   const bool many = deferred_.size() >= static_cast<uint64_t>(settings.max_buffered_msgs) ||
-                    deferred_bytes_ >= static_cast<uint64_t>(settings.max_buffered_bytes);
+                    deferred_bytes_ >= static_cast<uint64_t>(std::min(settings.max_buffered_bytes,
+                                                                      settings.max_held_bytes));
   if (many && !message.reply.empty() && !setup_->config.no_ack) return too_many(message.reply);
   KeptMessage kept(message);
   const size_t bytes = kept.size() + sizeof(kept);

@@ -79,6 +79,13 @@ struct ClientBacklog {
   uint64_t weight() const { return bytes * (static_cast<uint64_t>(idle_ns / kNsPerMs) + 1); }
 };
 
+// UploadQueue's record of the large operation that a client is sending.
+struct Upload {
+  uint32_t size = 0;    // 0: there is none
+  uint32_t steps = 0;   // of bytes that have arrived
+  uint32_t period = 0;  // of its last progress
+};
+
 // The beginning of a line of the log about a connection: "203.0.113.7/127.0.0.1:4711 - wid:7 - ". `info` may be null.
 std::string log_prefix(const net::PeerAddress& peer, const PeerInfo* info, WayIn way, uint64_t cid);
 
@@ -112,6 +119,9 @@ class Endpoint {
   void hold_congested() { hold(kHoldCongested); }
   void release_congested() { release(kHoldCongested); }
   bool congested() const { return (holds_ & kHoldCongested) != 0; }
+  // It waits in the UploadQueue.
+  void hold_upload() { hold(kHoldUpload); }
+  void release_upload() { release(kHoldUpload); }
 
   // The trace that it waited for is on its way.
   void trace_sent() { release(kHoldTrace); }
@@ -212,6 +222,7 @@ class Endpoint {
   static constexpr std::string_view kSystemQueue = "_sys_";
 
   uint32_t charged_bytes = 0;  // of MemoryGuard::charge()
+  Upload upload;
   // The dirty list's mark.
   bool dirty = false;
 
@@ -311,7 +322,7 @@ class Endpoint {
   void release(uint16_t why);
   bool held() const { return holds_ != 0; }
   // A pause that may last long, during which the PONG of its peer waits unread.
-  bool held_for_long() const { return (holds_ & (kHoldPace | kHoldLink)) != 0; }
+  bool held_for_long() const { return (holds_ & (kHoldPace | kHoldLink | kHoldUpload)) != 0; }
   // Allows kStalls further stalls.
   void allow_stalls() { stalls_taken_ = 0; }
   void never_stall();
@@ -321,7 +332,7 @@ class Endpoint {
   void say(LogLevel level, std::string_view what) const;
 
   static constexpr uint16_t kHoldAuth = 1, kHoldStall = 2, kHoldCongested = 4, kHoldDisk = 8,
-                            kHoldPace = 16, kHoldTrace = 32,
+                            kHoldPace = 16, kHoldTrace = 32, kHoldUpload = 512,
                             kHoldLink = 256;  // 64 and 128 are for derived classes
   // The length of the pause of stall().
   static constexpr int64_t kStallNs = 5'000'000;

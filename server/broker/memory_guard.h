@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "server/broker/endpoint.h"
+#include "server/broker/upload_queue.h"
 #include "server/memory/ledger.h"
 #include "transport/slab.h"
 
@@ -27,6 +28,7 @@ class MemoryGuard {
   MemoryGuard(const MemoryGuard&) = delete;
 
   net::SlabPool& slabs() { return slabs_; }
+  UploadQueue& uploads() { return uploads_; }
   bool has_limit() const { return has_limit_; }
 
   // Call it wherever buffers may have grown, and other clients may be flushed and closed; also between the subscribers of
@@ -95,6 +97,7 @@ class MemoryGuard {
   MemoryLedger& ledger_;
   const uint32_t reactors_;
   net::SlabPool slabs_;
+  UploadQueue uploads_{reactor_, reactors_};
   MemoryCharge buffers_, connections_, tls_, subscriptions_, matches_;
   std::vector<uint32_t> to_count_;  // slots
   MemberTimer<MemoryGuard> timer_{*this, &MemoryGuard::on_timer};

@@ -31,7 +31,11 @@ Reactor::Reactor(Broker& broker, uint16_t index, uint32_t reactors, std::functio
       delivery_(*this),
       doorbell_(std::make_shared<Doorbell>([this] { mailbox_.wake(); })),
       events_(broker.options.on_event),
-      lame_duck_timer_(*this, &Reactor::on_lame_duck_timer) {}
+      lame_duck_timer_(*this, &Reactor::on_lame_duck_timer) {
+  // A stream on another reactor pauses a publisher only when the mail has arrived.
+  mailbox_.limit_bytes(
+      to_size(std::min<uint64_t>(broker.memory.limit() / 32 / reactors, INT32_MAX)));
+}
 
 Reactor::~Reactor() { timers_.cancel(lame_duck_timer_); }
 

@@ -196,6 +196,7 @@ class SocketEndpoint : public RemoteEndpoint {
     // Callbacks of the stream lead to the handshake, which ends now. So the stream must not stay open.
     const bool may_linger = !in_handshake();
     stop_admission();
+    reactor_.memory().uploads().end(*this);
     reactor_.timers().cancel(write_timer_);
     self().before_close();
     // One that stays open has to see the end of its peer.
@@ -212,7 +213,14 @@ class SocketEndpoint : public RemoteEndpoint {
   }
 
   void process(std::string_view bytes) {
-    const size_t operation_size = self().parse(bytes);
+    const size_t unparsed = bytes.size();
+    size_t operation_size = self().parse(bytes);
+    if (reactor_.memory().has_limit() && !closing_) [[unlikely]] {
+      UploadQueue& uploads = reactor_.memory().uploads();
+      if (bytes.size() != unparsed) uploads.end(*this);
+      // One that has to wait gets no slab yet.
+      if (!uploads.may_receive(*this, operation_size, bytes.size())) operation_size = 0;
+    }
     if (closing_)
       inbound_.clear();
     else

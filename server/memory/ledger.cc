@@ -96,6 +96,13 @@ int64_t MemoryLedger::excess() const {
   return static_cast<int64_t>(bytes_of(MemoryKind::buffers)) - static_cast<int64_t>(room);
 }
 
+uint64_t MemoryLedger::upload_room() const {
+  const uint64_t writes = bytes_of(MemoryKind::store_writes);
+  const uint64_t most = shares().refuse_growth_at() + writes;
+  const uint64_t shared = (most - std::min(firm_bytes(), most)) / 8 * 3;
+  return shared - std::min(writes, shared);
+}
+
 bool MemoryLedger::admits_clients() const {
   return firm_bytes() < shares().refuse_clients_at() ||
          bytes_of(MemoryKind::connections) + bytes_of(MemoryKind::subscriptions) <

@@ -84,6 +84,9 @@ class MemoryLedger {
   MemoryPressure update_pressure();
   // With a limit: by how many bytes buffers exceed what it leaves them. Negative: they have room.
   int64_t excess() const;
+  // With a limit: the bytes that messages may take while they arrive. They and the writes that wait for the disk share
+  // less than half of the free memory, because a message may take twice its size as a write.
+  uint64_t upload_room() const;
   // With a limit: whether there is room for more connections and subscriptions.
   bool admits_clients() const;
   // For MemorySnapshot. True: the limit was not reached in the minute before.

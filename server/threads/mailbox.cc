@@ -21,6 +21,7 @@ Mailbox::Mailbox(uint16_t self, uint32_t reactors, std::function<void()> wake, u
       capacity_(capacity > 0 ? capacity : capacity_for(reactors)),
       wake_(std::move(wake)),
       queues_(reactors),
+      windows_(reactors, {.allowed_items = capacity_}),
       first_(reactors) {
   for (uint32_t from = 0; from < reactors; ++from)
     if (from != self) queues_[from] = std::make_unique<Queue>();
@@ -35,13 +36,30 @@ void Mailbox::send(uint16_t target, MailItem&& item) {
   // A long read would go on while the other side sleeps.
   if (queue.staged() >= capacity_ / 2) much_ = true;
   if (queue.longer_than(capacity_)) full_ |= bit;
+  if (window_bytes_ != 0) [[unlikely]]
+    count_bytes(target, sent.message.payload.size());
+}
+
+void Mailbox::count_bytes(uint16_t target, size_t bytes) {
+  Windows& windows = windows_[target];
+  windows.open_items = std::min(windows.open_items + 1, capacity_);
+  windows.allowed_items = std::min(windows.allowed_items + 1, capacity_);
+  windows.open_bytes += bytes;
+  if (windows.open_bytes < window_bytes_) return;
+  windows = {.allowed_items = windows.open_items};
+  much_ = true;
+  if (queue_to(target).longer_than(windows.allowed_items)) full_ |= uint64_t{1} << target;
+}
+
+bool Mailbox::awaits_room(uint32_t target) {
+  return queue_to(target).await_room(windows_[target].allowed_items);
 }
 
 void Mailbox::publish() {
   if (staged_ != 0) commit();
   for (uint64_t left = full_; left != 0; left &= left - 1) {
     const auto target = static_cast<uint32_t>(std::countr_zero(left));
-    if (!queue_to(target).await_room(capacity_)) full_ &= ~(uint64_t{1} << target);
+    if (!awaits_room(target)) full_ &= ~(uint64_t{1} << target);
   }
 }
 
@@ -110,7 +128,7 @@ bool Mailbox::prepare_sleep() {
     busy = first != nullptr && first->stamp <= committed;
   }
   for (uint64_t left = full_; left != 0 && !busy; left &= left - 1)
-    busy = !queue_to(static_cast<uint32_t>(std::countr_zero(left))).await_room(capacity_);
+    busy = !awaits_room(static_cast<uint32_t>(std::countr_zero(left)));
   if (busy) sleeping_.store(false, std::memory_order_relaxed);
   return !busy;
 }

@@ -90,6 +90,10 @@ class Mailbox {
   // All mailboxes, by reactor. Before any thread runs.
   void connect(std::vector<Mailbox*> all) { all_ = std::move(all); }
 
+  // The sender is also congested while more than once or twice `bytes` of payloads wait at one target. Before any thread
+  // runs. 0: only items count.
+  void limit_bytes(size_t bytes) { window_bytes_ = bytes; }
+
   // [this reactor] To another one. Never fails.
   void send(uint16_t target, MailItem&& item);
   // [this reactor] Everything that was sent. Cheap if there is nothing.
@@ -132,8 +136,17 @@ class Mailbox {
  private:
   using Queue = net::SpscQueue<MailItem>;
 
+  // What was sent to one target, in windows of window_bytes_. Only the last full window and the open one may wait there.
+  struct Windows {
+    size_t open_bytes = 0;
+    uint32_t open_items = 0;
+    uint32_t allowed_items = 0;  // in those two, but at most capacity_
+  };
+
   Queue& queue_to(uint32_t target) { return *all_[target]->queues_[self_]; }
   std::atomic<uint64_t>& stamps() { return all_.front()->stamps_; }
+  void count_bytes(uint16_t target, size_t bytes);
+  bool awaits_room(uint32_t target);
   void commit();
   void wake_if_asleep();  // [any thread]
 
@@ -142,6 +155,8 @@ class Mailbox {
   const std::function<void()> wake_;
   std::vector<std::unique_ptr<Queue>> queues_;  // by sender
   std::vector<Mailbox*> all_;
+  size_t window_bytes_ = 0;
+  std::vector<Windows> windows_;                              // by target
   std::vector<MailItem*> first_;                              // by target: of what is staged
   uint64_t staged_ = 0;                                       // bit per target
   uint64_t full_ = 0;                                         // bit per target: congested

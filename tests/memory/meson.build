@@ -10,6 +10,7 @@ foreach name, what : {
     'devices_mqtt': 'MQTT devices',
     'devices_outbox': 'an outbox',
     'jetstream': 'streams and consumers',
+    'publishers': 'publishers',
     'store': 'the file store',
   }
   test('memory, ' + what, python, args: [files(name + '_test.py'), pipit], env: python_env,

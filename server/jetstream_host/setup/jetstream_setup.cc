@@ -90,9 +90,8 @@ js::Settings jetstream_settings(const Broker& broker) {
   s.request_queue_limit = o.request_queue_limit;
   s.max_buffered_msgs = o.max_buffered_msgs;
   s.max_buffered_bytes = o.max_buffered_size;
-  // Twice what may wait for the disk, so that publishers pause before they are refused.
   if (o.max_buffered_size == JetStreamOptions().max_buffered_size)
-    s.max_buffered_bytes =
+    s.max_held_bytes =
         static_cast<int64_t>(js::size_within(*s.memory, to_size(o.max_buffered_size), 8));
   s.max->batch = broker.settings()->options.max_pending;
   s.new_id = &make_unique_id;

@@ -1,0 +1,96 @@
+#include "server/broker/upload_queue.h"
+
+#include <utility>
+
+#include "server/broker/broker.h"
+#include "server/broker/reactor.h"
+
+namespace pipit {
+namespace {
+
+constexpr size_t kLeastUpload = 4096;  // a paused client may keep as much of its last read
+// An upload has stalled if a whole period brings less than a step.
+constexpr int64_t kUploadPeriodNs = 500 * kNsPerMs;
+constexpr size_t kUploadStep = 8 * 1024;
+constexpr int64_t kLookForRoomNs = 5 * kNsPerMs;
+// An upload that is so many times smaller than the next in the queue may go first.
+constexpr uint64_t kOvertakingRatio = 8;
+
+}  // namespace
+
+UploadQueue::~UploadQueue() { reactor_.timers().cancel(timer_); }
+
+bool UploadQueue::may_receive(Endpoint& client, size_t size, size_t received) {
+  // A link stands for many clients, whose small messages would wait, too.
+  if (size <= kLeastUpload || client.is_leaf()) return true;
+  Upload& upload = client.upload;
+  const auto steps = static_cast<uint32_t>(received / kUploadStep);
+  if (upload.size != 0) {
+    if (std::exchange(upload.steps, steps) != steps) count(upload, size);
+    return true;
+  }
+  // The mail may be for streams, and is not yet counted among their writes.
+  if (reactor_.mailbox().congested()) {
+    reactor_.hold_congested(client);
+    return false;
+  }
+  const bool overtakes = !waiting_.empty() && size <= waiting_.front().size / kOvertakingRatio;
+  if ((waiting_.empty() || overtakes) && has_room(size, overtakes)) {
+    count(upload, size);
+    return true;
+  }
+  waiting_.push_back({client.origin(), size});
+  client.hold_upload();
+  if (!timer_.armed()) reactor_.timers().arm(timer_, reactor_.after(kLookForRoomNs));
+  return false;
+}
+
+void UploadQueue::end(Endpoint& client) {
+  if (client.upload.size == 0) return;
+  uncount(client.upload);
+  if (!waiting_.empty()) reactor_.timers().arm(timer_, reactor_.now_ns());
+}
+
+bool UploadQueue::has_room(size_t size, bool overtakes) {
+  if (reactor_.now_ns() >= period_end_ns_) {
+    period_end_ns_ = reactor_.after(kUploadPeriodNs);
+    ++period_;
+    previous_bytes_ = std::exchange(current_bytes_, 0);
+  }
+  const uint64_t taken = current_bytes_ + previous_bytes_;
+  const uint64_t room = reactor_.broker().memory.upload_room() / reactors_;
+  if (taken + size <= room + (overtakes ? room / kOvertakingRatio : 0)) return true;
+  // However little room there is, messages pass one by one.
+  return taken == 0 && !reactor_.disk_is_behind();
+}
+
+void UploadQueue::count(Upload& upload, size_t size) {
+  const uint32_t steps = upload.steps;
+  uncount(upload);
+  upload = {static_cast<uint32_t>(size), steps, period_};
+  current_bytes_ += upload.size;
+}
+
+void UploadQueue::uncount(Upload& upload) {
+  if (upload.period == period_)
+    current_bytes_ -= upload.size;
+  else if (upload.period + 1 == period_)
+    previous_bytes_ -= upload.size;
+  upload = {};
+}
+
+void UploadQueue::on_timer() {
+  while (!waiting_.empty()) {
+    const Waiting next = waiting_.front();
+    Endpoint* const client = reactor_.find(next.client);
+    const bool is_there = client != nullptr && !client->closing();
+    if (is_there && (reactor_.mailbox().congested() || !has_room(next.size, false)))
+      return reactor_.timers().arm(timer_, reactor_.after(kLookForRoomNs));
+    waiting_.pop_front();
+    if (!is_there) continue;
+    count(client->upload, next.size);
+    client->release_upload();
+  }
+}
+
+}  // namespace pipit
