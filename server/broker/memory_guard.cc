@@ -147,7 +147,10 @@ void MemoryGuard::on_alarm(Endpoint* publisher) {
   const auto step = static_cast<int64_t>(ledger_.limit() / 64);
   if (in_round_) {
     if (own_bytes() > bytes_before_round_ + to_size(step) / reactors_) {
-      if (make_room() > 2 * step) close_heaviest(0, step);
+      // Its clients pay only for its own growth.
+      const int64_t excess = make_room();
+      const auto grown = static_cast<int64_t>(own_bytes() - bytes_before_round_);
+      if (excess > 2 * step) close_heaviest(0, std::max(excess - grown, step));
       bytes_before_round_ = own_bytes();
     }
   } else if (has_limit_ && ledger_.excess() > 0 && make_room() > 0) {
@@ -168,7 +171,9 @@ int64_t MemoryGuard::make_room() {
   uint64_t before = buffers_.bytes();
   reactor_.flush_clients_early([&] {
     if (buffers_.bytes() <= before + to_size(step) / reactors_) return;
-    if (ledger_.excess() > step) close_heaviest(0, 0);
+    const auto grown = static_cast<int64_t>(buffers_.bytes() - before);
+    if (const int64_t excess = ledger_.excess(); excess > step)
+      close_heaviest(0, std::max<int64_t>(excess - grown, 0));
     before = buffers_.bytes();
   });
   reactor_.chunks().free_kept();

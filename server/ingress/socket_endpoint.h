@@ -105,9 +105,11 @@ class SocketEndpoint : public RemoteEndpoint {
     // The client is not to blame for bytes that the stream has not been offered yet.
     const size_t waiting = pending_bytes() - (blocked_ ? 0 : outbound_.pending());
     const size_t bytes = std::max(waiting, charged_bytes - excused) + inbound_.slab_bytes();
-    // A few bytes may keep a whole slab alive.
-    if (blocked_ && !closing_)
-      return {bytes + ClientBacklog::kLeast, reactor_.now_ns() - taken_ns_};
+    // A few bytes may keep a whole slab alive. A socket that has just filled up weighs more than a client that sends.
+    constexpr int64_t kBlockedNs = 20 * kNsPerMs;
+    if (waiting > 0 && !closing_)
+      return {bytes + (blocked_ ? ClientBacklog::kLeast : 0),
+              reactor_.now_ns() - taken_ns_ + kBlockedNs};
     const bool is_sending = inbound_.slab_bytes() + inbound_.tail_bytes() > 0;
     const int64_t since_ns = is_sending ? last_read_ns_ : std::max(last_read_ns_, taken_ns_);
     return {bytes, held() ? 0 : reactor_.now_ns() - since_ns};
