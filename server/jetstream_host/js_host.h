@@ -16,6 +16,7 @@
 
 #include "jetstream/runtime/host.h"
 #include "server/broker/internal_endpoint.h"
+#include "server/broker/reactor.h"
 #include "server/buffers/outgoing.h"
 #include "server/jetstream_host/message_run.h"
 
@@ -110,7 +111,7 @@ class JsHost final : public InternalEndpoint, public js::Host {
   uint64_t last_pause_ = 0;
   uint64_t delivered_bytes_ = 0;    // by consumers; counted only under a memory limit
   std::vector<Progress> progress_;  // by reactor; empty while delivered_bytes_ is 0
-  ComposeArea area_;
+  ComposeArea area_{reactor_.slabs()};
   // Messages that consumers deliver in this turn one after another to the same subject, for other reactors.
   MessageRun run_;
   std::string run_to_;

@@ -30,9 +30,11 @@ ROUNDS, ROUND_S, KEYS, JOBS = (10, 60, 5_000_000, 2_000_000) if FULL else (2, 3,
 
 def overloads(home):
     port = home.port()
+    # That one halts the whole server for a moment.
+    of_clients = [each for each in clients.SCENARIOS if each is not clients.all_publish_at_once]
     devices = 2000 if FULL else 200
     return {
-        **{each.__name__: partial(each, home, full=FULL) for each in clients.SCENARIOS},
+        **{each.__name__: partial(each, home, full=FULL) for each in of_clients},
         **{each.__name__: partial(each, port, FULL) for each in (*jetstream_scenarios.SCENARIOS, *store_scenarios.SCENARIOS)},
         "absent devices": partial(devices_mqtt_test.broadcasts_to_absent_devices, home, devices, 2000, 10_000),
         "outbox": partial(devices_outbox_test.fill_outbox, home, 2000),
@@ -110,7 +112,7 @@ def all_at_once():
     with Line(0) as line:
         line.cut()
         top = f'''memory_limit: {LIMIT}
-                  websocket {{ listen: "127.0.0.1:-1", no_tls: true }}
+                  websocket {{ listen: "127.0.0.1:-1", no_tls: true, http_api: true }}
                   leafnodes {{ remotes: [ {{ url: "nats://127.0.0.1:{line.port}" {devices_outbox_test.OUTBOX} }} ] }}'''
         store = 'jetstream { store_dir: "@DIR@/js", domain: edge, max_file: 10G }'
         with Home(top=top, store=store) as home, Peak(home.pid) as peak:
