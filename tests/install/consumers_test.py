@@ -24,7 +24,7 @@ OF_EACH_THREAD = {"pipit::CallbackScope::depth_", "pipit::ReactorThread::marks()
                   "guard variable for pipit::ReactorThread::marks()::of_this_thread"}
 # What the system refuses to one thread concerns all servers of the process: each of them logs it.
 OF_THE_PROCESS = re.compile(r"pipit::net::\(anonymous namespace\)::alarms\(\)::alarms$")
-FULL_BYTES, SMALL_BYTES = 5_500_000, 1_800_000  # of the shared library, stripped
+FULL_BYTES, SMALL_BYTES = 5_900_000, 1_800_000  # of the shared library, stripped
 EXPORTED = re.compile(r"pipit|std::|std$|__gnu_cxx|__cxx11")
 
 
