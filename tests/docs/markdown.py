@@ -7,7 +7,7 @@ from pathlib import Path
 FENCE = re.compile(r"^ *```(\w*)$")
 LINK = re.compile(r"\[[^\]]*\]\(([^)\s]+)\)")
 CODE_SPAN = re.compile(r"`[^`]+`")
-METRIC = re.compile(r"gnatsd_\w+|pipit_(?:health|jetstream)_\w+|jetstream_(?:server|account|stream|consumer)_\w+")
+METRIC = re.compile(r"gnatsd_\w+|pipit_(?:health|jetstream|memory)_\w+|jetstream_(?:server|account|stream|consumer)_\w+")
 FIRST_LINE_PATH = re.compile(r"^(?:#!.*\n)?(?:#|//) (\S+)\n")
 
 
