@@ -311,7 +311,8 @@ def openid():
                 if events.answer.status == 200:
                     break
             check(b"Expired" in events.answer.read())
-            wait_until(lambda: web.status("POST", "/pub/chat.ann", "x", brief) == 401)
+            # On a new connection, because the server closes one whose token expires.
+            wait_until(lambda: Web(server).status("POST", "/pub/chat.ann", "x", brief) == 401)
 
 
 def queue_groups():
