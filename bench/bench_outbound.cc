@@ -99,7 +99,9 @@ void deliver(benchmark::State& state, bool copying) {
   for (size_t i = 0; i < subscribers; ++i) all.push_back(std::make_unique<Subscriber>());
   const size_t count = net::SlabPool::kStandard / (size + kLine.size());
   for (auto _ : state) {
-    const net::SlabRef& slab = area.slab(1);
+    area.prepare(net::SlabPool::kStandard);
+    area.use(net::SlabPool::kStandard);
+    const net::SlabRef& slab = area.slab();
     std::memset(slab.bytes(), 'x', net::SlabPool::kStandard);  // the read
     const char* at = reinterpret_cast<const char*>(slab.bytes());
     for (size_t i = 0; i < count; ++i, at += size + kLine.size()) {
