@@ -56,7 +56,7 @@ void StoreThread::run() {
     const auto now = steady_clock::now();
     if (now >= watch_at) {
       store_.watch_memory();
-      watch_at = now + milliseconds(50);
+      watch_at = now + std::chrono::milliseconds(50);
     }
     if (now < look_at) return;
     store_.check_place();

@@ -23,7 +23,8 @@ OF_THE_TOOLCHAIN = re.compile(r"completed\.\d+$|__dso_handle$|__TMC_END__$|DW\.r
 OF_EACH_THREAD = {"pipit::CallbackScope::depth_", "pipit::ReactorThread::marks()::of_this_thread",
                   "guard variable for pipit::ReactorThread::marks()::of_this_thread"}
 # What the system refuses to one thread concerns all servers of the process: each of them logs it.
-OF_THE_PROCESS = re.compile(r"pipit::net::\(anonymous namespace\)::alarms\(\)::alarms$")
+# So does the number of mappings, which the system limits for the whole process.
+OF_THE_PROCESS = re.compile(r"pipit::net::\(anonymous namespace\)::(alarms\(\)::alarms|mapped_slabs)$")
 FULL_BYTES, SMALL_BYTES = 5_900_000, 1_800_000  # of the shared library, stripped
 EXPORTED = re.compile(r"pipit|std::|std$|__gnu_cxx|__cxx11")
 
