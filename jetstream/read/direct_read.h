@@ -19,7 +19,7 @@ class DirectRead {
 };
 
 // `request`: one that read_direct_request() accepted. `max_bytes`: of one that does not say.
-// `max_answer_bytes`: a batch ends when its answers take so much on the wire, whatever it says.
+// `max_answer_bytes`: a batch ends when its answers reach this size on the wire, even if the request asks for more.
 std::unique_ptr<DirectRead> direct_read(SetupRef stream, MessageGetRequest request,
                                         int64_t max_bytes, int64_t max_answer_bytes = INT64_MAX);
 

@@ -83,8 +83,8 @@ class Host {
   virtual uint64_t pause_of([[maybe_unused]] std::string_view subject) { return 0; }
   // Whether the pause from pause_of() still lasts. The host does not report its end, so callers poll.
   virtual bool lasts([[maybe_unused]] uint64_t pause) { return false; }
-  // Only under a memory limit: so much waits for a client that listens to `subject` that consumers must send nothing
-  // there now. Callers poll. Not inside Receiver::receive().
+  // True while a subscriber of `subject` has too many bytes pending, so consumers must not send to it. Always false
+  // without a memory limit. Callers poll. Not inside Receiver::receive().
   virtual bool is_backed_up([[maybe_unused]] std::string_view subject) { return false; }
   // Does anybody listen to `subject`, at this moment? Not inside Receiver::receive().
   virtual bool has_interest(std::string_view subject) = 0;

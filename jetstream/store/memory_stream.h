@@ -95,7 +95,7 @@ class MemoryStream {
   }
   // Makes room for messages that are appended next. An error names the limit that refuses them; no message is removed then.
   Result<void> admit(std::span<const NewMessage> group);
-  // Tells the MemoryShare what has changed.
+  // Updates this stream's bytes in the MemoryShare.
   void report_memory();
   void append(const NewMessage& message, int64_t now_ns);
   void enforce_limits();  // after an update

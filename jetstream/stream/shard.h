@@ -80,7 +80,8 @@ class Shard final : public Guest {
   void watch(const store::Store& store) { watched_ = &store; }
   // Before the reactor runs: who is told so, once a turn.
   void tell_changes(std::function<void()> tell) { tell_changes_ = std::move(tell); }
-  // For Stream: followers rest, and it has a new message. Before the reactor runs: who is told so.
+  // A Stream calls rouse_followers() for a new message, to wake its idle mirrors and sources. tell_rousing() sets the
+  // function that wakes them, before the reactor runs.
   void rouse_followers(const std::string& stream) const { rouse_(stream); }
   void tell_rousing(std::function<void(const std::string& stream)> rouse) {
     rouse_ = std::move(rouse);

@@ -10,7 +10,7 @@
 namespace pipit {
 namespace {
 
-// By a task even on this reactor: a publisher goes on at once, which it must not do inside a delivery.
+// Posts a task even to this reactor, because a resumed publisher parses at once, which is not allowed inside a delivery.
 void resume_publisher(Reactor& reactor, const Origin& receiver, Origin& publisher) {
   if (publisher.cid == 0) return;
   Reactor& home = *reactor.broker().reactors[publisher.reactor];

@@ -13,7 +13,7 @@ constexpr size_t kLeastUpload = 4096;  // a paused client may keep as much of it
 constexpr int64_t kUploadPeriodNs = 500 * kNsPerMs;
 constexpr size_t kUploadStep = 8 * 1024;
 constexpr int64_t kLookForRoomNs = 5 * kNsPerMs;
-// An upload that is so many times smaller than the next in the queue may go first.
+// An upload may skip the queue if the first waiting one is larger by this factor.
 constexpr uint64_t kOvertakingRatio = 8;
 
 }  // namespace

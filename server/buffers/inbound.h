@@ -15,7 +15,7 @@
 
 namespace pipit {
 
-// One a reactor: the slab that the next read goes to. While slices of it are held, reads go behind them, so that many
+// The slab into which a reactor reads. While slices of it are held, new bytes are placed after them, so that many
 // small reads share it. It is replaced when half of it is used in that way.
 class ReadArea {
  public:
@@ -23,7 +23,7 @@ class ReadArea {
   // Chooses the room() of the next read.
   void prepare(size_t at_least);
   std::span<std::byte> room() const { return {slab_.bytes() + begin_, slab_.capacity() - begin_}; }
-  // So many bytes of room() may be sliced.
+  // Marks the first `size` bytes of room() as filled; slices may refer to them.
   void use(size_t size) { end_ = begin_ + size; }
   const net::SlabRef& slab() const { return slab_; }
   net::SlabPool& pool() { return pool_; }

@@ -97,7 +97,7 @@ class JsHost final : public InternalEndpoint, public js::Host {
   // Bytes that consumers may deliver before a reactor confirms that it has taken them.
   uint64_t mail_window() const;
   bool lags(size_t reactor) const;
-  // `sent`: so many of delivered_bytes_ have left waiting_.
+  // `sent`: the part of delivered_bytes_ that is no longer in waiting_.
   void ask_for_progress(uint64_t sent);
   void on_wake_timer() {
     if (guest_ != nullptr) guest_->alarm();

@@ -15,7 +15,7 @@ struct StatusSources;
 // Empty, or why there is no such answer.
 std::string fault_of_query(const Broker& broker, MonitorPage page, const MonitorQuery& query);
 
-// [reactor 0] Gathers what all reactors know, and calls `then` there with the answer; nobody does if the
+// [reactor 0] Collects the page's data from all reactors, and calls `then` on reactor 0, unless the
 // server stops first. Not for MonitorPage::healthz, which health.h answers at once.
 void gather_page(StatusSources& status, MonitorPage page, const MonitorQuery& query, bool indented,
                  std::function<void(std::shared_ptr<PageText> text)> then);

@@ -49,7 +49,7 @@ class Sessions {
                int64_t now_ns);
   // A session that was read from its record.
   void park(std::shared_ptr<Session> session, int64_t now_ns);
-  // A session that somebody holds now has this weight_of(), or that much more.
+  // These set or increase the memory that is counted for a held session; see weight_of().
   void set_weight(const std::string& client_id, int64_t bytes);
   void add_weight(const std::string& client_id, int64_t bytes);
   // False: `memory_limit` leaves no room for sessions to grow by `bytes`, and the caller refuses that.
