@@ -19,6 +19,7 @@ class Access {
   explicit Access(std::shared_ptr<const PermissionSet> rights) : rights_(std::move(rights)) {}
 
   const PermissionSet& rights() const { return *rights_; }
+  const std::shared_ptr<const PermissionSet>& shared_rights() const { return rights_; }
   // Other rights from now on. Requests that came before can be answered as long as those allow it.
   void change(std::shared_ptr<const PermissionSet> rights);
 

@@ -8,6 +8,7 @@
 
 #include "protocol/subject.h"
 #include "protocol/to_size.h"
+#include "server/broker/served_subject.h"
 #include "server/buffers/outgoing.h"
 
 namespace pipit {
@@ -84,8 +85,10 @@ bool ConflationQueue::has_any_of(uint32_t slot) const {
 SlowConsumer ConflationQueue::action_for(const SubscriptionRecord& sub,
                                          const proto::Message& message) const {
   // Each message for a queue group has one receiver, and a client that subscribes for N messages needs all N.
+  // Those of history and presence build on each other.
   if (sub.queue_size > 0 || sub.max > 0 || message.reply.starts_with("$JS.") ||
-      has_status(message.headers()) || is_reply(message.subject))
+      has_status(message.headers()) || is_reply(message.subject) ||
+      ServedSubject::of_subscription(sub.subject()))
     return SlowConsumer::disconnect;
   for (const SlowConsumerRule& rule : rules_)
     if (rule_applies(rule.subject, message.subject)) return rule.action;

@@ -133,8 +133,7 @@ std::string Endpoint::refusal(std::string_view subject, std::string_view reply) 
 std::string Endpoint::subscribe(std::string_view subject, std::string_view group,
                                 std::string_view sid) {
   const std::string_view queue = router::queue_of(group);
-  if (queue == kSystemQueue ||
-      (access_ != nullptr && !access_->rights().may_subscribe(subject, queue))) {
+  if (queue == kSystemQueue || !may_subscribe_to(subject, queue)) {
     count_violation(subject);
     return proto::err::subscribe_violation(subject, queue);
   }
@@ -153,8 +152,15 @@ std::string Endpoint::subscribe(std::string_view subject, std::string_view group
   constexpr size_t kGrantedSubscriptions = 2;
   if (by_wire && subscriptions_.size() >= kGrantedSubscriptions && !reactor_.memory().admits())
     return std::string(proto::err::kNoMemoryForSubscription);
-  const SubscriptionRecord& sub =
-      subscriptions_.add(subject, group, sid, reactor_.next_generation());
+  SubscriptionRecord& sub = subscriptions_.add(subject, group, sid, reactor_.next_generation());
+  if (const ServedSubject served = served_by(sub)) [[unlikely]] {
+    std::string error = begin_served(sub, served);
+    if (error.empty())
+      reactor_.memory().count_subscription(sub, true);
+    else
+      subscriptions_.remove(sub);
+    return error;
+  }
   reactor_.memory().count_subscription(sub, true);
   filtered_ |= access_ != nullptr && access_->rights().overlaps_deny(subject, queue);
   listen(*account_, subject, sub, true, 0);
@@ -200,6 +206,7 @@ void Endpoint::set_members(SubscriptionRecord& sub, uint32_t members) {
 }
 
 void Endpoint::listen_abroad(const StreamRoute& route, const SubscriptionRecord& sub, bool on) {
+  if (served_by(sub)) return;
   if (const std::string there = route.to_listen_to(sub.subject()); !there.empty())
     listen(*route.from, there, sub, on, route.id);
 }
@@ -209,6 +216,7 @@ uint32_t Endpoint::visit_interest(const Account& account, uint32_t sub, size_t c
   const StreamImports* const imports = reactor_.delivery().imports(*account_);
   if (account_ != &account && imports == nullptr) return 0;
   return subscriptions_.for_some(sub, count, [&](const SubscriptionRecord& one) {
+    if (served_by(one)) return;
     if (account_ == &account) visit(change_of(one.subject(), one, true, false));
     if (imports == nullptr) return;
     for (const StreamRoute& route : imports->routes()) {
@@ -275,9 +283,13 @@ std::vector<std::string> Endpoint::set_rights(std::shared_ptr<const PermissionSe
   filtered_ = false;
   std::vector<SubscriptionRecord*> denied;
   subscriptions_.for_each([&](SubscriptionRecord& sub) {
-    filtered_ |= access_ != nullptr && access_->rights().overlaps_deny(sub.subject(), sub.queue());
-    if (access_ != nullptr && !access_->rights().may_subscribe(sub.subject(), sub.queue()))
+    const ServedSubject served = served_by(sub);
+    filtered_ |= access_ != nullptr && !served &&
+                 access_->rights().overlaps_deny(sub.subject(), sub.queue());
+    if (!may_subscribe_to(sub.subject(), sub.queue()))
       denied.push_back(&sub);
+    else if (served)
+      reactor_.service_of(served)->on_rights(*this, sub);
   });
   std::vector<std::string> errors;
   for (SubscriptionRecord* const sub : denied) {
@@ -299,7 +311,10 @@ void Endpoint::unsubscribe(SubscriptionRecord& sub, bool has_max, uint64_t max) 
 }
 
 void Endpoint::remove_subscription(SubscriptionRecord& sub) {
-  listen(*account_, sub.subject(), sub, false, 0);
+  if (const ServedSubject served = served_by(sub)) [[unlikely]]
+    reactor_.service_of(served)->end(*this, sub);
+  else
+    listen(*account_, sub.subject(), sub, false, 0);
   if (const StreamImports* const imports = reactor_.delivery().imports(*account_)) [[unlikely]]
     for (const StreamRoute& route : imports->routes()) listen_abroad(route, sub, false);
   reactor_.delivery().stopped_listening(*account_, sub.subject());

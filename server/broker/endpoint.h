@@ -25,6 +25,7 @@
 #include "server/broker/link_id.h"
 #include "server/broker/login_proof.h"
 #include "server/broker/peer_info.h"
+#include "server/broker/served_subject.h"
 #include "server/broker/stats.h"
 #include "server/broker/subscriptions.h"
 #include "server/broker/trace/message_trace.h"
@@ -40,6 +41,7 @@ namespace pipit {
 class Reactor;
 class SharedText;
 struct Broker;
+struct Outgoing;
 struct Settings;
 
 // A timer that calls a member function.
@@ -131,6 +133,19 @@ class Endpoint {
   // deliver() of a message that is traced, to an end of the server's own: a stream notes what it does with it.
   virtual Delivered deliver_traced(const router::SubRef& ref, const proto::Message& message,
                                    const net::SlabRef& slab, uint64_t origin_cid);
+
+  // endpoint_served.cc, for a SubscriptionService.
+  router::SubRef ref_of(const SubscriptionRecord& sub) const;
+  // Delivers a copy of `message` to this one subscription.
+  Delivered send_to(const router::SubRef& ref, const Outgoing& message);
+  // Whether it takes a message of this size without falling behind. If not, SubscriptionService::on_room() follows.
+  virtual bool has_room(size_t bytes);
+  // Removes the subscription, and sends the client an error with this cause.
+  void end_served(const router::SubRef& ref, std::string_view why);
+  // Null: it may do everything.
+  std::shared_ptr<const PermissionSet> shared_rights() const {
+    return access_ == nullptr ? nullptr : access_->shared_rights();
+  }
 
   // Writes what deliver() left to the end of the turn.
   virtual void flush() = 0;
@@ -254,6 +269,10 @@ class Endpoint {
   virtual void on_close() = 0;
   virtual void on_removed(const SubscriptionRecord&) {}
   virtual size_t pending_bytes() const = 0;
+  // An error that is no answer to a call.
+  virtual void tell_error(std::string_view text) { say(LogLevel::error, text); }
+  // Call it if awaits_room_, when the client has taken what waited for it.
+  void tell_room();
 
   void count_in(size_t size, Traffic& total) {
     ++traffic_.in_msgs;
@@ -334,6 +353,8 @@ class Endpoint {
   static constexpr uint16_t kHoldAuth = 1, kHoldStall = 2, kHoldCongested = 4, kHoldDisk = 8,
                             kHoldPace = 16, kHoldTrace = 32, kHoldUpload = 512,
                             kHoldLink = 256;  // 64 and 128 are for derived classes
+  // Bytes that may wait for a client in the process before has_room() says no.
+  static constexpr size_t kServedWindow = size_t{64} << 10;
   // The length of the pause of stall().
   static constexpr int64_t kStallNs = 5'000'000;
 
@@ -404,7 +425,8 @@ class Endpoint {
   bool opened_ : 1 = false;    // monitoring knows it
   bool closing_ : 1 = false;
   bool finished_ : 1 = false;
-  bool has_peak_ : 1 = false;  // in details_, which a look at all clients otherwise leaves alone
+  bool has_peak_ : 1 = false;     // in details_, which a look at all clients otherwise leaves alone
+  bool awaits_room_ : 1 = false;  // has_room() has said no
 
  private:
   // A subscription matched what is denied to the user: from then on each message is asked about, on
@@ -437,6 +459,16 @@ class Endpoint {
                            bool by_import) const;
   // The same in the exporting account.
   void listen_abroad(const StreamRoute& route, const SubscriptionRecord& sub, bool on);
+  // Kind::none: the subscription is in the trie.
+  ServedSubject served_by(const SubscriptionRecord& sub) const {
+    return is_client() ? ServedSubject::of_subscription(sub.subject()) : ServedSubject();
+  }
+  // endpoint_served.cc
+  bool may_subscribe_to(std::string_view subject, std::string_view queue) const;
+  // Returns the error for the client, or nothing.
+  std::string begin_served(const SubscriptionRecord& sub, const ServedSubject& served);
+  // For a subject that begins with ServedSubject::kBefore. False: it is an ordinary message.
+  bool serve_request(const proto::Message& message);
   void on_stall_timer();
   void tell_system(ConnectionEvent::Kind kind);
   bool has_right_to_publish(std::string_view subject);

@@ -9,7 +9,10 @@
 
 namespace pipit {
 
+class Endpoint;
 struct MailItem;
+struct ServedSubject;
+struct SubscriptionRecord;
 
 // The server that owns a Broker.
 class BrokerOwner {
@@ -44,6 +47,32 @@ class LocalClients {
   virtual bool opening() const = 0;
   // Accepts no new clients from now on, and fails the requests of those that were not opened yet.
   virtual void shut() = 0;
+};
+
+// Serves the subscriptions to one kind of ServedSubject on one reactor. Called on its thread.
+//
+// It sends by Endpoint::send_to() or deliver(), from a timer or a posted task, and never inside begin(), end(), on_rights()
+// or on_room(). Sending may call end() for any subscription. When the reactor is destroyed, endpoints go first, and
+// end() may not be called for them.
+class SubscriptionService {
+ public:
+  virtual ~SubscriptionService() = default;
+  // The client may subscribe to `served.inner`, and has no queue group. Returns why it is refused, or nothing. If it is
+  // accepted, end() follows, and `client`, `sub` and the views of `served` are valid until then.
+  virtual std::string begin(Endpoint& client, const SubscriptionRecord& sub,
+                            const ServedSubject& served) = 0;
+  // By UNSUB, its maximum, a close, the loss of the right, or Endpoint::end_served(). May be called inside a delivery.
+  virtual void end(Endpoint& client, const SubscriptionRecord& sub) = 0;
+  // A reload was applied to all endpoints of the reactor.
+  virtual void on_settings() = 0;
+  // The client has other rights, which still allow `sub`.
+  virtual void on_rights(Endpoint&, const SubscriptionRecord&) {}
+  // Endpoint::has_room() has said no, and may say yes now.
+  virtual void on_room(Endpoint&) {}
+  // False: requests of this account are routed like other messages.
+  virtual bool answers(const Account&) const { return false; }
+  // The client has the right to it. `served.inner` may be empty. The views end with the call.
+  virtual void request(Endpoint&, const ServedSubject&, [[maybe_unused]] std::string_view reply) {}
 };
 
 // A subscription that has begun, ended, or changed its number of members.

@@ -40,6 +40,8 @@ template <class Publisher>
 [[gnu::always_inline]] inline void Endpoint::publish(Publisher& publisher,
                                                      const proto::Message& message,
                                                      const net::SlabRef& slab) {
+  if (message.subject.starts_with(ServedSubject::kBefore) && serve_request(message)) [[unlikely]]
+    return;
   if (message.header_size > 0 && may_be_traced(message.headers()) && publish_traced(message, slab))
       [[unlikely]]
     return;

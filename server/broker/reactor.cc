@@ -44,6 +44,8 @@ void Reactor::take_settings() {
   tracing_ = broker_.log.trace();
   for (size_t i = 0; i < slots_.size(); ++i)
     if (slots_[i] != nullptr && !slots_[i]->closing()) slots_[i]->on_settings(*before);
+  for (const auto& service : services_)
+    if (service != nullptr) service->on_settings();
   verdicts_.clear();
   close_surplus();
   delivery_.drop_idle_caches();

@@ -10,6 +10,7 @@
 // calls take_mail() before, and mailbox().publish() before anything leaves: bytes or callbacks.
 #pragma once
 #include <algorithm>
+#include <array>
 #include <deque>
 #include <functional>
 #include <memory>
@@ -191,6 +192,13 @@ class Reactor {
   // Both are null until a folder above sets them. The reactor destroys them after its endpoints.
   std::unique_ptr<LocalClients>& local_clients() { return local_clients_; }
   std::unique_ptr<InterestObserver>& interest_observer() { return interest_observer_; }
+  // The same for the service of history, and that of presence.
+  std::unique_ptr<SubscriptionService>& history() { return services_[0]; }
+  std::unique_ptr<SubscriptionService>& presence() { return services_[1]; }
+  std::unique_ptr<SubscriptionService>& service_of(const ServedSubject& served) {
+    return served.kind == ServedSubject::Kind::presence ? presence() : history();
+  }
+  const std::array<std::unique_ptr<SubscriptionService>, 2>& services() const { return services_; }
   // Null if changes of this account's subscriptions need no report.
   InterestObserver* observer_of(const Account& account) const {
     InterestObserver* const observer = interest_observer_.get();
@@ -239,6 +247,7 @@ class Reactor {
   const std::shared_ptr<Doorbell> doorbell_;
   ComposeArea compose_area_{slabs()};
   std::unique_ptr<LocalClients> local_clients_;
+  std::array<std::unique_ptr<SubscriptionService>, 2> services_;
   EventQueue events_;
   std::vector<std::unique_ptr<Endpoint>> slots_;
   std::vector<uint64_t> cids_;  // by slot, of who is or was there

@@ -7,6 +7,7 @@
 #include "protocol/subject.h"
 #include "protocol/to_size.h"
 #include "server/broker/endpoint.h"
+#include "server/broker/served_subject.h"
 #include "server/client/inproc_client.h"
 #include "server/threads/callback_scope.h"
 #include "server/threads/reactor_thread.h"
@@ -77,7 +78,7 @@ bool ClientLink::may_publish(std::string_view subject) const {
   if (allowed == nullptr) return true;
   const DomainPrefix& domain = limits_->domain;
   if (domain.covers(subject)) return allowed->may_publish(domain.resolved(subject));
-  if (allowed->may_publish(subject)) return true;
+  if (client_may_publish(*allowed, subject)) return true;
   if (!answers_.load(std::memory_order_relaxed)) return false;
   const std::lock_guard lock(mutex_);
   return answerable_.has(subject, answers_now_ns());
@@ -132,7 +133,8 @@ Result<std::shared_ptr<SubscriptionState>> ClientLink::subscribe(
     return Error{Errc::denied, 0, kWhere, proto::err::subscribe_violation(subject, queue)};
   if (limits_->max_sub_tokens > 0 && proto::count_tokens(subject) > limits_->max_sub_tokens)
     return Error{Errc::exhausted, 0, kWhere, proto::err::too_many_tokens(subject)};
-  if (const auto allowed = rights(); allowed != nullptr && !allowed->may_subscribe(subject, queue))
+  if (const auto allowed = rights();
+      allowed != nullptr && !client_may_subscribe(*allowed, subject, queue))
     return Error{Errc::denied, 0, kWhere, proto::err::subscribe_violation(subject, queue)};
 
   auto state =

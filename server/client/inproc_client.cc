@@ -429,6 +429,7 @@ size_t InprocClient::run_callbacks(size_t budget) {
   }
   if (!paused_.empty() && inbox_.bytes() <= consumer_pause_limit(reactor_))
     paused_.resume_all(reactor_, origin());
+  if (awaits_room_ && inbox_.empty()) tell_room();
   if (late_ != nullptr) catch_up(ran);
   if (running_ != nullptr) {
     running_ = nullptr;

@@ -30,6 +30,7 @@ class Connection final : public SocketEndpoint<Connection> {
                           SharedText& texts) override;
   bool send_no_responders(const router::SubRef& ref, const proto::Message& message) override;
   void pause_publisher(const Origin& publisher) override;
+  bool has_room(size_t bytes) override;
   void flush() override;
   bool send_lame_duck() override;
   void on_settings(const Settings& before) override;
@@ -40,6 +41,7 @@ class Connection final : public SocketEndpoint<Connection> {
   // Endpoint
   void on_removed(const SubscriptionRecord& sub) override;
   size_t pending_bytes() const override;
+  void tell_error(std::string_view text) override { send_error(text); }
 
   // RemoteEndpoint
   void greet() override;

@@ -1,0 +1,67 @@
+#include "server/broker/served_subject.h"
+
+#include <algorithm>
+#include <charconv>
+#include <system_error>
+
+#include "protocol/subject.h"
+#include "server/accounts/permission_set.h"
+
+namespace pipit {
+
+ServedSubject ServedSubject::read(std::string_view subject) {
+  std::string_view rest = subject.substr(kPrefix.size());
+  const auto token = [&rest] {
+    const std::string_view first = rest.substr(0, rest.find('.'));
+    rest.remove_prefix(std::min(first.size() + 1, rest.size()));
+    return first;
+  };
+  const auto number = [&token](uint64_t& value) {
+    const std::string_view digits = token();
+    const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), value);
+    return error == std::errc() && end == digits.data() + digits.size();
+  };
+  ServedSubject served;
+  bool complete = true;
+  if (const std::string_view verb = token(); verb == "LAST") {
+    served.kind = Kind::last;
+    complete = number(served.count);
+  } else if (verb == "AFTER") {
+    served.kind = Kind::after;
+    complete = number(served.sequence);
+  } else if (verb == "EVENTS") {
+    served.kind = Kind::events;
+    served.stream = token();
+    complete = number(served.stream_id) && number(served.sequence);
+  } else if (verb == "NEW") {
+    served.kind = Kind::new_events;
+    served.stream = token();
+  } else if (verb == "BEFORE") {
+    served.kind = Kind::before;
+    complete = number(served.sequence) && number(served.count);
+  } else if (verb == "PRESENCE") {
+    served.kind = Kind::presence;
+  }
+  if (served && complete && proto::is_valid_subject(rest)) served.inner = rest;
+  return served;
+}
+
+// Where the rights filter messages, they grant every subscription, and may_receive() asks their `allow` list, too.
+bool ServedSubject::is_allowed(const PermissionSet& rights, std::string_view subject) const {
+  if (inner.empty() || !rights.may_subscribe(inner, {})) return false;
+  if (!proto::has_wildcard(inner) && !rights.may_receive(inner, {})) return false;
+  return rights.may_receive(subject, {}) || !rights.readable().empty();
+}
+
+bool client_may_subscribe(const PermissionSet& rights, std::string_view subject,
+                          std::string_view queue) {
+  const ServedSubject served = ServedSubject::of_subscription(subject);
+  return served ? served.is_allowed(rights, subject) : rights.may_subscribe(subject, queue);
+}
+
+bool client_may_publish(const PermissionSet& rights, std::string_view subject) {
+  const ServedSubject served = ServedSubject::of_request(subject);
+  return served ? served.is_allowed(rights, subject) : rights.may_publish(subject);
+}
+
+}  // namespace pipit

@@ -1,0 +1,50 @@
+// ServedSubject: a subject by which a client asks the server about another subject, the inner one.
+//
+//   SUB $PIPIT.LAST.<count>.<inner>                      the last stored messages, then the new ones
+//   SUB $PIPIT.AFTER.<sequence>.<inner>                  those after a sequence, then the new ones
+//   SUB $PIPIT.EVENTS.<stream>.<id>.<sequence>.<inner>   the same for an event stream; `$PIPIT.NEW.<stream>.<inner>`: new ones
+//   SUB $PIPIT.PRESENCE.<inner>                          who is subscribed
+//   PUB $PIPIT.BEFORE.<sequence>.<count>.<inner>         a request for older stored messages
+//
+// The right to subscribe to the inner subject allows all of them. Such subscriptions are not in the account's trie, so no
+// published message reaches them, and leaf links do not learn of them.
+#pragma once
+#include <cstdint>
+#include <string_view>
+
+namespace pipit {
+
+class PermissionSet;
+
+// Its views point into the subject.
+struct ServedSubject {
+  enum class Kind : uint8_t { none, last, after, events, new_events, presence, before };
+  static constexpr std::string_view kPrefix = "$PIPIT.", kBefore = "$PIPIT.BEFORE.";
+
+  Kind kind = Kind::none;
+  std::string_view inner = {};  // empty: the subject lacks a part, or a number is not one
+  std::string_view stream = {};
+  uint64_t stream_id = 0, sequence = 0, count = 0;
+
+  // Kind::none: an ordinary subject.
+  static ServedSubject of_subscription(std::string_view subject) {
+    return subject.starts_with(kPrefix) && !subject.starts_with(kBefore) ? read(subject)
+                                                                         : ServedSubject();
+  }
+  static ServedSubject of_request(std::string_view subject) {
+    return subject.starts_with(kBefore) ? read(subject) : ServedSubject();
+  }
+  explicit operator bool() const { return kind != Kind::none; }
+  // `subject`: the whole one, which a rule may deny, too.
+  bool is_allowed(const PermissionSet& rights, std::string_view subject) const;
+
+ private:
+  static ServedSubject read(std::string_view subject);
+};
+
+// Like PermissionSet::may_subscribe() and may_publish(), for a client, which may use served subjects.
+bool client_may_subscribe(const PermissionSet& rights, std::string_view subject,
+                          std::string_view queue);
+bool client_may_publish(const PermissionSet& rights, std::string_view subject);
+
+}  // namespace pipit
