@@ -130,6 +130,9 @@ void OptionsReader::websocket(const ConfigValue& v) {
                  {"max_msgs_per_second", integer(w.max_msgs_per_second, 0, kNsPerSecond)},
                  {"max_bytes_per_second", integer(w.max_bytes_per_second, 0, kMaxSize)},
                  {"http_api", boolean(w.http_api)},
+                 {"sender_header", boolean(w.sender_header)},
+                 {"files", text(w.files)},
+                 {"healthz", boolean(w.healthz)},
                  {"ping_interval", quoted_duration(w.ping_interval_ns)}};
   for (const char* name :
        {"allowed_origins", "allowed_origin", "allow_origins", "allow_origin", "origins", "origin"})
@@ -163,9 +166,6 @@ void OptionsReader::top(ConfigValue& root) {
   const auto accounts = [this, &root](const ConfigValue& v) {
     for (ConfigEntry& entry : root.entries)
       if (&entry.value == &v) read_accounts(entry.value, origins_, faults_);
-  };
-  const auto mappings = [this](const ConfigValue& v) {
-    read_global_mappings(v, origins_, faults_);
   };
   const auto proxies = [this](const ConfigValue& v) { read_proxies(v, origins_, faults_); };
   const auto tls = [this](const ConfigValue& v) { read_tls(v, true, o_.tls, origins_, faults_); };
@@ -258,6 +258,7 @@ void OptionsReader::top(ConfigValue& root) {
       {"max_conn", integer(o_.max_connections, -kMaxInt, kMaxInt)},
       {"max_pending", integer(o_.max_pending, 0, kMaxSize)},
       {"memory_limit", integer(o_.memory_limit, -1, INT64_MAX / 64)},
+      {"bans_file", text(o_.bans_file)},
       {"max_subscriptions", integer(o_.max_subscriptions, -1, kMaxInt)},
       {"max_subs", integer(o_.max_subscriptions, -1, kMaxInt)},
       {"max_sub_tokens", integer(o_.max_sub_tokens, 0, 255)},
@@ -282,8 +283,6 @@ void OptionsReader::top(ConfigValue& root) {
       {"lame_duck_grace_period", duration(o_.lame_duck_grace_period_ns)},
       {"authorization", auth},
       {"accounts", accounts},
-      {"mappings", mappings},
-      {"maps", mappings},
       {"system_account", text(o_.system_account)},
       {"system", text(o_.system_account)},
       {"no_auth_user", text(o_.authorization.no_auth_user)},
@@ -313,6 +312,10 @@ void OptionsReader::top(ConfigValue& root) {
   Table all = table;
   for (const std::string_view key : kOperatorKeys)
     all[key] = [this, key](const ConfigValue& v) { read_operator_key(key, v, origins_, faults_); };
+  for (const std::string_view key : kGlobalAccountKeys)
+    all[key] = [this, key](const ConfigValue& v) {
+      read_global_account_key(key, v, origins_, faults_);
+    };
   walk(root, all, kTopNotBuilt, "");
   warn_of_repeated_blocks(root, faults_);
   complete_operators(o_);

@@ -31,9 +31,14 @@ class AccountsReader : private ConfigReader {
   AccountsReader(ConfigOrigins& origins, ConfigFaults& faults)
       : ConfigReader(origins, faults), account_table_(table_of_accounts()) {}
   void accounts(ConfigValue& v);
-  void mappings(const ConfigValue& v, AccountOptions& out);
+  void one_key(std::string_view key, const ConfigValue& v, AccountOptions& out) {
+    account_ = &out;
+    account_table_.at(key)(v);
+  }
 
  private:
+  void mappings(const ConfigValue& v, AccountOptions& out);
+  void presence(const ConfigValue& v, RoomOptions& out);
   Table table_of_accounts();
   void account(const ConfigEntry& entry);
   void public_key(const ConfigValue& v);
@@ -110,21 +115,26 @@ void AccountsReader::accounts(ConfigValue& v) {
 ConfigReader::Table AccountsReader::table_of_accounts() {
   const auto maps = [this](const ConfigValue& value) { mappings(value, *account_); };
   const auto traces = [this](const ConfigValue& value) { trace(value, account_->trace); };
-  return {{"users", [this](const ConfigValue& value) { users_ = &value; }},
-          {"default_permissions", [this](const ConfigValue& value) { permissions_ = &value; }},
-          {"jetstream", [this](const ConfigValue& value) { jetstream(value, *account_); }},
-          {"limits", [this](const ConfigValue& value) { limits(value, account_->limits); }},
-          {"mappings", maps},
-          {"maps", maps},
-          {"nkey", [this](const ConfigValue& value) { public_key(value); }},
-          {"exports", [this](const ConfigValue& value) { exports(value, *account_); }},
-          {"imports", [this](const ConfigValue& value) { imports(value, *account_); }},
-          {"slow_consumer",
-           [this](const ConfigValue& value) {
-             read_slow_consumer(value, account_->slow_consumer, origins_, faults_);
-           }},
-          {"msg_trace", traces},
-          {"trace_dest", traces}};
+  return {
+      {"users", [this](const ConfigValue& value) { users_ = &value; }},
+      {"default_permissions", [this](const ConfigValue& value) { permissions_ = &value; }},
+      {"jetstream", [this](const ConfigValue& value) { jetstream(value, *account_); }},
+      {"limits", [this](const ConfigValue& value) { limits(value, account_->limits); }},
+      {"mappings", maps},
+      {"maps", maps},
+      {"nkey", [this](const ConfigValue& value) { public_key(value); }},
+      {"exports", [this](const ConfigValue& value) { exports(value, *account_); }},
+      {"imports", [this](const ConfigValue& value) { imports(value, *account_); }},
+      {"slow_consumer",
+       [this](const ConfigValue& value) {
+         read_slow_consumer(value, account_->slow_consumer, origins_, faults_);
+       }},
+      {"history", [this](const ConfigValue& value) { strings(value, account_->rooms.history); }},
+      {"presence", [this](const ConfigValue& value) { presence(value, account_->rooms); }},
+      {"moderators",
+       [this](const ConfigValue& value) { strings(value, account_->rooms.moderators); }},
+      {"msg_trace", traces},
+      {"trace_dest", traces}};
 }
 
 void AccountsReader::account(const ConfigEntry& entry) {
@@ -136,6 +146,13 @@ void AccountsReader::account(const ConfigEntry& entry) {
   walk(entry.value, account_table_, {}, "accounts");
   read_users_(users_, permissions_, out);
   if (out == AccountOptions{.name = out.name}) origins_.options.account_options.pop_back();
+}
+
+// Subjects, or a map with them and `grace`.
+void AccountsReader::presence(const ConfigValue& v, RoomOptions& out) {
+  const Handler subjects = [this, &out](const ConfigValue& value) { strings(value, out.presence); };
+  if (v.type != Type::map) return subjects(v);
+  walk(v, {{"subjects", subjects}, {"grace", seconds(out.presence_grace_ns)}}, {}, "presence");
 }
 
 // Nothing asks for it: accounts are known by their names.
@@ -416,14 +433,15 @@ void read_accounts(ConfigValue& v, ConfigOrigins& origins, ConfigFaults& faults)
   AccountsReader(origins, faults).accounts(v);
 }
 
-void read_global_mappings(const ConfigValue& v, ConfigOrigins& origins, ConfigFaults& faults) {
+void read_global_account_key(std::string_view key, const ConfigValue& v, ConfigOrigins& origins,
+                             ConfigFaults& faults) {
   std::vector<AccountOptions>& all = origins.options.account_options;
   auto global = std::ranges::find(all, Accounts::kGlobal, &AccountOptions::name);
   if (global == all.end()) {
     all.emplace_back().name = Accounts::kGlobal;
     global = all.end() - 1;
   }
-  AccountsReader(origins, faults).mappings(v, *global);
+  AccountsReader(origins, faults).one_key(key, v, *global);
 }
 
 void validate_accounts(const Options& options, ConfigFaults& faults) {

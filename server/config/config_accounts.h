@@ -1,5 +1,7 @@
-// Reads `accounts` of a configuration, and `mappings` of the global one.
+// Reads `accounts` of a configuration, and the settings of the global one.
 #pragma once
+#include <string_view>
+
 #include "server/config/config_origins.h"
 
 namespace pipit {
@@ -10,7 +12,11 @@ void reserve_accounts(const ConfigValue& root, Options& options);
 // Gives back the memory of each account that is read: there may be 10,000, and the options grow
 // meanwhile.
 void read_accounts(ConfigValue& v, ConfigOrigins& origins, ConfigFaults& faults);
-void read_global_mappings(const ConfigValue& v, ConfigOrigins& origins, ConfigFaults& faults);
+// The keys of an account that apply to the global one at the top of a file.
+inline constexpr std::string_view kGlobalAccountKeys[] = {"mappings", "maps", "history", "presence",
+                                                          "moderators"};
+void read_global_account_key(std::string_view key, const ConfigValue& v, ConfigOrigins& origins,
+                             ConfigFaults& faults);
 // Checks the exports and imports of all accounts against each other.
 void validate_accounts(const Options& options, ConfigFaults& faults);
 

@@ -134,6 +134,9 @@ ConfigReader::Table AuthorizationReader::table_of_users() {
       if (expect(value, Type::string)) set(user_->*field, value.text, value.at);
     };
   };
+  const auto flag_of = [this](bool User::*field) {
+    return [this, field](const ConfigValue& value) { boolean(user_->*field)(value); };
+  };
   const auto own = [this](const ConfigValue& value) {
     if (with_own_.empty() || with_own_.back() != user_) with_own_.push_back(user_);
     permissions(value, user_->permissions);
@@ -146,8 +149,9 @@ ConfigReader::Table AuthorizationReader::table_of_users() {
           {"pass", text_of(&User::password)},
           {"password", text_of(&User::password)},
           {"nkey", text_of(&User::nkey)},
-          {"proxy_required",
-           [this](const ConfigValue& value) { boolean(user_->proxy_required)(value); }},
+          {"proxy_required", flag_of(&User::proxy_required)},
+          {"sender_header", flag_of(&User::sender_header)},
+          {"trust_sender_header", flag_of(&User::trust_sender_header)},
           {"max_msgs_per_second",
            [this](const ConfigValue& value) {
              integer(user_->max_msgs_per_second, 0, kNsPerSecond)(value);
@@ -190,6 +194,11 @@ ConfigReader::Table AuthorizationReader::table_of_permissions() {
           {"sub", subscribe},
           {"subscribe", subscribe},
           {"export", subscribe},
+          {"reply", [this](const ConfigValue& value) { rules(value, permissions_->reply, false); }},
+          {"max_consumers",
+           [this](const ConfigValue& value) {
+             integer(permissions_->max_consumers, 0, INT32_MAX)(value);
+           }},
           {"allow_responses", answers},
           {"publish_allow_responses", answers}};
 }

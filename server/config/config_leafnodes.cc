@@ -51,6 +51,7 @@ class LeafnodesReader : private ConfigReader {
         {"minimum_version", text(o_.min_version)},
         {"isolate_leafnode_interest", boolean(o_.isolate)},
         {"isolate", boolean(o_.isolate)},
+        {"trust_sender_header", boolean(o_.trust_sender_header)},
         {"write_deadline", quoted_duration(o_.write_deadline_ns)},
         {"write_timeout", [this](const ConfigValue& value) { write_timeout(value); }}};
     for (const char* key : {"reconnect", "reconnect_delay", "reconnect_interval"})
@@ -182,6 +183,7 @@ class LeafnodesReader : private ConfigReader {
         {"js_cluster_migrate", no_effect},
         {"isolate_leafnode_interest", boolean(out.isolate)},
         {"isolate", boolean(out.isolate)},
+        {"trust_sender_header", boolean(out.trust_sender_header)},
         {"proxy", [this, &out](const ConfigValue& value) { proxy(value, out.proxy); }},
         // Frames are masked, which every hub accepts.
         {"ws_no_masking", no_effect},

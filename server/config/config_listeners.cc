@@ -55,6 +55,7 @@ class ListenersReader : private ConfigReader {
           {"unix", text(out.unix_path)},
           {"mode", [this, &out](const ConfigValue& value) { mode(value, out.mode); }},
           {"tls", [&tls](const ConfigValue& value) { tls = &value; }},
+          {"sender_header", boolean(out.sender_header)},
           {"no_auth_user", text(out.no_auth_user)}},
          {}, "listeners");
     if (out.host.empty()) out.host = ListenerOptions().host;

@@ -51,6 +51,7 @@ class MqttReader : private ConfigReader {
                    {"max_retained_messages", integer(o_.max_retained_messages, 0, kMostMqttKept)},
                    {"max_retained_bytes", integer(o_.max_retained_bytes, 0, kMostMqttKept)},
                    {"allow_system_topics", boolean(o_.allow_system_topics)},
+                   {"sender_header", boolean(o_.sender_header)},
                    {"filter_subscriptions", boolean(o_.filter_subscriptions)}};
     for (const char* key : {"ack_wait", "ackwait"}) table[key] = quoted_duration(o_.ack_wait_ns);
     for (const char* key : {"max_ack_pending", "max_pending", "max_inflight"})

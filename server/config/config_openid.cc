@@ -54,6 +54,8 @@ void OpenIdReader::provider(const ConfigValue& v, OpenIdProvider& out) {
        {{"issuer", text(out.issuer)},
         {"audience", audience},
         {"keys_file", text(out.keys_file)},
+        {"secret", text(out.secret)},
+        {"sender_header", boolean(out.sender_header)},
         {"keys_url", text(out.keys_url)},
         {"keys_ca_file", text(out.keys_ca_file)},
         {"keys_timeout", seconds(out.keys_timeout_ns)},

@@ -79,17 +79,19 @@ template <>
 inline constexpr auto kTableFor<Permissions> = all<Permissions>(
     taken("publish", &Permissions::publish), taken("subscribe", &Permissions::subscribe),
     taken("max_responses", &Permissions::max_responses),
-    taken("responses_expire", &Permissions::responses_expire_ns));
+    taken("responses_expire", &Permissions::responses_expire_ns),
+    taken("reply", &Permissions::reply), taken("max_consumers", &Permissions::max_consumers));
 
 template <>
-inline constexpr auto kTableFor<User> =
-    all<User>(taken("name", &User::name), taken("password", &User::password),
-              taken("permissions", &User::permissions),
-              taken("connection_types", &User::connection_types), taken("account", &User::account),
-              taken("nkey", &User::nkey), taken("proxy_required", &User::proxy_required),
-              taken("max_msgs_per_second", &User::max_msgs_per_second),
-              taken("max_bytes_per_second", &User::max_bytes_per_second),
-              taken("slow_consumer", &User::slow_consumer));
+inline constexpr auto kTableFor<User> = all<User>(
+    taken("name", &User::name), taken("password", &User::password),
+    taken("permissions", &User::permissions), taken("connection_types", &User::connection_types),
+    taken("account", &User::account), taken("nkey", &User::nkey),
+    taken("proxy_required", &User::proxy_required),
+    taken("max_msgs_per_second", &User::max_msgs_per_second),
+    taken("max_bytes_per_second", &User::max_bytes_per_second),
+    taken("slow_consumer", &User::slow_consumer), taken("sender_header", &User::sender_header),
+    taken("trust_sender_header", &User::trust_sender_header));
 
 template <>
 inline constexpr auto kTableFor<OpenIdProvider> = all<OpenIdProvider>(
@@ -99,7 +101,9 @@ inline constexpr auto kTableFor<OpenIdProvider> = all<OpenIdProvider>(
     taken("permissions", &OpenIdProvider::permissions),
     taken("keys_url", &OpenIdProvider::keys_url),
     taken("keys_ca_file", &OpenIdProvider::keys_ca_file),
-    taken("keys_timeout", &OpenIdProvider::keys_timeout_ns));
+    taken("keys_timeout", &OpenIdProvider::keys_timeout_ns),
+    taken("secret", &OpenIdProvider::secret),
+    taken("sender_header", &OpenIdProvider::sender_header));
 
 template <>
 inline constexpr auto kTableFor<Authorization> = all<Authorization>(
@@ -145,26 +149,29 @@ inline constexpr auto kTableFor<WebsocketOptions> = all<WebsocketOptions>(
     refused("token_cookie", &WebsocketOptions::token_cookie),
     taken("max_msgs_per_second", &WebsocketOptions::max_msgs_per_second),
     taken("max_bytes_per_second", &WebsocketOptions::max_bytes_per_second),
-    refused("http_api", &WebsocketOptions::http_api));
+    refused("http_api", &WebsocketOptions::http_api),
+    taken("sender_header", &WebsocketOptions::sender_header),
+    taken("files", &WebsocketOptions::files), taken("healthz", &WebsocketOptions::healthz));
 
 template <>
-inline constexpr auto kTableFor<JetStreamOptions> =
-    all<JetStreamOptions>(refused("enabled", &JetStreamOptions::enabled),
-                          refused("store_dir", &JetStreamOptions::store_dir),
-                          raised("max_memory_store", &JetStreamOptions::max_memory_store),
-                          raised("max_file_store", &JetStreamOptions::max_file_store),
-                          refused("domain", &JetStreamOptions::domain),
-                          refused("sync_always", &JetStreamOptions::sync_always),
-                          refused("sync_interval", &JetStreamOptions::sync_interval_ns),
-                          refused("strict", &JetStreamOptions::strict),
-                          taken("duplicate_window_max", &JetStreamOptions::duplicate_window_max_ns),
-                          taken("max_ack_pending", &JetStreamOptions::max_ack_pending),
-                          taken("max_request_batch", &JetStreamOptions::max_request_batch),
-                          taken("default_max_consumers", &JetStreamOptions::default_max_consumers),
-                          refused("request_queue_limit", &JetStreamOptions::request_queue_limit),
-                          refused("max_buffered_msgs", &JetStreamOptions::max_buffered_msgs),
-                          refused("max_buffered_size", &JetStreamOptions::max_buffered_size),
-                          taken("account", &JetStreamOptions::account));
+inline constexpr auto kTableFor<JetStreamOptions> = all<JetStreamOptions>(
+    refused("enabled", &JetStreamOptions::enabled),
+    refused("store_dir", &JetStreamOptions::store_dir),
+    raised("max_memory_store", &JetStreamOptions::max_memory_store),
+    raised("max_file_store", &JetStreamOptions::max_file_store),
+    refused("domain", &JetStreamOptions::domain),
+    refused("sync_always", &JetStreamOptions::sync_always),
+    refused("sync_interval", &JetStreamOptions::sync_interval_ns),
+    refused("strict", &JetStreamOptions::strict),
+    taken("duplicate_window_max", &JetStreamOptions::duplicate_window_max_ns),
+    taken("max_ack_pending", &JetStreamOptions::max_ack_pending),
+    taken("max_request_batch", &JetStreamOptions::max_request_batch),
+    taken("default_max_consumers", &JetStreamOptions::default_max_consumers),
+    refused("request_queue_limit", &JetStreamOptions::request_queue_limit),
+    refused("max_buffered_msgs", &JetStreamOptions::max_buffered_msgs),
+    refused("max_buffered_size", &JetStreamOptions::max_buffered_size),
+    taken("account", &JetStreamOptions::account), taken("streams", &JetStreamOptions::streams),
+    taken("buckets", &JetStreamOptions::buckets));
 
 template <>
 inline constexpr auto kTableFor<AuthCalloutOptions> =
@@ -217,6 +224,12 @@ inline constexpr auto kTableFor<TraceOptions> = all<TraceOptions>(
     taken("destination", &TraceOptions::destination), taken("sampling", &TraceOptions::sampling));
 
 template <>
+inline constexpr auto kTableFor<RoomOptions> = all<RoomOptions>(
+    taken("history", &RoomOptions::history), taken("presence", &RoomOptions::presence),
+    taken("presence_grace", &RoomOptions::presence_grace_ns),
+    taken("moderators", &RoomOptions::moderators));
+
+template <>
 inline constexpr auto kTableFor<AccountOptions> = all<AccountOptions>(
     taken("name", &AccountOptions::name), taken("limits", &AccountOptions::limits),
     taken("jetstream", &AccountOptions::jetstream), taken("mappings", &AccountOptions::mappings),
@@ -225,7 +238,8 @@ inline constexpr auto kTableFor<AccountOptions> = all<AccountOptions>(
     taken("stream_imports", &AccountOptions::stream_imports),
     taken("service_imports", &AccountOptions::service_imports),
     taken("trace", &AccountOptions::trace), taken("slow_consumer", &AccountOptions::slow_consumer),
-    taken("default_permissions", &AccountOptions::default_permissions));
+    taken("default_permissions", &AccountOptions::default_permissions),
+    taken("rooms", &AccountOptions::rooms));
 
 template <>
 inline constexpr auto kTableFor<ResolverOptions> = all<ResolverOptions>(
@@ -284,7 +298,8 @@ inline constexpr auto kTableFor<LeafRemote> = all<LeafRemote>(
     taken("first_info_timeout", &LeafRemote::first_info_timeout_ns), taken("hub", &LeafRemote::hub),
     taken("isolate", &LeafRemote::isolate), taken("proxy", &LeafRemote::proxy),
     taken("outbox", &LeafRemote::outbox), taken("ws_compression", &LeafRemote::ws_compression),
-    taken("compression", &LeafRemote::compression));
+    taken("compression", &LeafRemote::compression),
+    taken("trust_sender_header", &LeafRemote::trust_sender_header));
 
 template <>
 inline constexpr auto kTableFor<LeafUser> =
@@ -308,7 +323,8 @@ inline constexpr auto kTableFor<LeafnodeOptions> = all<LeafnodeOptions>(
     taken("isolate", &LeafnodeOptions::isolate),
     taken("write_deadline", &LeafnodeOptions::write_deadline_ns),
     taken("account", &LeafnodeOptions::account),
-    taken("compression", &LeafnodeOptions::compression));
+    taken("compression", &LeafnodeOptions::compression),
+    taken("trust_sender_header", &LeafnodeOptions::trust_sender_header));
 
 template <>
 inline constexpr auto kTableFor<MqttOptions> = all<MqttOptions>(
@@ -328,14 +344,16 @@ inline constexpr auto kTableFor<MqttOptions> = all<MqttOptions>(
     taken("max_retained_bytes", &MqttOptions::max_retained_bytes),
     taken("allow_system_topics", &MqttOptions::allow_system_topics),
     taken("max_absent_sessions", &MqttOptions::max_absent_sessions),
-    taken("filter_subscriptions", &MqttOptions::filter_subscriptions));
+    taken("filter_subscriptions", &MqttOptions::filter_subscriptions),
+    taken("sender_header", &MqttOptions::sender_header));
 
 template <>
 inline constexpr auto kTableFor<ListenerOptions> = all<ListenerOptions>(
     refused("protocol", &ListenerOptions::protocol), refused("host", &ListenerOptions::host),
     refused("port", &ListenerOptions::port), refused("unix", &ListenerOptions::unix_path),
     refused("mode", &ListenerOptions::mode), switched("tls", &ListenerOptions::tls),
-    taken("no_auth_user", &ListenerOptions::no_auth_user));
+    taken("no_auth_user", &ListenerOptions::no_auth_user),
+    taken("sender_header", &ListenerOptions::sender_header));
 
 template <>
 inline constexpr auto kTableFor<Options> = all<Options>(
@@ -387,7 +405,7 @@ inline constexpr auto kTableFor<Options> = all<Options>(
     taken("max_connect_line", &Options::max_connect_line),
     refused("allowed_algorithms", &Options::allowed_algorithms),
     refused("default_js_domain", &Options::default_js_domain),
-    refused("memory_limit", &Options::memory_limit));
+    refused("memory_limit", &Options::memory_limit), refused("bans_file", &Options::bans_file));
 
 template <>
 inline constexpr auto kTableFor<ProcessOptions> = all<ProcessOptions>(

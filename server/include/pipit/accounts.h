@@ -32,7 +32,8 @@ struct AccountJetStream {
   int64_t max_ack_pending = -1;          // of each consumer
   int64_t memory_max_stream_bytes = -1;  // of each stream
   int64_t disk_max_stream_bytes = -1;
-  bool max_bytes_required = false;  // streams without max_bytes are refused
+  bool max_bytes_required = false;                      // streams without max_bytes are refused
+  std::vector<std::string> streams = {}, buckets = {};  // see JetStreamOptions
   bool operator==(const AccountJetStream&) const = default;
 };
 
@@ -115,6 +116,19 @@ struct TraceOptions {
   bool operator==(const TraceOptions&) const = default;
 };
 
+// History, presence and bans: docs/BROWSERS.md.
+struct RoomOptions {
+  // Streams whose messages a client gets by subscribing to $PIPIT.LAST.COUNT.SUBJECT or
+  // $PIPIT.AFTER.SEQUENCE.SUBJECT, if it may subscribe to SUBJECT.
+  std::vector<std::string> history = {};
+  // Subjects for which $PIPIT.PRESENCE.SUBJECT tells who is subscribed.
+  std::vector<std::string> presence = {};
+  int64_t presence_grace_ns = 5 * kNsPerSecond;  // a user who returns within it has not left
+  // The identities that may ban users of the account, and log them out.
+  std::vector<std::string> moderators = {};
+  bool operator==(const RoomOptions&) const = default;
+};
+
 struct AccountOptions {
   std::string name = {};  // one of Options::accounts, or "$G"
   AccountLimits limits = {};
@@ -128,6 +142,7 @@ struct AccountOptions {
   std::vector<SlowConsumerRule> slow_consumer = {};  // empty: those of Options
   // For users of an OpenID provider whose `permissions` are empty.
   Permissions default_permissions = {};
+  RoomOptions rooms = {};
   bool operator==(const AccountOptions&) const = default;
 };
 

@@ -108,6 +108,7 @@ struct LeafRemote {
   LeafProxy proxy = {};
   bool ws_compression = false;  // compress a WebSocket, if the hub agrees
   LeafCompression compression = {};
+  bool trust_sender_header = false;  // Pipit-User stays in messages from the hub: see User
   bool operator==(const LeafRemote&) const = default;
 };
 
@@ -151,6 +152,7 @@ struct LeafnodeOptions {
   // Without `users`: the account that leaf nodes join. Empty: the account of their login.
   std::string account = {};
   LeafCompression compression = {};  // of leaf nodes that connect; a remote has its own
+  bool trust_sender_header = false;  // Pipit-User stays in messages of leaf nodes that connect
   bool operator==(const LeafnodeOptions&) const = default;
 };
 

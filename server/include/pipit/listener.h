@@ -33,6 +33,11 @@ struct Permissions {
   // publish replies only.
   int64_t max_responses = 0;
   int64_t responses_expire_ns = 120 * kNsPerSecond;  // time for these replies; negative: no limit
+  // The subjects to which the user may make the server or a service send: reply subjects, MQTT
+  // response topics, delivery subjects of consumers, destinations of traces and schedules. Empty:
+  // all. A user with such a list creates only ephemeral consumers, and uses only its own.
+  std::vector<std::string> reply = {};
+  int64_t max_consumers = 20;  // that a user with `reply` may have at a time
   bool operator==(const Permissions&) const = default;
 };
 
@@ -53,6 +58,10 @@ struct User {
   int64_t max_msgs_per_second = -1;
   int64_t max_bytes_per_second = -1;
   std::vector<SlowConsumerRule> slow_consumer = {};  // empty: those of the account or of Options
+  // The server writes the user's identity into the header Pipit-User of each of its messages, and
+  // removes that header from the messages of the account's other clients.
+  bool sender_header = false;
+  bool trust_sender_header = false;  // Pipit-User stays in the messages that this user passes on
   bool operator==(const User&) const = default;
 };
 
@@ -75,6 +84,9 @@ struct OpenIdProvider {
   std::string keys_url = {};
   std::string keys_ca_file = {};  // PEM; authorities for `keys_url`; empty: the system's
   int64_t keys_timeout_ns = 10 * kNsPerSecond;  // of one attempt to fetch the keys
+  // Instead of keys: a shared secret of at least 32 bytes, for tokens that are signed by HS256.
+  std::string secret = {};
+  bool sender_header = false;  // see User. The identity of a token is "ISSUER#SUB"
   bool operator==(const OpenIdProvider&) const = default;
 };
 

@@ -41,6 +41,7 @@ struct MqttOptions {
   // receive. Without it, a filter that is wider than the user's permissions is refused. With it, an
   // `allow` rule that begins with a wildcard does not cover topics that begin with '$'.
   bool filter_subscriptions = false;
+  bool sender_header = false;  // for all clients of this port: see User
 
   bool enabled() const { return port != 0; }
   bool operator==(const MqttOptions&) const = default;

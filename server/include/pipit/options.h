@@ -82,6 +82,9 @@ struct WebsocketOptions {
   int64_t max_bytes_per_second = -1;
   // HTTP requests publish, send requests and read messages: docs/BROWSERS.md.
   bool http_api = false;
+  bool sender_header = false;  // for all clients of this port: see User
+  std::string files = {};      // a folder whose files this port serves to everybody; empty: none
+  bool healthz = false;        // this port answers GET /healthz
 
   bool reads_cookies() const {
     return !jwt_cookie.empty() || !user_cookie.empty() || !pass_cookie.empty() ||
@@ -104,6 +107,7 @@ struct ListenerOptions {
   // Clients without credentials log in as this one of Authorization::users. Empty: they are
   // refused if a login is required, whatever no_auth_user the usual port has.
   std::string no_auth_user = {};
+  bool sender_header = false;  // for all clients of this listener: see User
   bool operator==(const ListenerOptions&) const = default;
 };
 
@@ -136,6 +140,10 @@ struct JetStreamOptions {
   // An account that has JetStream, in addition to those that enable it in account_options. If no
   // account is named in either place, the global account has it.
   std::string account = {};
+  // Streams and key-value buckets that a start or a reload creates or updates, and never deletes.
+  // Each is a JSON object with the field names of the API: {"name":"CHAT","subjects":["chat.>"]},
+  // {"bucket":"settings","history":5}. They belong to `account`, or to the global account.
+  std::vector<std::string> streams = {}, buckets = {};
   bool operator==(const JetStreamOptions&) const = default;
 };
 
@@ -255,6 +263,9 @@ struct Options {
   // their defaults follow from it. -1: no limit. 0: no limit in the library; the binary takes the limit
   // of its control group. A reload cannot change it.
   int64_t memory_limit = 0;
+  // The file that keeps bans and logouts (RoomOptions::moderators). Empty: one in the `store_dir` of
+  // JetStream.
+  std::string bans_file = {};
 };
 
 // Reads the text of a nats-server configuration. Errc::invalid_config: the text of the error has
