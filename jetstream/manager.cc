@@ -5,6 +5,7 @@
 
 #include "jetstream/api/requester.h"
 #include "jetstream/config/memory_sizes.h"
+#include "jetstream/stream/stream.h"
 #include "protocol/to_size.h"
 
 namespace pipit::js {
@@ -78,6 +79,8 @@ Result<void> Manager::bring_back(bool running) {
     if (shard.host() != nullptr)
       inlet_subscription_ = shard.host()->subscribe(std::string(api::kPrefix) + ">", "", *inlet_);
   });
+  for (size_t home = 0; running && home < homes_.count(); ++home)
+    homes_.post(home, [&shard = homes_.shard(home)] { shard.waiters().wake_all(false); });
   if (running) started();
   return {};
 }
@@ -103,6 +106,8 @@ void Manager::assemble() {
   }
   catalogue_->on_change = [this](const std::string& name, std::string_view action) {
     changes_.push_back(stream_advisory(settings_, clock_.wall_ns(), name, action));
+    Shard& shard = homes_.shard(homes_.of(name));
+    homes_.post(shard.home(), [&shard, name] { shard.waiters().wake(name); });
   };
   consumers_ = std::make_unique<ConsumerApi>(settings_, commits_, homes_, clock_);
   api_ = std::make_unique<Api>(settings_, *catalogue_, *consumers_, commits_, clock_);
@@ -169,6 +174,23 @@ void Manager::begin_stop() {
   if (transfers_) transfers_->stop();
   reader_.stop();
   if (followers_) followers_->stop();
+}
+
+void Manager::await_change(const std::string& name, SetupRef known, uint64_t seq, size_t number,
+                           StreamWaiters::Wake wake) {
+  Shard& shard = homes_.shard(homes_.of(name));
+  homes_.post(shard.home(),
+              [this, &shard, name, known = std::move(known), seq, number, wake = std::move(wake)] {
+                if (shard.host() == nullptr) return wake(true);
+                shard.waiters().add(name, number, wake);
+                if (Stream* const stream = shard.find(name)) stream->wake_waiters_later();
+                bool has_changed = catalogue_->find(name) != known;
+                if (!has_changed && known != nullptr) {
+                  const auto state = known->store->state(known->id);
+                  has_changed = state && state.value().committed_seq > seq;
+                }
+                if (has_changed) shard.waiters().wake(name);
+              });
 }
 
 void Manager::forget_streams() { catalogue_->forget(); }

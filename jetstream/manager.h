@@ -60,6 +60,12 @@ class Manager final : public StorageUser {
   // [any thread] Settings::account_limits() may say something else now.
   void take_limits();
 
+  // [any thread] Calls `wake` on the stream's reactor once it has committed a message after `seq`, or the catalogue has
+  // another setup than `known`, which may be null. The call may come without a cause. `number`: see StreamWaiters.
+  void await_change(const std::string& name, SetupRef known, uint64_t seq, size_t number,
+                    StreamWaiters::Wake wake);
+  DirectReader& reader() { return reader_; }
+
   // [any thread] For monitoring.
   const Settings& settings() const { return settings_; }
   const Catalogue& catalogue() const { return *catalogue_; }

@@ -184,6 +184,9 @@ void Shard::server_stops() {
   for (const auto& [name, stream] : streams_) stream->consumers().server_stops();
 }
 
-void Shard::closed() { host_ = nullptr; }
+void Shard::closed() {
+  host_ = nullptr;
+  waiters_.wake_all(true);
+}
 
 }  // namespace pipit::js

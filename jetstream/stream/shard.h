@@ -24,6 +24,7 @@
 #include "jetstream/stream/js_clock.h"
 #include "jetstream/stream/open_batches.h"
 #include "jetstream/stream/progress.h"
+#include "jetstream/stream/stream_waiters.h"
 
 namespace pipit::js {
 
@@ -45,6 +46,7 @@ class Shard final : public Guest {
   DirectReader& reader() { return reader_; }
   BatchRoom& batch_room() { return batch_room_; }
   ServerBatches& batches() { return batches_; }
+  StreamWaiters& waiters() { return waiters_; }
   size_t home() const { return home_; }  // its number
 
   // The stream begins to listen. False: a subject was refused; it has not begun.
@@ -135,6 +137,7 @@ class Shard final : public Guest {
   std::function<void()> tell_changes_;
   std::function<void(const std::string&)> rouse_;
   Wants wants_;
+  StreamWaiters waiters_;
 };
 
 }  // namespace pipit::js

@@ -265,7 +265,7 @@ void Stream::follow_up(const Publish& publish, store::Receipt& receipt) {
     shard_.changed();
   else
     shard_.write_out(*setup_->store);
-  if (consumers_.want_new())
+  if (consumers_.want_new() || has_waiters_)
     expect_messages(receipt.ticket);
   else if (consumers_.remember_messages())
     expect_messages(receipt.through);
@@ -386,6 +386,7 @@ void Stream::have_arrived(store::Ticket ticket) {
   expects_ = false;
   readable_ticket_ = std::max(readable_ticket_, ticket);
   consumers_.arrived();
+  if (std::exchange(has_waiters_, false)) shard_.waiters().wake(setup_->name());
   if (!consumers_.remember_messages()) return;
   const auto state = setup_->store->state(setup_->id);
   if (!state) return;

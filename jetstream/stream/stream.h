@@ -70,6 +70,11 @@ class Stream final : public Receiver, private Schedules::Sink {
   bool& delivers_soon() { return delivers_soon_; }
   // [Consumers] Somebody waits for messages: arrived() is told when there are new ones.
   void expect_messages();
+  // The StreamWaiters of this stream are woken when the next message is committed.
+  void wake_waiters_later() {
+    has_waiters_ = true;
+    expect_messages();
+  }
   // Messages that were taken and cannot be read yet, by the ticket to wait for; 0: none.
   store::Ticket under_way();
   store::Ticket readable() const { return readable_ticket_; }  // all up to there is
@@ -204,6 +209,7 @@ class Stream final : public Receiver, private Schedules::Sink {
   Consumers consumers_;
   bool delivers_soon_ = false;
   bool expects_ = false;  // that more messages are committed, for the consumers
+  bool has_waiters_ = false;
   std::vector<Ear> ears_;
   uint64_t pending_ = 0, pending_bytes_ = 0;
   // Publishes without a reply that could not be stored, of which only the log can tell.
