@@ -83,6 +83,8 @@ void Accounts::rebuild(Account& account, std::vector<std::string>& faults) {
   else if (!to.empty())
     say("trace destination", to, "it is no valid subject");
 
+  if (wanted->rooms != RoomOptions()) now->rooms = std::make_unique<RoomOptions>(wanted->rooms);
+
   // An import that does not change keeps its id, so no message of it is lost.
   std::vector<StreamRoute> streams;
   const StreamImports* const old = before == nullptr ? nullptr : before->streams.get();
@@ -137,7 +139,7 @@ void Accounts::rebuild(Account& account, std::vector<std::string>& faults) {
 
 void Accounts::replace(Account& account, std::unique_ptr<Borders> now) {
   if (now->mappings == nullptr && now->streams == nullptr && now->services.empty() &&
-      now->trace.destination.empty())
+      now->trace.destination.empty() && now->rooms == nullptr)
     now.reset();
   const Borders* const then = now.release();
   const Borders* const before = account.borders_.exchange(then, std::memory_order_acq_rel);

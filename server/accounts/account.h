@@ -22,12 +22,13 @@
 
 namespace pipit {
 
-// The mappings and imports of an account, and where its traces go. Immutable.
+// The mappings, imports and rooms of an account, and where its traces go. Immutable.
 struct Borders {
   std::unique_ptr<const Mappings> mappings;                   // null: none
   std::shared_ptr<const StreamImports> streams;               // null: none
   std::vector<std::shared_ptr<const ServiceRoute>> services;  // by id
   TraceOptions trace;
+  std::unique_ptr<const RoomOptions> rooms;  // null: none
 
   // Null: there is no such import any more.
   std::shared_ptr<const ServiceRoute> service(uint32_t id) const;
@@ -48,7 +49,7 @@ struct Account {
   std::atomic<uint64_t> slow_consumers{0};
   std::atomic<int64_t> leaf_links{0};  // connections to other servers
 
-  // Null: it maps, imports and traces nothing. [reader of the epoch] Valid until it is quiescent.
+  // Null: it has none of them. [reader of the epoch] Valid until it is quiescent.
   const Borders* borders() const { return borders_.load(std::memory_order_acquire); }
   // Null: none. For each publish of a client.
   const Mappings* mappings() const {
@@ -59,6 +60,11 @@ struct Account {
   const TraceOptions* trace() const {
     const Borders* const all = borders();
     return all == nullptr || all->trace.destination.empty() ? nullptr : &all->trace;
+  }
+  // Null: it has neither history, presence nor moderators. [reader of the epoch]
+  const RoomOptions* rooms() const {
+    const Borders* const all = borders();
+    return all == nullptr ? nullptr : all->rooms.get();
   }
   // [reader of the epoch] Whether requests to `subject` go to a service of another account: then the
   // server itself has no answer of its own there.

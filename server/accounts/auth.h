@@ -35,6 +35,11 @@ bool equal_constant_time(std::string_view a, std::string_view b);
 // Whole check; slow if is_hashed(). Compares in constant time.
 bool credentials_match(const Secret& secret, const Credentials& given);
 
+// What a login says about the header Pipit-User: User::sender_header and User::trust_sender_header.
+struct SenderSettings {
+  bool is_named = false, is_trusted = false;
+};
+
 // Whom credentials make a client, if they are right.
 struct Login {
   bool known = true;             // else nobody comes in by that name, or not this way
@@ -44,6 +49,8 @@ struct Login {
   std::string account;                          // empty: the global one
   std::shared_ptr<const PermissionSet> rights;  // null: he may do everything
   bool proxy_required = false;                  // see LoginGrant
+  std::string identity;                         // see user_identity.h
+  SenderSettings sender;
 };
 
 }  // namespace pipit

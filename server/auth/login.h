@@ -95,6 +95,10 @@ struct LoginGrant {
   // With `by_settings` and a bcrypt hash: the credentials that the client sent, because a reload may
   // change the hash of the same password.
   std::shared_ptr<const Credentials> given = nullptr;
+  std::string identity = {};  // see user_identity.h
+  // Unix time at which the client's token or JWT was issued. 0: it has none, or that does not say.
+  int64_t issued_ns = 0;
+  SenderSettings sender = {};
 };
 
 struct AuthResult {

@@ -9,6 +9,7 @@
 #include "protocol/quote.h"
 #include "server/accounts/certificate_names.h"
 #include "server/accounts/permission_sets.h"
+#include "server/accounts/user_identity.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/threads/callback_scope.h"
@@ -42,6 +43,8 @@ Result<void> LoginAnswer::accept(const User& user, int64_t expires_ns) const noe
   LoginGrant grant{user.name, user.account, state_->rights->get(user.permissions), expires_ns};
   grant.proxy_required = user.proxy_required;
   grant.rates = RateLimits::of(user);
+  grant.identity = identity_of(kProgramIssuer, user.name);
+  grant.sender = {user.sender_header, user.trust_sender_header};
   if (state_->decision.answer({AuthResult::Kind::accepted, std::move(grant)})) return {};
   return Error{Errc::closed, 0, kWhere, "nobody waits for this answer any more"};
 }

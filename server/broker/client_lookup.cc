@@ -55,7 +55,7 @@ void with_client(Broker& broker, uint64_t cid, std::function<std::string(Endpoin
 
 std::string user_json(const Broker& broker, const Endpoint& client) {
   const ConnectionSnapshot seen = client.snapshot(false);
-  const Endpoint::Identity own = client.identity();
+  const Endpoint::LoginInfo own = client.login_info();
   std::string text;
   proto::JsonWriter json(text);
   json.begin_object().field("user", seen.user).field("account", seen.account);

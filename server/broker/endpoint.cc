@@ -475,8 +475,8 @@ void Endpoint::say(LogLevel level, std::string_view what) const {
   broker_.log.line(level, line);
 }
 
-Endpoint::Identity Endpoint::identity() const {
-  Identity own{{}, access_ == nullptr ? nullptr : &access_->rights(), 0};
+Endpoint::LoginInfo Endpoint::login_info() const {
+  LoginInfo own{{}, access_ == nullptr ? nullptr : &access_->rights(), 0};
   if (details_ == nullptr) return own;
   if (details_->proof != nullptr) own.user_name = details_->proof->user_name();
   if (details_->expires_ns != 0) own.expires_ns = details_->expires_ns - reactor_.now_ns();

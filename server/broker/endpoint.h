@@ -218,12 +218,18 @@ class Endpoint {
     return {traffic_, pending_bytes(), subscriptions_.size(), rtt_ns_, start_ns_};
   }
   // For the client itself.
-  struct Identity {
+  struct LoginInfo {
     std::string_view user_name;   // beside the key that it has logged in by; empty: none
     const PermissionSet* rights;  // null: it may do everything
     int64_t expires_ns;           // from now on; 0: never
   };
-  Identity identity() const;
+  LoginInfo login_info() const;
+  // Of its last login: see user_identity.h. A reload may change it for a client that is no_auth_user.
+  std::string_view identity() const {
+    return details_ == nullptr ? std::string_view() : std::string_view(details_->identity);
+  }
+  // See LoginGrant::issued_ns.
+  int64_t token_issued_ns() const { return details_ == nullptr ? 0 : details_->issued_ns; }
 
   // A publish that is refused for its names; refusal() has the text of the -ERR. nats-server routes
   // gateway replies and its Raft groups under these. Whoever answers to a reply publishes with rights
@@ -360,14 +366,17 @@ class Endpoint {
 
   struct Details {  // as the client gave them, for monitoring
     std::string name, lang, version, user;
+    std::string identity;                 // LoginGrant::identity
     std::unique_ptr<PeerInfo> peer_info;  // null: all of it is empty
     std::shared_ptr<const LoginProof> proof;
     std::shared_ptr<const Credentials> given;  // LoginGrant::given
     std::unique_ptr<AccountLimits> limits;     // its own, by its login; null: it has none
     int64_t expires_ns = 0;  // when its login ends, by the reactor's clock; 0: never
     int64_t dropped_ns = 0;  // the latest count_dropped(), by the same clock
+    int64_t issued_ns = 0;   // LoginGrant::issued_ns
     PendingPeak pending_peak;
     uint32_t full_links = 0;  // that it waits for
+    SenderSettings sender;    // LoginGrant::sender
     bool tls_first = false;
     bool token = false;  // it showed one
   };

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "server/accounts/account.h"
+#include "server/accounts/user_identity.h"
 
 namespace pipit {
 namespace {
@@ -48,6 +49,11 @@ std::vector<User> as_users(const std::vector<LeafUser>& leaf_users) {
                      .max_msgs_per_second = std::max<int64_t>(one.max_msgs_per_second, 0),
                      .max_bytes_per_second = std::max<int64_t>(one.max_bytes_per_second, 0)});
   return users;
+}
+
+std::string identity_of_user(const Options& options, WayIn way, const User& user) {
+  if (user.name == kGlobalUser) return {};
+  return identity_of(has_leaf_users(options, way) ? kLeafIssuer : "", login_name(user));
 }
 
 std::vector<WayIn> mapped_ways(const Options& options, bool of_leaf_users) {
@@ -112,6 +118,7 @@ Login Settings::login(WayIn way, const Credentials& given) const {
                   !(in_process && options.authorization.proxy_required);
     login.secret = Secret{rules.user, rules.password, rules.token};
     login.proxy_required = options.authorization.proxy_required;
+    if (rules.token.empty()) login.identity = identity_of({}, rules.user);
     return login;
   }
   const std::string_view default_user = no_auth_user(way);
@@ -137,6 +144,8 @@ Login Settings::login(WayIn way, const Credentials& given) const {
   if (login.user != kGlobalUser) login.account = user->account;
   login.rights = rights_of(*user);
   login.proxy_required = user->proxy_required;
+  login.identity = identity_of_user(options, way, *user);
+  login.sender = {user->sender_header, user->trust_sender_header};
   return login;
 }
 
@@ -157,6 +166,8 @@ Login Settings::login(WayIn way, const Credentials& given, std::string_view cert
   login.account = user->account;
   login.rights = rights_of(*user);
   login.proxy_required = user->proxy_required;
+  login.identity = identity_of_user(options, way, *user);
+  login.sender = {user->sender_header, user->trust_sender_header};
   return login;
 }
 

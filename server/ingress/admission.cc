@@ -276,6 +276,9 @@ void Admission::apply_grant(const LoginRequest& request, LoginGrant grant) {
   by_settings_ = grant.by_settings;
   auto& details = client_.details();
   details.user = std::move(grant.user);
+  details.identity = std::move(grant.identity);
+  details.issued_ns = grant.issued_ns;
+  details.sender = grant.sender;
   details.proof = std::move(grant.proof);
   details.given = std::move(grant.given);
   client_.set_own_limits(grant.limits);
@@ -569,6 +572,8 @@ void Admission::check_login_again(const Settings& before) {
     return client_.reject(CloseReason::client_closed, {});
   if (login.secret && !secret_still_matches(*login.secret, former.secret)) return turn_away();
   if (!login.user.empty()) details.user = login.user;
+  details.identity = std::move(login.identity);
+  details.sender = login.sender;
   apply_rights(std::move(login.rights));
   if (!client_.closing_) client_.on_limits_changed();
 }

@@ -7,6 +7,7 @@
 
 #include "protocol/quote.h"
 #include "server/accounts/account.h"
+#include "server/accounts/user_identity.h"
 #include "server/auth/jwt/user_terms.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
@@ -100,6 +101,7 @@ Result<LoginGrant> CalloutAuthenticator::weigh(const Case& waiting,
   grant.user = !user.claims.name.empty()                ? user.claims.name
                : !waiting.request->shown_user().empty() ? waiting.request->shown_user()
                                                         : user.claims.subject;
+  grant.identity = identity_of(kCalloutIssuer, user.claims.name);
   grant.account = account;
   grant.rights = broker_.permission_sets->get(permissions);
   return grant;

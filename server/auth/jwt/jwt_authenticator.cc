@@ -8,6 +8,7 @@
 
 #include "pipit/options.h"
 #include "protocol/quote.h"
+#include "server/accounts/user_identity.h"
 #include "server/auth/jwt/claim_accounts.h"
 #include "server/auth/jwt/nkey_authenticator.h"
 #include "server/auth/jwt/user_terms.h"
@@ -199,6 +200,7 @@ std::string JwtAuthenticator::admit(const AccountRef& account, jwt::UserClaims u
     Callout::keep_out(*permissions, !left_to_service(*account, user.claims.subject));
   }
   grant.user = user.claims.subject;
+  grant.identity = identity_of({}, user.claims.subject);
   grant.account = account->claims.subject;
   if (permissions) grant.rights = sets_.get(*permissions);
   grant.proof = std::make_shared<JwtProof>(*claims_of(broker_), account, user, grant.expires_ns);
@@ -227,6 +229,7 @@ void JwtAuthenticator::weigh(const AccountRef& asker, const Callout::Answer& ans
                    return decision.deny("auth callout: " + fault);
                  // The service cannot waive what the client's own JWT says.
                  grant.proxy_required |= by_proxy;
+                 grant.identity = identity_of(kCalloutIssuer, user.claims.name);
                  if (!user.claims.name.empty())
                    grant.user = user.claims.name;
                  else if (!request->shown_user().empty())

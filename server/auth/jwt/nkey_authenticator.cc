@@ -29,6 +29,8 @@ bool NkeyAuthenticator::authenticate(const Settings& now,
   }
   LoginGrant grant{std::move(login.user), std::move(login.account), std::move(login.rights)};
   grant.by_settings = true;
+  grant.identity = std::move(login.identity);
+  grant.sender = login.sender;
   grant.proxy_required = login.proxy_required;
   if (!login.key) {
     decision.accept(std::move(grant));

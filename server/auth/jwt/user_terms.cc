@@ -30,6 +30,7 @@ std::string apply_user_terms(const UserClaims& user, const LoginRequest& request
   const int64_t now = unix_seconds();
   const std::optional<int64_t> until = allowed_until(terms, now);
   if (!until || !holds_at(user.claims, now)) return "the user may not connect at this time";
+  grant.issued_ns = end_ns(user.claims.issued_at);
   grant.limits = terms.limits();
   grant.proxy_required = terms.proxy_required;
   grant.expires_ns = earlier_end(end_ns(user.claims.expires), end_ns(*until));

@@ -8,6 +8,7 @@
 
 #include "protocol/quote.h"
 #include "protocol/sha256.h"
+#include "server/accounts/user_identity.h"
 #include "server/auth/authenticators.h"
 #include "server/broker/broker.h"
 #include "server/tokens/openid/claim_template.h"
@@ -223,6 +224,10 @@ AuthResult OpenIdAuthenticator::weigh(const Login& login, const openid::OpenIdTo
     warn_once("the token of " + proto::quoted(user.value()) + ": " + what);
   verdict.grant.user = std::move(user).value();
   verdict.grant.account = std::move(account).value();
+  if (const std::vector<std::string> subject = claims.values("sub"); subject.size() == 1)
+    verdict.grant.identity = identity_of(provider.issuer, subject.front());
+  verdict.grant.issued_ns = openid::issued_at_ns(claims);
+  verdict.grant.sender.is_named = provider.sender_header;
   if (!(permissions.value() == Permissions()))
     verdict.grant.rights = std::make_shared<const PermissionSet>(permissions.value());
   verdict.grant.expires_ns = openid::end_of_login_ns(claims, provider);

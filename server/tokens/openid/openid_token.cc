@@ -41,6 +41,12 @@ bool is_for(const OpenIdProvider& provider, const std::vector<std::string>& audi
 
 double seconds(int64_t ns) { return static_cast<double>(ns) / static_cast<double>(kNsPerSecond); }
 
+int64_t unix_ns_of(double unix_s) {
+  constexpr double kLastSecond = 9e9;  // the year 2255
+  return static_cast<int64_t>(std::clamp(unix_s, 0.0, kLastSecond) *
+                              static_cast<double>(kNsPerSecond));
+}
+
 }  // namespace
 
 bool looks_like_token(std::string_view text) {
@@ -105,10 +111,11 @@ std::string fault_of_claims(const TokenClaims& claims, const OpenIdProvider& pro
 }
 
 int64_t end_of_login_ns(const TokenClaims& claims, const OpenIdProvider& provider) {
-  constexpr double kLastSecond = 9e9;  // the year 2255
-  const double end = claims.time("exp").value_or(0) + seconds(provider.leeway_ns);
-  return static_cast<int64_t>(std::clamp(end, 0.0, kLastSecond) *
-                              static_cast<double>(kNsPerSecond));
+  return unix_ns_of(claims.time("exp").value_or(0) + seconds(provider.leeway_ns));
+}
+
+int64_t issued_at_ns(const TokenClaims& claims) {
+  return unix_ns_of(claims.time("iat").value_or(0));
 }
 
 }  // namespace pipit::openid

@@ -41,5 +41,7 @@ std::string fault_of_claims(const TokenClaims& claims, const OpenIdProvider& pro
 
 // Unix time at which the login ends that such a token allows.
 int64_t end_of_login_ns(const TokenClaims& claims, const OpenIdProvider& provider);
+// Unix time of the claim "iat"; 0: there is none.
+int64_t issued_at_ns(const TokenClaims& claims);
 
 }  // namespace pipit::openid
