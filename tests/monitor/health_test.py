@@ -543,9 +543,10 @@ def await_unread_beside(server, client):
     add_consumer(client)
     publish(client)
     await_reason(server, "unread", "attention")
-    told = [(each["kind"], each["stream"]) for each in server.json("/overviewz")["reasons"]]
+    told = server.json("/overviewz")["reasons"]
     api(client, "STREAM.DELETE.S")
-    return [each for each in told if not each[0].startswith("disk_full_")]
+    # A forecast depends on the other programs of the machine, and need not name a stream.
+    return [(each["kind"], each.get("stream")) for each in told if not each["kind"].startswith("disk_full_")]
 
 
 def a_lost_link():
