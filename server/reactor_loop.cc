@@ -7,6 +7,7 @@
 #include "server/broker/broker.h"
 #include "server/client/inproc_clients.h"
 #include "server/leaf/inbound_leaf_link.h"
+#include "server/monitor/health.h"
 #include "server/mqtt/mqtt.h"
 #include "server/nats/connection.h"
 #include "transport/platform/socket.h"
@@ -44,6 +45,7 @@ void ReactorLoop::serve_protocols(const ReactorLoop& first, LeafDirectory& leave
   if (mqtt != nullptr) mqtt::serve(ingress_, *mqtt);
   if (!PIPIT_WEBSOCKET) return;
   http_shared_ = http_api::make_shared_state(first.http_shared_);
+  http_shared_.is_healthy = &is_healthy;
   ingress_.serve(Protocol::http, [this](Reactor& reactor, Accepted accepted) -> RemoteEndpoint& {
     return http_api::accept(reactor, std::move(accepted), ingress_, http_shared_);
   });
@@ -104,6 +106,8 @@ void ReactorLoop::stop(std::function<void()> ended) {
 
 void ReactorLoop::abandon() {
   stopping_ = ended_ = true;
+  if (http_shared_.file_reads != nullptr)
+    http_shared_.file_reads->stop();  // its tasks use the mailbox
   thread_.leave();
   reactor_.mailbox().close();
 }

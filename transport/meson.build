@@ -12,7 +12,7 @@ if get_option('websocket')
   ws_lane_lib = static_library('pipit_ws_lane', 'ws_lane.cc', kwargs: for_speed)
 endif
 transport_sources = files(ws_files) + files(
-  'handover_stream.cc', 'http/body.cc', 'http/head.cc', 'http/response_parser.cc', 'http/response_writer.cc',
+  'handover_stream.cc', 'http/body.cc', 'http/gzip.cc', 'http/head.cc', 'http/response_parser.cc', 'http/response_writer.cc',
   'loop.cc', 'memory_stream.cc', 'proxy_header.cc',
   'proxy_stream.cc', 'sha1.cc', 'slab.cc', 'start_thread.cc', 'tcp_listener.cc', 'tcp_stream.cc', 'timer_heap.cc',
   'tls_handshakes.cc', 'tls_names.cc', 'tls_pem.cc', 'tls_stream.cc', 'worker_pool.cc',

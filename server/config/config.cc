@@ -32,6 +32,7 @@
 #include "server/config/left_out.h"
 #include "server/https/host_port.h"
 #include "server/threads/mailbox.h"
+#include "transport/platform/file.h"
 #include "transport/ws_handshake.h"
 
 namespace pipit {
@@ -442,6 +443,9 @@ void validate(const Options& options, ConfigFaults& faults) {
       fault(at(options.websocket.allowed_origins), text);
   for (const auto& [name, value] : options.websocket.headers)
     if (const std::string text = fault_of_header(name, value); !text.empty()) fault(nullptr, text);
+  if (const std::string& folder = options.websocket.files;
+      !folder.empty() && net::PublicFile(folder, "").kind() != net::PublicFile::Kind::folder)
+    fault(at(folder), "websocket: files: there is no folder " + proto::quoted(folder));
   validate_tls(options, faults);
   validate_jetstream(options, faults);
   validate_domains(options, faults);

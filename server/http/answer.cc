@@ -72,17 +72,37 @@ void write_content(proto::JsonWriter& json, std::string& out, std::string_view b
   out += "\n\n";
 }
 
-std::string_view close_header(bool close) { return close ? "Connection: close\r\n" : ""; }
+std::string common_headers(bool close) {
+  return net::date_header() + (close ? "Connection: close\r\n" : "");
+}
+
+// The status by which a stream has refused a message in this acknowledgement; 200: it has not, or this is another reply.
+int status_of_acknowledgement(std::string_view body) {
+  constexpr std::string_view kError = R"({"error":{"code":)";
+  if (!body.starts_with(kError) || !body.ends_with(R"(,"seq":0})") ||
+      body.find(R"(},"stream":")") == body.npos)
+    return 200;
+  int status = 0;
+  std::from_chars(body.data() + kError.size(), body.data() + body.size(), status);
+  return status >= 400 ? status : 500;
+}
 
 std::string with_body(int status, std::string headers, bool close, std::string_view type,
                       std::string_view body) {
-  headers.append(close_header(close)).append("X-Content-Type-Options: nosniff\r\n");
-  std::string response = net::response_head(status, headers, type, body.size());
-  response.append(body);
-  return response;
+  return answer_head(status, std::move(headers), close, type, body.size()).append(body);
 }
 
 }  // namespace
+
+std::string answer_head(int status, std::string extra, bool close, std::string_view type,
+                        uint64_t size) {
+  extra.append(common_headers(close)).append("X-Content-Type-Options: nosniff\r\n");
+  return net::response_head(status, extra, type, size);
+}
+
+std::string_view without_body(std::string_view answer) {
+  return answer.empty() ? answer : answer.substr(0, answer.find("\r\n\r\n") + 4);
+}
 
 int status_of_error(std::string_view error) {
   namespace err = proto::err;
@@ -118,7 +138,8 @@ std::string preflight_answer(const net::HttpHead& head, bool close) {
 
 std::string text_answer(int status, std::string_view text, std::string_view extra, bool close) {
   std::string headers(extra);
-  if (status == 204) return net::status_line(status) + headers.append(close_header(close)) + "\r\n";
+  if (status == 204 || status == 304)
+    return net::status_line(status) + headers.append(common_headers(close)) + "\r\n";
   // A challenge for Basic would open the browser's own dialog in the midst of a page.
   if (status == 401) headers += "WWW-Authenticate: Bearer\r\n";
   return with_body(status, std::move(headers), close, net::kPlainTextType,
@@ -135,6 +156,12 @@ std::string token_answer(std::string_view token, int64_t life_s, std::string_vie
       .end_object();
   return with_body(200, std::string(extra) + "Cache-Control: no-store\r\n", close,
                    "application/json", body);
+}
+
+std::string health_answer(bool healthy, std::string_view extra, bool close) {
+  return with_body(healthy ? 200 : 503, std::string(extra) + "Cache-Control: no-store\r\n", close,
+                   "application/json",
+                   healthy ? R"({"status":"ok"})" : R"({"status":"unavailable"})");
 }
 
 std::string reply_answer(const proto::ServerText& reply, std::string_view extra, bool close) {
@@ -155,12 +182,16 @@ std::string reply_answer(const proto::ServerText& reply, std::string_view extra,
   if (!extra.empty() && !names.empty())
     more.append("Access-Control-Expose-Headers: ").append(names).append("\r\n");
   if (status != 200) more.append("Nats-Status: ").append(std::to_string(status)).append("\r\n");
-  return with_body(200, std::move(more), close, "application/octet-stream", reply.body());
+  // A stream whose disk is too slow for its publishers answers with this status.
+  if (status == 429 && reply.body().empty())
+    return text_answer(429, "too many requests: try again later", more, close);
+  return with_body(status_of_acknowledgement(reply.body()), std::move(more), close,
+                   "application/octet-stream", reply.body());
 }
 
 std::string events_head(std::string_view extra) {
   // nginx passes on events at once where the last line says so.
-  return net::status_line(200).append(extra) +
+  return net::status_line(200).append(extra) + net::date_header() +
          "Connection: close\r\nContent-Type: text/event-stream\r\nCache-Control: no-cache, "
          "no-transform\r\n"
          "X-Accel-Buffering: no\r\n\r\n";

@@ -1,8 +1,9 @@
-// HTTP for clients that do not speak NATS, on the port for WebSockets: `http_api: true`.
+// HTTP for clients that do not speak NATS, on the port for WebSockets: `http_api`, `files` and `healthz`.
 #pragma once
 #include <memory>
 
 #include "server/ingress/ingress.h"
+#include "transport/worker_pool.h"
 
 namespace pipit::http_api {
 
@@ -16,6 +17,8 @@ struct Shared {
   std::shared_ptr<LoginTokens> tokens;  // the same for all reactors of a server
   std::shared_ptr<EventTexts> texts;
   std::shared_ptr<LingeringClose> lingering_close;
+  std::shared_ptr<net::WorkerPool> file_reads;  // stop it before the reactor is destroyed
+  bool (*is_healthy)(const Broker&) = nullptr;  // for /healthz
   std::shared_ptr<StreamPolls> polls;
 };
 

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "pipit_config.h"
 #include "protocol/base64.h"
 #include "protocol/go_duration.h"
 #include "protocol/headers.h"
@@ -31,11 +32,18 @@ constexpr std::pair<std::string_view, SlowConsumer> kSlowConsumers[] = {
     {"drop_oldest", SlowConsumer::drop_oldest},
     {"keep_newest", SlowConsumer::keep_newest}};
 
-// In a path '+' stands for itself.
-std::optional<std::string> decode_path(std::string_view path) {
-  std::string text;
-  for (const char c : path) text.append(c == '+' ? "%2B" : std::string_view(&c, 1));
-  return net::percent_decode(text);
+// Null: the API has no such path.
+const Route* route_of(std::string_view path) {
+  const auto* const route =
+      std::ranges::find(kRoutes, path.substr(0, path.find('/', 1)), &Route::name);
+  return route == std::end(kRoutes) ? nullptr : route;
+}
+
+Refusal read_encoding(const net::HttpHead& head, Request& request) {
+  const std::string encoding = net::lowered(head.field("Content-Encoding").value_or("identity"));
+  request.gzip = PIPIT_DEFLATE && (encoding == "gzip" || encoding == "x-gzip");
+  if (request.gzip || encoding == "identity") return {};
+  return {415, "this server cannot decode the Content-Encoding " + proto::quoted(encoding)};
 }
 
 std::string subject_fault(const std::string& subject, Request::Kind kind) {
@@ -132,12 +140,18 @@ std::string stream_fault(const Request& request) {
 
 }  // namespace
 
+std::optional<std::string> decode_path(std::string_view path) {
+  std::string text;
+  for (const char c : path) text.append(c == '+' ? "%2B" : std::string_view(&c, 1));
+  return net::percent_decode(text);
+}
+
+bool is_api_path(std::string_view path) { return route_of(path) != nullptr; }
+
 Refusal read_request(const net::HttpHead& head, Request& request) {
   const std::string_view path = head.path();
-  const std::string_view first = path.substr(0, path.find('/', 1));
-  const auto* const route =
-      std::ranges::find_if(kRoutes, [first](const Route& each) { return each.name == first; });
-  if (route == std::end(kRoutes))
+  const Route* const route = route_of(path);
+  if (route == nullptr)
     return {404,
             "there are POST /pub/SUBJECT, POST /req/SUBJECT, GET /sub/SUBJECT and POST /token"};
   if (head.method != route->method)
@@ -146,8 +160,8 @@ Refusal read_request(const net::HttpHead& head, Request& request) {
   request.kind = route->kind;
   request.timeout_ns = kDefaultTimeoutNs;
   if (request.kind == Request::Kind::token) return read_query(head, request);
-  if (path.size() > first.size() + 1) {
-    const std::optional<std::string> subject = decode_path(path.substr(first.size() + 1));
+  if (path.size() > route->name.size() + 1) {
+    const std::optional<std::string> subject = decode_path(path.substr(route->name.size() + 1));
     if (!subject) return {400, "the path has a '%' without two hexadecimal digits"};
     request.subjects.push_back(*subject);
   }
@@ -161,7 +175,7 @@ Refusal read_request(const net::HttpHead& head, Request& request) {
     if (std::string fault = subject_fault(subject, request.kind); !fault.empty())
       return {400, std::move(fault)};
   request.headers = header_block(head);
-  return {};
+  return read_encoding(head, request);
 }
 
 Credentials credentials_of(const net::HttpHead& head) {

@@ -38,7 +38,12 @@ struct Request {
   std::string last_id;            // of the last event that a reader of the stream has seen
   std::string headers;            // as a block of NATS; empty: none
   int64_t timeout_ns = 0;         // of a request
+  bool gzip = false;              // the body has to be inflated
 };
+
+// Decodes the percent signs of a path, in which '+' stands for itself. Nothing: it is malformed.
+std::optional<std::string> decode_path(std::string_view path);
+bool is_api_path(std::string_view path);
 
 // Fills in `request`.
 Refusal read_request(const net::HttpHead& head, Request& request);

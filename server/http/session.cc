@@ -28,6 +28,8 @@ constexpr size_t kMaxAhead =
     net::kMaxHttpHead;  // bytes that are read before the request before them is answered
 constexpr size_t kMaxSkipped =
     64 * 1024;  // of a body that nobody wants; beyond it the connection is closed
+constexpr size_t kFileThreads =
+    2;  // of each reactor, so that one slow read does not stop all downloads
 constexpr size_t kBatch = 64 * 1024;  // of events, for one call into the kernel
 // The credentials are given to Admission::expect_login(), because a token may be longer than max_control_line.
 constexpr std::string_view kConnect =
@@ -77,7 +79,10 @@ RemoteEndpoint& accept(Reactor& reactor, Accepted accepted, Ingress& ingress,
 
 Shared make_shared_state(const Shared& other) {
   return {other.tokens != nullptr ? other.tokens : std::make_shared<LoginTokens>(),
-          std::make_shared<EventTexts>(), std::make_shared<LingeringClose>(),
+          std::make_shared<EventTexts>(),
+          std::make_shared<LingeringClose>(),
+          std::make_shared<net::WorkerPool>(kFileThreads),
+          nullptr,
           std::make_shared<StreamPolls>()};
 }
 
@@ -98,6 +103,7 @@ Session::Session(Reactor& reactor, Ingress& ingress, Shared shared, Accepted& ac
       in_(accepted.request->request) {}
 
 Session::~Session() {
+  drop_download();
   leave_polls();
   reactor_.timers().cancel(work_timer_);
   reactor_.timers().cancel(deadline_);
@@ -123,7 +129,7 @@ void Session::on_work_timer() {
   if (step_ == Step::skip_body) take_body();
   if (step_ == Step::head) read_head();
   if (up_ == nullptr) return;
-  send();
+  if (send()) read_piece();
   if (step_ == Step::upgrade && out_.empty() && !starved_) return upgrade();
   if (step_ == Step::over && out_.empty()) return end();
   watch_input();
@@ -144,6 +150,8 @@ void Session::on_deadline() {
       return refuse(504, "no reply in time");
     case Step::events:
       return keep_awake();
+    case Step::file:
+      return check_download();
     case Step::paced:
       carry_out();
       return watch_input();
@@ -214,8 +222,8 @@ void Session::on_end(int sys_errno, uint16_t code, std::string_view why) {
   below_ended_ = true;
   if (up_ == nullptr) return;
   // It may have ended only its own side, and wait for the answer.
-  if (sys_errno == 0 && waits() && step_ != Step::body && step_ != Step::collect &&
-      request_.kind != Kind::subscribe) {
+  if (sys_errno == 0 && (waits() || step_ == Step::file) && step_ != Step::body &&
+      step_ != Step::collect && request_.kind != Kind::subscribe) {
     keeps_alive_ = false;
     return;
   }
@@ -232,6 +240,7 @@ void Session::read_head() {
       return;
     }
     began_head_ = false;
+    head_only_ = head.method == "HEAD";
     if (parsed != net::HttpParse::done) {
       keeps_alive_ = false;
       in_.clear();
@@ -244,6 +253,11 @@ void Session::read_head() {
       return plan_work();
     }
     const Refusal refusal = judge(head);
+    if (refusal.status == 0 && is_public(head)) {
+      serve_public(head);
+      in_.erase(0, size);
+      return;
+    }
     const bool asks_first = head.method == "OPTIONS" && refusal.status == 0;
     const std::string preflight =
         asks_first ? preflight_answer(head, !keeps_alive_) : std::string();
@@ -282,16 +296,16 @@ Refusal Session::judge(const net::HttpHead& head) {
   error_.clear();
   cors_.clear();
   body_ = net::BodyDecoder(head);
-  keeps_alive_ =
-      head.version == "HTTP/1.1" && !head.has_token("Connection", "close") && head.method != "HEAD";
+  keeps_alive_ = head.version == "HTTP/1.1" && !head.has_token("Connection", "close");
   expects_continue_ = head.has_token("Expect", "100-continue");
   if (!body_.fault().empty()) {
     keeps_alive_ = false;
     return {400, std::string(body_.fault())};
   }
-  if (const std::optional<std::string> fault = fault_of_page(head, rules_))
-    return {403, "origin not allowed: " + *fault};
-  cors_ = cors_headers(head);
+  const std::optional<std::string> fault = fault_of_page(head, rules_);
+  if (!fault) cors_ = cors_headers(head);
+  if (is_public(head)) return {};
+  if (fault) return {403, "origin not allowed: " + *fault};
   if (head.method == "OPTIONS") return {};
   if (Refusal refusal = read_request(head, request_); refusal.status != 0) return refusal;
   if (is_too_large(body_.left())) return {413, size_fault()};
@@ -348,7 +362,7 @@ void Session::carry_out() {
   body_read_ = 0;
   body_begun_ns_ = reactor_.now_ns();
   set_deadline(kHeadNs);
-  if (body_.chunked())
+  if (body_.chunked() || request_.gzip)
     step_ = Step::collect;
   else
     begin_publish(body_.left());
@@ -394,7 +408,7 @@ void Session::resume_reading() {
 
 size_t Session::write(std::span<const iovec> parts) {
   size_t taken = 0;
-  if (!out_.empty() && !send()) {
+  if (step_ != Step::file && !out_.empty() && !send()) {
     starved_ = true;
     return 0;
   }
@@ -411,13 +425,13 @@ size_t Session::write(std::span<const iovec> parts) {
     std::string_view bytes(static_cast<const char*>(part.iov_base), part.iov_len);
     while (!bytes.empty()) {
       on_event(from_server_.next(bytes));
-      if (out_.size() < kBatch || send()) continue;
+      if (out_.size() < kBatch || step_ == Step::file || send()) continue;
       starved_ = true;
       return taken + part.iov_len - bytes.size();
     }
     taken += part.iov_len;
   }
-  if (send()) ask_stream();
+  if (step_ != Step::file && send()) ask_stream();
   return taken;
 }
 
@@ -438,6 +452,7 @@ bool Session::send() {
 void Session::on_writable() {
   if (!send() || up_ == nullptr) return;
   if (step_ == Step::over || step_ == Step::upgrade) plan_work();
+  read_piece();
   ask_stream();
   if (std::exchange(starved_, false)) up_->on_writable();
 }
@@ -490,7 +505,7 @@ void Session::on_pong() {
 }
 
 void Session::answer(std::string_view text) {
-  out_.append(text);
+  out_.append(head_only_ ? without_body(text) : text);
   if (client_->admission().leave_client()) forwarded_.reset();
   step_ = !keeps_alive_ ? Step::over : body_.complete() ? Step::head : Step::skip_body;
   set_deadline(keeps_alive_ ? kIdleNs : kHeadNs);
@@ -531,6 +546,7 @@ void Session::close(uint16_t code, std::string_view why) {
   reactor_.timers().cancel(retry_timer_);
   leave_polls();
   release_token();
+  drop_download();
   if (below_ == nullptr) return;
   const std::string_view reason = error_.empty() ? why : std::string_view(error_);
   if (waits())

@@ -76,9 +76,10 @@ class Session final : public net::ByteStream,
     ready,      // logged in
     paced,      // until the limits of its rate allow the request
     body,       // passes to the Connection
-    collect,    // of a body in chunks, until its length is known
+    collect,    // of a body in chunks or gzip, until its length is known
     answer,     // the server's
     events,     // until the client goes
+    file,       // until its last piece is sent
     skip_body,  // of a request that was refused
     upgrade,    // to a WebSocket, when out_ is sent
     over,       // the connection ends when out_ is sent
@@ -134,6 +135,17 @@ class Session final : public net::ByteStream,
   size_t write_below(std::string_view bytes);
   void end(int sys_errno = 0);
 
+  // session_files.cc
+  struct Download;
+  // True if the request is none of the API.
+  bool is_public(const net::HttpHead& head) const;
+  void serve_public(const net::HttpHead& head);
+  // Has the next piece of the file read, if a file is being sent and out_ is empty.
+  void read_piece();
+  void on_piece(std::optional<std::string> piece);
+  void check_download();
+  void drop_download();
+
   // session_events.cc
   void subscribe();
   void begin_events();
@@ -167,6 +179,7 @@ class Session final : public net::ByteStream,
   MemberTimer<Session> work_timer_, deadline_, retry_timer_;
   std::unique_ptr<StreamFeed> feed_;  // of an event stream that reads from a stream
   std::optional<StreamPolls::Seat> seat_;
+  std::shared_ptr<Download> download_;  // during Step::file
   proto::ServerText from_server_;
   std::string in_;     // bytes read from the HTTP connection, and not processed
   std::string out_;    // for the HTTP client
@@ -198,6 +211,7 @@ class Session final : public net::ByteStream,
   bool reads_body_ = false;    // on_alloc() gave room of the Connection
   bool keeps_alive_ = false;
   bool expects_continue_ = false;
+  bool head_only_ = false;   // the method is HEAD
   bool starved_ = false;     // the Connection waits for on_writable()
   bool began_head_ = false;  // a part of the next request has come
   bool quiet_ = false;       // no event was sent since the last look

@@ -10,6 +10,7 @@
 #include "server/crypto/identity.h"
 #include "server/http/session.h"
 #include "transport/free_text.h"
+#include "transport/http/gzip.h"
 
 namespace pipit::http_api {
 namespace {
@@ -90,6 +91,14 @@ void Session::judge_collected() {
     return body_.fault().empty() ? refuse(413, size_fault()) : refuse(400, body_.fault());
   }
   if (!body_.complete()) return client_->count_buffers();
+  if (request_.gzip) {
+    Result<std::string> plain = net::gunzip(std::exchange(collected_, {}),
+                                            to_size(max_payload()) - request_.headers.size());
+    if (!plain)
+      return plain.error().code == Errc::exhausted ? refuse(413, size_fault())
+                                                   : refuse(400, plain.error().text);
+    collected_ = std::move(plain.value());
+  }
   client_->admission().book_bytes(collected_.size());
   begin_publish(collected_.size());
   tell(std::exchange(collected_, {}));

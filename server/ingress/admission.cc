@@ -147,7 +147,12 @@ bool Admission::lacks_name() const {
   return client_.way_ == kPageClient && unnamed_ && settings().login_required(kPageClient);
 }
 
+void Admission::suspend_login_timeout() {
+  if (awaits_login_) reactor().timers().cancel(*this);
+}
+
 void Admission::expect_login(Credentials credentials, PeerInfo::Headers headers) {
+  if (awaits_login_ && !armed()) await_login();
   limits().presented = std::make_unique<Credentials>(std::move(credentials));
   client_.drop_subscriptions();
   client_.accepted_ = false;

@@ -78,6 +78,8 @@ class Admission final : private net::Timer {
   // ---- For a connection that carries HTTP requests, which a proxy may share among its clients.
   // The next CONNECT logs in with these, whatever it says itself.
   void expect_login(Credentials credentials, PeerInfo::Headers headers);
+  // A request needs no login. Until the next expect_login(), the deadlines of HTTP alone end the connection.
+  void suspend_login_timeout();
   // A request has another X-Forwarded-For. True: the client's address has changed, so it has to log in again.
   bool change_client(const net::WsUpgrade& request);
   // After an answer, the connection of a trusted proxy counts for no address. False: it is no such connection.

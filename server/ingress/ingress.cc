@@ -60,13 +60,14 @@ std::unique_ptr<net::ByteStream> Ingress::add_websocket(const Settings& now,
       std::move(on_open));
 }
 
-// A reload changes none of them.
+// A reload changes only whether HTTP requests are accepted.
 const net::WsHandshakeRules& Ingress::websocket_rules(const Options& options, WayIn way,
                                                       bool proxied) {
   const auto [found, is_new] = ws_rules_.try_emplace({way.listener, proxied});
   net::WsHandshakeRules& rules = found->second;
-  if (!is_new) return rules;
   const WebsocketOptions& websocket = options.websocket;
+  rules.http_api = websocket.http_api || websocket.healthz || !websocket.files.empty();
+  if (!is_new) return rules;
   rules.same_origin = websocket.same_origin;
   rules.tls = tls_of(options, way).enabled();
   rules.compression = websocket.compression;
@@ -74,7 +75,6 @@ const net::WsHandshakeRules& Ingress::websocket_rules(const Options& options, Wa
   rules.proxied = proxied;
   rules.mqtt = passes_websockets(options, Protocol::mqtt);
   rules.leafnodes = passes_websockets(options, Protocol::leaf);
-  rules.http_api = websocket.http_api;
   rules.kept_headers = options.login_headers;
   if (websocket.reads_cookies()) rules.kept_headers.emplace_back("Cookie");
   for (const std::string& text : websocket.allowed_origins)

@@ -21,7 +21,6 @@
 #include "transport/handover_stream.h"
 #include "transport/http/head.h"
 #include "transport/http/response_writer.h"
-#include "transport/platform/clock.h"
 #include "transport/platform/socket.h"
 #include "transport/tcp_listener.h"
 #include "transport/tcp_stream.h"
@@ -47,15 +46,11 @@ int64_t silent_in_backlog_ns(int fd) {
   return net::has_unread_input(fd) ? 0 : net::silent_for_ns(fd);
 }
 
-std::string http_date() {
-  return net::format_time(net::unix_clock_ns(), net::Zone::utc, "%a, %d %b %Y %H:%M:%S GMT");
-}
-
 // Each connection carries one request.
 std::string closing_head(int status, std::string_view type, size_t size,
                          std::string_view more_headers) {
   const std::string headers =
-      std::string(more_headers) + "Date: " + http_date() + "\r\nConnection: close\r\n";
+      std::string(more_headers) + net::date_header() + "Connection: close\r\n";
   return net::response_head(status, headers, type, size);
 }
 

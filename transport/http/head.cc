@@ -143,7 +143,8 @@ HttpParse parse_http_head(std::string_view bytes, HttpHead& head, size_t& head_s
   const auto one_too_many = [&head](std::string_view line) {
     return head.fields.size() == kMaxHttpFields && !line.empty() && line != "\r";
   };
-  size_t begin = 0;
+  // Some clients end a body with a line end that they do not count (RFC 9112, 2.2).
+  size_t begin = bytes.starts_with("\r\n") ? 2 : 0;
   // Lines are judged as they come, so that who does not speak HTTP is not waited for.
   for (size_t end; (end = bytes.find('\n', begin)) != std::string_view::npos; begin = end + 1) {
     if (one_too_many(bytes.substr(begin, end - begin))) return HttpParse::too_large;

@@ -2,6 +2,8 @@
 
 #include <array>
 
+#include "transport/platform/clock.h"
+
 namespace pipit::net {
 
 std::string_view status_text(int status) {
@@ -10,6 +12,9 @@ std::string_view status_text(int status) {
       "101 Switching Protocols",
       "200 OK",
       "204 No Content",
+      "206 Partial Content",
+      "301 Moved Permanently",
+      "304 Not Modified",
       "307 Temporary Redirect",
       "400 Bad Request",
       "401 Unauthorized",
@@ -19,6 +24,8 @@ std::string_view status_text(int status) {
       "408 Request Timeout",
       "413 Content Too Large",
       "414 URI Too Long",
+      "415 Unsupported Media Type",
+      "416 Range Not Satisfiable",
       "429 Too Many Requests",
       "431 Request Header Fields Too Large",
       "501 Not Implemented",
@@ -37,8 +44,12 @@ std::string status_line(int status) {
   return line;
 }
 
+std::string date_header() {
+  return format_time(unix_clock_ns(), Zone::utc, "Date: %a, %d %b %Y %H:%M:%S GMT\r\n");
+}
+
 std::string response_head(int status, std::string_view headers, std::string_view type,
-                          size_t size) {
+                          uint64_t size) {
   std::string head = status_line(status);
   head.append(headers).append("Content-Type: ").append(type);
   head.append("\r\nContent-Length: ").append(std::to_string(size)).append("\r\n\r\n");

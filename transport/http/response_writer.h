@@ -1,6 +1,6 @@
 // Writes the status lines and heads of HTTP/1.1 responses. A status that the server never sends is written as 500.
 #pragma once
-#include <cstddef>
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -12,7 +12,10 @@ inline constexpr std::string_view kPlainTextType = "text/plain; charset=utf-8";
 std::string_view status_text(int status);
 // The first line of a response, with its line end.
 std::string status_line(int status);
+// The header Date for this moment, with its line end.
+std::string date_header();
 // The head of a response whose body has `size` bytes. `headers`: further header lines, each with its line end.
-std::string response_head(int status, std::string_view headers, std::string_view type, size_t size);
+std::string response_head(int status, std::string_view headers, std::string_view type,
+                          uint64_t size);
 
 }  // namespace pipit::net

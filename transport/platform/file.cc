@@ -1,5 +1,6 @@
 #include "transport/platform/file.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 #include <uv.h>
 
@@ -30,19 +31,37 @@ std::optional<FileStatus> status_by(Function function, File file) {
   return status;
 }
 
-// Reads or writes a piece at the position of the file.
+// Reads or writes a piece at `offset`; -1: at the position of the file.
 template <class Function>
-int transfer(Function function, int file, const char* bytes, size_t size) {
+int transfer(Function function, int file, const char* bytes, size_t size, int64_t offset = -1) {
   const uv_buf_t piece = uv_buf_init(const_cast<char*>(bytes),
                                      static_cast<unsigned>(std::min<size_t>(size, 1U << 30)));
   int done = UV_EINTR;
-  while (done == UV_EINTR) done = call_fs(function, file, &piece, 1U, int64_t{-1});
+  while (done == UV_EINTR) done = call_fs(function, file, &piece, 1U, offset);
   return done;
 }
 
 Result<void> outcome_of(int result, const char* where, const std::string& path) {
   if (result >= 0) return {};
   return Error{Errc::io, -result, where, path + ": " + std::strerror(-result)};
+}
+
+// Without links and "..". Empty: there is no such file.
+std::string real_path(const std::string& path) {
+  uv_fs_t request;
+  std::string real;
+  if (uv_fs_realpath(nullptr, &request, path.c_str(), nullptr) == 0)
+    real = static_cast<const char*>(request.ptr);
+  uv_fs_req_cleanup(&request);
+  return real;
+}
+
+uint64_t type_of_file(const std::string& path) {
+  uv_fs_t request;
+  const uint64_t mode =
+      uv_fs_lstat(nullptr, &request, path.c_str(), nullptr) == 0 ? request.statbuf.st_mode : 0;
+  uv_fs_req_cleanup(&request);
+  return mode & S_IFMT;
 }
 
 }  // namespace
@@ -105,5 +124,40 @@ Result<void> check_folder_access(const std::string& path) {
 }
 
 bool is_terminal(int descriptor) { return uv_guess_handle(descriptor) == UV_TTY; }
+
+PublicFile::PublicFile(const std::string& folder, const std::string& name) {
+  std::string root = real_path(folder);
+  if (root.empty()) return;
+  if (!root.ends_with('/')) root += '/';
+  const std::string path = real_path(root + name);
+  if (!(path + '/').starts_with(root) || path.find("/.", root.size() - 1) != std::string::npos)
+    return;
+  const uint64_t type = type_of_file(path);
+  if (type == S_IFDIR) kind_ = Kind::folder;
+  if (type != S_IFREG) return;
+  // The flags matter if the file was replaced by a link or a pipe meanwhile.
+  descriptor_ =
+      call_fs(uv_fs_open, path.c_str(), UV_FS_O_RDONLY | UV_FS_O_NOFOLLOW | UV_FS_O_NONBLOCK, 0);
+  const std::optional<FileStatus> status =
+      descriptor_ < 0 ? std::nullopt : file_status(descriptor_);
+  kind_ = status ? Kind::file : Kind::unreadable;
+  status_ = status.value_or(FileStatus());
+}
+
+PublicFile::~PublicFile() {
+  if (descriptor_ >= 0) call_fs(uv_fs_close, descriptor_);
+}
+
+bool PublicFile::read(uint64_t offset, size_t size, std::string& out) const {
+  const size_t begin = out.size();
+  out.resize(begin + size);
+  for (size_t done = 0; done < size;) {
+    const int got = transfer(uv_fs_read, descriptor_, out.data() + begin + done, size - done,
+                             static_cast<int64_t>(offset + done));
+    if (got <= 0) return false;
+    done += static_cast<size_t>(got);
+  }
+  return true;
+}
 
 }  // namespace pipit::net

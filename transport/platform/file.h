@@ -1,5 +1,5 @@
-// Small files, as a whole. Any thread; the calls wait for the disk. The streams of the standard library would add a quarter of
-// a megabyte to an idle broker.
+// Files outside of the store. Any thread; the calls wait for the disk. The streams of the standard library would add a quarter
+// of a megabyte to an idle broker.
 //
 // Errors are Errc::io, with the errno, and with the path and the cause as their text.
 #pragma once
@@ -42,5 +42,28 @@ bool is_readable(const std::string& path);
 // Whether this process may list, open and make files in a folder.
 Result<void> check_folder_access(const std::string& path);
 bool is_terminal(int descriptor);
+
+// A file of a folder, opened for reading on behalf of a stranger.
+class PublicFile {
+ public:
+  enum class Kind : uint8_t { missing, folder, file, unreadable };
+
+  // Opens `name` below `folder`. It is missing if, after all links are followed, it lies outside of the folder, a part of
+  // its path there begins with a dot, or it is a device, a pipe or a socket.
+  PublicFile(const std::string& folder, const std::string& name);
+  ~PublicFile();
+  PublicFile(const PublicFile&) = delete;
+  PublicFile& operator=(const PublicFile&) = delete;
+
+  Kind kind() const { return kind_; }
+  const FileStatus& status() const { return status_; }
+  // Appends `size` bytes from `offset` on. False: they could not all be read.
+  bool read(uint64_t offset, size_t size, std::string& out) const;
+
+ private:
+  int descriptor_ = -1;
+  Kind kind_ = Kind::missing;
+  FileStatus status_;
+};
 
 }  // namespace pipit::net

@@ -24,7 +24,12 @@ async function signIn(credentials) {
     nats.onerror = tellError;
     const [answer] = await nats.ask("$SYS.REQ.USER.INFO");
     if (answer && !status(answer)) Object.assign(user, JSON.parse(decode(answer.data)).data);
-  } catch (error) { loginError = error.message; nats = who = null; }
+  } catch (error) {
+    // The server does not tell a stranger which of the two it is.
+    const hint = /Authorization Violation/i.test(error.message) ? ". The name or password is wrong, or the user's connection_types lack WEBSOCKET, which this page uses." : "";
+    loginError = error.message + hint;
+    nats = who = null;
+  }
   signing = false;
   follow();
   draw();
@@ -41,7 +46,7 @@ const status = message => /^NATS\/1\.0 (\d+)/.exec(message.headers)?.[1];
 const login = () => !safe()
   ? `<p>Messages can be seen where this page is opened by https, or on the broker's own machine. By http others could read the password on its way.</p>`
   : !data.server.login && !loginError ? `<p>${signing ? "Connecting …" : '<button class="main" id="enter">Connect</button>'}</p>`
-  : `<p>Any user of the broker can sign in. What you see and send is what that user may.</p>${loginError ? `<p class="bad" role="alert">${esc(loginError)}</p>` : ""
+  : `<p>Any user who may connect by WebSocket can sign in. What you see and send is what that user may.</p>${loginError ? `<p class="bad" role="alert">${esc(loginError)}</p>` : ""
     }<form class="row" id="login"><label>User<input id="user" autocomplete="username"></label><label>Password or token<input id="password" type="password" autocomplete="current-password"></label><button class="main"${signing ? " disabled" : ""}>Sign in</button></form>`;
 
 // ---- how a message is shown

@@ -1,0 +1,40 @@
+// FileAnswer: the answer to a request for a file of WebsocketOptions::files, piece by piece.
+//
+// It opens the file again for each piece, so that a slow reader holds no descriptor. One thread at a time.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "transport/http/head.h"
+#include "transport/platform/file.h"
+
+namespace pipit::http_api {
+
+class FileAnswer {
+ public:
+  static constexpr size_t kPieceBytes = size_t{64} * 1024;
+
+  // `head` is that of a GET or HEAD. `extra`: more headers, each with its line end. Does not touch the disk.
+  FileAnswer(std::string folder, const net::HttpHead& head, std::string extra, bool close);
+
+  // The next bytes for the client; the first ones begin with the head. Waits for the disk. Nothing: the file has changed
+  // or cannot be read any more, so the connection has to end.
+  std::optional<std::string> next();
+  bool complete() const { return begun_ && left_ == 0; }
+
+ private:
+  std::string begin();
+  std::string head_for(const net::FileStatus& status, bool gzip);
+  std::string refusal(int status, const char* text, const std::string& headers = {}) const;
+
+  const std::string folder_, path_, query_, range_, if_range_, if_none_match_, extra_;
+  const bool head_only_, accepts_gzip_, close_;
+  bool begun_ = false;
+  std::string name_;  // of the file that is sent, below folder_
+  net::FileStatus status_;
+  uint64_t offset_ = 0, left_ = 0;
+};
+
+}  // namespace pipit::http_api

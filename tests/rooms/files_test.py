@@ -1,0 +1,206 @@
+#!/usr/bin/env python3
+"""Proves that the WebSocket port serves the files of one folder and nothing else, and answers as HTTP clients expect.
+
+    files_test.py PIPIT [case]
+"""
+import contextlib
+import email.utils
+import gzip
+import http.client
+import json
+import os
+import random
+import signal
+import socket
+import tempfile
+from pathlib import Path
+
+from tests.support.server_process import PATIENCE_S, Skipped, check, equal
+from tests.websocket.http_clients import Events, Web, basic, paused_reader, read_until, run, started, web_port
+
+USERS = "authorization { users: [ { user: ann, password: secret } ], timeout: 0.3 }\n"
+LARGE = random.Random(1).randbytes(300_000)
+
+
+@contextlib.contextmanager
+def site(more="", sockets=""):
+    """A server for the folder `public`, which has a secret beside it."""
+    with tempfile.TemporaryDirectory() as parent:
+        folder = Path(parent) / "public"
+        for name, content in {"index.html": b"<p>home", "app.js": b"plain", "docs/index.html": b"<p>docs", "empty": b"",
+                              "a b+ä.PNG": b"picture", "large.bin": LARGE, ".env": b"secret", ".git/config": b"secret",
+                              "../secret": b"secret", "../public2/secret": b"secret"}.items():
+            (folder / name).parent.mkdir(exist_ok=True, parents=True)
+            (folder / name).write_bytes(content)
+        with started(more, f'files: "{folder}"\n{sockets}') as server:
+            yield server, folder
+
+
+def raw_answers(server, requests):
+    """All that comes until the server closes the connection."""
+    with socket.create_connection(("127.0.0.1", web_port(server)), timeout=PATIENCE_S) as raw:
+        raw.sendall(requests)
+        return raw.makefile("rb").read()
+
+
+def files_have_their_types():
+    with site(sockets='headers { "X-Frame-Options": DENY }') as (server, _):
+        web = Web(server)
+        for path, kind, content in [("/", "text/html; charset=utf-8", b"<p>home"),
+                                    ("/docs/?v=2", "text/html; charset=utf-8", b"<p>docs"),
+                                    ("/app.js", "text/javascript; charset=utf-8", b"plain"),
+                                    ("/a%20b+%C3%A4.PNG", "image/png", b"picture"),
+                                    ("/empty", "application/octet-stream", b""),
+                                    ("/large.bin", "application/octet-stream", LARGE)]:
+            status, headers, body = web.ask("GET", path, None, {"Origin": "https://other.example"})
+            equal((status, headers["Content-Type"], headers["X-Frame-Options"], body), (200, kind, "DENY", content))
+            check("Access-Control-Allow-Origin" not in headers)
+        status, headers, _ = web.ask("GET", "/docs?v=2")
+        equal((status, headers["Location"]), (301, "/docs/?v=2"))
+        equal([web.status("GET", "/nothing"), web.status("POST", "/app.js", "x"), web.status("GET", "/%zz")], [404, 405, 400])
+        equal(web.status("POST", "/pub/a", "x"), 204)
+
+
+def nothing_outside_and_no_dot_file():
+    with site() as (server, folder):
+        for name, target in {"out": "../secret", "up": "..", "twin": "../public2", "env": ".env", "git": ".git",
+                             "loop": "loop", "app.js.gz": "../secret", "home.html": "index.html"}.items():
+            (folder / name).symlink_to(target)
+        os.mkfifo(folder / "pipe")
+        web = Web(server)
+        for path in ["/../secret", "/%2e%2e/secret", "/docs/..%2f..%2fsecret", "/.env", "/%2eenv", "/.git/config", "/out",
+                     "/up/secret", "/up", "/twin/secret", "/env", "/git/config", "/git", "/loop", "/pipe", "/app.js%00.png",
+                     "//docs", "/\\docs", "/" + "x" * 10_000, f"/{folder.parent}/secret", "/app.js/"]:
+            equal((path, web.status("GET", path)), (path, 404))
+        equal(web.ask("GET", "/app.js", None, {"Accept-Encoding": "gzip"})[2], b"plain")
+        equal(web.ask("GET", "/home.html")[2], b"<p>home")
+
+
+def tags_and_ranges():
+    with site() as (server, folder):
+        web = Web(server)
+        tag = web.ask("GET", "/large.bin")[1]["ETag"]
+        equal(web.ask("GET", "/large.bin", None, {"If-None-Match": f'"other", W/{tag}'})[::2], (304, b""))
+        for wanted, begin, end in [("0-0", 0, 1), ("70000-", 70_000, 300_000), ("-5", 299_995, 300_000),
+                                   ("10-999999999999", 10, 300_000), ("-999999", 0, 300_000)]:
+            status, headers, body = web.ask("GET", "/large.bin", None, {"Range": "bytes=" + wanted, "If-Range": tag})
+            equal((status, headers["Content-Range"], body), (206, f"bytes {begin}-{end - 1}/300000", LARGE[begin:end]))
+        for wanted in ["bytes=300000-", "bytes=-0"]:
+            status, headers, _ = web.ask("GET", "/large.bin", None, {"Range": wanted})
+            equal((status, headers["Content-Range"]), (416, "bytes */300000"))
+        for wanted in ["bytes=5-4", "bytes=0-1,5-6", "lines=1-2", "bytes=-"]:
+            equal(web.ask("GET", "/large.bin", None, {"Range": wanted})[::2], (200, LARGE))
+        (folder / "large.bin").write_bytes(b"new")
+        for header in ["If-None-Match", "If-Range"]:
+            equal(web.ask("GET", "/large.bin", None, {header: tag, "Range": "bytes=0-" * (header == "If-Range")})[::2],
+                  (200, b"new"))
+
+
+def a_gz_beside_a_file():
+    with site() as (server, folder):
+        packed = gzip.compress(b"plain")
+        (folder / "app.js.gz").write_bytes(packed)
+        web = Web(server)
+        _, headers, body = web.ask("GET", "/app.js", None, {"Accept-Encoding": "br, gzip;q=0.8"})
+        equal((headers["Content-Encoding"], headers["Vary"], body), ("gzip", "Accept-Encoding", packed))
+        check(headers["Content-Type"].startswith("text/javascript"))
+        for refusal in ["identity", "gzip;q=0.0, br;q=1"]:
+            _, plain, body = web.ask("GET", "/app.js", None, {"Accept-Encoding": refusal})
+            check(body == b"plain" and plain["ETag"] != headers["ETag"])
+        os.utime(folder / "app.js.gz", (1, 1))
+        equal(web.ask("GET", "/app.js", None, {"Accept-Encoding": "gzip"})[2], b"plain")
+
+
+def a_download_needs_no_login_and_outlasts_a_reload():
+    with site(USERS) as (server, folder):
+        (folder / "film").write_bytes(LARGE * 40 + b"THE END")
+        with paused_reader(server, "/film") as slow:
+            with socket.create_connection(("127.0.0.1", server.port()), timeout=PATIENCE_S) as silent:
+                read_until(silent, b"Authentication Timeout")
+            server.send(signal.SIGHUP)
+            server.wait_log("Reloaded server configuration")
+            slow.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 20)
+            film = slow.makefile("rb")
+            while film.readline() != b"\r\n":
+                pass
+            check(film.read(len(LARGE) * 40 + 7) == LARGE * 40 + b"THE END")
+        web = Web(server)
+        equal([web.status("GET", "/"), web.status("POST", "/pub/a", "", basic("ann", "secret")), web.status("GET", "/"),
+               web.status("POST", "/pub/a", "")], [200, 204, 200, 401])
+
+
+def a_file_that_changes_ends_its_download():
+    with site() as (server, folder):
+        (folder / "film").write_bytes(b"a" * 20_000_000)
+        web = Web(server)
+        web.connection.request("GET", "/film")
+        answer = web.connection.getresponse()
+        (folder / "new").write_bytes(b"b" * 20_000_000)
+        (folder / "new").rename(folder / "film")
+        try:
+            answer.read()
+        except http.client.IncompleteRead as cut:
+            check(b"b" not in cut.partial)
+        else:
+            check(False, "the download went on")
+        with paused_reader(server, "/film"):
+            equal(server.stop()[0], 0)
+
+
+def a_reload_switches_files_and_health():
+    with started() as server:
+        server.config.write_text(server.config.read_text().replace("http_api: true", "http_api: true, healthz: true"))
+        equal(Web(server).status("GET", "/healthz"), 404)
+        server.send(signal.SIGHUP)
+        server.wait_log("Reloaded server configuration")
+        equal(Web(server).ask("GET", "/healthz")[::2], (200, b'{"status":"ok"}'))
+        server.config.write_text(server.config.read_text().replace("healthz: true", "files: missing"))
+        server.send(signal.SIGHUP)
+        server.wait_log('files: there is no folder "missing"')
+    with site(sockets="http_api: false") as (server, _):
+        web = Web(server)
+        equal([web.status("GET", "/"), web.status("POST", "/pub/a", "x"), web.status("GET", "/sub/a"),
+               web.status("GET", "/healthz")], [200, 405, 404, 404])
+
+
+def head_has_no_body_and_answers_have_a_date():
+    with site() as (server, _):
+        requests = [b"HEAD /large.bin", b"\r\nHEAD /nothing", b"HEAD /sub/a", b"POST /pub/a", b"GET /app.js"]
+        text = b"\r\n".join(each + b" HTTP/1.1\r\nHost: h\r\n" for each in requests) + b"Connection: close\r\n\r\n"
+        *heads, body = raw_answers(server, text).decode().split("\r\n\r\n")
+        equal(([head[:12] for head in heads], body), ([f"HTTP/1.1 {each}" for each in (200, 404, 405, 204, 200)], "plain"))
+        check("Content-Length: 300000" in heads[0], heads[0])
+        for head in heads:
+            equal(email.utils.parsedate_to_datetime(head.split("Date: ")[1].split("\r\n")[0]).tzname(), "UTC")
+
+
+def a_refusal_of_a_stream_is_an_error_status():
+    with started('jetstream { store_dir: "js" }') as server:
+        web = Web(server)
+        config = {"name": "S", "subjects": ["s"], "max_msgs": 1, "discard": "new"}
+        equal(web.status("POST", "/req/$JS.API.STREAM.CREATE.S", json.dumps(config)), 200)
+        equal(web.status("POST", "/req/s", "", {"Nats-Expected-Last-Sequence": "7"}), 400)
+        equal(web.status("POST", "/req/s", "1"), 200)
+        status, _, body = web.ask("POST", "/req/s", "2")
+        equal((status, json.loads(body)["error"]["description"]), (503, "maximum messages exceeded"))
+
+
+def a_gzip_body_is_inflated_or_refused():
+    with started() as server:
+        events, web, packed = Events(server, "/sub/z"), Web(server), {"Content-Encoding": "gzip"}
+        equal(Web(server).status("POST", "/pub/z", "x", {"Content-Encoding": "br"}), 415)
+        status = web.status("POST", "/pub/z", gzip.compress(b"one") + gzip.compress(b"two"), packed)
+        if status == 415:
+            raise Skipped("this build has no zlib")
+        largest = gzip.compress(b"x" * 102_400)
+        equal(web.status("POST", "/pub/z", iter([largest[:9], largest[9:]]), packed), 204)
+        equal([web.status("POST", "/pub/z", body, packed) for body in (gzip.compress(b"x" * 102_401), largest[:-1], b"text", b"")],
+              [413, 400, 400, 400])
+        equal(web.status("POST", "/pub/z", "last"), 204)
+        equal(events.texts(3), ["onetwo", "x" * 102_400, "last"])
+
+
+run([files_have_their_types, nothing_outside_and_no_dot_file, tags_and_ranges, a_gz_beside_a_file,
+     a_download_needs_no_login_and_outlasts_a_reload, a_file_that_changes_ends_its_download,
+     a_reload_switches_files_and_health, head_has_no_body_and_answers_have_a_date,
+     a_refusal_of_a_stream_is_an_error_status, a_gzip_body_is_inflated_or_refused])
