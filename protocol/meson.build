@@ -2,7 +2,7 @@ protocol_sources = files('base64.cc', 'connect_info.cc', 'errors.cc', 'go_durati
   'headers.cc', 'jetstream/ack_subject.cc', 'jetstream/api_errors.cc', 'jetstream/api_requests.cc',
   'jetstream/pub_ack_text.cc', 'jetstream/pull_request.cc', 'json_reader.cc', 'json_syntax.cc', 'json_writer.cc',
   'leaf/leaf_hello.cc', 'leaf/leaf_parser.cc', 'leaf/leaf_writer.cc', 'mqtt/packet.cc', 'mqtt/packets.cc',
-  'mqtt/properties.cc', 'mqtt/topics.cc', 'mqtt/writer.cc', 'parser.cc', 'quote.cc', 'rfc3339.cc', 'server_text.cc',
+  'mqtt/properties.cc', 'mqtt/topics.cc', 'mqtt/writer.cc', 'parser.cc', 'quote.cc', 'rfc3339.cc', 'sender_headers.cc', 'server_text.cc',
   'sha256.cc', 'short_hash.cc', 'sorted_subjects.cc', 'stored_headers.cc', 'subject.cc', 'subject_transform.cc', 'time_zone.cc', 'utf8.cc',
   'writer.cc')
 protocol_lib = static_library('pipit_protocol', protocol_sources, kwargs: for_speed,

@@ -1,6 +1,7 @@
 // Requests for backups of streams, and for streams from backups.
 #include "jetstream/api/api.h"
 #include "jetstream/api/backup_api.h"
+#include "jetstream/api/bounded_users.h"
 #include "jetstream/config/consumer_config_check.h"
 #include "jetstream/formats/api_types.h"
 #include "jetstream/transfer/backup_requests.h"
@@ -19,6 +20,7 @@ ApiOutcome Api::stream_snapshot(ApiCall& call) {
   if (!proto::is_valid_literal(request.deliver_subject) ||
       is_reserved_destination(request.deliver_subject))
     return api_error(JsErr::snapshot_deliver_subject_invalid);
+  if (ApiOutcome refused = check_destination(call.headers, request.deliver_subject)) return refused;
   if (backups_ == nullptr) return not_built(call);
   settle(*stream);
   BackupApi::Snapshot snapshot;
@@ -38,6 +40,7 @@ ApiOutcome Api::stream_restore(ApiCall& call) {
   if (const std::string fault = read_restore_request(call.body, settings_.strict, config);
       !fault.empty())
     return api_error(JsErr::invalid_json, fault);
+  if (ApiOutcome refused = check_restore(call.headers)) return refused;
   if (backups_ == nullptr) return not_built(call);
   SetupRef stream;
   if (ApiOutcome refused = restore_checked(call.stream, std::move(config), stream)) return refused;

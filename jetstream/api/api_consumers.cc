@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "jetstream/api/api.h"
+#include "jetstream/api/bounded_users.h"
 #include "jetstream/api/consumer_report.h"
 #include "jetstream/config/consumer_config_check.h"
 #include "jetstream/config/consumer_config_json.h"
@@ -152,6 +153,9 @@ ApiOutcome Api::consumer_create(ApiCall& call) {
   if (request.config.num_replicas > 1) return api_error(JsErr::replicas_not_supported);
   SetupRef stream;
   if (ApiOutcome missing = find(call, stream)) return missing;
+  if (ApiOutcome fault =
+          bound_consumer(call.headers, catalogue_, consumers_, *stream, request.config))
+    return fault;
   // A server that copies the stream compares its identity.
   const bool copies = !request.config.is_counted();
   const std::string identity = copies ? stream_identity(stream->created_ns) : std::string();
@@ -176,7 +180,7 @@ ApiOutcome Api::find(const ApiCall& call, SetupRef& stream, ConsumerRef& consume
   if (ApiOutcome missing = find(call, stream)) return missing;
   consumer = stream->consumers->find(call.consumer);
   if (consumer == nullptr) return api_error(JsErr::consumer_not_found);
-  return {};
+  return check_owner(call.headers, *consumer);
 }
 
 ApiOutcome Api::consumer_names(ApiCall& call) {

@@ -4,6 +4,7 @@
 #include <map>
 
 #include "jetstream/api/api.h"
+#include "jetstream/api/bounded_users.h"
 #include "jetstream/api/stream_report.h"
 #include "jetstream/api/subject_page.h"
 #include "jetstream/config/memory_sizes.h"
@@ -55,6 +56,7 @@ ApiOutcome Api::stream_create(ApiCall& call) {
   if (const std::string fault = read_stream_request(call.body, settings_.strict, request);
       !fault.empty())
     return invalid_json(fault);
+  if (auto refused = check_destinations(call.headers, request.config)) return refused;
   SetupRef stream;
   if (auto refused = create_checked(call.stream, request, stream)) return refused;
   const int64_t now = clock_.wall_ns();
@@ -70,6 +72,7 @@ ApiOutcome Api::stream_update(ApiCall& call) {
   if (const std::string fault = read_stream_request(call.body, settings_.strict, request);
       !fault.empty())
     return invalid_json(fault);
+  if (auto refused = check_destinations(call.headers, request.config)) return refused;
   SetupRef stream;
   if (auto refused = update_checked(call.stream, request, stream)) return refused;
   write_config_and_state(call.json, settings_, *stream, WithServer::yes);

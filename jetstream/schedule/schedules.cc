@@ -6,7 +6,9 @@
 
 #include "jetstream/formats/publish_headers.h"
 #include "protocol/header_edit.h"
+#include "protocol/headers.h"
 #include "protocol/rfc3339.h"
+#include "protocol/sender_headers.h"
 
 namespace pipit::js {
 namespace {
@@ -200,6 +202,10 @@ Schedules::Sent Schedules::send(const StreamSetup& setup, const store::StoredMes
     if (auto last = setup.store->last(setup.id, source)) {
       headers = std::move(last.value().headers);
       payload = std::move(last.value().payload);
+      // The author of the source has not sent it to the target.
+      proto::remove_header(headers, proto::kSenderHeader);
+      if (const auto sender = proto::header_value(schedule.headers, proto::kSenderHeader))
+        proto::append_header(headers, proto::kSenderHeader, *sender);
     }
   for (const std::string_view prefix : {"Nats-Schedule", "Nats-Expected-"})
     proto::remove_headers_beginning(headers, prefix);

@@ -32,7 +32,20 @@ void ConsumerList::add_filters(const ConsumerSetup& consumer) {
     by_filter_->emplace(std::move(filter), &consumer);
 }
 
-void ConsumerList::remove_filters(const ConsumerSetup& consumer) {
+size_t ConsumerList::count_of_owner(std::string_view owner) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = count_by_owner_.find(owner);
+  return found == count_by_owner_.end() ? 0 : found->second;
+}
+
+void ConsumerList::add_to_indexes(const ConsumerSetup& consumer) {
+  if (!consumer.owner().empty()) ++count_by_owner_[std::string(consumer.owner())];
+  add_filters(consumer);
+}
+
+void ConsumerList::remove_from_indexes(const ConsumerSetup& consumer) {
+  const auto owned = count_by_owner_.find(consumer.owner());
+  if (owned != count_by_owner_.end() && --owned->second == 0) count_by_owner_.erase(owned);
   if (!by_filter_) return;
   for (const std::string& filter : counted_filters(consumer)) {
     auto [at, end] = by_filter_->equal_range(filter);

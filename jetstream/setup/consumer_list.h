@@ -49,8 +49,8 @@ class ConsumerList {
     const std::lock_guard lock(mutex_);
     const auto at = place(consumer->name());
     const bool is_known = at != all_.end() && (*at)->name() == consumer->name();
-    if (is_known) remove_filters(**at);
-    add_filters(*consumer);
+    if (is_known) remove_from_indexes(**at);
+    add_to_indexes(*consumer);
     if (is_known)
       *at = std::move(consumer);
     else
@@ -60,15 +60,17 @@ class ConsumerList {
     const std::lock_guard lock(mutex_);
     const auto at = place(name);
     if (at == all_.end() || (*at)->name() != name) return;
-    remove_filters(**at);
+    remove_from_indexes(**at);
     all_.erase(at);
   }
   // True if a counted consumer with another name than `except` may want a message that matches `filter`.
   bool has_overlap(std::string_view filter, std::string_view except);
+  size_t count_of_owner(std::string_view owner) const;
 
  private:
   void add_filters(const ConsumerSetup& consumer);
-  void remove_filters(const ConsumerSetup& consumer);
+  void add_to_indexes(const ConsumerSetup& consumer);
+  void remove_from_indexes(const ConsumerSetup& consumer);
   std::vector<ConsumerRef>::const_iterator place(std::string_view name) const {
     return std::lower_bound(
         all_.begin(), all_.end(), name,
@@ -82,6 +84,7 @@ class ConsumerList {
   std::vector<ConsumerRef> all_;
   // The filters of counted consumers. Made by the first has_overlap(), so only work queues have it.
   std::optional<std::multimap<std::string, const ConsumerSetup*>> by_filter_;
+  std::map<std::string, size_t, std::less<>> count_by_owner_;
   std::weak_ptr<const ConsumerRules> latest_rules_;
 };
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "protocol/sender_headers.h"
 #include "protocol/subject.h"
 
 namespace pipit::js {
@@ -88,6 +89,16 @@ ConsumerSetup::ConsumerSetup(const ConsumerConfig& config, int64_t created_ns,
       notes_(notes),
       is_durable_(config.is_durable()),
       lists_filters_(config.filter_subject.empty()) {}
+
+std::string_view ConsumerSetup::owner() const {
+  const auto found = rules_->metadata.find(kOwnerKey);
+  return found == rules_->metadata.end() ? std::string_view() : std::string_view(found->second);
+}
+
+bool ConsumerSetup::may_be_used_by(std::string_view headers) const {
+  const auto user = proto::BoundedUser::of(headers);
+  return !user || (!user->identity.empty() && user->identity == owner());
+}
 
 ConsumerConfig ConsumerSetup::config() const {
   ConsumerConfig config{

@@ -59,6 +59,9 @@ class ConsumerFilter {
   bool all_ = false;
 };
 
+// In the metadata of a consumer: the identity of the proto::BoundedUser who has created it.
+inline constexpr std::string_view kOwnerKey = "_pipit.owner";
+
 class ConsumerSetup {
  public:
   // `config` was checked and has a name. `known`: rules of another consumer, which this one shares if they are equal
@@ -71,6 +74,10 @@ class ConsumerSetup {
   const ConsumerRules& rules() const { return *rules_; }
   const std::shared_ptr<const ConsumerRules>& rules_ref() const { return rules_; }
   const ConsumerFilter& filter() const { return filter_; }
+  // Empty: it has none.
+  std::string_view owner() const;
+  // False if the headers of a request name a proto::BoundedUser who is not the owner.
+  bool may_be_used_by(std::string_view headers) const;
   // A copy of the configuration that it was made from.
   ConsumerConfig config() const;
   int64_t created_ns() const { return created_ns_; }

@@ -5,6 +5,7 @@
 #include "jetstream/config/memory_sizes.h"
 #include "jetstream/formats/required_level.h"
 #include "protocol/header_edit.h"
+#include "protocol/sender_headers.h"
 
 namespace pipit::js {
 namespace {
@@ -47,8 +48,7 @@ AtomicBatches::Step AtomicBatches::take(const StreamConfig& config, std::string_
                                         std::string_view headers, std::string_view payload,
                                         const PublishHeaders& asks, int64_t now_ns) {
   if (config.sealed) return refusal(api_error(JsErr::sealed));
-  if (config.max_msg_size >= 0 &&
-      headers.size() + payload.size() > static_cast<uint64_t>(config.max_msg_size))
+  if (proto::exceeds_limit(headers, headers.size() + payload.size(), config.max_msg_size))
     return refusal(api_error(JsErr::message_too_large));
   if (!config.allow_atomic) return refusal(api_error(JsErr::atomic_disabled));
   const std::string_view id = asks[Header::batch_id];

@@ -15,6 +15,7 @@ namespace {
 
 constexpr std::string_view kNext = "$JS.API.CONSUMER.MSG.NEXT.", kFlow = "$JS.FC.";
 constexpr std::string_view kDeleted = "409 Consumer Deleted";
+constexpr std::string_view kForeignStatus = "NATS/1.0 403 Consumer Belongs To Another User\r\n\r\n";
 
 constexpr size_t kSearchedAtOnce = 8192;
 // Without a limit, clean_up() of a long stream would queue reads faster than the disk answers them.
@@ -36,6 +37,10 @@ struct CountedSearch {
 std::string_view token_before_end(std::string_view subject, int behind) {
   for (; behind > 0; --behind) subject = subject.substr(0, subject.rfind('.'));
   return subject.substr(subject.rfind('.') + 1);
+}
+
+bool is_foreign(const Consumer& consumer, const HostMessage& message) {
+  return !message.headers.empty() && !consumer.setup().may_be_used_by(message.headers);
 }
 
 std::vector<std::string> filters_of(const Consumer& consumer) {
@@ -481,17 +486,24 @@ std::optional<ConsumerStats> Consumers::stats(std::string_view name) const {
 bool Consumers::receive(const HostMessage& message) {
   if (message.subject.starts_with(kNext)) {
     Consumer* const one = find(token_before_end(message.subject, 0));
-    if (one != nullptr) one->pull(message.reply, message.payload);
-    return one != nullptr;
+    if (one == nullptr) return false;
+    if (!is_foreign(*one, message))
+      one->pull(message.reply, message.payload);
+    else if (!message.reply.empty())
+      publish({message.reply, {}, kForeignStatus, {}});
+    return true;
   }
   if (message.subject.starts_with(kFlow)) {
     Consumer* const one = find(token_before_end(message.subject, 1));
-    if (one != nullptr) one->flow(message);
-    return one != nullptr;
+    if (one == nullptr || is_foreign(*one, message)) return false;
+    one->flow(message);
+    return true;
   }
   Consumer* const one = find(consumer_of_ack(message.subject));
   // Without acknowledgements nobody listens to them.
-  if (one == nullptr || one->setup().rules().ack_policy == AckPolicy::none) return false;
+  if (one == nullptr || one->setup().rules().ack_policy == AckPolicy::none ||
+      is_foreign(*one, message))
+    return false;
   one->ack(message);
   return true;
 }

@@ -5,6 +5,7 @@
 #include "jetstream/formats/required_level.h"
 #include "pipit/result.h"
 #include "protocol/json_writer.h"
+#include "protocol/sender_headers.h"
 
 namespace pipit::js {
 namespace {
@@ -66,7 +67,7 @@ FastBatch& FastBatches::begin(const FastReply& said) {
 FastBatches::Step FastBatches::take(const StreamConfig& config, const FastReply* said,
                                     std::string_view headers, uint64_t bytes, int64_t now_ns) {
   if (config.sealed) return refusal(JsErr::sealed);
-  if (config.max_msg_size >= 0 && bytes > static_cast<uint64_t>(config.max_msg_size))
+  if (proto::exceeds_limit(headers, bytes, config.max_msg_size))
     return refusal(JsErr::message_too_large);
   if (!config.allow_batched) return refusal(JsErr::batch_disabled);
   if (said == nullptr) return refusal(JsErr::batch_invalid_pattern);

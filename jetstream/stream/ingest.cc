@@ -11,6 +11,7 @@
 #include "protocol/go_duration.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
+#include "protocol/sender_headers.h"
 #include "protocol/subject.h"
 
 namespace pipit::js {
@@ -164,8 +165,8 @@ Verdict apply_ttl(const StreamConfig& config, Publish& publish) {
 constexpr size_t kMaxHeaders = 65'535;
 
 Verdict check_size(const StreamConfig& config, const Publish& publish) {
-  if (config.max_msg_size >= 0 &&
-      publish.headers.size() + publish.payload.size() > static_cast<uint64_t>(config.max_msg_size))
+  if (proto::exceeds_limit(publish.headers, publish.headers.size() + publish.payload.size(),
+                           config.max_msg_size))
     return refused(JsErr::message_too_large);
   if (publish.headers.size() > kMaxHeaders) return refused(JsErr::headers_too_large);
   return {};

@@ -8,6 +8,7 @@
 #include "jetstream/formats/message_ttl.h"
 #include "jetstream/stream/room.h"
 #include "protocol/jetstream/api_errors.h"
+#include "protocol/sender_headers.h"
 #include "protocol/subject.h"
 
 namespace pipit::js {
@@ -48,8 +49,8 @@ Result<void> NewStream::message(const ArchivedMessage& message) {
   if (!proto::is_valid_literal(message.subject))
     return archive_fault(at() + " has an invalid subject");
   const StreamConfig& config = stream_->config;
-  if (config.max_msg_size >= 0 &&
-      message.headers.size() + message.payload.size() > static_cast<uint64_t>(config.max_msg_size))
+  if (proto::exceeds_limit(message.headers, message.headers.size() + message.payload.size(),
+                           config.max_msg_size))
     return archive_fault(at() + " exceeds the stream's maximum message size");
   store::NewMessage stored;
   stored.subject = message.subject;

@@ -29,6 +29,7 @@ constexpr JsonField<LeafInfo> kLeafInfoFields[] = {
     {"info_on_connect", [](JsonReader& json, LeafInfo& i) { json.read(i.info_on_connect); }},
     {"connect_info", [](JsonReader& json, LeafInfo& i) { json.read(i.connect_info); }},
     {"acc_is_sys", [](JsonReader& json, LeafInfo& i) { json.read(i.account_is_system); }},
+    {"pipit_senders", [](JsonReader& json, LeafInfo& i) { json.read(i.knows_senders); }},
     {"client_id", [](JsonReader& json, LeafInfo& i) { json.read(i.client_id); }},
     {"max_payload", [](JsonReader& json, LeafInfo& i) { json.read(i.max_payload); }},
     {"leafnode_urls", [](JsonReader& json, LeafInfo& i) { json.read(i.leaf_urls); }},
@@ -58,6 +59,7 @@ constexpr JsonField<LeafConnect> kLeafConnectFields[] = {
     {"jetstream", [](JsonReader& json, LeafConnect& c) { json.read(c.jetstream); }},
     {"isolate", [](JsonReader& json, LeafConnect& c) { json.read(c.isolate); }},
     {"is_hub", [](JsonReader& json, LeafConnect& c) { json.read(c.is_hub); }},
+    {"pipit_senders", [](JsonReader& json, LeafConnect& c) { json.read(c.knows_senders); }},
     {"lang", [](JsonReader& json, LeafConnect& c) { json.read(c.lang); }},
     {"gateway", [](JsonReader& json, LeafConnect& c) { json.read(c.gateway); }},
 };
@@ -129,6 +131,7 @@ void write_leaf_info(std::string& out, const LeafInfo& info) {
   flag("connect_info", info.connect_info);
   text("remote_account", info.remote_account);
   flag("acc_is_sys", info.account_is_system);
+  flag("pipit_senders", info.knows_senders);
   // Servers before 2.15 tell by this list, even if it is empty, that the port is one for leaf nodes.
   if (!info.leaf_urls.empty() || !info.connect_info) {
     json.key("leafnode_urls").begin_array();
@@ -168,6 +171,7 @@ void write_leaf_connect(std::string& out, const LeafConnect& connect) {
   if (connect.headers) json.field("headers", true);
   if (connect.jetstream) json.field("jetstream", true);
   if (connect.isolate) json.field("isolate", true);
+  if (connect.knows_senders) json.field("pipit_senders", true);
   if (connect.is_hub) json.field("is_hub", true);
   if (!connect.deny_publish.empty()) {
     json.key("deny_pub").begin_array();

@@ -19,7 +19,7 @@ struct LeafInfo {
   std::string server_id, server_name, version, cluster, domain, nonce, go;
   std::string host;  // where the hub listens
   int port = 0;
-  int api_level = 0;  // of JetStream
+  int api_level = 0;           // of JetStream
   std::string remote_account;  // connect_info: the account there
   std::string compression;     // the name of a mode; empty: the server knows none
   bool headers = false;
@@ -29,6 +29,7 @@ struct LeafInfo {
   bool info_on_connect = false;  // a second INFO follows the CONNECT
   bool connect_info = false;     // this is the second one
   bool account_is_system = false;
+  bool knows_senders = false;  // it obeys the headers of protocol/sender_headers.h
   uint64_t client_id = 0;
   int64_t max_payload = 0;
   // Where else the same hub can be reached: "host:port". A port for clients says connect_urls instead.
@@ -53,8 +54,9 @@ struct LeafConnect {
   std::vector<std::string> deny_publish;  // subjects that the hub must not send
   bool headers = true;
   bool jetstream = false;
-  bool isolate = false;  // the hub must not send the interest of other leaf nodes
-  bool is_hub = false;   // the side that connects is the hub
+  bool isolate = false;        // the hub must not send the interest of other leaf nodes
+  bool is_hub = false;         // the side that connects is the hub
+  bool knows_senders = false;  // as in LeafInfo
   // Only read: CONNECTs of clients and of gateways have these, which came to the wrong port.
   std::string lang, gateway;
   std::string proxy_signature;  // only read: of the proxy that speaks for the other side

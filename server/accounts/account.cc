@@ -19,8 +19,9 @@ const Account* Accounts::find(std::string_view name) const {
 Account& Accounts::get(std::string_view name) {
   const std::lock_guard lock(mutex_);
   Account*& known = by_name_[std::string(name.empty() ? kGlobal : name)];
-  if (known == nullptr)
-    known = &all_.emplace_back(std::string(name), static_cast<uint32_t>(all_.size()), epoch_);
+  if (known != nullptr) return *known;
+  known = &all_.emplace_back(std::string(name), static_cast<uint32_t>(all_.size()), epoch_);
+  known->set_inspects(Account::kGuardsSenders, guards_all_);
   return *known;
 }
 
@@ -51,9 +52,47 @@ std::vector<std::string> Accounts::configure(std::vector<AccountOptions> changed
   for (size_t i = 0, count = names.size(); i < count; ++i)
     for (const std::string& importer : rules_.importers_of(names[i])) add(importer);
   for (const std::string& name : names) rules_.set(options(name));
+  // Before a new import passes a message.
+  if (!guards_all_ && !(guarded_.empty() && always_guarded_.empty())) update_sender_guards();
   std::vector<std::string> faults;
   for (const std::string& name : names) rebuild(get(name), faults);
   return faults;
+}
+
+void Accounts::guard_senders(SenderAccounts accounts) {
+  const std::lock_guard turn(configure_mutex_);
+  guarded_.clear();
+  for (const std::string& name : accounts.names) guarded_.push_back(get(name).name);
+  {
+    const std::lock_guard lock(mutex_);
+    guards_all_ = accounts.all;
+  }
+  update_sender_guards();
+}
+
+void Accounts::guard_senders_of(const Account& account) {
+  const std::lock_guard turn(configure_mutex_);
+  always_guarded_.push_back(account.name);
+  update_sender_guards();
+}
+
+void Accounts::update_sender_guards() {
+  std::unordered_set<std::string> guarded(guarded_.begin(), guarded_.end());
+  guarded.insert(always_guarded_.begin(), always_guarded_.end());
+  const auto join = [&guarded](const std::string& importer, const std::string& exporter) {
+    if (guarded.contains(importer)) guarded.insert(exporter);
+    if (guarded.contains(exporter)) guarded.insert(importer);
+  };
+  const std::lock_guard lock(mutex_);
+  for (size_t known = 0; known < guarded.size();) {
+    known = guarded.size();
+    for (const auto& [name, options] : options_) {
+      for (const StreamImport& one : options->stream_imports) join(name, one.account);
+      for (const ServiceImport& one : options->service_imports) join(name, one.account);
+    }
+  }
+  for (Account& account : all_)
+    account.set_inspects(Account::kGuardsSenders, guards_all_ || guarded.contains(account.name));
 }
 
 void Accounts::check_tokens_by(ImportRules::Activated activated) {
@@ -141,6 +180,7 @@ void Accounts::replace(Account& account, std::unique_ptr<Borders> now) {
   if (now->mappings == nullptr && now->streams == nullptr && now->services.empty() &&
       now->trace.destination.empty() && now->rooms == nullptr)
     now.reset();
+  account.set_inspects(Account::kTraces, now != nullptr && !now->trace.destination.empty());
   const Borders* const then = now.release();
   const Borders* const before = account.borders_.exchange(then, std::memory_order_acq_rel);
   const auto each_new = [](const Borders* all, const Borders* others, const auto& visit) {

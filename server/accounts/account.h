@@ -17,6 +17,7 @@
 #include "server/accounts/import.h"
 #include "server/accounts/import_rules.h"
 #include "server/accounts/mapping.h"
+#include "server/accounts/sender_settings.h"
 #include "server/router/epoch.h"
 #include "server/router/subject_trie.h"
 
@@ -61,6 +62,10 @@ struct Account {
     const Borders* const all = borders();
     return all == nullptr || all->trace.destination.empty() ? nullptr : &all->trace;
   }
+  // Not 0 if the account has a trace() or guards_senders(). For each publish of a message with headers.
+  uint8_t inspects_headers() const { return inspects_.load(std::memory_order_relaxed); }
+  // Whether the header Pipit-User is removed from the messages of clients that are not trusted with it.
+  bool guards_senders() const { return (inspects_headers() & kGuardsSenders) != 0; }
   // Null: it has neither history, presence nor moderators. [reader of the epoch]
   const RoomOptions* rooms() const {
     const Borders* const all = borders();
@@ -75,7 +80,15 @@ struct Account {
 
  private:
   friend class Accounts;
+  static constexpr uint8_t kTraces = 1, kGuardsSenders = 2;
+  // Needs Accounts::configure_mutex_.
+  void set_inspects(uint8_t bit, bool on) {
+    inspects_.store(static_cast<uint8_t>((inspects_headers() & ~bit) | (on ? bit : 0)),
+                    std::memory_order_relaxed);
+  }
+
   std::atomic<const Borders*> borders_{nullptr};
+  std::atomic<uint8_t> inspects_{0};
   std::once_flag expects_answers_;
   uint16_t last_import_ = 0;  // id of a StreamRoute
 };
@@ -104,6 +117,11 @@ class Accounts {
   // the answer, a line each. It is tried again whenever the account that it names is configured, so
   // accounts may come in any order. Any thread; calls take turns.
   std::vector<std::string> configure(std::vector<AccountOptions> changed);
+  // From now on these accounts guard senders, in place of those of the call before. So does each account that imports join
+  // to one of them, because its messages and answers reach the same subscribers.
+  void guard_senders(SenderAccounts accounts);
+  // Adds one for as long as the server runs.
+  void guard_senders_of(const Account& account);
   // Sets the check of activation tokens. Without one, exports that require a token cannot be imported.
   void check_tokens_by(ImportRules::Activated activated);
   // Called by configure() where the stream imports of an account are others now: its clients have to
@@ -118,6 +136,7 @@ class Accounts {
 
  private:
   void rebuild(Account& account, std::vector<std::string>& faults);
+  void update_sender_guards();
   void replace(Account& account, std::unique_ptr<Borders> now);
 
   router::Epoch& epoch_;
@@ -125,7 +144,9 @@ class Accounts {
   std::mutex configure_mutex_;  // of what follows; taken before mutex_
   ImportRules rules_;
   uint32_t last_route_ = 0;  // id of a ServiceRoute
+  std::vector<std::string> guarded_, always_guarded_;
   mutable std::mutex mutex_;
+  bool guards_all_ = false;  // written with both mutexes
   std::deque<Account> all_;
   std::unordered_map<std::string, Account*> by_name_;
   std::unordered_map<std::string, std::shared_ptr<const AccountOptions>> options_;

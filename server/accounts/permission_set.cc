@@ -177,7 +177,11 @@ PermissionSet::PermissionSet(const Permissions& permissions, bool filters)
       subscribe_deny_(permissions.subscribe.deny),
       max_responses_(permissions.max_responses),
       responses_expire_ns_(permissions.responses_expire_ns),
+      max_consumers_(permissions.max_consumers),
       filters_(filters) {
+  if (!permissions.reply.empty()) replies_ = std::make_unique<SubjectRules>(permissions.reply);
+  for (const std::string& pattern : permissions.reply)
+    has_templates_ |= pattern.find("{{") != pattern.npos;
   for (const SubjectPermissions* side : {&permissions.publish, &permissions.subscribe})
     for (const std::vector<std::string>* list : {&side->allow, &side->deny})
       for (const std::string& pattern : *list) has_templates_ |= pattern.find("{{") != pattern.npos;
@@ -189,7 +193,9 @@ Permissions PermissionSet::permissions() const {
   return {{publish_allow_.patterns(), publish_deny_.patterns()},
           {subscribe_allow_.patterns(), subscribe_deny_.patterns()},
           max_responses_,
-          responses_expire_ns_};
+          responses_expire_ns_,
+          bounds_replies() ? reply() : std::vector<std::string>(),
+          max_consumers_};
 }
 
 bool PermissionSet::may_publish(std::string_view subject) const {
@@ -242,6 +248,8 @@ std::string fault_of(const Permissions& permissions) {
       for (const std::string& pattern : *list)
         if (!is_valid_rule(pattern, with_queue))
           return proto::quoted(pattern) + " is no valid subject";
+  for (const std::string& pattern : permissions.reply)
+    if (!is_valid_rule(pattern, false)) return proto::quoted(pattern) + " is no valid subject";
   return {};
 }
 

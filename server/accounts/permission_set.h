@@ -74,6 +74,13 @@ class PermissionSet {
   bool overlaps_deny(std::string_view subject, std::string_view queue) const;
   bool may_receive(std::string_view subject, std::string_view queue) const;
 
+  // Whether Permissions::reply has any subjects.
+  bool bounds_replies() const { return replies_ != nullptr; }
+  // These three need bounds_replies(). `subject` is a literal.
+  bool may_reply_to(std::string_view subject) const { return replies_->find(subject, true); }
+  std::vector<std::string> reply() const { return replies_->patterns(); }
+  int64_t max_consumers() const { return max_consumers_; }
+
   // With `filters`, patterns that cover all that may_receive() allows without a queue. Empty: they cover everything.
   std::vector<std::string> readable() const;
 
@@ -92,7 +99,8 @@ class PermissionSet {
   const uint64_t number_;
   SubjectRules publish_allow_, publish_deny_, subscribe_allow_, subscribe_deny_;
   std::vector<std::string> subscribe_denied_;
-  int64_t max_responses_, responses_expire_ns_;
+  std::unique_ptr<const SubjectRules> replies_;  // null: all are allowed
+  int64_t max_responses_, responses_expire_ns_, max_consumers_;
   bool filters_, has_templates_ = false;
 };
 

@@ -8,14 +8,16 @@ namespace {
 // The same for equal permissions only.
 std::string key_of(const Permissions& permissions) {
   std::string key;
-  for (const SubjectPermissions* part : {&permissions.publish, &permissions.subscribe})
-    for (const std::vector<std::string>* list : {&part->allow, &part->deny}) {
-      for (const std::string& pattern : *list)
-        key.append(std::to_string(pattern.size())).append(":").append(pattern);
-      key += ';';
-    }
+  for (const std::vector<std::string>* list :
+       {&permissions.publish.allow, &permissions.publish.deny, &permissions.subscribe.allow,
+        &permissions.subscribe.deny, &permissions.reply}) {
+    for (const std::string& pattern : *list)
+      key.append(std::to_string(pattern.size())).append(":").append(pattern);
+    key += ';';
+  }
   return key + std::to_string(permissions.max_responses) + ";" +
-         std::to_string(permissions.responses_expire_ns);
+         std::to_string(permissions.responses_expire_ns) + ";" +
+         std::to_string(permissions.max_consumers);
 }
 
 }  // namespace

@@ -12,6 +12,8 @@ namespace pipit {
 namespace {
 
 constexpr std::string_view kTemplateOpen = "{{", kTemplateClose = "}}";
+// The only subject of a `reply` list that allows nothing. No message reaches a subscriber there.
+constexpr std::string_view kNoReply = "$PIPIT.NONE";
 
 std::string as_text(std::string_view call) {
   return std::string(kTemplateOpen).append(call).append(kTemplateClose);
@@ -112,6 +114,12 @@ Result<Permissions> expand_templates(const Permissions& templates, const Templat
     // An empty list would allow everything.
     if (has_allow && side->allow.empty()) side->deny.emplace_back(">");
   }
+  for (const std::string& rule : std::exchange(out.reply, {})) {
+    auto rules = expand_rule(rule, false, values);
+    if (!rules.ok()) return rules.take_error();
+    out.reply.insert(out.reply.end(), rules.value().begin(), rules.value().end());
+  }
+  if (!templates.reply.empty() && out.reply.empty()) out.reply.emplace_back(kNoReply);
   return out;
 }
 

@@ -41,7 +41,7 @@ inline constexpr size_t kMaxTemplateSubjects = 1000;
 // The values of a call. Each gives a rule of its own.
 using TemplateCall =
     std::function<Result<std::vector<std::string>>(std::string_view call, bool in_deny)>;
-// If nothing is left of an `allow` list, nothing is allowed. Errors: those of `values`, and Errc::invalid_argument for too
+// If nothing is left of an `allow` or `reply` list, nothing is allowed. Errors: those of `values`, and Errc::invalid_argument for too
 // many subjects.
 Result<Permissions> expand_templates(const Permissions& templates, const TemplateCall& values);
 // For a configured user. Other templates remain text, as on nats-server. After an error nothing is allowed.

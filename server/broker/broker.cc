@@ -52,6 +52,7 @@ Broker::Broker(Options given, int64_t minute_ns, uint64_t inherited_memory_limit
         first.push_back({.name = name});
   for (AccountOptions& account : first) add_default_domain(options, account);
   accounts.configure(std::move(first));
+  accounts.guard_senders(SenderAccounts::of(settings_->options));
 }
 
 void Broker::build_infos(int client_port, int websocket_port) {
@@ -71,6 +72,7 @@ void Broker::change_settings(Options now) {
   const std::shared_ptr<const Settings> before = settings();
   for (const std::string& name : made->options.accounts) accounts.get(name);
   configure_accounts(before->options.account_options, made->options.account_options);
+  accounts.guard_senders(SenderAccounts::of(made->options));
   made->login_version = before->login_version + (made->same_logins(*before) ? 0 : 1);
   build_infos(*made);
   log.change(made->options);

@@ -97,6 +97,11 @@ class Delivery {
   // until the next call.
   const Named* map(const Mappings& mappings, const proto::Message& message,
                    const net::SlabRef& slab);
+  // A copy of `message` with these headers. A large payload stays in `slab`.
+  Named with_headers(const proto::Message& message, const net::SlabRef& slab,
+                     std::string_view headers) {
+    return named(message, slab, message.subject, message.reply, headers);
+  }
   // The stream imports of `account`, as this reactor knows them; null: none.
   const StreamImports* imports(const Account& account) {
     if (account.index < imports_.size() && imports_[account.index].known) [[likely]]

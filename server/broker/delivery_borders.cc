@@ -163,6 +163,8 @@ void Delivery::add_request(std::deque<AccountHop>& legs, size_t at,
   std::string headers(message.headers());
   proto::replace_headers(headers, kRequestInfo, next.asker.json());
   if (needs_import_mark(publisher, message)) proto::set_header(headers, kImportedHeader, "1");
+  if (publisher != nullptr && next.to.starts_with(kJetStream))
+    publisher->add_requester(headers, next.to, legs.front().to);
   std::unique_ptr<LatencySample> sample;
   if (!route->service.latency.subject.empty())
     sample = sample_request(route->service.latency, message.headers(),

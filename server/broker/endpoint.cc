@@ -280,6 +280,7 @@ std::vector<std::string> Endpoint::set_rights(std::shared_ptr<const PermissionSe
     access_ = std::make_unique<Access>(std::move(rights));
   else
     access_->change(std::move(rights));
+  update_sender_rules();
   filtered_ = false;
   std::vector<SubscriptionRecord*> denied;
   subscriptions_.for_each([&](SubscriptionRecord& sub) {

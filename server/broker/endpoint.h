@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -196,6 +197,10 @@ class Endpoint {
   bool no_responders() const { return wants_.no_responders; }
   // Whether it may publish there by its own right, not only once as an answer.
   bool has_lasting_right(std::string_view subject);
+  // If its permissions have a `reply` list, and JetStream has to know that for `subject`, this writes the header
+  // Pipit-Requester and returns true. `permitted`: see requester_of().
+  bool add_requester(std::string& headers, std::string_view subject,
+                     std::string_view permitted) const;
   // Calls `visit` for its subscriptions that listen in `account`, by an import too. Looks at `count` slots of
   // subscriptions from `sub` on. Returns the next slot; 0: that was all.
   uint32_t visit_interest(const Account& account, uint32_t sub, size_t count,
@@ -312,10 +317,35 @@ class Endpoint {
   virtual void on_mapped(std::string_view, std::string_view) {}
   // Publishes a message if its headers ask for a trace, or refuses it. False: they do not, and nothing was done.
   bool publish_traced(const proto::Message& message, const net::SlabRef& slab);
-  // Whether they may.
-  bool may_be_traced(std::string_view headers) const {
-    return headers.find(TraceRequest::kDestination) != headers.npos || account_->trace() != nullptr;
+  // False for nearly all messages: nothing in their headers concerns the server, and it adds none.
+  bool needs_inspection(const proto::Message& message) const {
+    return (message.header_size | has_sender_rules_) != 0 &&
+           ((account_->inspects_headers() | has_sender_rules_) != 0 ||
+            message.headers().find(TraceRequest::kDestination) != std::string_view::npos);
   }
+
+  // ---- endpoint_sender.cc
+  // Publishes a message that needs_inspection(), or refuses it. False: it is an ordinary one, and nothing was done.
+  bool publish_inspected(const proto::Message& message, const net::SlabRef& slab, bool by_wire);
+  // Call it when its login or the settings have changed. set_rights() does so.
+  void update_sender_rules();
+  // Null: it may do everything.
+  virtual const PermissionSet* publisher_rights() const {
+    return access_ == nullptr ? nullptr : &access_->rights();
+  }
+  // True: the reply subject or a header is not allowed to it, and the message was refused.
+  bool refuse_as_sender(const proto::Message& message);
+  // Tells the client that it may not send the header `name` with this value.
+  virtual void refuse_header(const proto::Message& message,
+                             [[maybe_unused]] std::string_view name) {
+    refuse_publish(message, true);
+  }
+  // `headers` with its own Pipit-User, or without a forged one. Nothing: they stay as they are.
+  std::optional<std::string> sender_headers(std::string_view headers) const;
+  // The message with sender_headers(), and with the header of add_requester().
+  HeldMessage with_sender(const proto::Message& message, const net::SlabRef& slab);
+  HeldMessage with_requester(const proto::Message& message, const net::SlabRef& slab);
+
   // The trace of a message that is refused for its size, as far as its headers are there.
   void trace_too_large(std::string_view subject, std::string_view headers, size_t size);
   // Tells the client. `by_rights`: it may not publish there; otherwise a name in it is reserved.
@@ -429,9 +459,13 @@ class Endpoint {
   uint8_t stalls_taken_ = 0;
   proto::CloseReason reason_ = proto::CloseReason::client_closed;
   Wants wants_{};
-  bool accepted_ : 1 = false;  // as who it said it is
-  bool counted_ : 1 = false;   // in Broker::connections
-  bool opened_ : 1 = false;    // monitoring knows it
+  // 1 if it is_named_, or has a `reply` list. No bool, so that it shares a branch with the size of the headers.
+  uint8_t has_sender_rules_ = 0;
+  bool is_named_ : 1 = false;    // the server writes its identity into Pipit-User
+  bool is_trusted_ : 1 = false;  // its own Pipit-User stays
+  bool accepted_ : 1 = false;    // as who it said it is
+  bool counted_ : 1 = false;     // in Broker::connections
+  bool opened_ : 1 = false;      // monitoring knows it
   bool closing_ : 1 = false;
   bool finished_ : 1 = false;
   bool has_peak_ : 1 = false;     // in details_, which a look at all clients otherwise leaves alone
@@ -443,6 +477,11 @@ class Endpoint {
   bool filtered_ = false;
   uint32_t traced_ = 0;  // subscribers in traces, since it has waited for one
 
+  // Null: it has no `reply` list.
+  const PermissionSet* bounded_rights() const;
+  bool may_reply_to(std::string_view subject) const;
+  // The name of a header that an endpoint with sender rules may not send; empty: there is none.
+  std::string_view forbidden_header(std::string_view headers) const;
   std::string_view destination_of(const TraceRequest& request) const;
   MessageTrace::Ingress ingress(std::string_view subject, std::string_view headers) const;
   // By its first byte, which is all that most names are looked at for.

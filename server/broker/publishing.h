@@ -5,7 +5,7 @@
 //   2. Endpoint::judge()     checks the publisher's rights, and names that only servers may use
 //   3. Delivery::publish()   routes the message
 //
-// Messages whose headers ask for a trace are passed to publish_traced() instead.
+// publish_inspected() takes the same steps for messages that ask for a trace, and where the server checks or writes headers.
 //
 // Inline, because the first two steps cost an ordinary message only three comparisons.
 #pragma once
@@ -42,7 +42,7 @@ template <class Publisher>
                                                      const net::SlabRef& slab) {
   if (message.subject.starts_with(ServedSubject::kBefore) && serve_request(message)) [[unlikely]]
     return;
-  if (message.header_size > 0 && may_be_traced(message.headers()) && publish_traced(message, slab))
+  if (needs_inspection(message) && publish_inspected(message, slab, Publisher::kByWire))
       [[unlikely]]
     return;
   const HeldMessage* const other = mapped(message, slab);

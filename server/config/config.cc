@@ -27,6 +27,7 @@
 #include "server/config/config_passwords.h"
 #include "server/config/config_proxies.h"
 #include "server/config/config_reader.h"
+#include "server/config/config_senders.h"
 #include "server/config/config_slow_consumer.h"
 #include "server/config/config_tls.h"
 #include "server/config/left_out.h"
@@ -433,6 +434,7 @@ void validate(const Options& options, ConfigFaults& faults) {
   validate_passwords(options, faults);
   validate_accounts(options, faults);
   validate_openid(options, faults);
+  validate_senders(options, faults);
   validate_proxies(options, faults);
   validate_abuse(options, faults);
   validate_slow_consumer(options, faults);

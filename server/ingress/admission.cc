@@ -62,6 +62,7 @@ void Admission::open() {
   const bool has_room = !client_.is_client() || client_.count_connection();
   if (client_.is_client()) client_.say(LogLevel::debug, "Client connection created");
   apply_account_limits();
+  client_.update_sender_rules();
   client_.greet();
   apply_rates();
   if (!has_room)
@@ -534,6 +535,7 @@ void Admission::on_reload(const Settings& before) {
       client_.access_ != nullptr)
     client_.apply_rights(client_.broker_.permission_sets->get(
         client_.access_->rights().permissions(), filters_subscriptions(now)));
+  client_.update_sender_rules();
   apply_rates();
 }
 

@@ -51,7 +51,7 @@ proto::LeafInfo InboundLeafLink::info() const {
   info.host = settings.options.leafnodes.host.empty() ? "0.0.0.0" : settings.options.leafnodes.host;
   info.port = directory_.port;
   info.api_level = own.api_level;
-  info.headers = own.headers;
+  info.headers = info.knows_senders = own.headers;
   info.max_payload = own.max_payload;
   info.jetstream = own.jetstream;
   info.domain = own.domain;
@@ -150,6 +150,8 @@ void InboundLeafLink::apply_rights(std::shared_ptr<const PermissionSet> rights) 
   if (joined() && now != rights_)
     return drop("its permissions have changed", CloseReason::client_closed);
   rights_ = now;
+  rights_set_ = std::move(rights);
+  update_sender_rules();
 }
 
 void InboundLeafLink::on_limits_changed() {
@@ -205,7 +207,8 @@ void InboundLeafLink::on_logged_in(bool) {
                           join_host_port(peer().host, peer().port) + ", " +
                           proto::quoted(connect_.server_name) + ")");
   if (!admission_.enter()) return;
-  join({connect_.server_name, connect_.headers && reactor_.settings().tcp_info.headers, 0},
+  join({connect_.server_name, connect_.headers && reactor_.settings().tcp_info.headers, 0,
+        connect_.knows_senders},
        LeafRules(std::move(sent), std::move(taken), !connect_.is_hub),
        options.leafnodes.isolate || connect_.isolate);
 }

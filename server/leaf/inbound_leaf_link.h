@@ -22,6 +22,7 @@ class InboundLeafLink final : public LeafLink {
  private:
   // Endpoint
   void on_settings(const Settings& before) override;
+  const PermissionSet* publisher_rights() const override { return rights_set_.get(); }
 
   // RemoteEndpoint
   void greet() override;
@@ -44,6 +45,7 @@ class InboundLeafLink final : public LeafLink {
   proto::LeafConnect connect_;  // without its secrets
   LeafDirectory::Leaf leaf_;    // account: null until it has logged in
   Permissions rights_;
+  std::shared_ptr<const PermissionSet> rights_set_;  // the same; null: it may do everything
   LeafCompression::Mode offered_ = LeafCompression::Mode::off;
 };
 

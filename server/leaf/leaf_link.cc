@@ -9,6 +9,7 @@
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
 #include "protocol/leaf/leaf_writer.h"
+#include "protocol/sender_headers.h"
 #include "protocol/short_hash.h"
 #include "protocol/to_size.h"
 #include "protocol/writer.h"
@@ -218,7 +219,7 @@ size_t LeafLink::parse(std::string_view& bytes) {
     const proto::LeafEvent event = parser_.next(bytes);
     if (event == proto::LeafEvent::need_more) return 0;
     if (event == proto::LeafEvent::payload_pending)
-      return check_size() ? parser_.operation_size() : 0;
+      return check_size(false) ? parser_.operation_size() : 0;
     handle(event);
   }
   return 0;
@@ -267,29 +268,46 @@ int64_t LeafLink::max_taken() const {
   return lower_limit(reactor_.settings().options.max_payload, max_payload_);
 }
 
-bool LeafLink::check_size() {
+bool LeafLink::check_size(bool is_complete) {
   const int64_t max = max_taken();
-  if (max < 0 || parser_.args().size <= max) return true;
+  const proto::LeafArgs& args = parser_.args();
+  if (max < 0 || args.size <= max) return true;
+  if (is_complete
+          ? !proto::exceeds_limit(args.message.headers(), args.size, max)
+          : args.size - max <= std::min<int64_t>(args.message.header_size, proto::kMaxSenderBytes))
+    return true;
   fail(proto::err::kMaxPayload, proto::CloseReason::max_payload);
   return false;
 }
 
 void LeafLink::on_message() {
-  if (!check_size()) return;
+  if (!check_size(true)) return;
   const proto::LeafArgs& args = parser_.args();
   count_in(args.size, account_traffic());
   admission_.pace(args.size);
   proto::Message message = args.message;
   std::string_view to = message.subject;
   if (!joined_) return;
-  if (to.starts_with(kMqttSubjects)) return on_mqtt_copy(message);
+  const net::SlabRef* slab = &inbound_.slab();
+  const auto use = [&](const HeldMessage& changed) {
+    message = changed.message;
+    to = message.subject;
+    slab = &changed.slab;
+  };
+  HeldMessage inspected;
+  const bool is_inspected = (message.header_size | has_sender_rules_) != 0 &&
+                            (account_->inspects_headers() | has_sender_rules_) != 0;
+  if (is_inspected) [[unlikely]] {
+    if (refuse_as_sender(message)) return;
+    use(inspected = with_sender(message, *slab));
+  }
+  if (to.starts_with(kMqttSubjects)) return on_mqtt_copy(message, *slab);
   if (!rules_->takes(to)) {
     if (rules_->enforced())
       fail(proto::err::publish_violation(to), proto::CloseReason::protocol_violation);
     return;
   }
   if (message.header_size > 0 && is_dry_run(message.headers())) return;
-  const net::SlabRef* slab = &inbound_.slab();
   Composed bound;
   // A link speaks for its own account only.
   if (message.header_size > 0 && !message.reply.empty() &&
@@ -303,23 +321,34 @@ void LeafLink::on_message() {
       slab = &bound.own;
     }
   // The other side knows of interest in the subject before it was mapped, and of no queue groups: they are chosen here.
-  if (const HeldMessage* const other = mapped(message, *slab))
-    return reactor_.delivery().publish_by_link(other->message.subject, *this, other->message,
-                                               other->slab, nullptr);
+  const HeldMessage* const other = mapped(message, *slab);
+  if (other != nullptr) use(*other);
+  if (is_inspected) [[unlikely]]
+    use(inspected = with_requester(message, *slab));
+  if (other != nullptr)
+    return reactor_.delivery().publish_by_link(to, *this, message, *slab, nullptr);
   restore_delivered(message);
   reactor_.delivery().publish_by_link(to, *this, message, *slab, &args.groups);
 }
 
+void LeafLink::refuse_publish(const proto::Message& message, bool by_rights) {
+  if (violations_ == kRefusalsSaid) return;
+  ++violations_;
+  say(LogLevel::error, by_rights
+                           ? proto::err::publish_violation(message.subject) + " with these headers"
+                           : proto::err::reply_violation(message.reply));
+}
+
 // A nats-server sends these by itself, so a denied one is no violation.
-void LeafLink::on_mqtt_copy(proto::Message message) {
+void LeafLink::on_mqtt_copy(proto::Message message, const net::SlabRef& slab) {
   if (!rules_->takes(message.subject)) return;
   message.reply = {};  // the sender's own stream acknowledges it
   Delivery& delivery = reactor_.delivery();
   if (message.subject.starts_with(kMqttRetained))
-    return delivery.publish_by_link(message.subject, *this, message, inbound_.slab(), nullptr);
+    return delivery.publish_by_link(message.subject, *this, message, slab, nullptr);
   constexpr std::string_view kId = "Nats-Msg-Id";
   const auto id = proto::header_value(message.headers(), kId);
-  if (!id) return delivery.publish_to_links(*this, message, inbound_.slab());
+  if (!id) return delivery.publish_to_links(*this, message, slab);
   // Each nats-server numbers its messages with QoS 2 from 1, so the next one would drop this as a duplicate of its own.
   std::string headers(message.headers());
   proto::set_header(headers, kId, std::string(*id) + '-' + proto::short_hash(peer_.server_name));

@@ -45,8 +45,9 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
  public:
   struct Peer {
     std::string server_name;
-    bool headers = true;      // it accepts messages with headers
-    int64_t max_payload = 0;  // larger messages are not sent; 0: no limit
+    bool headers = true;         // it accepts messages with headers
+    int64_t max_payload = 0;     // larger messages are not sent; 0: no limit
+    bool knows_senders = false;  // see proto::LeafInfo
   };
   // Endpoint
   Delivered deliver(const router::SubRef& ref, const proto::Message& message,
@@ -64,6 +65,8 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
     denied,  // by the other side
   };
   Reach reach(std::string_view subject);
+  // Whether the other side would refuse a message of `size` bytes, which has these headers.
+  bool is_too_large(std::string_view headers, size_t size) const;
   // Sends a message over this link alone, whatever is denied for messages of clients. Queue groups with a member on this
   // side do not get it. Call it only where reach() finds somebody, and the other side takes the size.
   void forward(const Outgoing& message);
@@ -147,9 +150,14 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
 
   void handle(proto::LeafEvent event);
   void on_message();
-  void on_mqtt_copy(proto::Message message);
+  void on_mqtt_copy(proto::Message message, const net::SlabRef& slab);
+  // A server would close the link for an error, so this only writes to the log.
+  void refuse_publish(const proto::Message& message, bool by_rights) override;
   void on_interest(bool begins);
-  bool check_size();
+  // `is_complete`: the payload of the message has arrived.
+  bool check_size(bool is_complete);
+  bool may_send_special(const SubscriptionRecord& sub, std::string_view to,
+                        const proto::Message& message, uint64_t origin_cid);
   size_t most_subscriptions();
   void send_error(std::string_view text);
   void announce_answers(std::string_view reply);
@@ -195,6 +203,8 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   size_t unsent_ = 0;          // ByteStream::unsent_bytes(), while the stream is blocked
   uint32_t silent_pings_ = 0;  // PINGs since the last sign of life
   uint32_t refusals_ = 0;      // of subscriptions, as far as they were reported
+  uint32_t violations_ =
+      0;  // messages that the rules for senders have stopped, as far as they were logged
   uint64_t pings_ = 0, pongs_ = 0;
   std::deque<std::pair<uint64_t, std::function<void()>>>
       round_trips_;           // by the number of their PING

@@ -7,6 +7,7 @@
 
 #include "protocol/errors.h"
 #include "protocol/leaf/leaf_writer.h"
+#include "protocol/sender_headers.h"
 #include "protocol/to_size.h"
 #include "protocol/writer.h"
 #include "server/broker/broker.h"
@@ -47,10 +48,10 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
   const SubscriptionRecord* const sub = wanted(ref, message.subject, origin_cid);
   const std::string_view to = message.to.empty() ? message.subject : message.to;
   if (sub == nullptr || !joined_ || !rules_->sends(to, reactor_.verdicts())) return Delivered::no;
-  if (to.starts_with(kMqttSubjects) && !is_wanted_copy(*sub, message, origin_cid))
-    return Delivered::no;
+  if (to.starts_with('$') && !may_send_special(*sub, to, message, origin_cid)) return Delivered::no;
   const size_t size = message.header_size + message.body().size();
-  if (peer_.max_payload > 0 && size > to_size(peer_.max_payload)) [[unlikely]] {
+  if (peer_.max_payload > 0 && size > to_size(peer_.max_payload) &&
+      is_too_large(message.headers(), size)) [[unlikely]] {
     say_too_large(message.subject, size);
     return Delivered::no;
   }
@@ -67,6 +68,27 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
     gathered_.groups += queue;
   }
   return result;
+}
+
+bool LeafLink::may_send_special(const SubscriptionRecord& sub, std::string_view to,
+                                const proto::Message& message, uint64_t origin_cid) {
+  if (to.starts_with(kMqttSubjects)) return is_wanted_copy(sub, message, origin_cid);
+  if (message.header_size == 0 || peer_.knows_senders || !to.starts_with("$JS.") ||
+      !proto::BoundedUser::of(message.headers()))
+    return true;
+  if (violations_ < kRefusalsSaid) {
+    ++violations_;
+    say(LogLevel::warning,
+        "a request on " + std::string(to) +
+            " is not sent: its user has a `reply` list, which the JetStream of \"" +
+            peer_.server_name + "\" would not obey");
+  }
+  return false;
+}
+
+bool LeafLink::is_too_large(std::string_view headers, size_t size) const {
+  return peer_.max_payload > 0 &&
+         proto::exceeds_limit(peer_.knows_senders ? headers : "", size, peer_.max_payload);
 }
 
 size_t LeafLink::pause_limit() const {

@@ -11,6 +11,7 @@
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
 #include "protocol/mqtt/topics.h"
+#include "protocol/sender_headers.h"
 #include "protocol/subject.h"
 #include "server/buffers/content_hash.h"
 #include "transport/loop.h"
@@ -62,21 +63,6 @@ void append_percent(std::string& out, std::string_view text) {
     out += kDigits[byte >> 4];
     out += kDigits[byte & 0x0f];
   }
-}
-
-std::string without_percent(std::string_view text) {
-  std::string out;
-  for (size_t i = 0; i < text.size(); ++i) {
-    uint8_t byte = 0;
-    if (text[i] == '%' && i + 2 < text.size() &&
-        std::from_chars(&text[i + 1], &text[i + 1] + 2, byte, 16).ptr == &text[i + 1] + 2) {
-      out += static_cast<char>(byte);
-      i += 2;
-    } else {
-      out += text[i];
-    }
-  }
-  return out;
 }
 
 int64_t number_in(std::string_view text) {
@@ -157,9 +143,9 @@ void append_line(std::string_view line, int64_t now_ms, PublishProperties& out) 
     out.flag(Property::payload_format);
   } else if (name == kUserText) {
     const size_t equals = value.find('=');
-    const std::string user_name = without_percent(value.substr(0, equals));
+    const std::string user_name = proto::percent_decoded(value.substr(0, equals));
     const std::string user_value =
-        equals == value.npos ? std::string() : without_percent(value.substr(equals + 1));
+        equals == value.npos ? std::string() : proto::percent_decoded(value.substr(equals + 1));
     out.user(user_name, user_value);
   } else if (!name.starts_with(kOwnPrefix)) {
     out.user(name, value);

@@ -123,10 +123,12 @@ void MqttConnection::publish_packet(const PublishPacket& packet) {
   const std::string subject = proto::mqtt::subject_of_topic(packet.topic);
   std::string made;
   std::string_view headers = plain_headers(packet.qos);
-  if (packet.properties.seen != 0 || packet.retain) {
+  if ((packet.properties.seen | has_sender_rules_) != 0 || packet.retain) {
     made = headers_of(packet.qos, packet.properties, unix_time_ms());
     mark_response(made, reply);
     if (packet.retain) mark_retained(made);
+    if ((has_sender_rules_ | account_->inspects_headers()) != 0)
+      if (std::optional<std::string> named = sender_headers(made)) made = std::move(*named);
     headers = made;
   }
 
@@ -155,6 +157,11 @@ void MqttConnection::publish_packet(const PublishPacket& packet) {
           acknowledgement(Packet::pubrec, version_, packet.packet_id, Reason::not_authorized));
     }
   }
+  // Only properties can be refused here, so this is version 5.
+  if (packet.qos == 2 && has_sender_rules_ != 0 && !received().contains(packet.packet_id) &&
+      refuse_as_sender(message))
+    return send(
+        acknowledgement(Packet::pubrec, version_, packet.packet_id, Reason::not_authorized));
   if (packet.qos == 2) return receive(packet.packet_id, {{message, std::move(own)}, packet.retain});
   std::vector<Share> shares;
   publish_one(message, own, packet.qos, packet.retain, shares);
@@ -490,12 +497,15 @@ void MqttConnection::keep_retained(std::string_view subject) {
   }
 }
 
-void MqttConnection::refuse_publish(const proto::Message& message, bool) {
+void MqttConnection::refuse_publish(const proto::Message& message, bool by_rights) {
   refused_ = true;
   if (refusals_ == kRefusalsLogged) return;
   ++refusals_;
   say(LogLevel::error,
       "Publish Violation - Subject " + proto::quoted(message.subject) +
+          (by_rights || message.reply.empty()
+               ? ""
+               : ", Response Topic " + proto::quoted(message.reply)) +
           (refusals_ == kRefusalsLogged ? "; more of this client are not logged" : ""));
 }
 
@@ -504,6 +514,8 @@ void MqttConnection::publish_will() {
   // Their PUBREL would come on the next connection, after the will. A stopping server cannot store that they are published.
   if (kept_ != nullptr && session_expiry_s_ > 0 && reason_ != CloseReason::server_shutdown)
     (void)publish_unreleased();
+  if (std::optional<std::string> headers = sender_headers(will->headers))
+    will->headers = std::move(*headers);
   const HeldMessage held = will->message(unix_time_ms());
   const HeldMessage* const other = mapped(held.message, held.slab);
   const proto::Message& named = other == nullptr ? held.message : other->message;
@@ -513,6 +525,7 @@ void MqttConnection::publish_will() {
   if (!will->is_allowed(reactor_, account(), details().name, named.subject))
     return refuse_publish(named, true);
   if (will->delay_s > 0 && session_expiry_s_ > 0) {
+    if (refuse_as_sender(named)) return;
     if (judge(named, kByWire) != Refusal::none) return refuse_publish(named, true);
     will->subject = named.subject;
     const int64_t delay_ns = int64_t{std::min(will->delay_s, session_expiry_s_)} * kNsPerSecond;

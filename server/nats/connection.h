@@ -69,6 +69,7 @@ class Connection final : public SocketEndpoint<Connection> {
   friend class Endpoint;
   static constexpr bool kByWire = true;
   void refuse_publish(const proto::Message& message, bool by_rights) override;
+  void refuse_header(const proto::Message& message, std::string_view name) override;
   void accept_publish() override { send_ok(); }
   void on_mapped(std::string_view from, std::string_view to) override;
   void on_subscribe();

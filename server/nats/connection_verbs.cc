@@ -174,6 +174,12 @@ void Connection::refuse_publish(const proto::Message& message, bool by_rights) {
   refuse(why, why);
 }
 
+void Connection::refuse_header(const proto::Message& message, std::string_view name) {
+  const std::string why =
+      proto::err::publish_violation(message.subject) + " with the header " + std::string(name);
+  refuse(why, why);
+}
+
 void Connection::on_subscribe() {
   last_activity_ns_ = last_read_ns_;
   const proto::Args& args = parser_.args();

@@ -40,7 +40,9 @@ bool Endpoint::publish_traced(const proto::Message& message, const net::SlabRef&
   }
 
   const HeldMessage* const other = mapped(message, slab);
-  const proto::Message& named = other == nullptr ? message : other->message;
+  const HeldMessage held = other == nullptr ? with_requester(message, slab)
+                                            : with_requester(other->message, other->slab);
+  const proto::Message& named = held.message;
   const Refusal refused_for = judge(named, true);
   const bool is_refused = refused_for != Refusal::none;
   const bool by_rights = refused_for == Refusal::no_right;
@@ -86,7 +88,7 @@ void Endpoint::trace_too_large(std::string_view subject, std::string_view header
   from.destination = destination_of(request);
   from.error = "maximum payload exceeded";
   if (proto::is_valid_literal(from.destination) && has_lasting_right(from.destination) &&
-      !refused(from.destination, {}))
+      !refused(from.destination, {}) && may_reply_to(from.destination))
     std::make_shared<MessageTrace>(broker_, from)->done();
 }
 

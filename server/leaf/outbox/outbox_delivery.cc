@@ -157,7 +157,7 @@ bool Outbox::send(Entry& entry, const std::string& behind) {
       (!window_.is_ordered() && proto::header_value(message.headers, "Nats-Rollup"));
   if (is_alone && window_.on_way() > 0) return false;
   if (is_bare) headers = own_headers(message, options_.stream, marks_);
-  if (headers.size() + message.payload.size() > link_->max_message()) {
+  if (link_->is_too_large(headers, headers.size() + message.payload.size())) {
     give_up(message.seq, "it is larger than the hub takes");
     return true;
   }

@@ -57,6 +57,7 @@ OutboundLeafLink::OutboundLeafLink(Reactor& reactor, uint32_t slot, Accepted&& a
       first_info_(std::move(first_info)),
       events_(std::move(events)) {
   enter_as(cid_, account.name);
+  is_trusted_ = remote_.trust_sender_header;
 }
 
 void OutboundLeafLink::begin(std::string_view connect) {
@@ -102,7 +103,7 @@ void OutboundLeafLink::join_hub(const proto::LeafInfo& info) {
   for (const int64_t max : {first_info_.max_payload, info.max_payload, events_.max_payload})
     if (max > 0 && (max_payload == 0 || max < max_payload)) max_payload = max;
   const bool shares_api = shares_api_with_hub(broker_.options, account().name);
-  join({hub, first_info_.headers, max_payload},
+  join({hub, first_info_.headers, max_payload, first_info_.knows_senders},
        LeafRules(rules_of_hub(info.export_rules, remote_.deny_exports, remote_, shares_api),
                  rules_of_hub(info.import_rules, remote_.deny_imports, remote_, shares_api), false,
                  hears(events_.inbox + "1") ? events_.inbox : "", remote_.outbox.subjects),

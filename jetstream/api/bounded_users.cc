@@ -1,0 +1,116 @@
+#include "jetstream/api/bounded_users.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <utility>
+
+#include "protocol/go_duration.h"
+#include "protocol/quote.h"
+#include "protocol/sender_headers.h"
+
+namespace pipit::js {
+namespace {
+
+// The official clients ask for five minutes, so a page that is reloaded often would use up the consumers of its user.
+constexpr int64_t kLongestUnusedNs = 30 * proto::kSecondNs;
+// An unused consumer lives on while a message waits for its acknowledgement.
+constexpr int64_t kLongestAckWaitNs = 3600 * proto::kSecondNs;
+
+ApiError not_permitted(std::string_view what) {
+  ApiError error = api_error(JsErr::bad_request);
+  error.code = 403;
+  error.description = "permissions violation: " + std::string(what);
+  return error;
+}
+
+// The official clients leave a push consumer behind after each list of keys and each object. False: there is no such one.
+bool remove_abandoned(std::string_view owner, const Catalogue& catalogue, ConsumerApi& consumers) {
+  for (const auto& [name, stream] : catalogue.by_name()) {
+    if (stream->consumers->count_of_owner(owner) == 0) continue;
+    for (const ConsumerRef& each : stream->consumers->all()) {
+      ConsumerState state;
+      if (!each->rules().is_push() || each->owner() != owner ||
+          !consumers.look(stream, each, state))
+        continue;
+      // One that has delivered nothing may still wait for its subscriber.
+      if (state.report.delivered.consumer > 0 && !state.report.push_bound &&
+          state.report.ack_pending == 0)
+        return !consumers.remove(stream, each);
+    }
+  }
+  return false;
+}
+
+std::optional<ApiError> make_room_for_consumer(const proto::BoundedUser& user,
+                                               const Catalogue& catalogue, ConsumerApi& consumers) {
+  if (user.max_consumers < 0) return std::nullopt;
+  uint64_t count = 0;
+  for (const auto& [name, stream] : catalogue.by_name())
+    count += stream->consumers->count_of_owner(user.identity);
+  if (count < static_cast<uint64_t>(user.max_consumers)) return std::nullopt;
+  if (count == static_cast<uint64_t>(user.max_consumers) &&
+      remove_abandoned(user.identity, catalogue, consumers))
+    return std::nullopt;
+  ApiError error = api_error(JsErr::maximum_consumers_limit);
+  error.description += ": the max_consumers of this user is " + std::to_string(user.max_consumers);
+  return error;
+}
+
+// Another server would deliver to these subjects, and this one would send requests there.
+bool names_subjects(const StreamSource& source) { return source.external || source.consumer; }
+
+}  // namespace
+
+std::optional<ApiError> bound_consumer(std::string_view headers, const Catalogue& catalogue,
+                                       ConsumerApi& consumers, const StreamSetup& stream,
+                                       ConsumerConfig& config) {
+  const std::optional<proto::BoundedUser> user = proto::BoundedUser::of(headers);
+  if (!user) return std::nullopt;
+  if (user->identity.empty()) return not_permitted("a user without an identity has no consumers");
+  if (config.is_durable() || !config.is_counted())
+    return not_permitted("this user may create only ephemeral consumers");
+  const auto is_too_long = [](int64_t wait_ns) { return wait_ns > kLongestAckWaitNs; };
+  if (is_too_long(config.ack_wait_ns) || std::ranges::any_of(config.backoff_ns, is_too_long))
+    return not_permitted("ack_wait and backoff of this user are limited to one hour");
+  if (config.is_push())
+    if (auto fault = check_destination(headers, config.deliver_subject)) return fault;
+  const ConsumerRef old = stream.consumers->find(config.name);
+  if (auto fault = old != nullptr ? check_owner(headers, *old)
+                                  : make_room_for_consumer(*user, catalogue, consumers))
+    return fault;
+  config.metadata.insert_or_assign(std::string(kOwnerKey), std::string(user->identity));
+  // 0 would take the limit of the stream.
+  const int64_t wanted_ns = config.inactive_threshold_ns != 0
+                                ? config.inactive_threshold_ns
+                                : stream.config.consumer_limits.inactive_threshold_ns;
+  config.inactive_threshold_ns = std::min(wanted_ns, kLongestUnusedNs);
+  return std::nullopt;
+}
+
+std::optional<ApiError> check_owner(std::string_view headers, const ConsumerSetup& consumer) {
+  if (consumer.may_be_used_by(headers)) return std::nullopt;
+  return not_permitted("the consumer belongs to another user");
+}
+
+std::optional<ApiError> check_destination(std::string_view headers, std::string_view subject) {
+  const std::optional<proto::BoundedUser> user = proto::BoundedUser::of(headers);
+  if (!user || user->may_send_to(subject)) return std::nullopt;
+  return not_permitted(proto::quoted(subject) + " is none of the reply subjects of this user");
+}
+
+std::optional<ApiError> check_destinations(std::string_view headers, const StreamConfig& config) {
+  if (!proto::BoundedUser::of(headers)) return std::nullopt;
+  if ((config.mirror && names_subjects(*config.mirror)) ||
+      std::ranges::any_of(config.sources, names_subjects))
+    return not_permitted("a mirror or source of this user has neither `external` nor `consumer`");
+  if (config.republish) return check_destination(headers, config.republish->destination);
+  return std::nullopt;
+}
+
+std::optional<ApiError> check_restore(std::string_view headers) {
+  if (!proto::BoundedUser::of(headers)) return std::nullopt;
+  return not_permitted("this user may not restore a stream");
+}
+
+}  // namespace pipit::js

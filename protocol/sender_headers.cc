@@ -1,0 +1,126 @@
+#include "protocol/sender_headers.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include "protocol/ascii.h"
+#include "protocol/headers.h"
+#include "protocol/subject.h"
+
+namespace pipit::proto {
+namespace {
+
+constexpr std::string_view kPlainVersion = "NATS/1.0";
+// As in server/mqtt/message_headers.h, in lower case.
+constexpr std::string_view kMqttKept = "nmqtt-kept-", kMqttProperty = "nmqtt-user";
+
+bool equals_in_any_case(std::string_view text, std::string_view other) {
+  return std::ranges::equal(text, other, {}, lower, lower);
+}
+
+// Some libraries also trim the spaces of Unicode.
+std::string bare_name(std::string_view name) {
+  const auto is_visible = [](char c) { return c > ' ' && c < '\x7f'; };
+  while (!name.empty() && !is_visible(name.front())) name.remove_prefix(1);
+  while (!name.empty() && !is_visible(name.back())) name.remove_suffix(1);
+  return lowered(name);
+}
+
+}  // namespace
+
+std::string percent_decoded(std::string_view text) {
+  std::string out;
+  for (size_t i = 0; i < text.size(); ++i) {
+    uint8_t byte = 0;
+    if (text[i] == '%' && i + 2 < text.size() &&
+        std::from_chars(&text[i + 1], &text[i + 1] + 2, byte, 16).ptr == &text[i + 1] + 2) {
+      out += static_cast<char>(byte);
+      i += 2;
+    } else {
+      out += text[i];
+    }
+  }
+  return out;
+}
+
+LenientHeaders::LenientHeaders(std::string_view block) : rest_(block), version_(take_line()) {
+  const bool has_status =
+      version_.starts_with("NATS/1.0 ") && version_.find(':') == std::string_view::npos;
+  if (!has_status) version_ = kPlainVersion;
+}
+
+std::string_view LenientHeaders::take_line() {
+  const std::string_view line = rest_.substr(0, rest_.find_first_of("\r\n"));
+  rest_.remove_prefix(std::min(rest_.find_first_not_of("\r\n", line.size()), rest_.size()));
+  return line;
+}
+
+bool LenientHeaders::next() {
+  if (rest_.empty()) return false;
+  line_ = take_line();
+  name_ = bare_name(line_.substr(0, line_.find(':')));
+  std::string_view name = name_;
+  while (name.starts_with(kMqttKept)) name.remove_prefix(kMqttKept.size());
+  if (name == kMqttProperty)
+    name_ = bare_name(percent_decoded(value().substr(0, value().find('='))));
+  else if (name.size() != name_.size())
+    name_ = bare_name(name);
+  return true;
+}
+
+bool LenientHeaders::is(std::string_view name) const { return equals_in_any_case(name_, name); }
+
+std::string_view LenientHeaders::value() const {
+  const size_t colon = line_.find(':');
+  return colon == std::string_view::npos ? std::string_view() : trimmed(line_.substr(colon + 1));
+}
+
+bool may_name_sender(std::string_view block) {
+  constexpr size_t kWord = 5;
+  for (size_t at = block.find('-', kWord); at != std::string_view::npos;
+       at = block.find('-', at + 1)) {
+    const std::string_view word = block.substr(at - kWord, kWord);
+    if (equals_in_any_case(word, "pipit") || equals_in_any_case(word, "nmqtt")) return true;
+  }
+  return false;
+}
+
+bool exceeds_without_sender(std::string_view headers, uint64_t size, uint64_t limit) {
+  const std::optional<std::string_view> sender = header_value(headers, kSenderHeader);
+  size_t added = sender ? kSenderHeader.size() + sender->size() + sizeof ": \r\n" - 1 : 0;
+  // Without it the message would have no block.
+  if (sender && added + kHeaderBegin.size() == headers.size()) added = headers.size();
+  return size > limit + std::min(added, kMaxSenderBytes);
+}
+
+std::optional<BoundedUser> BoundedUser::of(std::string_view headers) {
+  const std::optional<std::string_view> text = header_value(headers, kRequesterHeader);
+  if (!text) return std::nullopt;
+  BoundedUser user;
+  const size_t tab = text->find('\t');
+  if (tab != std::string_view::npos) user.identity = text->substr(tab + 1);
+  const std::string_view limits = text->substr(0, tab);
+  const size_t blank = std::min(limits.find(' '), limits.size());
+  std::from_chars(limits.data(), limits.data() + blank, user.max_consumers);
+  user.reply = limits.substr(blank);
+  return user;
+}
+
+std::string BoundedUser::header_value_of(std::string_view identity, int64_t max_consumers,
+                                         const std::vector<std::string>& reply) {
+  std::string text = std::to_string(max_consumers);
+  for (const std::string& pattern : reply) text.append(" ").append(pattern);
+  return text.append("\t").append(identity);
+}
+
+bool BoundedUser::may_send_to(std::string_view subject) const {
+  if (!is_valid_subject(subject)) return false;
+  for (std::string_view rest = reply; !rest.empty();) {
+    const std::string_view pattern = rest.substr(1, rest.find(' ', 1) - 1);
+    if (is_valid_subject(pattern) && is_subset(subject, pattern)) return true;
+    rest.remove_prefix(pattern.size() + 1);
+  }
+  return false;
+}
+
+}  // namespace pipit::proto

@@ -1,0 +1,73 @@
+// The two headers that say who has published a message. The server writes them, and removes them from the messages of
+// clients that it does not trust. Pure functions.
+//
+//   Pipit-User: ann                            the identity of the publisher
+//   Pipit-Requester: 20 _INBOX.ann.><TAB>ann   for JetStream: see BoundedUser
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace pipit::proto {
+
+inline constexpr std::string_view kSenderHeader = "Pipit-User",
+                                  kRequesterHeader = "Pipit-Requester";
+
+// Reads the lines of any bytes that a client has sent as a header block. Client libraries disagree about malformed blocks,
+// so it finds every header that one of them might see: a line ends at CR or LF, and an empty line does not end the block.
+class LenientHeaders {
+ public:
+  explicit LenientHeaders(std::string_view block);
+
+  // The first line, or a plain "NATS/1.0" if that is no version line.
+  std::string_view version() const { return version_; }
+  // Moves to the next line. False: there is none.
+  bool next();
+  std::string_view line() const { return line_; }
+  // Whether a NATS or MQTT client could take the line for the header `name`: in any letter case, with any blanks around it,
+  // and in the encodings of MQTT's streams and user properties.
+  bool is(std::string_view name) const;
+  std::string_view value() const;
+
+ private:
+  std::string_view take_line();
+
+  std::string_view rest_, version_, line_;
+  std::string name_;  // of line_, in lower case
+};
+
+// The name or value of a user property in the header Nmqtt-User. A '%' without two hexadecimal digits stays.
+std::string percent_decoded(std::string_view text);
+
+// False only if no line of `block` is one of the two headers. Much faster than LenientHeaders.
+bool may_name_sender(std::string_view block);
+
+// Limits for the size of a message do not count Pipit-User, up to this many bytes.
+inline constexpr size_t kMaxSenderBytes = 1024;
+// Whether a message of `size` bytes, `headers` included, is larger than `limit` even without that header. A negative limit is
+// none.
+bool exceeds_without_sender(std::string_view headers, uint64_t size, uint64_t limit);
+inline bool exceeds_limit(std::string_view headers, uint64_t size, int64_t limit) {
+  return limit >= 0 && size > static_cast<uint64_t>(limit) &&
+         exceeds_without_sender(headers, size, static_cast<uint64_t>(limit));
+}
+
+// The user behind a request to JetStream, if its permissions have a `reply` list. The header only takes rights away, so
+// JetStream believes it whoever has sent it.
+struct BoundedUser {
+  std::string_view identity;  // may be empty
+  int64_t max_consumers = 0;  // negative: no limit
+  std::string_view reply;     // the patterns of the list, each after a blank
+
+  // Nothing: `headers` name no such user. The result has views into them.
+  static std::optional<BoundedUser> of(std::string_view headers);
+  static std::string header_value_of(std::string_view identity, int64_t max_consumers,
+                                     const std::vector<std::string>& reply);
+  // Whether the list covers all that `subject` matches.
+  bool may_send_to(std::string_view subject) const;
+};
+
+}  // namespace pipit::proto

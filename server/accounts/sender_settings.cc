@@ -1,0 +1,38 @@
+#include "server/accounts/sender_settings.h"
+
+#include <algorithm>
+
+namespace pipit {
+
+bool port_names_senders(const Options& options, WayIn way) {
+  const WayRules& rules = rules_of(way);
+  // A leaf node with a user of the `leafnodes` block is no visitor of the WebSocket port that it comes by.
+  if (rules.port_block == ConfigBlock::websocket && has_leaf_users(options, way)) return false;
+  return (way.is_further_listener() && options.listeners[way.listener].sender_header) ||
+         (rules.port_block == ConfigBlock::websocket && options.websocket.sender_header) ||
+         (rules.own_block == ConfigBlock::mqtt && options.mqtt.sender_header);
+}
+
+SenderAccounts SenderAccounts::of(const Options& options) {
+  SenderAccounts accounts;
+  accounts.all = options.websocket.sender_header || options.mqtt.sender_header ||
+                 options.leafnodes.trust_sender_header ||
+                 std::ranges::any_of(options.listeners, &ListenerOptions::sender_header);
+  const auto add = [&accounts](const std::string& name) {
+    if (accounts.names.empty() || accounts.names.back() != name) accounts.names.push_back(name);
+  };
+  for (const User& user : options.authorization.users)
+    if (user.sender_header || user.trust_sender_header) add(user.account);
+  for (const LeafRemote& remote : options.leafnodes.remotes)
+    if (remote.trust_sender_header) add(remote.account);
+  for (const OpenIdProvider& provider : options.authorization.openid) {
+    if (!provider.sender_header) continue;
+    if (provider.account.find("{{") == std::string::npos)
+      add(provider.account);
+    else
+      accounts.all = true;
+  }
+  return accounts;
+}
+
+}  // namespace pipit

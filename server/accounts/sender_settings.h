@@ -1,0 +1,23 @@
+// Where Options turn on the header Pipit-User: for which ports, and in which accounts. Pure.
+#pragma once
+#include <string>
+#include <vector>
+
+#include "pipit/options.h"
+#include "server/accounts/way_in.h"
+
+namespace pipit {
+
+// Whether the port writes the header for all clients that come this way. The setting of the block `websocket` or `mqtt` also
+// applies to further listeners of that protocol.
+bool port_names_senders(const Options& options, WayIn way);
+
+// The accounts that have a client for which the server writes the header, or one that is trusted with it.
+struct SenderAccounts {
+  bool all = false;  // such a client may log in to any account
+  std::vector<std::string> names;
+
+  static SenderAccounts of(const Options& options);
+};
+
+}  // namespace pipit
