@@ -1,11 +1,12 @@
 """One cell of the table: a way in, directly or behind a trusted proxy, with one kind of login."""
 
+import re
 import time
 from collections.abc import Callable
 
 from tests.admission.broker import PROXY, Broker
 from tests.admission.logins import Login
-from tests.admission.ways import Credentials, Visitor, Way
+from tests.admission.ways import Credentials, SocketVisitor, Visitor, Way
 from tests.support.server_process import PATIENCE_S, attempts, check
 
 # Clients are at home unless a rule sends them elsewhere. The second network appears only in what a proxy says.
@@ -74,11 +75,18 @@ class Cell:
     def is_closed(self, visitor: Visitor) -> bool:
         return self.takes_effect(lambda: not visitor.flush())
 
-    def can_publish(self, visitor: Visitor, name: str, size: int = 1) -> bool:
+    def can_publish(self, visitor: Visitor, name: str, size: int = 1, reply: str = "", header: str = "") -> bool:
         watcher = self.scene.watcher
-        visitor.publish(self.subject(name), size)
+        visitor.publish(self.subject(name), size, reply, header)
         visitor.flush()
         return watcher.has_received(self.subject(name))
+
+    def senders_of(self, visitor: Visitor, name: str, header: str = "") -> list[str]:
+        """Publishes a message, and returns the values of Pipit-User with which it arrives."""
+        check(self.can_publish(visitor, name, header=header), "an allowed message is not delivered")
+        watcher = self.scene.watcher
+        assert isinstance(watcher, SocketVisitor)
+        return re.findall(r"(?im)^pipit-user: ?(.*)\r$", watcher.received[self.subject(name)])
 
     def subscribe(self, visitor: Visitor, *names: str) -> Visitor:
         visitor.subscribe(*map(self.subject, names))

@@ -52,6 +52,16 @@ EXEMPTIONS = [
               rules="*pinned_certs *verify_and_map"),
     Exemption(IMPOSSIBLE, "certificates are mapped to `users` with a name, and only if no other login decides",
               logins="token nkey certificate blocks on_login openid *callout *jwt", rules="reload_verify_and_map"),
+    # Senders.
+    Exemption(IMPOSSIBLE, "a client in the process has no identity", "in_process",
+              rules="sender_header reload_sender_header trust_sender_header"),
+    Exemption(IMPOSSIBLE, "the permissions in a JWT have no `reply`", logins="*callout *jwt", rules="*reply_*"),
+    Exemption(EXEMPT, "the token of an `authorization` block names nobody", logins="token", rules="port_sender_header"),
+    Exemption(EXEMPT, "`sender_header` of a port is for its clients", "tcp leaf in_process",
+              rules="port_sender_header"),
+    Exemption(EXEMPT, "users of `leafnodes` are no visitors of the WebSocket port", "leaf_ws", "leaf_users blocks",
+              "port_sender_header"),
+    # Templates.
     Exemption(EXEMPT, "whoever issues permissions for one user writes its name itself", logins="on_login *callout *jwt",
               rules="*_template"),
     # Addresses and connections.

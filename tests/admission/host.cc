@@ -7,7 +7,7 @@
 //
 //   reload                          reads FILE again, and answers when the options are in effect
 //   connect USER PASSWORD TOKEN     "-" is an empty text; the result is the ID of the client
-//   publish ID SUBJECT SIZE
+//   publish ID SUBJECT SIZE REPLY NAME:VALUE
 //   subscribe ID SUBJECT
 //   flush ID                        the results are the subjects of all messages received so far
 //   close ID
@@ -82,15 +82,22 @@ class SteeredClient {
     const std::string subject = next_word(words);
     if (command == "subscribe") return subscribe(subject);
     const pipit::Result<void> done =
-        command == "publish"
-            ? client_->publish(subject, std::string(std::stoul(next_word(words)), 'x'))
-            : client_->flush(kHostPatience);
+        command == "publish" ? publish(subject, words) : client_->flush(kHostPatience);
     if (!done.ok()) return error_line(done.error());
     const std::lock_guard lock(mutex_);
     return "ok" + received_;
   }
 
  private:
+  pipit::Result<void> publish(const std::string& subject, std::istream& words) {
+    const std::string payload(std::stoul(next_word(words)), 'x');
+    const std::string reply = next_word(words), header = next_word(words);
+    const size_t colon = header.find(':');
+    pipit::Headers headers;
+    if (!header.empty()) (void)headers.add(header.substr(0, colon), header.substr(colon + 1));
+    return client_->publish(subject, headers, payload, reply);
+  }
+
   std::string subscribe(const std::string& subject) {
     auto subscription = client_->subscribe(subject, [this](const pipit::MessageView& message) {
       const std::lock_guard lock(mutex_);

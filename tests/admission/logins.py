@@ -27,6 +27,7 @@ BCRYPT_OF_RIGHT = "$2a$04$abcdefghijklmnopqrstuuFmEfrkTQnczNzw475xE2VhDrK1uwJiC"
 ACCOUNT_TERMS = frozenset({"account.max_connections", "account.max_leafnodes", "account.max_payload",
                            "account.max_subscriptions"})
 RATE_TERMS = {"user.max_msgs_per_second", "user.max_bytes_per_second"}
+SENDER_TERMS = {"user.sender_header", "user.trust_sender_header"}
 JWT_TERMS = {"user.permissions", "user.connection_types", "user.proxy_required", "user.src", "user.max_payload",
              "user.max_subscriptions", "user.expires"}
 IN_JWTS = {"max_connections": "conn", "max_leafnodes": "leaf", "max_payload": "payload", "max_subscriptions": "subs",
@@ -56,7 +57,7 @@ class Login:
     name, authenticator = "password", "PasswordAuthenticator"
     # The terms of "account." and "user." that it can set, and those of them that can change for an open connection.
     settable = changeable = ACCOUNT_TERMS | RATE_TERMS | {
-        "user.permissions", "user.connection_types", "user.proxy_required", "user.revoked"}
+        "user.permissions", "user.connection_types", "user.proxy_required", "user.revoked", *SENDER_TERMS}
     flags: tuple[str, ...] = ()  # of host.cc
     account_expires_s = 0  # the Unix time that "account.expires" has set last
     watcher = Credentials("watcher", "watcher", certificate="watcher")  # another user of the same account
@@ -70,6 +71,10 @@ class Login:
 
     def wrong_credentials(self, way: Way) -> Credentials:
         return replace(self.credentials(way), password="wrong")
+
+    def identity(self, way: Way) -> str:
+        """Of ann; empty: the login gives her none."""
+        return self.credentials(way).nkey or "ann"
 
     def entry(self) -> Config:
         """Of ann in `users`, without the terms."""
@@ -114,6 +119,9 @@ class Token(Login):
 
     def wrong_credentials(self, way: Way) -> Credentials:
         return Credentials(token="wrong")
+
+    def identity(self, way: Way) -> str:
+        return ""
 
     def own_config(self) -> Config:
         return {"authorization": {"token": "another" if "user.revoked" in self.terms else "right"}}
@@ -195,6 +203,9 @@ class Blocks(Login):
         block = "web" if way.name in ("tcp", "in_process", "mqtt_ws", "leaf_ws") else "top"
         return Credentials(block, block)
 
+    def identity(self, way: Way) -> str:
+        return "leafnode#leaf" if way.protocol == "leaf" else self.credentials(way).user
+
     def own_config(self) -> Config:
         def only(user: str) -> Config:
             return {"authorization": {"user": user, "password": user}}
@@ -209,6 +220,9 @@ class LeafUsers(Login):
     def users(self) -> list[Config]:
         return []
 
+    def identity(self, way: Way) -> str:
+        return "leafnode#ann"
+
     def own_config(self) -> Config:
         users = [{**user, "account": "APP"} for user in (*super().users(), {"user": "ben", "password": "ben"})]
         return {**super().own_config(), "leafnodes": {"authorization": {"users": users}}}
@@ -216,18 +230,21 @@ class LeafUsers(Login):
 
 class OnLogin(Login):
     name, authenticator = "on_login", "ProgramAuthenticator"
-    settable = ACCOUNT_TERMS | RATE_TERMS | {"user.permissions", "user.proxy_required", "user.expires"}
+    settable = ACCOUNT_TERMS | RATE_TERMS | SENDER_TERMS | {"user.permissions", "user.proxy_required", "user.expires"}
     changeable = ACCOUNT_TERMS
     flags: tuple[str, ...] = ("--on_login",)
 
     def credentials(self, way: Way, expires_s: int = 0) -> Credentials:
         return Credentials("ann", f"right@{expires_s}")
 
+    def identity(self, way: Way) -> str:
+        return "program#ann"
+
 
 class OpenId(Login):
     name, authenticator = "openid", "OpenIdAuthenticator"
     changeable = ACCOUNT_TERMS | {"user.permissions", "user.revoked"}
-    settable = changeable | {"user.expires"}
+    settable = changeable | {"user.expires", "user.sender_header"}
     KEYS = Path(certificates.FOLDER.name) / "provider.json"
     KEYS.write_text(json.dumps({"keys": [{"kty": "OKP", "crv": "Ed25519", "x": b64url(PROVIDER.raw_public)}]}))
 
@@ -242,6 +259,9 @@ class OpenId(Login):
 
     def users(self) -> list[Config]:
         return []
+
+    def identity(self, way: Way) -> str:
+        return "provider#ann"
 
     def own_config(self) -> Config:
         provider = {"issuer": "provider", "audience": "another" if "user.revoked" in self.terms else "app",
@@ -258,6 +278,9 @@ class Callout(OnLogin):
 
     def users(self) -> list[Config]:
         return []
+
+    def identity(self, way: Way) -> str:
+        return "callout#ann"
 
     def own_config(self) -> Config:
         callout = {"issuer": ISSUER.public, "account": "AUTH", "auth_users": ["service", "watcher"]}
@@ -303,6 +326,9 @@ class Jwt(Login):
 
     def wrong_credentials(self, way: Way) -> Credentials:
         return replace(self.credentials(way), signer=STRANGER)
+
+    def identity(self, way: Way) -> str:
+        return ANN.public
 
     def own_config(self) -> Config:
         return {"operator": self.operator, "system_account": SYSTEM.public, "resolver_preload": self.preloaded,

@@ -211,6 +211,46 @@ def denies_subscribing_by_name(cell: Cell) -> bool:
     return not cell.receives(cell.subscribe(cell.enter(), own_name(cell)), own_name(cell))
 
 
+# ---- Senders
+
+FORGED = "pipit-USER:ben"
+NAMED_BY_PORTS = {"websocket.sender_header": True, "server.mqtt": {"sender_header": True}}
+
+
+@rule("sender_header", {"user.sender_header": True}, needs="publish")
+@rule("reload_sender_header", {}, {"user.sender_header": True}, needs="publish")
+@rule("port_sender_header", NAMED_BY_PORTS, needs="publish")
+def names_sender(cell: Cell) -> Steps:
+    visitor, identity = cell.enter(), cell.login.identity(cell.way)
+    yield
+    senders = cell.senders_of(visitor, "forged", FORGED)
+    check("ben" not in senders, "a forged sender is delivered")
+    if senders:
+        check(not cell.can_publish(visitor, "rollup", header="Nats-Rollup:all"), "a rollup of all is delivered")
+    return senders == cell.senders_of(visitor, "plain") == [identity]
+
+
+@rule("trust_sender_header", {"user.trust_sender_header": True, **NAMED_BY_PORTS}, needs="publish")
+def passes_sender_on(cell: Cell) -> bool:
+    return cell.senders_of(cell.enter(), "passed", FORGED) == ["ben"]
+
+
+OWN_INBOX = {"reply": ["inbox.{{name()}}.>"]}
+
+
+@rule("reply_permissions", {"user.permissions": {"reply": ["inbox.*.own.>"]}}, needs="publish")
+@rule("reload_reply_template", {}, {"user.permissions": OWN_INBOX}, needs="publish")
+def bounds_replies(cell: Cell) -> Steps:
+    visitor, inbox = cell.enter(), f"inbox.{own_name(cell)}.own.1"
+    yield
+    if not visitor.flush():  # a leaf node and the bearer of a token come back for their new permissions
+        visitor = cell.enter()
+    check(cell.can_publish(visitor, "own", reply=inbox), "a request with an allowed reply subject is not delivered")
+    check(cell.can_publish(visitor, "timer", header=f"Nats-Schedule-Target:{inbox}"), "an allowed target is refused")
+    return not (cell.can_publish(visitor, "foreign", reply="inbox.ben.1")
+                or cell.can_publish(visitor, "schedule", header="Nats-Schedule-Target:inbox.ben.1"))
+
+
 # ---- Rates
 
 MESSAGES_PER_S, MESSAGE_SIZE = 8, 4000

@@ -73,8 +73,8 @@ class Visitor(ABC):
     admitted = False
 
     @abstractmethod
-    def publish(self, subject: str, size: int = 1) -> None:
-        """Does not wait for the server."""
+    def publish(self, subject: str, size: int = 1, reply: str = "", header: str = "") -> None:
+        """Does not wait for the server. `header` is "Name:value". HTTP adds a token to `reply`."""
 
     @abstractmethod
     def subscribe(self, *subjects: str) -> None:
@@ -95,7 +95,7 @@ class Visitor(ABC):
 class SocketVisitor(Visitor):
     def __init__(self, route: Route, credentials: Credentials, path: str) -> None:
         self.name, self.route, self.credentials, self.path = next(NAMES), route, credentials, path
-        self.received: set[str] = set()
+        self.received: dict[str, str] = {}  # by subject: the payload, which begins with the headers
         self.line: socket.socket | None = None
         self.is_open = True
         with self.until_closed():
@@ -157,10 +157,10 @@ class SocketVisitor(Visitor):
 
 
 class NatsVisitor(SocketVisitor):
-    PUBLISH, MESSAGE = "PUB", "MSG "
+    PUBLISH, WITH_HEADERS, MESSAGE = "PUB", "HPUB", "MSG "
 
     def introduction(self) -> dict[str, object]:
-        return {"verbose": False, "protocol": 1}
+        return {"verbose": False, "protocol": 1, "headers": True}
 
     def log_in(self) -> None:
         self.client = Client(self.open_stream())
@@ -178,8 +178,10 @@ class NatsVisitor(SocketVisitor):
             with self.until_closed():
                 self.client.send(text)
 
-    def publish(self, subject: str, size: int = 1) -> None:
-        self.send(f"{self.PUBLISH} {subject} {size}\r\n{'x' * size}")
+    def publish(self, subject: str, size: int = 1, reply: str = "", header: str = "") -> None:
+        block = header and f"NATS/1.0\r\n{header}\r\n\r\n"
+        words = (self.WITH_HEADERS if block else self.PUBLISH, subject, reply, block and len(block), len(block) + size)
+        self.send(" ".join(str(word) for word in words if word != "") + f"\r\n{block}{'x' * size}")
 
     def subscribe(self, *subjects: str) -> None:
         for subject in subjects:
@@ -193,12 +195,11 @@ class NatsVisitor(SocketVisitor):
             if line is None:
                 raise ConnectionResetError
             if line.startswith((self.MESSAGE, "HMSG ")):
-                self.client.payload(int(line.split()[-1]))
-                self.received.add(line.split()[1])
+                self.received[line.split()[1]] = self.client.payload(int(line.split()[-1])).decode(errors="replace")
 
 
 class LeafVisitor(NatsVisitor):
-    PUBLISH, MESSAGE = "LMSG", "LMSG "
+    PUBLISH, WITH_HEADERS, MESSAGE = "LMSG", "HMSG", "LMSG "
 
     def introduction(self) -> dict[str, object]:
         # A server sends the token of its URL as the name of a user, too.
@@ -224,9 +225,10 @@ class MqttVisitor(SocketVisitor):
         if not answer or answer[1][1] != 0:
             raise ConnectionRefusedError
 
-    def publish(self, subject: str, size: int = 1) -> None:
+    def publish(self, subject: str, size: int = 1, reply: str = "", header: str = "") -> None:
         with self.until_closed():
-            self.device.publish(subject.replace(".", "/"), b"x" * size)
+            properties = [(0x08, reply.replace(".", "/"))] * bool(reply) + [(0x26, header.split(":"))] * bool(header)
+            self.device.publish(subject.replace(".", "/"), b"x" * size, properties=properties)
 
     def subscribe(self, *subjects: str) -> None:
         with self.until_closed():
@@ -239,7 +241,7 @@ class MqttVisitor(SocketVisitor):
     def read_answer(self) -> None:
         while (got := self.device.read()) and got[0] >> 4 != PINGRESP:
             if got[0] >> 4 == PUBLISH:
-                self.received.add(self.device.message(*got).topic.replace("/", "."))
+                self.received[self.device.message(*got).topic.replace("/", ".")] = ""
         if not got:
             raise ConnectionResetError
 
@@ -251,9 +253,9 @@ class HttpVisitor(SocketVisitor):
         self.line = self.route.connect()
         self.unread, self.is_waiting = b"", False
 
-    def request(self, start: str, body: bytes = b"") -> None:
+    def request(self, start: str, body: bytes = b"", *fields: str) -> None:
         assert self.line
-        shown, lines = self.credentials, [f"{start} HTTP/1.1", "Host: localhost", *self.route.headers]
+        shown, lines = self.credentials, [f"{start} HTTP/1.1", "Host: localhost", *self.route.headers, *fields]
         if name := shown.user or shown.nkey:
             lines.append("Authorization: Basic " + base64.b64encode(f"{name}:{shown.password}".encode()).decode())
         elif shown.secret:
@@ -277,9 +279,10 @@ class HttpVisitor(SocketVisitor):
         self.unread, self.is_waiting = self.unread[size:], False
         return int(head.split()[1])
 
-    def publish(self, subject: str, size: int = 1) -> None:
+    def publish(self, subject: str, size: int = 1, reply: str = "", header: str = "") -> None:
         with self.until_closed():
-            self.request(f"POST /pub/{subject}", b"x" * size)
+            target = f"/req/{subject}?inbox={reply}&timeout=1ms" if reply else f"/pub/{subject}"
+            self.request(f"POST {target}", b"x" * size, *[f"Header-{header}"] * bool(header))
 
     def subscribe(self, *subjects: str) -> None:
         raise NotImplementedError
@@ -289,8 +292,8 @@ class HttpVisitor(SocketVisitor):
             self.request("POST /pub/hello")
 
     def read_answer(self) -> None:
-        # 403 and 413 refuse one message, and not the client.
-        if self.read_status() not in ((204, 403, 413) if self.admitted else (204,)):
+        # 403 and 413 refuse one message, and not the client. 504: nobody has answered a request.
+        if self.read_status() not in ((204, 403, 413, 504) if self.admitted else (204,)):
             raise ConnectionRefusedError
 
 
@@ -300,7 +303,7 @@ class EventsVisitor(HttpVisitor):
     def log_in(self) -> None:
         self.subscribe("hello")
 
-    def publish(self, subject: str, size: int = 1) -> None:
+    def publish(self, subject: str, size: int = 1, reply: str = "", header: str = "") -> None:
         raise NotImplementedError
 
     def subscribe(self, *subjects: str) -> None:
@@ -342,8 +345,8 @@ class InProcessVisitor(Visitor):
         self.id = command("connect", shown.user or "-", shown.password or "-", shown.token or "-") or []
         self.admitted = bool(self.id) and self.flush()
 
-    def publish(self, subject: str, size: int = 1) -> None:
-        self.command("publish", *self.id, subject, size)
+    def publish(self, subject: str, size: int = 1, reply: str = "", header: str = "") -> None:
+        self.command("publish", *self.id, subject, size, reply or "-", header or "-")
 
     def subscribe(self, *subjects: str) -> None:
         for subject in subjects:

@@ -4,3 +4,13 @@ if not get_option('websocket') or not get_option('jetstream')
 endif
 test('files and plain answers of the websocket port', python, args: [files('files_test.py'), pipit], env: python_env,
   suite: ['process', 'websocket', 'threads'], protocol: 'tap', timeout: 120)
+
+if get_option('mqtt').allowed() and sodium.found()
+  test('rooms, senders', python, args: [files('senders_test.py'), pipit], env: python_env, suite: 'rooms',
+    protocol: 'tap', timeout: 200)
+endif
+if find_program('node', required: false).found()
+  test('rooms, senders with the official client', find_program('node'),
+    args: ['--test-reporter=tap', files('senders.test.mjs')], env: {'PIPIT_SERVER': pipit.full_path()}, depends: pipit,
+    suite: ['interop', 'rooms'], protocol: 'tap', timeout: 200)
+endif
