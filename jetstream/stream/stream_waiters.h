@@ -14,9 +14,10 @@ class StreamWaiters {
   // Called once, perhaps inside a delivery, so it may only post a task. `ended`: the account has no JetStream any more.
   using Wake = std::function<void(bool ended)>;
 
-  // Replaces the one with the same `stream` and `number`, so readers that have gone do not pile up.
+  // Wakes and replaces the one with the same `stream` and `number`, so readers that have gone do not pile up.
   void add(const std::string& stream, size_t number, Wake wake) {
-    waiting_[{stream, number}] = std::move(wake);
+    if (const Wake earlier = std::exchange(waiting_[{stream, number}], std::move(wake)))
+      earlier(false);
   }
   void wake(const std::string& stream) {
     auto at = waiting_.lower_bound({stream, 0});

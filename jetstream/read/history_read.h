@@ -1,0 +1,42 @@
+// Reads one batch of the history of a subject: its messages after a sequence, or its last ones up to a sequence. It may wait
+// for the disk, so it is for the thread of the DirectReader.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "jetstream/setup/stream_setup.h"
+#include "jetstream/store/store.h"
+#include "pipit/result.h"
+
+namespace pipit::js {
+
+struct HistoryQuery {
+  std::string subject;  // may have wildcards
+  // Messages whose subject it refuses count as not there. Empty: all are visible.
+  std::function<bool(std::string_view subject)> is_visible = nullptr;
+  uint64_t position = 0;
+  // The batch begins with so many messages up to `position`, and goes on with those after it.
+  size_t count = 0;
+  // It has only messages up to `position`, and the newest of them if not all fit.
+  bool backwards = false;
+  bool wants_previous = true;
+  size_t max_bytes = 0;  // the message that reaches this size is the last one
+};
+
+struct HistoryBatch {
+  std::vector<store::StoredMessage> messages;  // oldest first
+  uint64_t previous = 0;   // the matching message before them; 0: none, or not wanted
+  uint64_t through = 0;    // no other matching message follows them up to this sequence
+  bool is_at_end = false;  // `through` was the end of the stream
+  // The stream has removed messages that may have belonged to the batch. It does not remember their subjects.
+  bool has_gap = false;
+};
+
+// Errc::invalid_argument: the stream was deleted.
+Result<HistoryBatch> read_history(const StreamSetup& stream, const HistoryQuery& query);
+
+}  // namespace pipit::js
