@@ -10,6 +10,7 @@
 #include "server/monitor/health.h"
 #include "server/mqtt/mqtt.h"
 #include "server/nats/connection.h"
+#include "server/rooms/history.h"
 #include "transport/platform/socket.h"
 #include "transport/tcp_stream.h"
 
@@ -42,6 +43,7 @@ void ReactorLoop::serve_protocols(const ReactorLoop& first, LeafDirectory& leave
   ingress_.serve(Protocol::leaf, [&leaves](Reactor& reactor, Accepted accepted) -> RemoteEndpoint& {
     return RemoteEndpoint::open<InboundLeafLink>(reactor, std::move(accepted), leaves);
   });
+  rooms::serve_history(reactor_);
   if (mqtt != nullptr) mqtt::serve(ingress_, *mqtt);
   if (!PIPIT_WEBSOCKET) return;
   http_shared_ = http_api::make_shared_state(first.http_shared_);

@@ -15,6 +15,7 @@
 #include "server/config/config_cluster.h"
 #include "server/config/config_digest.h"
 #include "server/config/config_domains.h"
+#include "server/config/config_history.h"
 #include "server/config/config_jetstream.h"
 #include "server/config/config_leafnodes.h"
 #include "server/config/config_listeners.h"
@@ -451,6 +452,7 @@ void validate(const Options& options, ConfigFaults& faults) {
   validate_tls(options, faults);
   validate_jetstream(options, faults);
   validate_domains(options, faults);
+  validate_history(options, faults);
   validate_leafnodes(options, faults);
   validate_mqtt(options, faults);
   validate_listeners(options, faults);

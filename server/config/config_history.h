@@ -1,0 +1,9 @@
+// Checks the streams that `history` opens.
+#pragma once
+#include "server/config/config_reader.h"
+
+namespace pipit {
+
+void validate_history(const Options& options, ConfigFaults& faults);
+
+}  // namespace pipit

@@ -1,0 +1,52 @@
+// OlderMessages: answers the requests $PIPIT.BEFORE.<sequence>.<count>.<subject> of the clients of one reactor with
+//
+//   {"stream":"<identity>","messages":[{"seq":7,"subject":"...","time":"...","data":"..."}],"more":true}
+//
+// or {"error":{"code":404,"description":"..."}}. The reply is not published: it goes only to a subscription of the requester.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <list>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "jetstream/read/history_read.h"
+#include "server/broker/endpoint.h"
+#include "server/broker/reactor.h"
+#include "server/broker/served_subject.h"
+
+namespace pipit::rooms {
+
+class OlderMessages {
+ public:
+  explicit OlderMessages(Reactor& reactor) : reactor_(reactor) {}
+
+  // As SubscriptionService::request().
+  void request(Endpoint& client, const ServedSubject& asked, std::string_view reply);
+
+ private:
+  static constexpr uint64_t kMaxCount = 1000;
+  static constexpr size_t kMaxBytes = size_t{256} << 10;  // of the messages of a reply
+  static constexpr size_t kMaxWaiting = 4096, kMaxOfClient = 16, kMaxRunning = 2;
+
+  struct Request {
+    uint64_t number = 0;
+    Origin client;
+    const Account* account = nullptr;
+    std::shared_ptr<const PermissionSet> rights;
+    std::string reply;
+    js::SetupRef stream;
+    js::HistoryQuery query;
+    bool is_running = false;
+  };
+
+  void start_reads();
+  void on_read(uint64_t number, const Result<js::HistoryBatch>& batch);
+
+  Reactor& reactor_;
+  std::list<Request> requests_;  // the running ones are first
+  uint64_t last_number_ = 0;
+};
+
+}  // namespace pipit::rooms
