@@ -2,13 +2,11 @@
 
 #include <algorithm>
 #include <charconv>
-#include <map>
-#include <vector>
 
 #include "protocol/errors.h"
+#include "protocol/header_lines.h"
 #include "protocol/headers.h"
 #include "protocol/json_writer.h"
-#include "protocol/utf8.h"
 #include "transport/http/response_writer.h"
 
 namespace pipit::http_api {
@@ -16,60 +14,9 @@ namespace {
 
 constexpr std::string_view kHeaderPrefix = "Header-";
 
-bool is_utf8(std::string_view text) {
-  while (!text.empty()) {
-    const auto* const odd =
-        std::ranges::find_if(text, [](char c) { return static_cast<unsigned char>(c) >= 0x80; });
-    text.remove_prefix(static_cast<size_t>(odd - text.begin()));
-    if (text.empty()) return true;
-    const size_t size = proto::utf8_sequence_size(text);
-    if (size == 0) return false;
-    text.remove_prefix(size);
-  }
-  return true;
-}
-
-// Calls `visit` with the name and value of each header of a NATS message.
-template <class Visit>
-void for_each_header(std::string_view block, Visit&& visit) {
-  size_t begin = block.find("\r\n");
-  while (begin != block.npos && begin + 2 < block.size()) {
-    const size_t end = block.find("\r\n", begin + 2);
-    const std::string_view line = block.substr(begin + 2, end - begin - 2);
-    const size_t colon = line.find(':');
-    if (colon != line.npos && colon > 0)
-      visit(line.substr(0, colon), net::trim(line.substr(colon + 1)));
-    begin = end;
-  }
-}
-
 bool fits_http(std::string_view name, std::string_view value) {
   return std::ranges::all_of(name, net::is_token_char) &&
          std::ranges::all_of(value, net::is_value_char);
-}
-
-// The headers and payload of an event, and its end.
-void write_content(proto::JsonWriter& json, std::string& out, std::string_view block,
-                   std::string_view body) {
-  std::map<std::string_view, std::vector<std::string_view>> headers;
-  for_each_header(block, [&](std::string_view name, std::string_view value) {
-    headers[name].push_back(value);
-  });
-  if (!headers.empty()) {
-    json.key("headers").begin_object();
-    for (const auto& [name, values] : headers) {
-      json.key(name).begin_array();
-      for (const std::string_view value : values) json.value(value);
-      json.end_array();
-    }
-    json.end_object();
-  }
-  if (is_utf8(body))
-    json.field("data", body);
-  else
-    json.key("base64").base64(body);
-  json.end_object();
-  out += "\n\n";
 }
 
 std::string common_headers(bool close) {
@@ -172,7 +119,7 @@ std::string reply_answer(const proto::ServerText& reply, std::string_view extra,
       return text_answer(503, "no responders: no service subscribes to this subject", extra, close);
   }
   std::string more(extra), names;
-  for_each_header(reply.headers(), [&](std::string_view name, std::string_view value) {
+  proto::for_each_header(reply.headers(), [&](std::string_view name, std::string_view value) {
     if (!fits_http(name, value)) return;
     std::string own = name.starts_with("Nats-") ? "" : std::string(kHeaderPrefix);
     own.append(name);
@@ -189,28 +136,12 @@ std::string reply_answer(const proto::ServerText& reply, std::string_view extra,
                    "application/octet-stream", reply.body());
 }
 
-std::string events_head(std::string_view extra) {
+std::string events_head(std::string_view extra, bool chunked) {
   // nginx passes on events at once where the last line says so.
   return net::status_line(200).append(extra) + net::date_header() +
-         "Connection: close\r\nContent-Type: text/event-stream\r\nCache-Control: no-cache, "
-         "no-transform\r\n"
-         "X-Accel-Buffering: no\r\n\r\n";
-}
-
-void append_event(std::string& out, const proto::ServerText& message) {
-  out += "data: ";
-  proto::JsonWriter json(out);
-  json.begin_object().field("subject", message.subject());
-  if (!message.reply().empty()) json.field("reply", message.reply());
-  write_content(json, out, message.headers(), message.body());
-}
-
-void append_stored_event(std::string& out, const proto::StoredHeaders& headers,
-                         std::string_view body) {
-  out += "data: ";
-  proto::JsonWriter json(out);
-  json.begin_object().field("subject", headers.subject).field("time", headers.time);
-  write_content(json, out, headers.own, body);
+         (chunked ? "Transfer-Encoding: chunked\r\n" : "") +
+         "Connection: close\r\nContent-Type: text/event-stream; charset=utf-8\r\n"
+         "Cache-Control: no-cache, no-transform\r\nX-Accel-Buffering: no\r\n\r\n";
 }
 
 }  // namespace pipit::http_api

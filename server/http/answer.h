@@ -1,11 +1,10 @@
-// The text of HTTP answers and of server-sent events.
+// The text of HTTP answers.
 #pragma once
 #include <cstdint>
 #include <string>
 #include <string_view>
 
 #include "protocol/server_text.h"
-#include "protocol/stored_headers.h"
 #include "transport/http/head.h"
 
 namespace pipit::http_api {
@@ -32,12 +31,6 @@ std::string token_answer(std::string_view token, int64_t life_s, std::string_vie
 std::string reply_answer(const proto::ServerText& reply, std::string_view extra, bool close);
 
 // What an event stream begins with.
-std::string events_head(std::string_view extra);
-// Appends a message as one event: {"subject":"...","reply":"...","headers":{"Name":["value"]},"data":"..."}. A payload
-// that is no UTF-8 is "base64" instead of "data".
-void append_event(std::string& out, const proto::ServerText& message);
-// The same for a message that a stream has sent as the answer to a direct get. It has "time", and no "reply".
-void append_stored_event(std::string& out, const proto::StoredHeaders& headers,
-                         std::string_view body);
+std::string events_head(std::string_view extra, bool chunked);
 
 }  // namespace pipit::http_api

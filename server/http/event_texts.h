@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "protocol/server_text.h"
+#include "server/http/event_format.h"
 #include "transport/free_text.h"
 #include "transport/platform/iovec.h"
 
@@ -20,12 +21,12 @@ class EventTexts {
   static constexpr size_t kMaxRun = 96 * 1024;
 
   // As append_event(). Costs a copy if another stream has sent the message a moment ago.
-  void append(std::string& out, const proto::ServerText& message);
+  void append(std::string& out, const proto::ServerText& message, EventFormat format);
 
   // `events` were made of `run`, which has whole messages and nothing else.
-  void remember(std::span<const iovec> run, std::string_view events);
+  void remember(std::span<const iovec> run, EventFormat format, std::string_view events);
   // The events if `run` is the one that was remembered last, else nothing. Valid until remember().
-  std::string_view find(std::span<const iovec> run) const;
+  std::string_view find(std::span<const iovec> run, EventFormat format) const;
 
   // Memory for the bytes that a stream sends at once. `out` is empty.
   void lend(std::string& out) { out.swap(buffer_); }
@@ -41,6 +42,7 @@ class EventTexts {
 
   struct Known {
     std::string subject, reply, headers, body;
+    EventFormat format;
     std::string event;  // empty: there was no message
   };
 
@@ -48,6 +50,7 @@ class EventTexts {
   std::vector<Known> small_;  // messages of up to kSmall bytes, by their hash
   Known large_;
   std::string run_, run_events_;
+  EventFormat run_format_;
 };
 
 }  // namespace pipit::http_api

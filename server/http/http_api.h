@@ -10,7 +10,6 @@ namespace pipit::http_api {
 class EventTexts;
 class LingeringClose;
 class LoginTokens;
-class StreamPolls;
 
 // What the clients of a reactor share.
 struct Shared {
@@ -19,7 +18,6 @@ struct Shared {
   std::shared_ptr<LingeringClose> lingering_close;
   std::shared_ptr<net::WorkerPool> file_reads;  // stop it before the reactor is destroyed
   bool (*is_healthy)(const Broker&) = nullptr;  // for /healthz
-  std::shared_ptr<StreamPolls> polls;
 };
 
 // [the reactor] Serves a connection that has sent an HTTP request. Its endpoint is the one that `ingress` makes for NATS,

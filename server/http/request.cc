@@ -10,7 +10,6 @@
 #include "protocol/headers.h"
 #include "protocol/quote.h"
 #include "protocol/subject.h"
-#include "server/http/stream_feed.h"
 
 namespace pipit::http_api {
 namespace {
@@ -31,6 +30,24 @@ constexpr std::pair<std::string_view, SlowConsumer> kSlowConsumers[] = {
     {"disconnect", SlowConsumer::disconnect},
     {"drop_oldest", SlowConsumer::drop_oldest},
     {"keep_newest", SlowConsumer::keep_newest}};
+
+constexpr std::pair<std::string_view, EventData> kEventFormats[] = {
+    {"json", EventData::json}, {"named", EventData::named}, {"plain", EventData::plain}};
+
+// Pages and their libraries add such a parameter so that no cache answers.
+bool is_cache_buster(std::string_view name) {
+  constexpr std::string_view kNames[] = {"r",    "t",      "v",       "cb",       "ts",
+                                         "rand", "random", "nocache", "timestamp"};
+  return name.starts_with('_') || name.find_first_not_of("0123456789.") == name.npos ||
+         std::ranges::find(kNames, name) != std::end(kNames);
+}
+
+// An empty id changes nothing.
+Refusal read_last_id(std::string_view id, Request& request) {
+  if (id.empty()) return {};
+  request.last_id = read_event_id(id);
+  return request.last_id ? Refusal() : Refusal{400, proto::quoted(id) + " is no id of an event"};
+}
 
 // Null: the API has no such path.
 const Route* route_of(std::string_view path) {
@@ -109,8 +126,14 @@ Refusal read_query(const net::HttpHead& head, Request& request) {
       request.slow_consumer = found->second;
     } else if (name == "token" && request.kind == Kind::subscribe) {
       request.token = value;
-    } else if (name == "last_event_id" && request.kind == Kind::subscribe) {
-      request.last_id = value;
+    } else if ((name == "last_event_id" || name == "lastEventId") &&
+               request.kind == Kind::subscribe) {
+      if (Refusal refusal = read_last_id(value, request); refusal.status != 0) return refusal;
+    } else if (name == "format" && request.kind == Kind::subscribe) {
+      const auto* const found = std::ranges::find(kEventFormats, std::string_view(value),
+                                                  &std::pair<std::string_view, EventData>::first);
+      if (found == std::end(kEventFormats)) return {400, "format is json, named or plain"};
+      request.format.data = found->second;
     } else if (name == "timeout" && request.kind == Kind::request) {
       const std::optional<int64_t> timeout = proto::parse_go_duration(value);
       if (!timeout || *timeout <= 0 || *timeout > kMaxTimeoutNs)
@@ -121,7 +144,7 @@ Refusal read_query(const net::HttpHead& head, Request& request) {
       if (!proto::is_valid_literal(value))
         return {400, "inbox=" + proto::quoted(value) + " is no subject without wildcards"};
       request.inbox = value + ".";
-    } else {
+    } else if (request.kind != Kind::subscribe || !is_cache_buster(name)) {
       return {400, "unknown parameter " + proto::quoted(name)};
     }
   }
@@ -130,9 +153,7 @@ Refusal read_query(const net::HttpHead& head, Request& request) {
 
 std::string stream_fault(const Request& request) {
   if (request.stream.empty())
-    return request.last_id.empty() ? "" : "an id of the last event needs stream=NAME";
-  if (!request.last_id.empty() && !StreamFeed::is_id(request.last_id))
-    return proto::quoted(request.last_id) + " is no id of an event";
+    return request.last_id ? "an id of the last event needs stream=NAME" : "";
   if (request.subjects.size() > 1 || !request.queue.empty())
     return "with stream=NAME there is one subject, which may have wildcards, and no queue";
   return {};
@@ -167,7 +188,11 @@ Refusal read_request(const net::HttpHead& head, Request& request) {
   }
   if (Refusal refusal = read_query(head, request); refusal.status != 0) return refusal;
   if (request.subjects.empty()) request.subjects.emplace_back();
-  if (const auto id = head.field("Last-Event-ID"); id && !id->empty()) request.last_id = *id;
+  if (Refusal refusal = read_last_id(head.field("Last-Event-ID").value_or(""), request);
+      refusal.status != 0)
+    return refusal;
+  request.format.stored = !request.stream.empty();
+  request.format.chunked = head.version == "HTTP/1.1";
   if (std::string fault = stream_fault(request); !fault.empty()) return {400, std::move(fault)};
   if (request.subjects.size() > kMaxSubjects)
     return {400, "more than " + std::to_string(kMaxSubjects) + " subjects"};

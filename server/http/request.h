@@ -4,6 +4,7 @@
 //   POST /req/SUBJECT?timeout=2s      sends the body as a request, and answers with the reply
 //   GET  /sub/SUBJECT?subject=OTHER   messages as server-sent events
 //   GET  /sub/SUBJECT?stream=STREAM   those that a stream has, from Last-Event-ID on
+//   GET  /sub/SUBJECT?format=named    each event is the bare payload; see EventFormat
 //   GET  /sub/SUBJECT?token=TOKEN     with the login of POST /token
 #pragma once
 #include <cstdint>
@@ -14,6 +15,7 @@
 
 #include "pipit/slow_consumer.h"
 #include "server/accounts/auth.h"
+#include "server/http/event_format.h"
 #include "transport/http/head.h"
 
 namespace pipit::http_api {
@@ -32,13 +34,14 @@ struct Request {
   std::vector<std::string> subjects;  // more than one only to subscribe
   std::string queue;
   std::optional<SlowConsumer> slow_consumer;  // what happens if it reads too slowly
-  std::string token;              // of LoginTokens, in place of credentials; empty: none
-  std::string inbox = "_INBOX.";  // what the subjects for replies begin with
-  std::string stream;             // to read from; empty: messages are sent as they are published
-  std::string last_id;            // of the last event that a reader of the stream has seen
-  std::string headers;            // as a block of NATS; empty: none
-  int64_t timeout_ns = 0;         // of a request
-  bool gzip = false;              // the body has to be inflated
+  std::string token;               // of LoginTokens, in place of credentials; empty: none
+  std::string inbox = "_INBOX.";   // what the subjects for replies begin with
+  std::string stream;              // to read from; empty: messages are sent as they are published
+  std::optional<EventId> last_id;  // of the last event that a reader of the stream has seen
+  EventFormat format;
+  std::string headers;     // as a block of NATS; empty: none
+  int64_t timeout_ns = 0;  // of a request
+  bool gzip = false;       // the body has to be inflated
 };
 
 // Decodes the percent signs of a path, in which '+' stands for itself. Nothing: it is malformed.

@@ -79,11 +79,8 @@ RemoteEndpoint& accept(Reactor& reactor, Accepted accepted, Ingress& ingress,
 
 Shared make_shared_state(const Shared& other) {
   return {other.tokens != nullptr ? other.tokens : std::make_shared<LoginTokens>(),
-          std::make_shared<EventTexts>(),
-          std::make_shared<LingeringClose>(),
-          std::make_shared<net::WorkerPool>(kFileThreads),
-          nullptr,
-          std::make_shared<StreamPolls>()};
+          std::make_shared<EventTexts>(), std::make_shared<LingeringClose>(),
+          std::make_shared<net::WorkerPool>(kFileThreads)};
 }
 
 void close_rest(const Shared& shared) {
@@ -99,15 +96,12 @@ Session::Session(Reactor& reactor, Ingress& ingress, Shared shared, Accepted& ac
       peer_(below_->peer()),
       work_timer_(*this, &Session::on_work_timer),
       deadline_(*this, &Session::on_deadline),
-      retry_timer_(*this, &Session::on_retry),
       in_(accepted.request->request) {}
 
 Session::~Session() {
   drop_download();
-  leave_polls();
   reactor_.timers().cancel(work_timer_);
   reactor_.timers().cancel(deadline_);
-  reactor_.timers().cancel(retry_timer_);
 }
 
 void Session::start(net::StreamHandler* handler) {
@@ -412,7 +406,7 @@ size_t Session::write(std::span<const iovec> parts) {
     starved_ = true;
     return 0;
   }
-  if (step_ == Step::events && feed_ == nullptr && from_server_.between_operations()) {
+  if (step_ == Step::events && from_server_.between_operations()) {
     size_t size = 0;
     for (const iovec& part : parts) size += part.iov_len;
     if (size <= EventTexts::kMaxRun) {
@@ -431,7 +425,7 @@ size_t Session::write(std::span<const iovec> parts) {
     }
     taken += part.iov_len;
   }
-  if (step_ != Step::file && send()) ask_stream();
+  if (step_ != Step::file) send();
   return taken;
 }
 
@@ -453,7 +447,6 @@ void Session::on_writable() {
   if (!send() || up_ == nullptr) return;
   if (step_ == Step::over || step_ == Step::upgrade) plan_work();
   read_piece();
-  ask_stream();
   if (std::exchange(starved_, false)) up_->on_writable();
 }
 
@@ -472,10 +465,9 @@ void Session::on_event(proto::ServerText::Event event) {
 
 void Session::on_message() {
   if (!from_server_.sid().starts_with(id_)) return;  // a late reply to an earlier request
-  if (feed_ != nullptr) return on_stored(!from_server_.sid().ends_with("stream"));
   if (step_ == Step::answer && request_.kind == Kind::subscribe) begin_events();
   if (step_ == Step::events) {
-    shared_.texts->append(out_, from_server_);
+    shared_.texts->append(out_, from_server_, request_.format);
     quiet_ = false;
   } else if (step_ == Step::answer && request_.kind == Kind::request) {
     answer(reply_answer(from_server_, cors_, !keeps_alive_));
@@ -492,13 +484,11 @@ void Session::on_pong() {
   }
   if (step_ != Step::answer) return;
   if (!error_.empty()) {
+    if (request_.format.stored) return refuse_events();
     if (request_.kind == Kind::request) later_ += "UNSUB " + id_ + "\r\n";
     refuse(status_of_error(error_), error_);
   } else if (request_.kind == Kind::publish) {
     answer(text_answer(204, "", cors_, !keeps_alive_));
-  } else if (feed_ != nullptr) {
-    set_deadline(kHeadNs);
-    ask_stream();
   } else if (request_.kind == Kind::subscribe) {
     begin_events();
   }
@@ -543,8 +533,6 @@ void Session::close(uint16_t code, std::string_view why) {
   up_ = nullptr;
   reactor_.timers().cancel(work_timer_);
   reactor_.timers().cancel(deadline_);
-  reactor_.timers().cancel(retry_timer_);
-  leave_polls();
   release_token();
   drop_download();
   if (below_ == nullptr) return;
@@ -553,6 +541,8 @@ void Session::close(uint16_t code, std::string_view why) {
     out_ += text_answer(status_of_error(reason), reason, cors_, true);
   else if (step_ == Step::head && !in_.empty())
     answer_unjudged(reason);
+  else if (step_ == Step::events)
+    append_end(out_, request_.format);
   send();
   std::string_view rest = in_;
   body_.take(rest, nullptr);

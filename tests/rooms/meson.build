@@ -14,3 +14,6 @@ if find_program('node', required: false).found()
     args: ['--test-reporter=tap', files('senders.test.mjs')], env: {'PIPIT_SERVER': pipit.full_path()}, depends: pipit,
     suite: ['interop', 'rooms'], protocol: 'tap', timeout: 200)
 endif
+
+test('history by subscribing', python, args: [files('history_test.py'), pipit], env: python_env,
+  suite: ['process', 'websocket', 'threads'], protocol: 'tap', timeout: 180)

@@ -32,7 +32,7 @@ from tests.websocket.http_clients import (
 def publish_and_listen():
     with started() as server:
         events = Events(server, "/sub/greet.%3E?subject=news.*")
-        equal(events.answer.headers["Content-Type"], "text/event-stream")
+        equal(events.answer.headers["Content-Type"], "text/event-stream; charset=utf-8")
         web = Web(server)
         equal(web.status("POST", "/pub/greet.joe", "hello\r\n\"you\" ä".encode()), 204)
         equal(events.next(), {"subject": "greet.joe", "data": "hello\r\n\"you\" ä"})

@@ -111,7 +111,7 @@ def the_first_event_has_an_id():
 
 
 def messages_without_a_publisher():
-    """Each reader looks for them by itself every 15 s, which is too slow for all rounds."""
+    """The stream tells of them, too."""
     with started(JETSTREAM) as server, NatsClient(server.port()) as client:
         create_stream(client, subject_transform={"src": "chat.>", "dest": "said.>"})
         create_stream(client, "MIRROR", subjects=[], mirror={"name": "CHAT"})
@@ -125,7 +125,7 @@ def messages_without_a_publisher():
 
 
 def all_subjects():
-    """A subscription to these would receive the reader's own requests, or the answers, and each would cause another."""
+    """The readers have no plain subscription, which would receive all requests and replies of the account."""
     with started(JETSTREAM + 'http: "127.0.0.1:-1"\n') as server, NatsClient(server.port()) as client:
         equal(Events(server, "/sub/%3E?stream=CHAT").answer.status, 404)
         create_stream(client)
@@ -135,7 +135,7 @@ def all_subjects():
             equal([reader.texts(1) for reader in readers], [[text]] * 2)
         connections = server.json("/connz?subs=1")["connections"]
         subjects = [subject for each in connections for subject in each.get("subscriptions_list", [])]
-        equal([subject for subject in subjects if not subject.startswith("_INBOX.")], [])
+        equal([subject for subject in subjects if not subject.startswith(("_INBOX.", "$PIPIT."))], [])
 
 
 def a_slow_reader_of_a_stream():

@@ -1,0 +1,41 @@
+// The text of server-sent events.
+#pragma once
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "protocol/server_text.h"
+
+namespace pipit::http_api {
+
+enum class EventData : uint8_t {
+  json,   // {"subject":"...","reply":"...","time":"...","headers":{"Name":["value"]},"data":"..."}
+  named,  // the payload, in an event that has the subject as its type
+  plain,  // the payload
+};
+
+struct EventFormat {
+  EventData data = EventData::json;
+  // The messages are those of history. They get an id, and positions become the events `start` and `gap`.
+  bool stored = false;
+  bool chunked = false;  // each event is a chunk of HTTP
+  bool operator==(const EventFormat&) const = default;
+};
+
+// Written as "SEQUENCE STREAM".
+struct EventId {
+  uint64_t seq = 0;
+  uint64_t stream = 0;  // its identity; 0: not known
+};
+
+// Also takes a sequence alone, or one with a time, as earlier versions have sent it. Nothing: it is none of them.
+std::optional<EventId> read_event_id(std::string_view text);
+
+void append_event(std::string& out, const proto::ServerText& message, EventFormat format);
+// `text` has no line end.
+void append_comment(std::string& out, std::string_view text, EventFormat format);
+// Nothing may follow it.
+void append_end(std::string& out, EventFormat format);
+
+}  // namespace pipit::http_api

@@ -1,0 +1,379 @@
+#!/usr/bin/env python3
+"""Proves that a subscription to history gets each stored message once and in order, and only what its user may see.
+
+    history_test.py PIPIT [case]
+"""
+import json
+import random
+import signal
+import socket
+import threading
+from typing import NamedTuple
+
+from tests.support.nats_client import NatsClient
+from tests.support.server_process import PATIENCE_S, ServerProcess, check, equal
+from tests.websocket.http_clients import (
+    PIPIT,
+    Events,
+    Web,
+    basic,
+    read_until,
+    run,
+    started,
+    web_port,
+)
+
+OPEN = 'jetstream { store_dir: "@DIR@/store" }\nreactors: 3\nhistory: [CHAT]\n'
+USERS = """authorization { users: [
+  { user: boss, password: x }
+  { user: ann, password: x
+    permissions { publish: "say.ann", subscribe { allow: ["chat.>", "_INBOX.>"], deny: "chat.staff" } } }
+  { user: ben, password: x, permissions { publish: "say.ben", subscribe: ["chat.lobby", "_INBOX.>"] } }
+  { user: cat, password: x, permissions { subscribe { deny: "$PIPIT.>" } } }
+] }
+"""
+
+
+class Stored(NamedTuple):
+    text: str
+    seq: int
+    previous: int
+    gap: str = ""
+
+
+def log_in(server, user=None, line=None):
+    return NatsClient(server.port(), line, **({"user": user, "pass": "x"} if user else {}))
+
+
+def api(client, subject, body=None):
+    answer = json.loads(client.request(f"$JS.API.{subject}", json.dumps(body) if body else "").data)
+    check("error" not in answer, answer)
+
+
+def create(client, name="CHAT", **more):
+    api(client, f"STREAM.CREATE.{name}", {"name": name, "subjects": [f"{name.lower()}.>"], **more})
+
+
+def store(client, subject, *texts):
+    """All but the last one are published without waiting."""
+    client.send(b"".join(client.frame(subject, str(text)) for text in texts[:-1]))
+    check("error" not in json.loads(client.request(subject, str(texts[-1])).data))
+
+
+def headers_of(message):
+    return [tuple(line.split(": ", 1)) for line in message.headers.decode().split("\r\n")[1:-2]]
+
+
+def take(client, count=1):
+    got = []
+    for _ in range(count):
+        message = client.next()
+        fields = dict(headers_of(message))
+        got.append(Stored(message.data.decode(), int(fields["Nats-Sequence"]), int(fields["Nats-Last-Sequence"]),
+                          fields.get("Pipit-Gap", "")))
+    return got
+
+
+def follow(server, subject, user=None, line=None):
+    client = log_in(server, user, line)
+    client.subscribe(f"$PIPIT.{subject}")
+    client.flush()
+    return client
+
+
+def error_of(action):
+    try:
+        action()
+    except AssertionError as error:
+        check(str(error).startswith("-ERR 'Permissions Violation"), error)
+        return str(error)
+    raise AssertionError("it was not refused")
+
+
+def older(client, subject):
+    return json.loads(client.request(f"$PIPIT.BEFORE.{subject}").data)
+
+
+def reload(server, old, new, count=1):
+    server.config.write_text(server.config.read_text().replace(old, new))
+    server.send(signal.SIGHUP)
+    server.wait_log(r"Reloaded.* configuration", count)
+
+
+def stored_messages_then_new_ones():
+    for storage in ("file", "memory"):
+        with started(OPEN) as server, log_in(server) as boss:
+            create(boss, storage=storage)
+            for number in range(4):
+                store(boss, "chat.a", f"a{number}")
+                store(boss, "chat.b", f"b{number}")
+            last, after, none, empty, every = (
+                follow(server, subject)
+                for subject in ("LAST.2.chat.a", "AFTER.4.chat.a", "LAST.0.chat.a", "LAST.9.chat.c", "LAST.1.chat.*"))
+            store(boss, "chat.a", "new")
+            store(boss, "chat.c", "first")
+            for reader in (last, after):
+                equal(take(reader, 3), [Stored("a2", 5, 3), Stored("a3", 7, 5), Stored("new", 9, 7)])
+            equal(take(none), [Stored("new", 9, 7)])
+            equal(take(empty), [Stored("first", 10, 0)])
+            equal(take(every, 3), [Stored("b3", 8, 7), Stored("new", 9, 8), Stored("first", 10, 9)])
+            equal(json.loads(boss.request("$JS.API.STREAM.INFO.CHAT").data)["state"]["consumer_count"], 0)
+
+
+def a_publisher_cannot_forge():
+    with started(OPEN) as server, log_in(server) as boss:
+        create(boss, max_msg_size=200)
+        reader = follow(server, "LAST.5.chat.a")
+        boss.publish("$PIPIT.LAST.5.chat.a", "not stored")
+        boss.publish("chat.a", "too large" * 100)
+        boss.request("chat.a", "text", b"NATS/1.0\r\nnats-sequence: 9\r\nKind: new\r\nPipit-Gap: reset\r\n"
+                                       b"A: b\nNats-Last-Sequence: 8\r\nPipit-Stream: 1\r\n\r\n")
+        message = reader.next()
+        equal((message.subject, message.reply, message.data), (b"chat.a", b"", b"text"))
+        equal([name for name, _ in headers_of(message)],
+              ["Nats-Sequence", "Nats-Time-Stamp", "Nats-Last-Sequence", "Pipit-Stream", "Kind"])
+        equal(older(boss, "9.1.chat.a")["messages"][0]["headers"], {"Kind": ["new"]})
+
+
+def permissions():
+    with started(OPEN + USERS) as server, log_in(server, "boss") as boss:
+        create(boss)
+        create(boss, "OTHER")
+        for subject in ("lobby", "staff", "lobby", "staff"):
+            store(boss, f"chat.{subject}", subject)
+        ann = follow(server, "LAST.2.chat.>", "ann")
+        equal(take(ann, 2), [Stored("lobby", 1, 0), Stored("lobby", 3, 1)])
+        store(boss, "chat.staff", "staff")
+        store(boss, "chat.x", "x")
+        equal(take(ann), [Stored("x", 6, 3)])
+        equal([each["seq"] for each in older(ann, "99.9.chat.*")["messages"]], [1, 3, 6])
+        equal(Events(server, "/sub/chat.*?stream=CHAT&last_event_id=0", basic("ann", "x")).texts(3),
+              ["lobby", "lobby", "x"])
+        for user, subject in (("ann", "chat.staff"), ("ben", "chat.*"), ("ben", ">"), ("cat", "chat.lobby")):
+            error_of(lambda user=user, subject=subject: follow(server, f"LAST.1.{subject}", user))
+            error_of(lambda user=user, subject=subject: older(log_in(server, user), f"9.9.{subject}"))
+            path = f"/sub/{subject.replace('>', '%3E')}?stream=CHAT"
+            equal(Events(server, path, basic(user, "x")).answer.status, 403)
+        equal(Events(server, "/sub/chat.lobby?stream=OTHER", basic("ben", "x")).answer.status, 403)
+        equal(Events(server, "/sub/other.a?stream=OTHER", basic("boss", "x")).answer.status, 404)
+        for subject, cause in (("LAST.1.other.a", "no stream in"), ("LAST.x.chat.a", "missing"), ("AFTER.1", "missing"),
+                               ("LAST.10001.chat.a", "more than"), ("LAST.1.chat.a q", "queue group"),
+                               ("NEW.CHAT.chat.a", "only for event streams")):
+            check(cause in error_of(lambda subject=subject: follow(server, subject, "boss")), subject)
+        boss.subscribe("say.ann")
+        boss.flush()
+        ben = log_in(server, "ben")
+        ben.publish("$PIPIT.BEFORE.9.1.chat.lobby", reply="say.ann")
+        older(ben, "9.1.chat.lobby")
+        boss.flush()
+        check(not boss.kept, "a reply went to another client")
+
+
+def accounts():
+    config = """jetstream { store_dir: "@DIR@/store" }
+    accounts { A { jetstream: enabled, history: [CHAT], users: [{ user: a, password: x }] }
+               B { jetstream: enabled, users: [{ user: b, password: x }] } }"""
+    with started(config) as server, log_in(server, "a") as a, log_in(server, "b") as b:
+        for client, text in ((a, "a"), (b, "b")):
+            create(client)
+            store(client, "chat.x", text)
+        reader = follow(server, "LAST.9.chat.x", "a")
+        equal(take(reader), [Stored("a", 1, 0)])
+        error_of(lambda: follow(server, "LAST.9.chat.x", "b"))
+        equal(b.request("$PIPIT.BEFORE.9.9.chat.x").status, b"503")
+        reload(server, "A { jetstream: enabled,", "A {")
+        check("no JetStream" in error_of(reader.next))
+
+
+def reloads():
+    with started(OPEN + USERS) as server, log_in(server, "boss") as boss:
+        create(boss)
+        ann, ben = follow(server, "LAST.1.chat.*", "ann"), follow(server, "LAST.1.chat.lobby", "ben")
+        store(boss, "chat.lobby", "1")
+        equal(take(ann) + take(ben), [Stored("1", 1, 0)] * 2)
+        reload(server, '"chat.lobby", ', "")
+        error_of(ben.next)
+        reload(server, 'deny: "chat.staff"', 'deny: "chat.lobby"', 2)
+        store(boss, "chat.lobby", "2")
+        store(boss, "chat.staff", "3")
+        equal(take(ann), [Stored("3", 3, 1)])
+        reload(server, "history: [CHAT]", "", 3)
+        check("no stream in" in error_of(ann.next))
+        ann.flush()
+
+
+def removed_messages():
+    with started(OPEN) as server, log_in(server) as boss:
+        create(boss, max_msgs=3)
+        store(boss, "chat.a", *range(1, 11))
+        equal(take(follow(server, "AFTER.1.chat.a"), 2), [Stored("8", 8, 0, "removed"), Stored("9", 9, 8)])
+        equal(take(follow(server, "AFTER.7.chat.a")), [Stored("8", 8, 0)])
+        equal(take(follow(server, "AFTER.8.chat.a")), [Stored("9", 9, 8)])
+        equal(take(follow(server, "LAST.5.chat.a")), [Stored("8", 8, 0, "removed")])
+        beyond = follow(server, "AFTER.999.chat.a")
+        equal(take(beyond), [Stored("10", 10, 9, "reset")])
+        gap, reset = (Events(server, f"/sub/chat.a?stream=CHAT&lastEventId={seq}") for seq in (1, 999))
+        for events, cause in ((gap, "removed"), (reset, "reset")):
+            fields = events.fields()
+            equal((fields["event"], json.loads(fields["data"])), ("gap", {"cause": cause}))
+        equal(gap.texts(3), ["8", "9", "10"])
+        api(boss, "STREAM.PURGE.CHAT")
+        store(boss, "chat.a", 11)
+        equal((take(beyond), reset.texts(1)), ([Stored("11", 11, 10)], ["11"]))
+        # The limit may remove some of a burst before a live reader gets them.
+        store(boss, "chat.a", *range(12, 200))
+        seen = 11
+        while seen < 199:
+            (message,) = take(beyond)
+            equal((message.previous, message.gap), (seen, "" if message.seq == seen + 1 else "removed"))
+            seen = message.seq
+
+
+def a_stream_comes_and_goes():
+    with started(OPEN) as server, log_in(server) as boss:
+        reader = follow(server, "LAST.0.chat.a")
+        equal(older(boss, "9.9.chat.a")["error"]["code"], 404)
+        identities = set()
+        for life in range(3):
+            create(boss)
+            store(boss, "chat.a", "1", "2")
+            fields = dict(headers_of(reader.next()))
+            equal((fields["Nats-Sequence"], fields.get("Pipit-Gap")), ("1", "reset" if life else None))
+            equal(take(reader), [Stored("2", 2, 1)])
+            identities.add(fields["Pipit-Stream"])
+            api(boss, "STREAM.DELETE.CHAT")
+        equal(len(identities), 3)
+
+
+def a_restart():
+    with started(OPEN) as server:
+        create(boss := log_in(server))
+        store(boss, "chat.a", "1")
+        before = follow(server, "LAST.1.chat.a").next()
+        server.stop(signal.SIGKILL)
+        server.launch()
+        server.ready()
+        equal(follow(server, "LAST.1.chat.a").next(), before)
+
+
+def copies():
+    with started(OPEN.replace("CHAT", "COPY")) as server, log_in(server) as boss:
+        create(boss)
+        create(boss, "COPY", subjects=[], mirror={"name": "CHAT", "filter_subject": "chat.a"})
+        reader = follow(server, "LAST.0.chat.a")
+        for number in range(3):
+            store(boss, "chat.a", number)
+            equal(take(reader)[0].text, str(number))
+            store(boss, "chat.b", number)
+
+
+def a_maximum_ends_it():
+    with started(OPEN + 'http: "127.0.0.1:-1"\n') as server, log_in(server) as boss:
+        create(boss)
+        store(boss, "chat.a", 1, 2, 3)
+        reader = log_in(server)
+        reader.send(b"SUB $PIPIT.LAST.3.chat.a 2\r\nUNSUB 2 2\r\n")
+        equal([each.seq for each in take(reader, 2)], [1, 2])
+        reader.send(b"".join(b"SUB $PIPIT.LAST.1.chat.a %d\r\nUNSUB %d 2\r\n" % (sid, sid) for sid in range(3, 23)))
+        equal({each.seq for each in take(reader, 20)}, {3})
+        store(boss, "chat.a", 4, 5)
+        equal({each.seq for each in take(reader, 20)}, {4})
+        reader.flush()
+        check(not reader.kept)
+        equal({each["subscriptions"] for each in server.json("/connz")["connections"]}, {1})
+
+
+def scrolling_back():
+    """Rooms of very different density, so that the search backwards has to grow its steps and to bisect."""
+    with started(OPEN) as server, log_in(server) as boss:
+        create(boss)
+        store(boss, "chat.rare", "rare")
+        store(boss, "chat.old", *range(600))
+        store(boss, "chat.new", *range(3000))
+        for subject, last in (("old", 601), ("new", 3601), ("*", 3601)):
+            answer = older(boss, f"99999.3.chat.{subject}")
+            equal(([each["seq"] for each in answer["messages"]], answer["more"]), ([last - 2, last - 1, last], True))
+        answer = older(boss, "4.50.chat.old")
+        equal(([each["data"] for each in answer["messages"]], answer["more"]), (["0", "1"], False))
+        equal(older(boss, "1.50.chat.*")["messages"], [])
+        equal(take(follow(server, "LAST.50.chat.rare")), [Stored("rare", 1, 0)])
+        equal([each.seq for each in take(follow(server, "LAST.2000.chat.new"), 2000)], list(range(1602, 3602)))
+        store(boss, "chat.large", *["x" * 90_000] * 5)
+        answer = older(boss, "99999.5.chat.large")
+        equal(([each["seq"] for each in answer["messages"]], answer["more"]), ([3604, 3605, 3606], True))
+        equal([older(boss, subject)["error"]["code"] for subject in ("5.0.chat.a", "5.1001.chat.a", "x.1.chat.a")],
+              [400] * 3)
+        equal(json.loads(Web(server).ask("POST", "/req/$PIPIT.BEFORE.2.1.chat.rare")[2])["messages"][0]["data"], "rare")
+
+
+def readers_join_while_messages_come():
+    with started(OPEN) as server, log_in(server) as boss:
+        create(boss)
+        store(boss, "chat.0", 0)
+
+        def publish():
+            for burst in range(100):
+                store(boss, f"chat.{burst % 2}", *range(10))
+
+        (publisher := threading.Thread(target=publish)).start()
+        subjects = ("AFTER.0.chat.0", "LAST.5.chat.0", "LAST.1.chat.*", "LAST.0.chat.0")
+        readers = [follow(server, random.choice(subjects)) for _ in range(40)]
+        publisher.join()
+        store(boss, "chat.0", "end")
+        for reader in readers:
+            (last,) = take(reader)
+            while last.text != "end":
+                (message,) = take(reader)
+                check(message.previous == last.seq and message.seq - last.seq in (1, 11) and not message.gap, last, message)
+                last = message
+
+
+def a_slow_reader_loses_nothing():
+    with started(OPEN + "max_pending: 200KB\nslow_consumer: keep_newest\nmemory_limit: 128MB\n") as server:
+        create(boss := log_in(server))
+        line = socket.socket()
+        line.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+        line.settimeout(PATIENCE_S)
+        line.connect(("127.0.0.1", server.port()))
+        slow, fast = follow(server, "LAST.0.chat.a", line=line), follow(server, "LAST.0.chat.a")
+        for _ in range(10):
+            store(boss, "chat.a", *["x" * 20_000] * 40)
+        for reader in (fast, slow):
+            equal([each[1:] for each in take(reader, 400)], [(seq + 1, seq, "") for seq in range(400)])
+        store(boss, "chat.a", "live")
+        equal(take(slow), [Stored("live", 401, 400)])
+
+
+def formats_of_events():
+    with started(OPEN) as server, log_in(server) as boss:
+        create(boss)
+        raw = {}
+        for version, query in (("1.1", "format=named&_=17"), ("1.0", "format=plain&r=5"), ("1.1", "stream=CHAT&format=plain")):
+            line = raw[query] = socket.create_connection(("127.0.0.1", web_port(server)), PATIENCE_S)
+            line.sendall(f"GET /sub/chat.*?{query} HTTP/{version}\r\nHost: h\r\n\r\n".encode())
+            head = read_until(line, b"{}\n\n\r\n" if "stream" in query else b"\r\n\r\n")
+            check(b"text/event-stream; charset=utf-8" in head, head)
+            equal(b"Transfer-Encoding: chunked" in head, version == "1.1")
+        store(boss, "chat.a", "<p>\r\nid: 7\r</p>")
+        named, plain, stored = raw.values()
+        data = b"data: <p>\ndata: id: 7\ndata: </p>\n\n"
+        equal(read_until(named, b"\n\n\r\n"), b"30\r\nevent: chat.a\n" + data + b"\r\n")
+        equal(read_until(plain, b"\n\n"), data)
+        check(b"\r\nid: 1 " in read_until(stored, data))
+        equal(Events(server, "/sub/chat.a?stream=CHAT&last_event_id=0+2025-01-01T00:00:00Z").texts(1), ["<p>\r\nid: 7\r</p>"])
+        equal([Events(server, f"/sub/a?{query}").answer.status for query in ("format=xml", "straem=CHAT")], [400, 400])
+        server.stop()
+        check(read_until(named, b"0\r\n\r\n"))
+
+
+def faults_of_the_configuration():
+    for config, fault in (("history: [CHAT]", "needs jetstream"), (OPEN.replace("CHAT", '"chat.>"'), "names of streams")):
+        with ServerProcess(PIPIT, config, ["-t"]) as server:
+            code, log = server.end()
+            check(code != 0 and fault in log, log)
+
+
+if __name__ == "__main__":
+    run([stored_messages_then_new_ones, a_publisher_cannot_forge, permissions, accounts, reloads, removed_messages,
+         a_stream_comes_and_goes, a_restart, copies, a_maximum_ends_it, scrolling_back, readers_join_while_messages_come,
+         a_slow_reader_loses_nothing, formats_of_events, faults_of_the_configuration])
