@@ -10,6 +10,7 @@
 #include "server/monitor/health.h"
 #include "server/mqtt/mqtt.h"
 #include "server/nats/connection.h"
+#include "server/presence/presence.h"
 #include "server/rooms/history.h"
 #include "transport/platform/socket.h"
 #include "transport/tcp_stream.h"
@@ -45,6 +46,7 @@ void ReactorLoop::serve_protocols(const ReactorLoop& first, LeafDirectory& leave
   });
   rooms::serve_history(reactor_);
   if (mqtt != nullptr) mqtt::serve(ingress_, *mqtt);
+  presence::serve(reactor_);
   if (!PIPIT_WEBSOCKET) return;
   http_shared_ = http_api::make_shared_state(first.http_shared_);
   http_shared_.is_healthy = &is_healthy;

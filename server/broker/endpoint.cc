@@ -153,15 +153,17 @@ std::string Endpoint::subscribe(std::string_view subject, std::string_view group
   if (by_wire && subscriptions_.size() >= kGrantedSubscriptions && !reactor_.memory().admits())
     return std::string(proto::err::kNoMemoryForSubscription);
   SubscriptionRecord& sub = subscriptions_.add(subject, group, sid, reactor_.next_generation());
-  if (const ServedSubject served = served_by(sub)) [[unlikely]] {
-    std::string error = begin_served(sub, served);
-    if (error.empty())
-      reactor_.memory().count_subscription(sub, true);
-    else
+  const ServedSubject served = served_by(sub);
+  if (served) [[unlikely]] {
+    if (std::string error = begin_served(sub, served); !error.empty()) {
       subscriptions_.remove(sub);
-    return error;
+      return error;
+    }
   }
   reactor_.memory().count_subscription(sub, true);
+  if (has_presence()) [[unlikely]]
+    count_in_presence(sub, true);
+  if (served) return {};
   filtered_ |= access_ != nullptr && access_->rights().overlaps_deny(subject, queue);
   listen(*account_, subject, sub, true, 0);
   if (const StreamImports* const imports = reactor_.delivery().imports(*account_)) [[unlikely]]
@@ -312,6 +314,8 @@ void Endpoint::unsubscribe(SubscriptionRecord& sub, bool has_max, uint64_t max) 
 }
 
 void Endpoint::remove_subscription(SubscriptionRecord& sub) {
+  if (in_presence_) [[unlikely]]
+    count_in_presence(sub, false);
   if (const ServedSubject served = served_by(sub)) [[unlikely]]
     reactor_.service_of(served)->end(*this, sub);
   else

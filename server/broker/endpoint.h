@@ -143,6 +143,10 @@ class Endpoint {
   virtual bool has_room(size_t bytes);
   // Removes the subscription, and sends the client an error with this cause.
   void end_served(const router::SubRef& ref, std::string_view why);
+  // Reports its subscriptions to presence again, because its identity or the subjects with presence may have changed.
+  void renew_presence();
+  // The name of its user, or without an identity the name that the client gave itself.
+  std::string_view display_name() const;
   // Null: it may do everything.
   std::shared_ptr<const PermissionSet> shared_rights() const {
     return access_ == nullptr ? nullptr : access_->shared_rights();
@@ -184,6 +188,10 @@ class Endpoint {
   // The address of its socket; "in-process" if it has none.
   virtual const net::PeerAddress& peer() const;
   Account& account() const { return *account_; }
+  bool has_presence() const {
+    const RoomOptions* const rooms = account_->rooms();
+    return rooms != nullptr && !rooms->presence.empty() && is_client();
+  }
   uint32_t slot() const { return slot_; }
   bool is_client() const { return way_.protocol < Protocol::leaf; }
   bool is_leaf() const { return way_.protocol == Protocol::leaf; }
@@ -475,6 +483,7 @@ class Endpoint {
   // A subscription matched what is denied to the user: from then on each message is asked about, on
   // all of them, as in nats-server. A consumer brings stored messages to other subjects than theirs.
   bool filtered_ = false;
+  bool in_presence_ : 1 = false;  // presence may count some of its subscriptions
   uint32_t traced_ = 0;  // subscribers in traces, since it has waited for one
 
   // Null: it has no `reply` list.
@@ -515,6 +524,7 @@ class Endpoint {
   bool may_subscribe_to(std::string_view subject, std::string_view queue) const;
   // Returns the error for the client, or nothing.
   std::string begin_served(const SubscriptionRecord& sub, const ServedSubject& served);
+  void count_in_presence(const SubscriptionRecord& sub, bool is_subscribed);
   // For a subject that begins with ServedSubject::kBefore. False: it is an ordinary message.
   bool serve_request(const proto::Message& message);
   void on_stall_timer();

@@ -51,6 +51,25 @@ bool Endpoint::serve_request(const proto::Message& message) {
   return true;
 }
 
+void Endpoint::count_in_presence(const SubscriptionRecord& sub, bool is_subscribed) {
+  SubscriptionService* const presence = reactor_.presence().get();
+  if (presence == nullptr) return;
+  in_presence_ = true;
+  presence->count(*this, sub, is_subscribed);
+}
+
+void Endpoint::renew_presence() {
+  if (closing_ || !(in_presence_ || has_presence())) return;
+  subscriptions_.for_each([this](const SubscriptionRecord& sub) { count_in_presence(sub, true); });
+}
+
+std::string_view Endpoint::display_name() const {
+  if (details_ == nullptr) return {};
+  if (identity().empty()) return details_->name;
+  const std::string_view in_jwt = login_info().user_name;
+  return in_jwt.empty() ? details_->user : in_jwt;
+}
+
 router::SubRef Endpoint::ref_of(const SubscriptionRecord& sub) const {
   return {slot_, sub.slot, sub.generation, reactor_.index()};
 }

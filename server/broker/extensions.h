@@ -69,6 +69,9 @@ class SubscriptionService {
   virtual void on_rights(Endpoint&, const SubscriptionRecord&) {}
   // Endpoint::has_room() has said no, and may say yes now.
   virtual void on_room(Endpoint&) {}
+  // Only for presence, and for any subscription of a client: whether it counts from now on. It may be repeated, with
+  // another identity of the client, and may be called inside a delivery.
+  virtual void count(Endpoint&, const SubscriptionRecord&, [[maybe_unused]] bool is_present) {}
   // False: requests of this account are routed like other messages.
   virtual bool answers(const Account&) const { return false; }
   // The client has the right to it. `served.inner` may be empty. The views end with the call.

@@ -26,6 +26,7 @@
 #include "server/config/config_origins.h"
 #include "server/config/config_parser.h"
 #include "server/config/config_passwords.h"
+#include "server/config/config_presence.h"
 #include "server/config/config_proxies.h"
 #include "server/config/config_reader.h"
 #include "server/config/config_senders.h"
@@ -439,6 +440,7 @@ void validate(const Options& options, ConfigFaults& faults) {
   validate_proxies(options, faults);
   validate_abuse(options, faults);
   validate_slow_consumer(options, faults);
+  validate_presence(options, faults);
   validate_operators(options, faults);
   validate_algorithms(options, faults);
   for (const std::string& origin : options.websocket.allowed_origins)

@@ -17,3 +17,5 @@ endif
 
 test('history by subscribing', python, args: [files('history_test.py'), pipit], env: python_env,
   suite: ['process', 'websocket', 'threads'], protocol: 'tap', timeout: 180)
+test('presence', python, args: [files('presence_test.py'), pipit], env: python_env, suite: ['process', 'threads'],
+  protocol: 'tap', timeout: 300)
