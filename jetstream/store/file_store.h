@@ -153,8 +153,8 @@ class FileStore final : public Store {
   // [one thread at a time] Looks through a segment whose index, made again, has fewer messages than
   // there were, for those that damage took. False: there is none.
   bool find_missing();
-  // [one thread at a time] Makes one missing Bloom filter of ids and one of subjects, and frees the filters of ids whose
-  // duplicate window has ended. False: no filter is missing, or there is no room for it.
+  // [one thread at a time] Makes missing Bloom filters, for about as many messages as a segment has, and frees the filters
+  // of ids whose duplicate window has ended. False: no filter is missing, or there is no room for it.
   bool make_filters();
   // [store thread] Writes and syncs everything, and ends the active segment, so that the next
   // open() has nothing to recover. No other thread calls any more.
@@ -277,6 +277,7 @@ class FileStore final : public Store {
   // The newest message of a subject up to `through`, or the n-th newest; 0: none.
   Result<uint64_t> newest(StreamId id, std::string_view subject, uint64_t through, View view,
                           uint64_t n = 1);
+  Result<StoredMessage> last_by_sequence(StreamId id, std::string_view subject);
   // The newest message of a range that the filter takes; 0: there is none. Looks at `most` messages;
   // nothing: it would take more to find out.
   Result<std::optional<uint64_t>> look_back(StreamId id, const SubjectFilter& filter,

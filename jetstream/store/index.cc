@@ -86,6 +86,11 @@ uint32_t LiveIndex::row_of(std::string_view subject) const {
   return by_hash_.empty() ? kNone : by_hash_[slot_of(subject, hash_subject(subject))];
 }
 
+Result<std::optional<IndexEntry>> LiveIndex::likely_newest(std::string_view subject) {
+  const uint32_t row = row_of(subject);
+  return row == kNone ? std::optional<IndexEntry>() : entries_[rows_[row].last];
+}
+
 // The rows go in by age, so no search passes the slot of the newest one, and pop() can simply free that slot.
 void LiveIndex::add_slots() {
   by_hash_.assign(std::bit_ceil(2 * (rows_.size() + 1)), kNone);

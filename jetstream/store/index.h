@@ -81,6 +81,9 @@ class Index {
   virtual Result<std::string> all_texts() = 0;
   // The row of that subject, or kNone.
   virtual Result<uint32_t> find(std::string_view subject) = 0;
+  // The newest entry of that subject, or of another one with the same hash: only the record tells which. Of the entry,
+  // `seq`, `offset` and `bytes` are set. Nothing: the subject has no entry. It reads one block of an index file.
+  virtual Result<std::optional<IndexEntry>> likely_newest(std::string_view subject) = 0;
   // The rows of subjects that begin with `prefix`, in no order; `most` of them if there are more.
   // Requires: a prefix.
   virtual Result<std::vector<uint32_t>> find_all(std::string_view prefix, size_t most) = 0;
@@ -112,6 +115,7 @@ class LiveIndex final : public Index {
   Result<std::string> text(const SubjectRow& row) override { return std::string(view(row)); }
   Result<std::string> all_texts() override { return texts(); }
   Result<uint32_t> find(std::string_view subject) override { return row_of(subject); }
+  Result<std::optional<IndexEntry>> likely_newest(std::string_view subject) override;
   Result<std::vector<uint32_t>> find_all(std::string_view prefix, size_t most) override;
   Result<uint32_t> count_all(std::string_view prefix) override {
     return static_cast<uint32_t>(find_all(prefix, subjects()).value().size());

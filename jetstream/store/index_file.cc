@@ -16,7 +16,10 @@ namespace {
 constexpr size_t kPayload = 4080;             // then 8 unused bytes and the checksum
 constexpr uint32_t kMaxText = 65535;          // of a subject
 constexpr uint32_t kIndexMagic = 0x58444950;  // "PIDX"
-constexpr uint32_t kIndexVersion = 2;         // any other is made again
+constexpr uint32_t kIndexVersion = 3;
+// Version 2 has no fences, and its rows are plain SubjectRows. It is still read, because an index may hold ids that are
+// not in the records. An index of any other version is made again.
+constexpr uint32_t kOldestIndexVersion = 2;
 
 struct IndexHeader {
   uint32_t magic = kIndexMagic;
@@ -26,6 +29,29 @@ struct IndexHeader {
   uint32_t content = 0;  // a checksum of all that follows
 };
 static_assert(sizeof(IndexHeader) == 24);
+
+bool is_readable(const IndexHeader& header, uint64_t data_end) {
+  return header.magic == kIndexMagic && header.version >= kOldestIndexVersion &&
+         header.version <= kIndexVersion && header.data_end == data_end;
+}
+
+// A row in the file. It repeats where the newest message is, so that a lookup need not read the block of that entry.
+struct StoredRow {
+  SubjectRow row;
+  uint64_t seq = 0;
+  uint32_t offset = 0, bytes = 0;
+};
+constexpr uint32_t kRowsInBlock = kPayload / sizeof(StoredRow);
+static_assert(sizeof(StoredRow) == 40 && kPayload % sizeof(StoredRow) == 0);
+
+uint32_t fences_for(uint32_t subjects) {
+  return static_cast<uint32_t>((uint64_t{subjects} + kRowsInBlock - 1) / kRowsInBlock);
+}
+
+// The number of the first row after so many blocks of the rows that begin at `rows_at`.
+uint64_t rows_in_blocks(uint64_t rows_at, uint64_t blocks) {
+  return blocks == 0 ? 0 : blocks * kRowsInBlock - rows_at % kPayload / sizeof(StoredRow);
+}
 
 Error damaged() { return {Errc::io, 0, "index", "the index of a segment is damaged"}; }
 
@@ -145,7 +171,10 @@ size_t BlockCache::bytes() {
 class IndexEncoder {
  public:
   IndexEncoder(uint64_t data_end, const IndexedParts& parts) : data_end_(data_end) {
-    uint64_t at = sizeof(IndexHeader) + parts.size() * sizeof(IndexFile::Part);
+    for (const auto& [stream, index] : parts) fences_ += fences_for(index->subjects());
+    uint64_t at = sizeof(IndexHeader) + parts.size() * sizeof(IndexFile::Part) +
+                  uint64_t{fences_} * sizeof(uint32_t);
+    uint32_t fence = 0;
     parts_.reserve(parts.size());
     for (const auto& [stream, index] : parts) {
       Sorted& sorted = parts_.emplace_back();
@@ -157,14 +186,18 @@ class IndexEncoder {
       part.subjects = index->subjects();
       part.ids = index->ids();
       part.expiries = static_cast<uint32_t>(index->expiries().size());
-      part.entries_at = at;
-      part.rows_at = part.entries_at + uint64_t{part.entries} * sizeof(IndexEntry);
-      part.ids_at = part.rows_at + uint64_t{part.subjects} * sizeof(SubjectRow);
+      part.first_fence = fence;
+      fence += fences_for(part.subjects);
+      part.entries_at = aligned(at);
+      // At a multiple of their size, so that no row lies in two blocks.
+      const uint64_t entries_end = part.entries_at + uint64_t{part.entries} * sizeof(IndexEntry);
+      part.rows_at = (entries_end + sizeof(StoredRow) - 1) / sizeof(StoredRow) * sizeof(StoredRow);
+      part.ids_at = part.rows_at + uint64_t{part.subjects} * sizeof(StoredRow);
       part.expiries_at = part.ids_at + uint64_t{part.ids} * sizeof(IdRow);
       part.order_at = part.expiries_at + uint64_t{part.expiries} * sizeof(ExpiryRow);
       part.texts_at = part.order_at + uint64_t{part.subjects} * sizeof(uint32_t);
       part.texts_size = index->texts().size();
-      at = aligned(part.texts_at + part.texts_size);
+      at = part.texts_at + part.texts_size;
     }
   }
 
@@ -207,8 +240,14 @@ class IndexEncoder {
   }
 
   void pass_contents(const Sink& sink) const {
-    const auto pass = [&sink](const void* bytes, size_t size) {
+    uint64_t at = 0;
+    const auto pass = [&](const void* bytes, size_t size) {
       sink({static_cast<const char*>(bytes), size});
+      at += size;
+    };
+    const auto pad_to = [&](uint64_t end) {
+      constexpr std::array<char, sizeof(StoredRow)> kZeros{};
+      pass(kZeros.data(), to_size(end - at));
     };
     IndexHeader header;
     header.data_end = data_end_;
@@ -216,22 +255,36 @@ class IndexEncoder {
     pass(&header, sizeof header);
     for (const Sorted& sorted : parts_) pass(&sorted.part, sizeof sorted.part);
     for (const Sorted& sorted : parts_) {
+      for (uint32_t block = 1; block <= fences_for(sorted.part.subjects); ++block) {
+        const uint64_t end =
+            std::min<uint64_t>(rows_in_blocks(sorted.part.rows_at, block), sorted.part.subjects);
+        const auto fence = static_cast<uint32_t>(
+            sorted.index->rows()[sorted.by_hash[to_size(end - 1)]].hash >> 32);
+        pass(&fence, sizeof fence);
+      }
+    }
+    for (const Sorted& sorted : parts_) {
       const LiveIndex& index = *sorted.index;
+      pad_to(sorted.part.entries_at);
       for (IndexEntry entry : index.entries()) {
         if (entry.subject != kNone) entry.subject = sorted.place[entry.subject];
         pass(&entry, sizeof entry);
       }
-      for (const uint32_t row : sorted.by_hash) pass(&index.rows()[row], sizeof(SubjectRow));
+      pad_to(sorted.part.rows_at);
+      for (const uint32_t row : sorted.by_hash) {
+        const IndexEntry& newest = index.entries()[index.rows()[row].last];
+        const StoredRow stored{index.rows()[row], newest.seq, newest.offset, newest.bytes};
+        pass(&stored, sizeof stored);
+      }
       for (const uint32_t row : sorted.ids) pass(&index.id_rows()[row], sizeof(IdRow));
       for (const ExpiryRow& expiry : index.expiries()) pass(&expiry, sizeof expiry);
       for (const uint32_t row : sorted.by_text) pass(&sorted.place[row], sizeof(uint32_t));
-      sink(index.texts());
-      const uint64_t end = sorted.part.texts_at + sorted.part.texts_size, zeros = 0;
-      pass(&zeros, to_size(aligned(end) - end));
+      pass(index.texts().data(), index.texts().size());
     }
   }
 
   const uint64_t data_end_;
+  uint32_t fences_ = 0;
   std::vector<Sorted> parts_;
 };
 
@@ -272,8 +325,7 @@ bool index_is_sound(FileWindow& bytes, uint64_t key, uint64_t data_end) {
         block_checksum(block.data(), key, number, header.content))
       return false;
   }
-  return header.magic == kIndexMagic && header.version == kIndexVersion &&
-         header.data_end == data_end;
+  return is_readable(header, data_end);
 }
 
 class IndexFile::DiskIndex final : public Index {
@@ -305,13 +357,20 @@ class IndexFile::DiskIndex final : public Index {
     return count;
   }
   Result<SubjectRow> row(uint32_t subject) override {
-    return item<SubjectRow>(&Part::rows_at, &Part::subjects, subject);
+    if (subject >= subjects()) return damaged();
+    SubjectRow row;
+    PIPIT_TRY(read_rows(subject, &row, sizeof row));
+    return row;
   }
   Result<size_t> rows(uint32_t subject, std::span<SubjectRow> into) override {
     if (subject >= subjects()) return size_t{0};
     const size_t count = std::min<size_t>(into.size(), subjects() - subject);
-    PIPIT_TRY(read([&] { return part().rows_at + uint64_t{subject} * sizeof(SubjectRow); },
-                   into.data(), count * sizeof(SubjectRow)));
+    std::array<std::byte, kPayload> bytes;
+    for (size_t done = 0; done < count;) {
+      const size_t some = std::min(count - done, kPayload / row_size());
+      PIPIT_TRY(read_rows(subject + done, bytes.data(), some * row_size()));
+      for (size_t i = 0; i < some; ++i) into[done++] = get<SubjectRow>(&bytes[i * row_size()]);
+    }
     return count;
   }
   Result<IdRow> id(uint32_t number) override {
@@ -356,34 +415,9 @@ class IndexFile::DiskIndex final : public Index {
 
   Result<uint32_t> find(std::string_view subject) override {
     const uint64_t hash = hash_subject(subject);
-    // Hashes spread evenly: a row stands about where its hash says, and but for a few rows where
-    // that of one nearby says. Whoever chose subjects for their hashes is found by halves.
-    uint32_t low = 0, high = subjects();
-    const double rows_per_hash = high / 0x1p64;
-    const auto beside = [&](double row, uint64_t its_hash) {
-      return row + (static_cast<double>(hash) - static_cast<double>(its_hash)) * rows_per_hash;
-    };
-    const Hint hint = file_->hint(place_, hash);
-    double guess = beside(hint.row, hint.hash);
-    std::array<SubjectRow, kPayload / sizeof(SubjectRow) + 1> near;
-    for (int guesses = 0; low < high; ++guesses) {
-      const uint32_t at = guesses < 4
-                              ? static_cast<uint32_t>(std::clamp<double>(guess, low, high - 1))
-                              : low + (high - low) / 2;
-      const auto [begin, end] = rows_beside(at);
-      const uint32_t first = std::max(low, begin), last = std::min(high, end);
-      const std::span<SubjectRow> rows = std::span(near).first(last - first);
-      auto read = this->rows(first, rows);
-      if (!read) return read.take_error();
-      const auto before = static_cast<uint32_t>(
-          std::ranges::lower_bound(rows, hash, {}, &SubjectRow::hash) - rows.begin());
-      if (before > 0) low = first + before;
-      if (before < rows.size()) high = first + before;
-      const uint32_t nearest = before > 0 ? before - 1 : 0;
-      guess = beside(first + nearest, rows[nearest].hash);
-    }
-    file_->keep_hint(place_, {low, hash});
-    for (; low < subjects(); ++low) {
+    auto first = first_row_from(hash);
+    if (!first) return first;
+    for (uint32_t low = first.value(); low < subjects(); ++low) {
       auto there = row(low);
       if (!there) return there.take_error();
       if (there.value().hash != hash) break;
@@ -392,6 +426,22 @@ class IndexFile::DiskIndex final : public Index {
       if (name.value() == subject) return low;
     }
     return kNone;
+  }
+
+  Result<std::optional<IndexEntry>> likely_newest(std::string_view subject) override {
+    const uint64_t hash = hash_subject(subject);
+    auto first = first_row_from(hash);
+    if (!first) return first.take_error();
+    if (first.value() == subjects()) return std::optional<IndexEntry>();
+    StoredRow stored;
+    PIPIT_TRY(read_rows(first.value(), &stored, row_size()));
+    if (stored.row.hash != hash) return std::optional<IndexEntry>();
+    if (row_size() == sizeof stored)
+      return std::optional(IndexEntry{
+          .seq = stored.seq, .offset = stored.offset & 0x7fffffff, .bytes = stored.bytes});
+    auto newest = entry(stored.row.last);
+    if (!newest) return newest.take_error();
+    return std::optional(newest.value());
   }
 
   Result<std::string> all_texts() override {
@@ -418,6 +468,45 @@ class IndexFile::DiskIndex final : public Index {
 
  private:
   const Part& part() const { return contents_->parts[place_]; }
+  size_t row_size() const { return contents_->row_size; }
+  Result<void> read_rows(uint64_t first, void* into, size_t size) {
+    return read([&] { return part().rows_at + first * row_size(); }, into, size);
+  }
+  // The first row whose hash is not below `hash`; subjects() if there is none. The fences name its block. Without them,
+  // a row is about where its hash says, since hashes spread evenly; subjects that were chosen for their hashes are found
+  // by bisection.
+  Result<uint32_t> first_row_from(uint64_t hash) {
+    uint32_t low = 0, high = subjects();
+    const double rows_per_hash = high / 0x1p64;
+    double guess = static_cast<double>(hash) * rows_per_hash;
+    if (!contents_->fences.empty()) {
+      const auto fences =
+          std::span(contents_->fences).subspan(part().first_fence, fences_for(high));
+      const auto blocks =
+          std::ranges::lower_bound(fences, static_cast<uint32_t>(hash >> 32)) - fences.begin();
+      low = static_cast<uint32_t>(
+          std::min<uint64_t>(rows_in_blocks(part().rows_at, static_cast<uint64_t>(blocks)), high));
+      guess = low;
+    }
+    std::array<std::byte, kPayload> bytes;
+    const auto hash_at = [&](uint32_t row) { return get<uint64_t>(&bytes[row * row_size()]); };
+    for (int guesses = 0; low < high; ++guesses) {
+      const uint32_t at = guesses < 4
+                              ? static_cast<uint32_t>(std::clamp<double>(guess, low, high - 1))
+                              : low + (high - low) / 2;
+      const auto [begin, end] = rows_beside(at);
+      const uint32_t first = std::max(low, begin), count = std::min(high, end) - first;
+      PIPIT_TRY(read_rows(first, bytes.data(), count * row_size()));
+      uint32_t before = 0;
+      while (before < count && hash_at(before) < hash) ++before;
+      if (before > 0) low = first + before;
+      if (before < count) high = first + before;
+      const uint32_t nearest = before > 0 ? before - 1 : 0;
+      guess = first + nearest +
+              (static_cast<double>(hash) - static_cast<double>(hash_at(nearest))) * rows_per_hash;
+    }
+    return low;
+  }
   // Where the subjects that begin with `prefix` stand in the order of their texts, and where that ends.
   Result<std::pair<uint32_t, uint32_t>> places_of(std::string_view prefix) {
     // The first one that does not stand in front of all that begin so, then the first one behind.
@@ -441,7 +530,7 @@ class IndexFile::DiskIndex final : public Index {
   // The rows, from the first to before the second, that stand in one block with that one and cost no
   // more than it alone.
   std::pair<uint32_t, uint32_t> rows_beside(uint32_t row) const {
-    const uint64_t from = part().rows_at, size = sizeof(SubjectRow);
+    const uint64_t from = part().rows_at, size = row_size();
     const uint64_t block = (from + row * size) / kPayload * kPayload;
     const uint64_t begin = block > from ? (block - from + size - 1) / size : 0;
     const uint64_t end = (block + kPayload - from) / size;
@@ -517,23 +606,31 @@ Result<IndexFile::SharedContents> IndexFile::read_parts(std::string renewed, Pat
   const uint64_t most = contents.renewed.empty() ? there.value() : contents.renewed.size();
   IndexHeader header;
   PIPIT_TRY(read(contents, 0, &header, sizeof header, patience));
-  if (header.magic != kIndexMagic || header.version != kIndexVersion ||
-      header.data_end != data_end_ || header.parts > most / sizeof(Part))
-    return damaged();
+  if (!is_readable(header, data_end_) || header.parts > most / sizeof(Part)) return damaged();
   contents.content = header.content;
   std::vector<Part> parts(header.parts);
   PIPIT_TRY(read(contents, sizeof header, parts.data(), header.parts * sizeof(Part), patience));
   const auto fits = [most](uint64_t at, uint64_t count, size_t size) {
     return at <= most && count <= (most - at) / size;
   };
-  for (const Part& part : parts)
-    if (!fits(part.entries_at, part.entries, sizeof(IndexEntry)) ||
-        !fits(part.rows_at, part.subjects, sizeof(SubjectRow)) ||
+  const bool is_current = header.version == kIndexVersion;
+  contents.row_size = is_current ? sizeof(StoredRow) : sizeof(SubjectRow);
+  uint64_t fences = 0;
+  for (const Part& part : parts) {
+    if ((is_current && part.first_fence != fences) ||
+        !fits(part.entries_at, part.entries, sizeof(IndexEntry)) ||
+        !fits(part.rows_at, part.subjects, contents.row_size) ||
         !fits(part.ids_at, part.ids, sizeof(IdRow)) ||
         !fits(part.expiries_at, part.expiries, sizeof(ExpiryRow)) ||
         !fits(part.order_at, part.subjects, sizeof(uint32_t)) ||
         !fits(part.texts_at, part.texts_size, 1))
       return damaged();
+    if (is_current) fences += fences_for(part.subjects);
+  }
+  if (!fits(0, fences, sizeof(uint32_t))) return damaged();
+  contents.fences.resize(to_size(fences));
+  PIPIT_TRY(read(contents, sizeof header + parts.size() * sizeof(Part), contents.fences.data(),
+                 contents.fences.size() * sizeof(uint32_t), patience));
   contents.parts = std::move(parts);
   return std::make_shared<const Contents>(std::move(contents));
 }
@@ -554,23 +651,16 @@ Result<IndexFile::SharedContents> IndexFile::renew(const SharedContents& bad) {
 
 std::shared_ptr<Index> IndexFile::part(uint32_t stream, Patience patience) {
   auto contents = this->contents();
-  for (size_t i = 0; i < contents->parts.size(); ++i)
-    if (contents->parts[i].stream == stream)
-      return std::make_shared<DiskIndex>(shared_from_this(), std::move(contents), i, patience);
-  return nullptr;
+  const auto found = std::ranges::lower_bound(contents->parts, stream, {}, &Part::stream);
+  if (found == contents->parts.end() || found->stream != stream) return nullptr;
+  const auto place = static_cast<size_t>(found - contents->parts.begin());
+  return std::make_shared<DiskIndex>(shared_from_this(), std::move(contents), place, patience);
 }
 
-// In 64 bits: the row, 16 bits of the hash below its highest byte, and the part, which is never 0.
-IndexFile::Hint IndexFile::hint(size_t part, uint64_t hash) const {
-  const uint64_t kept = hints_[to_size(hash >> 56)].load(std::memory_order_relaxed);
-  if ((kept & 0xFFFF) != ((part + 1) & 0xFFFF)) return {};
-  return {static_cast<uint32_t>(kept >> 32), hash >> 56 << 56 | (kept >> 16 & 0xFFFF) << 40};
-}
-
-void IndexFile::keep_hint(size_t part, Hint hint) {
-  const uint64_t kept =
-      uint64_t{hint.row} << 32 | (hint.hash >> 40 & 0xFFFF) << 16 | ((part + 1) & 0xFFFF);
-  hints_[to_size(hint.hash >> 56)].store(kept, std::memory_order_relaxed);
+size_t IndexFile::bytes() {
+  const SharedContents now = contents();
+  return sizeof *this + sizeof *now + now->renewed.size() + now->parts.size() * sizeof(Part) +
+         now->fences.size() * sizeof(uint32_t);
 }
 
 Result<void> IndexFile::read(const Contents& contents, uint64_t from, void* into, size_t size,

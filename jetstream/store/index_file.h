@@ -2,13 +2,12 @@
 // through a cache of bounded size. The file is a derivation: lost or damaged, it is written again
 // from the segment's records. docs/STORE_FORMAT.md draws it.
 #pragma once
-#include <array>
-#include <atomic>
 #include <functional>
 #include <list>
 #include <map>
 #include <mutex>
 #include <unordered_map>
+#include <vector>
 
 #include "jetstream/store/file_window.h"
 #include "jetstream/store/index.h"
@@ -86,10 +85,11 @@ class IndexFile : public std::enable_shared_from_this<IndexFile> {
   // Nothing: the stream has no messages there. What it gives answers Errc::timeout rather than wait
   // for a disk, if `patience` says so.
   std::shared_ptr<Index> part(uint32_t stream, Patience patience = Patience::wait);
+  size_t bytes();  // of memory, without the blocks in the cache
 
  private:
   struct Part {
-    uint32_t stream, entries, subjects, ids, expiries, unused;
+    uint32_t stream, entries, subjects, ids, expiries, first_fence;
     uint64_t entries_at, rows_at, ids_at, expiries_at, order_at, texts_at;
     uint64_t texts_size;
   };
@@ -107,23 +107,18 @@ class IndexFile : public std::enable_shared_from_this<IndexFile> {
         rebuild_(std::move(rebuild)) {}
   // What the file says, or the index that was made because it was damaged. Never changes.
   struct Contents {
-    uint32_t content = 0;  // of the header: which index of the segment this is
-    std::string renewed;   // then: the whole index
-    std::vector<Part> parts;
+    uint32_t content = 0;     // of the header: which index of the segment this is
+    std::string renewed;      // then: the whole index
+    size_t row_size = 0;      // depends on the version of the file
+    std::vector<Part> parts;  // by stream
+    // For each block of a part's rows, the upper half of its last hash. Empty in a file of version 2.
+    std::vector<uint32_t> fences;
   };
   using SharedContents = std::shared_ptr<const Contents>;
   SharedContents contents();
   Result<SharedContents> read_parts(std::string renewed, Patience patience);
   // The contents to go on with instead of those, in which damage was found.
   Result<SharedContents> renew(const SharedContents& damaged);
-  // A row and the hash that it stands for, or the first row. Where one was found the next with the
-  // same highest byte is near: a hint that saves reading a block, and may be wrong.
-  struct Hint {
-    uint32_t row = 0;
-    uint64_t hash = 0;
-  };
-  Hint hint(size_t part, uint64_t hash) const;
-  void keep_hint(size_t part, Hint hint);
   // [from, from + size) of what the blocks hold in sequence.
   Result<void> read(const Contents& contents, uint64_t from, void* into, size_t size,
                     Patience patience);
@@ -132,7 +127,6 @@ class IndexFile : public std::enable_shared_from_this<IndexFile> {
   const uint64_t segment_, key_, data_end_;
   BlockCache& cache_;
   const Rebuild rebuild_;
-  std::array<std::atomic<uint64_t>, 256> hints_{};
   std::mutex mutex_;  // of contents_
   SharedContents contents_;
   std::mutex renewing_;

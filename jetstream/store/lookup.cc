@@ -136,19 +136,47 @@ Found State::locate(const Stream& stream, uint64_t seq, View view, Patience pati
   return std::optional<Place>({part, there.value()});
 }
 
-Found State::nth_newest(const Stream& stream, std::string_view subject, uint64_t through,
-                        uint64_t n, View view, Patience patience) {
+template <class Look>
+Found State::newest_of_parts(const Stream& stream, std::string_view subject, uint64_t through,
+                             View view, Patience patience, const Look& look) {
   const uint64_t hash = hash_subject(subject);
   for (size_t i = stream.parts.size(); i-- > 0;) {
     const std::shared_ptr<Part>& part = stream.parts[i];
     if (part->is_bare(view) || part->first_seq > through || stream.lacks(*part, hash)) continue;
     auto index = this->index(*part, stream.id, patience);
     if (!index) return index.take_error();
-    auto found = newest_in(*part, *index.value(), subject, through, n, view);
+    auto found = look(*part, *index.value());
     if (!found) return found.take_error();
     if (found.value()) return std::optional<Place>({part, *found.value()});
   }
   return std::optional<Place>();
+}
+
+Found State::nth_newest(const Stream& stream, std::string_view subject, uint64_t through,
+                        uint64_t n, View view, Patience patience) {
+  return newest_of_parts(stream, subject, through, view, patience,
+                         [&](const Part& part, Index& index) {
+                           return newest_in(part, index, subject, through, n, view);
+                         });
+}
+
+Found State::likely_last(const Stream& stream, std::string_view subject) {
+  const uint64_t through = stream.committed_seq;
+  return newest_of_parts(stream, subject, through, View::committed, Patience::now,
+                         [&](const Part& part, Index& index) {
+                           return likely_last_in(part, index, subject, through);
+                         });
+}
+
+Result<std::optional<IndexEntry>> State::likely_last_in(const Part& part, Index& index,
+                                                        std::string_view subject,
+                                                        uint64_t through) {
+  auto newest = index.likely_newest(subject);
+  if (!newest || !newest.value()) return newest;
+  const uint64_t seq = newest.value()->seq;
+  if (seq <= through && !part.is_gone(seq, View::committed)) return newest;
+  uint64_t n = 1;
+  return newest_in(part, index, subject, through, n, View::committed);
 }
 
 Result<std::optional<IndexEntry>> State::newest_in(const Part& part, Index& index,

@@ -5,6 +5,7 @@
 #include <memory>
 #include <mutex>
 #include <utility>
+#include <vector>
 
 #include "jetstream/store/file_store.h"
 
@@ -59,39 +60,49 @@ bool thin_out(State& state, BloomFilter::Budget& budget) {
 
 }  // namespace
 
+// One pass over the streams serves many small parts, so that the cost of a filter does not grow with the number of streams.
 bool FileStore::make_filters() {
   struct Chosen {
     std::shared_ptr<Part> part;
     StreamId stream = 0;
     uint32_t count = 0;
-  } for_ids, for_subjects;
+    bool is_for_ids = false;
+  };
+  std::vector<Chosen> all;
   {
     const std::lock_guard lock(mutex_);
     const int64_t now = clock_.wall_ns();
+    uint64_t ids = 0, subjects = 0;
     for (const auto& [id, stream] : state_.streams) {
-      if (auto part = part_without_id_filter(*stream, now); part && !for_ids.part)
-        for_ids = {part, id, part->count};
-      if (for_subjects.part) continue;
-      if (auto part = part_without_subject_filter(*stream)) for_subjects = {part, id, part->count};
+      if (auto part = part_without_id_filter(*stream, now);
+          part && ids < options_.segment_records) {
+        ids += part->ids;
+        all.push_back({part, id, part->count, true});
+      }
+      if (subjects >= options_.segment_records) continue;
+      if (auto part = part_without_subject_filter(*stream)) {
+        subjects += part->count;
+        all.push_back({part, id, part->count, false});
+      }
     }
   }
-  if (!for_ids.part && !for_subjects.part && filters_.bytes < filters_.most / 2)
+  if (all.empty() && filters_.bytes < filters_.most / 2)
     filters_.bits_per_key = std::min(filters_.bits_per_key + 1, BloomFilter::kMostBitsPerKey);
-  const auto make = [this](const Chosen& chosen, auto of_index,
-                           std::shared_ptr<const BloomFilter> Part::*member) {
-    if (!chosen.part) return false;
+  bool has_made_one = false;
+  for (const Chosen& chosen : all) {
     auto index = files_.index(chosen.part->segment, chosen.count, chosen.stream);
     // If messages are missing, find_missing() comes first.
-    if (!index || index.value()->size() != chosen.count) return false;
-    auto filter = of_index(*index.value(), filters_);
-    if (!filter) return false;
+    if (!index || index.value()->size() != chosen.count) continue;
+    auto filter = chosen.is_for_ids ? BloomFilter::of_ids(*index.value(), filters_)
+                                    : BloomFilter::of_subjects(*index.value(), filters_);
+    if (!filter) continue;
     const std::lock_guard lock(mutex_);
-    if (!filter.value()) return thin_out(state_, filters_);
-    (*chosen.part).*member = std::move(filter).value();
-    return true;
-  };
-  const bool has_made_one = make(for_ids, BloomFilter::of_ids, &Part::id_filter);
-  return make(for_subjects, BloomFilter::of_subjects, &Part::subject_filter) || has_made_one;
+    if (!filter.value()) return thin_out(state_, filters_) || has_made_one;
+    (chosen.is_for_ids ? chosen.part->id_filter : chosen.part->subject_filter) =
+        std::move(filter).value();
+    has_made_one = true;
+  }
+  return has_made_one;
 }
 
 }  // namespace pipit::js::store

@@ -52,9 +52,11 @@ Result<StoredMessage> FileStore::read_now(StreamId id, uint64_t seq) {
 }
 
 Result<StoredMessage> FileStore::last_now(StreamId id, std::string_view subject) {
-  return quick_read(id, [&](const Stream& stream) {
-    return state_.last_of(stream, subject, stream.committed_seq, View::committed, Patience::now);
-  });
+  auto message =
+      quick_read(id, [&](const Stream& stream) { return state_.likely_last(stream, subject); });
+  if (message && message.value().subject != subject)
+    return too_slow();  // two subjects have one hash
+  return message;
 }
 
 BlockRef FileStore::read_ahead(StreamId id, uint64_t seq, size_t most) {

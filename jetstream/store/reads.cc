@@ -247,7 +247,32 @@ Result<uint64_t> FileStore::newest(StreamId id, std::string_view subject, uint64
   return newest;
 }
 
+// Reads one block of the index, and the record.
 Result<StoredMessage> FileStore::last(StreamId id, std::string_view subject) {
+  auto through = committed(id);
+  if (!through) return through.take_error();
+  std::shared_ptr<Segment> segment;
+  std::optional<IndexEntry> entry;
+  const auto look = [&](const Part& part, Index& index) -> Result<bool> {
+    if (part.is_bare(View::committed)) return true;
+    auto found = State::likely_last_in(part, index, subject, through.value());
+    if (!found) return found.take_error();
+    segment = part.segment;
+    entry = found.value();
+    return !entry;
+  };
+  PIPIT_TRY(look_through(id, through.value(), Way::backwards, look, subject));
+  // A message that was replaced during the search has its successor after `through`.
+  if (!entry) return next(id, {subject, {}}, through.value() + 1);
+  if (auto file = files_.data(*segment)) {
+    auto message = files_.read(*file.value(), segment->key, *entry);
+    if (message && message.value().subject == subject) return message;
+  }
+  return last_by_sequence(id, subject);
+}
+
+// For a record that was moved, erased or damaged, and for subjects with equal hashes.
+Result<StoredMessage> FileStore::last_by_sequence(StreamId id, std::string_view subject) {
   for (uint64_t tried = 0;;) {
     auto through = committed(id);
     if (!through) return through.take_error();

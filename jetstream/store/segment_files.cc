@@ -43,7 +43,7 @@ std::shared_ptr<SegmentFiles::Open> SegmentFiles::open(uint64_t id) {
     return open_.front();
   }
   if (open_.size() >= kOpenMax) open_.pop_back();  // who reads just now holds on to the file
-  open_.push_front(std::shared_ptr<Open>(new Open{id, {}, {}, {}}));
+  open_.push_front(std::shared_ptr<Open>(new Open{id, {}, {}, {}, {}}));
   return open_.front();
 }
 
@@ -54,9 +54,10 @@ void SegmentFiles::forget(const Segment& segment) {
 }
 
 size_t SegmentFiles::bytes() {
-  const size_t blocks = cache_.bytes() / 32 * 33;  // with the nodes that find them
+  size_t bytes = cache_.bytes() / 32 * 33;  // with the nodes that find them
   const std::lock_guard lock(mutex_);
-  return blocks + open_.size() * (sizeof(Open) + sizeof(IndexFile));
+  for (const auto& open : open_) bytes += sizeof(Open) + open->index_bytes;
+  return bytes;
 }
 
 Result<std::shared_ptr<File>> SegmentFiles::data(const Segment& segment) {
@@ -89,6 +90,7 @@ Result<std::shared_ptr<Index>> SegmentFiles::index(const std::shared_ptr<Segment
           [this, segment, to = file.value()] { return rebuild(*segment, to); }, patience);
       if (!index) return index.take_error();
       open->index = std::move(index).value();
+      open->index_bytes = open->index->bytes();
     }
     index_file = open->index;
   }

@@ -3,6 +3,7 @@
 // Any thread may call anything, with the store's lock or without; who only needs what is open or in
 // the cache never waits for a disk that another one reads.
 #pragma once
+#include <atomic>
 #include <functional>
 #include <list>
 #include <map>
@@ -58,6 +59,7 @@ class SegmentFiles {
     std::mutex mutex;  // of the two below
     std::shared_ptr<File> data;
     std::shared_ptr<IndexFile> index;
+    std::atomic<size_t> index_bytes{0};  // of memory
   };
   std::shared_ptr<Open> open(uint64_t id);
   Result<std::string> rebuild(const Segment& segment, const std::shared_ptr<File>& file);

@@ -248,13 +248,14 @@ class State {
                                       Patience patience = Patience::wait);
   // The first message; a number without a place.
   Result<std::optional<IndexEntry>> first(Stream& stream, Patience patience = Patience::wait);
-  // The newest message of a subject at or before `through`.
-  Result<std::optional<Place>> last_of(const Stream& stream, std::string_view subject,
-                                       uint64_t through, View view,
-                                       Patience patience = Patience::wait) {
-    return nth_newest(stream, subject, through, 1, view, patience);
-  }
-  // The n-th newest, counted from 1.
+  // The newest message of a subject that readers see, or a message of another subject with the same hash: the caller
+  // has to compare the subject of the record. Of the entry, see Index::likely_newest(). It does not wait for the disk.
+  Result<std::optional<Place>> likely_last(const Stream& stream, std::string_view subject);
+  // The same in one part, at or before `through`. Touches nothing of the State, as search().
+  static Result<std::optional<IndexEntry>> likely_last_in(const Part& part, Index& index,
+                                                          std::string_view subject,
+                                                          uint64_t through);
+  // The n-th newest message of a subject at or before `through`, counted from 1.
   Result<std::optional<Place>> nth_newest(const Stream& stream, std::string_view subject,
                                           uint64_t through, uint64_t n, View view = View::under_way,
                                           Patience patience = Patience::wait);
@@ -292,6 +293,11 @@ class State {
 
  private:
   void append(Stream& stream, const Record& record, uint64_t offset, bool body_good, Undo* undo);
+  // The entry that `look` finds in the newest part in which it finds one.
+  template <class Look>
+  Result<std::optional<Place>> newest_of_parts(const Stream& stream, std::string_view subject,
+                                               uint64_t through, View view, Patience patience,
+                                               const Look& look);
   void count_subject(Stream& stream, const Part& part, std::string_view subject);
   void uncount_subject(Stream& stream, const Part& part, const IndexEntry& removed);
   // Up to `through`. Nothing: it would take long to find out.

@@ -48,6 +48,7 @@ void ask(Index& index) {
   }
   if (auto row = index.find(name); row && row.value() != kNone && row.value() >= index.subjects())
     std::abort();
+  (void)index.likely_newest(name);
   if (auto found = index.find_all(name.empty() ? "a" : name, kAsked); found)
     if (found.value().size() > kAsked) std::abort();
   for (uint32_t i = 0; i < std::min(index.ids(), kAsked); ++i)

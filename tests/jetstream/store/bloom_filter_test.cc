@@ -98,6 +98,8 @@ TEST_CASE_FIXTURE(StoreFixture, "a key costs the same blocks in a bucket of many
   };
   const double of_last = blocks_of(
       [&](uint64_t number) { CHECK(again.last(id, key(number)).value().seq == number + 1); });
+  const double of_last_now = blocks_of(
+      [&](uint64_t number) { CHECK(again.last_now(id, key(number)).value().seq == number + 1); });
   const double of_first = blocks_of(
       [&](uint64_t number) { CHECK(again.find_first(id, key(number)).value() == number + 1); });
   const double of_count = blocks_of([&](uint64_t number) {
@@ -108,10 +110,48 @@ TEST_CASE_FIXTURE(StoreFixture, "a key costs the same blocks in a bucket of many
     const std::string subject = key(kKeys + number);
     CHECK(again.append(id, {.subject = subject, .headers = {}, .payload = {}}).ok());
   });
-  CHECK((of_last < 6) == has_room);
+  // One of the index and one of the segment. Some records lie in two blocks, and a filter is sometimes wrong.
+  CHECK((of_last < 2.1) == has_room);
+  CHECK((of_last_now < 2.1) == has_room);
   CHECK((of_first < 6) == has_room);
   CHECK((of_count < 6) == has_room);
   CHECK((of_new < 0.5) == has_room);
+}
+
+TEST_CASE_FIXTURE(StoreFixture, "one pass over the streams makes the filters of many small parts") {
+  for (int i = 0; i < 200; ++i) {
+    make({.duplicate_window_ns = 1'000'000'000'000}, ("S" + std::to_string(i)).c_str());
+    REQUIRE(store->append(id, {.subject = "s", .headers = {}, .payload = "x", .id = "id"}).ok());
+  }
+  REQUIRE(store->close().ok());
+  store.reset();
+  open();
+  int passes = 0;
+  while (store->make_filters()) ++passes;
+  CHECK(passes == 1);
+}
+
+TEST_CASE_FIXTURE(StoreFixture,
+                  "the last message of a subject is not that of another with the same hash") {
+  // XXH3 ignores the eight bytes that follow the first eight bytes of its secret.
+  const auto subject = [](char letter) {
+    return "\xb8\xfe\x6c\x39\x23\xa4\x4b\xbe" + std::string(8, letter) + std::string(16, 'z');
+  };
+  REQUIRE(hash_subject(subject('a')) == hash_subject(subject('b')));
+  make({});
+  for (const char letter : {'a', 'b', 'a', 'b'}) REQUIRE(append(subject(letter)).ok());
+  REQUIRE(store->close().ok());
+  store.reset();
+  open();
+  CHECK(store->last(id, subject('a')).value().seq == 3);
+  CHECK(store->last(id, subject('b')).value().seq == 4);
+  CHECK(store->last(id, subject('c')).error().code == Errc::invalid_argument);
+  CHECK(store->last_now(id, subject('a')).value().seq == 3);
+  CHECK(store->last_now(id, subject('b')).error().code == Errc::timeout);
+  REQUIRE(store->remove(id, {3, 3}, false).ok());
+  settle();
+  CHECK(store->last_now(id, subject('a')).value().seq == 1);
+  CHECK(store->last_now(id, subject('b')).value().seq == 4);
 }
 
 TEST_CASE_FIXTURE(StoreFixture, "an id is known whose sequence a failed batch had left behind") {

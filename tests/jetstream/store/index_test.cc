@@ -4,10 +4,13 @@
 // written; and that a flipped bit of the file is an error, never another answer.
 #include "jetstream/store/index_file.h"
 
+#include <algorithm>
+#include <array>
 #include <random>
 
 #include <doctest/doctest.h>
 
+#include "tests/sim/counting_vfs.h"
 #include "tests/sim/sim_vfs.h"
 
 namespace pipit::js::store::index_test {
@@ -83,7 +86,13 @@ TEST_CASE_FIXTURE(Fixture, "an index file answers as the index it was written fr
       const uint32_t there = read->find(subject_of(i)).value();
       const uint32_t here = first.find(subject_of(i)).value();
       REQUIRE((there == kNone) == (here == kNone));
-      if (here != kNone) CHECK(read->row(there).value().last == first.row(here).value().last);
+      const auto newest = read->likely_newest(subject_of(i)).value();
+      REQUIRE(newest.has_value() == (here != kNone));
+      if (here == kNone) continue;
+      CHECK(read->row(there).value().last == first.row(here).value().last);
+      const IndexEntry wanted = first.entry(first.row(here).value().last).value();
+      CHECK((newest->seq == wanted.seq && newest->offset == wanted.offset &&
+             newest->bytes == wanted.bytes));
     }
     for (const char* prefix : {"s", "subject.1", "subject.39", "subject.3999", "t", "subject.4x"}) {
       const auto texts = [&](Index& index) {
@@ -121,6 +130,61 @@ TEST_CASE_FIXTURE(Fixture, "an index file answers as the index it was written fr
       CHECK(read->lower_bound(seq).value() == first.lower_bound(seq).value());
     CHECK(cache.bytes() <= 8 * BlockCache::kBlock);
   }
+}
+
+TEST_CASE_FIXTURE(Fixture, "the newest entry of any subject of any stream costs one block") {
+  std::vector<LiveIndex> indexes(40);
+  IndexedParts parts;
+  for (uint32_t i = 0; i < indexes.size(); ++i) {
+    for (uint32_t seq = 1; seq <= 85 + 6 * i; ++seq) add(indexes[i], seq, seq * 8, subject_of(seq));
+    parts[2 * i + 1] = &indexes[i];
+  }
+  sim::CountingVfs counting(vfs);
+  const auto file = counting.open("index", Vfs::Mode::create).value();
+  REQUIRE(write_index_file(*file, 99, 1000, parts).ok());
+  const auto opened = IndexFile::open(file, 1, 99, 1000, cache, nullptr).value();
+  for (const auto& [stream, index] : parts) {
+    CHECK(opened->part(stream - 1) == nullptr);
+    for (uint32_t seq = 1; seq <= index->size(); ++seq) {
+      cache.forget(1);
+      counting.forget_reads();
+      REQUIRE(opened->part(stream)->likely_newest(subject_of(seq)).value()->seq == seq);
+      REQUIRE(counting.reads == 1);
+    }
+  }
+}
+
+TEST_CASE_FIXTURE(Fixture, "an index file of version 2 is read as it is") {
+  constexpr uint32_t kCount = 500;
+  std::vector<std::string> subjects;
+  for (uint32_t i = 0; i < kCount; ++i) subjects.push_back(subject_of(i));
+  std::ranges::sort(subjects, {}, hash_subject);  // the order of the rows in a file
+  LiveIndex index;
+  for (uint32_t i = 0; i < kCount; ++i) add(index, i + 1, i * 80, subjects[i]);
+  std::string plain;
+  const auto append = [&plain](const auto& items) {
+    plain.append(reinterpret_cast<const char*>(items.data()), items.size() * sizeof items[0]);
+  };
+  constexpr uint64_t kEntries = 24 + 80, kRows = kEntries + uint64_t{32} * kCount,
+                     kTexts = kRows + uint64_t{24} * kCount;
+  append(std::array<uint32_t, 6>{0x58444950, 2, 1000, 0, 1, 0});
+  append(std::array<uint32_t, 6>{4, kCount, kCount, 0, 0, 0});
+  append(std::array<uint64_t, 7>{kEntries, kRows, kTexts, kTexts, kTexts, kTexts,
+                                 index.texts().size()});
+  append(index.entries());
+  append(index.rows());
+  append(index.texts());
+  const auto file = reopen(frame_index(99, plain));
+  REQUIRE(file);
+  const std::shared_ptr<Index> read = file->part(4);
+  std::vector<SubjectRow> rows(kCount);
+  REQUIRE(read->rows(0, rows).value() == kCount);
+  for (uint32_t i = 0; i < kCount; ++i) {
+    CHECK(rows[i].last == i);
+    CHECK(read->find(subjects[i]).value() == i);
+    CHECK(read->likely_newest(subjects[i]).value()->seq == i + 1);
+  }
+  CHECK_FALSE(read->likely_newest("other").value());
 }
 
 TEST_CASE("taking back the newest entries leaves what was there before") {
