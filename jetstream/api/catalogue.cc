@@ -16,6 +16,10 @@ std::string shown(std::string_view name) {
   return proto::quoted(name.substr(0, kMost));
 }
 
+uint64_t& reserved_in(Usage& usage, const StreamConfig& config) {
+  return config.storage == StorageKind::memory ? usage.reserved_memory : usage.reserved_storage;
+}
+
 }  // namespace
 
 store::StreamSettings Catalogue::settings_of(const StreamConfig& config,
@@ -168,21 +172,31 @@ std::vector<SetupRef> Catalogue::all() const {
   return all;
 }
 
-Usage Catalogue::usage() const {
-  Usage usage;
-  for (const SetupRef& stream : all()) {
-    const bool memory = stream->config.storage == StorageKind::memory;
-    ++usage.streams;
-    usage.consumers += stream->consumers->count();
-    if (stream->config.max_bytes > 0)
-      (memory ? usage.reserved_memory : usage.reserved_storage) +=
-          static_cast<uint64_t>(stream->config.max_bytes);
-    const auto state = stream->store->state(stream->id);
-    if (!state) continue;
-    usage.messages += state.value().messages;
-    (memory ? usage.memory : usage.storage) += state.value().bytes;
-  }
+Usage Catalogue::totals() const {
+  const std::lock_guard lock(mutex_);
+  Usage usage = reserved_;
+  usage.streams = streams_.size();
+  usage.consumers = *consumers_;
+  if (memory_room_ != nullptr) usage.memory = memory_room_->held;
+  if (file_room_ != nullptr) usage.storage = file_room_->held;
   return usage;
+}
+
+Usage Catalogue::usage() const {
+  Usage usage = totals();
+  for (const SetupRef& stream : all())
+    if (const auto state = stream->store->state(stream->id))
+      usage.messages += state.value().messages;
+  return usage;
+}
+
+void Catalogue::unlist(std::string_view name) {
+  const auto found = streams_.find(name);
+  if (found == streams_.end()) return;
+  const StreamConfig& config = found->second->config;
+  if (config.max_bytes > 0)
+    reserved_in(reserved_, config) -= static_cast<uint64_t>(config.max_bytes);
+  streams_.erase(found);
 }
 
 void Catalogue::count(const StreamSetup& stream, bool evicts) {
@@ -198,9 +212,13 @@ void Catalogue::keep(SetupRef setup) {
   count(*setup, config.retention == Retention::limits && config.discard != Discard::newest &&
                     (config.max_msgs > 0 || config.max_bytes > 0));
   standing_.put({setup, &setup->config});
+  setup->consumers->count_in(consumers_);
   {
     const std::lock_guard lock(mutex_);
+    unlist(setup->name());
     streams_[setup->name()] = setup;
+    if (config.max_bytes > 0)
+      reserved_in(reserved_, config) += static_cast<uint64_t>(config.max_bytes);
   }
   followers_->set(setup);
 }
@@ -274,7 +292,7 @@ std::optional<ApiError> Catalogue::remove(const StreamSetup& stream) {
   if (gone) stream.internal->drop(stream.id);
   {
     const std::lock_guard lock(mutex_);
-    streams_.erase(name);
+    unlist(name);
   }
   followers_->rouse_all();  // those that followed it
   if (!gone) return stream_error(JsErr::stream_delete, gone.error());
@@ -301,6 +319,7 @@ void Catalogue::forget() {
   }
   const std::lock_guard lock(mutex_);
   streams_.clear();
+  reserved_ = {};
 }
 
 ApiError stream_error(JsErr kind, const Error& error) {

@@ -4,7 +4,9 @@
 //
 // Changed by one thread, the worker of the API (or the start); looked at by any.
 #pragma once
+#include <atomic>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -61,8 +63,12 @@ class Catalogue {
   SetupRef find(std::string_view name) const;
   // By name.
   std::vector<SetupRef> all() const;
+  // [any thread] Without the number of messages, from counters. The bytes are those that the account's limits apply to,
+  // so they include a restore that is not complete.
+  Usage totals() const;
+  // [any thread] With the number of messages, for which it asks every stream.
   Usage usage() const;
-  // [worker] The same without a copy of the list, and as the checks of a configuration see them.
+  // [worker] All streams without a copy of the list, and as the checks of a configuration see them.
   const std::map<std::string, SetupRef, std::less<>>& by_name() const { return streams_; }
   const StandingStreams& standing() const { return standing_; }
   Homes& homes() { return homes_; }
@@ -105,6 +111,7 @@ class Catalogue {
   // What of a setup follows from its configuration.
   void derive(StreamSetup& setup);
   void keep(SetupRef setup);
+  void unlist(std::string_view name);  // with the lock
   Result<void> open_internal(StreamSetup& setup);
   void tell_recovered(const StreamSetup& stream, int64_t took_ns) const;
   bool is_restoring(const StreamSetup& stream) const;
@@ -119,9 +126,11 @@ class Catalogue {
   Followers* followers_ = nullptr;
   StandingStreams standing_{stores_.reserved};
   std::map<std::string, SetAside, std::less<>> set_aside_;
+  const std::shared_ptr<std::atomic<size_t>> consumers_ = std::make_shared<std::atomic<size_t>>(0);
   mutable std::mutex mutex_;                                  // of what follows
   std::map<std::string, std::string, std::less<>> unopened_;  // by name: why
   std::map<std::string, SetupRef, std::less<>> streams_;
+  Usage reserved_;  // by the max_bytes of these streams
 };
 
 // A failure of the store, as the API tells it.

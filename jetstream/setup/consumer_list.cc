@@ -16,6 +16,13 @@ std::vector<std::string> counted_filters(const ConsumerSetup& consumer) {
 
 }  // namespace
 
+void ConsumerList::count_in(std::shared_ptr<std::atomic<size_t>> total) {
+  const std::lock_guard lock(mutex_);
+  if (total_) return;
+  total_ = std::move(total);
+  *total_ += all_.size();
+}
+
 bool ConsumerList::has_overlap(std::string_view filter, std::string_view except) {
   const std::lock_guard lock(mutex_);
   if (!by_filter_) {

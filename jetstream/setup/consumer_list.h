@@ -2,6 +2,7 @@
 // API, monitoring. Changed by the reactor alone, so that it is what is there. Any thread.
 #pragma once
 #include <algorithm>
+#include <atomic>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -44,6 +45,8 @@ class ConsumerList {
     const std::lock_guard lock(mutex_);
     return all_.size();
   }
+  // From now on `total` includes count(). Only the first call has an effect.
+  void count_in(std::shared_ptr<std::atomic<size_t>> total);
   // A new one, or what one of that name is now.
   void put(ConsumerRef consumer) {
     const std::lock_guard lock(mutex_);
@@ -55,6 +58,7 @@ class ConsumerList {
       *at = std::move(consumer);
     else
       all_.insert(at, std::move(consumer));
+    if (total_ && !is_known) ++*total_;
   }
   void remove(std::string_view name) {
     const std::lock_guard lock(mutex_);
@@ -62,6 +66,7 @@ class ConsumerList {
     if (at == all_.end() || (*at)->name() != name) return;
     remove_from_indexes(**at);
     all_.erase(at);
+    if (total_) --*total_;
   }
   // True if a counted consumer with another name than `except` may want a message that matches `filter`.
   bool has_overlap(std::string_view filter, std::string_view except);
@@ -82,6 +87,7 @@ class ConsumerList {
 
   mutable std::mutex mutex_;
   std::vector<ConsumerRef> all_;
+  std::shared_ptr<std::atomic<size_t>> total_;
   // The filters of counted consumers. Made by the first has_overlap(), so only work queues have it.
   std::optional<std::multimap<std::string, const ConsumerSetup*>> by_filter_;
   std::map<std::string, size_t, std::less<>> count_by_owner_;

@@ -37,5 +37,7 @@ test('JetStream differences are documented', python,
   suite: 'fast', protocol: 'tap')
 test('JetStream consumers under bad input', python, args: [files('consumers_abuse_test.py'), pipit],
   env: api_test_env, suite: 'abuse', protocol: 'tap', timeout: 180)
+test('JetStream totals of an account', python, args: [files('account_totals_test.py'), pipit],
+  env: api_test_env, suite: 'jetstream', protocol: 'tap')
 test('JetStream with a consumer for each device', python, args: [files('many_consumers_test.py'), pipit],
   env: api_test_env, suite: 'jetstream', protocol: 'tap', timeout: 120)
