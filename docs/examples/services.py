@@ -88,9 +88,8 @@ class Backend:
             elif verb == "MSG":  # MSG subject sid [reply] size
                 text = self.lines.read(int(words[-1]) + 2)[:-2].decode()
                 service, _, user = words[0].partition(".")
-                # The broker let the page publish to this subject, so the name in it is true. The address for
-                # the answer is the page's own choice: it shall not be somebody else's.
-                if len(words) == 4 and words[2].startswith(f"_INBOX.{user}."):
+                # The page's permissions make sure that the name in the subject and the reply subject are its own.
+                if len(words) == 4:
                     self.publish(words[2], MENU if service == "menu" else self.order(user, text))
 
     def order(self, user: str, text: str) -> object:

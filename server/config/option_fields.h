@@ -226,7 +226,7 @@ inline constexpr auto kTableFor<TraceOptions> = all<TraceOptions>(
 template <>
 inline constexpr auto kTableFor<RoomOptions> = all<RoomOptions>(
     taken("history", &RoomOptions::history), taken("presence", &RoomOptions::presence),
-    taken("presence_grace", &RoomOptions::presence_grace_ns),
+    taken("grace", &RoomOptions::presence_grace_ns),
     taken("moderators", &RoomOptions::moderators));
 
 template <>

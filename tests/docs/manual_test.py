@@ -16,7 +16,7 @@ from tests.support.server_process import check, equal, tap
 # Names of other programs and of nats-server, and examples of names.
 OTHER_NAMES = set(re.findall(r"\w+", """
     AuthorizationError InvalidArgumentError PermissionViolationError RequestError UserAuthenticationExpiredError
-    inboxPrefix AckSync uv_read_start uv_tcp_t decoded_jwt max_fragment_length s2_auto tls_peer_certs PIPIT_OPTIONS
+    ignoreAuthErrorAbort AckSync uv_read_start uv_tcp_t decoded_jwt max_fragment_length s2_auto tls_peer_certs PIPIT_OPTIONS
     my_loop Dcmake_prefix_path Dpkg_config_path PascalCase kLikeThis snake_case EnvironmentFile StatefulSet
     worker_connections acl_file allow_anonymous password_file persistence_location require_certificate
     use_identity_as_username mount_point"""))
@@ -79,9 +79,11 @@ def documented_keys_are_those_of_the_code():
 
 # The struct that holds the keys of a block, and the header that has it.
 STRUCTS = {"top level": ("Options", "ProcessOptions"), "websocket": ("WebsocketOptions",), "users": ("User",),
-           "accounts": ("AccountOptions",), "authorization": ("Authorization",), "openid": ("OpenIdProvider",), "mqtt": ("MqttOptions",),
+           "accounts": ("AccountOptions", "RoomOptions"),
+           "authorization": ("Authorization",), "openid": ("OpenIdProvider",), "mqtt": ("MqttOptions",),
            "remotes": ("LeafRemote",), "outbox": ("LeafOutbox",), "listeners": ("ListenerOptions",),
-           "leafnodes": ("LeafUser",)}
+           "leafnodes": ("LeafUser",), "permissions": ("Permissions",), "jetstream": ("JetStreamOptions",),
+           "presence": ("RoomOptions",)}
 HEADERS = "".join(path.read_text() for path in [ROOT / "server/config/config.h",
                                                 *(ROOT / "server/include/pipit").glob("*.h")])
 FIELDS = (ROOT / "server/config/option_fields.h").read_text()
@@ -94,7 +96,7 @@ def field_of(key, where):
         found = re.search(rf'(\w+)\("{key}", &{struct}::(\w+)\)', " ".join(FIELDS.split()))
         if found:
             body = re.search(rf"^struct {struct} \{{(.*?)^\}};", HEADERS, re.DOTALL | re.MULTILINE)[1]
-            return found[1], re.search(rf"\b{found[2]} =\s*([^;]+);", body)[1]
+            return found[1], re.search(rf"\b{found[2]} =\s*([^;,]+)[;,]", body)[1]
     raise AssertionError(f"{key} is not in option_fields.h")
 
 

@@ -9,8 +9,10 @@ if not sanitized
   if node.found()
     test('manual for more than one machine', python, args: [files('fronts_test.py'), pipit], env: python_env,
       suite: 'genuine', protocol: 'tap', timeout: 200)
-    test('manual for browsers', python, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 200, env: python_env,
-      args: [files('sandbox.py'), pipit, 'env', 'PIPIT_SERVER=/usr/bin/pipit', node.full_path(),
-             '--test-reporter=tap', files('../interop/manual.test.mjs')])
+    foreach name, file : {'manual for browsers': 'manual', 'the example chat': 'chat'}
+      test(name, python, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 200, env: python_env,
+        args: [files('sandbox.py'), pipit, 'env', 'PIPIT_SERVER=/usr/bin/pipit', node.full_path(),
+               '--test-reporter=tap', files('../interop/' + file + '.test.mjs')])
+    endforeach
   endif
 endif

@@ -216,7 +216,7 @@ def the_newest_client_is_installed_and_bundled():
                 Path(folder, block.path).write_text(block.text)
         for line in lines(BROWSERS, "The client in your page"):
             run("bash", "-ec", line, cwd=folder, stdin=subprocess.DEVNULL)
-        for name in "chat.js", "nats.js":
+        for name in "settings.js", "nats.js":
             check(Path(folder, "public", name).stat().st_size > 100_000, name)
 
 

@@ -48,6 +48,10 @@ export class Line {
     for (const socket of this.#sockets) socket.destroy();
   }
 
+  heal() {
+    this.#cut = false;
+  }
+
   close() {
     this.#server.close();
     for (const socket of this.#sockets) socket.destroy();

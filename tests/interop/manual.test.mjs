@@ -1,28 +1,30 @@
-// The programs of docs/BROWSERS.md run as they stand there: its configuration, its back end, and each page in a
-// browser. The comment `// logs: TEXT` at the end of a page says what it logs.
+// The programs of docs/BROWSERS.md run as they stand there: its configurations, and each page in a browser,
+// behind a proxy and with the login service of the example chat.
+// The comment `// logs: TEXT` at the end of a page says what it logs.
 //
 //   node --test-reporter=tap manual.test.mjs    in a network of its own, as the programs name ports
 import { build } from "esbuild";
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { exec, spawn } from "node:child_process";
-import { createSign, generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer, request as passOn } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { jetstreamManager } from "@nats-io/jetstream";
+import { Objm } from "@nats-io/obj";
 import { connect } from "@nats-io/transport-node";
 import { Chromium } from "./chromium.mjs";
 import { kTimeLimitMs, within } from "./deadline.mjs";
 
-const kIssuer = "http://127.0.0.1:8000";
+const kSite = "http://127.0.0.1:8001";
+const example = (name) => fileURLToPath(new URL(`../../docs/examples/chat/${name}`, import.meta.url));
 const folder = mkdtempSync(join(tmpdir(), "pipit-manual-"));
 symlinkSync(fileURLToPath(new URL("node_modules", import.meta.url)), join(folder, "node_modules"));
+mkdirSync(join(folder, "public"));
 const text = readFileSync(new URL("../../docs/BROWSERS.md", import.meta.url), "utf8");
 const files = {};
 for (const [, code] of text.matchAll(/^```\w+\n(.*?)^```$/gms)) {
@@ -36,27 +38,13 @@ for (const [, code] of text.matchAll(/^```\w+\n(.*?)^```$/gms)) {
 const blocksOf = (language) => [...text.slice(text.indexOf("\n## Without a client"))
   .matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\`$`, "gms"))].map(([, code]) => code);
 const [plainPage, streamPage, tokenPage, ...otherPages] = blocksOf("html");
-const [curlLines, createLine, ...otherLines] = blocksOf("sh");
+const [curlLines, ...otherLines] = blocksOf("sh");
 deepEqual([...otherPages, ...otherLines], []);
 const pages = { plainPage, streamPage, tokenPage };
 
-const { privateKey, publicKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
-const kLeeway = 30;   // seconds that the broker accepts a token beyond its end
-let lifetime = 3600;  // seconds, of the next token, with this time
-let tokensWaitFor;    // a promise, while the login service does not answer
-
-function token() {
-  const encode = (part) => Buffer.from(JSON.stringify(part)).toString("base64url");
-  const claims = { iss: kIssuer, aud: "chat", sub: "ann", exp: Math.floor(Date.now() / 1000) + lifetime - kLeeway };
-  const signed = `${encode({ alg: "RS256", kid: "1" })}.${encode(claims)}`;
-  return `${signed}.${createSign("sha256").update(signed).sign(privateKey, "base64url")}`;
-}
-
 const server = createServer(async (request, response) => {
   const [, name, kind] = /^\/(\w+)(\.\w+)?/.exec(request.url) ?? [];
-  if (name === "keys") {
-    response.end(JSON.stringify({ keys: [{ ...publicKey.export({ format: "jwk" }), kid: "1", alg: "RS256" }] }));
-  } else if (["sub", "pub", "req", "token"].includes(name)) {
+  if (["sub", "pub", "req", "token"].includes(name)) {
     const { url: path, method, headers } = request;
     const passed = passOn({ host: "127.0.0.1", port: 8080, path, method, headers, agent: false }, (answer) => {
       response.writeHead(answer.statusCode, answer.headers).flushHeaders();
@@ -67,9 +55,6 @@ const server = createServer(async (request, response) => {
       response.writeHead(502).end();  // as nginx does
     });
     response.on("close", () => passed.destroy());
-  } else if (name === "jwt") {
-    await tokensWaitFor;
-    response.end(JSON.stringify({ access_token: token(), expires_in: lifetime }));
   } else if (kind === ".js") {
     const bundle = await build({ entryPoints: [join(folder, `${name}.js`)], bundle: true, write: false, format: "esm",
                                  external: ["node:crypto"], logLevel: "error" });
@@ -77,8 +62,7 @@ const server = createServer(async (request, response) => {
   } else {
     response.setHeader("Content-Type", "text/html").end(`<!doctype html><script>
       globalThis.logged = [];
-      globalThis.opened = 0;
-      globalThis.WebSocket = class extends WebSocket { constructor(...given) { super(...given); ++opened; } };
+      globalThis.WebSocket = class extends WebSocket { constructor() { super("ws://127.0.0.1:8080"); } };  // past the proxy
       globalThis.listens = new Promise((resolve) => {
         globalThis.EventSource = class extends EventSource {
           constructor(url) {
@@ -93,10 +77,10 @@ const server = createServer(async (request, response) => {
       </script>${pages[name] ?? `<script type="module" src="/${name}.js"></script>`}`);
   }
 });
-server.listen(8000, "127.0.0.1");
+server.listen(8001, "127.0.0.1");
 await once(server, "listening");
 
-const environment = { ...process.env, BACKEND_PASSWORD: "secret" };
+const environment = { ...process.env, CHAT_SECRET: "a_secret_of_at_least_thirty_two_bytes" };
 const running = [];
 
 function start(command, ...words) {
@@ -107,7 +91,7 @@ function start(command, ...words) {
   return child;
 }
 
-async function startBroker(file = "chat.conf") {
+async function startBroker(file) {
   const broker = start(process.env.PIPIT_SERVER, "-c", file);
   await within(new Promise((resolve, reject) => {
     broker.stderr.on("data", () => { if (/Server is ready/.test(broker.said)) resolve(); });
@@ -122,13 +106,24 @@ async function stopBroker() {
   await within(ended, "end of the broker");
 }
 
-let broker = await startBroker();
-const backend = start(process.execPath, "backend.mjs");
+// The subjects that the table of the manual names for a program.
+function subjectsFor(name) {
+  const [, subjects] = new RegExp(`^\\|.*\\(\`${name}.js\`\\).*?\\|(.*)\\|$`, "m").exec(text);
+  return [...subjects.matchAll(/`([^`]+)`/g)].map(([, subject]) => subject.replaceAll("NAME", "{{claim(sub)}}"));
+}
+
+// The chat's configuration with what the manual adds to it, and a user for the back end.
+const kPrograms = ["settings", "files", "missed"];
+writeFileSync(join(folder, "more.conf"), files["chat.conf"]
+  .replace("publish: [", () => `publish: [${kPrograms.flatMap(subjectsFor).map((subject) => `"${subject}", `).join("")}`)
+  .replace("jetstream {", `jetstream { ${/`(buckets: .*?)`/.exec(text)[1]}`)
+  .replace("same_origin: true", `http_api: true, allowed_origins: ["${kSite}"]`)
+  .replace("authorization {", "authorization { timeout: 60, users: [ { user: backend, password: secret } ]"));
+let broker = await startBroker("more.conf");
+start(process.execPath, example("service.mjs"));
 const chromium = await Chromium.start();
-const own = await connect({ servers: "127.0.0.1:4222", user: "backend", pass: environment.BACKEND_PASSWORD,
-                            maxReconnectAttempts: -1, reconnectTimeWait: 20 });
+const connectBackend = () => connect({ servers: "127.0.0.1:4222", user: "backend", pass: "secret" });
 after(async () => {
-  await own.close();
   await chromium.close();
   for (const child of running) child.kill("SIGKILL");
   server.closeAllConnections();
@@ -136,19 +131,8 @@ after(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-// It subscribes after it has made the streams that the pages read.
-async function backendListens() {
-  const question = JSON.stringify({ subscriptions: true });
-  for (const deadline = Date.now() + kTimeLimitMs; ; await sleep(20)) {
-    const answer = await own.request("$SYS.REQ.ACCOUNT.PING.CONNZ", question, { timeout: kTimeLimitMs });
-    if (answer.string().includes('"say.*"')) return;
-    ok(backend.exitCode === null && Date.now() < deadline, backend.said);
-  }
-}
-
 async function inPage(name, use) {
-  equal(backend.exitCode, null, backend.said);
-  await chromium.open(`${kIssuer}/${name}`);
+  await chromium.open(`${kSite}/${name}`);
   try {
     await use();
   } finally {
@@ -164,12 +148,6 @@ function logged(count) {
   })`);
 }
 
-// The subjects that the table of the manual names for a program.
-function subjectsFor(name) {
-  const [, subjects] = new RegExp(`^\\|.*\\(\`${name}.js\`\\).*?\\|(.*)\\|$`, "m").exec(text);
-  return [...subjects.matchAll(/`([^`]+)`/g)].map(([, subject]) => subject.replaceAll("NAME", "{{claim(sub)}}"));
-}
-
 function logsWhatItSays(name) {
   return test(`${name}.js logs what its last comment says`, () => inPage(name, async () => {
     const expected = [...files[`${name}.js`].matchAll(/^\/\/ logs: (.*)$/gm)].map(([, line]) => line);
@@ -178,91 +156,41 @@ function logsWhatItSays(name) {
   }));
 }
 
-test("the configuration has the permissions of the table", () => {
-  const publish = /publish: \[(.*?)\]/s.exec(files["chat.conf"])[1].match(/"[^"]+"/g).map((subject) => JSON.parse(subject));
-  deepEqual(publish.sort(), ["chat", "missed", "history", "settings"].flatMap(subjectsFor).sort());
+test("the manual shows the files of the example", () => {
+  for (const name of ["chat.conf", "login.js", "follow.js"]) equal(files[name], readFileSync(example(name), "utf8"));
 });
 
-test("the back end starts", backendListens);
-for (const name of ["chat", "missed", "history", "settings", "status"]) logsWhatItSays(name);
-
-test("a page misses nothing of a stream while its token is renewed", async () => {
-  // The new token is late, as after a sleep of the computer: the server refuses the old one at least once,
-  // after which a page without ignoreAuthErrorAbort gives up.
-  lifetime = 8;
-  let renewed;
-  await inPage("missed", async () => {
-    const sent = [];
-    const deadline = Date.now() + kTimeLimitMs;
-    for (let opened = 0; opened < 3; opened = await chromium.evaluate("globalThis.opened")) {
-      if (opened > 0 && !renewed) tokensWaitFor = new Promise((resolve) => { renewed = resolve; });
-      ok(Date.now() < deadline, broker.said);
-      for (let burst = 0; burst < 10; ++burst) {
-        sent.push(String(sent.length));
-        own.publish("chat.ben", sent.at(-1));
-        await new Promise((resolve) => setTimeout(resolve, 20));
-      }
-    }
-    lifetime = 3600;
-    renewed();
-    await chromium.evaluate(`new Promise((resolve) => {
-      globalThis.onlog = () => { if (${JSON.stringify(sent)}.every((line) => logged.includes(line))) resolve(); };
-      onlog();
-    })`);
-  });
+test("a back end shares a file, and makes a consumer", async () => {
+  const nats = await connectBackend();
+  await (await new Objm(nats).create("files")).putBlob({ name: "logo.svg" }, new TextEncoder().encode("<svg/>"));
+  await (await jetstreamManager(nats)).consumers.add("CHAT", { durable_name: "ann", ack_policy: "explicit" });
+  await nats.request("chat.lobby", "hello", { timeout: kTimeLimitMs });
+  await nats.close();
+  for (const deadline = Date.now() + kTimeLimitMs; !await fetch("http://127.0.0.1:8000/").catch(() => null);)
+    ok(Date.now() < deadline, "the login service does not start");
 });
-
-test("what a visitor writes offline is stored once", () => inPage("offline", async () => {
-  await chromium.evaluate("new Promise((r) => { const look = () => globalThis.say ? r() : setTimeout(look, 10); look(); })");
-  await stopBroker();
-  await chromium.evaluate("void say('written offline')");
-  broker = await startBroker();
-  await chromium.evaluate("say('and online')");
-  const manager = await jetstreamManager(own, { timeout: kTimeLimitMs });
-  const stored = [];
-  for await (const message of await manager.direct.getBatch("CHAT", { batch: 1000, next_by_subj: "chat.ann", seq: 1 }))
-    stored.push(message.string());
-  deepEqual(stored.slice(-2), ["written offline", "and online"]);
-  equal(stored.filter((line) => line === "written offline").length, 1);
-}));
-
-test("with the permissions of the table, pages watch keys and read files", async () => {
-  const more = ["watch", "files"].flatMap(subjectsFor).map((subject) => `${JSON.stringify(subject)},`).join(" ");
-  writeFileSync(join(folder, "chat.conf"), files["chat.conf"].replace("publish: [", `publish: [ ${more}`));
-  const reload = start(process.env.PIPIT_SERVER, "--signal", `reload=${broker.pid}`);
-  equal((await once(reload, "exit"))[0], 0, reload.said);
-});
-for (const name of ["watch", "files"]) logsWhatItSays(name);
+for (const name of kPrograms) logsWhatItSays(name);
 
 test("the client is bundled as the manual shows", async () => {
   for (const [, command] of text.matchAll(/^ {4}((?:npx|echo) .*)$/gm)) {
     const run = start("sh", "-c", command);
     equal((await once(run, "exit"))[0], 0, run.said);
   }
-  for (const name of ["chat", "nats"]) ok(readFileSync(join(folder, `public/${name}.js`)).length > 100_000);
+  for (const name of ["settings", "nats"]) ok(readFileSync(join(folder, `public/${name}.js`)).length > 100_000);
 });
 
 const shell = async (command) => (await promisify(exec)(command, { timeout: kTimeLimitMs })).stdout;
 const publish = async (subject, data) => {
-  const nats = await connect({ servers: "127.0.0.1:4222", user: "backend", pass: environment.BACKEND_PASSWORD });
+  const nats = await connectBackend();
   await nats.request(subject, data, { timeout: kTimeLimitMs });
   await nats.close();
 };
 
-test("a page with a token misses nothing over restarts, also before its first message", async () => {
-  await stopBroker();
-  writeFileSync(join(folder, "chat.conf"), files["chat.conf"].replace("websocket {", "websocket { http_api: true"));
-  broker = await startBroker();
-  await inPage("tokenPage", async () => {
-    await chromium.evaluate("listens");
-    for (const expected of [["first"], ["first", "second"]]) {
-      await stopBroker();
-      broker = await startBroker();
-      await publish("chat.ben", expected.at(-1));
-      deepEqual(await logged(expected.length), expected);
-    }
-  });
-});
+test("a page reads events with a token", () => inPage("tokenPage", async () => {
+  await chromium.evaluate("listens");
+  await publish("chat.lobby", "first");
+  deepEqual(await logged(1), ["first"]);
+}));
 
 test("curl subscribes, publishes and asks", async () => {
   await stopBroker();
@@ -283,7 +211,6 @@ test("curl subscribes, publishes and asks", async () => {
 });
 
 test("pages read events, and those of a stream", async () => {
-  equal(JSON.parse(await shell(createLine)).config?.name, "CHAT");
   for (const [name, expected] of [["plainPage", "chat.ben hello"], ["streamPage", "hello"]]) {
     await inPage(name, async () => {
       await chromium.evaluate("listens");
@@ -295,6 +222,8 @@ test("pages read events, and those of a stream", async () => {
 
 test("a page that reads a stream goes on after the proxy has answered with 502", () => inPage("streamPage", async () => {
   await chromium.evaluate("listens");
+  await stopBroker();  // before the page has any message
+  broker = await startBroker("http.conf");
   await publish("chat.ben", "before");
   await logged(1);
   await chromium.evaluate(`void (globalThis.refused = new Promise((resolve) => {

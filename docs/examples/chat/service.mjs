@@ -1,0 +1,31 @@
+// The login service of the chat. It checks a password or a session, and answers with a token for Pipit.
+import { createHmac, randomUUID } from "node:crypto";
+import { createServer } from "node:http";
+import { json } from "node:stream/consumers";
+
+// A real service has a database, with hashes of the passwords, and limits the attempts and sizes of requests.
+const people = new Map([
+  ["ann", { password: "annann", rooms: ["lobby", "garden"] }],
+  ["ben", { password: "benben", rooms: ["lobby"] }],
+  ["mia", { password: "miamia", rooms: ["lobby", "garden"] }],
+]);
+const sessions = new Map();
+const lifetime = Number(process.env.TOKEN_SECONDS ?? 3600);
+
+function tokenFor(sub, rooms) {
+  const encode = (part) => Buffer.from(JSON.stringify(part)).toString("base64url");
+  const iat = Math.floor(Date.now() / 1000);
+  const claims = { iss: "login", aud: "chat", sub, rooms, iat, exp: iat + lifetime };
+  const signed = `${encode({ alg: "HS256", typ: "JWT" })}.${encode(claims)}`;
+  return `${signed}.${createHmac("sha256", process.env.CHAT_SECRET).update(signed).digest("base64url")}`;
+}
+
+createServer(async (request, response) => {
+  response.setHeader("Access-Control-Allow-Origin", "*");  // it uses no cookie
+  let { name, password, session } = (await json(request).catch(() => null)) ?? {};
+  if (people.has(name) && people.get(name).password === password) sessions.set(session = randomUUID(), name);
+  name = sessions.get(session);
+  if (!name) return response.writeHead(401).end();
+  const { rooms } = people.get(name);
+  response.end(JSON.stringify({ session, rooms, token: tokenFor(name, rooms), expires_in: lifetime }));
+}).listen(8000, "127.0.0.1");
