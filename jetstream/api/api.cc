@@ -157,7 +157,7 @@ void Api::settle(const StreamSetup& stream) {
 }
 
 ApiOutcome Api::account_info(ApiCall& call) {
-  const Usage usage = catalogue_.usage();
+  const Usage usage = catalogue_.totals();
   proto::JsonWriter& json = call.json;
   const auto write = [&json](const Usage& used, const AccountLimits& limits) {
     write_usage(json, used);

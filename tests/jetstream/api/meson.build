@@ -41,3 +41,8 @@ test('JetStream totals of an account', python, args: [files('account_totals_test
   env: api_test_env, suite: 'jetstream', protocol: 'tap')
 test('JetStream with a consumer for each device', python, args: [files('many_consumers_test.py'), pipit],
   env: api_test_env, suite: 'jetstream', protocol: 'tap', timeout: 120)
+# Valgrind 3.19 cannot read the debug information of clang.
+if not sanitized and cxx.get_id() == 'gcc' and not meson.is_cross_build()
+  test('JetStream with ten times the streams', python, args: [files('many_streams_test.py'), pipit],
+    env: api_test_env, suite: 'jetstream', protocol: 'tap', timeout: 120)
+endif
