@@ -110,6 +110,9 @@ Credentials InprocClient::credentials() const {
 void InprocClient::take_rights() {
   if (const auto& grant = link_->identity().grant; grant != nullptr) {
     details().user = grant->user;
+    details().identity = grant->identity;
+    details().issued_ns = grant->issued_ns;
+    details().sender = grant->sender;
     enter(grant->account);
     (void)set_rights(grant->rights);
     return;
@@ -121,6 +124,8 @@ void InprocClient::take_rights() {
     nothing.publish.deny = nothing.subscribe.deny = {">"};
     now.rights = std::make_shared<PermissionSet>(nothing);
   }
+  details().identity = now.identity;
+  details().sender = now.sender;
   const ClientNames names{now.user, {}};
   now.rights = broker_.permission_sets->for_client(now.rights, &names);
   enter(now.account);

@@ -53,8 +53,6 @@ EXEMPTIONS = [
     Exemption(IMPOSSIBLE, "certificates are mapped to `users` with a name, and only if no other login decides",
               logins="token nkey certificate blocks on_login openid *callout *jwt", rules="reload_verify_and_map"),
     # Senders.
-    Exemption(IMPOSSIBLE, "a client in the process has no identity", "in_process",
-              rules="sender_header reload_sender_header trust_sender_header"),
     Exemption(IMPOSSIBLE, "the permissions in a JWT have no `reply`", logins="*callout *jwt", rules="*reply_*"),
     Exemption(EXEMPT, "the token of an `authorization` block names nobody", logins="token", rules="port_sender_header"),
     Exemption(EXEMPT, "`sender_header` of a port is for its clients", "tcp leaf in_process",
