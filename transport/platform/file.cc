@@ -64,6 +64,15 @@ uint64_t type_of_file(const std::string& path) {
   return mode & S_IFMT;
 }
 
+// Makes a new name survive a power cut. Some file systems cannot do that, and the file is in place anyway.
+void sync_folder_of(const std::string& path) {
+  const std::string name = path.substr(0, path.rfind('/') + 1) + ".";
+  const int folder = call_fs(uv_fs_open, name.c_str(), UV_FS_O_RDONLY, 0);
+  if (folder < 0) return;
+  call_fs(uv_fs_fsync, folder);
+  call_fs(uv_fs_close, folder);
+}
+
 }  // namespace
 
 Result<std::string> read_file(const std::string& path, size_t max) {
@@ -104,6 +113,7 @@ Result<void> replace_file(const std::string& path, std::string_view bytes, int m
   Result<void> done = write_file(fresh, bytes, mode, sync);
   if (done) done = outcome_of(call_fs(uv_fs_rename, fresh.c_str(), path.c_str()), "rename", path);
   if (!done) call_fs(uv_fs_unlink, fresh.c_str());
+  if (done && sync == Sync::yes) sync_folder_of(path);
   return done;
 }
 
