@@ -56,6 +56,7 @@ TlsPeer TlsSession::peer() const { return {}; }
 const std::string& TlsSession::fault() const { return impl_->fault; }
 
 bool signatures_built() { return false; }
+std::optional<RsaNumbers> parse_rsa_public_key(std::string_view) { return std::nullopt; }
 bool verify_rs256(std::string_view, std::string_view, std::string_view, std::string_view) {
   return false;
 }

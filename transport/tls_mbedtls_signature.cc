@@ -35,6 +35,23 @@ using Number = mbed::Owned<mbedtls_mpi, mbedtls_mpi_init, mbedtls_mpi_free>;
 
 bool signatures_built() { return true; }
 
+std::optional<RsaNumbers> parse_rsa_public_key(std::string_view encoded) {
+  mbed::Key key;
+  if (mbedtls_pk_parse_public_key(key.get(), bytes_of(encoded), encoded.size()) != 0 ||
+      mbedtls_pk_get_type(key.get()) != MBEDTLS_PK_RSA)
+    return std::nullopt;
+  const size_t bits = mbedtls_pk_get_bitlen(key.get()), size = mbedtls_pk_get_len(key.get());
+  RsaNumbers numbers{std::string(size, '\0'), std::string(size, '\0')};
+  if (bits < kRsaMinBits || bits > kRsaMaxBits ||
+      mbedtls_rsa_export_raw(mbedtls_pk_rsa(*key.get()),
+                             reinterpret_cast<unsigned char*>(numbers.modulus.data()), size,
+                             nullptr, 0, nullptr, 0, nullptr, 0,
+                             reinterpret_cast<unsigned char*>(numbers.exponent.data()), size) != 0)
+    return std::nullopt;
+  numbers.exponent.erase(0, numbers.exponent.find_first_not_of('\0'));
+  return numbers;
+}
+
 bool verify_rs256(std::string_view modulus, std::string_view exponent, std::string_view data,
                   std::string_view signature) {
   mbed::Key key;

@@ -37,6 +37,9 @@
   X(BIO_set_data) \
   X(BIO_set_flags) \
   X(BIO_set_init) \
+  X(BN_bn2bin) \
+  X(BN_free) \
+  X(BN_num_bits) \
   X(CRYPTO_free) \
   X(ERR_clear_error) \
   X(ERR_error_string_n) \
@@ -57,6 +60,7 @@
   X(EVP_PKEY_free) \
   X(EVP_PKEY_get_base_id) \
   X(EVP_PKEY_get_bits) \
+  X(EVP_PKEY_get_bn_param) \
   X(EVP_PKEY_get_group_name) \
   X(EVP_aes_256_cbc) \
   X(EVP_aes_256_ctr) \

@@ -1,4 +1,6 @@
 // tls_signature.h by OpenSSL, which is given keys and signatures in DER.
+#include <openssl/bn.h>
+#include <openssl/core_names.h>
 #include <openssl/evp.h>
 #include <openssl/x509.h>
 
@@ -41,12 +43,26 @@ std::string der_number(std::string_view big_endian) {
   return der(kInteger, digits);
 }
 
-ossl::Ptr<EVP_PKEY> public_key(std::string_view algorithm, const std::string& key) {
+// `info` is a SubjectPublicKeyInfo.
+ossl::Ptr<EVP_PKEY> public_key(std::string_view info) {
   if (!ossl::load_library().empty()) return nullptr;
-  const std::string whole =
-      der(kSequence, std::string(algorithm) + der(kBits, std::string(1, '\0') + key));
-  const auto* bytes = reinterpret_cast<const unsigned char*>(whole.data());
-  return ossl::Ptr<EVP_PKEY>(lib.d2i_PUBKEY(nullptr, &bytes, static_cast<long>(whole.size())));
+  const unsigned char* bytes = ossl::bytes_of(info);
+  return ossl::Ptr<EVP_PKEY>(lib.d2i_PUBKEY(nullptr, &bytes, static_cast<long>(info.size())));
+}
+
+ossl::Ptr<EVP_PKEY> public_key(std::string_view algorithm, const std::string& key) {
+  return public_key(
+      der(kSequence, std::string(algorithm) + der(kBits, std::string(1, '\0') + key)));
+}
+
+// Empty if the key has no such number.
+std::string number_of_key(const EVP_PKEY* key, const char* name) {
+  BIGNUM* number = nullptr;
+  if (lib.EVP_PKEY_get_bn_param(key, name, &number) != 1) return {};
+  std::string bytes(static_cast<size_t>(lib.BN_num_bits(number) + 7) / 8, '\0');
+  lib.BN_bn2bin(number, reinterpret_cast<unsigned char*>(bytes.data()));
+  lib.BN_free(number);
+  return bytes;
 }
 
 bool verify_sha256(EVP_PKEY* key, std::string_view data, std::string_view signature) {
@@ -61,6 +77,18 @@ bool verify_sha256(EVP_PKEY* key, std::string_view data, std::string_view signat
 }  // namespace
 
 bool signatures_built() { return true; }
+
+std::optional<RsaNumbers> parse_rsa_public_key(std::string_view encoded) {
+  if (!ossl::load_library().empty()) return std::nullopt;
+  ossl::Ptr<EVP_PKEY> key = public_key(encoded);
+  if (key == nullptr) key = public_key(kOfRsa, std::string(encoded));
+  lib.ERR_clear_error();
+  if (key == nullptr || lib.EVP_PKEY_get_base_id(key.get()) != EVP_PKEY_RSA) return std::nullopt;
+  const int bits = lib.EVP_PKEY_get_bits(key.get());
+  if (bits < kRsaMinBits || bits > kRsaMaxBits) return std::nullopt;
+  return RsaNumbers{number_of_key(key.get(), OSSL_PKEY_PARAM_RSA_N),
+                    number_of_key(key.get(), OSSL_PKEY_PARAM_RSA_E)};
+}
 
 bool verify_rs256(std::string_view modulus, std::string_view exponent, std::string_view data,
                   std::string_view signature) {

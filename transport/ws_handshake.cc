@@ -75,7 +75,7 @@ Reached how_reached(const HttpHead& head, const WsHandshakeRules& rules,
   };
   const std::string_view scheme = first("X-Forwarded-Proto");
   if (scheme.empty())
-    reached.scheme = scheme_of_page;
+    reached.scheme = scheme_of_page == "https" ? "https" : "http";
   else
     reached.scheme = equals_ignoring_case(scheme, "https") || equals_ignoring_case(scheme, "wss")
                          ? "https"
@@ -131,6 +131,21 @@ std::optional<int> negotiated_window(const HttpHead& head) {
   return std::nullopt;
 }
 
+// "*.example.org" matches all hosts below example.org, and not example.org itself.
+bool host_matches(std::string_view pattern, std::string_view host) {
+  if (!pattern.starts_with('*')) return pattern == host;
+  return host.size() >= pattern.size() && host.ends_with(pattern.substr(1));
+}
+
+// Apps have schemes of their own, such as "capacitor" and "tauri". No page has an origin with one of the others here.
+bool is_scheme_of_pages(std::string_view scheme) {
+  constexpr std::array<std::string_view, 7> kOthers = {"",    "file", "ftp", "nats",
+                                                       "tls", "ws",   "wss"};
+  return scheme.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789+-.") ==
+             std::string_view::npos &&
+         std::ranges::find(kOthers, scheme) == kOthers.end();
+}
+
 bool is_ip(const std::string& text) { return !parse_ip(text).empty(); }
 
 // False: they are too large.
@@ -178,7 +193,7 @@ std::optional<std::string> origin_fault(const HttpHead& head, const WsHandshakeR
     }
   }
   bool listed = std::ranges::any_of(rules.allowed_origins, [&](const WsOrigin& allowed) {
-    return allowed.scheme == origin.scheme && allowed.host == origin.host &&
+    return allowed.scheme == origin.scheme && host_matches(allowed.host, origin.host) &&
            allowed.port == origin.port;
   });
   if (!listed && !rules.allowed_origins.empty()) return "not in the allowed list: " + named;
@@ -189,11 +204,14 @@ bool parse_origin(std::string_view text, WsOrigin& origin) {
   size_t colon = text.find("://");
   if (colon == std::string_view::npos) return false;
   origin.scheme = lowered(text.substr(0, colon));
-  if (origin.scheme != "http" && origin.scheme != "https") return false;
+  if (!is_scheme_of_pages(origin.scheme)) return false;
   std::string_view rest = text.substr(colon + 3);
   if (rest.find_first_of("?#@ \t") != std::string_view::npos) return false;
-  return parse_host(rest.substr(0, rest.find('/')), origin.scheme == "https" ? 443 : 80,
-                    origin.host, origin.port);
+  if (!parse_host(rest.substr(0, rest.find('/')), origin.scheme == "https" ? 443 : 80, origin.host,
+                  origin.port))
+    return false;
+  const bool has_wildcard = origin.host.size() > 2 && origin.host.starts_with("*.");
+  return origin.host.find('*', has_wildcard ? 1 : 0) == std::string::npos;
 }
 
 WsUpgrade ws_refusal(int status, std::string reason) {

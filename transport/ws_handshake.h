@@ -17,7 +17,8 @@ struct WsOrigin {
   std::string scheme, host;  // lower case
   int port = 0;
 };
-// "http(s)://host[:port]" with nothing behind but an optional path; false if it is none.
+// Reads "scheme://host[:port]" and an optional path; false if it is no origin. The scheme is http, https or that of an app.
+// The host may begin with "*.", which in `allowed_origins` stands for all its subdomains.
 bool parse_origin(std::string_view text, WsOrigin& origin);
 
 struct WsHandshakeRules {

@@ -13,6 +13,7 @@
 #include "server/tokens/openid/claim_template.h"
 #include "server/tokens/openid/key_file.h"
 #include "transport/tls_context.h"
+#include "transport/tls_crypto.h"
 #include "transport/tls_signature.h"
 
 namespace pipit {
@@ -84,6 +85,17 @@ void validate_url(const OpenIdProvider& provider, const auto& fault) {
           "keys_url: " + trust.error().text);
 }
 
+// No error quotes the secret.
+void validate_secret(const std::string& secret, const auto& fault) {
+  constexpr size_t kLeastBytes = 32;  // RFC 7518, 3.2
+  if (secret.size() < kLeastBytes)
+    fault(secret, "a secret has at least 32 bytes; `openssl rand -hex 32` makes one");
+  else if (secret.find("-----BEGIN ") != std::string::npos)
+    fault(secret, "the secret is PEM; a public key belongs into keys_file");
+  else if (const std::string why = net::crypto_library_error(); !why.empty())
+    fault(secret, "a secret needs the TLS library: " + why);
+}
+
 void validate_provider(const Options& options, const OpenIdProvider& provider,
                        ConfigFaults& faults) {
   const auto fault = [&](const auto& field, std::string_view text) {
@@ -108,10 +120,13 @@ void validate_provider(const Options& options, const OpenIdProvider& provider,
           fault(*list, why);
         else if (!is_valid_rule(pattern, side == &rights.subscribe))
           fault(*list, proto::quoted(pattern) + " is no valid subject");
+  if (!provider.secret.empty()) validate_secret(provider.secret, fault);
   if (!provider.keys_url.empty()) {
     validate_url(provider, fault);
   } else if (provider.keys_file.empty()) {
-    fault(provider.keys_file, "a keys_url or keys_file is due, with the JWKS of the provider");
+    if (provider.secret.empty())
+      fault(provider.keys_file,
+            "a keys_url or keys_file is due, with the keys of the provider, or a secret");
   } else if (auto keys = openid::read_keys(provider.keys_file); !keys.ok()) {
     fault(provider.keys_file, keys.take_error().text);
   } else if (!net::signatures_built() &&

@@ -77,7 +77,7 @@ TEST_CASE("the signatures of the RFCs are right with their keys and with no othe
 }
 
 TEST_CASE("no other algorithm is taken, nor what is no token") {
-  for (const char* header : {R"({"alg":"none"})", R"({"alg":"HS256"})", R"({"alg":"RS512"})",
+  for (const char* header : {R"({"alg":"none"})", R"({"alg":"HS512"})", R"({"alg":"RS512"})",
                              R"({"alg":"rs256"})", R"({"alg":["RS256"]})", R"({"ALG":"RS256"})",
                              R"({"alg":"RS256","crit":["exp"]})", "{}", "[]", "null", ""})
     CHECK_FALSE(parse_token(token(header)).ok());

@@ -2,7 +2,7 @@
 """Proves that tokens of an OpenID provider let clients in, as whom and for how long, that keys may change
 while the server runs, and that nothing else passes for such a token. `openssl` stands in for the provider.
 
-    openid_test.py PIPIT [fetched]     fetched: only what needs https
+    openid_test.py PIPIT [fetched]     fetched: only what the TLS library decides
 """
 import base64
 import contextlib
@@ -16,6 +16,7 @@ import threading
 import time
 from pathlib import Path
 
+from tests.rooms.shared_secret import SECRET, hs256_token
 from tests.support.nkeys import key as nkey
 from tests.support.server_process import PATIENCE_S, Client, ServerProcess, check, equal, tap, wait_until
 from tests.support.web_server import Authority, WebServer, send
@@ -507,7 +508,38 @@ def test_authorities_of_an_unknown_kind():
         equal(first_answer(server.ready().port(), ED.token(iss="listed")), "PONG")
 
 
-FETCHED = [("keys are fetched by https, and every fault is named", test_fetched_keys),
+def test_pem_keys_and_secret():
+    pem, secret = Path(FOLDER.name) / "public.pem", f'secret: "{SECRET}"'
+    public = [openssl("pkey", "-in", key.file, "-pubout") for key in (RSA, EC, ED)]
+    older = Key("RS256", "older")
+    pem.write_bytes(b"".join(public) + openssl("rsa", "-in", older.file, "-RSAPublicKey_out"))
+
+    def with_keys(keys):
+        return f'''listen: "127.0.0.1:-1", http: "127.0.0.1:-1", debug: true, trace: true, max_failed_logins_per_minute: 100
+                   authorization {{ openid {{ issuer: "{ISSUER}", audience: chat, {keys} }} }}'''
+    shared, signed = hs256_token(iss=ISSUER), [key.token() for key in (RSA, EC, ED, older)]
+    wrong = [hs256_token(key, iss=ISSUER) for key in (b"", b"x" * 32, public[0], RSA.der, pem.read_bytes())]
+    wrong += [shared.rpartition(".")[0] + ".", shared[:-3], RSA.token({"alg": "ES256"}), hs256_token(iss=ISSUER, exp=1)]
+    for keys, right in ((secret, [shared]), (f'keys_file: "{pem}"', signed), (f'{secret}, keys_file: "{pem}"', [shared, *signed])):
+        with ServerProcess(PIPIT, config=with_keys(keys)) as server:
+            port = server.ready().port()
+            for token in (shared, *signed, *wrong):
+                client = Client(port, protocol=0, auth_token=token)
+                client.send("PING")
+                equal((keys, token, client.line()), (keys, token, "PONG" if token in right else REFUSED))
+            check(SECRET not in server.get("/varz")[2] + server.stop()[1])
+    small = openssl("pkey", "-pubout", data=openssl("genpkey", "-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:1024"))
+    for keys, content, cause in ((f'secret: "{SECRET[:31]}"', b"", "at least 32 bytes"),
+                                 (f'keys_file: "{pem}"', EC.file.read_bytes(), "is a PRIVATE KEY, not a PUBLIC KEY"),
+                                 (f'keys_file: "{pem}"', public[1] + small, "block 2 is no key of RSA (2048")):
+        pem.write_bytes(content)
+        with ServerProcess(PIPIT, config=with_keys(keys), args=["-t"]) as server:
+            code, log = server.end()
+            check(code != 0 and cause in log and SECRET[:31] not in log, log)
+
+
+FETCHED = [("keys come as PEM or as a shared secret, each for its own algorithm", test_pem_keys_and_secret),
+           ("keys are fetched by https, and every fault is named", test_fetched_keys),
            ("authorities of an unknown kind are left out", test_authorities_of_an_unknown_kind)]
 tap(FETCHED if "fetched" in sys.argv else [
     *FETCHED,

@@ -163,7 +163,8 @@ void OpenIdAuthenticator::check(const LoginRef& login) {
   const auto provider =
       openid::provider_of(token.value().claims, now->options.authorization.openid);
   if (!provider.ok()) return decision.deny(provider.error().text);
-  if (has_keys(*provider.value(), token.value().key_id, login))
+  if (token.value().algorithm == openid::Algorithm::hs256 ||
+      has_keys(*provider.value(), token.value().key_id, login))
     decision.answer(weigh(*login, token.value(), *provider.value(), *now));
 }
 
@@ -200,6 +201,9 @@ std::shared_ptr<const OpenIdAuthenticator::Terms> OpenIdAuthenticator::shared(Te
 AuthResult OpenIdAuthenticator::weigh(const Login& login, const openid::OpenIdToken& token,
                                       const OpenIdProvider& provider, const Settings& now) {
   const openid::TokenClaims& claims = token.claims;
+  if (token.algorithm == openid::Algorithm::hs256 && provider.secret.empty())
+    return turned_away(
+        "the token is signed by none of RS256, ES256 and EdDSA, and HS256 needs a secret");
   if (!is_signed(login.token, token, provider))
     return turned_away("the signature of the token is not right, or its key is unknown");
   if (std::string fault = openid::fault_of_claims(claims, provider, token_time_s()); !fault.empty())
@@ -238,6 +242,10 @@ AuthResult OpenIdAuthenticator::weigh(const Login& login, const openid::OpenIdTo
 
 bool OpenIdAuthenticator::is_signed(std::string_view text, const openid::OpenIdToken& token,
                                     const OpenIdProvider& provider) {
+  if (token.algorithm == openid::Algorithm::hs256)
+    return !provider.secret.empty() && openid::verify({token.algorithm, {}, provider.secret, {}},
+                                                      token.signed_part, token.signature);
+  if (provider.keys_url.empty() && provider.keys_file.empty()) return false;
   const std::vector<openid::TokenKey>* keys = nullptr;
   std::string source;  // and which keys of it
   if (!provider.keys_url.empty()) {

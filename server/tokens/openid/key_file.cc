@@ -20,7 +20,9 @@ Result<std::vector<TokenKey>> read_keys(const std::string& path) {
     error.text = path + ": " + (error.sys_errno != 0 ? std::strerror(error.sys_errno) : error.text);
     return error;
   }
-  auto keys = parse_keys(text.value());
+  const std::string_view content = text.value();
+  const bool is_pem = content.find("-----BEGIN ") < content.find('{');
+  auto keys = is_pem ? parse_pem_keys(content) : parse_keys(content);
   if (keys.ok()) return keys;
   Error error = keys.take_error();
   error.text = path + ": " + error.text;

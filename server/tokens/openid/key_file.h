@@ -12,7 +12,7 @@
 
 namespace pipit::openid {
 
-// All keys in the file at `path`. Errc::io, Errc::exhausted or Errc::invalid_argument, with its name.
+// All keys in the file at `path`, a JWKS or PEM. Errc::io, Errc::exhausted or Errc::invalid_argument, with its name.
 Result<std::vector<TokenKey>> read_keys(const std::string& path);
 
 class KeyFile {

@@ -19,6 +19,7 @@ Error no_token(std::string why) {
 std::optional<Algorithm> algorithm_of(const std::string& name) {
   if (name == "RS256") return Algorithm::rs256;
   if (name == "ES256") return Algorithm::es256;
+  if (name == "HS256") return Algorithm::hs256;
   if (name == "EdDSA" || name == "Ed25519") return Algorithm::eddsa;
   return std::nullopt;
 }
@@ -72,7 +73,7 @@ Result<OpenIdToken> parse_token(std::string_view text) {
   // Extensions that have to be understood.
   if (header->has("crit")) return no_token("the token needs an extension that is not known");
   const std::optional<Algorithm> algorithm = algorithm_of(header->text("alg").value_or(""));
-  if (!algorithm) return no_token("the token is signed by none of RS256, ES256 and EdDSA");
+  if (!algorithm) return no_token("the token is signed by none of RS256, ES256, EdDSA and HS256");
   return OpenIdToken{*algorithm, header->text("kid").value_or(""),
                      std::string(text.substr(0, second)), std::move(*signature),
                      std::move(*claims)};

@@ -7,7 +7,10 @@
 
 #include "protocol/base64.h"
 #include "protocol/json_reader.h"
+#include "server/accounts/auth.h"
 #include "server/crypto/nkey.h"
+#include "transport/tls_crypto.h"
+#include "transport/tls_pem.h"
 #include "transport/tls_signature.h"
 
 namespace pipit::openid {
@@ -17,7 +20,13 @@ using proto::JsonField;
 using proto::JsonReader;
 using proto::JsonShape;
 
-constexpr size_t kEd25519Size = 32;
+constexpr size_t kEd25519Size = 32, kCoordinateSize = 32;
+// DER has one way only to write these keys: a constant prefix, then the key itself (RFC 5480, RFC 8410).
+constexpr std::string_view kP256Prefix(
+    "\x30\x59\x30\x13\x06\x07\x2a\x86\x48\xce\x3d\x02\x01\x06\x08\x2a\x86\x48\xce\x3d\x03\x01\x07"
+    "\x03\x42\x00\x04",
+    27);
+constexpr std::string_view kEd25519Prefix("\x30\x2a\x30\x05\x06\x03\x2b\x65\x70\x03\x21\x00", 12);
 
 struct KeyText {
   std::string type, use, id, algorithm, curve, n, e, x, y;
@@ -68,7 +77,40 @@ std::optional<TokenKey> usable(const KeyText& text) {
   return std::nullopt;
 }
 
+std::optional<TokenKey> key_in_der(const std::string& der) {
+  if (der.starts_with(kP256Prefix) && der.size() == kP256Prefix.size() + 2 * kCoordinateSize)
+    return TokenKey{Algorithm::es256,
+                    {},
+                    der.substr(kP256Prefix.size(), kCoordinateSize),
+                    der.substr(kP256Prefix.size() + kCoordinateSize)};
+  if (der.starts_with(kEd25519Prefix) && der.size() == kEd25519Prefix.size() + kEd25519Size)
+    return TokenKey{Algorithm::eddsa, {}, der.substr(kEd25519Prefix.size()), {}};
+  std::optional<net::RsaNumbers> rsa = net::parse_rsa_public_key(der);
+  if (!rsa) return std::nullopt;
+  return TokenKey{Algorithm::rs256, {}, std::move(rsa->modulus), std::move(rsa->exponent)};
+}
+
 }  // namespace
+
+Result<std::vector<TokenKey>> parse_pem_keys(std::string_view text) {
+  const auto refused = [](std::string why) {
+    return Error{Errc::invalid_argument, 0, "openid::parse_pem_keys", std::move(why)};
+  };
+  std::vector<TokenKey> keys;
+  for (const net::PemBlock& block : net::pem_blocks(text)) {
+    const std::string named = "PEM block " + std::to_string(keys.size() + 1);
+    if (!block.name.ends_with("PUBLIC KEY"))
+      return refused(named + " is a " + std::string(block.name) + ", not a PUBLIC KEY");
+    std::optional<TokenKey> key = key_in_der(block.der);
+    if (!key)
+      return refused(
+          named + " is no key of RSA (2048 to 8192 bits), P-256 or Ed25519" +
+          (net::signatures_built() ? "" : ", or needs TLS, which this build leaves out"));
+    keys.push_back(std::move(*key));
+  }
+  if (keys.empty()) return refused("the PEM block has no end");
+  return keys;
+}
 
 Result<std::vector<TokenKey>> parse_keys(std::string_view json) {
   const auto refused = [](std::string why) {
@@ -101,6 +143,11 @@ bool verify(const TokenKey& key, std::string_view data, std::string_view signatu
       return net::verify_rs256(key.first, key.second, data, signature);
     case Algorithm::es256:
       return net::verify_es256(key.first, key.second, data, signature);
+    case Algorithm::hs256: {
+      const std::optional<net::Key256> mac = net::hmac_sha256(key.first, data);
+      return mac && equal_constant_time({reinterpret_cast<const char*>(mac->data()), mac->size()},
+                                        signature);
+    }
     case Algorithm::eddsa: {
       if (key.first.size() != kEd25519Size) return false;
       nkey::PublicKey ed25519{nkey::Kind::user, {}};

@@ -1,4 +1,4 @@
-// The public keys of a provider (JWKS, RFC 7517), and what they verify.
+// The public keys of a provider (JWKS, RFC 7517, or PEM), and what they verify.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -9,14 +9,14 @@
 
 namespace pipit::openid {
 
-// Signature algorithms of tokens. All have public keys, so a key cannot be abused as a shared secret.
-enum class Algorithm : uint8_t { rs256, es256, eddsa };
+// Signature algorithms of tokens. No JWKS or PEM yields a key for hs256, so a public key cannot be abused as a shared secret.
+enum class Algorithm : uint8_t { rs256, es256, eddsa, hs256 };
 
 struct TokenKey {
   Algorithm algorithm;
   std::string id;      // "kid"; may be empty
-  std::string first;   // modulus, or x
-  std::string second;  // exponent, or y; of Ed25519 nothing
+  std::string first;   // modulus, x, or the shared secret
+  std::string second;  // exponent, or y; empty for Ed25519 and HS256
   bool operator==(const TokenKey&) const = default;
 };
 
@@ -24,6 +24,9 @@ struct TokenKey {
 // cannot be read. Errc::invalid_argument: `json` is no JWKS, or none of its keys can verify a
 // token.
 Result<std::vector<TokenKey>> parse_keys(std::string_view json);
+
+// The keys have no id. Errc::invalid_argument: a block of `text` is no public key for RS256, ES256 or EdDSA, or there is no block.
+Result<std::vector<TokenKey>> parse_pem_keys(std::string_view text);
 
 // The value of "jwks_uri" if `json` is the discovery document of a provider; empty if it is not.
 std::string keys_address(std::string_view json);

@@ -1,0 +1,39 @@
+#!/usr/bin/env python3
+"""Proves that allowed_origins takes subdomains by a wildcard and the schemes of apps, and nothing that only resembles them.
+
+    origins_test.py PIPIT
+"""
+import sys
+
+from tests.support.server_process import ServerProcess, WebSocket, check, equal, tap
+
+PIPIT = sys.argv[1]
+
+
+def config(origins):
+    return f"""listen: "127.0.0.1:-1"
+websocket {{ listen: "127.0.0.1:-1", no_tls: true, allowed_origins: [{origins}] }}"""
+
+
+def test_matches():
+    with ServerProcess(PIPIT, config=config('"https://*.example.org", "capacitor://localhost"')) as server:
+        port = server.ready().port("websocket clients")
+        for origin, status in {
+            "https://app.example.org": "101", "https://A.b.Example.org:443": "101", "capacitor://localhost": "101",
+            "https://example.org": "403", "https://.example.org": "403", "https://otherexample.org": "403",
+            "https://app.example.org.example.net": "403", "http://app.example.org": "403",
+            "https://app.example.org:8443": "403", "http://localhost": "403", "ionic://localhost": "403", "null": "403",
+        }.items():
+            page = WebSocket(port, [f"Origin: {origin}"])
+            equal((origin, page.status.split()[1]), (origin, status))
+            page.close()
+
+
+def test_patterns_that_cannot_match():
+    for origin in ("https://*", "https://app.*.org", "https://*example.org", "wss://example.org"):
+        with ServerProcess(PIPIT, config=config(f'"{origin}"'), args=["-t"]) as server:
+            code, log = server.end()
+            check(code != 0 and "server.conf:2:" in log and "is no origin" in log, log)
+
+
+tap([("matches", test_matches), ("patterns that cannot match", test_patterns_that_cannot_match)])
