@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "jetstream/config/stream_config_json.h"
+
 namespace pipit::js {
 
 Result<std::unique_ptr<JetStream>> JetStream::open(Settings settings) {
@@ -123,6 +125,26 @@ SetupRef JetStream::find_stream(std::string_view account, std::string_view strea
   const std::lock_guard lock(mutex_);
   const auto found = managers_.find(account);
   return found == managers_.end() ? nullptr : found->second->catalogue().find(stream);
+}
+
+std::vector<SetupRef> JetStream::streams_of(const std::string& account) const {
+  {
+    const std::lock_guard lock(mutex_);
+    if (const auto found = managers_.find(account); found != managers_.end())
+      return found->second->catalogue().all();
+  }
+  std::vector<SetupRef> streams;
+  store::Store& file = storage_->stores().file;
+  for (const auto& [id, name] : file.streams()) {
+    if (read_stored_name(name).account != account) continue;
+    const auto kept = file.settings(id);
+    auto stored = kept ? read_stored_stream(kept.value().config) : std::nullopt;
+    if (!stored || stored_name(account, stored->config.name) != name) continue;
+    const auto setup = std::make_shared<StreamSetup>();
+    setup->config = std::move(stored->config);
+    streams.push_back(setup);
+  }
+  return streams;
 }
 
 std::map<std::string, std::vector<std::string>> JetStream::streams_on_disk() const {

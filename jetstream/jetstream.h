@@ -56,6 +56,10 @@ class JetStream {
   Usage usage() const;  // [any thread] of all accounts
   // [any thread] Null: the account has no such stream.
   SetupRef find_stream(std::string_view account, std::string_view stream) const;
+  // [any thread] The streams of an account. If it has no JetStream now, they are those on the disk, which have a `config` only.
+  std::vector<SetupRef> streams_of(const std::string& account) const;
+  // [any thread] The bytes that the streams of all accounts have reserved.
+  int64_t reserved(StorageKind kind) const { return storage_->stores().reserved.of(kind); }
   // [any thread] The names of all streams on the disk by their accounts, also of accounts without JetStream.
   std::map<std::string, std::vector<std::string>> streams_on_disk() const;
 

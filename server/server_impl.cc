@@ -9,6 +9,7 @@
 #include "server/config/config_memory.h"
 #include "server/config/config_origins.h"
 #include "server/config/reload_check.h"
+#include "server/jetstream_host/setup/configured_streams.h"
 #include "server/jetstream_host/setup/jetstream_accounts.h"
 #include "server/jetstream_host/setup/outbox_stream.h"
 #include "server/leaf/leaf_address.h"
@@ -20,15 +21,6 @@
 #include "transport/start_thread.h"
 
 namespace pipit {
-namespace {
-
-bool has_outbox(const Options& options) {
-  return std::ranges::any_of(options.leafnodes.remotes, [](const LeafRemote& remote) {
-    return !remote.outbox.subjects.empty();
-  });
-}
-
-}  // namespace
 
 Result<void> Server::Impl::bind() {
   const Options& options = broker_.options;
@@ -58,6 +50,8 @@ Result<void> Server::Impl::bind() {
     if (!opened.ok()) return opened.take_error();
     jetstream_ = std::move(opened).value();
     broker_.jetstream = jetstream_.get();
+  } else {
+    PIPIT_TRY(check_configured_streams(broker_.settings()->options, nullptr));
   }
   mqtt_ = mqtt::open_service(broker_, port(kMqttTcp));
   status_.mqtt = mqtt_.get();
@@ -281,13 +275,17 @@ Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
   if (std::string fault = unreloadable(broker_.options, options); !fault.empty())
     return Error{Errc::invalid_argument, 0, kWhere, std::move(fault)};
   const std::lock_guard lock(reload_mutex_);
+  {
+    const std::lock_guard open(jetstream_mutex_);
+    PIPIT_TRY(check_configured_streams(options, jetstream_.get()));
+  }
   PIPIT_TRY(listeners_.load_certificates(options));
   warn_of(memory_misfit(options, broker_.memory.limit()));
   follow_memory_limit(options, broker_.memory.limit());
   const int64_t limit = std::max<int64_t>(options.max_connections, 0);
   const bool lowered = limit < broker_.settings()->options.max_connections;
   if (logins_.claims != nullptr) logins_.claims->preload(options.operators.preload);
-  const bool with_outboxes = has_outbox(options) || has_outbox(broker_.settings()->options);
+  const bool with_streams = configures_streams(options) || configures_streams(broker_.settings()->options);
   broker_.change_settings(std::move(options));
   logins_.prepare();
   with_jetstream([this](js::JetStream& jetstream) { take_jetstream_options(broker_, jetstream); });
@@ -303,8 +301,8 @@ Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
         loops_[i]->reactor().take_settings();
         if (i == 0) system_->take_settings();
       },
-      [this, with_outboxes, done = done ? std::move(done) : std::function([] {})] {
-        if (with_outboxes) return change_outbox_streams(broker_, done);
+      [this, with_streams, done = done ? std::move(done) : std::function([] {})] {
+        if (with_streams) return change_configured_streams(broker_, done);
         done();
       });
   return {};

@@ -4,6 +4,7 @@
 
 #include "server/c_api/c_api.h"
 #include "server/config/config.h"
+#include "server/jetstream_host/setup/configured_streams.h"
 
 namespace pipit::c {
 
@@ -114,6 +115,8 @@ int pipit_config_check(pipit_str config, pipit_error* err) {
   if (!options.ok()) return fail(err, __func__, options.error());
   ConfigFaults faults;
   validate(options.value(), faults);
+  if (faults.errors.empty())
+    return answer(err, __func__, check_configured_streams(options.value(), nullptr));
   return answer(err, __func__, faults.result(__func__));
 }
 

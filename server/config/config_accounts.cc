@@ -17,6 +17,7 @@
 #include "server/accounts/import_rules.h"
 #include "server/accounts/mapping.h"
 #include "server/config/config_authorization.h"
+#include "server/config/config_jetstream.h"
 #include "server/config/config_reader.h"
 #include "server/config/config_slow_consumer.h"
 #include "server/crypto/nkey.h"
@@ -212,7 +213,15 @@ void AccountsReader::jetstream(const ConfigValue& v, AccountOptions& out) {
     };
     number(js.max_memory, {"max_memory", "max_mem", "mem", "memory"});
     number(js.max_store, {"max_store", "max_file", "max_disk", "store", "disk"});
-    number(js.max_streams, {"max_streams", "streams"});
+    number(js.max_streams, {"max_streams"});
+    // For nats-server `streams` is another name of max_streams.
+    table["streams"] = [this, &js](const ConfigValue& value) {
+      if (value.type != Type::array) return integer(js.max_streams, INT64_MIN, INT64_MAX)(value);
+      read_stream_list(value, js.streams, origins_, faults_);
+    };
+    table["buckets"] = [this, &js](const ConfigValue& value) {
+      read_stream_list(value, js.buckets, origins_, faults_);
+    };
     number(js.max_consumers, {"max_consumers", "consumers"});
     number(js.max_ack_pending, {"max_ack_pending"});
     number(js.memory_max_stream_bytes, {"mem_max_stream_bytes", "memory_max_stream_bytes"});

@@ -1,9 +1,11 @@
 #include "server/config/config_jetstream.h"
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 
 #include "protocol/ascii.h"
+#include "protocol/json_writer.h"
 #include "server/config/config_reader.h"
 
 namespace pipit {
@@ -14,6 +16,13 @@ constexpr std::array<std::string_view, 8> kJetstreamNotBuilt = {
     "key", "ek", "encryption_key", "prev_key", "prev_ek", "prev_encryption_key", "cipher", "tpm"};
 constexpr std::array<std::string_view, 1> kNotBuiltLimits = {"batch"};
 
+// Fields of streams and buckets, which a configuration writes in other ways than JSON does.
+constexpr std::array<std::string_view, 6> kDurationFields = {
+    "max_age", "duplicate_window", "subject_delete_marker_ttl", "inactive_threshold",
+    "ttl",     "limit_marker_ttl"};
+constexpr std::array<std::string_view, 3> kSizeFields = {"max_bytes", "max_msg_size",
+                                                         "max_value_size"};
+
 constexpr int64_t kMax = INT64_MAX;
 
 class JetStreamReader : private ConfigReader {
@@ -21,11 +30,14 @@ class JetStreamReader : private ConfigReader {
   JetStreamReader(ConfigOrigins& origins, ConfigFaults& faults)
       : ConfigReader(origins, faults), o_(origins.options.jetstream) {}
   void value(const ConfigValue& v);
+  void stream_list(const ConfigValue& v, std::vector<std::string>& out);
 
  private:
   void block(const ConfigValue& v);
   void limits(const ConfigValue& v);
   void sync(const ConfigValue& v);
+  void write_json(proto::JsonWriter& json, std::string_view key, const ConfigValue& v);
+  int64_t nanoseconds(const ConfigValue& v);
   Handler bytes(int64_t& out, int64_t low);
   Handler queue_limit(int64_t& out);
 
@@ -88,6 +100,61 @@ ConfigReader::Handler JetStreamReader::queue_limit(int64_t& out) {
   };
 }
 
+// A plain number has the unit of the API. A small one, or one like `120m`, was meant otherwise and would delete messages.
+int64_t JetStreamReader::nanoseconds(const ConfigValue& v) {
+  constexpr int64_t kLeastNs = 100 * kNsPerMs;
+  int64_t ns = 0;
+  if (v.type != Type::integer)
+    duration(ns)(v);
+  else if (has_size_suffix(v) || (v.integer != 0 && v.integer < kLeastNs))
+    error(v.at, "a duration has a unit and quotes, such as \"30m\"");
+  else
+    ns = v.integer;
+  return ns;
+}
+
+// `key` is empty for an element of an array, and for a value in `metadata`.
+void JetStreamReader::write_json(proto::JsonWriter& json, std::string_view key,
+                                 const ConfigValue& v) {
+  if (std::ranges::find(kDurationFields, key) != kDurationFields.end()) {
+    json.value(nanoseconds(v));
+  } else if (std::ranges::find(kSizeFields, key) != kSizeFields.end()) {
+    int64_t size = 0;
+    bytes(size, -1)(v);
+    json.value(size);
+  } else if (v.type == Type::map) {
+    json.begin_object();
+    for (const ConfigEntry* const entry : v.distinct()) {
+      if (entry->used_as_variable) continue;
+      json.key(entry->key);
+      write_json(json, key == "metadata" ? "" : proto::lowered(entry->key), entry->value);
+    }
+    json.end_object();
+  } else if (v.type == Type::array) {
+    json.begin_array();
+    for (const ConfigValue& item : v.items) write_json(json, {}, item);
+    json.end_array();
+  } else if (v.type == Type::boolean) {
+    json.value(v.boolean);
+  } else if (v.type == Type::integer) {
+    json.value(v.integer);
+  } else if (key == "subjects") {
+    json.begin_array().value(v.text).end_array();
+  } else {
+    json.value(v.text);
+  }
+}
+
+void JetStreamReader::stream_list(const ConfigValue& v, std::vector<std::string>& out) {
+  if (!expect(v, Type::array)) return;
+  set(out, std::vector<std::string>(v.items.size()), v.at);
+  for (size_t i = 0; i < out.size(); ++i) {
+    note(&out[i], v.items[i].at);
+    proto::JsonWriter json(out[i]);
+    if (expect(v.items[i], Type::map)) write_json(json, {}, v.items[i]);
+  }
+}
+
 void JetStreamReader::limits(const ConfigValue& v) {
   if (!expect(v, Type::map)) return;
   int64_t ignored = 0;  // of clusters
@@ -116,32 +183,35 @@ void JetStreamReader::block(const ConfigValue& v) {
   // Of clusters: taken and without a meaning here.
   const Handler ignored_number = bytes(number, -1), ignored_text = text(name);
   const Handler ignored_switch = [this](const ConfigValue& value) { expect(value, Type::boolean); };
-  const Table table = {{"enabled", on},
-                       {"enable", on},
-                       {"strict", boolean(o_.strict)},
-                       {"store_dir", folder},
-                       {"storedir", folder},
-                       {"store", folder},
-                       {"max_memory_store", memory},
-                       {"max_mem_store", memory},
-                       {"max_mem", memory},
-                       {"max_file_store", file},
-                       {"max_file", file},
-                       {"domain", text(o_.domain)},
-                       {"sync_interval", sync_policy},
-                       {"sync", sync_policy},
-                       {"limits", [this](const ConfigValue& value) { limits(value); }},
-                       {"max_buffered_msgs", queue_limit(o_.max_buffered_msgs)},
-                       {"max_buffered_size", queue_limit(o_.max_buffered_size)},
-                       {"request_queue_limit", queue_limit(o_.request_queue_limit)},
-                       {"info_queue_limit", ignored_number},
-                       {"max_concurrent_io", ignored_number},
-                       {"max_outstanding_catchup", ignored_number},
-                       {"meta_compact", ignored_number},
-                       {"meta_compact_size", ignored_number},
-                       {"meta_compact_sync", ignored_switch},
-                       {"unique_tag", ignored_text},
-                       {"extension_hint", ignored_text}};
+  const Table table = {
+      {"enabled", on},
+      {"enable", on},
+      {"strict", boolean(o_.strict)},
+      {"store_dir", folder},
+      {"storedir", folder},
+      {"store", folder},
+      {"max_memory_store", memory},
+      {"max_mem_store", memory},
+      {"max_mem", memory},
+      {"max_file_store", file},
+      {"max_file", file},
+      {"domain", text(o_.domain)},
+      {"sync_interval", sync_policy},
+      {"sync", sync_policy},
+      {"limits", [this](const ConfigValue& value) { limits(value); }},
+      {"streams", [this](const ConfigValue& value) { stream_list(value, o_.streams); }},
+      {"buckets", [this](const ConfigValue& value) { stream_list(value, o_.buckets); }},
+      {"max_buffered_msgs", queue_limit(o_.max_buffered_msgs)},
+      {"max_buffered_size", queue_limit(o_.max_buffered_size)},
+      {"request_queue_limit", queue_limit(o_.request_queue_limit)},
+      {"info_queue_limit", ignored_number},
+      {"max_concurrent_io", ignored_number},
+      {"max_outstanding_catchup", ignored_number},
+      {"meta_compact", ignored_number},
+      {"meta_compact_size", ignored_number},
+      {"meta_compact_sync", ignored_switch},
+      {"unique_tag", ignored_text},
+      {"extension_hint", ignored_text}};
   walk(v, table, kJetstreamNotBuilt, "jetstream");
 }
 
@@ -172,6 +242,11 @@ void validate_claims(const Options& options, const int64_t& limit, std::string_v
 
 void read_jetstream(const ConfigValue& v, ConfigOrigins& origins, ConfigFaults& faults) {
   JetStreamReader(origins, faults).value(v);
+}
+
+void read_stream_list(const ConfigValue& v, std::vector<std::string>& out, ConfigOrigins& origins,
+                      ConfigFaults& faults) {
+  JetStreamReader(origins, faults).stream_list(v, out);
 }
 
 void validate_jetstream(const Options& options, ConfigFaults& faults) {

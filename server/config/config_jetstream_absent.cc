@@ -12,6 +12,11 @@ void read_jetstream(const ConfigValue& v, ConfigOrigins& origins, ConfigFaults&)
   origins.noted.push_back({&enabled, v.at});
 }
 
+void read_stream_list(const ConfigValue& v, std::vector<std::string>&, ConfigOrigins&,
+                      ConfigFaults& faults) {
+  faults.errors.push_back(v.at.error("jetstream is left out of this build"));
+}
+
 void validate_jetstream(const Options&, ConfigFaults&) {}
 
 }  // namespace pipit

@@ -16,6 +16,7 @@ namespace {
 using option_fields::has_table;
 using option_fields::is_list_of_structs;
 using option_fields::kTableFor;
+using Texts = std::vector<std::string>;
 
 // Paths of fields as hashes: that of a struct or list, and one step more.
 inline uint64_t go_down(uint64_t path, uint64_t step) {
@@ -95,12 +96,20 @@ void name_places(const T& value, uint64_t path, bool in_list, NotedFields& noted
        ...);
     });
   } else {
+    // It has no table, and these are its only fields that errors name.
+    if constexpr (std::is_same_v<T, AccountJetStream>)
+      for (const Texts* const list : {&value.streams, &value.buckets})
+        name_places(*list, go_down(path, value, *list), true, noted, places);
     const ConfigPosition* const at = noted.find(&value);
     if (at != nullptr || !in_list)
       places.push_back({path, hash_of(value), at == nullptr ? ConfigPosition() : *at});
-    if constexpr (is_list_of_structs<T>)
+    if constexpr (is_list_of_structs<T> || std::is_same_v<T, Texts>) {
+      // Few lists of texts have places for their elements.
+      if (std::is_same_v<T, Texts> && (value.empty() || noted.find(value.data()) == nullptr))
+        return;
       for (size_t i = 0; i < value.size(); ++i)
         name_places(value[i], go_down(path, i), true, noted, places);
+    }
   }
 }
 
@@ -174,7 +183,11 @@ bool find_value(const T& now, uint64_t path, Search& search) {
       search.value = hash_of(now);
       return true;
     }
-    if constexpr (is_list_of_structs<T>) return find_element(now, path, search);
+    if constexpr (std::is_same_v<T, AccountJetStream>)
+      return find_value(now.streams, go_down(path, now, now.streams), search) ||
+             find_value(now.buckets, go_down(path, now, now.buckets), search);
+    if constexpr (is_list_of_structs<T> || std::is_same_v<T, Texts>)
+      return find_element(now, path, search);
     return false;
   }
 }

@@ -23,6 +23,7 @@
 #include "server/config/config_origins.h"
 #include "server/https/host_port.h"
 #include "server/ingress/listener.h"
+#include "server/jetstream_host/setup/configured_streams.h"
 #include "server/process/check_store.h"
 #include "server/process/cpu_count.h"
 #include "server/process/export_backup.h"
@@ -499,7 +500,9 @@ int run_program(int argc, char** argv, int64_t health_minute_ns) {
   for (const std::string& text : faults.errors) print_before_log(LogLevel::error, program, text);
   if (!faults.errors.empty() || (flags.test_config && !faults.warnings.empty())) return refused;
   if (flags.test_config) {
-    if (const auto loaded = Listeners(options).load_certificates(options); !loaded.ok()) {
+    Result<void> loaded = Listeners(options).load_certificates(options);
+    if (loaded.ok()) loaded = check_configured_streams(options, nullptr);
+    if (!loaded.ok()) {
       print_before_log(LogLevel::error, program, loaded.error().text);
       return kExitFailed;
     }

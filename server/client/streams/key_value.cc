@@ -5,32 +5,15 @@
 #include <string>
 #include <utility>
 
-#include "protocol/json_writer.h"
 #include "server/client/client_link.h"
 #include "server/client/consumption.h"
 #include "server/client/jetstream_calls.h"
 #include "server/client/streams/key_watch.h"
+#include "server/js_client/bucket_stream.h"
 #include "server/js_client/stream_records.h"
 
 namespace pipit {
 namespace {
-
-using std::chrono::nanoseconds;
-
-constexpr std::string_view kStreamPrefix = "KV_", kSubjectPrefix = "$KV.";
-constexpr uint8_t kMostHistory = 64;
-constexpr std::chrono::minutes kDuplicateWindow{2};
-
-bool is_word(char c) {
-  return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_' ||
-         c == '-';
-}
-
-Result<void> check_bucket(std::string_view bucket, const char* where) {
-  if (!bucket.empty() && std::ranges::all_of(bucket, is_word)) return {};
-  return Error{Errc::invalid_argument, 0, where,
-               "a bucket's name consists of letters, digits, '-' and '_'"};
-}
 
 // `pattern`: it may have wildcards, as the official clients allow them.
 Result<void> check_key(std::string_view key, bool pattern, const char* where) {
@@ -42,71 +25,17 @@ Result<void> check_key(std::string_view key, bool pattern, const char* where) {
     return invalid("a key has no empty token: no '.' at its ends, nor two together");
   for (size_t i = 0; i < key.size(); ++i) {
     const char c = key[i];
-    if (is_word(c) || c == '/' || c == '=' || c == '.') continue;
+    if (is_bucket_character(c) || c == '/' || c == '=' || c == '.') continue;
     if (pattern && (c == '*' || (c == '>' && i + 1 == key.size()))) continue;
     return invalid("a key consists of letters, digits, '-', '_', '/', '=' and '.'");
   }
   return {};
 }
 
-std::string stream_of(std::string_view bucket) { return std::string(kStreamPrefix).append(bucket); }
-std::string subjects_of(std::string_view bucket) {
-  return std::string(kSubjectPrefix).append(bucket).append(".>");
-}
-
-// The stream that official clients make for a bucket.
-StreamConfig stream_config(const BucketConfig& bucket) {
-  StreamConfig config;
-  config.name = stream_of(bucket.bucket);
-  config.description = bucket.description;
-  config.storage = bucket.storage;
-  config.max_msgs_per_subject = bucket.history;
-  config.max_bytes = bucket.max_bytes;
-  config.max_msg_size = bucket.max_value_size;
-  config.max_age = bucket.ttl;
-  config.duplicate_window = kDuplicateWindow;
-  if (bucket.ttl.count() > 0)
-    config.duplicate_window = std::min<nanoseconds>(bucket.ttl, kDuplicateWindow);
-  config.discard_new = config.allow_rollup = config.deny_delete = config.allow_direct = true;
-  config.compress = bucket.compress;
-  config.metadata = bucket.metadata;
-  config.allow_msg_ttl = bucket.marker_ttl.count() > 0;
-  config.delete_marker_ttl = bucket.marker_ttl;
-  if (!bucket.mirror.empty()) {
-    config.mirror = StreamOrigin{stream_of(bucket.mirror), "", 0, ""};
-    config.more = "\"mirror_direct\":true";
-    return config;
-  }
-  config.subjects.push_back(subjects_of(bucket.bucket));
-  for (const std::string& source : bucket.sources) {
-    std::string transform = "\"subject_transforms\":[";
-    proto::JsonWriter(transform)
-        .begin_object()
-        .field("src", subjects_of(source))
-        .field("dest", subjects_of(bucket.bucket))
-        .end_object();
-    config.sources.push_back({stream_of(source), "", 0, transform + ']'});
-  }
-  return config;
-}
-
-Result<void> check_bucket(const BucketConfig& bucket, const char* where) {
-  const auto invalid = [&](const char* text) {
-    return Error{Errc::invalid_argument, 0, where, text};
-  };
-  PIPIT_TRY(check_bucket(bucket.bucket, where));
-  if (!bucket.mirror.empty()) PIPIT_TRY(check_bucket(bucket.mirror, where));
-  for (const std::string& source : bucket.sources) PIPIT_TRY(check_bucket(source, where));
-  if (bucket.history < 1 || bucket.history > kMostHistory)
-    return invalid("a bucket keeps 1 to 64 values of a key");
-  if (!bucket.mirror.empty() && !bucket.sources.empty())
-    return invalid("a mirror has no other sources");
-  return {};
-}
-
 BucketInfo bucket_info(const StreamInfo& stream) {
   const auto name_of = [](std::string_view name) {
-    return std::string(name.starts_with(kStreamPrefix) ? name.substr(kStreamPrefix.size()) : name);
+    return std::string(
+        name.starts_with(kBucketStreamPrefix) ? name.substr(kBucketStreamPrefix.size()) : name);
   };
   const StreamConfig& from = stream.config;
   BucketInfo info;
@@ -146,7 +75,7 @@ Result<KeyValue> KeyValue::of(const JetStream& js, const StreamInfo& stream) {
   names->stream = stream.config.name;
   // A mirror has the subjects of its origin, and what is written goes there.
   const std::string& origin = info.config.mirror.empty() ? names->bucket : info.config.mirror;
-  names->prefix = std::string(kSubjectPrefix).append(origin).append(".");
+  names->prefix = std::string(kBucketSubjectPrefix).append(origin).append(".");
   return KeyValue(js, std::move(names));
 }
 
@@ -169,7 +98,7 @@ Result<void> KeyValue::create_bucket(JetStream& js, const BucketConfig& config,
   constexpr const char* kWhere = "KeyValue::create_bucket";
   PIPIT_TRY(check_bucket(config, kWhere));
   if (!on_created) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
-  const StreamConfig stream = stream_config(config);
+  const StreamConfig stream = bucket_stream(config);
   return ask<StreamInfo>(*js.link_,
                          js::api::create_stream(stream.name, write_stream_config(stream)),
                          js.timeout_, read_stream_info, opening(js, std::move(on_created)), kWhere);
@@ -187,7 +116,7 @@ Result<void> KeyValue::create_or_update_bucket(JetStream& js, const BucketConfig
   constexpr const char* kWhere = "KeyValue::create_or_update_bucket";
   PIPIT_TRY(check_bucket(config, kWhere));
   if (!on_done) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
-  return update_or_create(*js.link_, stream_config(config), js.timeout_,
+  return update_or_create(*js.link_, bucket_stream(config), js.timeout_,
                           opening(js, std::move(on_done)), kWhere);
 }
 
@@ -200,18 +129,18 @@ Result<void> KeyValue::open(JetStream& js, std::string_view bucket, OnBucket on_
   constexpr const char* kWhere = "KeyValue::open";
   PIPIT_TRY(check_bucket(bucket, kWhere));
   if (!on_open) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
-  return ask<StreamInfo>(*js.link_, js::api::stream_info(stream_of(bucket)), js.timeout_,
+  return ask<StreamInfo>(*js.link_, js::api::stream_info(stream_of_bucket(bucket)), js.timeout_,
                          read_stream_info, opening(js, std::move(on_open)), kWhere);
 }
 
 Result<void> KeyValue::delete_bucket(JetStream& js, std::string_view bucket) noexcept {
   PIPIT_TRY(check_bucket(bucket, "KeyValue::delete_bucket"));
-  return js.delete_stream(stream_of(bucket));
+  return js.delete_stream(stream_of_bucket(bucket));
 }
 Result<void> KeyValue::delete_bucket(JetStream& js, std::string_view bucket,
                                      JetStream::OnDone on_deleted) noexcept {
   PIPIT_TRY(check_bucket(bucket, "KeyValue::delete_bucket"));
-  return js.delete_stream(stream_of(bucket), std::move(on_deleted));
+  return js.delete_stream(stream_of_bucket(bucket), std::move(on_deleted));
 }
 
 Result<std::vector<std::string>> KeyValue::buckets(JetStream& js) noexcept {
@@ -219,8 +148,8 @@ Result<std::vector<std::string>> KeyValue::buckets(JetStream& js) noexcept {
   if (!streams.ok()) return streams.take_error();
   std::vector<std::string> names;
   for (const StreamInfo& stream : streams.value())
-    if (stream.config.name.starts_with(kStreamPrefix))
-      names.push_back(stream.config.name.substr(kStreamPrefix.size()));
+    if (stream.config.name.starts_with(kBucketStreamPrefix))
+      names.push_back(stream.config.name.substr(kBucketStreamPrefix.size()));
   return names;
 }
 

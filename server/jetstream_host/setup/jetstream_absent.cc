@@ -2,6 +2,7 @@
 #include <functional>
 
 #include "server/broker/broker.h"
+#include "server/jetstream_host/setup/configured_streams.h"
 #include "server/jetstream_host/setup/jetstream_accounts.h"
 #include "server/jetstream_host/setup/jetstream_setup.h"
 #include "server/jetstream_host/setup/outbox_stream.h"
@@ -14,7 +15,9 @@ void start_jetstream(js::JetStream&) {}
 void tell_jetstream_clients(js::JetStream&, size_t) {}
 void take_jetstream_options(Broker&, js::JetStream&) {}
 void begin_stop_jetstream(js::JetStream&) {}
-void change_outbox_streams(Broker&, const std::function<void()>& done) { done(); }
+bool configures_streams(const Options&) { return false; }
+Result<void> check_configured_streams(const Options&, const js::JetStream*) { return {}; }
+void change_configured_streams(Broker&, const std::function<void()>& done) { done(); }
 void count_waiting(const Broker&, OutboxInfo&) {}
 
 Result<JetStreamOwner> open_jetstream(Broker&) {

@@ -16,26 +16,15 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/jetstream_host/js_host.h"
-#include "server/jetstream_host/setup/outbox_stream.h"
+#include "server/jetstream_host/setup/configured_streams.h"
 #include "server/jetstream_host/setup/unreachable_streams.h"
 
 namespace pipit {
 namespace {
 
-js::AccountLimits limits_of(const AccountJetStream& said) {
-  return {said.max_memory,
-          said.max_store,
-          said.max_streams,
-          said.max_consumers,
-          said.max_ack_pending,
-          said.memory_max_stream_bytes,
-          said.disk_max_stream_bytes,
-          said.max_bytes_required};
-}
-
 js::AccountLimits limits_of(const Accounts& accounts, const std::string& account) {
   const std::shared_ptr<const AccountOptions> options = accounts.options(account);
-  return options == nullptr ? js::AccountLimits() : limits_of(options->jetstream);
+  return options == nullptr ? js::AccountLimits() : jetstream_limits(options->jetstream);
 }
 
 std::map<std::string, js::AccountLimits> tiers_of(const Broker& broker,
@@ -44,7 +33,7 @@ std::map<std::string, js::AccountLimits> tiers_of(const Broker& broker,
   const jwt::ClaimAccounts::Account known =
       claims_of(broker) == nullptr ? nullptr : claims_of(broker)->known(account);
   if (known != nullptr)
-    for (const auto& [name, said] : known->tiers) tiers[name] = limits_of(said);
+    for (const auto& [name, said] : known->tiers) tiers[name] = jetstream_limits(said);
   return tiers;
 }
 
@@ -85,6 +74,12 @@ void on_reactors(Broker& broker, js::JetStream& jetstream, const std::function<v
     });
 }
 
+// [the worker of `manager`] The reload has checked the streams, so only the disk or a client's own change can fail it.
+void settle_or_log(Broker& broker, js::Manager& manager) {
+  if (const auto settled = settle_configured_streams(broker, manager); !settled.ok())
+    broker.log.line(LogLevel::error, settled.error().text);
+}
+
 void follow_options(Broker& broker, js::JetStream& jetstream);
 
 void begin(Broker& broker, js::JetStream& jetstream, const std::string& account) {
@@ -102,7 +97,7 @@ void begin(Broker& broker, js::JetStream& jetstream, const std::string& account)
         if (const auto back = manager.bring_back(true); !back)
           broker.log.line(LogLevel::error,
                           "JetStream of account " + account + ": " + back.error().text);
-        manager.run_on_worker([&broker, &manager] { settle_outbox_streams(broker, manager); });
+        manager.run_on_worker([&broker, &manager] { settle_or_log(broker, manager); });
         // A reload that came meanwhile found nothing to end.
         follow_options(broker, jetstream);
       });
@@ -150,6 +145,17 @@ void follow_options(Broker& broker, js::JetStream& jetstream) {
 
 }  // namespace
 
+js::AccountLimits jetstream_limits(const AccountJetStream& said) {
+  return {said.max_memory,
+          said.max_store,
+          said.max_streams,
+          said.max_consumers,
+          said.max_ack_pending,
+          said.memory_max_stream_bytes,
+          said.disk_max_stream_bytes,
+          said.max_bytes_required};
+}
+
 Result<void> open_jetstream_accounts(Broker& broker, js::JetStream& jetstream) {
   for (const std::string& account : accounts_with_jetstream(broker.options, broker.accounts)) {
     (void)jetstream.claim(account);
@@ -159,8 +165,14 @@ Result<void> open_jetstream_accounts(Broker& broker, js::JetStream& jetstream) {
     js::Manager& manager = add(broker, jetstream, account, hosts);
     for (size_t i = 0; i < hosts.size(); ++i) hosts[i]->take_in(manager.guest(i));
     PIPIT_TRY(manager.bring_back(false));
-    settle_outbox_streams(broker, manager);
   }
+  return {};
+}
+
+Result<void> open_configured_streams(Broker& broker, js::JetStream& jetstream) {
+  PIPIT_TRY(check_configured_streams(broker.settings()->options, &jetstream));
+  for (js::Manager* const manager : jetstream.all())
+    PIPIT_TRY(settle_configured_streams(broker, *manager));
   warn_of_unreachable_streams(broker, jetstream);
   return {};
 }
@@ -175,7 +187,7 @@ void change_jetstream_accounts(Broker& broker, js::JetStream& jetstream) {
   });
 }
 
-void change_outbox_streams(Broker& broker, const std::function<void()>& done) {
+void change_configured_streams(Broker& broker, const std::function<void()>& done) {
   js::JetStream* const jetstream = broker.jetstream;
   if (jetstream == nullptr) return done();
   const auto settle_all = [&broker, jetstream, done] {
@@ -187,7 +199,7 @@ void change_outbox_streams(Broker& broker, const std::function<void()>& done) {
     };
     for (js::Manager* const manager : managers)
       manager->run_on_worker([&broker, manager, count_down] {
-        settle_outbox_streams(broker, *manager);
+        settle_or_log(broker, *manager);
         count_down();
       });
     count_down();

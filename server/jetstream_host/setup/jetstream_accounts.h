@@ -2,6 +2,8 @@
 #pragma once
 #include <functional>
 
+#include "jetstream/config/account_limits.h"
+#include "pipit/accounts.h"
 #include "pipit/result.h"
 
 namespace pipit {
@@ -11,12 +13,16 @@ namespace js {
 class JetStream;
 }
 
+js::AccountLimits jetstream_limits(const AccountJetStream& said);
+
 // Before the reactors run: each of them gets a host for every such account, and their streams come back.
 Result<void> open_jetstream_accounts(Broker& broker, js::JetStream& jetstream);
+// After that: creates and updates the streams of the options. If one of them is refused, none is changed.
+Result<void> open_configured_streams(Broker& broker, js::JetStream& jetstream);
 // [any thread] Those that have it now get it soon; others lose it, and their streams stay on the disk.
 void change_jetstream_accounts(Broker& broker, js::JetStream& jetstream);
-// [a reactor] Gives all accounts the streams of the outboxes in the current settings, also those accounts that
+// [a reactor] Gives all accounts the streams of the current settings, also those accounts that
 // change_jetstream_accounts() is just adding. Then calls `done` on reactor 0, unless the server stops first.
-void change_outbox_streams(Broker& broker, const std::function<void()>& done);
+void change_configured_streams(Broker& broker, const std::function<void()>& done);
 
 }  // namespace pipit

@@ -211,6 +211,7 @@ Result<JetStreamOwner> open_jetstream(Broker& broker) {
   JetStreamOwner jetstream(std::move(opened).value().release());
   if (auto added = open_jetstream_accounts(broker, *jetstream); !added)
     return failed(added.take_error());
+  PIPIT_TRY(open_configured_streams(broker, *jetstream));
   say("Took " + proto::format_go_duration(watch.elapsed().count()) + " to start JetStream");
   return jetstream;
 }

@@ -9,6 +9,7 @@
 #include "jetstream/jetstream.h"
 #include "protocol/jetstream/api_requests.h"
 #include "server/broker/broker.h"
+#include "server/jetstream_host/setup/stream_requests.h"
 #include "server/js_client/stream_records.h"
 
 namespace pipit {
@@ -82,8 +83,7 @@ void settle_outbox_streams(Broker& broker, js::Manager& manager) {
       config.max_bytes = there->config.max_bytes;
       config.max_age = std::chrono::nanoseconds(there->config.max_age_ns);
     }
-    const auto request = there != nullptr ? js::api::update_stream : js::api::create_stream;
-    manager.execute_here(request(outbox->stream, write_stream_config(config)));
+    (void)create_or_update_stream(manager, outbox->stream, write_stream_config(config));
   }
 }
 

@@ -1,0 +1,26 @@
+// The streams and buckets that the options list: checks them, and creates or updates them. None is ever deleted.
+#pragma once
+#include "pipit/options.h"
+#include "pipit/result.h"
+
+namespace pipit {
+
+struct Broker;
+namespace js {
+class JetStream;
+class Manager;
+}  // namespace js
+
+// True if `options` list a stream, a bucket or an outbox.
+bool configures_streams(const Options& options);
+
+// [any thread] Errc::invalid_config: JetStream would refuse some of them. The text has a line for each, with its place in
+// the configuration. `jetstream` is null if the store is not open; then it counts as empty. Changes nothing.
+Result<void> check_configured_streams(const Options& options, const js::JetStream* jetstream);
+
+// Gives the account of `manager` the streams of the current settings, including those of outboxes. A stream that is
+// configured as it is already is not written. After an error the other streams are still made.
+// [before the reactors run, so that no publish comes too early, or on the worker of `manager`]
+Result<void> settle_configured_streams(Broker& broker, js::Manager& manager);
+
+}  // namespace pipit
