@@ -53,6 +53,7 @@ Result<void> Server::Impl::bind() {
   } else {
     PIPIT_TRY(check_configured_streams(broker_.settings()->options, nullptr));
   }
+  PIPIT_TRY(bans_.open());
   mqtt_ = mqtt::open_service(broker_, port(kMqttTcp));
   status_.mqtt = mqtt_.get();
   for (const auto& loop : loops_) loop->serve_protocols(*loops_[0], leaves_, mqtt_.get());
@@ -212,6 +213,17 @@ void Server::Impl::connect(const ClientOptions& options,
 Result<std::shared_ptr<ClientLink>> Server::Impl::admit(const ClientOptions& options,
                                                         std::shared_ptr<const LoginGrant> grant) {
   constexpr const char* kWhere = "Server::connect";
+  if (const Credentials given{options.user, options.password, options.token}; !nobody(given)) {
+    LoginGrant configured;
+    if (grant == nullptr) {
+      Login login = broker_.settings()->login(kInProcess, given);
+      configured.account = std::move(login.account);
+      configured.identity = std::move(login.identity);
+    }
+    if (const std::string why = ban_refusal(broker_, grant == nullptr ? configured : *grant);
+        !why.empty())
+      return Error{Errc::denied, 0, kWhere, std::string(proto::err::kAuthorization) + ": " + why};
+  }
   ReactorLoop* home = nullptr;
   std::shared_ptr<ClientLink> link;
   {
@@ -285,7 +297,8 @@ Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
   const int64_t limit = std::max<int64_t>(options.max_connections, 0);
   const bool lowered = limit < broker_.settings()->options.max_connections;
   if (logins_.claims != nullptr) logins_.claims->preload(options.operators.preload);
-  const bool with_streams = configures_streams(options) || configures_streams(broker_.settings()->options);
+  const bool with_streams =
+      configures_streams(options) || configures_streams(broker_.settings()->options);
   broker_.change_settings(std::move(options));
   logins_.prepare();
   with_jetstream([this](js::JetStream& jetstream) { take_jetstream_options(broker_, jetstream); });

@@ -15,6 +15,7 @@
 #include "server/auth/jwt/claim_accounts.h"
 #include "server/auth/jwt/operator_mode.h"
 #include "server/auth/logins.h"
+#include "server/bans/bans.h"
 #include "server/broker/broker.h"
 #include "server/drive.h"
 #include "server/ingress/listener.h"
@@ -97,8 +98,9 @@ class Server::Impl final : private BrokerOwner {
   const int pid_ = net::process_id();
   Broker broker_;
   const net::WsHandshakeRules page_rules_ = page_handshake_rules(broker_.options);
-  // Endpoints use these four until their reactor is destroyed.
+  // Endpoints use these until their reactor is destroyed.
   Logins logins_{broker_};
+  Bans bans_{broker_};
   Listeners listeners_{broker_.options};
   LeafDirectory leaves_;
   std::shared_ptr<mqtt::Service> mqtt_;  // null: MQTT is off

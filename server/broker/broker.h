@@ -73,6 +73,8 @@ struct Broker {
   router::Epoch epoch;
   Accounts accounts;
   LoginService* logins = nullptr;  // set before the reactors run
+  BanService* bans =
+      nullptr;  // set before the reactors run; null: the options have no place for bans
   // Rights of users who are not in the options. It outlives this, as the program may still answer logins.
   const std::shared_ptr<PermissionSets> permission_sets;
   std::vector<Reactor*> reactors;

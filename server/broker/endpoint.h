@@ -139,6 +139,8 @@ class Endpoint {
   router::SubRef ref_of(const SubscriptionRecord& sub) const;
   // Delivers a copy of `message` to this one subscription.
   Delivered send_to(const router::SubRef& ref, const Outgoing& message);
+  // Delivers the answer to a request to those of its own subscriptions that match `reply`, and to no other client.
+  void send_answer(std::string_view reply, std::string_view payload);
   // Whether it takes a message of this size without falling behind. If not, SubscriptionService::on_room() follows.
   virtual bool has_room(size_t bytes);
   // Removes the subscription, and sends the client an error with this cause.
@@ -171,6 +173,10 @@ class Endpoint {
   virtual void check_login() {}
   // Disconnects the client because its login is not valid any more after a reload.
   virtual void turn_away() { close(proto::CloseReason::auth_violation); }
+  // Disconnects the client because a moderator has banned its user or logged it out. `why` is for the log.
+  virtual void revoke_login([[maybe_unused]] std::string_view why) {
+    close(proto::CloseReason::auth_revoked);
+  }
   // Messages for it were dropped, as it reads too slowly: see ConflationQueue.
   void count_dropped(uint64_t messages);
   // Closes a client on a socket, and says that there are too many. False: it is none, and stays.
@@ -503,7 +509,8 @@ class Endpoint {
   }
   static bool reserved_reply(std::string_view reply) {
     return reply.starts_with("_R_.") || begins_with_more(reply, "_GR_.") ||
-           begins_with_more(reply, "$GR.") || begins_with_more(reply, "$JS.");
+           begins_with_more(reply, "$GR.") || begins_with_more(reply, "$JS.") ||
+           reply.starts_with(ServedSubject::kPrefix);
   }
   // And does not end there.
   static bool begins_with_more(std::string_view name, std::string_view prefix) {
@@ -525,7 +532,7 @@ class Endpoint {
   // Returns the error for the client, or nothing.
   std::string begin_served(const SubscriptionRecord& sub, const ServedSubject& served);
   void count_in_presence(const SubscriptionRecord& sub, bool is_subscribed);
-  // For a subject that begins with ServedSubject::kBefore. False: it is an ordinary message.
+  // For a subject that begins with ServedSubject::kPrefix. False: it is an ordinary message.
   bool serve_request(const proto::Message& message);
   void on_stall_timer();
   void tell_system(ConnectionEvent::Kind kind);

@@ -1,8 +1,11 @@
 // The subscriptions and requests of an Endpoint that a SubscriptionService handles.
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "protocol/errors.h"
+#include "protocol/subject.h"
+#include "server/broker/broker.h"
 #include "server/broker/endpoint.h"
 #include "server/broker/reactor.h"
 #include "server/broker/served_subject.h"
@@ -39,6 +42,18 @@ void Endpoint::end_served(const router::SubRef& ref, std::string_view why) {
 
 bool Endpoint::serve_request(const proto::Message& message) {
   const ServedSubject served = ServedSubject::of_request(message.subject);
+  if (!served) {
+    using Taken = BanService::Taken;
+    const Taken taken = broker_.bans != nullptr && is_client()
+                            ? broker_.bans->take_request(*this, message)
+                            : Taken::no;
+    if (taken == Taken::yes) accept_publish();
+    if (taken == Taken::refused) {
+      count_violation(message.subject);
+      refuse_publish(message, true);
+    }
+    return taken != Taken::no;
+  }
   SubscriptionService* const service = reactor_.service_of(served).get();
   if (!is_client() || service == nullptr || !service->answers(*account_)) return false;
   if (access_ != nullptr && !served.is_allowed(access_->rights(), message.subject)) {
@@ -78,6 +93,15 @@ Delivered Endpoint::send_to(const router::SubRef& ref, const Outgoing& message) 
   ComposeArea& area = reactor_.compose_area();
   const Composed composed = compose(message, area, true);
   return deliver(ref, composed.message, composed.own ? composed.own : area.slab(), 0);
+}
+
+void Endpoint::send_answer(std::string_view reply, std::string_view payload) {
+  std::vector<router::SubRef> receivers;
+  subscriptions_.for_each([&](const SubscriptionRecord& sub) {
+    if (proto::matches(sub.subject(), reply)) receivers.push_back(ref_of(sub));
+  });
+  for (const router::SubRef& ref : receivers)
+    (void)send_to(ref, {.subject = reply, .bytes = payload});
 }
 
 bool Endpoint::has_room(size_t bytes) {

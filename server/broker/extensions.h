@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "protocol/message.h"
 #include "server/accounts/account.h"
 
 namespace pipit {
@@ -33,6 +34,23 @@ class LoginService {
   virtual ~LoginService() = default;
   // [any thread] The name in the JWT of an account, which may be empty. Nothing: no such JWT was needed so far.
   virtual std::optional<std::string> name_in_jwt(const std::string& account) const = 0;
+};
+
+// The part of a server that keeps bans and logouts.
+class BanService {
+ public:
+  enum class Taken : uint8_t {
+    no,  // it is an ordinary message
+    yes,
+    refused  // it is a request that this client may not make
+  };
+  virtual ~BanService() = default;
+  // [the client's reactor] `message` is what `client` itself publishes, before any mapping.
+  virtual Taken take_request(Endpoint& client, const proto::Message& message) = 0;
+  // [any thread] Why this user may not log in now, for the log; empty: it may. `issued_ns` is the Unix time at which its token
+  // was issued, 0 if the token does not say, and nothing for a login without a token.
+  virtual std::string login_refusal(std::string_view account, std::string_view identity,
+                                    std::optional<int64_t> issued_ns) const = 0;
 };
 
 // The clients in the process that live on one reactor. Called on its thread.

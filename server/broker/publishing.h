@@ -40,7 +40,7 @@ template <class Publisher>
 [[gnu::always_inline]] inline void Endpoint::publish(Publisher& publisher,
                                                      const proto::Message& message,
                                                      const net::SlabRef& slab) {
-  if (message.subject.starts_with(ServedSubject::kBefore) && serve_request(message)) [[unlikely]]
+  if (message.subject.starts_with(ServedSubject::kPrefix) && serve_request(message)) [[unlikely]]
     return;
   if (needs_inspection(message) && publish_inspected(message, slab, Publisher::kByWire))
       [[unlikely]]

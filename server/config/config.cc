@@ -12,6 +12,7 @@
 #include "server/config/config_abuse.h"
 #include "server/config/config_accounts.h"
 #include "server/config/config_authorization.h"
+#include "server/config/config_bans.h"
 #include "server/config/config_cluster.h"
 #include "server/config/config_digest.h"
 #include "server/config/config_domains.h"
@@ -437,6 +438,7 @@ void validate(const Options& options, ConfigFaults& faults) {
   validate_accounts(options, faults);
   validate_openid(options, faults);
   validate_senders(options, faults);
+  validate_moderators(options, faults);
   validate_proxies(options, faults);
   validate_abuse(options, faults);
   validate_slow_consumer(options, faults);

@@ -36,6 +36,7 @@ struct Admission::Limits {
   std::shared_ptr<RateBucket> bucket;  // null: not looked up since the login
   MemberTimer<Admission> pace_timer;
   std::unique_ptr<Credentials> presented;  // see expect_login()
+  int64_t presented_issued_ns = 0;
   std::vector<SlowConsumerRule> chosen_slow_rules;
 };
 
@@ -152,9 +153,11 @@ void Admission::suspend_login_timeout() {
   if (awaits_login_) reactor().timers().cancel(*this);
 }
 
-void Admission::expect_login(Credentials credentials, PeerInfo::Headers headers) {
+void Admission::expect_login(Credentials credentials, PeerInfo::Headers headers,
+                             int64_t issued_ns) {
   if (awaits_login_ && !armed()) await_login();
   limits().presented = std::make_unique<Credentials>(std::move(credentials));
+  limits_->presented_issued_ns = issued_ns;
   client_.drop_subscriptions();
   client_.accepted_ = false;
   client_.peer_info().headers = std::move(headers);
@@ -271,6 +274,11 @@ void Admission::finish_login(const LoginRequest& request, AuthResult result) {
   if (client_.way_ == kPageClient && result.grant.by_settings && !settings().users.empty() &&
       (request.connect.password.empty() || !request.connect.nkey.empty()))
     return deny("the monitoring port lets in users with a password only");
+  // The credentials were right, so this is no failed login of the address.
+  if (const std::string why = ban_refusal(client_.broker_, result.grant,
+                                          limits_ == nullptr ? 0 : limits_->presented_issued_ns);
+      !why.empty())
+    return deny(why);
   apply_grant(request, std::move(result.grant));
   client_.on_logged_in(request.connected);
   check_proof();  // it may have changed while the answer was on its way
@@ -544,6 +552,11 @@ void Admission::turn_away() {
   client_.reject(CloseReason::auth_violation, {});
 }
 
+void Admission::revoke_login(std::string_view why) {
+  client_.say(LogLevel::debug, why);
+  client_.reject(CloseReason::auth_revoked, proto::err::kAuthRevoked);
+}
+
 void Admission::check_login_again(const Settings& before) {
   const Settings& now = settings();
   const WayIn way = client_.way_;
@@ -578,6 +591,10 @@ void Admission::check_login_again(const Settings& before) {
   if (&client_.broker_.accounts.get(login.account) != client_.account_)
     return client_.reject(CloseReason::client_closed, {});
   if (login.secret && !secret_still_matches(*login.secret, former.secret)) return turn_away();
+  // no_auth_user may name another user now.
+  if (const BanService* const bans = client_.broker_.bans;
+      bans != nullptr && !bans->login_refusal(client_.account().name, login.identity, {}).empty())
+    return turn_away();
   if (!login.user.empty()) details.user = login.user;
   details.identity = std::move(login.identity);
   details.sender = login.sender;

@@ -72,12 +72,15 @@ class Admission final : private net::Timer {
   void on_account_changed();
   // Closes the client, because its login does not hold after a reload.
   void turn_away();
+  // See Endpoint::revoke_login().
+  void revoke_login(std::string_view why);
   // A PROXY header has named the client after it was greeted.
   void on_address_known();
 
   // ---- For a connection that carries HTTP requests, which a proxy may share among its clients.
-  // The next CONNECT logs in with these, whatever it says itself.
-  void expect_login(Credentials credentials, PeerInfo::Headers headers);
+  // The next CONNECT logs in with these, whatever it says itself. `issued_ns`: the Unix time of the token of POST /token that
+  // stands for them; 0: the client has sent them itself.
+  void expect_login(Credentials credentials, PeerInfo::Headers headers, int64_t issued_ns = 0);
   // A request needs no login. Until the next expect_login(), the deadlines of HTTP alone end the connection.
   void suspend_login_timeout();
   // A request has another X-Forwarded-For. True: the client's address has changed, so it has to log in again.

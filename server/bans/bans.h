@@ -1,0 +1,67 @@
+// Bans: answers the requests of moderators, keeps their bans and logouts in a file, and ends the connections concerned.
+//
+//   $PIPIT.BAN     {"identity": "ben", "duration": "10m"}
+//   $PIPIT.UNBAN   {"identity": "ben"}
+//   $PIPIT.LOGOUT  {"identity": "ben"}
+//   $PIPIT.BANS    {"offset": 0}, or nothing
+//
+// A request is taken from the moderator's own endpoint before it is routed, and the answer goes to that endpoint alone. A
+// thread of its own writes the file. A change applies only after it is on the disk.
+//
+// One for each Broker. It outlives the reactors, and Logins outlives it. Any thread, except where BanService says otherwise.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "pipit/result.h"
+#include "server/bans/ban_table.h"
+#include "server/broker/extensions.h"
+#include "transport/worker_pool.h"
+
+namespace pipit {
+
+struct Broker;
+
+class Bans final : public BanService {
+ public:
+  static constexpr size_t kMaxWaiting = 10'000;  // requests, of all accounts
+  static constexpr size_t kMaxIdentityBytes = 1024, kMaxRequestBytes = 8192;
+  static constexpr size_t kPageSize = 256;  // bans in one answer
+
+  explicit Bans(Broker& broker);
+  ~Bans() override;
+
+  // Reads the file, and sets Broker::bans if the options name one. Call it before the reactors run.
+  Result<void> open();
+
+  // BanService
+  Taken take_request(Endpoint& client, const proto::Message& message) override;
+  std::string login_refusal(std::string_view account, std::string_view identity,
+                            std::optional<int64_t> issued_ns) const override;
+
+ private:
+  struct Change;
+
+  std::shared_ptr<const BanTable> table() const;
+  std::string list(std::string_view account, uint64_t offset) const;
+  bool enqueue(const Change& change);
+  // [worker_]
+  void commit_due();
+  void end_connections(const std::vector<Change>& changes);
+  void send_answer(const Change& change);
+
+  Broker& broker_;
+  std::string path_;
+  mutable std::mutex mutex_;  // of table_ and waiting_
+  std::shared_ptr<const BanTable> table_;
+  std::vector<Change> waiting_;
+  net::WorkerPool worker_;
+};
+
+}  // namespace pipit

@@ -1,0 +1,3 @@
+sources = files('ban_table.cc', 'bans.cc')
+server_libs += static_library('pipit_bans', sources, kwargs: for_size,
+  dependencies: server_needs)
