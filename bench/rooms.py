@@ -147,7 +147,7 @@ def live_cost(server: ServerProcess) -> list[tuple[str, float]]:
 
         def cost(pages: Pages, message: bytes, burst: int) -> int:
             before = cpu_ns(server)
-            for _ in range(BURSTS):
+            for _ in range(max(BURSTS // burst, 5)):
                 publisher.send(message * burst)
                 pages.expect(burst)
             return cpu_ns(server) - before
