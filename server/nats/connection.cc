@@ -353,8 +353,10 @@ void Connection::flush() {
   }
   if (std::exchange(flushed_msgs_, traffic_.out_msgs) != traffic_.out_msgs)
     last_activity_ns_ = reactor_.now_ns();
-  if (awaits_room_ && !blocked_) [[unlikely]]
-    tell_room();
+  if (paced_ && !blocked_) [[unlikely]] {
+    paced_ = false;
+    if (awaits_room_) tell_room();
+  }
   if (!paused_.empty() && outbound_.pending() <= consumer_pause_limit(reactor_)) [[unlikely]]
     paused_.resume_all(reactor_, origin());
   if (late_ != nullptr) {
@@ -370,12 +372,13 @@ void Connection::on_room() {
 
 bool Connection::has_room(size_t bytes) {
   if (!blocked_ && outbound_.pending() + bytes > unjudged_max_) flush();
+  paced_ = true;
   awaits_room_ |= blocked_;
   return !blocked_;
 }
 
 void Connection::on_write_deadline() {
-  if (awaits_room_ || (late_ != nullptr && !late_->owes)) return watch_write();
+  if (paced_ || (late_ != nullptr && !late_->owes)) return watch_write();
   SocketEndpoint::on_write_deadline();
 }
 

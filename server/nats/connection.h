@@ -160,6 +160,8 @@ class Connection final : public SocketEndpoint<Connection> {
   // The defaults of nats-server for a client that never sends CONNECT.
   bool verbose_ : 1 = true, pedantic_ : 1 = true;
   bool first_pong_sent_ : 1 = false;
+  // Messages that follow the client's pace are pending, so write_deadline does not apply: see has_room().
+  bool paced_ : 1 = false;
 };
 
 }  // namespace pipit

@@ -126,6 +126,7 @@ class History final : public SubscriptionService {
   void attach(HistorySubscription& reader, const ServedSubject& asked, const StreamChoice& choice) {
     const Account& account = reader.client->account();
     std::vector<std::shared_ptr<HistorySource>> awaited;
+    awaited.reserve(choice.awaited.size());
     for (const std::string& name : choice.awaited)
       awaited.push_back(source_for(account, name, nullptr));
     const std::shared_ptr<HistorySource> source =

@@ -328,14 +328,32 @@ def readers_join_while_messages_come():
                 last = message
 
 
+def narrow_line(server):
+    line = socket.socket()
+    line.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+    line.settimeout(PATIENCE_S)
+    line.connect(("127.0.0.1", server.port()))
+    return line
+
+
+def a_slow_reader_has_no_write_deadline():
+    """Its only message is larger than the buffers of its socket. A plain subscriber shows when the deadline has passed."""
+    with started(OPEN + 'max_payload: 8MB\nwrite_deadline: "50ms"\n') as server:
+        create(boss := log_in(server), storage="memory")
+        slow, plain = follow(server, "LAST.0.chat.a", line=narrow_line(server)), log_in(server, line=narrow_line(server))
+        plain.subscribe("plain")
+        plain.flush()
+        store(boss, "chat.a", "x" * 8_000_000)
+        slow.socket.recv(1, socket.MSG_PEEK)
+        boss.publish("plain", "x" * 8_000_000)
+        server.wait_log("Slow Consumer")
+        equal(len(slow.next().data), 8_000_000)
+
+
 def a_slow_reader_loses_nothing():
     with started(OPEN + "max_pending: 200KB\nslow_consumer: keep_newest\nmemory_limit: 128MB\n") as server:
         create(boss := log_in(server))
-        line = socket.socket()
-        line.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
-        line.settimeout(PATIENCE_S)
-        line.connect(("127.0.0.1", server.port()))
-        slow, fast = follow(server, "LAST.0.chat.a", line=line), follow(server, "LAST.0.chat.a")
+        slow, fast = follow(server, "LAST.0.chat.a", line=narrow_line(server)), follow(server, "LAST.0.chat.a")
         for _ in range(10):
             store(boss, "chat.a", *["x" * 20_000] * 40)
         for reader in (fast, slow):
@@ -376,4 +394,4 @@ def faults_of_the_configuration():
 if __name__ == "__main__":
     run([stored_messages_then_new_ones, a_publisher_cannot_forge, permissions, accounts, reloads, removed_messages,
          a_stream_comes_and_goes, a_restart, copies, a_maximum_ends_it, scrolling_back, readers_join_while_messages_come,
-         a_slow_reader_loses_nothing, formats_of_events, faults_of_the_configuration])
+         a_slow_reader_has_no_write_deadline, a_slow_reader_loses_nothing, formats_of_events, faults_of_the_configuration])
