@@ -17,40 +17,38 @@ std::string megabytes_text(uint64_t bytes) {
 }
 
 MemoryLedger::MemoryLedger(uint64_t limit) : use_(std::make_shared<js::store::MemoryUse>()) {
+  for (size_t i = 0; i < kMemoryKinds; ++i) gauge_of_[i] = &gauges_[i];
+  gauge_of_[static_cast<size_t>(MemoryKind::store_caches)] = &use_->caches;
+  gauge_of_[static_cast<size_t>(MemoryKind::store_indexes)] = &use_->indexes;
+  gauge_of_[static_cast<size_t>(MemoryKind::store_writes)] = &use_->writes;
+  gauge_of_[static_cast<size_t>(MemoryKind::memory_streams)] = &use_->memory_streams;
+  gauge_of_[static_cast<size_t>(MemoryKind::consumers)] = &use_->consumers;
   use_->limit = limit;
   set_unreported(0);
+  if (limit == 0) return;
+  call_budget_ = std::make_shared<CallBudget>();
+  call_budget_->most = static_cast<int64_t>(limit / 8);
 }
 
-std::atomic<int64_t>& MemoryLedger::gauge(MemoryKind kind) const {
-  switch (kind) {
-    case MemoryKind::store_caches:
-      return use_->caches;
-    case MemoryKind::store_indexes:
-      return use_->indexes;
-    case MemoryKind::store_writes:
-      return use_->writes;
-    case MemoryKind::memory_streams:
-      return use_->memory_streams;
-    case MemoryKind::consumers:
-      return use_->consumers;
-    default:
-      return gauges_[static_cast<size_t>(kind)];
-  }
+uint64_t MemoryLedger::sum_of(MemoryKind first, MemoryKind last) const {
+  uint64_t sum = 0;
+  for (auto i = static_cast<size_t>(first); i <= static_cast<size_t>(last); ++i)
+    sum +=
+        static_cast<uint64_t>(std::max<int64_t>(gauge_of_[i]->load(std::memory_order_relaxed), 0));
+  if (first == MemoryKind::buffers)
+    for (const net::SlabSource& slabs : slabs_) sum += slabs.bytes();
+  return sum;
 }
 
-uint64_t MemoryLedger::bytes_of(MemoryKind kind) const {
-  auto bytes =
-      static_cast<uint64_t>(std::max<int64_t>(gauge(kind).load(std::memory_order_relaxed), 0));
-  if (kind == MemoryKind::buffers)
-    for (const net::SlabSource& slabs : slabs_) bytes += slabs.bytes();
-  return bytes;
-}
+uint64_t MemoryLedger::bytes_of(MemoryKind kind) const { return sum_of(kind, kind); }
 
 uint64_t MemoryLedger::firm_bytes() const {
-  static_assert(MemoryKind::buffers == MemoryKind{0});
-  uint64_t sum = 0;
-  for (size_t i = 1; i < kMemoryKinds; ++i) sum += bytes_of(static_cast<MemoryKind>(i));
-  return sum;
+  static_assert(MemoryKind::buffers == MemoryKind{0} && MemoryKind::connections == MemoryKind{1});
+  return sum_of(MemoryKind::connections, MemoryKind::other);
+}
+
+uint64_t MemoryLedger::reported_bytes() const {
+  return sum_of(MemoryKind::buffers, static_cast<MemoryKind>(kMemoryKinds - 2));
 }
 
 MemorySnapshot MemoryLedger::snapshot() const {

@@ -56,6 +56,12 @@ struct MemorySnapshot {
            refusals = 0;  // since the start; refusals of connections and subscriptions
 };
 
+// The bytes in the call queues of all clients in the process. Those may outlive the server, so they share it.
+struct CallBudget {
+  int64_t most = 0;
+  std::atomic<int64_t> used{0};
+};
+
 class MemoryLedger {
  public:
   // `limit` 0: none.
@@ -68,6 +74,8 @@ class MemoryLedger {
   MemoryPressure pressure() const { return use_->pressure.load(std::memory_order_relaxed); }
   // For js::Settings::memory.
   const std::shared_ptr<js::store::MemoryUse>& jetstream() const { return use_; }
+  // Null without a limit.
+  const std::shared_ptr<CallBudget>& call_budget() const { return call_budget_; }
 
   // One atomic operation; `bytes` may be negative.
   void add(MemoryKind kind, int64_t bytes) {
@@ -79,6 +87,8 @@ class MemoryLedger {
   MemoryShares shares() const { return {limit()}; }
   // Counts the slabs of a pool as buffers. Call it before other threads use the ledger.
   void add_slabs(const net::SlabSource& slabs) { slabs_.push_back(slabs); }
+  // Of all kinds except MemoryKind::other.
+  uint64_t reported_bytes() const;
   // Sets MemoryKind::other to a measured size, but to at least kMemoryAtRest.
   void set_unreported(int64_t bytes);
   MemoryPressure update_pressure();
@@ -95,13 +105,19 @@ class MemoryLedger {
   void count_refusal() { refusals_.fetch_add(1, std::memory_order_relaxed); }
 
  private:
-  std::atomic<int64_t>& gauge(MemoryKind kind) const;
+  std::atomic<int64_t>& gauge(MemoryKind kind) const {
+    return *gauge_of_[static_cast<size_t>(kind)];
+  }
   uint64_t bytes_of(MemoryKind kind) const;
+  // Of the kinds from `first` to `last`.
+  uint64_t sum_of(MemoryKind first, MemoryKind last) const;
   // Of all kinds except buffers.
   uint64_t firm_bytes() const;
 
   const std::shared_ptr<js::store::MemoryUse> use_;
-  mutable std::array<std::atomic<int64_t>, kMemoryKinds> gauges_{};  // of the kinds that use_ lacks
+  std::shared_ptr<CallBudget> call_budget_;
+  std::array<std::atomic<int64_t>, kMemoryKinds> gauges_{};  // of the kinds that use_ lacks
+  std::array<std::atomic<int64_t>*, kMemoryKinds> gauge_of_{};
   std::vector<net::SlabSource> slabs_;
   std::atomic<int64_t> reached_ns_{0};
   std::atomic<uint64_t> largest_{0};  // its bytes, times kMemoryKinds, plus its kind

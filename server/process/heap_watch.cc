@@ -4,7 +4,6 @@
 #include <chrono>
 #include <cstdlib>
 #include <string>
-#include <string_view>
 #include <utility>
 
 #include "server/files/read_file.h"
@@ -19,16 +18,13 @@ namespace {
 
 // 0: not known, as on all systems but Linux, or without a free descriptor.
 int64_t anonymous_bytes() {
-  constexpr std::string_view kField = "\nRssAnon:";
-  const auto status = read_file("/proc/self/status", size_t{1} << 16);
-  const size_t at = status.ok() ? status.value().find(kField) : std::string::npos;
-  if (at == std::string::npos) return 0;
-  return std::strtoll(status.value().c_str() + at + kField.size(), nullptr, 10) * 1024;
-}
-
-int64_t reported_bytes(const MemoryLedger& ledger) {
-  const MemorySnapshot now = ledger.snapshot();
-  return static_cast<int64_t>(now.total - now.bytes[static_cast<size_t>(MemoryKind::other)]);
+  // Pages: all, the resident ones, and those of them that belong to files or shared memory.
+  const auto counts = read_file("/proc/self/statm", 160);
+  if (!counts.ok()) return 0;
+  char* rest = nullptr;
+  (void)std::strtoll(counts.value().c_str(), &rest, 10);
+  const int64_t resident = std::strtoll(rest, &rest, 10);
+  return (resident - std::strtoll(rest, nullptr, 10)) * page_bytes();
 }
 
 }  // namespace
@@ -53,9 +49,9 @@ HeapWatch::~HeapWatch() {
 
 // Buffers may change by megabytes while the process is weighed.
 int64_t HeapWatch::unreported() const {
-  const int64_t before = reported_bytes(ledger_);
+  const uint64_t before = ledger_.reported_bytes();
   const int64_t weight = anonymous_bytes();
-  return weight - std::max(before, reported_bytes(ledger_));
+  return weight - static_cast<int64_t>(std::max(before, ledger_.reported_bytes()));
 }
 
 void HeapWatch::run() {
@@ -73,7 +69,7 @@ void HeapWatch::run() {
     least = std::min(least, std::max<int64_t>(bytes, 0));
     least_since_return = std::min(least_since_return, bytes);
     const uint64_t total =
-        static_cast<uint64_t>(reported_bytes(ledger_) + std::max<int64_t>(bytes, 0));
+        ledger_.reported_bytes() + static_cast<uint64_t>(std::max<int64_t>(bytes, 0));
     const bool is_filling = limit != 0 && total > limit / 2;
     // Free memory must not count as held. Otherwise there is no hurry, and returning it locks the heap.
     if (const auto began = Clock::now();

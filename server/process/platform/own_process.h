@@ -14,5 +14,7 @@ void ignore_broken_pipes();
 void tune_allocator(uint64_t memory_limit);
 // [any thread] Returns the free memory of malloc to the system.
 void return_free_memory();
+// [any thread] The size of a page of memory.
+int64_t page_bytes();
 
 }  // namespace pipit

@@ -1,6 +1,7 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/resource.h>
+#include <unistd.h>
 #ifdef __GLIBC__
 #include <malloc.h>
 #endif
@@ -54,5 +55,7 @@ void return_free_memory() {
   malloc_trim(0);
 #endif
 }
+
+int64_t page_bytes() { return sysconf(_SC_PAGESIZE); }
 
 }  // namespace pipit
