@@ -38,6 +38,8 @@ class ApiWindow {
   // How many requests have had to wait so far, and how many of them next() has returned.
   uint64_t pushed() const { return popped_ + waiting_.size(); }
   uint64_t popped() const { return popped_; }
+  // The memory of the requests that wait.
+  size_t bytes() const { return bytes_; }
 
  private:
   static constexpr size_t kOpen = 256;

@@ -5,12 +5,34 @@
 #include "server/buffers/outbound.h"
 
 namespace pipit {
+namespace {
+
+constexpr uint64_t kBudgetStep = 32 * 1024;
+
+}  // namespace
+
+CallQueue::~CallQueue() {
+  move_budget(sent_bytes_.load(std::memory_order_relaxed), done_bytes_);
+  delete queue_.load(std::memory_order_acquire);
+}
+
+void CallQueue::move_budget(uint64_t from, uint64_t to) {
+  if (budget_ == nullptr || from / kBudgetStep == to / kBudgetStep) return;
+  budget_->used.fetch_add(
+      static_cast<int64_t>((to / kBudgetStep - from / kBudgetStep) * kBudgetStep),
+      std::memory_order_relaxed);
+}
 
 // A single call larger than the limit passes alone.
 bool CallQueue::fits(size_t size, size_t beyond) const {
   const uint64_t taken = taken_bytes();  // first: what was taken was sent before
   const uint64_t waiting = sent_bytes_.load(std::memory_order_relaxed) - taken;
-  return waiting == 0 || waiting + size <= limits_.max_pending + beyond;
+  if (waiting == 0) return true;
+  if (waiting + size > limits_.max_pending + beyond) return false;
+  // The first step is free, so that the full queues of other clients do not stop this one.
+  return budget_ == nullptr || waiting + size <= kBudgetStep ||
+         budget_->used.load(std::memory_order_relaxed) + static_cast<int64_t>(size) <=
+             budget_->most + static_cast<int64_t>(beyond);
 }
 
 bool CallQueue::has_room(size_t size) const {
@@ -23,8 +45,9 @@ void CallQueue::push(Command&& command) {
     queue = new Queue;
     queue_.store(queue, std::memory_order_release);
   }
-  sent_bytes_.store(sent_bytes_.load(std::memory_order_relaxed) + command.size,
-                    std::memory_order_relaxed);
+  const uint64_t sent = sent_bytes_.load(std::memory_order_relaxed);
+  move_budget(sent, sent + command.size);
+  sent_bytes_.store(sent + command.size, std::memory_order_relaxed);
   queue->push(std::move(command));
   queue->publish();
 }
@@ -91,6 +114,7 @@ void CallQueue::pop() {
   PIPIT_ASSERT(oldest != nullptr);
   // Destroyed once the queue is whole again: a callback in it may own this client, and close it.
   const std::unique_ptr<Command::Other> other = std::move(oldest->other);
+  move_budget(done_bytes_ + oldest->size, done_bytes_);
   done_bytes_ += oldest->size;
   queue->pop();
   taken_bytes_.store(done_bytes_, std::memory_order_release);

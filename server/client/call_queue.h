@@ -2,7 +2,7 @@
 //
 // Any thread adds calls, one reactor takes them in the order in which they were added. The queue grows
 // up to ClientLimits::max_pending bytes. This includes the memory of the calls themselves, so very many
-// small calls are limited, too.
+// small calls are limited, too. While the CallBudget of all queues is used up, a queue takes only a few bytes.
 //
 // I1  Everything that adds to the queue happens under mutex_, which is held only while a message is
 //     copied and pushed, never while a thread waits or a callback runs. The reactor takes calls without
@@ -25,6 +25,7 @@
 #include "protocol/message.h"
 #include "server/broker/client_limits.h"
 #include "server/buffers/outgoing.h"
+#include "server/memory/ledger.h"
 #include "transport/slab.h"
 #include "transport/spsc_queue.h"
 
@@ -94,9 +95,11 @@ class CallQueue {
     over,  // nothing was added; the queue is sealed
   };
 
-  CallQueue(const ClientLimits& limits, const net::SlabSource& slabs)
-      : limits_(limits), area_(slabs) {}
-  ~CallQueue() { delete queue_.load(std::memory_order_acquire); }
+  // `budget` may be null.
+  CallQueue(const ClientLimits& limits, const net::SlabSource& slabs,
+            std::shared_ptr<CallBudget> budget)
+      : limits_(limits), budget_(std::move(budget)), area_(slabs) {}
+  ~CallQueue();
   CallQueue(const CallQueue&) = delete;
 
   // [any thread] Adds a publish, or a request if `other` has one. `beyond`: by how many bytes the queue
@@ -133,8 +136,11 @@ class CallQueue {
   }
   bool fits(size_t size, size_t beyond) const;
   void push(Command&& command);  // under mutex_
+  // Adds `to` minus `from` to the budget. Both are rounded down to steps, so most calls cost no atomic operation.
+  void move_budget(uint64_t from, uint64_t to);
 
   const ClientLimits& limits_;
+  const std::shared_ptr<CallBudget> budget_;
   std::atomic<Queue*> queue_{nullptr};  // made when first needed
   std::mutex mutex_;                    // I1, of what follows
   ComposeArea area_;

@@ -38,11 +38,11 @@ std::chrono::milliseconds time_until(std::chrono::steady_clock::time_point deadl
 
 ClientLink::ClientLink(std::shared_ptr<Doorbell> doorbell,
                        std::shared_ptr<const ClientLimits> limits, const net::SlabSource& slabs,
-                       Identity identity)
+                       std::shared_ptr<CallBudget> budget, Identity identity)
     : doorbell_(std::move(doorbell)),
       limits_(std::move(limits)),
       identity_(std::move(identity)),
-      calls_(*limits_, slabs) {}
+      calls_(*limits_, slabs, std::move(budget)) {}
 
 Error ClientLink::closed_error(const char* where) const {
   const auto why = why_closed_.load(std::memory_order_relaxed);

@@ -55,7 +55,7 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
     std::shared_ptr<const LoginGrant> grant = nullptr;
   };
   ClientLink(std::shared_ptr<Doorbell> doorbell, std::shared_ptr<const ClientLimits> limits,
-             const net::SlabSource& slabs, Identity identity);
+             const net::SlabSource& slabs, std::shared_ptr<CallBudget> budget, Identity identity);
 
   // How long a call waits for room at most. A reactor that takes nothing for so long waits for this very thread,
   // or hangs.

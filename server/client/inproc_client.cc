@@ -100,6 +100,14 @@ InprocClient::~InprocClient() {
   }
   finished_ = true;  // nothing can be published any more
   drop_inbox();
+  if (charged_bytes != 0) reactor_.memory().charge(*this, 0);
+}
+
+// The inbox and the messages of calls lie in slabs, which are counted there.
+void InprocClient::count_buffers() {
+  if (!reactor_.memory().has_limit()) return;
+  reactor_.memory().charge(*this, (late_ == nullptr ? 0 : late_->bytes()) + api_window_.bytes() +
+                                      to_size(link_->calls().count()) * sizeof(Command));
 }
 
 Credentials InprocClient::credentials() const {
@@ -351,6 +359,7 @@ void InprocClient::take_commands(bool in_call, uint64_t most) {
     pass_ -= std::min(pass_, size);
     ++commands_run_;
   }
+  count_buffers();
   link_->made_room();
 }
 
@@ -442,6 +451,7 @@ size_t InprocClient::run_callbacks(size_t budget) {
   }
   if (link_->close_asked()) drop_inbox();
   if (api_window_.has_next()) send_waiting_requests(false);
+  count_buffers();
   if (closing_) {
     if (!due) end();  // else when it is due again
   } else if (link_->calls().front() != nullptr || link_->close_asked()) {

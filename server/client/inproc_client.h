@@ -73,6 +73,7 @@ class InprocClient final : public Endpoint {
   void on_close() override;
   void on_removed(const SubscriptionRecord& sub) override;
   ClientBacklog backlog() const override { return {pending_bytes(), 0}; }
+  void count_buffers() override;
   size_t pending_bytes() const override {
     return inbox_.bytes() + (late_ == nullptr ? 0 : late_->bytes());
   }

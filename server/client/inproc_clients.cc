@@ -190,7 +190,7 @@ Result<std::shared_ptr<ClientLink>> make_client(Broker& broker, Reactor& home,
   broker.total_connections.fetch_add(1, std::memory_order_relaxed);
   const uint64_t cid = broker.next_cid.fetch_add(1, std::memory_order_relaxed);
   auto link = std::make_shared<ClientLink>(
-      home.doorbell(), broker.client_limits_of(account), home.slabs(),
+      home.doorbell(), broker.client_limits_of(account), home.slabs(), broker.memory.call_budget(),
       ClientLink::Identity{cid, "_INBOX." + make_unique_id() + ".", options, std::move(grant)});
   if (!nobody(given)) link->set_rights(login.rights);
   return link;

@@ -17,6 +17,7 @@ bool InprocClient::keep_late(const router::SubRef& ref, const SubscriptionRecord
   if (catching_up_ || (late_->empty() && !behind_ && inbox_.bytes() < kInboxFull)) return false;
   if (!late_->keep(ref, sub, message, reactor_.now_ns())) return false;
   if (const uint64_t dropped = late_->take_dropped(); dropped > 0) count_dropped(dropped);
+  count_buffers();
   return true;
 }
 
