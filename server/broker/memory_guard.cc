@@ -49,6 +49,7 @@ MemoryGuard::~MemoryGuard() { reactor_.timers().cancel(timer_); }
 // ---- Counting.
 
 void MemoryGuard::charge(Endpoint& endpoint, size_t bytes) {
+  if (bytes == endpoint.charged_bytes) return;
   const uint64_t before = buffers_.bytes();
   const auto counted = static_cast<uint32_t>(std::min<size_t>(bytes, UINT32_MAX));
   buffers_.remove(std::exchange(endpoint.charged_bytes, counted));
@@ -98,7 +99,8 @@ void MemoryGuard::note_limit_reached() {
   broker.log.line(LogLevel::warning, "The memory_limit of " + megabytes_text(now.limit) +
                                          " is reached; the largest holder is " +
                                          std::string(name_of(now.largest)) + " with " +
-                                         megabytes_text(now.largest_bytes));
+                                         megabytes_text(now.largest_bytes) + ", of " +
+                                         megabytes_text(now.total) + " in all");
 }
 
 // ---- Returning memory.
@@ -159,7 +161,8 @@ void MemoryGuard::on_alarm(Endpoint* publisher) {
     else
       begin_round();
   }
-  if (in_round_ && publisher != nullptr && !publisher->closing())
+  // The server's own endpoints would only queue what they publish, and their answers free memory.
+  if (in_round_ && publisher != nullptr && !publisher->closing() && publisher->way() != kInternal)
     reactor_.hold_congested(*publisher);
   alarm_ = in_round_;
   busy_ = false;
@@ -242,7 +245,9 @@ void MemoryGuard::post_step(const std::shared_ptr<Round>& round) {
 void MemoryGuard::run_step(const std::shared_ptr<Round>& round) {
   using Step = Round::Step;
   if (round->step == Step::end) {
-    in_round_ = false;
+    // Publishers go on before the next round, also if this one has freed nothing. Their messages may be what frees memory.
+    in_round_ = alarm_ = false;
+    next_report_ns_ = reactor_.now_ns() + kReportEveryNs;
     return;
   }
   join_round();
