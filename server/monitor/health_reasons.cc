@@ -165,9 +165,13 @@ void judge_memory(const MemorySnapshot& memory, const HealthFigures& now,
                       {},
                       {}};
   reason.what = reason.text;
-  reason.more = "They hold " + size_text(is_at_limit ? *most : memory.largest_bytes) +
-                ", and the limit is " + size_text(memory.limit) +
-                ". Clients were closed, or something was dropped or refused; the log says what.";
+  reason.more =
+      "They hold " + size_text(is_at_limit ? *most : memory.largest_bytes) + ", and the limit is " +
+      size_text(memory.limit) + ". " +
+      (is_at_limit && memory.total > memory.limit
+           ? "The server exceeds it with " + size_text(memory.total) +
+                 ", because it does not drop what is stored."
+           : "Clients were closed, or something was dropped or refused; the log says what.");
   reason.todo = std::string("Raise memory_limit, or ") + holder.advice + ".";
   reasons.push_back(std::move(reason));
 }

@@ -150,10 +150,9 @@ std::string account_conns_json(const MonitorInput& in, const MonitorQuery& query
   return out;
 }
 
-std::string accountz_json(const MonitorInput& in, const MonitorQuery& query) {
+void write_accountz(PageText& page, const MonitorInput& in, const MonitorQuery& query) {
   const Broker& broker = in.broker;
-  std::string out;
-  proto::JsonWriter w(out, in.indented);
+  proto::JsonWriter w(page.text(), in.indented);
   w.begin_object();
   w.field("server_id", broker.server_id).field("now", proto::format_unix_ns(in.now_ns));
   const std::string system(broker.settings()->system_account());
@@ -161,29 +160,30 @@ std::string accountz_json(const MonitorInput& in, const MonitorQuery& query) {
   if (broker.accounts.find(system) != nullptr) w.field("system_account", system);
   if (query.account.empty() || account == nullptr) {
     w.key("accounts").begin_array();
-    for (const Account* one : accounts_of(broker)) w.value(one->name);
+    const auto all = std::make_shared<const std::vector<const Account*>>(accounts_of(broker));
+    page.add_items(w, all->size(),
+                   [all](proto::JsonWriter& json, size_t i) { json.value((*all)[i]->name); });
+    page.keep(all, all->capacity() * sizeof(void*));
     w.end_array().end_object();
-    return out;
+    return;
   }
   w.key("account_detail").begin_object();
   write_account_detail(w, broker, *account);
   w.end_object().end_object();
-  return out;
 }
 
-std::string accstatz_json(const MonitorInput& in, const MonitorQuery& query) {
-  std::string out;
-  proto::JsonWriter w(out, in.indented);
+void write_accstatz(PageText& page, const MonitorInput& in, const MonitorQuery& query) {
+  proto::JsonWriter w(page.text(), in.indented);
   w.begin_object();
   w.field("server_id", in.broker.server_id).field("now", proto::format_unix_ns(in.now_ns));
   w.key("account_statz").begin_array();
-  for (const Account* account : accounts_with_stats(in.broker, query)) {
-    w.begin_object();
-    write_account_stats(w, stats_of(in, *account));
-    w.end_object();
-  }
+  const auto all = std::make_shared<const std::vector<AccountStats>>(account_stats(in, query));
+  page.add_items(w, all->size(), [all](proto::JsonWriter& json, size_t i) {
+    write_account_stats(json.begin_object(), (*all)[i]);
+    json.end_object();
+  });
+  page.keep(all, all->capacity() * sizeof(AccountStats));
   w.end_array().end_object();
-  return out;
 }
 
 }  // namespace pipit

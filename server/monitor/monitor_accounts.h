@@ -8,13 +8,14 @@
 #include "server/broker/stats.h"
 #include "server/monitor/monitor_json.h"
 #include "server/monitor/monitor_query.h"
+#include "server/monitor/page_text.h"
 
 namespace pipit {
 
 // The accounts, or the one that `query` names.
-std::string accountz_json(const MonitorInput& in, const MonitorQuery& query);
+void write_accountz(PageText& page, const MonitorInput& in, const MonitorQuery& query);
 // The traffic of each account that has a client, or of all.
-std::string accstatz_json(const MonitorInput& in, const MonitorQuery& query);
+void write_accstatz(PageText& page, const MonitorInput& in, const MonitorQuery& query);
 
 // The figures of one account in /accstatz and /metrics.
 struct AccountStats {
@@ -23,7 +24,7 @@ struct AccountStats {
   uint64_t connections = 0, subscriptions = 0, leaf_nodes = 0, slow_consumers = 0;
   Traffic traffic;
 };
-// The figures of all accounts that accstatz_json() lists.
+// The figures of all accounts that write_accstatz() lists.
 std::vector<AccountStats> account_stats(const MonitorInput& in, const MonitorQuery& query);
 
 // The details of query.account.
@@ -32,7 +33,7 @@ std::string account_conns_json(const MonitorInput& in, const MonitorQuery& query
 
 // With clients.
 uint64_t count_active_accounts(const Broker& broker);
-// Would accstatz_json() list any?
+// Would write_accstatz() list any?
 bool has_account_stats(const Broker& broker, const MonitorQuery& query);
 
 }  // namespace pipit

@@ -421,6 +421,8 @@ void MonitorHttp::Impl::serve(uint64_t id, const net::HttpHead& head) {
   if (parsed) error = fault_of_query(broker, page, *parsed);
   if (!error.empty()) return reply(id, response(400, kText, error, "", head_only));
   const MonitorQuery& query = *parsed;
+  if (const std::string lack = lack_of_memory(broker, page, query); !lack.empty())
+    return reply(id, response(503, kText, lack + '\n', "", head_only));
   if (page == MonitorPage::healthz) {
     const Health health = health_of(status, query);
     return reply(id, response(health.status, "application/json", health.json,

@@ -130,8 +130,9 @@ void write_subscription(DocumentWriter& w, const Broker& broker, const Subscript
   w.field("cid", sub.cid).end_object();
 }
 
+// The subscriptions become a list of `page`, unless that is null.
 void write_connection(JsonWriter& w, const MonitorInput& in, const ConnectionSnapshot& c,
-                      const MonitorQuery& query) {
+                      const MonitorQuery& query, PageText* page) {
   const int64_t until = c.stop_ns != 0 ? c.stop_ns : in.now_ns;
   w.begin_object();
   const std::string_view type = client_type(c.way);
@@ -163,15 +164,18 @@ void write_connection(JsonWriter& w, const MonitorInput& in, const ConnectionSna
     w.field("name_tag", in.broker.name_tag(c.account));
   }
   if (!c.proxy.empty()) w.key("proxy").begin_object().field("key", c.proxy).end_object();
-  if (query.subs && !query.subs_detail && !c.subscriptions_list.empty()) {
-    w.key("subscriptions_list").begin_array();
-    for (const SubscriptionSnapshot& sub : c.subscriptions_list) w.value(sub.subject);
-    w.end_array();
-  }
-  if (query.subs_detail && !c.subscriptions_list.empty()) {
-    w.key("subscriptions_list_detail").begin_array();
-    for (const SubscriptionSnapshot& sub : c.subscriptions_list)
-      write_subscription(w, in.broker, sub, c.stop_ns != 0);
+  if ((query.subs || query.subs_detail) && !c.subscriptions_list.empty()) {
+    const auto write = [&in, &c, detail = query.subs_detail](JsonWriter& json, size_t i) {
+      if (detail)
+        write_subscription(json, in.broker, c.subscriptions_list[i], c.stop_ns != 0);
+      else
+        json.value(c.subscriptions_list[i].subject);
+    };
+    w.key(query.subs_detail ? "subscriptions_list_detail" : "subscriptions_list").begin_array();
+    if (page != nullptr)
+      page->add_items(w, c.subscriptions_list.size(), write);
+    else
+      for (size_t i = 0; i < c.subscriptions_list.size(); ++i) write(w, i);
     w.end_array();
   }
   w.end_object();
@@ -480,10 +484,19 @@ void write_connz(PageText& page, const MonitorInput& in, const MonitorQuery& que
       .field("total", uint64_t{list.size() + in.left_out});
   w.field("offset", query.offset).field("limit", query.limit);
   w.key("connections").begin_array();
-  page.add_items(w, end - offset,
-                 [&in, query, list = std::move(list), first = offset](JsonWriter& json, size_t i) {
-                   write_connection(json, in, *list[first + i], query);
-                 });
+  // An item is written as a whole, so a connection with many subscriptions is not one.
+  constexpr size_t kSubscriptionsOfItem = 64;
+  const auto shown =
+      std::make_shared<const std::vector<const ConnectionSnapshot*>>(std::move(list));
+  size_t first = offset;
+  for (size_t at = offset; at <= end; ++at) {
+    if (at < end && (*shown)[at]->subscriptions_list.size() <= kSubscriptionsOfItem) continue;
+    page.add_items(w, at - first, [&in, query, shown, first](JsonWriter& json, size_t i) {
+      write_connection(json, in, *(*shown)[first + i], query, nullptr);
+    });
+    if (at < end) write_connection(w, in, *(*shown)[at], query, &page);
+    first = at + 1;
+  }
   w.end_array().end_object();
 }
 

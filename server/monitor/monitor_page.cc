@@ -37,15 +37,15 @@ void write_page(PageText& text, MonitorPage page, MonitorInput& in, const Monito
     case MonitorPage::metrics:
       return write_metrics(text, in, query);
     case MonitorPage::accountz:
-      return void(out = accountz_json(in, query));
+      return write_accountz(text, in, query);
     case MonitorPage::accstatz:
-      return void(out = accstatz_json(in, query));
+      return write_accstatz(text, in, query);
     case MonitorPage::routez:
       return void(out = routez_json(in));
     case MonitorPage::gatewayz:
       return void(out = gatewayz_json(in));
     case MonitorPage::leafz:
-      return void(out = leafz_json(in, query));
+      return write_leafz(text, in, query);
     case MonitorPage::statsz:
       return void(out = statsz_json(in));
     case MonitorPage::account_info:
@@ -150,6 +150,17 @@ std::string fault_of_query(const Broker& broker, MonitorPage page, const Monitor
   return {};
 }
 
+// A copy of a subscription takes about half of its memory, and two pages may be gathered at once.
+std::string lack_of_memory(const Broker& broker, MonitorPage page, const MonitorQuery& query) {
+  if (broker.memory.limit() == 0 || !snapshots_for(page, query).subscriptions) return {};
+  const MemorySnapshot now = broker.memory.snapshot();
+  const uint64_t needed = now.bytes[static_cast<size_t>(MemoryKind::subscriptions)];
+  if (now.total + needed <= now.limit || needed <= broker.memory.shares().least_clients())
+    return {};
+  return "memory_limit leaves no room to list subscriptions: they take " + megabytes_text(needed) +
+         ", and the server holds " + megabytes_text(now.total) + " of " + megabytes_text(now.limit);
+}
+
 void gather_page(StatusSources& status, MonitorPage page, const MonitorQuery& query, bool indented,
                  std::function<void(std::shared_ptr<PageText> text)> then) {
   Broker& broker = status.broker;
@@ -162,13 +173,6 @@ void gather_page(StatusSources& status, MonitorPage page, const MonitorQuery& qu
     request->in->consumers = std::move(consumers);
     broker.reactors[0]->mailbox().post([&broker, request] { collect_page(broker, request); });
   });
-}
-
-void answer_page(StatusSources& status, MonitorPage page, const MonitorQuery& query,
-                 std::function<void(std::string json)> then) {
-  gather_page(
-      status, page, query, false,
-      [then = std::move(then)](const std::shared_ptr<PageText>& text) { then(text->whole()); });
 }
 
 }  // namespace pipit

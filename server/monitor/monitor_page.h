@@ -14,13 +14,12 @@ struct StatusSources;
 
 // Empty, or why there is no such answer.
 std::string fault_of_query(const Broker& broker, MonitorPage page, const MonitorQuery& query);
+// Empty, or why the answer cannot be gathered within `memory_limit` now.
+std::string lack_of_memory(const Broker& broker, MonitorPage page, const MonitorQuery& query);
 
 // [reactor 0] Collects the page's data from all reactors, and calls `then` on reactor 0, unless the
 // server stops first. Not for MonitorPage::healthz, which health.h answers at once.
 void gather_page(StatusSources& status, MonitorPage page, const MonitorQuery& query, bool indented,
                  std::function<void(std::shared_ptr<PageText> text)> then);
-// The same for an answer that has to be one message.
-void answer_page(StatusSources& status, MonitorPage page, const MonitorQuery& query,
-                 std::function<void(std::string json)> then);
 
 }  // namespace pipit

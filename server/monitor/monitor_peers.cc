@@ -33,7 +33,9 @@ std::string gatewayz_json(const MonitorInput& in) {
 
 namespace {
 
-void write_leaf(proto::JsonWriter& w, const ConnectionSnapshot& link, bool with_subscriptions) {
+// Only the subscriptions are a list of `page`: the rest is small beside the memory of a link.
+void write_leaf(PageText& page, proto::JsonWriter& w, const ConnectionSnapshot& link,
+                bool with_subscriptions) {
   w.begin_object().field("id", shown_number(link.cid)).field("name", link.name);
   w.field("is_spoke", (link.cid & kOfHub) != 0).field("account", link.account);
   w.field("ip", link.ip).field("port", uint32_t{link.port});
@@ -44,7 +46,9 @@ void write_leaf(proto::JsonWriter& w, const ConnectionSnapshot& link, bool with_
   w.field("subscriptions", link.subscriptions);
   if (with_subscriptions && !link.subscriptions_list.empty()) {
     w.key("subscriptions_list").begin_array();
-    for (const SubscriptionSnapshot& sub : link.subscriptions_list) w.value(sub.subject);
+    page.add_items(w, link.subscriptions_list.size(), [&link](proto::JsonWriter& json, size_t i) {
+      json.value(link.subscriptions_list[i].subject);
+    });
     w.end_array();
   }
   w.field("compression", link.compression.empty() ? "off" : link.compression).end_object();
@@ -71,21 +75,19 @@ void write_outboxes(proto::JsonWriter& w, const StatusSources& status) {
 
 }  // namespace
 
-std::string leafz_json(const MonitorInput& in, const MonitorQuery& query) {
+void write_leafz(PageText& page, const MonitorInput& in, const MonitorQuery& query) {
   std::vector<const ConnectionSnapshot*> links;
   for (const ReactorSnapshot& reactor : in.reactors)
     for (const ConnectionSnapshot& link : reactor.links)
       if (query.account.empty() || query.account == link.account) links.push_back(&link);
-  std::string out;
-  proto::JsonWriter w(out, in.indented);
+  proto::JsonWriter w(page.text(), in.indented);
   w.begin_object().field("server_id", in.broker.server_id);
   w.field("now", proto::format_unix_ns(in.now_ns)).field("leafnodes", links.size());
   w.key("leafs").begin_array();
-  for (const ConnectionSnapshot* const link : links) write_leaf(w, *link, query.subs);
+  for (const ConnectionSnapshot* const link : links) write_leaf(page, w, *link, query.subs);
   w.end_array();
   write_outboxes(w, in.status);
   w.end_object();
-  return out;
 }
 
 }  // namespace pipit

@@ -9,6 +9,7 @@ namespace pipit {
 
 std::string routez_json(const MonitorInput& in);
 std::string gatewayz_json(const MonitorInput& in);
-std::string leafz_json(const MonitorInput& in, const MonitorQuery& query);
+// `page` refers to `in`.
+void write_leafz(PageText& page, const MonitorInput& in, const MonitorQuery& query);
 
 }  // namespace pipit

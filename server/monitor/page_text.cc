@@ -61,12 +61,11 @@ void PageText::read(Place& place, std::string& out, size_t bytes) {
   }
 }
 
-std::string PageText::whole() {
-  std::string all;
-  all.reserve(size());
+void PageText::append_to(std::string& out) {
+  constexpr size_t kSuffixBytes = 16;  // which the caller may add without a copy
+  out.reserve(out.size() + size() + kSuffixBytes);
   Place place;
-  read(place, all, SIZE_MAX);
-  return all;
+  read(place, out, SIZE_MAX);
 }
 
 }  // namespace pipit

@@ -39,7 +39,8 @@ class PageText {
   };
   // Appends to `out` until it has `bytes`, or at most one item more. It appends nothing at the end.
   void read(Place& place, std::string& out, size_t bytes);
-  std::string whole();
+  // Appends all of it to `out`.
+  void append_to(std::string& out);
 
  private:
   static constexpr size_t kListBytes = 256;  // with what its function captures

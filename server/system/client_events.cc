@@ -1,13 +1,18 @@
 #include "server/system/client_events.h"
 
 #include <algorithm>
+#include <array>
+#include <memory>
 #include <utility>
+#include <vector>
 
 #include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
 #include "server/broker/broker.h"
 #include "server/broker/link_id.h"
 #include "server/broker/reactor.h"
+#include "server/broker/reactor_snapshots.h"
+#include "server/monitor/monitor_accounts.h"
 #include "server/monitor/monitor_page.h"
 #include "server/monitor/status_sources.h"
 #include "server/system/account_service.h"
@@ -132,33 +137,45 @@ void ClientEvents::tell_client(Kind kind, const ConnectionSnapshot& client) {
   responder.publish(subject, stamp_.begin_event(type) + text.substr(1));
 }
 
+// One snapshot serves all accounts, because each snapshot has the traffic of all of them.
 void ClientEvents::tell_accounts() {
+  const auto subjects_of = [](const Account* account) {
+    return std::array{"$SYS.SERVER.ACCOUNT." + account->name + ".CONNS",
+                      "$SYS.ACCOUNT." + account->name + ".SERVER.CONNS"};
+  };
+  std::vector<const Account*> heard;
   for (const Account* const account : std::exchange(changed_, {})) {
-    const std::string subject = "$SYS.ACCOUNT." + account->name + ".SERVER.CONNS";
-    const std::string former = "$SYS.SERVER.ACCOUNT." + account->name + ".CONNS";
+    const auto [former, subject] = subjects_of(account);
     AccountService& responder = *system_;
-    if (!responder.has_interest(subject) && !responder.has_interest(former)) continue;
-    MonitorQuery query;
-    query.account = account->name;
-    answer_page(status_, MonitorPage::account_conns, query,
-                [this, subject, former](const std::string& json) {
-                  const std::string text =
-                      stamp_.begin_event("account_connections") + json.substr(1);
-                  for (const std::string& each : {former, subject})
-                    system_.load()->publish(each, text);
-                });
+    if (responder.has_interest(subject) || responder.has_interest(former)) heard.push_back(account);
   }
+  if (heard.empty()) return;
+  collect_snapshots(
+      broker_, {},
+      [this, subjects_of, heard = std::move(heard)](std::vector<ReactorSnapshot> reactors) {
+        const MonitorInput in{broker_, status_, std::move(reactors)};
+        MonitorQuery query;
+        for (const Account* const account : heard) {
+          query.account = account->name;
+          const std::string text =
+              stamp_.begin_event("account_connections") + account_conns_json(in, query).substr(1);
+          for (const std::string& subject : subjects_of(account))
+            system_.load()->publish(subject, text);
+        }
+      });
 }
 
 void ClientEvents::tell_stats() {
   const std::string subject = "$SYS.SERVER." + broker_.server_id + ".STATSZ";
   if (!system_.load()->has_interest(subject)) return;
-  answer_page(status_, MonitorPage::statsz, {}, [this, subject](const std::string& json) {
-    std::string text = "{\"server\":";
-    proto::JsonWriter stamp(text);
-    stamp_.write(stamp);
-    system_.load()->publish(subject, text.append(",\"statsz\":").append(json).append("}"));
-  });
+  gather_page(status_, MonitorPage::statsz, {}, false,
+              [this, subject](const std::shared_ptr<PageText>& page) {
+                std::string text = "{\"server\":";
+                proto::JsonWriter stamp(text);
+                stamp_.write(stamp);
+                page->append_to(text.append(",\"statsz\":"));
+                system_.load()->publish(subject, text += '}');
+              });
 }
 
 // Runs while the system account has clients or links.

@@ -1,6 +1,7 @@
 #include "server/system/system_services.h"
 
 #include <algorithm>
+#include <memory>
 #include <optional>
 #include <set>
 #include <utility>
@@ -26,6 +27,7 @@ namespace {
 
 constexpr std::string_view kRequests = "$SYS.REQ.";
 constexpr std::string_view kJetStreamApi = "$JS.API.";
+constexpr size_t kMemoryOfBodyByte = 8;  // in a list of short names
 
 }  // namespace
 
@@ -36,6 +38,7 @@ struct SystemServices::Question {
   std::string reply;
   RequestOptions options;
   uint64_t from;
+  size_t bytes;  // of its memory, roughly
 };
 
 struct SystemServices::Service {
@@ -47,22 +50,15 @@ struct SystemServices::Service {
 struct SystemServices::Table {
   using S = SystemServices;
   using P = MonitorPage;
-  // Behind $SYS.REQ.SERVER.PING. and $SYS.REQ.SERVER.<id>.
+  // Behind $SYS.REQ.SERVER.PING. and $SYS.REQ.SERVER.<id>. The first one also answers $SYS.REQ.SERVER.PING itself.
   static constexpr Service kOfServer[] = {
-      {"STATSZ", &S::statsz},
-      {"IDZ", &S::identity},
-      {"VARZ", &S::page, P::varz},
-      {"SUBSZ", &S::page, P::subsz},
-      {"CONNZ", &S::page, P::connz},
-      {"ROUTEZ", &S::page, P::routez},
-      {"GATEWAYZ", &S::page, P::gatewayz},
-      {"LEAFZ", &S::page, P::leafz},
-      {"ACCOUNTZ", &S::page, P::accountz},
-      {"JSZ", &S::page, P::jsz},
-      {"HEALTHZ", &S::health, P::healthz},
-      {"RAFTZ", &S::no_groups},
-      {"IPQUEUESZ", &S::not_built},
-      {"EXPVARZ", &S::not_built},
+      {"STATSZ", &S::page, P::statsz},     {"IDZ", &S::identity},
+      {"VARZ", &S::page, P::varz},         {"SUBSZ", &S::page, P::subsz},
+      {"CONNZ", &S::page, P::connz},       {"ROUTEZ", &S::page, P::routez},
+      {"GATEWAYZ", &S::page, P::gatewayz}, {"LEAFZ", &S::page, P::leafz},
+      {"ACCOUNTZ", &S::page, P::accountz}, {"JSZ", &S::page, P::jsz},
+      {"HEALTHZ", &S::health, P::healthz}, {"RAFTZ", &S::no_groups},
+      {"IPQUEUESZ", &S::not_built},        {"EXPVARZ", &S::not_built},
       {"PROFILEZ", &S::not_built},
   };
   // Commands to one server only.
@@ -70,10 +66,10 @@ struct SystemServices::Table {
       {"KICK", &S::kick}, {"LDM", &S::lame_duck}, {"RELOAD", &S::reload}};
   // Behind $SYS.REQ.ACCOUNT.<account>.
   static constexpr Service kOfAccount[] = {
-      {"CONNZ", &S::page, P::connz},     {"STATZ", &S::page, P::accstatz},
-      {"SUBSZ", &S::page, P::subsz},     {"LEAFZ", &S::page, P::leafz},
-      {"JSZ", &S::page, P::account_jsz}, {"INFO", &S::page, P::account_info},
-      {"CONNS", &S::connections},
+      {"CONNZ", &S::page, P::connz},         {"STATZ", &S::page, P::accstatz},
+      {"SUBSZ", &S::page, P::subsz},         {"LEAFZ", &S::page, P::leafz},
+      {"JSZ", &S::page, P::account_jsz},     {"INFO", &S::page, P::account_info},
+      {"CONNS", &S::page, P::account_conns},
   };
   static constexpr Service kUser{"USER.INFO", &S::user};
 
@@ -182,10 +178,16 @@ bool SystemServices::take(AccountService& responder, const js::HostMessage& mess
 
 void SystemServices::answer(AccountService& responder, const Route& route,
                             const SystemRequest& request) {
-  Question question{&responder, route.service, request.reply, {}, request.from};
+  Question question{
+      &responder,
+      route.service,
+      request.reply,
+      {},
+      request.from,
+      sizeof(Question) + request.reply.size() + kMemoryOfBodyByte * request.body.size()};
   // Statistics without a reply go to all who listen to them.
   if (request.reply.empty()) {
-    if (route.service->answer != &SystemServices::statsz) return;
+    if (route.service != Table::kOfServer) return;
     question.reply = "$SYS.SERVER." + broker_.server_id + ".STATSZ";
   }
   const std::string fault =
@@ -200,20 +202,21 @@ void SystemServices::answer(AccountService& responder, const Route& route,
   (this->*route.service->answer)(question);
 }
 
-void SystemServices::reply(const Question& question, std::string_view data) {
+std::string SystemServices::begin_answer() {
   std::string text = "{\"server\":";
   proto::JsonWriter json(text);
   stamp_.write(json);
-  if (!data.empty())
-    text.append(question.service->answer == &SystemServices::statsz ? ",\"statsz\":" : ",\"data\":")
-        .append(data);
+  return text;
+}
+
+void SystemServices::reply(const Question& question, std::string_view data) {
+  std::string text = begin_answer();
+  if (!data.empty()) text.append(",\"data\":").append(data);
   question.responder->publish(question.reply, text += '}');
 }
 
 void SystemServices::refuse(const Question& question, int code, std::string_view why) {
-  std::string text = "{\"server\":";
-  proto::JsonWriter stamp(text);
-  stamp_.write(stamp);
+  std::string text = begin_answer();
   // nats-server answers so if a page does not exist.
   if (code == 500 && question.service->answer == &SystemServices::page) text += ",\"data\":null";
   text += ",\"error\":";
@@ -228,9 +231,64 @@ void SystemServices::page(const Question& question) {
   if (const std::string fault = fault_of_query(broker_, page, query); !fault.empty())
     return refuse(question, 500, fault);
   // A server without data about the account leaves the answer to others.
-  if (page == MonitorPage::accstatz && !has_account_stats(broker_, query)) return;
-  answer_page(status_, page, query,
-              [this, question](const std::string& json) { reply(question, json); });
+  const bool is_of_account = page == MonitorPage::accstatz || page == MonitorPage::account_conns;
+  if (is_of_account && !has_account_stats(broker_, query)) return;
+  const uint64_t limit = broker_.memory.limit();
+  if (limit == 0) return gather(question, nullptr);
+  const bool is_list = page != MonitorPage::varz && page != MonitorPage::statsz &&
+                       page != MonitorPage::account_conns;
+  PageQueue& queue = page_queues_[question.responder != system_ ? 2 : is_list ? 1 : 0];
+  if (queue.bytes + question.bytes > limit / 64) {
+    refuse(question, 503, "too many requests wait for an answer under memory_limit");
+  } else {
+    queue.bytes += question.bytes;
+    queue.waiting.push_back(question);
+  }
+  gather_next(queue);
+}
+
+void SystemServices::gather_next(PageQueue& queue) {
+  while (!queue.waiting.empty() && queue.work.expired()) {
+    Question next = std::move(queue.waiting.front());
+    queue.waiting.pop_front();
+    queue.bytes -= next.bytes;
+    if (const std::string lack = lack_of_memory(broker_, next.service->page, next.options.query);
+        !lack.empty())
+      refuse(next, 503, lack);
+    else
+      gather(std::move(next), &queue);
+  }
+}
+
+// `queue` may be null.
+void SystemServices::gather(Question question, PageQueue* queue) {
+  const auto kept = std::make_shared<const Question>(std::move(question));
+  if (queue != nullptr) queue->work = kept;
+  gather_page(status_, kept->service->page, kept->options.query, false,
+              [this, kept, queue](const std::shared_ptr<PageText>& text) {
+                reply_with_page(*kept, *text);
+                if (queue == nullptr) return;
+                queue->work.reset();
+                // The figures of this page are freed first.
+                broker_.reactors[0]->mailbox().post([this, queue] { gather_next(*queue); });
+              });
+}
+
+// The answer is one message, and is in memory twice while it is published.
+void SystemServices::reply_with_page(const Question& question, PageText& text) {
+  if (const uint64_t most = broker_.memory.shares().part(16, UINT64_MAX); text.size() > most)
+    return refuse(question, 503,
+                  "the answer has " + megabytes_text(text.size()) + ", and memory_limit allows " +
+                      megabytes_text(most) +
+                      ": ask for a shorter list, or use the monitoring port");
+  const MonitorPage page = question.service->page;
+  if (page == MonitorPage::account_conns)
+    return question.responder->publish(
+        question.reply, stamp_.begin_event("account_connections") + text.text().substr(1));
+  std::string message =
+      begin_answer() + (page == MonitorPage::statsz ? ",\"statsz\":" : ",\"data\":");
+  text.append_to(message);
+  question.responder->publish(question.reply, message += '}');
 }
 
 void SystemServices::health(const Question& question) {
@@ -251,21 +309,6 @@ void SystemServices::identity(const Question& question) {
   proto::JsonWriter json(text);
   stamp_.write_identity(json);
   question.responder->publish(question.reply, text);
-}
-
-void SystemServices::statsz(const Question& question) {
-  answer_page(status_, MonitorPage::statsz, {},
-              [this, question](const std::string& json) { reply(question, json); });
-}
-
-void SystemServices::connections(const Question& question) {
-  const MonitorQuery& query = question.options.query;
-  if (!has_account_stats(broker_, query)) return;
-  answer_page(status_, MonitorPage::account_conns, query,
-              [this, question](const std::string& json) {
-                question.responder->publish(
-                    question.reply, stamp_.begin_event("account_connections") + json.substr(1));
-              });
 }
 
 void SystemServices::user(const Question& question) {

@@ -4,8 +4,10 @@
 //
 // On reactor 0. Requests are answered behind the turn that brought them.
 #pragma once
+#include <array>
 #include <atomic>
 #include <functional>
+#include <list>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -13,6 +15,7 @@
 #include <vector>
 
 #include "server/monitor/monitor_query.h"
+#include "server/monitor/page_text.h"
 #include "server/system/account_service.h"
 #include "server/system/request_options.h"
 #include "server/system/server_stamp.h"
@@ -48,6 +51,13 @@ class SystemServices {
     std::string account;  // that it is about; empty: the server
   };
 
+  // Under `memory_limit`, the questions of one queue have their pages gathered one by one.
+  struct PageQueue {
+    std::list<Question> waiting;
+    size_t bytes = 0;                    // of `waiting`
+    std::weak_ptr<const Question> work;  // expired: it is answered, or its callback was dropped
+  };
+
   bool take(AccountService& responder, const js::HostMessage& message);
   static Route find(const AccountService& responder, bool is_system, std::string_view server_id,
                     std::string_view subject);
@@ -58,13 +68,17 @@ class SystemServices {
   void no_groups(const Question& question);
   void not_built(const Question& question);
   void identity(const Question& question);
-  void statsz(const Question& question);
-  void connections(const Question& question);
   void user(const Question& question);
   void kick(const Question& question);
   void lame_duck(const Question& question);
   void reload(const Question& question);
 
+  void gather_next(PageQueue& queue);
+  void gather(Question question, PageQueue* queue);
+  void reply_with_page(const Question& question, PageText& text);
+
+  // An answer up to its stamp, without the closing brace.
+  std::string begin_answer();
   // `data`: JSON; empty: there is none.
   void reply(const Question& question, std::string_view data);
   void refuse(const Question& question, int code, std::string_view why);
@@ -76,6 +90,8 @@ class SystemServices {
   ServerSubscriber* subscriber_;                             // null: the reactor closes
   std::vector<std::unique_ptr<AccountService>> by_account_;  // by Account::index
   AccountService* system_ = nullptr;
+  // For the system account's figures, for its lists, and for other accounts. So none of them keeps the others waiting.
+  std::array<PageQueue, 3> page_queues_;
   std::atomic<bool> reloads_{false};
   std::thread reload_thread_;
 };

@@ -5,6 +5,7 @@ devices_monitor_test.py PIPIT [--full] [CASE]
 """
 
 import json
+import signal
 import socket
 import sys
 
@@ -102,6 +103,80 @@ def case_readers_that_have_stopped_make_room():
             while piece := stalled.recv(MB):
                 got += len(piece)
             check(got < 2500 * 6000, got)
+
+
+SYSTEM = """accounts { SYS { users: [{user: sys, password: x}] }, APP { users: [{user: app, password: x}] } }
+system_account: SYS
+no_auth_user: app
+memory_limit: 32MB
+"""
+
+
+def subscribe_to_many(client, first, count, size):
+    client.send(b"".join(b"SUB %s.%d %d\r\n" % (b"<" * size, sid, sid) for sid in range(first + 2, first + count + 2)))
+    client.flush()
+
+
+def case_system_requests_take_turns_and_large_answers_are_refused():
+    with ServerProcess(sys.argv[1], config=BASE + SYSTEM).ready() as server, Peak(server.pid) as peak:
+        app, operator = NatsClient(server.port()), NatsClient(server.port(), user="sys", **{"pass": "x"})
+        subscribe_to_many(app, 0, 500, 1000)
+        inbox = app.new_inbox()
+        app.send(app.frame("$SYS.REQ.ACCOUNT.PING.CONNZ", '{"subscriptions":true,"offset":1}', reply=inbox) * 100)
+        app.send(app.frame("$SYS.REQ.ACCOUNT.PING.CONNZ", reply=inbox) * 3000)
+        check("data" in json.loads(operator.request("$SYS.REQ.SERVER.PING.CONNZ").data))
+        errors = [json.loads(app.answer(inbox).data).get("error") for _ in range(3100)]
+        check(errors.count(None) >= 100)
+        equal({each["description"] for each in errors if each},
+              {"too many requests wait for an answer under memory_limit"})
+        subscribe_to_many(app, 500, 2000, 1000)
+        error = json.loads(operator.request("$SYS.REQ.SERVER.PING.CONNZ", '{"subscriptions":true}').data)["error"]
+        check(error["code"] == 503 and "memory_limit allows 2.0 MB" in error["description"], error)
+        peak.check_below(32 * MB)
+
+
+def case_subscriptions_of_a_link_are_listed_in_pieces_or_not_at_all():
+    leaves = 'leafnodes { listen: "127.0.0.1:-1" }\n'
+    with ServerProcess(sys.argv[1], config=f"{BASE}{leaves}memory_limit: 32MB").ready() as hub, Peak(hub.pid) as peak:
+        remote = f'leafnodes {{ remotes: [{{ url: "nats://127.0.0.1:{hub.port("leafnode connections")}" }}] }}'
+        with ServerProcess(sys.argv[1], config=BASE + remote).ready() as leaf, NatsClient(leaf.port()) as client:
+            def wait_for(count):
+                wait_until(lambda: sum(each["subscriptions"] for each in hub.json("/leafz")["leafs"]) > count)
+
+            subscribe_to_many(client, 0, 1500, 1000)
+            wait_for(1500)
+            for path, name in (("/leafz?subs=1", "leafs"), ("/connz?subs=1", "connections")):
+                check(len(hub.json(path)[name][0]["subscriptions_list"]) > 1500)
+            subscribe_to_many(client, 1500, 6500, 1000)
+            wait_for(8000)
+            status, _, body = hub.get("/leafz?subs=1")
+            check(status == 503 and "memory_limit leaves no room to list subscriptions" in body, status)
+        peak.check_below(32 * MB)
+
+
+def case_many_accounts():
+    accounts = "".join(f"A{number} {{ users: [{{user: u{number}, password: x}}] }}\n" for number in range(800))
+    config = BASE + SYSTEM.replace("accounts { ", "accounts { " + accounts)
+    with ServerProcess(sys.argv[1], config=config).ready() as server, Peak(server.pid) as peak:
+        equal(len(server.json("/accountz")["accounts"]), 803)
+        equal([each["acc"] for each in server.json("/accstatz?unused=1")["account_statz"]],
+              server.json("/accountz")["accounts"])
+        clients = [NatsClient(server.port(), user=f"u{number}", **{"pass": "x"}) for number in range(800)]
+        for client in clients:
+            client.flush()
+        operator = NatsClient(server.port(), user="sys", **{"pass": "x"})
+        operator.subscribe("$SYS.ACCOUNT.*.SERVER.CONNS")
+        operator.flush()
+        server.send(signal.SIGSTOP)  # so that all accounts change at once
+        for client in clients:
+            client.close()
+        server.send(signal.SIGCONT)
+        empty = set()
+        while len(empty) < len(clients):
+            event = json.loads(operator.next().data)
+            if event["conns"] == 0:
+                empty.add(event["acc"])
+        peak.check_below(12 * MB)
 
 
 if __name__ == "__main__":
