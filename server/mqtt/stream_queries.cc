@@ -13,6 +13,7 @@
 #if PIPIT_JETSTREAM
 #include "jetstream/jetstream.h"
 #include "jetstream/stream/stream.h"
+#include "server/jetstream_host/js_host.h"
 #endif
 
 namespace pipit::mqtt {
@@ -54,9 +55,11 @@ bool look_here(Reactor& here, const Account& account, const std::vector<std::str
                const js::Narrowing& narrowing, QueueStats& look) {
   js::Manager* const manager = manager_of(here.broker(), account);
   if (manager == nullptr) return false;
-  js::Stream* const stream =
-      static_cast<js::Shard&>(manager->guest(here.index())).find(std::string(kQueueStream));
+  auto& shard = static_cast<js::Shard&>(manager->guest(here.index()));
+  js::Stream* const stream = shard.find(std::string(kQueueStream));
   if (stream == nullptr) return false;
+  // The consumer needs a turn to follow its new filter.
+  if (narrowing && shard.host() != nullptr) static_cast<JsHost*>(shard.host())->wake();
   const js::StreamSetup& setup = stream->setup();
   if (const auto state = setup.store->state(setup.id)) look.last_seq = state.value().last_seq;
   for (const std::string& name : names) {
