@@ -3,6 +3,7 @@
 #pragma once
 #include <atomic>
 #include <cstdint>
+#include <memory>
 
 #include "server/memory/ledger.h"
 
@@ -25,6 +26,20 @@ class MemoryShare {
    private:
     MemoryShare& share_;
     int64_t bytes_ = 0, reported_ = 0;
+  };
+
+  // The bytes of one object, until it is destroyed. Any thread.
+  class Lease {
+   public:
+    Lease() = default;
+    Lease(MemoryShare& share, int64_t bytes) : share_(&share, {bytes}) { share.add(bytes); }
+
+   private:
+    struct Return {
+      int64_t bytes;
+      void operator()(MemoryShare* share) const { share->add(-bytes); }
+    };
+    std::unique_ptr<MemoryShare, Return> share_;
   };
 
   // The share is the limit divided by `divisor`.
@@ -52,8 +67,14 @@ uint32_t bytes_in_transit(const MemoryLedger& ledger);
 
 struct MemoryShares {
   explicit MemoryShares(MemoryLedger& ledger)
-      : sessions(ledger, 4), queues(ledger, 4), retained(ledger, 8) {}
+      : sessions(ledger, 4),
+        queues(ledger, 4),
+        retained(ledger, 8),
+        received(ledger, 4),
+        retried(ledger, 8) {}
   MemoryShare sessions, queues, retained;
+  MemoryShare received;  // messages with QoS 2 that wait for their PUBREL
+  MemoryShare retried;   // messages that wait for room in the store
 };
 
 }  // namespace pipit::mqtt

@@ -27,5 +27,14 @@ inline HeldMessage own_copy(const proto::Message& message) {
 inline constexpr size_t kSlabOverhead = sizeof(net::Slab) + 32;
 // The memory that such a copy refers to.
 inline size_t weight_of(const HeldMessage& copy) { return copy.slab.capacity() + kSlabOverhead; }
+// The same for a copy that would be made of `message`, roughly.
+inline size_t weight_of(const proto::Message& message) {
+  return message.subject.size() + message.reply.size() + message.headers().size() +
+         message.body().size() + kSlabOverhead;
+}
+// Whether a received message may keep a much larger slab alive.
+inline bool may_pin_much(const proto::Message& message) {
+  return message.body().size() < net::SlabPool::kStandard / 2;
+}
 
 }  // namespace pipit::mqtt

@@ -15,6 +15,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/mqtt/message_headers.h"
+#include "server/mqtt/own_copy.h"
 #include "server/mqtt/sessions/filters.h"
 #include "server/mqtt/sessions/session_record.h"
 #include "server/mqtt/stream_queries.h"
@@ -54,10 +55,11 @@ void answer_in_turn(std::shared_ptr<StoredPublish> publish) {
 
 }  // namespace
 
-Records::Records(const Broker& broker, Retained& retained, Queues& queues,
+Records::Records(const Broker& broker, Retained& retained, Queues& queues, MemoryShare& retried,
                  std::function<void(MemoryQueues::Overflowing)> queued)
     : retained_(retained),
       queues_(queues),
+      retried_(retried),
       queued_(std::move(queued)),
       origin_(proto::short_hash(broker.options.server_name.empty() ? broker.server_id
                                                                    : broker.options.server_name)) {}
@@ -364,6 +366,21 @@ void Records::mark_published(JsApiClient& api, const std::shared_ptr<StoredPubli
             });
 }
 
+// Counts a message that has to wait for another attempt. False: `memory_limit` leaves no room for it. Its publisher is not
+// paused instead, because a full store gets room only if clients can acknowledge.
+bool Records::may_keep(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
+  if (publish->attempts > 1 || !publish->held.slab) return true;
+  if (retried_.room() <= 0) {
+    retried_.note_reached();
+    return false;
+  }
+  publish->lease = {retried_, static_cast<int64_t>(sizeof(StoredPublish) + publish->subject.size() +
+                                                   weight_of(publish->held.message))};
+  if (may_pin_much(publish->held.message))
+    api.later([publish] { publish->held = own_copy(publish->held.message); });
+  return true;
+}
+
 // Perhaps inside a delivery.
 void Records::end_attempt(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
   constexpr int kMostAttempts = 60;  // one a second
@@ -371,8 +388,11 @@ void Records::end_attempt(JsApiClient& api, const std::shared_ptr<StoredPublish>
   if (publish->received_seq != 0) handovers_.end(publish->handover);
   if (publish->error.empty() ||
       !(publish->insists ? may_pass(publish->error) : awaits_stream(api, publish->error)) ||
-      ++publish->attempts >= kMostAttempts)
+      ++publish->attempts >= kMostAttempts || !may_keep(api, publish)) {
+    // The message before it may wait for a minute.
+    if (publish->has_to_wait) api.later([publish] { publish->held = {}; });
     return answer_in_turn(publish);
+  }
   ++retrying_;
   api.in_a_second([this, &api, publish] {
     --retrying_;

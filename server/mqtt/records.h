@@ -24,6 +24,7 @@
 #include "server/broker/mqtt_subjects.h"
 #include "server/js_client/js_api_client.h"
 #include "server/mqtt/handovers.h"
+#include "server/mqtt/memory_share.h"
 #include "server/mqtt/queues.h"
 #include "server/mqtt/retained.h"
 #include "server/mqtt/retained_writes.h"
@@ -64,6 +65,7 @@ struct StoredPublish {
   int left = 0, attempts = 0;
   uint64_t handover = 0;
   std::string error;
+  MemoryShare::Lease lease;  // of `held`, from the first failed attempt on
 };
 
 class Records {
@@ -79,7 +81,7 @@ class Records {
                                     kOutboxCopy = "#", kAllCopies = "*";
 
   // `queued` is called after each message for the queues in memory, with those that have begun to drop messages.
-  Records(const Broker& broker, Retained& retained, Queues& queues,
+  Records(const Broker& broker, Retained& retained, Queues& queues, MemoryShare& retried,
           std::function<void(MemoryQueues::Overflowing)> queued);
 
   void save_session(JsApiClient& api, const Session& session, Done done);
@@ -142,12 +144,14 @@ class Records {
                  const std::string& error);
   void parts_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
   void mark_published(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
+  bool may_keep(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
   void end_attempt(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
 
   Retained& retained_;
   RetainedWrites retained_writes_;
   Handovers handovers_;
   Queues& queues_;
+  MemoryShare& retried_;
   const std::function<void(MemoryQueues::Overflowing)> queued_;
   const std::string origin_;
   std::atomic<bool> was_full_{false};

@@ -29,6 +29,7 @@ MqttAccount::MqttAccount(Broker& broker, const Account& account, Service& servic
     : broker_(broker),
       account_(account),
       senders_(service.senders()),
+      shares_(service.shares()),
       locals_(broker.reactors.size()),
       sessions_(
           {[&broker](const Origin& holder) {
@@ -44,7 +45,7 @@ MqttAccount::MqttAccount(Broker& broker, const Account& account, Service& servic
       retained_(service.shares().retained),
       queues_(service.shares().queues),
       records_(
-          broker, retained_, queues_,
+          broker, retained_, queues_, shares_.retried,
           [this, &service](MemoryQueues::Overflowing queues) {
             upkeep_.overflows(
                 std::move(queues),

@@ -43,6 +43,7 @@ class MqttAccount {
 
   const Account& account() const { return account_; }
   Senders& senders() { return senders_; }
+  MemoryShares& shares() { return shares_; }
   Sessions& sessions() { return sessions_; }
   Retained& retained() { return retained_; }
   Queues& queues() { return queues_; }
@@ -70,6 +71,7 @@ class MqttAccount {
   Broker& broker_;
   const Account& account_;
   Senders& senders_;
+  MemoryShares& shares_;
   std::vector<Local> locals_;
   Sessions sessions_;
   Retained retained_;

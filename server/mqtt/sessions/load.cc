@@ -155,6 +155,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
       // Of a nats-server with a domain. The record is written under the hash alone from now on.
       if (name != hash) aliens_.push_back(message.place().stream_seq);
       if (name != hash) session->record_hash = 0;
+      charge_.add(weight_of(*session));
       if (name == hash || !sessions_.contains(hash))
         sessions_[hash] = std::make_shared<Session>(std::move(*session));
     } else {
@@ -335,10 +336,26 @@ class Loader : public std::enable_shared_from_this<Loader> {
     catch_up(api_, realm_.records(), std::move(what),
              [self = shared_from_this(), now_ns = net::Loop::unix_ns()](bool is_complete) {
                if (is_complete) Records::save_progress(self->api_, now_ns);
+               self->charge_.add(-self->charge_.bytes());
                for (const auto& [hash, session] : std::exchange(self->sessions_, {}))
                  self->realm_.sessions().park(session, self->reactor_.now_ns());
+               self->warn_of_excess();
                self->done_(Loaded::kept);
              });
+  }
+
+  // A session that is not loaded would miss its messages, so all are loaded, also those of a larger machine.
+  void warn_of_excess() {
+    const MemoryShare& share = realm_.shares().sessions;
+    if (share.used() <= share.most()) return;
+    share.note_reached();
+    broker_.log.line(LogLevel::warning,
+                     "MQTT: with the " + std::to_string(realm_.sessions().counts().absent) +
+                         " stored sessions of account " + api_.account().name + ", sessions take " +
+                         megabytes_text(static_cast<uint64_t>(share.used())) +
+                         ", and memory_limit leaves them " +
+                         megabytes_text(static_cast<uint64_t>(share.most())) +
+                         ". New sessions and filters are refused");
   }
 
   MqttAccount& realm_;
@@ -347,6 +364,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
   JsApiClient& api_;
   const std::function<void(Loaded)> done_;
   const bool had_streams_;
+  MemoryShare::Charge charge_{realm_.shares().sessions};                   // of `sessions_`
   std::map<std::string, std::shared_ptr<Session>, std::less<>> sessions_;  // by hash
   std::map<std::string, std::string> releases_;            // by hash, as Records writes them
   std::set<std::string> changed_;                          // the hashes that changes name
