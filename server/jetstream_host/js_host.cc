@@ -60,10 +60,13 @@ bool may_reach(const router::MatchResult& match, const Predicate& is_meant) {
          std::ranges::any_of(match.groups, has_one);
 }
 
+bool belongs_to(const router::SubRef& ref, const Origin& endpoint) {
+  return ref.reactor == endpoint.reactor && ref.connection == endpoint.slot;
+}
+
 bool may_reach_endpoint(const router::MatchResult& match, const Origin& endpoint) {
-  return may_reach(match, [&endpoint](const router::SubRef& ref) {
-    return ref.reactor == endpoint.reactor && ref.connection == endpoint.slot;
-  });
+  return may_reach(match,
+                   [&endpoint](const router::SubRef& ref) { return belongs_to(ref, endpoint); });
 }
 
 }  // namespace
@@ -182,7 +185,18 @@ void JsHost::take_back(std::string_view reply) {
 
 void JsHost::send(const proto::Message& message, const net::SlabRef& slab, std::string_view to) {
   if (to.empty()) return reactor_.delivery().publish(*this, message, slab);
+  if (!full_links_.empty()) reactor_.delivery().choose_by(this);
   reactor_.delivery().publish_to(to, *this, message, slab);
+  reactor_.delivery().choose_by(nullptr);
+}
+
+std::optional<uint32_t> JsHost::choose(const router::QueueGroup& group, uint32_t drawn,
+                                       const Delivery::Parcel&) {
+  for (uint32_t tries = 0; tries < group.members.size(); ++tries) {
+    const uint32_t member = tries < group.choice ? (drawn + tries) % group.choice : tries;
+    if (!is_full_client(group.members[member])) return member;
+  }
+  return drawn;
 }
 
 void JsHost::wait_for_link(const Origin& link) {
@@ -218,13 +232,40 @@ bool JsHost::is_backed_up(std::string_view subject) {
     if (!found) found = account().interest.match(subject);
     return static_cast<bool>(found);
   };
-  for (const FullLink& full : full_links_)
-    if (full.pause == 0 && look_up() && may_reach_endpoint(*found, full.link)) return true;
+  if (!std::ranges::all_of(full_links_, &FullLink::pause) && look_up() &&
+      are_readers_full(subject, *found))
+    return true;
   for (size_t index = 0; index < progress_.size(); ++index) {
     const auto lives_there = [index](const router::SubRef& ref) { return ref.reactor == index; };
     if (lags(index) && look_up() && may_reach(*found, lives_there)) return true;
   }
   return false;
+}
+
+bool JsHost::is_full_client(const router::SubRef& ref) const {
+  return std::ranges::any_of(full_links_, [&ref](const FullLink& full) {
+    return full.pause == 0 && belongs_to(ref, full.link);
+  });
+}
+
+// A subscription that ends in ">" only watches, unless all do. It neither pauses a consumer nor keeps it going.
+bool JsHost::are_readers_full(std::string_view subject, const router::MatchResult& match) const {
+  if (match.crosses_border()) return true;
+  router::MatchRef watchers;
+  const auto has_reader = [&](bool is_full) {
+    return may_reach(match, [&](const router::SubRef& ref) {
+      const auto is_same = [&ref](const router::SubRef& other) {
+        return other.reactor == ref.reactor && other.connection == ref.connection &&
+               other.sub == ref.sub;
+      };
+      return is_full_client(ref) == is_full &&
+             !(watchers && std::ranges::any_of(watchers->plain, is_same));
+    });
+  };
+  if (!has_reader(true)) return false;
+  if (!has_reader(false)) return true;
+  watchers = account().interest.match(std::string(subject) + ".-");
+  return has_reader(true) && !has_reader(false);
 }
 
 uint64_t JsHost::mail_window() const {
@@ -327,12 +368,12 @@ void JsHost::work() {
   if (guest_ != nullptr) guest_->turn();
   in_turn_ = false;
   if (!run_.empty()) send_run();
+  if (!waiting_.empty() && !std::exchange(is_due_, true)) reactor_.work_soon(*this);
   if (progress_.empty()) return;
   if (waiting_.empty())
     ask_for_progress(delivered_bytes_);
   else if (has_drained)
     ask_for_progress(before);
-  if (!waiting_.empty() && !std::exchange(is_due_, true)) reactor_.work_soon(*this);
 }
 
 // What one turn brings about by publishing to streams again waits for the next.

@@ -4,12 +4,13 @@
 //
 // It is no client: not counted, not listed, not closed by lame duck, never a slow consumer, and not
 // held back for a subscriber who is far behind (that one is closed in the end), only for full
-// rings. While a link is full, only the consumers that deliver to it pause. Under a memory limit the same holds for a
-// client with much waiting, and for a reactor that has not taken much of what consumers have sent: its clients cannot
-// report yet that they are full.
+// rings. While a link is full, only the consumers that deliver to it pause. Under a memory limit the same holds while
+// much waits for each reader of a consumer, and for a reactor that has not taken much of what consumers have sent: its
+// clients cannot report yet that they are full.
 #pragma once
 #include <deque>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -22,7 +23,7 @@
 
 namespace pipit {
 
-class JsHost final : public InternalEndpoint, public js::Host {
+class JsHost final : public InternalEndpoint, public js::Host, private Delivery::MemberChooser {
  public:
   // JetStream's end of `account` on `reactor`, which owns it. Once, before that runs.
   static JsHost& open(Reactor& reactor, std::string_view account);
@@ -86,6 +87,9 @@ class JsHost final : public InternalEndpoint, public js::Host {
 
   // Endpoint
   void on_close() override;
+  // MemberChooser: it passes over members that are full.
+  std::optional<uint32_t> choose(const router::QueueGroup& group, uint32_t drawn,
+                                 const Delivery::Parcel&) override;
 
   bool gather(const Outgoing& message, std::string_view to);
   void send_run();
@@ -94,6 +98,9 @@ class JsHost final : public InternalEndpoint, public js::Host {
   void take_back(std::string_view reply);
   void send(const proto::Message& message, const net::SlabRef& slab, std::string_view to);
   void drain();
+  bool is_full_client(const router::SubRef& ref) const;
+  // `match` is that of `subject`. Call it only while some client is full.
+  bool are_readers_full(std::string_view subject, const router::MatchResult& match) const;
   // Bytes that consumers may deliver before a reactor confirms that it has taken them.
   uint64_t mail_window() const;
   bool lags(size_t reactor) const;

@@ -103,6 +103,7 @@ def too_many_subjects_are_not_sorted():
 
 
 BACKLOG, LARGE = 200, b"b" * 100_000  # five times the max_pending of a limit of 32 MB
+PATIENT = 'write_deadline: "600s"'
 
 
 def store_backlog(client):
@@ -155,6 +156,55 @@ def full_worker_does_not_stop_others():
         equal(sorted(taken + read_sequences(full, BACKLOG - 100)), list(range(1, BACKLOG + 1)))
 
 
+def full_member_does_not_stop_its_group(reactors):
+    with server_with(32, reactors=reactors, more=PATIENT) as server, NatsClient(server.port()) as client, \
+            NatsClient(server.port()) as full, NatsClient(server.port()) as worker:
+        store_backlog(client)
+        full.send(b"SUB jobs workers 2\r\n")
+        full.flush()
+        create_consumer(client, "B", "c", deliver_subject="jobs", deliver_group="workers")
+        wait_until(lambda: delivered_by(client, "c") > 0)
+        worker.send(b"SUB jobs workers 2\r\n")
+        while read_sequences(worker, 1) != [BACKLOG]:
+            pass
+        equal(server.json("/varz")["slow_consumers"], 0)
+
+
+def watcher_neither_stops_nor_hurries_a_consumer():
+    with server_with(32, more=PATIENT) as server, NatsClient(server.port()) as client:
+        store_backlog(client)
+        with NatsClient(server.port()) as stalled, NatsClient(server.port()) as reader:
+            stalled.subscribe("_INBOX.>")
+            stalled.flush()
+            ask_for_backlog(client, reader, "first", push=False)
+            equal(read_sequences(reader, BACKLOG), list(range(1, BACKLOG + 1)))
+        with NatsClient(server.port()) as watcher, NatsClient(server.port()) as reader:
+            watcher.subscribe("jobs.>")
+            watcher.flush()
+            reader.subscribe("jobs.x")
+            reader.flush()
+            create_consumer(client, "B", "second", deliver_subject="jobs.x")
+            seen = 0
+            while seen < (delivered := delivered_by(client, "second")) or not seen:
+                seen += len(read_sequences(watcher, delivered - seen))
+            check(seen < BACKLOG)
+
+
+def messages_that_waited_for_another_reactor_arrive():
+    """One turn sends more than the other reactor may have waiting, and nothing wakes JetStream afterwards."""
+    with server_with() as server, NatsClient(server.port()) as client, NatsClient(server.port()) as other:
+        create_stream(client, "S", storage="memory")
+        for reader in (client, other):  # one of them is not on the stream's reactor
+            reader.send(b"SUB to.%d workers 2\r\n" % (reader is client))
+            reader.flush()
+        for number in range(200):
+            create_consumer(client, "S", f"c{number}", deliver_subject=f"to.{number % 2}", deliver_group="workers",
+                            ack_policy="none")
+        client.send(client.frame("S.x") * 100)
+        for reader in (client, other):
+            read_sequences(reader, 100 * 100)
+
+
 def many_consumers_share_one_client():
     with server_with(32) as server, NatsClient(server.port()) as client, NatsClient(server.port()) as reader:
         store_backlog(client)
@@ -187,9 +237,11 @@ def direct_batch_fits_its_client():
 
 tap([(f"{scenario.__name__} at {limit} MB", partial(stays_within, scenario, limit))
      for limit in ((64, 32) if FULL else (32,)) for scenario in SCENARIOS]
-    + [(f"consumers_wait_for_their_client on {count} reactors", partial(consumers_wait_for_their_client, count))
-       for count in (1, 2)]
+    + [(f"{case.__name__} on {count} reactors", partial(case, count))
+       for case in (consumers_wait_for_their_client, full_member_does_not_stop_its_group) for count in (1, 2)]
     + [(case.__name__, case) for case in (memory_returns, full_memory_keeps_working,
                                           configured_store_counts_its_overhead, too_many_subjects_are_not_sorted,
                                           full_worker_does_not_stop_others, many_consumers_share_one_client,
-                                          write_deadline_ends_the_pause, direct_batch_fits_its_client)])
+                                          write_deadline_ends_the_pause, direct_batch_fits_its_client,
+                                          watcher_neither_stops_nor_hurries_a_consumer,
+                                          messages_that_waited_for_another_reactor_arrive)])
