@@ -164,7 +164,8 @@ ApiOutcome Api::consumer_create(ApiCall& call) {
     return api_error(JsErr::consumer_identity_mismatch, identity);
   const bool continues = adapt_to_copier(*stream, settings_, request.config);
   ConsumerState state;
-  if (ApiOutcome fault = consumers_.create(stream, std::move(request), state)) return fault;
+  if (ApiOutcome fault = consumers_.create(stream, std::move(request), call.by_server, state))
+    return fault;
   uint64_t behind_acknowledged = 0;
   if (continues)
     if (ApiOutcome fault = consumers_.reset(stream, state.consumer, behind_acknowledged, state))

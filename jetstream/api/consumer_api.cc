@@ -87,7 +87,7 @@ std::optional<ApiError> ConsumerApi::check_room(const ConsumerContext& context,
 }
 
 std::optional<ApiError> ConsumerApi::create(const SetupRef& stream, ConsumerConfigRequest request,
-                                            ConsumerState& out) {
+                                            bool by_server, ConsumerState& out) {
   ConsumerConfig& config = request.config;
   const ConsumerContext context{stream->config, settings_.account_limits(),
                                 settings_.consumer_limits(), request.pedantic};
@@ -106,7 +106,9 @@ std::optional<ApiError> ConsumerApi::create(const SetupRef& stream, ConsumerConf
     return {};
   }
   if (request.action == ConsumerAction::update) return api_error(JsErr::consumer_does_not_exist);
-  if (is_at_limit(*settings_.memory))
+  // MQTT reads its sessions with such a consumer. Without them no device could connect and acknowledge.
+  const bool is_own_reader = by_server && !config.is_durable();
+  if (!is_own_reader && is_at_limit(*settings_.memory))
     return insufficient_memory("memory_limit leaves no room for another consumer");
   if (auto full = check_room(context, *stream, config)) return full;
   if (auto fault = check_workqueue(*stream, config)) return fault;

@@ -43,9 +43,9 @@ class ConsumerApi {
   ConsumerApi(const Settings& settings, CommitWait& commits, Homes& homes, store::Clock& clock)
       : settings_(settings), commits_(commits), homes_(homes), clock_(clock) {}
 
-  // `request.config.name` is what it is to be called, or empty. Nothing: done.
+  // `request.config.name` is what it is to be called, or empty. Nothing: done. `by_server`: as in HostMessage.
   std::optional<ApiError> create(const SetupRef& stream, ConsumerConfigRequest request,
-                                 ConsumerState& out);
+                                 bool by_server, ConsumerState& out);
   // Lets a new push consumer deliver, behind what was posted to the first reactor before: a program
   // expects the answer to its request before the first message.
   void begin(const SetupRef& stream, const ConsumerRef& consumer);

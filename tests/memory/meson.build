@@ -10,6 +10,7 @@ foreach name, what : {
     'devices_mqtt': 'MQTT devices',
     'devices_outbox': 'an outbox',
     'jetstream': 'streams and consumers',
+    'larger_machine': 'what a larger machine has stored',
     'publishers': 'publishers',
     'store': 'the file store',
   }

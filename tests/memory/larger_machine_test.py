@@ -1,0 +1,76 @@
+#!/usr/bin/env python3
+"""Consumers and MQTT sessions that were stored without a limit may not fit memory_limit. The server says so, and
+acknowledging and deleting free the memory.
+
+larger_machine_test.py PIPIT [CASE]
+"""
+
+import sys
+
+from tests.memory.devices_mqtt_test import FILES, QUOTA_EXCEEDED, await_reason, device, held, keeper, leave
+from tests.memory.jetstream_scenarios import api, create_consumer, create_stream, publish_many
+from tests.memory.weighing import MB
+from tests.mqtt.home import Home, run_cases
+from tests.support.server_process import check, equal, wait_until
+
+
+def shrink(home):
+    home.config.write_text(home.config.read_text().replace("memory_limit: -1", "memory_limit: 16MB"))
+    home.restart()
+
+
+def reasons(home):
+    return [each for each in home.json("/overviewz")["reasons"] if each["kind"] == "memory_limit"]
+
+
+def case_unacknowledged_messages():
+    messages, consumers = 20_000, 12
+    with Home(top="memory_limit: -1", store=FILES) as home:
+        leave(home, ["lamp"])
+        device(home).publish("fleet/all", "kept", qos=1)
+        with home.program() as client, home.program() as reader:
+            create_stream(client, "S")
+            equal(publish_many(client, lambda _: "S.x", messages, b""), None)
+            reader.subscribe("to.*")
+            reader.flush()
+            for number in range(consumers):
+                create_consumer(client, "S", f"c{number}", deliver_subject=f"to.{number}", ack_policy="all",
+                                max_ack_pending=-1, ack_wait=3600 * 10**9)
+            wait_until(lambda: held(home, "consumers") > 80 * messages * consumers)
+            create_consumer(client, "S", "last")  # its answer waits for all earlier writes
+        shrink(home)
+        home.wait_log(r"memory_limit of 16.0 MB is reached; the largest holder is consumers with 1[89]\.\d MB, of 2")
+        wait_until(lambda: reasons(home))
+        check("mostly by consumers" in reasons(home)[0]["what"] and "exceeds it" in reasons(home)[0]["more"])
+        equal(keeper(home, "lamp").next().payload, b"kept")
+        wait_until(lambda: home.stored("$MQTT_msgs") == 0)
+        with home.program() as client:
+            for number in range(0, consumers, 2):
+                equal(client.request(f"$JS.ACK.S.c{number}.1.{messages}.{messages}.0.0").data, b"")
+                equal(api(client, f"CONSUMER.INFO.S.c{number}")["num_ack_pending"], 0)
+                check(api(client, f"CONSUMER.DELETE.S.c{number + 1}")["success"])
+        wait_until(lambda: held(home, "consumers") < MB)
+
+
+def case_sessions():
+    names = [f"lamp {number}" for number in range(7)]
+    with Home(top="memory_limit: -1", store=FILES) as home:
+        for name in names:
+            lamp = keeper(home, name)
+            more = range(0 if name == names[0] else 300)
+            lamp.subscribe("fleet/all", *(f"{name}/{n}/{'x' * 500}" for n in more), qos=1)
+            lamp.goodbye()
+        device(home).publish("fleet/all", "kept", qos=1)
+        shrink(home)
+        lamp = keeper(home, names[0])
+        home.wait_log(r"the 7 stored sessions of account \$G, sessions take 5.\d MB, and memory_limit leaves them 4.0")
+        await_reason(home)
+        equal(lamp.next().payload, b"kept")
+        keeper(home, "one more", expect=QUOTA_EXCEEDED)
+        for name in names[1:]:
+            device(home, name)
+        wait_until(lambda: home.stored("$MQTT_msgs") == 0 and held(home, "mqtt") < 2 * MB)
+
+
+if __name__ == "__main__":
+    run_cases(globals(), sys.argv[2:], at_once=2)
