@@ -199,6 +199,8 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
   void publish_packet(const proto::mqtt::PublishPacket& packet);
   ReceivedPublishes& received();
   bool has_room_to_receive(const ReceivedPublish& publish);
+  // Counts its memory. False: `memory_limit` leaves no room for it.
+  bool take_memory_for(ReceivedPublish& publish);
   void receive(uint16_t packet_id, ReceivedPublish&& publish);
   void save_received(uint16_t packet_id);
   bool publish_unreleased();

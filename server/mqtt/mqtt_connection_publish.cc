@@ -15,6 +15,7 @@
 #include "server/mqtt/across_links.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/mqtt_connection.h"
+#include "server/mqtt/own_copy.h"
 #include "server/mqtt/service.h"
 #include "server/mqtt/stream_queries.h"
 #include "transport/loop.h"
@@ -258,6 +259,10 @@ uint32_t MqttConnection::count_unstored(const proto::Message& message) {
   unstored_ += units;
   if (unstored_ >= kMaxUnstored) hold(kHoldStore);
   if (reactor_.disk_is_behind()) wait_for_disk();
+  // A full store is never behind, and its refusals free the messages only after this turn.
+  if (MemoryGuard& memory = reactor_.memory();
+      memory.has_limit() && memory.slabs().bytes() > broker_.memory.limit() / 8 && !closing_)
+    reactor_.hold_congested(*this);
   return units;
 }
 
@@ -295,12 +300,33 @@ bool MqttConnection::has_room_to_receive(const ReceivedPublish& publish) {
   return room >= 0 || received().empty();
 }
 
+// A quarter of the share is kept for devices with a few small messages, so that those who hoard do not stop them.
+bool MqttConnection::take_memory_for(ReceivedPublish& publish) {
+  constexpr size_t kFewMessages = 32, kSmallBytes = 4096;
+  MemoryShare& share = service_.shares().received;
+  const size_t size = publish.held.message.payload.size();
+  const bool is_modest = received().size() < kFewMessages && size <= kSmallBytes;
+  if (share.room() <= (is_modest ? 0 : share.most() / 4)) {
+    share.note_reached();
+    return false;
+  }
+  if (reactor_.memory().has_limit() && may_pin_much(publish.held.message))
+    publish.held = own_copy(publish.held.message);
+  publish.count_in(share);
+  return true;
+}
+
 // A message with QoS 2 is published once, however often the PUBLISH comes.
 void MqttConnection::receive(uint16_t packet_id, ReceivedPublish&& publish) {
   if (!received().contains(packet_id) && !has_room_to_receive(publish))
     return fail(Reason::quota_exceeded,
                 "messages with QoS 2 that wait for their PUBREL have more bytes than max_pending",
                 CloseReason::kicked);
+  if (!received().contains(packet_id) && !take_memory_for(publish))
+    return fail(
+        Reason::quota_exceeded,
+        "memory_limit leaves no room for more messages with QoS 2 that wait for their PUBREL",
+        CloseReason::kicked);
   const auto [known, is_new] = received().try_emplace(packet_id, std::move(publish));
   if (is_new && unreleased_ == nullptr) unreleased_ = std::make_unique<std::vector<uint16_t>>();
   if (is_new) unreleased_->push_back(packet_id);

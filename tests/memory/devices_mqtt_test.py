@@ -10,7 +10,7 @@ import contextlib
 import sys
 
 from tests.memory.weighing import MB, Peak
-from tests.mqtt.device import PUBACK, Device, packet, text
+from tests.mqtt.device import PUBACK, PUBREC, Device, packet, text
 from tests.mqtt.home import MEMORY, STORE, Home, payloads, run_cases
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import check, equal, wait_until
@@ -181,6 +181,40 @@ def case_sessions_and_filters_are_refused_until_there_is_room():
         equal(lamp.next().payload, b"still served")
         lamp.unsubscribe(*(f"{n}/{'x' * 2000}" for n in range(50)))
         equal(keeper(home, "one more").subscribe("x", qos=1), [1])
+
+
+def case_devices_that_never_release_their_messages():
+    with limited(32 * MB, MEMORY) as home:
+        for number in range(16):
+            hoarder = keeper(home, f"hoarder {number}")
+            for _ in range(30):
+                hoarder.publish("hoard", bytes(100_000), qos=2, wait=False)
+                if (answer := hoarder.read())[0] >> 4 != PUBREC:
+                    equal(answer[1][0], QUOTA_EXCEEDED)
+                    break
+            hoarder.close()
+        home.wait_log("memory_limit leaves no room for more messages with QoS 2")
+        check(5 * MB < held(home, "mqtt") < 8 * MB)
+        equal(device(home).publish("small", "still served", qos=2), 0)
+        for number in range(16):
+            device(home, f"hoarder {number}")
+        wait_until(lambda: held(home, "mqtt") < MB // 4)
+        equal(device(home).publish("large", bytes(1_000_000), qos=2), 0)
+
+
+def case_messages_that_wait_for_a_full_store_close_nobody():
+    with limited(32 * MB, FILES.replace("1G", "1M")) as home, home.program() as backend:
+        leave(home, ["lamp"])
+        sensors = [device(home) for _ in range(60)]
+        for sensor in sensors:
+            for _ in range(12):
+                sensor.publish("fleet/all", bytes(50_000), qos=1, wait=False)
+        backend.subscribe("large")
+        for sensor in sensors:
+            sensor.publish("large", bytes(500_000))
+            equal(len(backend.next().data), 500_000)
+        home.wait_log("a message could not be stored")
+        equal(home.json("/varz")["memory"]["closed_clients"], 0)
 
 
 def case_what_a_stream_got_before_the_first_device_is_copied_in_pieces():

@@ -185,6 +185,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
     received.held = own_copy(*subject, reply, headers, message.body);
     received.retain = is_marked_retained(headers);
     received.stored_seq = seq;
+    received.count_in(realm_.shares().received);
     session->second->make_unfinished().received.insert_or_assign(packet_id, std::move(received));
     session->second->has_side_records = true;
     unreleased_[&session->second->make_unfinished().received[packet_id]] = {

@@ -3,9 +3,17 @@
 #include "server/mqtt/own_copy.h"
 
 namespace pipit::mqtt {
+namespace {
+
+constexpr size_t kNodeBytes = 48;  // of a map
+
+}  // namespace
+
+void ReceivedPublish::count_in(MemoryShare& share) {
+  lease = {share, static_cast<int64_t>(sizeof(*this) + kNodeBytes + weight_of(held.message))};
+}
 
 int64_t weight_of(const SessionSubscription& sub) {
-  constexpr size_t kNodeBytes = 48;
   // Session::collected, the SessionCopier, the account's trie and QueuePatterns each have a copy of the pattern.
   constexpr size_t kCopies = 4, kOfACopy = 120;
   const size_t copies = sub.by_queue ? kCopies * (kOfACopy + sub.filter.size()) : 0;
@@ -21,8 +29,6 @@ int64_t weight_of(const Session& session) {
   if (const Unfinished* const rest = session.unfinished.get()) {
     bytes += sizeof(*rest) + rest->releases.size() * sizeof(Release);
     for (const DueMessage& due : rest->due) bytes += due.weight();
-    for (const auto& [packet_id, publish] : rest->received)
-      bytes += sizeof(publish) + publish.held.message.payload.size() + kSlabOverhead;
     if (rest->will)
       bytes += sizeof(WillMessage) + rest->will->headers.size() + rest->will->payload.size();
   }

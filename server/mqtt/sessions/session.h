@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "server/buffers/held_message.h"
+#include "server/mqtt/memory_share.h"
 #include "server/mqtt/senders.h"
 #include "server/mqtt/sessions/wills.h"
 
@@ -118,6 +119,10 @@ struct ReceivedPublish {
   std::string mapped = {};   // its subject then, if a mapping has changed it
   uint32_t answers_due = 0;  // PUBCOMP packets that wait for the disk
   uint64_t stored_seq = 0;   // in $MQTT_qos2in; 0: it is in memory only
+  MemoryShare::Lease lease = {};
+
+  // Counts its memory in `share` from now on.
+  void count_in(MemoryShare& share);
 };
 using ReceivedPublishes = std::map<uint16_t, ReceivedPublish>;  // by packet id
 
@@ -164,7 +169,8 @@ struct Session {
   }
 };
 
-// The memory of a session and of all that is kept for it, roughly, except the messages of its queue and its consumer.
+// The memory of a session and of all that is kept for it, roughly, except its consumer, the messages of its queue and the
+// received ones.
 int64_t weight_of(const Session& session);
 // The part of it that one subscription causes.
 int64_t weight_of(const SessionSubscription& sub);
