@@ -8,7 +8,7 @@ import re
 import signal
 import sys
 
-from tests.support.nats_client import NatsClient
+from tests.support.nats_client import NatsClient, header_block
 from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
 
 PIPIT = sys.argv[1]
@@ -87,11 +87,19 @@ def test_reload():
         outcome = reload(server, config("{ name: B, subjects: [b] }", "{ name: A, subjects: [a], max_msgs: 3 }"))
         check(outcome.startswith("Reloaded"), outcome)
         equal(api(client, "STREAM.NAMES")["streams"], ["A", "B", "OLD", "OWN"])
-        server.wait_log('Stream "A" .* deleted 7 messages')
+        server.wait_log('Stream "A" .* delete 7 messages')
         for _ in range(2):
             client.request("b")
         reload(server, config('{ name: B, subjects: [b], max_msgs_per_subject: 1 }'))
-        server.wait_log('Stream "B" .* deleted 1 messages')
+        server.wait_log('Stream "B" .* delete 1 messages')
+        # A duplicate is stored again once the window has passed, so the first three are older than 100 ms then.
+        reload(server, config('{ name: C, duplicate_window: "100ms" }'))
+        for name in (b"1", b"2", b"3"):
+            client.request("C", headers=header_block([(b"Nats-Msg-Id", name)]))
+        again = header_block([(b"Nats-Msg-Id", b"3")])
+        wait_until(lambda: "duplicate" not in json.loads(client.request("C", headers=again).data))
+        reload(server, config('{ name: C, max_age: "100ms" }'))
+        server.wait_log('Stream "C" .* delete [34] messages')
         server.stop()
         rewrite(server, config("{ name: NEW }", "{ name: A, subjects: [a], retention: workqueue }"))
         server.launch()

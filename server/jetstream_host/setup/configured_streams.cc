@@ -25,6 +25,7 @@
 #include "server/jetstream_host/setup/outbox_stream.h"
 #include "server/jetstream_host/setup/stream_requests.h"
 #include "server/js_client/stream_records.h"
+#include "transport/platform/clock.h"
 
 namespace pipit {
 namespace {
@@ -189,8 +190,12 @@ std::string_view fault_of_owner(const Options& options) {
   return {};
 }
 
-// How many messages have left the stream so far.
-uint64_t removed_messages(const js::StreamSetup& stream) {
+// How many messages have left the stream so far. With `max_age_ns` it includes the older ones, which the stream deletes soon.
+uint64_t removed_messages(const js::StreamSetup& stream, int64_t max_age_ns = 0) {
+  if (max_age_ns > 0)
+    if (const auto from = stream.store->first_since(stream.id, net::unix_clock_ns() - max_age_ns))
+      if (const auto kept = stream.store->count(stream.id, {}, from.value()))
+        return kept.value().through - kept.value().messages;
   const auto state = stream.store->state(stream.id);
   return state ? state.value().last_seq - state.value().messages : 0;
 }
@@ -205,9 +210,11 @@ Result<void> write_stream(Broker& broker, js::Manager& manager, const js::Stream
   const std::string named = "Stream " + proto::quoted(config.name) + " of account " +
                             proto::quoted(manager.settings().account);
   broker.log.line(LogLevel::info, named + (old == nullptr ? " was created" : " was updated"));
-  if (const uint64_t removed = old == nullptr ? 0 : removed_messages(*old);
-      removed > removed_before)
-    broker.log.line(LogLevel::warning, named + ": its new limits have deleted " +
+  if (old == nullptr) return {};
+  const uint64_t removed =
+      removed_messages(*old, config.max_age_ns == old->config.max_age_ns ? 0 : config.max_age_ns);
+  if (removed > removed_before)
+    broker.log.line(LogLevel::warning, named + ": its new limits delete " +
                                            std::to_string(removed - removed_before) + " messages");
   return {};
 }
