@@ -51,6 +51,20 @@ class Page:
         self.greeting = greeting  # until it is sent
         self.missing = 0  # messages
         self.awaited: list[bytes] = []  # other texts
+        self._unread = b""
+
+    def whole_frames(self, got: bytes) -> bytes:
+        """The payloads of the frames that are complete now. The head of a frame may contain MARK."""
+        data, payloads, at = self._unread + got, [], 0
+        while at + 2 <= len(data):
+            begin = at + {126: 4, 127: 10}.get(data[at + 1], 2)
+            end = begin + (int.from_bytes(data[at + 2 : begin], "big") if begin > at + 2 else data[at + 1])
+            if end > len(data):
+                break
+            payloads.append(data[begin:end])
+            at = end
+        self._unread = data[at:]
+        return b"".join(payloads)
 
 
 class Pages:
@@ -96,10 +110,14 @@ class Pages:
         if page.greeting:
             page.line.sendall(page.greeting)
             page.greeting = b""
+            got = got.partition(b"\r\n\r\n")[2]
+        got = page.whole_frames(got)
         if b"PING\r\n" in got:
             page.line.sendall(frame(b"PONG\r\n"))
         if page.missing > 0 or page.awaited:
-            page.missing -= got.count(MARK + b"x")
+            page.missing -= got.count(MARK)
+            if page.missing < 0:
+                raise SystemExit("a page has got too many messages")
             page.awaited = [text for text in page.awaited if text not in got]
             self._behind -= page.missing <= 0 and not page.awaited
 
