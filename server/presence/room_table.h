@@ -36,7 +36,7 @@ class RoomTable {
   struct Room;
 
  public:
-  static constexpr int64_t kGatherNs = 250 * kNsPerMs;
+  static constexpr int64_t kGatherNs = 500 * kNsPerMs;
   // While so many users are in their grace, others leave without one.
   static constexpr size_t kMaxInGrace = 65536;
 
