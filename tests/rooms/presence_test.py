@@ -11,6 +11,8 @@ import sys
 from collections import defaultdict
 
 from tests.mqtt.device import Device
+from tests.rooms.shared_secret import ISSUER, SECRET, hs256_token
+from tests.support.nats_client import NatsClient
 from tests.support.server_process import (
     Client,
     ServerProcess,
@@ -46,6 +48,11 @@ jetstream {{ store_dir: "@DIR@/store" }}
 
 def without_logins(more=""):
     return f'listen: "127.0.0.1:-1", reactors: 3, presence: "chat.*"\n{more}'
+
+
+def skip_if_left_out(server):
+    if reason := server.wait_log(r"Server is ready|(\S+ is left out of this build)")[1]:
+        raise Skipped(reason)
 
 
 def reload(server, text, count):
@@ -181,6 +188,15 @@ def a_reconnect_within_the_grace_shows_nothing():
         equal(watcher.next(), left("ann"))
 
 
+def tokens_count_by_their_subject():
+    provider = f'issuer: "{ISSUER}", audience: chat, secret: "{SECRET}", user: "{{{{claim(name)}}}}"'
+    with ServerProcess(PIPIT, without_logins(f"authorization {{ openid {{ {provider} }} }}")) as server:
+        skip_if_left_out(server)
+        pages = [user(server, None, "chat.lobby", auth_token=hs256_token(sub=sub, name=name))
+                 for sub, name in (("1", "Ann"), ("2", "Ann"), ("1", "Ben"))]
+        equal(Watcher(pages[0]).next(), {"present": [{"id": f"{ISSUER}#{sub}", "name": "Ann"} for sub in "12"]})
+
+
 def a_second_login_changes_the_user():
     with ServerProcess(PIPIT, config()) as server:
         client = user(server, "ann", "chat.lobby")
@@ -209,8 +225,7 @@ def reloads_change_rooms_and_rights():
 
 def devices_count_while_they_are_connected():
     with ServerProcess(PIPIT, config(more='mqtt { listen: "127.0.0.1:-1" }')) as server:
-        if not server.wait_log("Server is ready|(left out)")[0].startswith("Server"):
-            raise Skipped("this build has no MQTT")
+        skip_if_left_out(server)
 
         def device(name, **more):
             return Device(server.port("MQTT clients"), name + "-phone", user=name, password="p", **more)
@@ -238,6 +253,21 @@ def event_streams_count_and_watch():
         equal(json.loads(watcher.next()["data"]), left("ann"))
         refused = Events(server, "/sub/$PIPIT.PRESENCE.news", basic("ann", "p")).answer
         check(refused.status == 403 and b"no presence" in refused.read())
+
+
+def readers_of_history_count():
+    with ServerProcess(PIPIT, config()) as server:
+        with NatsClient(server.port(), user="dan", **{"pass": "p"}) as dan:
+            dan.request("$JS.API.STREAM.CREATE.CHAT", json.dumps({"name": "CHAT", "subjects": ["chat.>"]}))
+        watcher = Watcher(user(server, "eve")).until()
+        readers = [user(server, "dan", "$PIPIT.LAST.5.chat.*", headers=True)]
+        for name, start in (("ann", "LAST.5"), ("ben", "AFTER.0")):
+            readers.append(user(server, name, f"$PIPIT.{start}.chat.lobby", headers=True))
+            equal(watcher.next(), joined(name))
+        readers.append(Events(server, "/sub/chat.lobby?stream=CHAT", basic("cat", "p")))
+        equal(watcher.next(), joined("cat"))
+        leave(readers[1])
+        equal(watcher.next(), left("ann"))
 
 
 def clients_without_a_login_are_users_of_their_own():
@@ -307,12 +337,12 @@ def a_slow_reader_gets_all_or_an_error():
             equal(bool(ended), is_ended)
 
 
-CASES = [tabs_count_once, only_the_room_itself_counts, refusals_name_the_cause,
+CASES = [tabs_count_once, tokens_count_by_their_subject, only_the_room_itself_counts, refusals_name_the_cause,
          a_reconnect_within_the_grace_shows_nothing, a_second_login_changes_the_user, reloads_change_rooms_and_rights,
-         devices_count_while_they_are_connected, event_streams_count_and_watch,
+         devices_count_while_they_are_connected, event_streams_count_and_watch, readers_of_history_count,
          clients_without_a_login_are_users_of_their_own, a_crowd_gets_few_messages, long_lists_continue,
          a_slow_reader_gets_all_or_an_error]
 
 if __name__ == "__main__":
     tap([(case.__name__.replace("_", " "), case) for case in CASES if case.__name__ in sys.argv[2:] or not sys.argv[2:]],
-        at_once=3)
+        at_once=7)
