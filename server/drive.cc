@@ -95,7 +95,10 @@ class CallerDriven final : public HostThread {
     polling_ = false;
   }
 
-  int fd() const override { return loops_[0]->loop().backend_fd(); }
+  int fd() const override {
+    loops_[0]->expect_waits();
+    return loops_[0]->loop().backend_fd();
+  }
   // Elsewhere: at once, and poll() says what is wrong.
   std::chrono::milliseconds timeout() const override {
     return std::chrono::milliseconds(loops_[0]->here() ? loops_[0]->timeout_ms() : 0);

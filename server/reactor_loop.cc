@@ -80,14 +80,23 @@ void ReactorLoop::poll() {
   }
   // This tells the kernel what the first turn wants watched.
   if (!ended_ && loop_.must_turn()) loop_.turn();
+  show_work();
 }
 
-// On its own thread it needs no call into the kernel: a loop that must not sleep looks at us next.
+void ReactorLoop::expect_waits() {
+  if (!host_waits_.exchange(true, std::memory_order_relaxed) && here()) show_work();
+}
+
+void ReactorLoop::show_work() {
+  if (!ended_ && !reactor_.asleep() && host_waits_.load(std::memory_order_relaxed)) loop_.wake();
+}
+
+// On its own thread it needs no call into the kernel: a loop that must not sleep looks at us next. But a host that waits for
+// the descriptor may have armed that wait before it called.
 void ReactorLoop::wake() {
-  if (here())
-    loop_.do_not_sleep(true);
-  else
-    loop_.wake();
+  const bool is_here = here();
+  if (is_here) loop_.do_not_sleep(true);
+  if (!is_here || host_waits_.load(std::memory_order_relaxed)) loop_.wake();
 }
 
 // Asleep, the reactor has armed the loop's timer for its own deadlines.

@@ -52,6 +52,9 @@ class ReactorLoop {
   void poll();
   // [its thread] How long poll() may wait, in milliseconds; -1: until backend_fd() is readable.
   int64_t timeout_ms() const;
+  // [any thread] The caller of poll() waits for backend_fd(). From now on, work that its own thread brings makes that readable,
+  // too. A host that never waits is spared these system calls.
+  void expect_waits();
 
   // [its thread] Closes its clients and takes no new ones. stop() follows.
   void close_clients();
@@ -87,6 +90,8 @@ class ReactorLoop {
  private:
   void turn();
   void wake();  // [any thread]
+  // Makes backend_fd() readable if the host waits for it and there is work.
+  void show_work();
   void adopt_here(Arrival&& arrival);
 
   Broker& broker_;
@@ -96,6 +101,7 @@ class ReactorLoop {
   http_api::Shared http_shared_;
   ReactorThread thread_;  // until ended_
   std::atomic<int64_t> load_{0};
+  std::atomic<bool> host_waits_{false};
   std::function<void()> on_ended_;
   // Its thread's:
   bool refuses_ = false;  // new connections

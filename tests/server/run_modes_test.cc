@@ -137,9 +137,8 @@ TEST_CASE("driven by its caller, what it publishes makes timeout() 0 and is sent
   while (host.server->timeout().count() == 0) CHECK(host.server->poll().ok());
   CHECK(client.value()->publish("a", "hi").ok());
   CHECK(host.server->timeout().count() == 0);
-  // Nor does it take a call into the kernel to say so: poll() comes anyway.
   pollfd watched{host.server->fd(), POLLIN, 0};
-  CHECK(::poll(&watched, 1, 0) == 0);
+  CHECK(::poll(&watched, 1, 0) == 1);
   CHECK(host.server->poll().ok());
   CHECK(talk.hears(host, "MSG a 1 2\r\nhi\r\n"));
 }

@@ -142,10 +142,10 @@ class PIPIT_API Server {
   const std::string& id() const noexcept;  // [any] 56 characters; the first is N
 
   // For a server that is run by poll(): wait until fd() is readable or timeout() has passed, then
-  // call poll(). Calls on other threads, such as stop() and adopt(), make fd() readable.
+  // call poll(). Each call that brings work, such as a publish on any thread, makes fd() readable.
   int fd() const noexcept;  // [owner] for epoll, poll or select; -1 in the other run modes
-  // [owner] Call it immediately before waiting, because messages that the program publishes make it
-  // 0. -1: there is no time limit.
+  // [owner] Call it after each poll(). It is 0 while work is left, such as an own message.
+  // -1: there is no time limit.
   std::chrono::milliseconds timeout() const noexcept;
   // [owner] Processes everything that is waiting, and never blocks. While clients in the process
   // keep the server busy, it checks the sockets every 50 us. Errc::closed: the server has stopped.
