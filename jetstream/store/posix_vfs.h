@@ -11,6 +11,9 @@ namespace pipit::js::store {
 // Creates the missing directories of a path. If root calls it, each new directory gets the owner of its parent.
 Result<void> make_directories(const std::string& path);
 
+// From the system's source of entropy.
+uint64_t system_random();
+
 class PosixVfs final : public Vfs {
  public:
   // Makes the directory if need be and locks it: a second process, on this host or, where the file
@@ -33,7 +36,7 @@ class PosixVfs final : public Vfs {
   Result<void> sync_names() override;
   Result<uint64_t> free_bytes() override;
   Result<void> check_place(std::span<const std::string> files) override;
-  uint64_t random() override;
+  uint64_t random() override { return system_random(); }
   uint64_t boot() override;
 
  private:

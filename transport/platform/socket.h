@@ -22,7 +22,7 @@ int begin_connect(const SocketAddress& address);
 int connect_error(int socket);
 // Empty if it is not connected, or a Unix socket.
 PeerAddress peer_of(int socket);
-void close_socket(int socket);
+void close_socket(int socket);  // also ends it for other processes that have it open
 
 // For a connection from any source: turns off Nagle's algorithm and SIGPIPE.
 void prepare_stream(int socket);

@@ -88,7 +88,11 @@ PeerAddress peer_of(int socket) {
   return other.peer();
 }
 
-void close_socket(int socket) { close(socket); }
+// close() alone would leave the port or the connection open while a child of fork() has a copy of the descriptor.
+void close_socket(int socket) {
+  shutdown(socket, SHUT_RDWR);
+  close(socket);
+}
 
 void prepare_stream(int socket) {
   set_option(socket, IPPROTO_TCP, TCP_NODELAY, 1);

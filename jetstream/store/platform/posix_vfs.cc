@@ -265,9 +265,13 @@ Result<void> PosixVfs::check_place(std::span<const std::string> files) {
   return {};
 }
 
+// close() alone would leave the locks to a child of fork(), which has copies of the descriptors.
 PosixVfs::~PosixVfs() {
-  if (lock_ >= 0) ::close(lock_);
-  ::close(directory_);
+  for (const int fd : {lock_, directory_}) {
+    if (fd < 0) continue;
+    (void)::flock(fd, LOCK_UN);
+    ::close(fd);
+  }
 }
 
 Result<std::shared_ptr<File>> PosixVfs::open(std::string_view name, Mode mode) {
@@ -321,7 +325,7 @@ Result<uint64_t> PosixVfs::free_bytes() {
   return std::min(uint64_t{info.f_bavail} * info.f_frsize, left_of_quotas(directory_));
 }
 
-uint64_t PosixVfs::random() {
+uint64_t system_random() {
   uint64_t value = 0;
   while (::getentropy(&value, sizeof value) != 0) {
   }
