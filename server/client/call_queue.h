@@ -34,12 +34,13 @@ namespace pipit {
 // One subscription, as its Subscription and its reactor see it. It does not own the link: one that
 // a stopped server did not get to lies in the link's queue for good.
 struct SubscriptionState : std::enable_shared_from_this<SubscriptionState> {
-  // Settings that only the typed calls for streams use.
+  // Settings that only Pipit's own subscriptions use.
   struct Own {
     // Called at home when the subscription is removed, unless its client is closed. May be null.
     std::function<void()> on_removed;
     // When the subscription ends, messages that have not reached the callback are returned to their consumer.
     bool gives_back = false;
+    bool takes_replies = false;  // of the client's requests
   };
   SubscriptionState(std::string_view to, std::string_view as, Client::OnMessage call, Own special)
       : subject(to), queue(as), on_message(std::move(call)), own(std::move(special)) {}

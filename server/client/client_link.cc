@@ -313,6 +313,8 @@ void ClientLink::close_subscription(const std::shared_ptr<SubscriptionState>& st
   if (!state->closed.exchange(true, std::memory_order_seq_cst)) {  // I2
     uncount(*state);
     change(state);
+    const std::lock_guard lock(mutex_);
+    wake();  // a thread in drain_and_wait()
   }
   if (!here()) wait_for_callback(state.get());
 }
@@ -374,8 +376,9 @@ Result<void> ClientLink::drain_and_wait(const std::shared_ptr<SubscriptionState>
   PIPIT_TRY(drain(
       state, [this, done] { tell([&] { *done = true; }); }, timeout));
   auto waited = wait(
-      timeout, [&] { return *done; }, kWhere);
+      timeout, [&] { return *done || state->closed.load(); }, kWhere);
   close_subscription(state);
+  if (waited.ok() && !*done) return Error{Errc::closed, 0, kWhere, "the subscription was closed"};
   return waited;
 }
 

@@ -21,9 +21,9 @@ namespace {
 
 constexpr const char* kFetch = "JetStream::fetch";
 
-// How long a fetch waits beyond its timeout before it asks whether the consumer exists. `patience`: how long it waits
-// beyond its timeout altogether.
-std::chrono::milliseconds fetch_grace(std::chrono::milliseconds patience) {
+// How long a call waits for an answer that is due before it asks whether the consumer exists. `patience`: how long it
+// waits for that answer altogether.
+std::chrono::milliseconds answer_grace(std::chrono::milliseconds patience) {
   return std::min(std::chrono::milliseconds(200), patience / 2);
 }
 
@@ -154,6 +154,10 @@ Result<void> check_fetch(const ClientLink& link, std::string_view stream, std::s
   return {};
 }
 
+Error consumer_is_gone(const char* where) {
+  return {Errc::not_found, 0, where, "the consumer that delivered it is gone"};
+}
+
 Result<void> answer_delivery(ClientLink& link, const MessageView& message, std::string_view word,
                              const char* where) {
   if (!message.reply.starts_with(js::kAckPrefix))
@@ -180,10 +184,10 @@ Result<std::vector<Message>> JetStream::fetch(std::string_view stream, std::stri
     const auto is_over = [&] { return fetch->is_over(); };
     waited = fetch->ask();
     if (waited.ok())
-      waited = link_->wait(fetch->time_left() + fetch_grace(timeout_), is_over, kFetch);
+      waited = link_->wait(fetch->time_left() + answer_grace(timeout_), is_over, kFetch);
     if (!waited.ok() && waited.error().code == Errc::timeout) {
       fetch->check_consumer();
-      waited = link_->wait(timeout_ - fetch_grace(timeout_), is_over, kFetch);
+      waited = link_->wait(timeout_ - answer_grace(timeout_), is_over, kFetch);
     }
     link_->close_subscription(subscribed.value());
   }
@@ -212,8 +216,8 @@ Result<void> JetStream::fetch(std::string_view stream, std::string_view consumer
   // The server says when the time is over. If it cannot, this does.
   if (asked.ok())
     asked = link_->call_later(
-        subscribed.value(), timeout + fetch_grace(timeout_),
-        [fetch, rest = timeout_ - fetch_grace(timeout_)](const Result<MessageView>&) {
+        subscribed.value(), timeout + answer_grace(timeout_),
+        [fetch, rest = timeout_ - answer_grace(timeout_)](const Result<MessageView>&) {
           fetch->check_consumer();
           fetch->finish_after(rest);
         },
@@ -259,12 +263,35 @@ Result<void> JetStream::ack_and_wait(const MessageView& message) noexcept {
   if (!message.reply.starts_with(js::kAckPrefix))
     return Error{Errc::invalid_argument, 0, kWhere, "no consumer has delivered this message"};
   PIPIT_TRY(link_->may_wait(kWhere));
-  const Outgoing out{.subject = message.reply, .bytes = "+ACK"};
-  auto done = link_->request_and_wait(out, timeout_, kWhere);
-  if (done.ok()) return {};
-  if (done.error().code == Errc::no_responders)
-    return Error{Errc::not_found, 0, kWhere, "the consumer that delivered it is gone"};
-  return done.take_error();
+  const auto deadline = std::chrono::steady_clock::now() + bounded(timeout_);
+  const auto outcome = std::make_shared<std::optional<Result<void>>>();
+  const auto settle = [link = link_.get(), outcome](Result<void> result) {
+    link->tell([&] {
+      if (!outcome->has_value()) outcome->emplace(std::move(result));
+    });
+  };
+  const auto is_settled = [&] { return outcome->has_value(); };
+  PIPIT_TRY(link_->request(
+      {.subject = message.reply, .bytes = "+ACK"}, timeout_,
+      [settle](const Result<MessageView>& reply) {
+        if (reply.ok()) return settle({});
+        Error error = reply.error();
+        error.where = kWhere;
+        settle(error.code == Errc::no_responders ? consumer_is_gone(kWhere) : error);
+      },
+      kWhere));
+  // The server does not say that the consumer is gone if a client subscribes to ">", or if it was deleted just now.
+  const auto place = js::parse_ack_subject(message.reply);
+  if (place &&
+      !link_->wait(std::min(answer_grace(timeout_), time_until(deadline)), is_settled, kWhere).ok())
+    (void)ask(
+        *link_, js::api::consumer_info(place->stream, place->consumer), time_until(deadline),
+        [settle](const Result<MessageView>& info) {
+          if (info.ok() && says_missing(info.value())) settle(consumer_is_gone(kWhere));
+        },
+        kWhere);
+  PIPIT_TRY(link_->wait(time_until(deadline), is_settled, kWhere));
+  return std::move(**outcome);
 }
 
 Result<void> JetStream::nak(const MessageView& message, std::chrono::nanoseconds delay) noexcept {

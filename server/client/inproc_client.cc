@@ -27,6 +27,12 @@ constexpr uint8_t kVainPauses = 200;
 
 constexpr const char* kWindowIsFull = "too many requests wait for JetStream: try again later";
 
+constexpr const char* kReplyDropped =
+    "the reply was dropped: more than max_pending bytes of replies wait for their callbacks";
+
+// At most what the message adds to Inbox::bytes().
+size_t size_of_entry(size_t body_size) { return sizeof(Inbox::Entry) + body_size; }
+
 // Do more commands wait than a program brings that publishes at a steady rate?
 bool has_burst(ClientLink& link) { return link.calls().bytes() > link.limits().max_pending / 16; }
 
@@ -44,8 +50,16 @@ struct InprocClient::Request final : net::Timer {
     if (!first && last == 0) last = owner.inbox_.pushed();
     if (first || owner.inbox_.popped() < last)
       owner.reactor_.timers().arm(*this, now_ns);
+    else if (dropped)
+      owner.give_up(order.number, Errc::slow_consumer, kReplyDropped);
     else
       owner.give_up(order.number, Errc::timeout, "no reply in time");
+  }
+
+  // It fails once the inbox has shown that no other reply came before this one.
+  void drop_reply() {
+    dropped = true;
+    owner.reactor_.timers().arm(*this, owner.reactor_.now_ns());
   }
 
   // There can be no reply. Its callback is told between messages, as any is.
@@ -59,7 +73,7 @@ struct InprocClient::Request final : net::Timer {
   RequestOrder order;
   Errc refusal = Errc::ok;
   const char* why = nullptr;  // of the refusal
-  bool late = false;
+  bool late = false, dropped = false;
   uint64_t last = 0;  // of the inbox that may be its reply
 };
 
@@ -160,12 +174,29 @@ void InprocClient::on_settings(const Settings& before) {
     Logins::of(broker_).check_again(*this, *now.secret, given);
 }
 
+size_t* InprocClient::asked_bytes(const SubscriptionState& state, std::string_view reply) {
+  if (state.own.takes_replies) return &reply_bytes_;
+  const bool pulls = state.own.gives_back || state.own.on_removed;
+  return pulls && reply.starts_with(js::kAckPrefix) ? &pulled_bytes_ : nullptr;
+}
+
+size_t InprocClient::pause_limit() const {
+  return std::min(consumer_pause_limit(reactor_), to_size(reactor_.settings().options.max_pending));
+}
+
+void InprocClient::pop_inbox() {
+  const Inbox::Entry& entry = inbox_.front();
+  SubscriptionState& state = *entry.sub;
+  if (size_t* const asked = asked_bytes(state, entry.reply))
+    *asked -= size_of_entry(entry.headers.size() + entry.payload.size());
+  inbox_.pop(reactor_.chunks());
+  done_with(state);
+}
+
 void InprocClient::drop_inbox() {
   while (!inbox_.empty()) {
-    SubscriptionState& state = *inbox_.front().sub;
-    if (state.own.gives_back) give_back(inbox_.front().reply);
-    inbox_.pop(reactor_.chunks());
-    done_with(state);
+    if (inbox_.front().sub->own.gives_back) give_back(inbox_.front().reply);
+    pop_inbox();
   }
 }
 
@@ -282,14 +313,33 @@ Delivered InprocClient::deliver(const router::SubRef& ref, const proto::Message&
   }
   const bool with_headers = message.header_size > 0 && wants_.headers;
   if (late_ != nullptr && keep_late(ref, *sub, message)) return Delivered::yes;
-  Delivered result = judge(inbox_.bytes() + Inbox::cost(message));
+  SubscriptionState& state = *states_[sub->slot];
+  const size_t* const asked = asked_bytes(state, message.reply);
+  Delivered result = Delivered::yes;
+  if (asked == nullptr)
+    result = judge(inbox_.bytes() - reply_bytes_ - pulled_bytes_ + Inbox::cost(message));
+  else if (asked == &reply_bytes_)
+    result = judge_reply(message);
+  else if (!is_from_consumer(message, origin_cid))  // but from another server, which does not pause
+    result = judge(pulled_bytes_ + Inbox::cost(message));
   if (result == Delivered::no) return result;
   if (result == Delivered::behind) result = Delivered::nearly_full;
-  push(*states_[sub->slot], message, with_headers, slab);
+  push(state, message, with_headers, slab);
   count_out(*sub, message.reply, message.body().size() + (with_headers ? message.header_size : 0),
             account_traffic());
-  if (is_from_consumer(message, origin_cid) && inbox_.bytes() > consumer_pause_limit(reactor_))
+  if (is_from_consumer(message, origin_cid) && inbox_.bytes() > pause_limit())
     return Delivered::link_full;
+  return result;
+}
+
+Delivered InprocClient::judge_reply(const proto::Message& reply) {
+  const auto most = to_size(reactor_.settings().options.max_pending);
+  const size_t cost = Inbox::cost(reply);
+  if (reply_bytes_ == 0) return Delivered::yes;
+  const Delivered result = reply_bytes_ + cost > most ? Delivered::no : judge(reply_bytes_ + cost);
+  if (result != Delivered::no) return result;
+  if (const auto found = requests_.find(number_of(reply.subject)); found != requests_.end())
+    found->second->drop_reply();
   return result;
 }
 
@@ -310,6 +360,8 @@ void InprocClient::give_back(std::string_view reply) {
 void InprocClient::push(SubscriptionState& state, const proto::Message& message, bool with_headers,
                         const net::SlabRef& slab) {
   inbox_.push(state, message, with_headers, slab, reactor_.chunks());
+  if (size_t* const asked = asked_bytes(state, message.reply))
+    *asked += size_of_entry(message.body().size() + (with_headers ? message.header_size : 0));
   ++state.waiting;
   InprocClients::of(reactor_).make_due(*this);
 }
@@ -437,12 +489,9 @@ size_t InprocClient::run_callbacks(size_t budget) {
       break;
     else
       run_paced(entry);
-    SubscriptionState& state = *entry.sub;
-    inbox_.pop(reactor_.chunks());
-    done_with(state);
+    pop_inbox();
   }
-  if (!paused_.empty() && inbox_.bytes() <= consumer_pause_limit(reactor_))
-    paused_.resume_all(reactor_, origin());
+  if (!paused_.empty() && inbox_.bytes() <= pause_limit()) paused_.resume_all(reactor_, origin());
   if (awaits_room_ && inbox_.empty()) tell_room();
   if (late_ != nullptr) catch_up(ran);
   if (running_ != nullptr) {
@@ -556,17 +605,24 @@ bool InprocClient::expect_reply(RequestOrder order) {
   if (replies_ != nullptr) return true;
   auto replies = std::make_shared<SubscriptionState>(
       link_->identity().inbox + "*", "", [this](const MessageView& message) { on_reply(message); },
-      SubscriptionState::Own());
+      SubscriptionState::Own{nullptr, false, true});
   if (!link_->count(*replies)) return false;
   subscribe(replies);
   if (replies->live) replies_ = replies.get();
   return replies->live;
 }
 
-void InprocClient::on_reply(const MessageView& message) {
-  const std::string_view text = message.subject.substr(link_->identity().inbox.size());
+// 0, which no request has, for a message that a consumer delivers under another subject.
+uint64_t InprocClient::number_of(std::string_view reply_subject) const {
+  const std::string_view text =
+      reply_subject.substr(std::min(link_->identity().inbox.size(), reply_subject.size()));
   uint64_t number = 0;
   std::from_chars(text.data(), text.data() + text.size(), number);
+  return number;
+}
+
+void InprocClient::on_reply(const MessageView& message) {
+  const uint64_t number = number_of(message.subject);
   if (message.payload.empty() && proto::header_status(message.headers) == "503")
     return give_up(number, Errc::no_responders, "nobody listens to what was requested");
   auto node = requests_.extract(number);

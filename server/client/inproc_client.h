@@ -110,6 +110,11 @@ class InprocClient final : public Endpoint {
   // Those of the subscription in `slot`, and what waits before them.
   void take_late_of(uint32_t slot);
   void take_late();
+  // The counter of a message with the reply subject `reply`; null: the program has not asked for it.
+  size_t* asked_bytes(const SubscriptionState& state, std::string_view reply);
+  // Consumers pause while the inbox has more.
+  size_t pause_limit() const;
+  void pop_inbox();
   void drop_inbox();
   void done_with(SubscriptionState& state);
   // Ends a subscription that drains, after its callback has run for all messages that had arrived.
@@ -120,6 +125,9 @@ class InprocClient final : public Endpoint {
   bool expect_reply(RequestOrder order);
   // Sends the requests whose turn has come in api_window_, or `all` that wait there.
   void send_waiting_requests(bool all);
+  uint64_t number_of(std::string_view reply_subject) const;
+  // judge() for a reply. If there is no room for it, its request fails, and the client stays open.
+  Delivered judge_reply(const proto::Message& reply);
   void on_reply(const MessageView& message);
   void give_up(uint64_t number, Errc code, const char* text);
   void end();
@@ -141,6 +149,8 @@ class InprocClient final : public Endpoint {
   size_t ahead_ = 0;                            // bytes published while a mailbox was full
   uint64_t pass_ = 0;                           // bytes of commands that have shared a pause
   uint64_t commands_run_ = 0;
+  // Of inbox_. What the program has asked for does not count against other messages, so that it never closes the client.
+  size_t reply_bytes_ = 0, pulled_bytes_ = 0;
   uint64_t portion_end_ = 0;  // Inbox::pushed() after the last portion from late_
   bool catching_up_ = false;
   bool behind_ = false;  // it has run out of time, and the inbox has not been empty since

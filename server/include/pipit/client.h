@@ -95,7 +95,7 @@ class PIPIT_API Subscription {
 class PIPIT_API Client {
  public:
   using OnMessage = std::function<void(const MessageView&)>;
-  // Gets the reply, or an error: Errc::no_responders, timeout, closed or exhausted.
+  // Gets the reply, or Errc::no_responders, timeout, closed, exhausted, slow_consumer (dropped).
   using OnReply = std::function<void(Result<MessageView>)>;
 
   // Closes the client and its subscriptions.

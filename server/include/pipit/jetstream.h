@@ -262,7 +262,7 @@ class PIPIT_API JetStream {
   // disk, so after a power cut the message may be delivered again.
   Result<void> ack(const MessageView& message) noexcept;
   // Acknowledges a message, and returns when the acknowledgement is stored: the message will not be
-  // delivered again.
+  // delivered again. Errc::not_found: the consumer was deleted.
   Result<void> ack_and_wait(const MessageView& message) noexcept;
   // Requests that the message is delivered again, after `delay`.
   Result<void> nak(const MessageView& message, std::chrono::nanoseconds delay = {}) noexcept;
