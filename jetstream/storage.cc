@@ -4,6 +4,8 @@
 #include <system_error>
 #include <utility>
 
+#include "jetstream/store/memory_vfs.h"
+
 namespace pipit::js {
 
 Result<std::unique_ptr<Storage>> Storage::open(Settings settings) {
@@ -14,12 +16,22 @@ Result<std::unique_ptr<Storage>> Storage::open(Settings settings) {
 
 Storage::~Storage() { end_thread(); }
 
-Result<void> Storage::open_store() {
+Result<void> Storage::open_vfs() {
+  if (settings_.folder == store::kNoDisk) {
+    vfs_ = std::make_unique<store::MemoryVfs>(capacity_in_memory(settings_.memory->limit),
+                                              settings_.memory);
+    return {};
+  }
   auto vfs = store::PosixVfs::open_directory(store_folder(settings_.folder));
   if (!vfs) return vfs.take_error();
   for (const std::string& warning : vfs.value()->warnings())
     settings_.log(Settings::Say::warning, "JetStream store: " + warning);
   vfs_ = std::move(vfs).value();
+  return {};
+}
+
+Result<void> Storage::open_store() {
+  PIPIT_TRY(open_vfs());
   store::FileStoreOptions options;
   options.memory = settings_.memory;
   // A limit that was left to the server follows the disk, and so do the segments.

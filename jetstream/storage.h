@@ -61,6 +61,10 @@ class Storage final : public store::StoreListener {
 
   // The folder of the store's files, by Settings::folder.
   static std::string store_folder(const std::string& folder) { return folder + "/pipit"; }
+  // The size of the store's files together if Settings::folder is store::kNoDisk. `memory_limit` 0: none.
+  static uint64_t capacity_in_memory(uint64_t memory_limit) {
+    return memory_limit == 0 ? uint64_t{1} << 40 : memory_limit / 4;
+  }
   // `settings` without an account. On failure nothing is left behind but what the store has recovered.
   static Result<std::unique_ptr<Storage>> open(Settings settings);
   ~Storage() override;
@@ -104,6 +108,7 @@ class Storage final : public store::StoreListener {
       : settings_(std::move(settings)), pools_([this](const std::string& line) {
           settings_.log(Settings::Say::error, "JetStream: " + line);
         }) {}
+  Result<void> open_vfs();
   Result<void> open_store();
   void tell_recovery() const;
   void start_clock();
@@ -122,7 +127,7 @@ class Storage final : public store::StoreListener {
   std::vector<StorageUser*> users_, expecting_;
   std::mutex telling_mutex_;  // of `told_`; locked before the other one
   std::vector<StorageUser*> told_;
-  std::unique_ptr<store::PosixVfs> vfs_;
+  std::unique_ptr<store::Vfs> vfs_;
   std::unique_ptr<store::FileStore> file_;
   std::unique_ptr<store::MemoryStore> memory_;
   std::unique_ptr<Stores> stores_;

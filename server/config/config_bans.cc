@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "jetstream/store/memory_vfs.h"
 #include "protocol/quote.h"
 #include "server/accounts/account.h"
 #include "server/accounts/user_identity.h"
@@ -33,8 +34,8 @@ bool has_identity(const Authorization& block, std::string_view account, std::str
 std::string bans_file_of(const Options& options) {
   if (!options.bans_file.empty()) return options.bans_file;
   const JetStreamOptions& jetstream = options.jetstream;
-  return jetstream.enabled && !jetstream.store_dir.empty() ? jetstream.store_dir + "/bans.json"
-                                                           : "";
+  const bool has_folder = !jetstream.store_dir.empty() && jetstream.store_dir != js::store::kNoDisk;
+  return jetstream.enabled && has_folder ? jetstream.store_dir + "/bans.json" : "";
 }
 
 std::string fault_of_identity(const Options& options, std::string_view account,

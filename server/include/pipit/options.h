@@ -114,7 +114,7 @@ struct ListenerOptions {
 // JetStream: stored messages. The names are those of a `jetstream` block.
 struct JetStreamOptions {
   bool enabled = false;
-  std::string store_dir = {};  // empty: "nats" or "nats-<domain>" in the temporary folder
+  std::string store_dir = {};  // ":memory:": no disk; empty: "nats[-<domain>]" in the temp folder
   // Bytes of all streams in memory; -1: three quarters of the machine's memory.
   int64_t max_memory_store = -1;
   // Bytes of all streams on disk; -1: three quarters of the space that is free or used by the store

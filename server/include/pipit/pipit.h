@@ -192,7 +192,8 @@ PIPIT_API int pipit_config_check(pipit_str config, pipit_error* err);
 
 /* Opens a server and its ports, but accepts no connections yet. Pass PIPIT_ABI as `abi`. `config`
  * is the text of a nats-server configuration, or empty. Settings for files of the process
- * (pid_file, log_file, ports_file_dir) are ignored. `hooks` may be null. */
+ * (pid_file, log_file, ports_file_dir) are ignored. `hooks` may be null. For streams without a
+ * disk, write `jetstream { store_dir: ":memory:" }`. */
 PIPIT_API int pipit_server_open(uint32_t abi, pipit_str config, const pipit_hooks* hooks,
                                 pipit_server** out, pipit_error* err);
 /* Does the same for a program that decides about logins. `login` is copied. */

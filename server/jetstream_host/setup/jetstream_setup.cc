@@ -2,6 +2,7 @@
 
 #include "jetstream/config/memory_sizes.h"
 #include "jetstream/jetstream.h"
+#include "jetstream/store/memory_vfs.h"
 #include "jetstream/store/posix_vfs.h"
 
 #include <algorithm>
@@ -40,6 +41,9 @@ int64_t default_memory(uint64_t memory_limit) {
   return memory_limit == 0 ? usual : std::min(usual, static_cast<int64_t>(memory_limit / 4));
 }
 
+// For file streams. Their files take more than their messages count for, and memory streams need room, too.
+int64_t default_without_disk(uint64_t memory_limit) { return default_memory(memory_limit) / 2; }
+
 // What memory streams may take with their overhead; 0: no limit. A configured max_memory_store does not count the overhead.
 int64_t memory_streams_share(uint64_t memory_limit, int64_t max_memory_store) {
   const auto configured = static_cast<uint64_t>(std::max<int64_t>(max_memory_store, 0));
@@ -70,7 +74,8 @@ js::Settings jetstream_settings(const Broker& broker) {
   s.server_name = broker.settings()->tcp_info.server_name;
   s.server_id = broker.server_id;
   s.server_version = broker.settings()->tcp_info.version;
-  s.folder = find_jetstream_folder(o.store_dir.empty() ? default_store_dir(o.domain) : o.store_dir);
+  s.folder = o.store_dir.empty() ? default_store_dir(o.domain) : o.store_dir;
+  if (s.folder != js::store::kNoDisk) s.folder = find_jetstream_folder(s.folder);
   s.sync_always = o.sync_always;
   s.sync_interval_ns = o.sync_interval_ns;
   s.strict = o.strict;
@@ -131,6 +136,9 @@ void tell(const Broker& broker, const js::Settings& settings) {
   say("  Max Memory:      " + told(settings.max->memory));
   say("  Max Storage:     " + told(settings.max->file));
   say("  Store Directory: \"" + settings.folder + "\"");
+  if (!settings.domain.empty()) say("  Domain:          " + settings.domain);
+  if (settings.folder == js::store::kNoDisk)
+    return broker.log.line(LogLevel::warning, "No disk is used: all streams end with the server");
   // Those of a nats-server are in `store_dir` itself if that was copied from its monitoring.
   const std::string& given = broker.options.jetstream.store_dir;
   const size_t foreign = count_nats_server_streams(settings.folder) +
@@ -139,7 +147,6 @@ void tell(const Broker& broker, const js::Settings& settings) {
     broker.log.line(LogLevel::warning, "The store directory holds " + std::to_string(foreign) +
                                            (foreign == 1 ? " stream" : " streams") +
                                            " of a nats-server; `pipit import` copies them");
-  if (!settings.domain.empty()) say("  Domain:          " + settings.domain);
   say("  Sync:            " +
       (settings.sync_always
            ? std::string("always")
@@ -184,7 +191,9 @@ Result<JetStreamOwner> open_jetstream(Broker& broker) {
   const JetStreamOptions& said = broker.options.jetstream;
   const std::string place = said.store_dir.empty() ? place_of(broker.options, said.enabled)
                                                    : place_of(broker.options, said.store_dir);
-  if (auto made = js::store::make_directories(settings.folder); !made) {
+  if (settings.folder == js::store::kNoDisk) {
+    if (settings.max->file < 0) settings.max->file = default_without_disk(settings.memory->limit);
+  } else if (auto made = js::store::make_directories(settings.folder); !made) {
     Error why = made.take_error();
     why.text = place + "cannot make the store directory " + settings.folder + ": " + why.text;
     return why;

@@ -1,0 +1,161 @@
+#include "jetstream/store/memory_vfs.h"
+
+#include <algorithm>
+#include <array>
+#include <atomic>
+#include <cerrno>
+#include <cstddef>
+#include <cstring>
+#include <span>
+#include <utility>
+
+#include "jetstream/store/posix_vfs.h"
+#include "protocol/to_size.h"
+
+namespace pipit::js::store {
+namespace {
+
+constexpr size_t kFileChunkBytes = 16u << 10;
+using FileChunk = std::array<std::byte, kFileChunkBytes>;
+constexpr FileChunk kEmptyChunk{};
+
+Error no_file_in_memory(const char* where, std::string_view name) {
+  return {Errc::io, ENOENT, where, std::string(where) + ' ' + std::string(name) + ": no such file"};
+}
+
+}  // namespace
+
+struct MemoryVfs::Space {
+  std::atomic<uint64_t> free{0};
+  std::shared_ptr<MemoryUse> use;
+};
+
+// As on a disk, a call reads or writes less than asked: up to the end of a chunk.
+class MemoryVfs::SparseFile final : public File {
+ public:
+  explicit SparseFile(std::shared_ptr<Space> space) : space_(std::move(space)) {}
+  ~SparseFile() override { shrink(0); }
+  SparseFile(const SparseFile&) = delete;
+  SparseFile& operator=(const SparseFile&) = delete;
+
+  Result<size_t> read(std::span<std::byte> into, uint64_t offset) override {
+    const std::lock_guard lock(mutex_);
+    if (offset >= size_ || into.empty()) return size_t{0};
+    const size_t index = to_size(offset / kFileChunkBytes), at = to_size(offset % kFileChunkBytes);
+    const size_t count =
+        to_size(std::min<uint64_t>({into.size(), kFileChunkBytes - at, size_ - offset}));
+    std::memcpy(into.data(), (has(index) ? *chunks_[index] : kEmptyChunk).data() + at, count);
+    return count;
+  }
+
+  Result<size_t> write(std::span<const std::byte> bytes, uint64_t offset) override {
+    if (bytes.empty()) return size_t{0};
+    const size_t index = to_size(offset / kFileChunkBytes), at = to_size(offset % kFileChunkBytes);
+    const size_t count = std::min(bytes.size(), kFileChunkBytes - at);
+    const std::lock_guard lock(mutex_);
+    PIPIT_TRY(grow(offset + count));
+    if (!has(index)) {
+      // The store writes a megabyte of zeros ahead of its records.
+      if (std::memcmp(bytes.data(), kEmptyChunk.data(), count) == 0) return count;
+      if (index >= chunks_.size()) chunks_.resize(index + 1);
+      chunks_[index] = std::make_unique<FileChunk>();
+      count_chunks(1);
+    }
+    std::memcpy(chunks_[index]->data() + at, bytes.data(), count);
+    return count;
+  }
+
+  Result<void> sync() override { return {}; }
+
+  Result<void> allocate(uint64_t size) override {
+    const std::lock_guard lock(mutex_);
+    return grow(size);
+  }
+
+  Result<void> truncate(uint64_t size) override {
+    const std::lock_guard lock(mutex_);
+    if (size < size_) shrink(size);
+    return grow(size);
+  }
+
+  Result<uint64_t> size() override {
+    const std::lock_guard lock(mutex_);
+    return size_;
+  }
+
+ private:
+  bool has(size_t index) const { return index < chunks_.size() && chunks_[index] != nullptr; }
+
+  void count_chunks(int64_t change) {
+    space_->use->indexes.fetch_add(change * int64_t{kFileChunkBytes}, std::memory_order_relaxed);
+  }
+
+  Result<void> grow(uint64_t size) {
+    if (size <= size_) return {};
+    const uint64_t more = size - size_;
+    uint64_t free = space_->free.load();
+    do {
+      if (free < more) return Error{Errc::io, ENOSPC, "write", "the store in memory is full"};
+    } while (!space_->free.compare_exchange_weak(free, free - more));
+    size_ = size;
+    return {};
+  }
+
+  void shrink(uint64_t size) {
+    const size_t index = to_size(size / kFileChunkBytes), at = to_size(size % kFileChunkBytes);
+    for (const size_t kept = at == 0 ? index : index + 1; chunks_.size() > kept; chunks_.pop_back())
+      if (chunks_.back() != nullptr) count_chunks(-1);
+    if (has(index)) std::memset(chunks_[index]->data() + at, 0, kFileChunkBytes - at);
+    space_->free += std::exchange(size_, size) - size;
+  }
+
+  const std::shared_ptr<Space> space_;
+  std::mutex mutex_;  // of what follows
+  uint64_t size_ = 0;
+  std::vector<std::unique_ptr<FileChunk>> chunks_;  // null or missing: zeros
+};
+
+MemoryVfs::MemoryVfs(uint64_t capacity, std::shared_ptr<MemoryUse> use)
+    : space_(std::make_shared<Space>()) {
+  space_->free = capacity;
+  space_->use = std::move(use);
+}
+
+Result<std::shared_ptr<File>> MemoryVfs::open(std::string_view name, Mode mode) {
+  const std::lock_guard lock(mutex_);
+  if (const auto found = files_.find(name); found != files_.end()) return found->second;
+  if (mode == Mode::existing) return no_file_in_memory("open", name);
+  return files_[std::string(name)] = std::make_shared<SparseFile>(space_);
+}
+
+Result<void> MemoryVfs::rename(std::string_view from, std::string_view to) {
+  const std::lock_guard lock(mutex_);
+  const auto found = files_.find(from);
+  if (found == files_.end()) return no_file_in_memory("rename", from);
+  std::shared_ptr<File> file = std::move(found->second);
+  files_.erase(found);
+  files_[std::string(to)] = std::move(file);
+  return {};
+}
+
+Result<void> MemoryVfs::remove(std::string_view name) {
+  const std::lock_guard lock(mutex_);
+  const auto found = files_.find(name);
+  if (found == files_.end()) return no_file_in_memory("remove", name);
+  files_.erase(found);
+  return {};
+}
+
+Result<std::vector<std::string>> MemoryVfs::list() {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::string> names;
+  names.reserve(files_.size());
+  for (const auto& [name, file] : files_) names.push_back(name);
+  return names;
+}
+
+Result<uint64_t> MemoryVfs::free_bytes() { return space_->free.load(); }
+
+uint64_t MemoryVfs::random() { return system_random(); }
+
+}  // namespace pipit::js::store

@@ -1,0 +1,45 @@
+// MemoryVfs: a directory in the memory of the process, for a FileStore without a disk. Its files end with it.
+//
+// It behaves as a disk of a fixed size, but only the parts of a file that were written take memory. Any thread.
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "jetstream/store/memory_use.h"
+#include "jetstream/store/vfs.h"
+
+namespace pipit::js::store {
+
+// The `store_dir` that selects a MemoryVfs.
+inline constexpr std::string_view kNoDisk = ":memory:";
+
+class MemoryVfs final : public Vfs {
+ public:
+  // `capacity`: the most that the sizes of all files add up to. Their memory counts as MemoryUse::indexes.
+  MemoryVfs(uint64_t capacity, std::shared_ptr<MemoryUse> use);
+
+  Result<std::shared_ptr<File>> open(std::string_view name, Mode mode) override;
+  Result<void> rename(std::string_view from, std::string_view to) override;
+  Result<void> remove(std::string_view name) override;
+  Result<std::vector<std::string>> list() override;
+  Result<void> sync_names() override { return {}; }
+  Result<uint64_t> free_bytes() override;
+  uint64_t random() override;
+  uint64_t boot() override { return 1; }
+
+ private:
+  struct Space;
+  class SparseFile;
+
+  const std::shared_ptr<Space> space_;  // shared with the files, which may stay open longer
+  std::mutex mutex_;                    // of files_
+  std::map<std::string, std::shared_ptr<File>, std::less<>> files_;
+};
+
+}  // namespace pipit::js::store
