@@ -1,10 +1,13 @@
 /* Proves streams, consumers and key-value buckets through the C interface, and that every release is
- * called once. */
+ * called once; also without a disk, and beside a child of fork(). */
 #define _POSIX_C_SOURCE 200809L
+#include <arpa/inet.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -223,8 +226,8 @@ static void wrong_use(pipit_client* client) {
   CHECK(pipit_kv_watch(NULL, NULL, on_entry, NULL, &p, on_release, &sub, &err) ==
         PIPIT_INVALID_ARGUMENT);
   CHECK(p.released == 2);
-  CHECK(pipit_consumer_consume_with(client, text("S"), broken, NULL, on_message, NULL, &p, on_release,
-                                    &sub, &err) == PIPIT_INVALID_ARGUMENT);
+  CHECK(pipit_consumer_consume_with(client, text("S"), broken, NULL, on_message, NULL, &p,
+                                    on_release, &sub, &err) == PIPIT_INVALID_ARGUMENT);
   CHECK(pipit_sub_drain_then(NULL, on_release, &p, on_release, &err) == PIPIT_INVALID_ARGUMENT);
   CHECK(pipit_sub_drain(NULL, 1, &err) == PIPIT_INVALID_ARGUMENT);
   CHECK(p.released == 4);
@@ -296,25 +299,283 @@ static void driven(const char* config) {
   CHECK(h.p.released == 5);
 }
 
-int main(void) {
+#define NO_DISK "jetstream { store_dir: \":memory:\" }\n"
+#define LITTLE_ROOM "max_payload: 64KB\nmax_pending: 256KB\n" NO_DISK
+
+typedef struct {
+  pipit_server* server;
+  pipit_client* client;
+} world;
+
+static world open_world(const char* config, int caller_driven) {
   pipit_error err;
+  world w = {NULL, NULL};
+  pipit_hooks hooks = {0};
+  hooks.caller_driven = caller_driven;
+  hooks.dont_listen = strstr(config, "port:") == NULL;
+  OK(pipit_server_open(PIPIT_ABI, text(config), &hooks, &w.server, &err));
+  if (w.server == NULL) exit(1);
+  OK(pipit_server_start(w.server, &err));
+  OK(pipit_connect(w.server, NULL, &w.client, &err));
+  return w;
+}
+
+static void close_world(world w) {
+  pipit_client_close(w.client);
+  pipit_server_close(w.server);
+}
+
+/* The file stream S takes the subject S. */
+static void create_stream(pipit_client* client, int64_t max_msgs) {
+  pipit_error err;
+  pipit_stream_config stream = {0};
+  stream.name = text("S");
+  stream.max_msgs = max_msgs;
+  OK(pipit_stream_create(client, &stream, kLongMs, NULL, &err));
+}
+
+static int store(pipit_client* client, pipit_str payload, pipit_error* err) {
+  pipit_msg msg = {0};
+  msg.subject = text("S");
+  msg.payload = payload;
+  return pipit_stream_publish(client, &msg, NULL, kLongMs, NULL, err);
+}
+
+static void create_consumer(pipit_client* client, const char* name) {
+  pipit_error err;
+  pipit_consumer_config consumer = {0};
+  consumer.name = text(name);
+  OK(pipit_consumer_create(client, text("S"), &consumer, kLongMs, NULL, &err));
+}
+
+/* 50 KB that differ for each `seed`, with a run of zeros. Valid until the next call. */
+static pipit_str large_value(unsigned seed) {
+  static char bytes[50000];
+  for (unsigned i = 0; i < sizeof bytes; ++i) bytes[i] = (char)(i < 35000 ? 0 : i * 7 + seed);
+  const pipit_str value = {bytes, sizeof bytes};
+  return value;
+}
+
+static void count_message(void* ctx, const pipit_msg* msg) {
+  (void)msg;
+  add(&((probe*)ctx)->calls);
+}
+
+/* As under Asio: the wait is armed first, and a handler of the host publishes later. */
+static void own_publish_ends_the_wait(void) {
+  pipit_error err;
+  const world w = open_world("", 1);
+  static probe p;
+  pipit_sub* sub = NULL;
+  OK(pipit_subscribe(w.client, text("a"), text(""), count_message, &p, NULL, &sub, &err));
+  struct pollfd watched = {pipit_server_fd(w.server), POLLIN, 0};
+  for (int round = 1; round <= 3; ++round) {
+    while (pipit_server_timeout(w.server) == 0 || poll(&watched, 1, 0) == 1)
+      OK(pipit_server_poll(w.server, &err));
+    OK(pipit_publish(w.client, text("a"), text(""), text("x"), &err));
+    CHECK(poll(&watched, 1, 0) == 1);
+    OK(pipit_server_poll(w.server, &err));
+    CHECK(p.calls == round);
+  }
+  pipit_sub_close(sub);
+  close_world(w);
+}
+
+/* `calls` counts all outcomes, `ends` the failures. */
+static void count_value(void* ctx, int code, const pipit_entry* entry) {
+  probe* p = ctx;
+  CHECK(code == PIPIT_SLOW_CONSUMER || (code == 0 && entry->value.len == 50000));
+  if (code != 0) add(&p->ends);
+  add(&p->calls);
+}
+
+enum { kAtOnce = 20 };
+
+/* On the client's own thread, so that all replies are there before a callback runs. */
+static void get_many(void* ctx, const pipit_msg* msg) {
+  (void)msg;
+  hands* h = ctx;
+  pipit_error err;
+  for (int i = 0; i < kAtOnce; ++i)
+    OK(pipit_kv_get_then(h->kv, text("k"), count_value, &h->p, NULL, &err));
+}
+
+static void replies_fail_singly(void) {
+  pipit_error err;
+  const world w = open_world(LITTLE_ROOM, 0);
+  static hands h;
+  pipit_bucket_config bucket = {0};
+  bucket.bucket = text("b");
+  OK(pipit_kv_create(w.client, &bucket, kLongMs, &h.kv, &err));
+  OK(pipit_kv_put(h.kv, text("k"), large_value(0), NULL, &err));
+  pipit_sub* sub = NULL;
+  OK(pipit_subscribe(w.client, text("go"), text(""), get_many, &h, NULL, &sub, &err));
+  for (int round = 1; round <= 2; ++round) {
+    OK(pipit_publish(w.client, text("go"), text(""), text(""), &err));
+    wait_for(&h.p.calls, kAtOnce * round);
+    CHECK(h.p.calls - h.p.ends >= 4 * round && !pipit_client_closed(w.client));
+  }
+  pipit_sub_close(sub);
+  pipit_kv_close(h.kv);
+  close_world(w);
+}
+
+static pipit_sub* workers[kAtOnce];
+
+static void consume_many(void* ctx, const pipit_msg* msg) {
+  (void)msg;
+  probe* p = ctx;
+  pipit_error err;
+  for (int i = 0; i < kAtOnce; ++i)
+    OK(pipit_consumer_consume(p->client, text("S"), text("c"), on_message, NULL, p, NULL,
+                              &workers[i], &err));
+}
+
+static void pulled_messages_wait(void) {
+  pipit_error err;
+  const world w = open_world(LITTLE_ROOM, 0);
+  static probe p;
+  p.client = w.client;
+  create_stream(w.client, 0);
+  create_consumer(w.client, "c");
+  for (unsigned i = 0; i < 2 * kAtOnce; ++i) OK(store(w.client, large_value(i), &err));
+  pipit_sub* sub = NULL;
+  OK(pipit_subscribe(w.client, text("go"), text(""), consume_many, &p, NULL, &sub, &err));
+  OK(pipit_publish(w.client, text("go"), text(""), text(""), &err));
+  wait_for(&p.calls, 2 * kAtOnce);
+  CHECK(!pipit_client_closed(w.client));
+  pipit_sub_close(sub);
+  for (int i = 0; i < kAtOnce; ++i) pipit_sub_close(workers[i]);
+  close_world(w);
+}
+
+/* With a subscriber to everything, the server never says that nobody listens. */
+static void deleted_consumer(void) {
+  pipit_error err;
+  const world w = open_world(NO_DISK, 0);
+  static probe all, consumed;
+  pipit_sub *everything = NULL, *sub = NULL;
+  OK(pipit_subscribe(w.client, text(">"), text(""), count_message, &all, NULL, &everything, &err));
+  create_stream(w.client, 0);
+  create_consumer(w.client, "c");
+  OK(store(w.client, text("job"), &err));
+  pipit_kept* job = NULL;
+  size_t count = 0;
+  OK(pipit_consumer_fetch(w.client, text("S"), text("c"), 1, kLongMs, &job, &count, &err));
+  OK(pipit_consumer_consume(w.client, text("S"), text("c"), count_message, on_end, &consumed, NULL,
+                            &sub, &err));
+  OK(pipit_consumer_delete(w.client, text("S"), text("c"), kLongMs, &err));
+  CHECK(pipit_ack_wait(w.client, pipit_kept_msg(job), kLongMs, &err) == PIPIT_NOT_FOUND);
+  wait_for(&consumed.ends, 1);
+  OK(pipit_sub_drain(sub, kLongMs, &err));
+  pipit_kept_free(job);
+  pipit_sub_close(sub);
+  pipit_sub_close(everything);
+  close_world(w);
+}
+
+#define PORT_AND_FOLDER "host: 127.0.0.1\nport: %d\njetstream { store_dir: \"%s\" }\n"
+
+static void child_holds_nothing(const char* folder) {
+  char config[256];
+  snprintf(config, sizeof config, PORT_AND_FOLDER, -1, folder);
+  const world first = open_world(config, 0);
+  const uint16_t port = pipit_server_client_port(first.server);
+  struct sockaddr_in address = {0};
+  address.sin_family = AF_INET;
+  address.sin_port = htons(port);
+  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  struct pollfd peer = {socket(AF_INET, SOCK_STREAM, 0), POLLIN, 0};
+  CHECK(connect(peer.fd, (const struct sockaddr*)&address, sizeof address) == 0);
+  CHECK(poll(&peer, 1, kLongMs) == 1);
+
+  int gate[2];
+  CHECK(pipe(gate) == 0);
+  char heard[4096];
+  const pid_t child = fork();
+  if (child == 0) {
+    close(gate[1]);
+    _exit(read(gate[0], heard, 1) == 0 ? 0 : 1);
+  }
+  close_world(first);
+  ssize_t got = 1;
+  while (got > 0 && poll(&peer, 1, kLongMs) == 1) got = read(peer.fd, heard, sizeof heard);
+  CHECK(got <= 0);
+  close(peer.fd);
+#ifdef __linux__ /* other systems cannot end a listening socket for the child */
+  snprintf(config, sizeof config, PORT_AND_FOLDER, port, folder);
+#endif
+  close_world(open_world(config, 0));
+  close(gate[0]);
+  close(gate[1]);
+  CHECK(waitpid(child, NULL, 0) == child);
+}
+
+/* Each server has streams of its own. They get several times what the store has room for. */
+static void servers_without_disk(void) {
+  pipit_error err;
+  enum { kServers = 8, kKept = 20, kSent = 600 };
+  world all[kServers];
+  for (unsigned i = 0; i < kServers; ++i) {
+    all[i] = open_world("memory_limit: 32MB\n" NO_DISK, 0);
+    create_stream(all[i].client, kKept);
+    for (unsigned n = 1; n <= (i == 0 ? kSent : i); ++n)
+      OK(store(all[i].client, large_value(n), &err));
+  }
+  for (unsigned i = 0; i < kServers; ++i) {
+    pipit_stream_info info;
+    OK(pipit_stream_get(all[i].client, text("S"), kLongMs, &info, &err));
+    CHECK(info.last_seq == (i == 0 ? kSent : i) && info.messages == (i == 0 ? kKept : i));
+    for (uint64_t seq = info.first_seq; seq <= info.last_seq; ++seq) {
+      pipit_kept* stored = NULL;
+      OK(pipit_stream_message(all[i].client, text("S"), seq, text(""), kLongMs, &stored, NULL, NULL,
+                              &err));
+      const pipit_str sent = large_value((unsigned)seq);
+      const pipit_msg* const msg = pipit_kept_msg(stored);
+      CHECK(msg != NULL && msg->payload.len == sent.len &&
+            memcmp(msg->payload.data, sent.data, sent.len) == 0);
+      pipit_kept_free(stored);
+    }
+    close_world(all[i]);
+  }
+  CHECK(access(":memory:", F_OK) != 0);
+}
+
+/* max_file_store is larger than memory_limit allows. */
+static void full_store_without_disk(void) {
+  pipit_error err;
+  const world w = open_world(
+      "memory_limit: 32MB\njetstream { store_dir: \":memory:\", max_file_store: 1GB }\n", 0);
+  create_stream(w.client, 0);
+  unsigned stored = 0;
+  while (stored < 1000 && store(w.client, large_value(stored), &err) == 0) ++stored;
+  CHECK(stored > 80 && stored < 170);
+  pipit_stream_info info;
+  OK(pipit_stream_get(w.client, text("S"), kLongMs, &info, &err));
+  CHECK(info.messages == stored);
+  close_world(w);
+}
+
+int main(void) {
   char folder[] = "/tmp/pipit-c-streams-XXXXXX";
   char config[256];
   if (mkdtemp(folder) == NULL) return 2;
   snprintf(config, sizeof config,
            "host: 127.0.0.1\nport: -1\njetstream { store_dir: \"%s\", sync_interval: 1m }\n",
            folder);
-  pipit_server* server = NULL;
-  pipit_client* client = NULL;
-  OK(pipit_server_open(PIPIT_ABI, text(config), NULL, &server, &err));
-  OK(pipit_server_start(server, &err));
-  OK(pipit_connect(server, NULL, &client, &err));
-  streams(client);
-  buckets(client);
-  wrong_use(client);
-  pipit_client_close(client);
-  pipit_server_close(server);
+  const world w = open_world(config, 0);
+  streams(w.client);
+  buckets(w.client);
+  wrong_use(w.client);
+  close_world(w);
   driven(config);
+  own_publish_ends_the_wait();
+  replies_fail_singly();
+  pulled_messages_wait();
+  deleted_consumer();
+  child_holds_nothing(folder);
+  servers_without_disk();
+  full_store_without_disk();
   snprintf(config, sizeof config, "rm -rf '%s'", folder);
   if (system(config) != 0) return 2;
   return failed_checks == 0 ? 0 : 1;
