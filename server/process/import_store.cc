@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "jetstream/config/stream_config_json.h"
+#include "jetstream/store/memory_vfs.h"
 #include "pipit/client.h"
 #include "pipit/jetstream.h"
 #include "pipit/server.h"
@@ -250,6 +251,8 @@ int import_store(const std::string& program, const ImportSource& source, Options
     std::fprintf(stderr, "%s: %s\n", program.c_str(), text.c_str());
     return kNothing;
   };
+  if (options.jetstream.store_dir == js::store::kNoDisk)
+    return fail("the store_dir \":memory:\" would keep nothing of the import; name a folder");
   const std::vector<NatsStream> streams = find_nats_streams(folder);
   if (streams.empty()) return fail("there are no streams of a nats-server in " + folder);
   if (const std::string user = find_user_of(folder, streams); !user.empty())
