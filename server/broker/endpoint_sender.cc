@@ -1,5 +1,6 @@
 // Endpoint: the rules by which nobody writes in another's name. They are the header Pipit-User (User::sender_header) and the
 // subjects to which a client can make others send (Permissions::reply).
+#include <cstddef>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -25,6 +26,18 @@ constexpr std::string_view kRollupHeader = "Nats-Rollup";
 // A stream deletes the messages on the subject of the first, and copies the last message on that of the second.
 constexpr std::string_view kSchedulerHeader = "Nats-Scheduler",
                            kScheduleSourceHeader = "Nats-Schedule-Source";
+// The refusal of a stream tells the last sequence of this subject.
+constexpr std::string_view kExpectedSubjectHeader = "Nats-Expected-Last-Subject-Sequence-Subject";
+
+// After any other line the JavaScript client stops reading its connection, and the Go client drops all headers.
+bool has_valid_name(std::string_view line) {
+  const size_t colon = line.find(':');
+  return colon != std::string_view::npos && proto::is_header_name(line.substr(0, colon));
+}
+
+bool may_read_subject(const PermissionSet& rights, std::string_view subject) {
+  return rights.may_subscribe(subject, {}) && rights.may_receive(subject, {});
+}
 
 }  // namespace
 
@@ -65,13 +78,13 @@ std::optional<std::string> Endpoint::sender_headers(std::string_view headers) co
   std::string block = std::string(lines.version()).append(proto::kHeaderEnd);
   bool has_sender = false;
   while (lines.next()) {
+    if (!has_valid_name(lines.line())) continue;
     const bool is_sender = lines.is(proto::kSenderHeader);
     if (is_sender ? drops_sender : drops_requester && lines.is(proto::kRequesterHeader)) continue;
     has_sender |= is_sender;
     block.append(lines.line()).append(proto::kHeaderEnd);
   }
   block += proto::kHeaderEnd;
-  // Last, because a line that begins with a blank would continue it.
   if (is_named_ && !has_sender && !identity().empty())
     proto::append_header(block, proto::kSenderHeader, identity());
   if (block == proto::kHeaderBegin) block.clear();
@@ -89,9 +102,11 @@ std::string_view Endpoint::forbidden_header(std::string_view headers) const {
     for (const std::string_view name : kDestinationHeaders)
       if (lines.is(name) && !may_reply_to(value)) return name;
     if (lines.is(kSchedulerHeader) && !rights->may_publish(value)) return kSchedulerHeader;
-    if (lines.is(kScheduleSourceHeader) &&
-        !(rights->may_subscribe(value, {}) && rights->may_receive(value, {})))
+    if (lines.is(kScheduleSourceHeader) && !may_read_subject(*rights, value))
       return kScheduleSourceHeader;
+    if (lines.is(kExpectedSubjectHeader) && !rights->may_publish(value) &&
+        !may_read_subject(*rights, value))
+      return kExpectedSubjectHeader;
   }
   return {};
 }

@@ -113,6 +113,9 @@ void validate_provider(const Options& options, const OpenIdProvider& provider,
       std::ranges::find(options.accounts, provider.account) == options.accounts.end())
     fault(provider.account, "there is no account " + proto::quoted(provider.account));
   const Permissions& rights = provider.permissions;
+  for (const std::string& pattern : rights.reply)
+    if (const std::string why = openid::fault_of_template(pattern, true); !why.empty())
+      fault(rights.reply, why);
   for (const SubjectPermissions* side : {&rights.publish, &rights.subscribe})
     for (const std::vector<std::string>* list : {&side->allow, &side->deny})
       for (const std::string& pattern : *list)

@@ -108,8 +108,9 @@ def no_spelling_of_the_header_passes():
                 message = backend.next()
                 equal((senders(message), message.data), (expected, b"text"))
                 check(b"ben" not in message.headers, message)
-        ann.publish("room.a", "x" * 50_000, b"NATS/1.0\r\nA: 1\r\n ben\r\n\r\n")
-        equal(backend.next()[2:], (b"NATS/1.0\r\nA: 1\r\n ben\r\nPipit-User: ann\r\n\r\n", b"x" * 50_000))
+        # The official clients cannot read a block with any of the lines between A and B.
+        ann.publish("room.a", "x" * 50_000, b"NATS/1.0\r\nA: 1\r\n ben\r\na b: 1\r\n\xc3\xa4: 1\r\n: 1\r\nB:\r\n\r\n")
+        equal(backend.next()[2:], (b"NATS/1.0\r\nA: 1\r\nB:\r\nPipit-User: ann\r\n\r\n", b"x" * 50_000))
         backend.publish("room.a", "", headers(Pipit_User="ben"))
         equal(senders(backend.next()), ["ben"])
 
@@ -177,6 +178,21 @@ def a_visitor_deletes_only_its_own_messages():
         ann.request("$KV.settings.ann.a", "", headers(Nats_Rollup="sub"))
         state = api(backend, "STREAM.INFO.KV_settings", {"subjects_filter": ">"})["state"]
         equal(state["subjects"], {"$KV.settings.ann.a": 1, "$KV.settings.ben.a": 1})
+
+
+@case()
+def a_visitor_learns_no_sequence_of_a_foreign_subject():
+    with running(ONE_ACCOUNT + STORE) as server:
+        backend, ann = enter(server, "backend"), enter(server, "ann")
+        add_stream(backend, "SAY", "say.>", subjects=["say.>", "room.>"])
+
+        def expecting(subject):
+            return headers(Nats_Expected_Last_Subject_Sequence="0", Nats_Expected_Last_Subject_Sequence_Subject=subject)
+
+        for subject in ("say.ben.a", "say.*.a", "say.>"):
+            check("Sequence-Subject" in refusal(ann, "say.ann.a", "", expecting(subject)), subject)
+        for subject in ("say.ann.*", "room.a"):
+            equal(error_of(json.loads(ann.request("say.ann.a", "", expecting(subject)).data)), "")
 
 
 @case()
@@ -403,7 +419,8 @@ def the_identity_of_a_token_is_its_issuer_and_subject():
 def identities_that_could_be_mistaken_are_refused():
     for settings, text in (({"issuer": "a#b"}, "an issuer has no '#'"),
                            ({"user": "site#ann"}, "would have the identity"),
-                           ({"reply": '"a..b"'}, '"a..b"')):
+                           ({"reply": '"a..b"'}, '"a..b"'),
+                           ({"reply": '"_INBOX.{{clam(sub)}}.>"'}, '"clam(sub)" is not known')):
         with provider_config(**settings) as config:
             done = subprocess.run([PROGRAM, "-t", "-c", "/dev/stdin"], input=config, capture_output=True, text=True,
                                   check=False)
