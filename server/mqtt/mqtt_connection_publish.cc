@@ -547,6 +547,7 @@ void MqttConnection::publish_will() {
   const proto::Message& named = other == nullptr ? held.message : other->message;
   if (admission_.by_settings() && !reactor_.settings().users.empty()) will->user = details().user;
   will->proof = details().proof;
+  will->identity = identity();
   // The connection may be closing because its login was withdrawn.
   if (!will->is_allowed(reactor_, account(), details().name, named.subject))
     return refuse_publish(named, true);

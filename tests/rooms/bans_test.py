@@ -10,7 +10,7 @@ import signal
 import sys
 import time
 
-from tests.mqtt.device import Device
+from tests.mqtt.device import Device, Message
 from tests.rooms.shared_secret import ISSUER, SECRET, hs256_token
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import PATIENCE_S, Client, ServerProcess, WebClient, check, equal, tap, wait_until
@@ -19,6 +19,7 @@ PIPIT = sys.argv[1]
 HAS_MQTT = "mqtt" in sys.argv[2:]
 ANN = f"{ISSUER}#ann"
 REFUSED, REVOKED = "-ERR 'Authorization Violation'", "-ERR 'User Authentication Revoked'"
+SESSION_EXPIRY, WILL_DELAY = 0x11, 0x18
 BAN_BEN = json.dumps({"identity": "ben", "duration": "1h"})
 
 
@@ -176,6 +177,27 @@ def test_logout():
             port = server.ready().port()
 
 
+def test_wills():
+    with ServerProcess(PIPIT, config=config() + '\nmqtt { listen: "127.0.0.1:-1" }') as server:
+        moderator = NatsClient(server.ready().port(), **password("mod"))
+        moderator.subscribe("will.*")
+        moderator.flush()
+
+        def device(name, secret, delay_s):
+            return Device(server.port("MQTT clients"), f"{name}{delay_s}", version=5, user=name, password=secret, clean=False,
+                          properties=[(SESSION_EXPIRY, 600)], will=Message(f"will/{name}", b""),
+                          will_properties=[(WILL_DELAY, delay_s)])
+
+        devices = [device("ann", token()["auth_token"], delay_s) for delay_s in (0, 1)]
+        check(ask(moderator, "BAN", identity=ANN, duration="1h")["success"])
+        for each in devices:
+            while each.read() is not None:
+                pass
+        # It is due after both others.
+        device("eve", "p", 2).vanish()
+        equal(moderator.next().subject, b"will.eve")
+
+
 def test_limits():
     with ServerProcess(PIPIT, config=config(more='bans_file: "@DIR@/bans"')) as server:
         server.ready().stop()
@@ -219,4 +241,4 @@ def test_configuration():
 
 
 tap([("every port", test_every_port), ("only moderators", test_only_moderators), ("logout", test_logout),
-     ("limits", test_limits), ("configuration", test_configuration)], at_once=3)
+     ("limits", test_limits), ("configuration", test_configuration)] + [("wills", test_wills)] * HAS_MQTT, at_once=3)

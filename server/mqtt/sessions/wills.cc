@@ -3,6 +3,7 @@
 #include "protocol/to_size.h"
 #include "server/accounts/lower_limit.h"
 #include "server/broker/broker.h"
+#include "server/broker/extensions.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/own_copy.h"
 #include "transport/loop.h"
@@ -15,6 +16,10 @@ bool WillMessage::is_allowed(Reactor& reactor, const Account& account, std::stri
   const int64_t max_payload =
       lower_limit(now.options.max_payload, reactor.broker().limits_of(account).max_payload);
   if (max_payload >= 0 && payload.size() > to_size(max_payload)) return false;
+  if (const BanService* const bans = reactor.broker().bans;
+      bans != nullptr &&
+      !bans->login_refusal(account.name, identity.empty() ? user : identity, {}).empty())
+    return false;
   if (proof != nullptr) return proof->now(net::Loop::unix_ns()).holds && proof->holds_with(now);
   if (user.empty() || now.users.empty()) return true;
   const User* const author = now.users.find_login(user);

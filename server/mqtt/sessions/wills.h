@@ -24,6 +24,7 @@ struct WillMessage {
   // Its author, for is_allowed().
   std::string user;                         // one of the configuration; empty: it is none of them
   std::shared_ptr<const LoginProof> proof;  // not stored; may be null
+  std::string identity;                     // not stored; after a restart `user` stands for it
 
   // Whether its author may publish it to `to` by the present rules.
   bool is_allowed(Reactor& reactor, const Account& account, std::string_view client_id,
