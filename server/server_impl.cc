@@ -124,6 +124,7 @@ Server::Impl::~Impl() {
   close_listeners(true);
   remotes_->stop();
   logins_.stop();
+  bans_.stop();
   listeners_.stop_handshakes();
   if (jetstream_ != nullptr) begin_stop_jetstream(*jetstream_);
   for (auto& loop : loops_) {
@@ -381,6 +382,7 @@ void Server::Impl::stop_serving() {
   loops_[0]->reactor().mailbox().publish();
   remotes_->stop();
   logins_.stop();
+  bans_.stop();
   listeners_.stop_handshakes();
   bool all_run = false;
   {

@@ -135,7 +135,7 @@ struct Bans::Change {
 Bans::Bans(Broker& broker) : broker_(broker) {}
 
 Bans::~Bans() {
-  worker_.stop();
+  stop();
   broker_.bans = nullptr;
 }
 

@@ -39,6 +39,8 @@ class Bans final : public BanService {
 
   // Reads the file, and sets Broker::bans if the options name one. Call it before the reactors run.
   Result<void> open();
+  // Waits for a running write, and drops the requests that are not answered yet. Call it before the reactors are destroyed.
+  void stop() { worker_.stop(); }
 
   // BanService
   Taken take_request(Endpoint& client, const proto::Message& message) override;
