@@ -4,6 +4,7 @@
 #include "jetstream/api/api.h"
 #include "jetstream/config/memory_sizes.h"
 #include "jetstream/config/stream_config_check.h"
+#include "jetstream/setup/consumer_limits.h"
 
 namespace pipit::js {
 namespace {
@@ -14,27 +15,6 @@ CheckContext context_of(const Settings& settings, const StandingStreams& streams
   context.server.max_storage = settings.max->file;
   context.server.duplicate_window_ns = settings.duplicate_window_max_ns();
   return context;
-}
-
-// A limit that does not change is not checked again: an earlier release may have let consumers exceed it.
-ApiOutcome check_consumers(const StreamSetup& old, const ConsumerLimits& limits) {
-  const ConsumerLimits& before = old.config.consumer_limits;
-  const auto is_checked = [](int64_t limit, int64_t was) { return limit > 0 && limit != was; };
-  if (!is_checked(limits.inactive_threshold_ns, before.inactive_threshold_ns) &&
-      !is_checked(limits.max_ack_pending, before.max_ack_pending))
-    return {};
-  const auto exceeds = [](int64_t value, int64_t limit) { return limit > 0 && value > limit; };
-  std::string names;
-  for (const ConsumerRef& consumer : old.consumers->all()) {
-    const ConsumerRules& config = consumer->rules();
-    if (!exceeds(config.inactive_threshold_ns, limits.inactive_threshold_ns) &&
-        !exceeds(config.max_ack_pending, limits.max_ack_pending))
-      continue;
-    if (!names.empty()) names += ", ";
-    names += consumer->name();
-  }
-  if (names.empty()) return {};
-  return api_error(JsErr::stream_update, "change to limits violates consumers: " + names);
 }
 
 }  // namespace
@@ -60,7 +40,8 @@ ApiOutcome Api::update_checked(std::string_view name, StreamConfigRequest& reque
   if (const auto* const there = catalogue_.find_set_aside(name)) return there->error;
   if (ApiOutcome refused = check_update(context, name, request.config)) return refused;
   const SetupRef old = catalogue_.find(request.config.name);
-  if (ApiOutcome refused = check_consumers(*old, request.config.consumer_limits)) return refused;
+  if (ApiOutcome refused = check_consumer_limits(*old, request.config.consumer_limits))
+    return refused;
   return catalogue_.update(*old, std::move(request.config), out);
 }
 

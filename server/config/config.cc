@@ -57,7 +57,9 @@ bool is_valid_name(std::string_view name) {
 std::string fault_of_origin(const std::string& origin) {
   net::WsOrigin parsed;
   if (net::parse_origin(origin, parsed)) return {};
-  return "\"" + origin + "\" is no origin: http(s)://host[:port] is due";
+  return "\"" + origin +
+         "\" is no origin such as https://app.example.org, https://*.example.org:8443 or "
+         "capacitor://localhost";
 }
 
 std::string fault_of_header(const std::string& name, const std::string& value) {
