@@ -1,5 +1,6 @@
 #include "server/http/event_format.h"
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <cstddef>
@@ -48,17 +49,27 @@ void append_payload_lines(std::string& out, std::string_view payload) {
   }
 }
 
-void append_data(std::string& out, const proto::ServerText& message, EventData data,
-                 std::string_view headers, std::string_view time) {
-  if (data == EventData::named) out.append("event: ").append(message.subject()).append("\n");
-  if (data != EventData::json) return append_payload_lines(out, message.body());
+struct EventContent {
+  std::string_view subject, reply, time, headers, payload;
+};
+
+void append_data(std::string& out, const EventContent& content, EventData data) {
+  if (data == EventData::named) out.append("event: ").append(content.subject).append("\n");
+  if (data != EventData::json) return append_payload_lines(out, content.payload);
   out += "data: ";
   proto::JsonWriter json(out);
-  json.begin_object().field("subject", message.subject());
-  json.field_if_set("reply", message.reply()).field_if_set("time", time);
-  rooms::write_content(json, headers, message.body());
+  json.begin_object().field("subject", content.subject);
+  json.field_if_set("reply", content.reply).field_if_set("time", content.time);
+  rooms::write_content(json, content.headers, content.payload);
   json.end_object();
   out += '\n';
+}
+
+// Browsers pass only events with data to the page.
+constexpr std::string_view kStartEvent = "event: start\ndata: {}\n";
+
+void append_id(std::string& out, std::string_view seq, std::string_view rest) {
+  out.append("id: ").append(seq).append(" ").append(rest).append("\n");
 }
 
 // Ends the event that begins at `begin` of `out`.
@@ -80,25 +91,42 @@ std::optional<EventId> read_event_id(std::string_view text) {
   if (!read_id_number(text.substr(0, blank), id.seq)) return std::nullopt;
   if (blank == text.npos || read_id_number(text.substr(blank + 1), id.stream)) return id;
   std::string fault;
-  if (!proto::parse_rfc3339(text.substr(blank + 1), fault)) return std::nullopt;
-  return EventId{id.seq, 0};
+  const std::optional<proto::Timestamp> time = proto::parse_rfc3339(text.substr(blank + 1), fault);
+  if (!time) return std::nullopt;
+  return EventId{id.seq, 0, std::clamp<int64_t>(time->unix_ns(), 0, INT64_MAX - 1)};
 }
 
 void append_event(std::string& out, const proto::ServerText& message, EventFormat format) {
   const size_t begin = out.size();
   if (!format.stored) {
-    append_data(out, message, format.data, message.headers(), {});
+    append_data(out, {message.subject(), message.reply(), {}, message.headers(), message.body()},
+                format.data);
     return end_event(out, begin, format);
   }
   const HistoryHeaders headers(message.headers());
-  out.append("id: ").append(headers.seq).append(" ").append(headers.stream).append("\n");
-  // Browsers pass only events with data to the page.
+  append_id(out, headers.seq, headers.stream);
   if (!headers.time.empty())
-    append_data(out, message, format.data, headers.own, headers.time);
+    append_data(out, {message.subject(), {}, headers.time, headers.own, message.body()},
+                format.data);
   else if (headers.gap.empty())
-    out += "event: start\ndata: {}\n";
+    out += kStartEvent;
   else
     out.append("event: gap\ndata: {\"cause\":\"").append(headers.gap).append("\"}\n");
+  end_event(out, begin, format);
+}
+
+void append_fetched_event(std::string& out, const proto::StoredHeaders& headers,
+                          std::string_view payload, EventFormat format) {
+  const size_t begin = out.size();
+  append_id(out, std::to_string(headers.seq), headers.time);
+  append_data(out, {headers.subject, {}, headers.time, headers.own, payload}, format.data);
+  end_event(out, begin, format);
+}
+
+void append_start_event(std::string& out, uint64_t seq, std::string_view time, EventFormat format) {
+  const size_t begin = out.size();
+  append_id(out, std::to_string(seq), time);
+  out += kStartEvent;
   end_event(out, begin, format);
 }
 

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "protocol/server_text.h"
+#include "protocol/stored_headers.h"
 
 namespace pipit::http_api {
 
@@ -23,16 +24,21 @@ struct EventFormat {
   bool operator==(const EventFormat&) const = default;
 };
 
-// Written as "SEQUENCE STREAM".
+// Written as "SEQUENCE STREAM", or by a StreamFeed as "SEQUENCE TIME".
 struct EventId {
   uint64_t seq = 0;
   uint64_t stream = 0;  // its identity; 0: not known
+  std::optional<int64_t> time_ns = {};
 };
 
-// Also takes a sequence alone, or one with a time, as earlier versions have sent it. Nothing: it is none of them.
+// Also takes a sequence alone. Nothing: it is none of them.
 std::optional<EventId> read_event_id(std::string_view text);
 
 void append_event(std::string& out, const proto::ServerText& message, EventFormat format);
+// For the answer to a direct get.
+void append_fetched_event(std::string& out, const proto::StoredHeaders& headers,
+                          std::string_view payload, EventFormat format);
+void append_start_event(std::string& out, uint64_t seq, std::string_view time, EventFormat format);
 // `text` has no line end.
 void append_comment(std::string& out, std::string_view text, EventFormat format);
 // Nothing may follow it.

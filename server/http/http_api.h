@@ -10,12 +10,14 @@ namespace pipit::http_api {
 class EventTexts;
 class LingeringClose;
 class LoginTokens;
+class StreamPolls;
 
 // What the clients of a reactor share.
 struct Shared {
   std::shared_ptr<LoginTokens> tokens;  // the same for all reactors of a server
   std::shared_ptr<EventTexts> texts;
   std::shared_ptr<LingeringClose> lingering_close;
+  std::shared_ptr<StreamPolls> polls;
   std::shared_ptr<net::WorkerPool> file_reads;  // stop it before the reactor is destroyed
   bool (*is_healthy)(const Broker&) = nullptr;  // for /healthz
 };

@@ -80,7 +80,7 @@ RemoteEndpoint& accept(Reactor& reactor, Accepted accepted, Ingress& ingress,
 Shared make_shared_state(const Shared& other) {
   return {other.tokens != nullptr ? other.tokens : std::make_shared<LoginTokens>(),
           std::make_shared<EventTexts>(), std::make_shared<LingeringClose>(),
-          std::make_shared<net::WorkerPool>(kFileThreads)};
+          std::make_shared<StreamPolls>(), std::make_shared<net::WorkerPool>(kFileThreads)};
 }
 
 void close_rest(const Shared& shared) {
@@ -96,10 +96,12 @@ Session::Session(Reactor& reactor, Ingress& ingress, Shared shared, Accepted& ac
       peer_(below_->peer()),
       work_timer_(*this, &Session::on_work_timer),
       deadline_(*this, &Session::on_deadline),
+      retry_timer_(*this, &Session::on_retry),
       in_(accepted.request->request) {}
 
 Session::~Session() {
   drop_download();
+  leave_polls();
   reactor_.timers().cancel(work_timer_);
   reactor_.timers().cancel(deadline_);
 }
@@ -406,7 +408,7 @@ size_t Session::write(std::span<const iovec> parts) {
     starved_ = true;
     return 0;
   }
-  if (step_ == Step::events && from_server_.between_operations()) {
+  if (step_ == Step::events && feed_ == nullptr && from_server_.between_operations()) {
     size_t size = 0;
     for (const iovec& part : parts) size += part.iov_len;
     if (size <= EventTexts::kMaxRun) {
@@ -425,7 +427,7 @@ size_t Session::write(std::span<const iovec> parts) {
     }
     taken += part.iov_len;
   }
-  if (step_ != Step::file) send();
+  if (step_ != Step::file && send()) ask_stream();
   return taken;
 }
 
@@ -447,6 +449,7 @@ void Session::on_writable() {
   if (!send() || up_ == nullptr) return;
   if (step_ == Step::over || step_ == Step::upgrade) plan_work();
   read_piece();
+  ask_stream();
   if (std::exchange(starved_, false)) up_->on_writable();
 }
 
@@ -465,6 +468,7 @@ void Session::on_event(proto::ServerText::Event event) {
 
 void Session::on_message() {
   if (!from_server_.sid().starts_with(id_)) return;  // a late reply to an earlier request
+  if (feed_ != nullptr) return on_stored(!from_server_.sid().ends_with("stream"));
   if (step_ == Step::answer && request_.kind == Kind::subscribe) begin_events();
   if (step_ == Step::events) {
     shared_.texts->append(out_, from_server_, request_.format);
@@ -489,6 +493,9 @@ void Session::on_pong() {
     refuse(status_of_error(error_), error_);
   } else if (request_.kind == Kind::publish) {
     answer(text_answer(204, "", cors_, !keeps_alive_));
+  } else if (feed_ != nullptr) {
+    set_deadline(kHeadNs);
+    ask_stream();
   } else if (request_.kind == Kind::subscribe) {
     begin_events();
   }
@@ -533,6 +540,7 @@ void Session::close(uint16_t code, std::string_view why) {
   up_ = nullptr;
   reactor_.timers().cancel(work_timer_);
   reactor_.timers().cancel(deadline_);
+  leave_polls();
   release_token();
   drop_download();
   if (below_ == nullptr) return;

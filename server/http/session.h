@@ -7,7 +7,8 @@
 //   POST /req   CONNECT, PING | SUB, UNSUB 1, PUB, PING      the message: 200
 //   GET  /sub   CONNECT, PING | SUB, PING                    the PONG: 200, then each message is an event
 //
-// With `stream=`, the subscription is one of history (server/rooms/history.h).
+// With `stream=`, the subscription is one of history (server/rooms/history.h). If this account has no such stream, events
+// are the answers to requests of a StreamFeed, and the messages only announce them.
 //
 // An -ERR before the PONG is the answer. Several requests may follow each other on one connection, which a proxy may
 // share among users: where the credentials differ from those before, another CONNECT comes first. A request for
@@ -29,6 +30,8 @@
 #include "server/http/http_api.h"
 #include "server/http/login_tokens.h"
 #include "server/http/request.h"
+#include "server/http/stream_feed.h"
+#include "server/http/stream_polls.h"
 #include "transport/byte_stream.h"
 #include "transport/http/body.h"
 #include "transport/http/head.h"
@@ -36,7 +39,9 @@
 
 namespace pipit::http_api {
 
-class Session final : public net::ByteStream, private net::StreamHandler {
+class Session final : public net::ByteStream,
+                      private net::StreamHandler,
+                      private StreamPolls::Reader {
  public:
   // Takes the stream and the request of `accepted`.
   Session(Reactor& reactor, Ingress& ingress, Shared shared, Accepted& accepted);
@@ -153,6 +158,16 @@ class Session final : public net::ByteStream, private net::StreamHandler {
   // Answers a request for an event stream with error_.
   void refuse_events();
 
+  // session_remote.cc
+  void read_remote_stream();
+  void on_stored(bool announced);
+  void ask_stream();
+  void on_retry();
+  void leave_polls();
+  // StreamPolls::Reader
+  bool poll() override;
+  void wake() override;
+
   // A request waits for its answer.
   bool waits() const {
     return step_ == Step::login || step_ == Step::ready || step_ == Step::paced ||
@@ -167,7 +182,9 @@ class Session final : public net::ByteStream, private net::StreamHandler {
   std::unique_ptr<net::ByteStream> below_;  // null: a WebSocket or the LingeringClose have it
   const net::PeerAddress peer_;
   net::StreamHandler* up_ = nullptr;  // the Connection; null: it has closed the stream
-  MemberTimer<Session> work_timer_, deadline_;
+  MemberTimer<Session> work_timer_, deadline_, retry_timer_;
+  std::unique_ptr<StreamFeed> feed_;  // of an event stream that reads a stream elsewhere
+  std::optional<StreamPolls::Seat> seat_;
   std::shared_ptr<Download> download_;  // during Step::file
   proto::ServerText from_server_;
   std::string in_;     // bytes read from the HTTP connection, and not processed

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "pipit_config.h"
 #include "protocol/errors.h"
 #include "server/broker/reactor.h"
 #include "server/http/answer.h"
@@ -42,6 +43,8 @@ void Session::subscribe() {
       if (subject.starts_with('$')) rules.push_back({subject, *request_.slow_consumer});
     client_->admission().choose_slow_consumer_rules(std::move(rules));
   }
+  step_ = Step::answer;
+  if (!PIPIT_JETSTREAM && request_.format.stored) return read_remote_stream();
   std::string lines;
   size_t subscriptions = 0;
   for (const std::string& subject : request_.subjects) {
@@ -49,7 +52,6 @@ void Session::subscribe() {
     if (!request_.queue.empty()) lines.append(request_.queue).append(" ");
     lines.append(id_).append(std::to_string(subscriptions++)).append("\r\n");
   }
-  step_ = Step::answer;
   tell_and_ask(std::move(lines));
 }
 
@@ -60,9 +62,13 @@ void Session::begin_events() {
 }
 
 void Session::refuse_events() {
-  if (status_of_error(error_) != 403) return refuse(status_of_error(error_), error_);
+  if (feed_ != nullptr || status_of_error(error_) != 403)
+    return refuse(status_of_error(error_), error_);
   const std::string_view cause = cause_of_refusal(error_);
   if (cause.empty()) return refuse(403, proto::err::subscribe_violation(request_.subjects[0], {}));
+  if (cause == rooms::kNoSuchStream || cause == rooms::kNoJetStream)
+    if (client_->has_lasting_right("$JS.API.DIRECT.GET." + request_.stream))
+      return read_remote_stream();
   refuse(cause == rooms::kNoRightToStream ? 403 : 404,
          "stream " + request_.stream + ": " + std::string(cause));
 }
@@ -107,8 +113,13 @@ void Session::keep_awake() {
   if (stuck_ > kStuckMax) return end(ETIMEDOUT);
   set_deadline(kAwakeNs);
   if (!out_.empty()) return;
-  if (std::exchange(quiet_, true)) append_comment(out_, {}, request_.format);
+  if (feed_ != nullptr && feed_->is_unanswered())
+    end_events("the stream does not answer");
+  else if (std::exchange(quiet_, true))
+    append_comment(out_, {}, request_.format);
   send();
+  // A poll does not find a message whose time is not after that of the one before.
+  if (feed_ != nullptr) wake();
 }
 
 }  // namespace pipit::http_api

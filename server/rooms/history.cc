@@ -41,7 +41,7 @@ class History final : public SubscriptionService {
     if (asked.count > kMaxLast) return "the count is more than " + std::to_string(kMaxLast);
     const StreamChoice choice = choose_stream(reactor_.broker(), client, asked);
     if (!choice.refusal.empty()) return choice.refusal;
-    if (choice.stream == nullptr && is_event_stream(asked)) return "there is no such stream";
+    if (choice.stream == nullptr && is_event_stream(asked)) return std::string(kNoSuchStream);
     auto reader = std::make_shared<HistorySubscription>();
     reader->client = &client;
     reader->ref = client.ref_of(sub);

@@ -7,7 +7,7 @@ import json
 import time
 
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import PATIENCE_S, check, equal
+from tests.support.server_process import PATIENCE_S, check, equal, wait_until
 from tests.websocket.http_clients import Events, basic, numbers_up_to, paused_reader, run, started
 
 STREAMS = """jetstream { store_dir: "@DIR@/store" }
@@ -138,6 +138,29 @@ def all_subjects():
         equal([subject for subject in subjects if not subject.startswith(("_INBOX.", "$PIPIT."))], [])
 
 
+def streams_of_a_hub_and_of_another_account():
+    imports = """accounts {
+      A { jetstream: enabled, users: [ { user: a, password: a } ], exports: [ { service: "$JS.API.DIRECT.GET.*", response: stream } ] }
+      B { users: [ { user: b, password: b } ], imports: [ { service: { account: A, subject: "$JS.API.DIRECT.GET.*" } } ] } }
+    leafnodes { listen: "127.0.0.1:-1" }
+    """
+    with started(JETSTREAM + imports) as hub, NatsClient(hub.port(), user="a", **{"pass": "a"}) as client:
+        create_stream(client)
+        client.request("chat.a", "first")
+        url = f"nats-leaf://a:a@127.0.0.1:{hub.port('leafnode connections')}"
+        with started(f'leafnodes {{ remotes [ {{ url: "{url}" }} ] }}') as front:
+            path = "/sub/chat.*?stream=CHAT"
+            wait_until(lambda: Events(front, path).answer.status == 200)
+            places = [(front, None), (hub, basic("b", "b"))]
+            readers = [Events(server, path + "&last_event_id=0", login) for server, login in places]
+            equal([events.texts(1) for events in readers], [["first"]] * 2)
+            client.request("chat.b", "second")
+            for (server, login), events in zip(places, readers):
+                again = Events(server, path + "&format=plain", {**(login or {}), "Last-Event-ID": events.id})
+                equal((events.texts(1), again.fields()["data"]), (["second"], "second"))
+                equal(Events(server, "/sub/chat.*?stream=OTHER", login).answer.status, 404)
+
+
 def a_slow_reader_of_a_stream():
     """Gets each message once, though it may lose others."""
     with started(JETSTREAM + "slow_consumer: keep_newest\nmax_pending: 400KB\n") as server, NatsClient(server.port()) as client:
@@ -152,5 +175,6 @@ def a_slow_reader_of_a_stream():
 
 
 if __name__ == "__main__":
-    run([streams, headers_of_stored_messages, a_stream_changes_under_its_reader, large_stored_messages,
+    run([streams, streams_of_a_hub_and_of_another_account, headers_of_stored_messages,
+         a_stream_changes_under_its_reader, large_stored_messages,
          the_first_event_has_an_id, messages_without_a_publisher, all_subjects, a_slow_reader_of_a_stream])

@@ -7,6 +7,8 @@
 #include <string_view>
 #include <vector>
 
+#include "protocol/server_text.h"
+#include "server/http/stream_feed.h"
 #include "tests/websocket/http_world.h"
 
 namespace http_time_test {
@@ -176,6 +178,21 @@ TEST_CASE("the rate of a user outlasts its connections, whatever their addresses
   CHECK_FALSE(third->has(" 204 "));
   world.pass(kNsPerSecond / 2);
   CHECK(third->has(" 204 "));
+}
+
+// Else the readers of its subject would wait for seconds until the next poll.
+TEST_CASE("a poll is answered also before the first message after a sequence") {
+  proto::ServerText none;
+  std::string_view bytes = "HMSG inbox 1 16 16\r\nNATS/1.0 404\r\n\r\n\r\n";
+  REQUIRE(none.next(bytes) == proto::ServerText::Event::message);
+  http_api::StreamFeed feed("S", "a", http_api::EventId{7}, {});
+  std::string events;
+  for (const bool polls : {false, true}) {
+    REQUIRE(feed.poll() == polls);
+    CHECK(feed.next_request().find(R"("seq":8)") != std::string::npos);
+    CHECK(feed.take(none, events).empty());
+    CHECK(feed.take_found().has_value() == polls);
+  }
 }
 
 TEST_CASE("buckets of addresses without a client are forgotten") {
