@@ -23,6 +23,8 @@ namespace pipit::http_api {
 struct PresentedCredentials {
   Credentials credentials;
   std::vector<std::pair<std::string, std::string>> headers;  // as WsUpgrade::headers
+  int64_t issued_ns =
+      0;  // Unix time of the token that stands for them, which a logout ends; 0: there is none
 
   size_t size() const;
 };

@@ -16,6 +16,7 @@
 #include "transport/free_text.h"
 #include "transport/handover_stream.h"
 #include "transport/http/response_writer.h"
+#include "transport/platform/clock.h"
 
 namespace pipit::http_api {
 
@@ -58,6 +59,7 @@ std::array<uint8_t, 32> digest_of(const PresentedCredentials& shown) {
   add(shown.credentials.user);
   add(shown.credentials.password);
   add(shown.credentials.token);
+  add(std::to_string(shown.issued_ns));
   for (const auto& [name, value] : shown.headers) {
     add(name);
     add(value);
@@ -327,7 +329,8 @@ Refusal Session::judge(const net::HttpHead& head) {
   if (logged_in_ && login == login_) return {};
   login_ = login;
   logged_in_ = false;
-  client_->admission().expect_login(std::move(shown.credentials), std::move(shown.headers));
+  client_->admission().expect_login(std::move(shown.credentials), std::move(shown.headers),
+                                    shown.issued_ns);
   return {};
 }
 
@@ -349,6 +352,7 @@ void Session::wait_for_turn() {
 
 void Session::carry_out() {
   if (request_.kind == Kind::token) {
+    shown_.issued_ns = net::unix_clock_ns();
     const std::string token = shared_.tokens->issue(std::exchange(shown_, {}), reactor_.now_ns());
     if (token.empty()) return refuse(503, "too many tokens are valid: try again later");
     return answer(token_answer(token, LoginTokens::kLifeNs / kNsPerSecond, cors_, !keeps_alive_));

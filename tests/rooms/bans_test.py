@@ -164,11 +164,15 @@ def test_logout():
         port, pages = server.ready().port(), server.port("websocket clients")
         moderator, old = NatsClient(port, **password("mod")), token()
         ann, ben = logged_in(pages, old, WebClient), logged_in(port, password("ben"))
+        short = json.load(web(pages, "POST", "/token", "ben"))["token"]
         for identity in (ANN, "ben", "mod"):
             moderator.publish("$PIPIT.LOGOUT", json.dumps({"identity": identity}), reply=moderator.new_inbox())
         equal([json.loads(moderator.next().data)["identity"] for _ in range(3)], [ANN, "ben", "mod"])
         new = token()
         equal((rest(ann), rest(ben)), ([REVOKED], [REVOKED]))
+        equal(web(pages, "GET", f"/sub/news?token={short}").status, 401)
+        short = json.load(web(pages, "POST", "/token", "ben"))["token"]
+        equal(web(pages, "GET", f"/sub/news?token={short}").status, 200)
         for _ in range(2):
             logins = (old, token(iat=None), old, new, password("ben"), token(sub="eve", iat=None))
             equal([is_refused(port, login) for login in logins], [True] * 3 + [False] * 3)
