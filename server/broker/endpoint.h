@@ -147,6 +147,8 @@ class Endpoint {
   void end_served(const router::SubRef& ref, std::string_view why);
   // Reports its subscriptions to presence again, because its identity or the subjects with presence may have changed.
   void renew_presence();
+  // A silent client does not answer the server any more. It is still connected, but not present.
+  void set_silent(bool is_silent);
   // The name of its user, or without an identity the name that the client gave itself.
   std::string_view display_name() const;
   // Null: it may do everything.
@@ -490,6 +492,7 @@ class Endpoint {
   // all of them, as in nats-server. A consumer brings stored messages to other subjects than theirs.
   bool filtered_ = false;
   bool in_presence_ : 1 = false;  // presence may count some of its subscriptions
+  bool is_silent_ : 1 = false;
   uint32_t traced_ = 0;  // subscribers in traces, since it has waited for one
 
   // Null: it has no `reply` list.

@@ -70,12 +70,18 @@ void Endpoint::count_in_presence(const SubscriptionRecord& sub, bool is_subscrib
   SubscriptionService* const presence = reactor_.presence().get();
   if (presence == nullptr) return;
   in_presence_ = true;
-  presence->count(*this, sub, is_subscribed);
+  presence->count(*this, sub, is_subscribed && !is_silent_);
 }
 
 void Endpoint::renew_presence() {
   if (closing_ || !(in_presence_ || has_presence())) return;
   subscriptions_.for_each([this](const SubscriptionRecord& sub) { count_in_presence(sub, true); });
+}
+
+void Endpoint::set_silent(bool is_silent) {
+  if (is_silent == is_silent_) return;
+  is_silent_ = is_silent;
+  renew_presence();
 }
 
 std::string_view Endpoint::display_name() const {

@@ -155,6 +155,8 @@ class Session final : public net::ByteStream,
   // As write(), of bytes that begin with an operation: most event streams send the same at the same time.
   void write_run(std::span<const iovec> run);
   void keep_awake();
+  // Presence has to notice sooner that a client is gone.
+  int checks_per_awake() const { return up_ != nullptr && client_->has_presence() ? 2 : 1; }
   // Answers a request for an event stream with error_.
   void refuse_events();
 

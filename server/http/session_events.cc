@@ -58,7 +58,7 @@ void Session::subscribe() {
 void Session::begin_events() {
   step_ = Step::events;
   out_ += events_head(cors_, request_.format.chunked);
-  set_deadline(kAwakeNs);
+  set_deadline(kAwakeNs / checks_per_awake());
 }
 
 void Session::refuse_events() {
@@ -110,8 +110,10 @@ void Session::keep_awake() {
   const size_t unsent = below_->unsent_bytes();
   stuck_ = unsent > 0 && unsent >= unsent_ ? static_cast<uint8_t>(stuck_ + 1) : uint8_t{0};
   unsent_ = unsent;
-  if (stuck_ > kStuckMax) return end(ETIMEDOUT);
-  set_deadline(kAwakeNs);
+  if (stuck_ > kStuckMax * checks_per_awake()) return end(ETIMEDOUT);
+  // A single check may find bytes that were written a moment ago.
+  if (up_ != nullptr) client_->set_silent(stuck_ >= 2);
+  set_deadline(kAwakeNs / checks_per_awake());
   if (!out_.empty()) return;
   if (feed_ != nullptr && feed_->is_unanswered())
     end_events("the stream does not answer");

@@ -404,6 +404,10 @@ void Connection::on_liveness_timer() {
   const int64_t now = reactor_.now_ns();
   // Its PONG would wait unread, or another deadline applies.
   if (held_for_long() || admission_.awaits_login() || awaits_tls()) return arm_liveness(interval);
+  const bool is_unanswered = pings_out_ > 0 && last_read_ns_ <= last_ping_ns_;
+  if (!is_http()) set_silent(is_unanswered);
+  if (is_unanswered && now - last_ping_ns_ < interval)
+    return arm_liveness(interval - (now - last_ping_ns_));
   const bool rtt_fresh = last_ping_ns_ != 0 && now - last_ping_ns_ < 3600 * kNsPerSecond;
   if (now - last_read_ns_ >= interval || !rtt_fresh) {
     if (pings_out_ + 1 > reactor_.settings().options.ping_max) {
@@ -414,7 +418,8 @@ void Connection::on_liveness_timer() {
     last_ping_ns_ = now;
     append_ping();
     queued();
-    return arm_liveness(interval);
+    // Presence does not wait until the connection is stale.
+    return arm_liveness(has_presence() ? interval / 3 : interval);
   }
   arm_liveness(interval - (now - last_read_ns_));
 }

@@ -225,6 +225,7 @@ void Connection::on_pong() {
     trace("<<-", {"PONG"});
   if (pings_out_ > 0) rtt_ns_ = std::max<int64_t>(reactor_.now_ns() - last_ping_ns_, 1);
   pings_out_ = 0;
+  if (!is_http()) set_silent(false);
   if (late_ != nullptr) take_receipt();
 }
 

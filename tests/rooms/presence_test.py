@@ -337,9 +337,18 @@ def a_slow_reader_gets_all_or_an_error():
             equal(bool(ended), is_ended)
 
 
+def a_silent_websocket_is_absent_until_it_answers():
+    with ServerProcess(PIPIT, config(more="ping_max: 1000", sockets='ping_interval: "300ms"')) as server:
+        watcher = Watcher(user(server, "eve")).until()
+        ann = user(server, "ann", "chat.lobby", web=True)
+        equal([watcher.next(), watcher.next()], [joined("ann"), left("ann")])
+        wait_until(lambda: ann.send("PONG") or watcher.client.flush())
+
+
 CASES = [tabs_count_once, tokens_count_by_their_subject, only_the_room_itself_counts, refusals_name_the_cause,
          a_reconnect_within_the_grace_shows_nothing, a_second_login_changes_the_user, reloads_change_rooms_and_rights,
          devices_count_while_they_are_connected, event_streams_count_and_watch, readers_of_history_count,
+         a_silent_websocket_is_absent_until_it_answers,
          clients_without_a_login_are_users_of_their_own, a_crowd_gets_few_messages, long_lists_continue,
          a_slow_reader_gets_all_or_an_error]
 
