@@ -8,6 +8,7 @@ The fields are those of server/config/option_fields.h, so a new one fails this t
 
 import base64
 import copy
+import hmac
 import json
 import re
 import signal
@@ -224,8 +225,8 @@ USES = ("SUB a 1", "PUB a r 0\r\n", "PUB r 0\r\n", "PUB r 0\r\n")
 
 def permission_rows(base, observe, at, under):
     rows(as_if_started, base, observe, at, under, publish__allow=["b"], publish__deny=["a"], subscribe__allow=["b"],
-         subscribe__deny=["a"], max_responses=Keys(allow_responses=True))
-    rows(accepted, base, None, at, under, responses_expire=Keys({"allow_responses.expires": "1s"}))
+         subscribe__deny=["a"], max_responses=Keys(allow_responses=True), reply=["b"])
+    rows(accepted, base, None, at, under, max_consumers=1, responses_expire=Keys({"allow_responses.expires": "1s"}))
 
 
 USERS = {**BASE, "authorization": {"users": JOE_ALONE}}
@@ -363,6 +364,31 @@ rows(as_if_started, HUB, see.info("compression", "leafnode connections"), "leafn
 rows(accepted, HUB, None, "leafnodes.", compression__rtt_thresholds=["20ms"])
 rows(refused, BASE, default_js_domain={"$G": "hub"})
 
+# Senders, history, presence, bans and files.
+FORGES = ("SUB a 1", "HPUB a 27 27\r\nNATS/1.0\r\nPipit-User: x\r\n\r\n")
+USER = ("authorization.users.", "authorization.users.0.")
+rows(as_if_started, USERS, see.talk(*FORGES, headers=True, **AS_JOE), *USER, sender_header=True)
+rows(as_if_started, {**BASE, "authorization": {"users": [*JOE_ALONE, {"user": "ann", "password": "y", "sender_header": True}]}},
+     see.talk(*FORGES, headers=True, **AS_JOE), *USER, trust_sender_header=True)
+rows(as_if_started, OPENID, see.talk(*FORGES[:1], "SUB b 2", FORGES[1], headers=True, auth_token=TOKEN),
+     "authorization.openid.", sender_header=True)
+SECRET, SHARED = "s" * 32, b64url(b'{"alg":"HS256"}') + "." + CLAIMS.partition(".")[2]
+rows(as_if_started, OPENID, see.talk(auth_token=f"{SHARED}.{b64url(hmac.digest(SECRET.encode(), SHARED.encode(), 'sha256'))}"),
+     "authorization.openid.", secret=SECRET)
+rows(as_if_started, {**WEB, **USERS}, see.web_talk(*FORGES, headers=True, **AS_JOE), "websocket.", sender_header=True)
+rows(accepted, MQTT, None, "mqtt.", sender_header=True)
+rows(accepted, HUB, None, "leafnodes.", trust_sender_header=True)
+rows(as_if_started, WEB, see.web_status("/healthz"), "websocket.", healthz=True)
+rows(as_if_started, WEB, see.web_status("/keys.json"), "websocket.", files=FOLDER.name)
+rows(as_if_started, JS, lambda server: server.json("/jsz")["streams"], "jetstream.", streams=[{"name": "S"}],
+     buckets=[{"bucket": "B"}])
+ROOMS = ("account_options.rooms.", "accounts.A.")
+CHAT = changed(ACCOUNTS, {"accounts.A.jetstream": {"streams": [{"name": "S", "subjects": ["a"]}]}})
+rows(as_if_started, CHAT, see.refusals("SUB $PIPIT.LAST.1.a 1", "SUB $PIPIT.PRESENCE.a 2", "PUB $PIPIT.BANS r 0\r\n", **AS_JOE),
+     *ROOMS, history=["S"], presence=["a"], moderators=["joe"])
+rows(accepted, CHAT, None, *ROOMS, grace=Keys(presence={"subjects": ["a"], "grace": NEVER}))
+rows(refused, BASE, bans_file="@DIR@/bans.json")
+
 # TLS.
 AUTHORITY, STRANGER = Authority(Path(FOLDER.name)), Authority(Path(FOLDER.name), "stranger")
 SITE, OTHER_SITE, VISITOR = (AUTHORITY.issue(name) for name in ("site", "other", "visitor"))
@@ -439,6 +465,7 @@ rows(refused, {**BASE, "listeners": [{"protocol": "nats", "listen": ANY}]}, None
      host=Keys(listen="localhost:-1"), port=Keys(listen="127.0.0.1:1"))
 rows(as_if_started, {**LISTENERS, **USERS}, lambda server: see.greet_nats(see.by_file(server)), "listeners.",
      "listeners.0.", no_auth_user="joe")
+rows(accepted, LISTENERS, None, "listeners.", "listeners.0.", sender_header=True)
 
 # Addresses of other servers. The test is that server, or keeps the port closed.
 RESERVED = socket.socket()
@@ -462,7 +489,7 @@ rows(replaces_the_remote, EDGE, None, *REMOTE, urls=Keys(url="nats://joe@127.0.0
      credentials=str(CREDENTIALS), nkey=JOE.seed_text, deny_imports=["a"], deny_exports=["a"], no_randomize=True,
      disabled=True, ignore_discovered_servers=True, request_isolation=True, dial_timeout=NEVER, first_info_timeout="2h",
      hub=True, isolate=True, ws_compression=True, tls__enabled=Keys(tls={}), compression__mode="s2_fast",
-     compression__rtt_thresholds=["20ms"])
+     compression__rtt_thresholds=["20ms"], trust_sender_header=True)
 rows(replaces_the_remote, changed(EDGE, {REMOTE[1] + "tls": {**FILES, "ca_file": AUTHORITY.file}}), None,
      REMOTE[0] + "tls.", REMOTE[1] + "tls.", ca_file=STRANGER.file, cert_file=Keys(OTHER_FILES),
      key_file=Keys(OTHER_FILES), handshake_first=True, insecure=True, timeout=NEVER, **POLICY)

@@ -44,8 +44,21 @@ def talk(*lines: str, **login: Any) -> Observer:
     return lambda server: answers(Client(server.port()), connect_line(**login), *lines)
 
 
-def web_talk(**login: Any) -> Observer:
-    return lambda server: answers(WebClient(server.port("websocket clients")), connect_line(**login))
+def refusals(*lines: str, **login: Any) -> Observer:
+    return lambda server: [line for line in answers(Client(server.port()), connect_line(**login), *lines) if "-ERR" in line]
+
+
+def web_talk(*lines: str, **login: Any) -> Observer:
+    return lambda server: answers(WebClient(server.port("websocket clients")), connect_line(**login), *lines)
+
+
+def web_status(path: str) -> Observer:
+    def observe(server: ServerProcess) -> object:
+        with socket.create_connection(("127.0.0.1", server.port("websocket clients")), PATIENCE_S) as browser:
+            browser.sendall(f"GET {path} HTTP/1.1\r\nHost: h\r\n\r\n".encode())
+            return browser.makefile("rb").readline()
+
+    return observe
 
 
 def leaf_talk(*lines: str, **login: Any) -> Observer:
