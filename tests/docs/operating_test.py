@@ -24,7 +24,8 @@ PAGES = pages(ROOT)
 OPERATING = PAGES["docs/OPERATING.md"]
 INTEROP = ROOT / "tests/interop"
 AS_A_PAGE = f"node --import {INTEROP / 'page_socket.mjs'}"
-SECRETS = {"BACKEND_PASSWORD": "secret", "PAGE_PASSWORD": "secret", "SHOP_PASSWORD": "secret",
+SECRETS = {"CHAT_SECRET": "a_secret_of_at_least_thirty_two_bytes",
+           "BACKEND_PASSWORD": "secret", "PAGE_PASSWORD": "secret", "SHOP_PASSWORD": "secret",
            "SENSOR_PASSWORD": "secret"}
 os.environ.update(SECRETS)
 BACK_END = {"user": "backend", "pass": "secret"}
@@ -92,6 +93,7 @@ def make_certificates():
 def configurations_are_accepted():
     """Every block of Pipit's configuration in the manual."""
     count = 0
+    Path("public").mkdir(exist_ok=True)
     for page in PAGES.values():
         for block in page.blocks:
             if block.language != "conf":

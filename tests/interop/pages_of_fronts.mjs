@@ -5,14 +5,21 @@
 //
 // Prints "reading" when all pages have read 50 messages, and at the end how often each has reconnected. It ends only when
 // each page has seen every message.
+import { createHmac } from "node:crypto";
 import { jetstream } from "@nats-io/jetstream";
 import { wsconnect } from "@nats-io/nats-core";
 
 const count = Number(process.argv[2]);
 let reading = 0;
 
+function tokenFor(sub) {
+  const signed = [{ alg: "HS256" }, { iss: "login", aud: "chat", sub, exp: 2 ** 32 }]
+    .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
+  return `${signed}.${createHmac("sha256", process.env.CHAT_SECRET).update(signed).digest("base64url")}`;
+}
+
 async function page(name) {
-  const nats = await wsconnect({ servers: "wss://example.org/nats" });
+  const nats = await wsconnect({ servers: "wss://example.org/nats", token: tokenFor(name), inboxPrefix: `_INBOX.${name}` });
   let reconnects = 0;
   (async () => {
     for await (const status of nats.status()) if (status.type === "reconnect") ++reconnects;
