@@ -57,7 +57,7 @@ void Handshake::start() {
   add_tls();
   if (client_way_.transport == Transport::websocket)
     return start_websocket(
-        ingress_.websocket_rules(broker_.options, client_way_, now.proxies.contain(host)));
+        ingress_.websocket_rules(now.options, client_way_, now.proxies.contain(host)));
   if (!awaits_proxy_header_) address_.enter(reactor_, host);
   if (tls_ == nullptr) return open_endpoint();
   if (refuse_flood()) return;

@@ -162,7 +162,7 @@ test("nobody writes in another's name, or deletes the messages of others", async
     }
     // The stream's acknowledgement would be stored as a message of the room.
     nats.publish("chat.lobby", "aside", { reply: "chat.lobby" });
-    ok((await nats.request("$PIPIT.BAN", '{"identity":"login#ann","duration":"1h"}', { timeout: kTimeLimitMs })).json().error);
+    await rejects(nats.request("$PIPIT.BAN", '{"identity":"login#ann","duration":"1h"}', { timeout: kTimeLimitMs }), /Permissions Violation/);
     await store(nats, "chat.lobby", "done");
   });
   await until(`${textsOf("messages")}.at(-1) === "ben: done"`);

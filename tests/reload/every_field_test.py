@@ -383,7 +383,8 @@ rows(as_if_started, WEB, see.web_status("/keys.json"), "websocket.", files=FOLDE
 rows(as_if_started, JS, lambda server: server.json("/jsz")["streams"], "jetstream.", streams=[{"name": "S"}],
      buckets=[{"bucket": "B"}])
 ROOMS = ("account_options.rooms.", "accounts.A.")
-CHAT = changed(ACCOUNTS, {"accounts.A.jetstream": {"streams": [{"name": "S", "subjects": ["a"]}]}})
+CHAT = changed(ACCOUNTS, {"accounts.A.jetstream": {"streams": [{"name": "S", "subjects": ["a"]}]},
+     "accounts.A.users": [*JOE_ALONE, {"user": "ann", "password": "y"}], "accounts.A.moderators": ["ann"]})
 rows(as_if_started, CHAT, see.refusals("SUB $PIPIT.LAST.1.a 1", "SUB $PIPIT.PRESENCE.a 2", "PUB $PIPIT.BANS r 0\r\n", **AS_JOE),
      *ROOMS, history=["S"], presence=["a"], moderators=["joe"])
 rows(accepted, CHAT, None, *ROOMS, grace=Keys(presence={"subjects": ["a"], "grace": NEVER}))
