@@ -59,6 +59,11 @@ EXEMPTIONS = [
               rules="port_sender_header"),
     Exemption(EXEMPT, "users of `leafnodes` are no visitors of the WebSocket port", "leaf_ws", "leaf_users blocks",
               "port_sender_header"),
+    # Rooms.
+    Exemption(IMPOSSIBLE, "this login does not use the account APP of the configuration", logins="token blocks *jwt",
+              rules="rooms_*"),
+    Exemption(EXEMPT, "presence covers one server", "leaf*", rules="rooms_presence"),
+    Exemption(EXEMPT, "history is for the NATS protocol and HTTP", "leaf* mqtt*", rules="rooms_history"),
     # Templates.
     Exemption(EXEMPT, "whoever issues permissions for one user writes its name itself", logins="on_login *callout *jwt",
               rules="*_template"),

@@ -5,13 +5,14 @@ all have reached `yield`, the rule's next terms take effect, by a reload or a pu
 what has to be true also where the rule does not apply.
 """
 
+import json
 import time
 from collections.abc import Callable, Generator
 from dataclasses import dataclass, replace
 
 from tests.admission.cell import HOME_NETWORKS, Cell
 from tests.admission.logins import Terms
-from tests.admission.ways import WAYS, Visitor
+from tests.admission.ways import WAYS, NatsVisitor, Visitor
 from tests.support.server_process import check
 
 Steps = Generator[None, None, bool]
@@ -249,6 +250,46 @@ def bounds_replies(cell: Cell) -> Steps:
     check(cell.can_publish(visitor, "timer", header=f"Nats-Schedule-Target:{inbox}"), "an allowed target is refused")
     return not (cell.can_publish(visitor, "foreign", reply="inbox.ben.1")
                 or cell.can_publish(visitor, "schedule", header="Nats-Schedule-Target:inbox.ben.1"))
+
+
+# ---- Rooms
+
+
+def in_account(**keys: object) -> Terms:
+    return {"server.accounts": {"APP": keys}}
+
+
+@rule("rooms_presence", in_account(presence=["cell.>"]), needs="subscribe")
+def is_present(cell: Cell) -> bool:
+    watcher, subject = cell.scene.watcher, "$PIPIT.PRESENCE." + cell.subject("room")
+    assert isinstance(watcher, NatsVisitor)
+    cell.subscribe(cell.enter(), "room")
+    watcher.subscribe(subject)
+    check(cell.eventually(lambda: watcher.has_received(subject)), "the watcher gets no list")
+    return f'"id":"{cell.login.identity(cell.way)}"' in watcher.received[subject]
+
+
+HISTORY = in_account(history=["S"], jetstream={"streams": [{"name": "S", "subjects": ["cell.>"], "storage": "memory"}]})
+
+
+@rule("rooms_history", {**HISTORY, "server.jetstream": {"store_dir": "@DIR@/store"}}, needs="subscribe")
+def reads_history(cell: Cell) -> bool:
+    watcher, visitor = cell.scene.watcher, cell.enter()
+    watcher.publish(cell.subject("room"), reply=cell.subject("stored"))
+    check(cell.eventually(lambda: watcher.has_received(cell.subject("stored"))), "the stream does not answer")
+    visitor.subscribe("$PIPIT.LAST.1." + cell.subject("room"))
+    return cell.takes_effect(lambda: visitor.has_received(cell.subject("room")))
+
+
+@rule("rooms_ban", {**in_account(moderators=["watcher"]), "server.bans_file": "@DIR@/bans.json"})
+def is_banned(cell: Cell) -> Steps:
+    watcher, visitor = cell.scene.watcher, cell.enter()
+    assert isinstance(watcher, NatsVisitor)
+    yield
+    ban = json.dumps({"identity": cell.login.identity(cell.way), "duration": "1h"})
+    watcher.send(f"PUB $PIPIT.BAN {cell.subject('banned')} {len(ban)}\r\n{ban}")
+    check(cell.eventually(lambda: watcher.has_received(cell.subject("banned"))), "the ban gets no answer")
+    return cell.is_closed(visitor) and not cell.attempt().admitted
 
 
 # ---- Rates
