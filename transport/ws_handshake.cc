@@ -133,7 +133,7 @@ std::optional<int> negotiated_window(const HttpHead& head) {
 
 // "*.example.org" matches all hosts below example.org, and not example.org itself.
 bool host_matches(std::string_view pattern, std::string_view host) {
-  if (!pattern.starts_with('*')) return pattern == host;
+  if (pattern.size() <= 2 || !pattern.starts_with("*.")) return pattern == host;
   return host.size() >= pattern.size() && host.ends_with(pattern.substr(1));
 }
 
@@ -207,11 +207,8 @@ bool parse_origin(std::string_view text, WsOrigin& origin) {
   if (!is_scheme_of_pages(origin.scheme)) return false;
   std::string_view rest = text.substr(colon + 3);
   if (rest.find_first_of("?#@ \t") != std::string_view::npos) return false;
-  if (!parse_host(rest.substr(0, rest.find('/')), origin.scheme == "https" ? 443 : 80, origin.host,
-                  origin.port))
-    return false;
-  const bool has_wildcard = origin.host.size() > 2 && origin.host.starts_with("*.");
-  return origin.host.find('*', has_wildcard ? 1 : 0) == std::string::npos;
+  return parse_host(rest.substr(0, rest.find('/')), origin.scheme == "https" ? 443 : 80,
+                    origin.host, origin.port);
 }
 
 WsUpgrade ws_refusal(int status, std::string reason) {

@@ -96,8 +96,15 @@ void OptionsReader::websocket(const ConfigValue& v) {
   WebsocketOptions& w = o_.websocket;
   const auto origins = [this, &w](const ConfigValue& value) {
     strings(value, w.allowed_origins);
-    for (const std::string& origin : w.allowed_origins)
-      if (const std::string fault = fault_of_origin(origin); !fault.empty()) error(value.at, fault);
+    for (const std::string& origin : w.allowed_origins) {
+      if (const std::string fault = fault_of_origin(origin); !fault.empty())
+        error(value.at, fault);
+      else if (const size_t star = origin.rfind('*');
+               star != origin.npos && star != origin.find("://*.") + 3)
+        faults_.notices.push_back(value.at.error(
+            proto::quoted(origin) +
+            " matches no page: only \"*.\" at the beginning of a host is a wildcard"));
+    }
   };
   const auto headers = [this, &w](const ConfigValue& value) {
     if (!expect(value, Type::map)) return;

@@ -30,10 +30,13 @@ def test_matches():
 
 
 def test_patterns_that_cannot_match():
-    for origin in ("https://*", "https://app.*.org", "https://*example.org", "wss://example.org"):
-        with ServerProcess(PIPIT, config=config(f'"{origin}"'), args=["-t"]) as server:
-            code, log = server.end()
-            check(code != 0 and "server.conf:2:" in log and "is no origin" in log, log)
+    """Such a wildcard does not stop the start, because nats-server accepts it."""
+    for origin in ("https://*", "https://app.*.org", "https://*example.org"):
+        with ServerProcess(PIPIT, config=config(f'"{origin}"')) as server:
+            server.ready().wait_log("server.conf:2:.* matches no page")
+    with ServerProcess(PIPIT, config=config('"wss://example.org"'), args=["-t"]) as server:
+        code, log = server.end()
+        check(code != 0 and "server.conf:2:" in log and "is no origin" in log, log)
 
 
 tap([("matches", test_matches), ("patterns that cannot match", test_patterns_that_cannot_match)])
