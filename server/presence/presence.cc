@@ -41,6 +41,11 @@ std::string_view room_of(const Endpoint& client, const SubscriptionRecord& sub) 
                                                                              : std::string_view();
 }
 
+// The generation is no key: it wraps around, and a subscription may last longer than that takes.
+uint64_t key_of(const Endpoint& client, const SubscriptionRecord& sub) {
+  return uint64_t{client.slot()} << 32 | sub.slot;
+}
+
 // Keeps the seats of one reactor's subscriptions in the table that all reactors share.
 class PresenceService final : public SubscriptionService {
  public:
@@ -55,22 +60,22 @@ class PresenceService final : public SubscriptionService {
                     const ServedSubject& served) override {
     if (proto::has_wildcard(served.inner)) return "presence needs a subject without wildcards";
     if (!is_room(client.account(), served.inner)) return std::string(kNotConfigured);
-    watchers_[sub.generation] = table_->watch(client.account(), served.inner, client.ref_of(sub));
+    watchers_[key_of(client, sub)] =
+        table_->watch(client.account(), served.inner, client.ref_of(sub));
     set_timer();
     return {};
   }
 
-  void end(Endpoint&, const SubscriptionRecord& sub) override {
-    table_->unwatch(watchers_[sub.generation]);
-    watchers_.erase(sub.generation);
+  void end(Endpoint& client, const SubscriptionRecord& sub) override {
+    table_->unwatch(watchers_.extract(key_of(client, sub)).mapped());
   }
 
   void count(Endpoint& client, const SubscriptionRecord& sub, bool is_present) override {
     const std::string_view room = is_present ? room_of(client, sub) : std::string_view();
-    const auto former = users_.find(sub.generation);
+    const auto former = users_.find(key_of(client, sub));
     if (former == users_.end()) {
       if (room.empty()) return;
-      users_[sub.generation] = join(client, room);
+      users_[key_of(client, sub)] = join(client, room);
     } else if (room.empty()) {
       leave(client, former->second);
       users_.erase(former);
@@ -83,7 +88,7 @@ class PresenceService final : public SubscriptionService {
 
   void on_settings() override {
     std::vector<router::SubRef> ended;
-    for (const auto& [generation, seat] : watchers_)
+    for (const auto& [key, seat] : watchers_)
       if (!is_room(seat.account(), seat.subject())) ended.push_back(seat.watcher->ref);
     for (const router::SubRef& ref : ended)
       reactor_.at(ref.connection)->end_served(ref, kNotConfigured);
@@ -117,8 +122,7 @@ class PresenceService final : public SubscriptionService {
 
   Reactor& reactor_;
   const std::shared_ptr<RoomTable> table_;
-  // By SubscriptionRecord::generation.
-  std::unordered_map<uint32_t, RoomTable::Seat> users_, watchers_;
+  std::unordered_map<uint64_t, RoomTable::Seat> users_, watchers_;  // by key_of()
   MemberTimer<PresenceService> timer_{*this, &PresenceService::on_timer};
 };
 

@@ -45,7 +45,7 @@ RoomTable::~RoomTable() {
 
 RoomTable::Room& RoomTable::open_seat(const Account& account, std::string_view subject) {
   auto& [key, room] = *rooms_.try_emplace(Key(account.index, subject), *this, account).first;
-  room.key = &key;
+  if (room.key == nullptr) room.key = &key;  // Seat::subject() reads it without the lock
   ++room.seats;
   return room;
 }
