@@ -140,8 +140,11 @@ std::string Endpoint::subscribe(std::string_view subject, std::string_view group
   // Those in the process were checked where they called.
   const bool by_wire = is_client() && way_ != kInProcess;
   const uint32_t max_tokens = reactor_.settings().options.max_sub_tokens;
-  if (by_wire && max_tokens > 0 && proto::count_tokens(subject) > max_tokens)
-    return proto::err::too_many_tokens(subject);
+  if (by_wire && max_tokens > 0) {
+    const ServedSubject asked = ServedSubject::of_subscription(subject);
+    if (proto::count_tokens(asked.inner.empty() ? subject : asked.inner) > max_tokens)
+      return proto::err::too_many_tokens(subject);
+  }
   if (by_wire && max_subscriptions_ >= 0 && subscriptions_.size() >= to_size(max_subscriptions_))
     return std::string(proto::err::kMaxSubscriptions);
   if (subscriptions_.find(sid) != nullptr) return {};
