@@ -11,6 +11,7 @@ namespace pipit::js {
 namespace {
 
 constexpr size_t kHistoryListed = 512;  // sequences for one batch
+constexpr uint64_t kShortRange = 4096;  // sequences
 
 using Sequences = std::vector<uint64_t>;
 
@@ -35,7 +36,7 @@ class HistoryRead {
         batch.previous = listed.front();
         listed.erase(listed.begin());
       }
-      if (query_.count > 0) after = batch.previous == 0 ? 0 : listed.front() - 1;
+      if (query_.count > 0) after = batch.previous;
     }
     if (query_.backwards) return read_backwards(listed, batch);
     bool is_all = query_.position >= snapshot_.through();
@@ -99,6 +100,38 @@ class HistoryRead {
     return {};
   }
 
+  // Whether the stream has every sequence after `after`, up to `last`. A count may walk a whole segment, or a whole
+  // stream in memory, so short ranges are listed.
+  Result<bool> has_all_between(uint64_t after, uint64_t last) {
+    if (last <= after) return true;
+    const uint64_t wanted = last - after;
+    if (wanted <= kShortRange) {
+      const auto all = snapshot_.list({}, after + 1, static_cast<size_t>(wanted));
+      if (!all) return all.error();
+      return all.value().size() == wanted && all.value().back() == last;
+    }
+    const auto from_first = snapshot_.count({}, after + 1), behind = snapshot_.count({}, last + 1);
+    if (!from_first) return from_first.error();
+    if (!behind) return behind.error();
+    return from_first.value() - behind.value() == wanted;
+  }
+
+  Result<void> find_last_gap(HistoryBatch& batch) {
+    const auto has_all = has_all_between(batch.messages.front().seq, batch.through);
+    if (!has_all) return has_all.error();
+    if (has_all.value()) return {};
+    batch.last_gap = batch.through;
+    // A long range may have the gap, and is not searched for it.
+    for (auto at = batch.messages.rbegin();
+         at != batch.messages.rend() && batch.last_gap - at->seq <= kShortRange; ++at) {
+      const auto is_complete = has_all_between(at->seq, batch.last_gap);
+      if (!is_complete) return is_complete.error();
+      if (!is_complete.value()) break;
+      batch.last_gap = at->seq - 1;
+    }
+    return {};
+  }
+
   // Limits remove the oldest messages first. So nothing is missing while an older matching message is still there, unless
   // the limit is for each of several subjects, or messages have their own times to live.
   Result<void> find_gap(uint64_t after, HistoryBatch& batch) {
@@ -106,13 +139,11 @@ class HistoryRead {
     const bool in_any_order =
         config.allow_msg_ttl || (config.max_msgs_per_subject > 0 && filter_.literal.empty());
     if (!in_any_order && batch.previous != 0) return {};
-    const uint64_t last =
-        in_any_order || batch.messages.empty() ? batch.through : batch.messages.front().seq - 1;
-    if (last <= after) return {};
-    const auto from_first = snapshot_.count({}, after + 1), behind = snapshot_.count({}, last + 1);
-    if (!from_first) return from_first.error();
-    if (!behind) return behind.error();
-    if (from_first.value() - behind.value() == last - after) return {};
+    if (in_any_order && !batch.messages.empty()) PIPIT_TRY(find_last_gap(batch));
+    const uint64_t last = batch.messages.empty() ? batch.through : batch.messages.front().seq - 1;
+    const auto is_complete = has_all_between(after, last);
+    if (!is_complete) return is_complete.error();
+    if (is_complete.value()) return {};
     Sequences older;
     if (!in_any_order && !query_.wants_previous) PIPIT_TRY(list_last(after, 1, older));
     batch.has_gap = older.empty();

@@ -32,8 +32,11 @@ struct HistoryBatch {
   uint64_t previous = 0;   // the matching message before them; 0: none, or not wanted
   uint64_t through = 0;    // no other matching message follows them up to this sequence
   bool is_at_end = false;  // `through` was the end of the stream
-  // The stream has removed messages that may have belonged to the batch. It does not remember their subjects.
+  // The stream has removed messages that may have come before the first one. It does not remember their subjects.
   bool has_gap = false;
+  // Where the last such gap after the first message ends; 0: there is none. A reader that skips the messages that it has
+  // seen still learns of it.
+  uint64_t last_gap = 0;
 };
 
 // Errc::invalid_argument: the stream was deleted.

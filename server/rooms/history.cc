@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <iterator>
 #include <map>
 #include <memory>
 #include <string>
@@ -20,6 +21,7 @@ namespace pipit::rooms {
 namespace {
 
 constexpr uint64_t kMaxLast = 10'000;
+constexpr std::ptrdiff_t kMaxReadersOfClient = 1000;
 // An estimate for a reader with a feed of its own, without the subject.
 constexpr size_t kMemoryOfReader = 512;
 
@@ -39,6 +41,10 @@ class History final : public SubscriptionService {
   std::string begin(Endpoint& client, const SubscriptionRecord& sub,
                     const ServedSubject& asked) override {
     if (asked.count > kMaxLast) return "the count is more than " + std::to_string(kMaxLast);
+    if (std::distance(readers_.lower_bound({client.slot(), 0}),
+                      readers_.lower_bound({client.slot() + 1, 0})) >= kMaxReadersOfClient)
+      return "the connection has " + std::to_string(kMaxReadersOfClient) +
+             " subscriptions to history";
     const StreamChoice choice = choose_stream(reactor_.broker(), client, asked);
     if (!choice.refusal.empty()) return choice.refusal;
     if (choice.stream == nullptr && is_event_stream(asked)) return std::string(kNoSuchStream);
@@ -55,13 +61,13 @@ class History final : public SubscriptionService {
       reader->count = static_cast<uint32_t>(asked.count);
     }
     attach(*reader, asked, choice);
-    readers_[{client.slot(), sub.generation}] = std::move(reader);
+    readers_[{client.slot(), sub.slot}] = std::move(reader);
     memory_.add(kMemoryOfReader + sub.subject_size);
     return {};
   }
 
   void end(Endpoint& client, const SubscriptionRecord& sub) override {
-    const auto found = readers_.find({client.slot(), sub.generation});
+    const auto found = readers_.find({client.slot(), sub.slot});
     HistorySource::remove(*found->second);
     readers_.erase(found);
     memory_.remove(kMemoryOfReader + sub.subject_size);
@@ -77,7 +83,7 @@ class History final : public SubscriptionService {
 
   // A reload changes the rights first, and on_settings() follows. A new JWT changes only the rights.
   void on_rights(Endpoint& client, const SubscriptionRecord& sub) override {
-    if (!review(*readers_.at({client.slot(), sub.generation}), true).empty()) review_all_soon();
+    if (!review(*readers_.at({client.slot(), sub.slot}), true).empty()) review_all_soon();
   }
 
   void on_room(Endpoint& client) override {
@@ -96,7 +102,7 @@ class History final : public SubscriptionService {
   }
 
  private:
-  using Key = std::pair<uint32_t, uint32_t>;  // the client's slot, and the generation
+  using Key = std::pair<uint32_t, uint32_t>;  // the slots of the client and of the subscription
 
   static js::store::StreamState state_of(const js::StreamSetup& stream) {
     const auto state = stream.store->state(stream.id);

@@ -185,12 +185,31 @@ void HistorySource::queue(HistoryReader& reader) {
   });
 }
 
-void HistorySource::start_reads() {
-  const uint32_t max_reads = reactor_.memory().has_limit() ? 2 : 16;
-  for (; reads_ < max_reads && !waiting_.empty(); ++reads_) {
-    auto at = waiting_.upper_bound(last_started_);
+WaitingReaders::iterator HistorySource::next_to_read() {
+  auto at = waiting_.upper_bound(last_started_);
+  for (size_t left = waiting_.size(); left > 0; --left) {
     if (at == waiting_.end()) at = waiting_.begin();
+    HistoryReader& reader = *at->second;
+    if (std::ranges::find(reading_for_, reader.client->cid()) != reading_for_.end()) {
+      ++at;
+    } else if (reader.client->has_room(0)) {
+      return at;
+    } else {
+      reader.step = Step::blocked;
+      at = waiting_.erase(at);
+    }
+  }
+  return waiting_.end();
+}
+
+void HistorySource::start_reads() {
+  const size_t max_reads = reactor_.memory().has_limit() ? 2 : 16;
+  while (reading_for_.size() < max_reads) {
+    auto at = next_to_read();
+    if (at == waiting_.end()) return;
+    const uint64_t cid = reading_for_.emplace_back(at->second->client->cid());
     last_started_ = at->first;
+    at = waiting_.lower_bound(last_started_);
     const HistoryFeed& feed = *at->second->feed;
     js::HistoryQuery query = query_for(feed.subject, feed.rights);
     query.position = UINT64_MAX;
@@ -208,17 +227,17 @@ void HistorySource::start_reads() {
       readers.push_back(reader.weak_from_this());
     }
     const uint64_t asked = query.position;
-    read_on_worker(reactor_, account_, stream(), std::move(query),
-                   [this, weak = weak_from_this(), number = last_read_, asked,
+    read_on_worker(reactor_, account_, stream(), std::move(query), weak_from_this(),
+                   [this, cid, number = last_read_, asked,
                     readers = std::move(readers)](Result<js::HistoryBatch>& batch) {
-                     if (const auto self = weak.lock()) on_read(number, asked, readers, batch);
+                     std::erase(reading_for_, cid);
+                     on_read(number, asked, readers, batch);
                    });
   }
 }
 
 void HistorySource::on_read(uint32_t number, uint64_t asked_position, const Readers& readers,
                             Result<js::HistoryBatch>& batch) {
-  --reads_;
   std::vector<HistoryMessage> messages;
   for (const auto& weak : readers) {
     const std::shared_ptr<HistoryReader> reader = weak.lock();
@@ -263,17 +282,18 @@ void HistorySource::send_batch(HistoryReader& reader, const js::HistoryBatch& ba
   if (!std::exchange(reader.knows_previous, true))
     reader.previous = is_first ? batch.previous : std::prev(next)->seq();
   if (is_first && batch.has_gap && reader.gap == Gap::none) reader.gap = Gap::removed;
-  if (feed->for_events) {
-    const auto tell = [&](uint64_t seq, Gap gap) {
-      const std::string block = position_headers(seq, gap, identity_of_stream(*stream()));
-      client.send_to(reader.ref, {.subject = feed->subject, .headers = block});
-    };
-    if (std::exchange(reader.wants_start, false)) tell(reader.position, Gap::none);
-    if (reader.gap != Gap::none)
-      tell(next == messages.end() ? batch.through : next->seq() - 1,
-           std::exchange(reader.gap, Gap::none));
-  }
-  for (; next != messages.end() && reader.step == Step::reading; ++next) {
+  const auto tell = [&](uint64_t seq, Gap gap) {
+    const std::string block = position_headers(seq, gap, identity_of_stream(*stream()));
+    client.send_to(reader.ref, {.subject = feed->subject, .headers = block});
+  };
+  if (std::exchange(reader.wants_start, false)) tell(reader.position, Gap::none);
+  for (; reader.step == Step::reading; ++next) {
+    const uint64_t before_next = next == messages.end() ? batch.through : next->seq() - 1;
+    if (before_next == batch.last_gap && reader.position < before_next && reader.gap == Gap::none)
+      reader.gap = Gap::removed;
+    if (feed->for_events && reader.gap != Gap::none)
+      tell(before_next, std::exchange(reader.gap, Gap::none));
+    if (next == messages.end() || reader.step != Step::reading) break;
     if (!client.has_room(next->size())) {
       reader.position = next->seq() - 1;
       reader.step = Step::blocked;

@@ -1,9 +1,9 @@
 // HistorySource: sends the messages of one stream to the readers on one reactor.
 //
 // A reader first gets batches from the store, each when its client has taken the one before. Readers that need the same
-// batch share one read. At the end of the stream a reader becomes live: the StreamTail passes each new message to all live
-// readers of its subject. A live reader whose client has no room returns to reading from the store, so no messages
-// wait for it in memory.
+// batch share one read, and each client starts one read at a time, so that its many readers do not delay those of others.
+// At the end of the stream a reader becomes live: the StreamTail passes each new message to all live readers of its subject.
+// A live reader whose client has no room returns to reading from the store, so no messages wait for it in memory.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -79,6 +79,8 @@ class HistorySource final : public StreamTail {
   void send_live(HistoryFeed& feed, const js::store::StoredMessage& stored);
   // The reader gets its next messages from the store.
   void queue(HistoryReader& reader);
+  // The reader whose read starts next; waiting_.end(): none. It blocks those whose clients have no room.
+  WaitingReaders::iterator next_to_read();
   void start_reads();
   void on_read(uint32_t number, uint64_t asked_position, const Readers& readers,
                Result<js::HistoryBatch>& batch);
@@ -89,7 +91,9 @@ class HistorySource final : public StreamTail {
   std::multimap<std::string_view, HistoryFeed*> feeds_;  // by the literal prefix of the subject
   WaitingReaders waiting_;
   WaitingReaders::key_type last_started_;
-  uint32_t reads_ = 0, last_read_ = 0;  // how many are running, and the number of the last one
+  std::vector<uint64_t>
+      reading_for_;         // for each running read, the cid of the client that has started it
+  uint32_t last_read_ = 0;  // the number of the last read
   bool starts_soon_ = false;
 };
 

@@ -1,6 +1,7 @@
 #include "server/rooms/older_messages.h"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 
 #include "jetstream/jetstream.h"
@@ -83,16 +84,17 @@ void OlderMessages::start_reads() {
     const js::SetupRef now =
         reactor_.broker().jetstream->find_stream(at->account->name, at->stream->name());
     Endpoint* const client = reactor_.find(at->client);
-    if (now == nullptr || now->consumers != at->stream->consumers ||
-        (client == nullptr && !at->is_running)) {
+    if (now == nullptr || now->consumers != at->stream->consumers || client == nullptr) {
       if (client != nullptr) refuse_requester(*client, at->reply, 404, "there is no such stream");
       at = requests_.erase(at);
       continue;
     }
-    if (!std::exchange(at->is_running, true))
+    if (at->reading == nullptr) {
+      at->reading = std::make_shared<char>();
       read_on_worker(
-          reactor_, *at->account, at->stream, std::move(at->query),
+          reactor_, *at->account, at->stream, std::move(at->query), at->reading,
           [this, number = at->number](Result<js::HistoryBatch>& batch) { on_read(number, batch); });
+    }
     ++running;
     ++at;
   }

@@ -38,7 +38,7 @@ class OlderMessages {
     std::string reply;
     js::SetupRef stream;
     js::HistoryQuery query;
-    bool is_running = false;
+    std::shared_ptr<const void> reading = nullptr;  // set while it runs; owns the read
   };
 
   void start_reads();

@@ -15,14 +15,20 @@ js::Manager* manager_of(Reactor& reactor, const Account& account) {
 }  // namespace
 
 void read_on_worker(Reactor& reactor, const Account& account, js::SetupRef stream,
-                    js::HistoryQuery query, std::function<void(Result<js::HistoryBatch>&)> done) {
+                    js::HistoryQuery query, std::weak_ptr<const void> owner,
+                    std::function<void(Result<js::HistoryBatch>&)> done) {
   js::Manager* const manager = manager_of(reactor, account);
   if (manager == nullptr) return;
-  manager->reader().read(reactor.index(), [stream = std::move(stream), query = std::move(query),
-                                           done = std::move(done)] {
-    auto batch = std::make_shared<Result<js::HistoryBatch>>(js::read_history(*stream, query));
-    return std::function<void()>([done, batch] { done(*batch); });
-  });
+  manager->reader().read(
+      reactor.index(),
+      [stream = std::move(stream), query = std::move(query), owner = std::move(owner),
+       done = std::move(done)]() -> std::function<void()> {
+        if (owner.expired()) return [] {};
+        auto batch = std::make_shared<Result<js::HistoryBatch>>(js::read_history(*stream, query));
+        return [owner, done, batch] {
+          if (const auto alive = owner.lock()) done(*batch);
+        };
+      });
 }
 
 StreamTail::StreamTail(Reactor& reactor, const Account& account, std::string name,
@@ -89,14 +95,11 @@ void StreamTail::read_from_disk(uint64_t committed) {
   read_on_worker(
       reactor_, account_, stream_,
       {.subject = ">", .position = position_, .wants_previous = false, .max_bytes = batch_bytes()},
-      [weak = weak_from_this(), committed](Result<js::HistoryBatch>& batch) {
-        const auto self = weak.lock();
-        if (self == nullptr) return;
-        if (!batch) return self->skip_to(committed);
-        for (const js::store::StoredMessage& message : batch.value().messages) self->take(message);
-        if (batch.value().through > self->position_)
-          self->position_ = self->last_missed_ = batch.value().through;
-        self->wait();
+      weak_from_this(), [this, committed](Result<js::HistoryBatch>& batch) {
+        if (!batch) return skip_to(committed);
+        for (const js::store::StoredMessage& message : batch.value().messages) take(message);
+        if (batch.value().through > position_) position_ = last_missed_ = batch.value().through;
+        wait();
       });
 }
 

@@ -18,9 +18,11 @@
 
 namespace pipit::rooms {
 
-// Runs the query on a thread of JetStream, and then `done` on `reactor`; never, if the account loses JetStream before.
+// Runs the query on a thread of JetStream, and then `done` on `reactor`. Neither runs if `owner` has expired before, or
+// the account has lost JetStream. `owner` lives while `done` runs.
 void read_on_worker(Reactor& reactor, const Account& account, js::SetupRef stream,
-                    js::HistoryQuery query, std::function<void(Result<js::HistoryBatch>&)> done);
+                    js::HistoryQuery query, std::weak_ptr<const void> owner,
+                    std::function<void(Result<js::HistoryBatch>&)> done);
 
 class StreamTail : public std::enable_shared_from_this<StreamTail> {
  public:

@@ -229,6 +229,32 @@ def removed_messages():
             seen = message.seq
 
 
+def other_rooms_are_no_gap():
+    """Between two messages of a room lie a few of others, or many."""
+    for storage, others in (("file", 3), ("memory", 3), ("memory", 4200)):
+        with started(OPEN) as server, log_in(server) as boss:
+            create(boss, storage=storage)
+            store(boss, "chat.b", *range(others))
+            store(boss, "chat.a", "1")
+            equal(take(follow(server, "AFTER.0.chat.a")), [Stored("1", others + 1, 0)])
+            api(boss, "STREAM.MSG.DELETE.CHAT", {"seq": others})
+            equal(take(follow(server, "AFTER.0.chat.a")), [Stored("1", others + 1, 0, "removed")])
+
+
+def a_gap_between_messages():
+    """A page skips the messages that it has seen, with their headers. So the first one cannot stand for a later gap."""
+    with started(OPEN) as server, log_in(server) as boss:
+        create(boss, max_msgs_per_subject=1)
+        for room in "abccd":
+            store(boss, f"chat.{room}", room)
+        for subject in ("AFTER.0.chat.*", "LAST.9.chat.*"):
+            equal(take(follow(server, subject), 4),
+                  [Stored("a", 1, 0), Stored("b", 2, 1), Stored("c", 4, 2, "removed"), Stored("d", 5, 4)])
+        equal(take(follow(server, "LAST.2.chat.*")), [Stored("c", 4, 2, "removed")])
+        events = Events(server, "/sub/chat.*?stream=CHAT&last_event_id=0")
+        equal([events.fields().get("event") for _ in range(5)], [None, None, "gap", None, None])
+
+
 def a_stream_comes_and_goes():
     with started(OPEN) as server, log_in(server) as boss:
         reader = follow(server, "LAST.0.chat.a")
@@ -328,6 +354,29 @@ def readers_join_while_messages_come():
                 last = message
 
 
+def many_readers_of_one_client():
+    """They take turns, also while the client does not read. Another client is served meanwhile."""
+    with started(OPEN.replace("reactors: 3", "reactors: 1")) as server, log_in(server) as boss:
+        create(boss)
+        store(boss, "chat.a", "x" * 10_000)
+        store(boss, "chat.b", *range(1000))
+        many = log_in(server, line=narrow_line(server))
+        many.send(b"".join(b"SUB $PIPIT.LAST.%d.chat.a %d\r\n" % (sid, sid) for sid in range(2, 1002)))
+        equal(take(follow(server, "LAST.1.chat.b")), [Stored("999", 1001, 1000)])
+        equal({each.seq for each in take(many, 1000)}, {1})
+        many.send(b"SUB $PIPIT.LAST.1.chat.a 0\r\n")
+        check("1000 subscriptions to history" in error_of(many.next))
+
+
+def the_limit_of_tokens_is_for_the_inner_subject():
+    with started(OPEN + "max_sub_tokens: 3\n") as server, log_in(server) as boss:
+        create(boss)
+        store(boss, "chat.a.b", "1")
+        equal(take(follow(server, "LAST.1.chat.a.b")), [Stored("1", 1, 0)])
+        equal(Events(server, "/sub/chat.a.b?stream=CHAT&last_event_id=0").texts(1), ["1"])
+        check("token" in error_of(lambda: follow(server, "LAST.1.chat.a.b.c")))
+
+
 def narrow_line(server):
     line = socket.socket()
     line.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
@@ -394,4 +443,6 @@ def faults_of_the_configuration():
 if __name__ == "__main__":
     run([stored_messages_then_new_ones, a_publisher_cannot_forge, permissions, accounts, reloads, removed_messages,
          a_stream_comes_and_goes, a_restart, copies, a_maximum_ends_it, scrolling_back, readers_join_while_messages_come,
+         other_rooms_are_no_gap, a_gap_between_messages, many_readers_of_one_client,
+         the_limit_of_tokens_is_for_the_inner_subject,
          a_slow_reader_has_no_write_deadline, a_slow_reader_loses_nothing, formats_of_events, faults_of_the_configuration])
