@@ -73,10 +73,10 @@ class Pages:
         self._stack = stack
         self._poll = stack.enter_context(select.epoll())
         self._pages: dict[int, Page] = {}
-        self._behind = 0
+        self._behind = self._connecting = 0
 
     def open(self, user: int, subjects: list[str], messages: int) -> None:
-        """Returns at once, unless many pages are not current yet."""
+        """Returns at once, unless many pages wait for the answer to their upgrade."""
         line = self._stack.enter_context(socket.create_connection(self._address, timeout=PATIENCE_S))
         line.sendall(UPGRADE)
         connect = json.dumps({"verbose": False, "headers": True, "user": f"u{user}", "pass": "x"})
@@ -86,7 +86,9 @@ class Pages:
         page.awaited = [b"PONG"] + [b'"present"'] * (len(subjects) > 1)
         self._poll.register(line, select.EPOLLIN)
         self._behind += 1
-        self.read(CONNECTING)
+        self._connecting += 1
+        while self._connecting > CONNECTING:
+            self._read_ready()
 
     def expect(self, messages: int) -> None:
         for page in self._pages.values():
@@ -94,14 +96,17 @@ class Pages:
         self._behind = len(self._pages)
         self.read()
 
-    def read(self, behind: int = 0) -> None:
-        """Until at most so many pages are not current."""
-        while self._behind > behind:
-            ready = self._poll.poll(PATIENCE_S)
-            if not ready:
-                raise SystemExit("messages are missing")
-            for number, _ in ready:
-                self._read_page(self._pages[number])
+    def read(self) -> None:
+        """Until all pages are current."""
+        while self._behind > 0:
+            self._read_ready()
+
+    def _read_ready(self) -> None:
+        ready = self._poll.poll(PATIENCE_S)
+        if not ready:
+            raise SystemExit("messages are missing")
+        for number, _ in ready:
+            self._read_page(self._pages[number])
 
     def _read_page(self, page: Page) -> None:
         got = page.line.recv(1 << 18)
@@ -110,6 +115,7 @@ class Pages:
         if page.greeting:
             page.line.sendall(page.greeting)
             page.greeting = b""
+            self._connecting -= 1
             got = got.partition(b"\r\n\r\n")[2]
         got = page.whole_frames(got)
         if b"PING\r\n" in got:

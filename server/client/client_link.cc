@@ -134,7 +134,9 @@ Result<std::shared_ptr<SubscriptionState>> ClientLink::subscribe(
     return Error{Errc::exhausted, 0, kWhere, std::string(proto::err::kControlLine)};
   if (queue == Endpoint::kSystemQueue)
     return Error{Errc::denied, 0, kWhere, proto::err::subscribe_violation(subject, queue)};
-  if (limits_->max_sub_tokens > 0 && proto::count_tokens(subject) > limits_->max_sub_tokens)
+  const std::string_view inner = ServedSubject::of_subscription(subject).inner;
+  if (limits_->max_sub_tokens > 0 &&
+      proto::count_tokens(inner.empty() ? subject : inner) > limits_->max_sub_tokens)
     return Error{Errc::exhausted, 0, kWhere, proto::err::too_many_tokens(subject)};
   if (const auto allowed = rights();
       allowed != nullptr && !client_may_subscribe(*allowed, subject, queue))

@@ -60,8 +60,10 @@ EXEMPTIONS = [
     Exemption(EXEMPT, "users of `leafnodes` are no visitors of the WebSocket port", "leaf_ws", "leaf_users blocks",
               "port_sender_header"),
     # Rooms.
-    Exemption(IMPOSSIBLE, "this login does not use the account APP of the configuration", logins="token blocks *jwt",
+    Exemption(IMPOSSIBLE, "this login does not use the account APP of the configuration", logins="token blocks *jwt sentinel_callout",
               rules="rooms_*"),
+    Exemption(IMPOSSIBLE, "the moderator of the table is a configured user, and on_login replaces these", logins="on_login",
+              rules="rooms_ban"),
     Exemption(EXEMPT, "presence covers one server", "leaf*", rules="rooms_presence"),
     Exemption(EXEMPT, "history is for the NATS protocol and HTTP", "leaf* mqtt*", rules="rooms_history"),
     # Templates.
