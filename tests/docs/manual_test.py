@@ -107,7 +107,7 @@ def told_default(default, value):
         return int(match[1]) * UNITS[match[2]] == int(number) * UNITS[unit]
     if match := re.fullmatch(r"(\d+)MB", default):
         return value == f"{match[1]} * 1024 * 1024"
-    return value.replace("'", "") == {"none": "{}", "inherited": "-1"}.get(default, default) or value == f'"{default}"'
+    return value.replace("'", "") == {"none": "{}"}.get(default, default) or value == f'"{default}"'
 
 
 def defaults_and_reloads_are_right():
