@@ -67,12 +67,21 @@ def await_retained(home, topics, wanted):
     wait_until(lambda: retained() == wanted)
 
 
+def bound_consumers(home, subject):
+    accounts = home.json("/jsz?consumers=true&config=true")["account_details"]
+    return sum(consumer.get("push_bound", False) for account in accounts for stream in account.get("stream_detail", ())
+               for consumer in stream.get("consumer_detail", ()) if consumer["config"].get("filter_subject") == subject)
+
+
 def crosses(source, target, root):
     """Client ids contain `root`: two nats-servers mix up the QoS 2 state of clients with the same id."""
     present, absent = target.device("present-" + root), target.keeper("absent-" + root)
     for device in (present, absent):
         device.subscribe(f"{root}/q/+", qos=2)
     absent.goodbye()
+    if target.binary == genuine_server():
+        # What its consumer delivers before it has noticed the goodbye would come again only after ack_wait.
+        wait_until(lambda: bound_consumers(target, f"$MQTT.msgs.{root}.q.*") == 1)
     sensor = source.device(root)
     await_interest(source, f"{root}.q.*")
     sensor.publish(f"{root}/q/a", "0")

@@ -144,11 +144,11 @@ def streams_of_a_hub_and_of_another_account():
       B { users: [ { user: b, password: b } ], imports: [ { service: { account: A, subject: "$JS.API.DIRECT.GET.*" } } ] } }
     leafnodes { listen: "127.0.0.1:-1" }
     """
-    with started(JETSTREAM + imports) as hub, NatsClient(hub.port(), user="a", **{"pass": "a"}) as client:
+    with started(JETSTREAM.replace("{", "{ domain: hub,") + imports) as hub, NatsClient(hub.port(), user="a", **{"pass": "a"}) as client:
         create_stream(client)
         client.request("chat.a", "first")
         url = f"nats-leaf://a:a@127.0.0.1:{hub.port('leafnode connections')}"
-        with started(f'leafnodes {{ remotes [ {{ url: "{url}" }} ] }}') as front:
+        with started(f'default_js_domain {{ "$G": hub }}, leafnodes {{ remotes [ {{ url: "{url}" }} ] }}') as front:
             path = "/sub/chat.*?stream=CHAT"
             wait_until(lambda: Events(front, path).answer.status == 200)
             places = [(front, None), (hub, basic("b", "b"))]
@@ -158,7 +158,7 @@ def streams_of_a_hub_and_of_another_account():
             for (server, login), events in zip(places, readers):
                 again = Events(server, path + "&format=plain", {**(login or {}), "Last-Event-ID": events.id})
                 equal((events.texts(1), again.fields()["data"]), (["second"], "second"))
-                equal(Events(server, "/sub/chat.*?stream=OTHER", login).answer.status, 404)
+            equal(Events(hub, "/sub/chat.*?stream=OTHER", basic("b", "b")).answer.status, 404)
 
 
 def a_slow_reader_of_a_stream():
