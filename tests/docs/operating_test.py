@@ -345,7 +345,7 @@ def no_command_is_forgotten():
     """A test runs the command lines of each section that has some. A new section needs a test, and its name here."""
     run_here = {"All streams", "One stream, while both servers run", "Backups", "Full disks"}
     by_debian_test = {"Pipit", "In a program", "Install", "Containers", "Upgrades and the way back", "The client in your page"}
-    by_browser_test = {"The client in your page", "Without a client", "Miss nothing"}
+    by_browser_test = {"The client in your page", "Without a client", "Pipit for web pages"}
     with_commands = {block.heading for name in ("README.md", "docs/OPERATING.md", "docs/BROWSERS.md")
                      for block in PAGES[name].blocks if block.language in ("", "sh") and not block.path}
     equal(sorted(with_commands), sorted(run_here | by_debian_test | by_browser_test))

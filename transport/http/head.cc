@@ -144,7 +144,7 @@ HttpParse parse_http_head(std::string_view bytes, HttpHead& head, size_t& head_s
     return head.fields.size() == kMaxHttpFields && !line.empty() && line != "\r";
   };
   // Some clients end a body with a line end that they do not count (RFC 9112, 2.2).
-  size_t begin = bytes.starts_with("\r\n") ? 2 : 0;
+  size_t begin = body == HttpBody::allowed && bytes.starts_with("\r\n") ? 2 : 0;
   // Lines are judged as they come, so that who does not speak HTTP is not waited for.
   for (size_t end; (end = bytes.find('\n', begin)) != std::string_view::npos; begin = end + 1) {
     if (one_too_many(bytes.substr(begin, end - begin))) return HttpParse::too_large;
