@@ -59,7 +59,7 @@ std::vector<std::string> Accounts::configure(std::vector<AccountOptions> changed
   return faults;
 }
 
-void Accounts::guard_senders(SenderAccounts accounts) {
+void Accounts::guard_senders(const SenderAccounts& accounts) {
   const std::lock_guard turn(configure_mutex_);
   guarded_.clear();
   for (const std::string& name : accounts.names) guarded_.push_back(get(name).name);

@@ -119,7 +119,7 @@ class Accounts {
   std::vector<std::string> configure(std::vector<AccountOptions> changed);
   // From now on these accounts guard senders, in place of those of the call before. So does each account that imports join
   // to one of them, because its messages and answers reach the same subscribers.
-  void guard_senders(SenderAccounts accounts);
+  void guard_senders(const SenderAccounts& accounts);
   // Adds one for as long as the server runs.
   void guard_senders_of(const Account& account);
   // Sets the check of activation tokens. Without one, exports that require a token cannot be imported.

@@ -10,8 +10,8 @@
 namespace pipit {
 namespace {
 
-const BanTable::Times& times_of(const auto& by_account, std::string_view account) {
-  static const BanTable::Times none;
+const BanTable::Times& times_of(const auto& by_account, std::string_view account,
+                                const BanTable::Times& none) {
   const auto found = by_account.find(account);
   return found == by_account.end() ? none : found->second;
 }
@@ -76,14 +76,14 @@ void BanTable::drop_expired(int64_t now_ns) {
 }
 
 const BanTable::Times& BanTable::bans_of(std::string_view account) const {
-  return times_of(bans_, account);
+  return times_of(bans_, account, none_);
 }
 
 std::string BanTable::login_refusal(std::string_view account, std::string_view identity,
                                     std::optional<int64_t> issued_ns, int64_t now_ns) const {
   if (const int64_t until_ns = time_of_identity(bans_of(account), identity); until_ns > now_ns)
     return "the user is banned until " + proto::format_unix_ns(until_ns);
-  const Times& logouts = times_of(logouts_, account);
+  const Times& logouts = times_of(logouts_, account, none_);
   const int64_t logout_ns =
       std::max(time_of_identity(logouts, identity), time_of_identity(logouts, ""));
   if (!issued_ns || *issued_ns >= logout_ns) return {};

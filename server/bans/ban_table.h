@@ -38,6 +38,7 @@ class BanTable {
 
   ByAccount bans_;
   ByAccount logouts_;  // the empty identity stands for all users of the account
+  Times none_;         // stays empty, for accounts without an entry
 };
 
 }  // namespace pipit

@@ -66,7 +66,7 @@ void Session::refuse_events() {
     return refuse(status_of_error(error_), error_);
   const std::string_view cause = cause_of_refusal(error_);
   if (cause.empty()) return refuse(403, proto::err::subscribe_violation(request_.subjects[0], {}));
-  if (cause == rooms::kNoSuchStream || cause == rooms::kNoJetStream)
+  if (cause == rooms::kNoSuchStream || cause == rooms::kAccountWithoutJetStream)
     if (client_->has_lasting_right("$JS.API.DIRECT.GET." + request_.stream))
       return read_remote_stream();
   refuse(cause == rooms::kNoRightToStream ? 403 : 404,

@@ -26,7 +26,7 @@ inline constexpr std::string_view kNoRightToStream =
     "the stream is not in `history`, and the user may not publish to $JS.API.DIRECT.GET of it";
 // The stream may still be that of another server or account.
 inline constexpr std::string_view kNoSuchStream = "there is no such stream",
-                                  kNoJetStream = "the account has no JetStream";
+                                  kAccountWithoutJetStream = "the account has no JetStream";
 
 // Before the reactor runs.
 void serve_history(Reactor& reactor);

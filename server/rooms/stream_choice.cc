@@ -32,7 +32,7 @@ StreamChoice choose_named(const Broker& broker, const js::Manager* manager, Endp
   const bool is_open = std::ranges::find(open, name) != open.end();
   if (!is_open && !client.has_lasting_right("$JS.API.DIRECT.GET." + name))
     return {.refusal = std::string(kNoRightToStream)};
-  if (manager == nullptr) return {.refusal = std::string(kNoJetStream)};
+  if (manager == nullptr) return {.refusal = std::string(kAccountWithoutJetStream)};
   js::SetupRef stream = manager->catalogue().find(name);
   if (stream == nullptr) return {.awaited = {name}};
   if (is_open || stream->config.allow_direct) return {.stream = std::move(stream)};
@@ -49,7 +49,7 @@ StreamChoice choose_stream(const Broker& broker, Endpoint& client, const ServedS
   const std::vector<std::string>& open = options == nullptr ? none : options->history;
   if (is_event_stream(asked))
     return choose_named(broker, manager, client, std::string(asked.stream), open);
-  if (manager == nullptr) return {.refusal = std::string(kNoJetStream)};
+  if (manager == nullptr) return {.refusal = std::string(kAccountWithoutJetStream)};
   StreamChoice choice;
   js::SetupRef possible;
   for (const std::string& name : open) {
