@@ -10,12 +10,6 @@
 namespace pipit {
 namespace {
 
-const BanTable::Times& times_of(const auto& by_account, std::string_view account,
-                                const BanTable::Times& none) {
-  const auto found = by_account.find(account);
-  return found == by_account.end() ? none : found->second;
-}
-
 // 0: there is none.
 int64_t time_of_identity(const BanTable::Times& times, std::string_view identity) {
   const auto found = times.find(identity);
@@ -75,15 +69,20 @@ void BanTable::drop_expired(int64_t now_ns) {
     std::erase_if(bans, [now_ns](const auto& each) { return each.second <= now_ns; });
 }
 
+const BanTable::Times& BanTable::times_of(const ByAccount& all, std::string_view account) const {
+  const auto found = all.find(account);
+  return found == all.end() ? none_ : found->second;
+}
+
 const BanTable::Times& BanTable::bans_of(std::string_view account) const {
-  return times_of(bans_, account, none_);
+  return times_of(bans_, account);
 }
 
 std::string BanTable::login_refusal(std::string_view account, std::string_view identity,
                                     std::optional<int64_t> issued_ns, int64_t now_ns) const {
   if (const int64_t until_ns = time_of_identity(bans_of(account), identity); until_ns > now_ns)
     return "the user is banned until " + proto::format_unix_ns(until_ns);
-  const Times& logouts = times_of(logouts_, account, none_);
+  const Times& logouts = times_of(logouts_, account);
   const int64_t logout_ns =
       std::max(time_of_identity(logouts, identity), time_of_identity(logouts, ""));
   if (!issued_ns || *issued_ns >= logout_ns) return {};

@@ -36,6 +36,8 @@ class BanTable {
  private:
   using ByAccount = std::map<std::string, Times, std::less<>>;
 
+  const Times& times_of(const ByAccount& all, std::string_view account) const;
+
   ByAccount bans_;
   ByAccount logouts_;  // the empty identity stands for all users of the account
   Times none_;         // stays empty, for accounts without an entry
