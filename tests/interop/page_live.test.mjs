@@ -14,6 +14,7 @@ const broker = await Broker.start({ reactors: 4, http: true, more: `accounts {
   SHOP {
     users: [
       { user: boss, password: secret }
+      { user: backend, password: secret, connection_types: [STANDARD] }
       { user: ann, password: secret, permissions { publish: ["orders.>"], subscribe: ["_INBOX.>"] } }
       { user: ben, password: secret, permissions { publish: ["orders.>"], subscribe: ["orders.>"] } }
     ]
@@ -54,6 +55,11 @@ const send = (how, subject, payload = "") => chromium.evaluate(`(async () => {
 })()`);
 const watch = (subject) => chromium.evaluate(`watch("${subject}"), nats.flush()`);
 const shown = () => chromium.evaluate(`draw(), [...document.querySelectorAll(".messages pre")].map((one) => one.textContent)`);
+
+test("a user who may not use WebSockets is told why it cannot sign in", async () => {
+  await signIn("backend");
+  match(await chromium.evaluate("document.querySelector('[role=alert]').innerText"), /connection_types lack WEBSOCKET/);
+});
 
 test("a user with few permissions is told what was published and what was refused", async () => {
   const orders = client.subscribe("orders.new")[Symbol.asyncIterator]();
