@@ -1,4 +1,4 @@
-// The two headers that say who has published a message. The server writes them, and removes them from the messages of
+// The two headers that name a message's publisher. The server writes them, and removes them from the messages of
 // clients that it does not trust. Pure functions.
 //
 //   Pipit-User: ann                            the identity of the publisher
@@ -56,7 +56,7 @@ inline bool exceeds_limit(std::string_view headers, uint64_t size, int64_t limit
 }
 
 // The user behind a request to JetStream, if its permissions have a `reply` list. The header only takes rights away, so
-// JetStream believes it whoever has sent it.
+// JetStream accepts it from any client.
 struct BoundedUser {
   std::string_view identity;  // may be empty
   int64_t max_consumers = 0;  // negative: no limit

@@ -19,7 +19,7 @@ struct HistoryQuery {
   // Messages whose subject it refuses count as not there. Empty: all are visible.
   std::function<bool(std::string_view subject)> is_visible = nullptr;
   uint64_t position = 0;
-  // The batch begins with so many messages up to `position`, and goes on with those after it.
+  // The batch has the last `count` messages up to `position`, and then the messages after it.
   size_t count = 0;
   // It has only messages up to `position`, and the newest of them if not all fit.
   bool backwards = false;

@@ -59,7 +59,7 @@ class ConsumerFilter {
   bool all_ = false;
 };
 
-// In the metadata of a consumer: the identity of the proto::BoundedUser who has created it.
+// The key in a consumer's metadata that holds its creator's identity, if that is a proto::BoundedUser.
 inline constexpr std::string_view kOwnerKey = "_pipit.owner";
 
 class ConsumerSetup {
@@ -76,7 +76,7 @@ class ConsumerSetup {
   const ConsumerFilter& filter() const { return filter_; }
   // Empty: it has none.
   std::string_view owner() const;
-  // False if the headers of a request name a proto::BoundedUser who is not the owner.
+  // False if `headers` name a proto::BoundedUser other than the consumer's owner.
   bool may_be_used_by(std::string_view headers) const;
   // A copy of the configuration that it was made from.
   ConsumerConfig config() const;

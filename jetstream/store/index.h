@@ -81,7 +81,7 @@ class Index {
   virtual Result<std::string> all_texts() = 0;
   // The row of that subject, or kNone.
   virtual Result<uint32_t> find(std::string_view subject) = 0;
-  // The newest entry of that subject, or of another one with the same hash: only the record tells which. Of the entry,
+  // Returns the newest entry with the hash of `subject`, so the caller has to compare the subject of the record. Only
   // `seq`, `offset` and `bytes` are set. Nothing: the subject has no entry. It reads one block of an index file.
   virtual Result<std::optional<IndexEntry>> likely_newest(std::string_view subject) = 0;
   // The rows of subjects that begin with `prefix`, in no order; `most` of them if there are more.

@@ -48,7 +48,7 @@ uint32_t fences_for(uint32_t subjects) {
   return static_cast<uint32_t>((uint64_t{subjects} + kRowsInBlock - 1) / kRowsInBlock);
 }
 
-// The number of the first row after so many blocks of the rows that begin at `rows_at`.
+// How many rows fit into the first `blocks` blocks of a table that begins at the offset `rows_at`.
 uint64_t rows_in_blocks(uint64_t rows_at, uint64_t blocks) {
   return blocks == 0 ? 0 : blocks * kRowsInBlock - rows_at % kPayload / sizeof(StoredRow);
 }

@@ -14,7 +14,7 @@ class StreamWaiters {
   // Called once, perhaps inside a delivery, so it may only post a task. `ended`: the account has no JetStream any more.
   using Wake = std::function<void(bool ended)>;
 
-  // Wakes and replaces the one with the same `stream` and `number`, so readers that have gone do not pile up.
+  // Wakes and replaces an earlier waiter with the same `stream` and `number`, so that ended readers leave no entry.
   void add(const std::string& stream, size_t number, Wake wake) {
     if (const Wake earlier = std::exchange(waiting_[{stream, number}], std::move(wake)))
       earlier(false);

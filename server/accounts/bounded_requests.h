@@ -11,7 +11,7 @@ namespace pipit {
 // The value of the header Pipit-Requester for a message on `subject`. Empty: it needs none.
 // `permitted` is the subject by which `rights` have judged the message; an import or a domain may have renamed it since.
 //
-// A user whose permissions name one consumer without a wildcard may pull from it and acknowledge, whoever has created it.
+// A user whose permissions name one consumer without a wildcard may pull from it and acknowledge, even if it is not the owner.
 // Requires: rights.bounds_replies().
 std::string requester_of(std::string_view subject, std::string_view permitted,
                          std::string_view identity, const PermissionSet& rights);

@@ -208,7 +208,7 @@ BanService::Taken Bans::take_request(Endpoint& client, const proto::Message& mes
     change.time_ns = now_ns + request.duration_ns;
     change.due = BanClock::now();
     if (change.verb == BanVerb::logout) {
-      // "iat" counts whole seconds. Only a logout at the start of one tells all earlier tokens from all later ones.
+      // "iat" counts whole seconds, so the logout waits for the next second. Then each earlier token has a lower "iat".
       change.time_ns = (now_ns / kNsPerSecond + 1) * kNsPerSecond;
       change.due += std::chrono::nanoseconds(change.time_ns - now_ns);
     }

@@ -5,8 +5,8 @@
 //   $PIPIT.LOGOUT  {"identity": "ben"}
 //   $PIPIT.BANS    {"offset": 0}, or nothing
 //
-// A request is taken from the moderator's own endpoint before it is routed, and the answer goes to that endpoint alone. A
-// thread of its own writes the file. A change applies only after it is on the disk.
+// The moderator's endpoint passes a request to Bans instead of routing it, and only that endpoint gets the answer. A
+// worker thread writes the file. A change applies only after it is on the disk.
 //
 // One for each Broker. It outlives the reactors, and Logins outlives it. Any thread, except where BanService says otherwise.
 #pragma once

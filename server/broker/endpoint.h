@@ -351,7 +351,7 @@ class Endpoint {
   }
   // True: the reply subject or a header is not allowed to it, and the message was refused.
   bool refuse_as_sender(const proto::Message& message);
-  // Tells the client that it may not send the header `name` with this value.
+  // Sends the client an error, because it may not send the header `name` with this value.
   virtual void refuse_header(const proto::Message& message,
                              [[maybe_unused]] std::string_view name) {
     refuse_publish(message, true);

@@ -1,4 +1,4 @@
-// Endpoint: the rules by which nobody writes in another's name. They are the header Pipit-User (User::sender_header) and the
+// Endpoint: writes and removes the header Pipit-User (User::sender_header), and checks the
 // subjects to which a client can make others send (Permissions::reply).
 #include <cstddef>
 #include <optional>
@@ -26,7 +26,7 @@ constexpr std::string_view kRollupHeader = "Nats-Rollup";
 // A stream deletes the messages on the subject of the first, and copies the last message on that of the second.
 constexpr std::string_view kSchedulerHeader = "Nats-Scheduler",
                            kScheduleSourceHeader = "Nats-Schedule-Source";
-// The refusal of a stream tells the last sequence of this subject.
+// A stream's error for this header reveals the last sequence of the subject that it names.
 constexpr std::string_view kExpectedSubjectHeader = "Nats-Expected-Last-Subject-Sequence-Subject";
 
 // After any other line the JavaScript client stops reading its connection, and the Go client drops all headers.

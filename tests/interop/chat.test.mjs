@@ -141,10 +141,11 @@ test("a tab shows each message once after it was offline, its token has expired 
   const CHAT_SECRET = /CHAT_SECRET=(\w+)/.exec(readFileSync(`/proc/${pid}/environ`, "utf8"))[1];
   run.kill("SIGSTOP");
   process.kill(pid, "SIGKILL");
+  // The server is no child of this process, so no event reports its end.
   while (!/^\d+ \(.*\) Z/.test(readFileSync(`/proc/${pid}/stat`, "utf8")) || readdirSync(`/proc/${pid}/task`).length > 1) await sleep(10);
   restarted = await ready(spawn(process.env.PIPIT_SERVER, ["-c", "chat.conf"], { ...options, env: { ...process.env, CHAT_SECRET } }));
 
-  await sleep(back - Date.now());
+  await sleep(back - Date.now());  // until the token of the page has expired
   line.heal();
   await until(`${textsOf("messages")}.length >= ${shown.length + texts.length}`);
   await as("ben", (nats) => store(nats, "chat.lobby", "last"));

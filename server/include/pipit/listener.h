@@ -84,7 +84,7 @@ struct OpenIdProvider {
   std::string keys_url = {};
   std::string keys_ca_file = {};  // PEM; authorities for `keys_url`; empty: the system's
   int64_t keys_timeout_ns = 10 * kNsPerSecond;  // of one attempt to fetch the keys
-  // Instead of keys: a shared secret of at least 32 bytes, for tokens that are signed by HS256.
+  // A shared secret of at least 32 bytes, for tokens that are signed by HS256. Keys may be set, too.
   std::string secret = {};
   bool sender_header = false;  // see User. The identity of a token is "ISSUER#SUB"
   bool operator==(const OpenIdProvider&) const = default;
