@@ -1,0 +1,47 @@
+// pipit/callback.h -- the type of the callback parameters of calls.
+#pragma once
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <type_traits>
+#include <utility>
+
+namespace pipit {
+
+template <class Signature>
+class Callback;
+
+// Takes what a std::function takes, and also functions that can only be moved, such as a lambda
+// that owns a std::promise or a std::unique_ptr. To call it, convert it to a std::function. Copies
+// of that share a move-only function, and the last one destroys it.
+template <class... Arguments>
+class Callback<void(Arguments...)> {
+ public:
+  using Function = std::function<void(Arguments...)>;
+
+  Callback() noexcept = default;
+  Callback(std::nullptr_t) noexcept {}  // NOLINT: implicit
+  template <class F>
+    requires std::is_invocable_v<F&, Arguments...>
+  Callback(F function) : function_(copyable(std::move(function))) {}  // NOLINT: implicit
+
+  explicit operator bool() const noexcept { return static_cast<bool>(function_); }
+  // There is no operator(): std::function would then wrap an empty Callback, and not be empty.
+  operator Function() && noexcept { return std::move(function_); }  // NOLINT: implicit
+
+ private:
+  template <class F>
+  static Function copyable(F function) {
+    if constexpr (std::is_copy_constructible_v<F>) {
+      return Function(std::move(function));
+    } else {
+      return [shared = std::make_shared<F>(std::move(function))](Arguments... arguments) {
+        (void)std::invoke(*shared, std::forward<Arguments>(arguments)...);
+      };
+    }
+  }
+
+  Function function_;
+};
+
+}  // namespace pipit
