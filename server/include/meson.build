@@ -22,7 +22,7 @@ install_headers('pipit/accounts.h', 'pipit/callback.h', 'pipit/client.h', 'pipit
   'pipit/key_value.h', 'pipit/leafnodes.h', 'pipit/listener.h',
   'pipit/login.h', 'pipit/message.h', 'pipit/mqtt.h', 'pipit/operators.h', 'pipit/options.h',
   'pipit/payload.h', 'pipit/pipit.h', 'pipit/result.h', 'pipit/server.h',
-  'pipit/slow_consumer.h', 'pipit/tls.h',
+  'pipit/service.h', 'pipit/slow_consumer.h', 'pipit/tls.h',
   subdir: 'pipit')
 
 # What a program needs that links the static library, as flags: .pc files of these libraries are in their

@@ -159,6 +159,7 @@ class PIPIT_API Client {
 
  private:
   friend class Server;
+  friend class Service;
   friend class JetStream;
   explicit Client(std::shared_ptr<ClientLink> link);
   const std::shared_ptr<ClientLink> link_;
