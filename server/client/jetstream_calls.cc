@@ -143,21 +143,28 @@ Result<void> update_or_create(ClientLink& link, const StreamConfig& config,
                                              unless(Errc::conflict, js::api::update_stream, then)));
 }
 
-// Mirrors may answer direct gets as well. They can lack a message, so only the stream's own answer says that there is
-// none. The same request follows a direct get that was refused because too many wait for the disk.
 Result<void> read_from_stream(ClientLink& link, std::string_view stream, uint64_t seq,
                               std::string_view subject, FirstGet first,
                               std::chrono::milliseconds timeout,
                               std::function<void(Result<StoredMessage>)> then, const char* where) {
-  if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
   js::MessageGetRequest query{.seq = seq};
   if (seq == 0) query.last_by_subject = subject;
+  return read_from_stream(link, stream, query, first, timeout, std::move(then), where);
+}
+
+// Mirrors may answer direct gets as well. They can lack a message, so only the stream's own answer says that there is
+// none. The same request follows a direct get that was refused because too many wait for the disk.
+Result<void> read_from_stream(ClientLink& link, std::string_view stream,
+                              const js::MessageGetRequest& query, FirstGet first,
+                              std::chrono::milliseconds timeout,
+                              std::function<void(Result<StoredMessage>)> then, const char* where) {
+  if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
   const js::api::Request get = js::api::get_message(stream, query);
   ClientLink* const asks = &link;  // runs the callback, so it is there
   const auto ask_itself = [asks, get, timeout, then, where] {
     return ask<StoredMessage>(*asks, get, timeout, read_stored_message, then, where);
   };
-  if (seq == 0 && !proto::is_valid_literal(subject)) return ask_itself();
+  if (query.seq == 0 && !proto::is_valid_literal(query.last_by_subject)) return ask_itself();
   if (first == FirstGet::api && check_right(link, get, where).ok()) return ask_itself();
   auto asked = ask(
       link, js::api::direct_get(stream, query), timeout,

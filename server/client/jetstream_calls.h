@@ -91,6 +91,11 @@ enum class FirstGet : uint8_t {
   direct,
   api,
 };
+// The one message that `query` asks for.
+Result<void> read_from_stream(ClientLink& link, std::string_view stream,
+                              const js::MessageGetRequest& query, FirstGet first,
+                              std::chrono::milliseconds timeout,
+                              std::function<void(Result<StoredMessage>)> then, const char* where);
 // The message with that sequence; 0: the last of `subject`.
 Result<void> read_from_stream(ClientLink& link, std::string_view stream, uint64_t seq,
                               std::string_view subject, FirstGet first,
