@@ -18,7 +18,7 @@ meson.override_dependency('pipit', declare_dependency(link_with: pipit_library,
   include_directories: public_headers, version: meson.project_version()))
 
 install_headers('pipit/accounts.h', 'pipit/callback.h', 'pipit/client.h', 'pipit/connections.h', 'pipit/export.h',
-  'pipit/jetstream.h',
+  'pipit/jetstream.h', 'pipit/object_store.h',
   'pipit/key_value.h', 'pipit/leafnodes.h', 'pipit/listener.h',
   'pipit/login.h', 'pipit/message.h', 'pipit/mqtt.h', 'pipit/operators.h', 'pipit/options.h',
   'pipit/payload.h', 'pipit/pipit.h', 'pipit/result.h', 'pipit/server.h',

@@ -328,6 +328,8 @@ class PIPIT_API JetStream {
 
  private:
   friend class KeyValue;
+  friend class ObjectStore;
+  friend struct ObjectStoreState;
   std::shared_ptr<ClientLink> link_;
   std::chrono::milliseconds timeout_;
 };

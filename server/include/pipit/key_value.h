@@ -144,6 +144,7 @@ class PIPIT_API KeyValue {
   const std::string& bucket() const noexcept { return names_->bucket; }
 
  private:
+  friend struct ObjectStoreState;
   struct Names {
     std::string bucket, stream;
     std::string prefix;  // of the keys' subjects

@@ -1,0 +1,182 @@
+// pipit/object_store.h -- object stores of NATS, without a socket: files of any size, by name.
+//
+// A store is a stream with the name OBJ_<store>, and other NATS clients can use it. The name of a
+// store consists of letters, digits, '-' and '_'. The name of an object is any text in UTF-8. For
+// waiting, callbacks and errors see pipit/jetstream.h.
+//
+// Transfers. An object is stored and read in chunks, so its size does not matter for memory. The
+//            timeout of the JetStream object applies to each step, not to the whole transfer.
+// Threads.   A call that waits uses its file, Source, Sink and OnProgress on the calling thread, where
+//            they may block. A call with a callback calls them on the client's home thread, one chunk
+//            at a time, where they must not block. Its file is read or written by one of two threads
+//            that the ObjectStore and its copies start when they need them.
+// Failures.  A put that fails or is cancelled leaves the old object as it was, and removes its own
+//            chunks. It cannot remove them if the client is closed or the server stops or does not
+//            answer, or without the right to purge the stream. They then take room in the store.
+#pragma once
+#include <pipit/callback.h>
+#include <pipit/export.h>
+#include <pipit/jetstream.h>
+#include <pipit/result.h>
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace pipit {
+
+struct ObjectStoreState;
+
+// The defaults are those of NATS. -1 means that there is no limit.
+struct ObjectStoreConfig {
+  std::string store = {};
+  std::string description = {};
+  std::chrono::nanoseconds ttl{0};  // objects are deleted after this time; 0: never
+  // Of the whole store; if it is full, put() fails. To replace an object, both have to fit.
+  int64_t max_bytes = -1;
+  StorageType storage = StorageType::file;
+  bool compress = false;
+  std::map<std::string, std::string> metadata = {};
+};
+
+struct ObjectStoreStatus {
+  ObjectStoreConfig config = {};
+  uint64_t bytes = 0;  // of all chunks and descriptions
+};
+
+struct ObjectInfo {
+  std::string name = {}, description = {};
+  std::map<std::string, std::string> metadata = {};
+  std::map<std::string, std::vector<std::string>> headers = {};
+  uint64_t size = 0;  // in bytes
+  uint64_t chunks = 0;
+  std::string digest = {};  // "SHA-256=" and the hash in base64 for URLs
+  std::string id = {};      // differs for each put; NATS calls it nuid
+  uint64_t revision = 0;    // increases with every change of any object in the store
+  StoredTime time = {};
+  bool deleted = false;  // only a watch reports deleted objects
+  // If `link_store` is not empty, this is a link that another client has made: to the object
+  // `link_name` of that store or, without a name, to the whole store.
+  std::string link_store = {}, link_name = {};
+};
+
+// Called after each chunk with the bytes so far and the size of the object, which is 0 for
+// put_from(). If it returns false, the transfer is cancelled and ends with Errc::closed.
+using OnProgress = std::function<bool(uint64_t bytes, uint64_t size)>;
+
+struct PutOptions {
+  std::string description = {};
+  std::map<std::string, std::string> metadata = {};
+  std::map<std::string, std::vector<std::string>> headers = {};
+  size_t chunk_size = 0;  // in bytes; 0: 128 KiB. It is lowered to fit max_payload.
+  OnProgress on_progress = {};
+};
+
+struct GetOptions {
+  OnProgress on_progress = {};
+};
+
+struct ObjectWatchOptions {
+  bool updates_only = false;  // do not report the existing objects first
+  bool ignore_deletes = false;
+  // Called once, after the last object that existed when the watch began.
+  std::function<void()> on_current = {};
+  // Called if no more changes will come: the store was deleted, or the server stops.
+  JetStream::OnEnd on_end = {};
+};
+
+class PIPIT_API ObjectStore {
+ public:
+  // Writes the next bytes of an object to the beginning of `room`, and returns their number; 0 at
+  // the end. An error of a Source or Sink ends the transfer, and is its result.
+  using Source = std::function<Result<size_t>(std::span<char> room)>;
+  // Takes the next bytes of an object, which are valid until it returns.
+  using Sink = std::function<Result<void>(std::string_view piece)>;
+
+  // The largest object that get() returns as a string; Errc::exhausted for a larger one.
+  static constexpr uint64_t kMaxStringSize = uint64_t{64} << 20;
+
+  // -- Stores. Creating an existing store again with the same settings succeeds.
+
+  static Result<ObjectStore> create_store(JetStream& js, const ObjectStoreConfig& config) noexcept;
+  static Result<void> create_store(JetStream& js, const ObjectStoreConfig& config,
+                                   Callback<void(Result<ObjectStore>)> on_created) noexcept;
+  // Errc::not_found: the store does not exist.
+  static Result<ObjectStore> open(JetStream& js, std::string_view store) noexcept;
+  static Result<void> open(JetStream& js, std::string_view store,
+                           Callback<void(Result<ObjectStore>)> on_open) noexcept;
+  static Result<void> delete_store(JetStream& js, std::string_view store) noexcept;
+  static Result<void> delete_store(JetStream& js, std::string_view store,
+                                   Callback<void(Result<void>)> on_deleted) noexcept;
+  static Result<std::vector<std::string>> stores(JetStream& js) noexcept;
+  static Result<void> stores(JetStream& js,
+                             Callback<void(Result<std::vector<std::string>>)> on_names) noexcept;
+  Result<ObjectStoreStatus> status() noexcept;
+  Result<void> status(Callback<void(Result<ObjectStoreStatus>)> on_status) noexcept;
+
+  // -- Writing. A put replaces the object of that name when all chunks are stored, and then removes
+  // the old chunks. Replacing and erasing need the right to purge the stream.
+
+  Result<ObjectInfo> put(std::string_view name, std::string_view data,
+                         const PutOptions& options = {}) noexcept;
+  Result<void> put(std::string_view name, std::string_view data, const PutOptions& options,
+                   Callback<void(Result<ObjectInfo>)> on_done) noexcept;
+  // Errc::io: `path` cannot be read, or is not a regular file.
+  Result<ObjectInfo> put_file(std::string_view name, std::string_view path,
+                              const PutOptions& options = {}) noexcept;
+  Result<void> put_file(std::string_view name, std::string_view path, const PutOptions& options,
+                        Callback<void(Result<ObjectInfo>)> on_done) noexcept;
+  Result<ObjectInfo> put_from(std::string_view name, Source source,
+                              const PutOptions& options = {}) noexcept;
+  Result<void> put_from(std::string_view name, Source source, const PutOptions& options,
+                        Callback<void(Result<ObjectInfo>)> on_done) noexcept;
+  // Deletes an object, also from a full store. Errc::not_found: there is none.
+  Result<void> erase(std::string_view name) noexcept;
+  Result<void> erase(std::string_view name, Callback<void(Result<void>)> on_done) noexcept;
+
+  // -- Reading. A get follows links, and checks the size and the digest. Errc::not_found: there is
+  // no such object, or it was deleted during the get. Errc::conflict: it was replaced during the
+  // get. Errc::io: it is damaged.
+
+  Result<std::string> get(std::string_view name) noexcept;
+  Result<void> get(std::string_view name, Callback<void(Result<std::string>)> on_data) noexcept;
+  // Writes a new file in the folder of `path`, and renames it to `path` when it is checked and on
+  // the disk. After an error `path` is unchanged.
+  Result<ObjectInfo> get_file(std::string_view name, std::string_view path,
+                              const GetOptions& options = {}) noexcept;
+  Result<void> get_file(std::string_view name, std::string_view path, const GetOptions& options,
+                        Callback<void(Result<ObjectInfo>)> on_done) noexcept;
+  // The digest is checked before the last piece. After an error, discard the earlier pieces.
+  Result<ObjectInfo> get_to(std::string_view name, Sink sink,
+                            const GetOptions& options = {}) noexcept;
+  Result<void> get_to(std::string_view name, Sink sink, const GetOptions& options,
+                      Callback<void(Result<ObjectInfo>)> on_done) noexcept;
+
+  // Describes an object or a link. Errc::not_found: there is none.
+  Result<ObjectInfo> info(std::string_view name) noexcept;
+  Result<void> info(std::string_view name, Callback<void(Result<ObjectInfo>)> on_info) noexcept;
+  // Describes all objects and links, in the order of their names.
+  Result<std::vector<ObjectInfo>> list() noexcept;
+  Result<void> list(Callback<void(Result<std::vector<ObjectInfo>>)> on_list) noexcept;
+  // Calls `on_change` with the existing objects, then with each put and deletion, until the
+  // Subscription is closed. It begins and ends as KeyValue::watch() does.
+  Result<Subscription> watch(ObjectWatchOptions options,
+                             Callback<void(const ObjectInfo&)> on_change) noexcept;
+
+  const std::string& store() const noexcept;
+
+ private:
+  friend struct ObjectStoreState;
+  explicit ObjectStore(std::shared_ptr<ObjectStoreState> state) : state_(std::move(state)) {}
+  std::shared_ptr<ObjectStoreState> state_;
+};
+
+}  // namespace pipit
