@@ -17,7 +17,8 @@ PROXY = "127.0.0.2"
 ALL_PORTS: Config = {
     "listen": ANY_PORT, "http": ANY_PORT, "reactors": 2, "trusted_proxies": [PROXY], "proxy_protocol": True,
     "authorization": {"timeout": 60},
-    "websocket": {"listen": ANY_PORT, "no_tls": True, "http_api": True, "authorization": {"timeout": 60}},
+    "websocket": {"listen": ANY_PORT, "no_tls": True, "http_api": True, "handshake_timeout": 60,
+                  "authorization": {"timeout": 60}},
     "mqtt": {"listen": ANY_PORT, "authorization": {"timeout": 60}},
     "leafnodes": {"listen": ANY_PORT, "authorization": {"timeout": 60}},
 }

@@ -57,7 +57,7 @@ class Cell:
 
     def enter(self, elsewhere: bool = False) -> Visitor:
         visitor = self.attempt(elsewhere=elsewhere)
-        check(visitor.admitted, "the right login is refused")
+        check(visitor.admitted, "the right login is refused", visitor.why_closed)
         return visitor
 
     def eventually(self, probe: Callable[[], bool]) -> bool:

@@ -15,7 +15,7 @@ from tests.mqtt.device import PINGRESP, PUBLISH, Device, packet
 from tests.support.nkeys import Key
 from tests.support.server_process import PATIENCE_S, Client, WebSocket
 
-NAMES = (f"visitor{number}" for number in itertools.count())
+NAMES = map("visitor{}".format, itertools.count())  # several threads use it, which a generator does not allow
 
 
 @dataclass(frozen=True)
@@ -71,6 +71,7 @@ class Visitor(ABC):
     """A client that has tried to log in. A connection that the server has closed raises no error."""
 
     admitted = False
+    why_closed = ""
 
     @abstractmethod
     def publish(self, subject: str, size: int = 1, reply: str = "", header: str = "") -> None:
@@ -116,8 +117,8 @@ class SocketVisitor(Visitor):
     def until_closed(self) -> Iterator[None]:
         try:
             yield
-        except (ConnectionError, ssl.SSLError):
-            self.is_open = False
+        except (ConnectionError, ssl.SSLError) as error:
+            self.is_open, self.why_closed = False, repr(error)
 
     def open_stream(self, *headers: str) -> socket.socket | WebSocket:
         self.line = self.route.connect()
@@ -165,7 +166,7 @@ class NatsVisitor(SocketVisitor):
     def log_in(self) -> None:
         self.client = Client(self.open_stream())
         if self.client.info is None:
-            raise ConnectionRefusedError
+            raise ConnectionRefusedError("no INFO")
         shown, nonce = self.credentials, self.client.info.get("nonce", "")
         fields = {"user": shown.user, "pass": shown.password, "auth_token": shown.token, "nkey": shown.nkey,
                   "jwt": shown.jwt, "sig": shown.signer and shown.signer.signed(nonce),
@@ -191,9 +192,11 @@ class NatsVisitor(SocketVisitor):
         self.client.send("PING")
 
     def read_answer(self) -> None:
+        before = ""
         while (line := self.client.line()) != "PONG":
             if line is None:
-                raise ConnectionResetError
+                raise ConnectionResetError(f"closed after {before[:80]!r}")
+            before = line
             if line.startswith((self.MESSAGE, "HMSG ")):
                 self.received[line.split()[1]] = self.client.payload(int(line.split()[-1])).decode(errors="replace")
 
