@@ -5,6 +5,7 @@ layout and calls are as pipit/pipit.h says, from a caller that has only that and
     ctypes_test.py LIBPIPIT
 """
 import ctypes
+import json
 import queue
 import select
 import sys
@@ -75,6 +76,28 @@ class Entry(Structure):
 
 ON_ENTRY = CFUNCTYPE(None, c_void_p, POINTER(Entry))
 ON_END = CFUNCTYPE(None, c_void_p, POINTER(Error))
+
+
+class Pair(Structure):
+    _fields_ = [("key", Str), ("value", Str)]
+
+
+class ServiceConfig(Structure):
+    _fields_ = [("name", Str), ("version", Str), ("description", Str), ("metadata", POINTER(Pair)),
+                ("metadata_count", c_size_t), ("queue_group", Str), ("no_queue_group", c_int)]
+
+
+STATS_DATA = CFUNCTYPE(None, c_void_p, POINTER(Str))
+
+
+class EndpointConfig(Structure):
+    _fields_ = [("name", Str), ("subject", Str), ("metadata", POINTER(Pair)), ("metadata_count", c_size_t),
+                ("queue_group", Str), ("no_queue_group", c_int), ("stats_data", STATS_DATA)]
+
+
+class EndpointStats(Structure):
+    _fields_ = [("name", Str), ("subject", Str), ("queue_group", Str), ("requests", c_uint64), ("errors", c_uint64),
+                ("last_error", Str), ("processing_time_ns", c_int64)]
 
 
 def load(path):
@@ -245,6 +268,96 @@ def key_value(lib):
         lib.pipit_server_close(server)
 
 
+def service(lib):
+    """a service that is discovered, answers later, counts and drains"""
+    handle, out, err = c_void_p, POINTER(c_void_p), POINTER(Error)
+    on_request_type = CFUNCTYPE(None, c_void_p, c_void_p)
+    on_stats_type = CFUNCTYPE(None, c_void_p, POINTER(EndpointStats))
+    on_code_type = CFUNCTYPE(None, c_void_p, c_int)
+    for name, result, *arguments in (
+            ("create", c_int, handle, POINTER(ServiceConfig), ON_END, c_void_p, RELEASE, out, err),
+            ("close", None, handle),
+            ("id", Str, handle),
+            ("root", handle, handle),
+            ("add_group", c_int, handle, Str, Str, c_int, out, err),
+            ("group_free", None, handle),
+            ("add_endpoint", c_int, handle, POINTER(EndpointConfig), on_request_type, c_void_p, RELEASE, err),
+            ("request_msg", POINTER(Msg), handle),
+            ("respond", c_int, handle, Str, Str, err),
+            ("respond_error", c_int, handle, c_int, Str, Str, Str, err),
+            ("request_free", None, handle),
+            ("stats", c_int, handle, on_stats_type, c_void_p, err),
+            ("reset_stats", c_int, handle, err),
+            ("stop", c_int, handle, err),
+            ("drain", c_int, handle, c_int64, err),
+            ("drain_then", c_int, handle, c_int64, on_code_type, c_void_p, RELEASE, err),
+            ("stopped", c_int, handle)):
+        function = getattr(lib, "pipit_service_" + name)
+        function.restype, function.argtypes = result, arguments
+        if result is c_int and name != "stopped":  # all arguments null
+            assert function(*(kind() for kind in arguments)) == INVALID_ARGUMENT, name
+
+    server = made(lib.pipit_server_open, ABI, Str.of(CONFIG), None)
+    call(lib.pipit_server_start, server)
+    client = made(lib.pipit_connect, server, None)
+    events = queue.Queue()
+    on_request = on_request_type(lambda _, request: events.put(request))
+    on_reply = ON_REPLY(lambda _, code, msg: events.put(code or (msg[0].headers.bytes(), msg[0].payload.bytes())))
+    on_code = on_code_type(lambda _, code: events.put(code))
+    release = RELEASE(lambda _: events.put("released"))
+    stats_data = STATS_DATA(lambda _, data: data.__setitem__(0, Str.of("[7]")))
+
+    def event():
+        return events.get(timeout=PATIENCE_MS / 1000)
+
+    def ask(subject):
+        call(lib.pipit_request, client, byref(Msg(subject=Str.of(subject), payload=Str.of("?"))), PATIENCE_MS,
+             on_reply, None, NO_RELEASE)
+        return event()
+
+    def counters():
+        found = []
+        call(lib.pipit_service_stats, shop, on_stats_type(lambda _, each: found.append(
+            (each[0].subject.bytes(), each[0].requests, each[0].errors, each[0].last_error.bytes()))), None)
+        return found
+
+    pairs = (Pair * 1)(Pair(Str.of("k"), Str.of("v")))
+    config = ServiceConfig(Str.of("shop"), Str.of("1.0.0"), Str.of("sells"), pairs, 1)
+    shop = made(lib.pipit_service_create, client, byref(config), ON_END(), None, NO_RELEASE)
+    group = made(lib.pipit_service_add_group, lib.pipit_service_root(shop), Str.of("v1"), Str.of("own"), 0)
+    endpoint = EndpointConfig(name=Str.of("buy"), metadata=pairs, metadata_count=1, stats_data=stats_data)
+    call(lib.pipit_service_add_endpoint, group, byref(endpoint), on_request, None, release)
+    lib.pipit_service_group_free(group)
+    info = json.loads(ask("$SRV.INFO.shop." + lib.pipit_service_id(shop).bytes().decode())[1])
+    assert (info["description"], info["metadata"]) == ("sells", {"k": "v"}), info
+    assert info["endpoints"] == [{"name": "buy", "subject": "v1.buy", "queue_group": "own", "metadata": {"k": "v"}}]
+    assert json.loads(ask("$SRV.STATS")[1])["endpoints"][0]["data"] == [7]
+
+    request = ask("v1.buy")
+    assert lib.pipit_service_request_msg(request)[0].payload.bytes() == b"?"
+    call(lib.pipit_service_respond, request, Str.of("NATS/1.0\r\nA: b\r\n\r\n"), Str.of("sold"))
+    lib.pipit_service_request_free(request)
+    assert event() == (b"NATS/1.0\r\nA: b\r\n\r\n", b"sold")
+    request = ask("v1.buy")
+    call(lib.pipit_service_respond_error, request, 404, Str.of("gone"), Str(), Str())
+    lib.pipit_service_request_free(request)
+    assert b"Nats-Service-Error-Code: 404\r\n" in event()[0]
+    assert counters() == [(b"v1.buy", 2, 1, b"404:gone")]
+    call(lib.pipit_service_reset_stats, shop)
+    assert counters() == [(b"v1.buy", 0, 0, b"")]
+
+    assert not lib.pipit_service_stopped(shop)
+    call(lib.pipit_service_drain_then, shop, PATIENCE_MS, on_code, None, NO_RELEASE)
+    assert event() == OK
+    assert lib.pipit_service_stopped(shop)
+    assert lib.pipit_service_drain(shop, PATIENCE_MS, None) == CLOSED
+    call(lib.pipit_service_stop, shop)
+    lib.pipit_service_close(shop)
+    assert event() == "released"
+    lib.pipit_client_close(client)
+    lib.pipit_server_close(server)
+
+
 def wrong_use(lib):
     """another ABI, a wrong configuration and null handles are errors"""
     assert lib.pipit_abi() == ABI
@@ -265,7 +378,7 @@ def wrong_use(lib):
 
 def main():
     lib = load(sys.argv[1])
-    tests = (on_own_threads, driven_by_the_caller, key_value, wrong_use)
+    tests = (on_own_threads, driven_by_the_caller, key_value, service, wrong_use)
     print(f"1..{len(tests)}")
     for number, test in enumerate(tests, 1):
         try:

@@ -45,7 +45,7 @@ if get_option('jetstream')
 endif
 embed_tests = executable('embed_tests', embed_stream_files,
   'client_callbacks_test.cc', 'connections_test.cc', 'client_order_test.cc', 'client_pauses_test.cc', 'client_requests_test.cc',
-  'client_memory_test.cc', 'client_sharing_test.cc',
+  'client_memory_test.cc', 'client_service_test.cc', 'client_sharing_test.cc',
   'client_test.cc', 'client_threads_test.cc', 'events_test.cc', 'handover_test.cc', 'login_callback_test.cc',
   'leafnodes_test.cc', 'no_delay_test.cc', 'reload_test.cc', 'run_modes_test.cc',
   'server_life_test.cc',
