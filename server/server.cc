@@ -77,15 +77,15 @@ Result<void> Server::start() noexcept {
   const net::SignalsBlocked blocked;
   return impl_->start();
 }
-void Server::lame_duck(std::function<void()> done) noexcept { impl_->lame_duck(std::move(done)); }
+void Server::lame_duck(Callback<void()> done) noexcept { impl_->lame_duck(std::move(done)); }
 void Server::stop() noexcept {
   impl_->begin_stop(nullptr);
   impl_->drive().wait_in_stop();
 }
-void Server::stop(std::function<void()> done) noexcept { impl_->begin_stop(std::move(done)); }
+void Server::stop(Callback<void()> done) noexcept { impl_->begin_stop(std::move(done)); }
 Result<void> Server::reload_certificates() noexcept { return impl_->reload_certificates(); }
 Result<void> Server::reload(Options options) noexcept { return reload(std::move(options), {}); }
-Result<void> Server::reload(Options options, std::function<void()> done) noexcept {
+Result<void> Server::reload(Options options, Callback<void()> done) noexcept {
   Result<void> result = impl_->reload(std::move(options), std::move(done));
   reload_failed(result ? std::string() : result.error().text);
   return result;
@@ -103,18 +103,19 @@ Result<std::unique_ptr<Client>> Server::connect(const ClientOptions& options) no
   return std::unique_ptr<Client>(new Client(std::move(link).value()));
 }
 void Server::connect(const ClientOptions& options,
-                     std::function<void(Result<std::unique_ptr<Client>>)> done) noexcept {
-  impl_->connect(options, [done = std::move(done)](Result<std::shared_ptr<ClientLink>> link) {
+                     Callback<void(Result<std::unique_ptr<Client>>)> done) noexcept {
+  impl_->connect(options, [done = OnResult<std::unique_ptr<Client>>::Function(std::move(done))](
+                              Result<std::shared_ptr<ClientLink>> link) {
     if (link.ok())
       done(std::unique_ptr<Client>(new Client(std::move(link).value())));
     else
       done(link.take_error());
   });
 }
-void Server::connections(std::function<void(std::vector<ConnectionInfo>)> done) noexcept {
+void Server::connections(Callback<void(std::vector<ConnectionInfo>)> done) noexcept {
   list_connections(impl_->broker(), std::move(done));
 }
-void Server::leafnodes(std::function<void(std::vector<LeafnodeInfo>)> done) noexcept {
+void Server::leafnodes(Callback<void(std::vector<LeafnodeInfo>)> done) noexcept {
   list_leafnodes(impl_->broker(), impl_->unconnected_remotes(), std::move(done));
 }
 Result<std::vector<ConnectionInfo>> Server::connections(

@@ -41,6 +41,9 @@ struct SubscriptionState : std::enable_shared_from_this<SubscriptionState> {
     // When the subscription ends, messages that have not reached the callback are returned to their consumer.
     bool gives_back = false;
     bool takes_replies = false;  // of the client's requests
+    // Not null: the subscription asks for its messages, unless it is `paused`. Call this, at home, when
+    // it no longer is.
+    std::function<void()> on_resumed = nullptr;
   };
   SubscriptionState(std::string_view to, std::string_view as, Client::OnMessage call, Own special)
       : subject(to), queue(as), on_message(std::move(call)), own(std::move(special)) {}
@@ -48,28 +51,34 @@ struct SubscriptionState : std::enable_shared_from_this<SubscriptionState> {
   const std::string subject, queue;
   const Client::OnMessage on_message;
   const Own own;
-  std::atomic<bool> closed{false};   // I2 of ClientLink
-  std::atomic<uint64_t> max{0};      // close_after()
-  std::atomic<bool> counts{false};   // towards the limit of its client
-  std::atomic<bool> drains{false};   // drain() was called
-  std::function<void()> on_drained;  // written before `drains`; then only for the reactor
-  bool drain_asked = false;          // under the link's mutex
+  std::atomic<bool> closed{false};  // I2 of ClientLink
+  std::atomic<uint64_t> max{0};     // close_after()
+  std::atomic<bool> counts{false};  // towards the limit of its client
+  std::atomic<bool> drains{false};  // drain() was called
+  bool drain_asked = false;         // under the link's mutex
 
   // The reactor's:
   std::shared_ptr<SubscriptionState> self;  // while it needs this
   uint32_t slot = 0, generation = 0;
-  uint32_t waiting = 0;  // entries of the inbox
-  uint64_t called = 0;   // times
-  bool live = false;     // it has a record in the table
+  uint32_t waiting = 0;       // entries of the inbox
+  uint64_t called = 0;        // times
+  uint64_t drain_number = 0;  // of the RequestOrder that waits for the end of drain(); 0: none
+  bool live = false;          // it has a record in the table
+  bool paused = false;
+  std::function<void()> on_gone;  // like Own::on_removed, for a reader of the subscription
 };
 
-// A request under way.
+// A call that calls back once, at home: with its reply or an error, or when its time is over.
 struct RequestOrder {
+  // All but a request end with an Error. Errc::ok means success.
+  enum class Kind : uint8_t { request, timer, flush, drain };
+
+  Kind kind = Kind::request;
   uint64_t number = 0;
   std::chrono::milliseconds timeout{};
-  Client::OnReply on_reply;
-  // Set: nothing is sent, this is a timer of that subscription, whose callbacks it counts as.
-  std::optional<std::weak_ptr<SubscriptionState>> timer_of;
+  Client::OnReply on_reply = nullptr;
+  // Set: it counts as a callback of that subscription, so it is not called after that was closed.
+  std::optional<std::weak_ptr<SubscriptionState>> timer_of = {};
   bool to_api = false;  // it passes the ApiWindow
 };
 
@@ -78,8 +87,8 @@ struct Command {
   struct Other {
     std::shared_ptr<SubscriptionState> subscribe;
     std::optional<RequestOrder> request;
-    std::shared_ptr<bool> fence;  // set under the link's mutex
-    std::shared_ptr<SubscriptionState> drain;
+    std::shared_ptr<bool> fence;               // set under the link's mutex
+    std::shared_ptr<SubscriptionState> drain;  // with a `request` of that kind
   };
   proto::Message message;  // of a publish or request
   net::SlabRef slab;       // set: `message` lies there; else where the last texts did

@@ -2,6 +2,7 @@
 #include "pipit/client.h"
 
 #include "server/client/client_link.h"
+#include "server/client/wait_for.h"
 
 namespace pipit {
 namespace {
@@ -44,9 +45,24 @@ void Subscription::close_after(uint64_t count) noexcept {
 Result<void> Subscription::drain(std::chrono::milliseconds timeout) noexcept {
   const auto state = state_of(link_, state_);
   if (state == nullptr) return no_subscription();
-  return link_->drain_and_wait(state, timeout);
+  const auto link = link_;
+  bool begun = false;
+  auto drained = wait_for<void>(*link, timeout, "Subscription::drain", [&](auto then) {
+    auto started = link->drain(state, timeout, std::move(then));
+    begun = started.ok();
+    return started;
+  });
+  if (begun) link->close_subscription(state);  // also if its home is too busy to do that
+  return drained;
 }
-Result<void> Subscription::drain(std::function<void()> on_done) noexcept {
+Result<void> Subscription::drain(std::chrono::milliseconds timeout,
+                                 OnResult<void> on_done) noexcept {
+  const auto state = state_of(link_, state_);
+  if (state == nullptr) return no_subscription();
+  const auto link = link_;  // the callback may destroy this Subscription before the call returns
+  return link->drain(state, timeout, std::move(on_done));
+}
+Result<void> Subscription::drain(Callback<void()> on_done) noexcept {
   const auto state = state_of(link_, state_);
   if (state == nullptr) return no_subscription();
   return link_->drain(state, std::move(on_done));
@@ -56,7 +72,7 @@ Client::Client(std::shared_ptr<ClientLink> link) : link_(std::move(link)) {}
 Client::~Client() { close(); }
 
 Result<Subscription> Client::subscribe(std::string_view subject, std::string_view queue,
-                                       OnMessage on_message) noexcept {
+                                       Callback<void(const MessageView&)> on_message) noexcept {
   auto state = link_->subscribe(subject, queue, std::move(on_message));
   if (!state.ok()) return state.take_error();
   return Subscription(link_, std::move(state).value());
@@ -90,12 +106,14 @@ Result<void> Client::publish(std::string_view subject, const Headers& headers,
 }
 
 Result<void> Client::request(std::string_view subject, std::string_view payload,
-                             std::chrono::milliseconds timeout, OnReply on_reply) noexcept {
+                             std::chrono::milliseconds timeout,
+                             OnResult<MessageView> on_reply) noexcept {
   const Outgoing out{.subject = subject, .bytes = payload};
   return link_->request(out, timeout, std::move(on_reply), kRequest);
 }
 Result<void> Client::request(std::string_view subject, const Headers& headers, Payload&& payload,
-                             std::chrono::milliseconds timeout, OnReply on_reply) noexcept {
+                             std::chrono::milliseconds timeout,
+                             OnResult<MessageView> on_reply) noexcept {
   const Outgoing out{
       .subject = subject, .headers = headers.block(), .bytes = payload.view(), .owned = &payload};
   return link_->request(out, timeout, std::move(on_reply), kRequest);
@@ -122,6 +140,9 @@ Result<void> Client::respond(const MessageView& message, std::string_view payloa
 
 Result<void> Client::flush(std::chrono::milliseconds timeout) noexcept {
   return link_->flush(timeout);
+}
+Result<void> Client::flush(std::chrono::milliseconds timeout, OnResult<void> on_done) noexcept {
+  return link_->flush(timeout, std::move(on_done));
 }
 void Client::close() noexcept { link_->close(); }
 bool Client::closed() const noexcept { return link_->closed(); }

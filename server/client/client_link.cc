@@ -24,6 +24,21 @@ Error busy_error(const char* where) {
   return {Errc::slow_consumer, 0, where, "too much is under way: try again later"};
 }
 
+constexpr const char* kDrainCall = "Subscription::drain";
+constexpr const char* kFlushCall = "Client::flush";
+constexpr const char* kFlushIsLate = "the server did not get to it in time";
+
+// The callback of an order that is no request. `late`: the text for Errc::timeout; null: that is success.
+Client::OnReply reporting_to(OnResult<void>::Function then, const char* where, const char* late) {
+  return [then = std::move(then), where, late](Result<MessageView> over) {
+    Error error = over.take_error();
+    error.where = where;
+    if (error.code == Errc::ok || (error.code == Errc::timeout && late == nullptr)) return then({});
+    if (error.code == Errc::timeout) error.text = late;
+    then(std::move(error));
+  };
+}
+
 }  // namespace
 
 std::chrono::milliseconds bounded(std::chrono::milliseconds timeout) {
@@ -215,14 +230,39 @@ Result<Message> ClientLink::request_and_wait(const Outgoing& out, std::chrono::m
 Result<void> ClientLink::call_later(const std::shared_ptr<SubscriptionState>& of,
                                     std::chrono::milliseconds delay, Client::OnReply call,
                                     const char* where, std::chrono::milliseconds patience) {
+  return start({RequestOrder::Kind::timer, next_number(), bounded(delay), std::move(call), of},
+               patience, where);
+}
+
+Result<void> ClientLink::start_timer(uint64_t number, std::chrono::milliseconds delay,
+                                     std::function<void(const Error&)> call, const char* where,
+                                     std::chrono::milliseconds patience) {
+  auto report = [call = std::move(call), where](Result<MessageView> over) {
+    Error error = over.take_error();
+    error.where = where;
+    call(error);
+  };
+  return start({RequestOrder::Kind::timer, number, bounded(delay), std::move(report)}, patience,
+               where);
+}
+
+void ClientLink::cancel_timer(uint64_t number) {
+  if (client != nullptr) client->forget(number);
+}
+
+Result<void> ClientLink::post(OnResult<void>::Function then, const char* where,
+                              std::chrono::milliseconds patience) {
+  return start(
+      {RequestOrder::Kind::timer, next_number(), {}, reporting_to(std::move(then), where, nullptr)},
+      patience, where);
+}
+
+Result<void> ClientLink::start(RequestOrder order, std::chrono::milliseconds patience,
+                               const char* where) {
   if (closed()) return closed_error(where);
-  RequestOrder order;
-  order.number = next_number();
-  order.timeout = bounded(delay);
-  order.on_reply = std::move(call);
-  order.timer_of = of;
-  if (here()) {
+  if (here() && order.kind == RequestOrder::Kind::timer) {  // a flush follows the queued calls
     if (client == nullptr) return closed_error(where);
+    PIPIT_TRY(client->check_call(where));
     client->call_later(std::move(order));
     return {};
   }
@@ -262,9 +302,13 @@ bool ClientLink::wait_until(std::unique_lock<std::mutex>& lock, Clock::time_poin
 
 Result<void> ClientLink::wait(std::chrono::milliseconds timeout, const std::function<bool()>& told,
                               const char* where) {
-  const auto deadline = std::chrono::steady_clock::now() + bounded(timeout);
   std::unique_lock lock(mutex_);
-  wait_until(lock, deadline, [&] { return told() || closed(); });
+  for (uint64_t seen = progress_.load(std::memory_order_relaxed);;) {
+    if (wait_until(lock, Clock::now() + bounded(timeout), [&] { return told() || closed(); }))
+      break;
+    const uint64_t now = progress_.load(std::memory_order_relaxed);
+    if (std::exchange(seen, now) == now) break;
+  }
   if (told()) return {};
   if (closed()) return closed_error(where);
   return Error{Errc::timeout, 0, where, "no answer in time"};
@@ -274,15 +318,23 @@ std::string ClientLink::make_inbox() {
   return identity_.inbox + "js." + std::to_string(next_number());
 }
 
+Result<void> ClientLink::flush(std::chrono::milliseconds timeout, OnResult<void>::Function then) {
+  if (!then) return Error{Errc::invalid_argument, 0, kFlushCall, "no callback"};
+  return start({RequestOrder::Kind::flush, next_number(), bounded(timeout),
+                reporting_to(std::move(then), kFlushCall, kFlushIsLate)},
+               timeout, kFlushCall);
+}
+
+// Unlike other calls that wait, this one is allowed in callbacks, and waits for room even before start().
 Result<void> ClientLink::flush(std::chrono::milliseconds timeout) {
-  constexpr const char* kWhere = "Client::flush";
+  constexpr const char* kWhere = kFlushCall;
   if (closed()) return closed_error(kWhere);
   if (here()) {
     if (client == nullptr) return closed_error(kWhere);
     return client->flush_at_home(kWhere);
   }
   const auto deadline = std::chrono::steady_clock::now() + bounded(timeout);
-  const Error late{Errc::timeout, 0, kWhere, "the server did not get to it in time"};
+  const Error late{Errc::timeout, 0, kWhere, kFlushIsLate};
   auto fence = std::make_shared<bool>(false);
   auto other = std::make_unique<Command::Other>();
   other->fence = fence;
@@ -315,8 +367,6 @@ void ClientLink::close_subscription(const std::shared_ptr<SubscriptionState>& st
   if (!state->closed.exchange(true, std::memory_order_seq_cst)) {  // I2
     uncount(*state);
     change(state);
-    const std::lock_guard lock(mutex_);
-    wake();  // a thread in drain_and_wait()
   }
   if (!here()) wait_for_callback(state.get());
 }
@@ -342,46 +392,50 @@ void ClientLink::close_after(const std::shared_ptr<SubscriptionState>& state, ui
 }
 
 Result<void> ClientLink::drain(const std::shared_ptr<SubscriptionState>& state,
-                               std::function<void()> on_done, std::chrono::milliseconds timeout) {
-  constexpr const char* kWhere = "Subscription::drain";
-  if (closed()) return closed_error(kWhere);
-  if (!on_done) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
+                               std::function<void()> on_done) {
+  if (!on_done) return Error{Errc::invalid_argument, 0, kDrainCall, "no callback"};
+  auto report = [on_done = std::move(on_done)](const Result<MessageView>& over) {
+    if (over.error().code == Errc::ok) on_done();
+  };
+  return start_drain(state, {RequestOrder::Kind::drain, next_number(),
+                             bounded(std::chrono::milliseconds::max()), std::move(report), state});
+}
+
+Result<void> ClientLink::drain(const std::shared_ptr<SubscriptionState>& state,
+                               std::chrono::milliseconds timeout, OnResult<void>::Function then) {
+  if (!then) return Error{Errc::invalid_argument, 0, kDrainCall, "no callback"};
+  auto finish = [this, state, then = std::move(then)](Result<void> result) {
+    close_subscription(state);
+    then(std::move(result));
+  };
+  return start_drain(
+      state, {RequestOrder::Kind::drain, next_number(), bounded(timeout),
+              reporting_to(std::move(finish), kDrainCall, "the callback did not finish in time")});
+}
+
+Result<void> ClientLink::start_drain(const std::shared_ptr<SubscriptionState>& state,
+                                     RequestOrder order) {
+  if (closed() || (here() && client == nullptr)) return closed_error(kDrainCall);
   {
     const std::lock_guard lock(mutex_);
-    if (state->closed.load(std::memory_order_relaxed) || state->drain_asked)
-      return Error{Errc::invalid_argument, 0, kWhere, "it ends already"};
-    state->on_drained = std::move(on_done);
-    state->drain_asked = true;
+    if (state->closed.load(std::memory_order_relaxed) || std::exchange(state->drain_asked, true))
+      return Error{Errc::invalid_argument, 0, kDrainCall, "it ends already"};
   }
   if (here()) {
-    state->drains.store(true, std::memory_order_release);
+    client->begin_drain(*state, std::move(order));
     change(state);
     return {};
   }
   // In the order of the calls: what this client published before still reaches the callback.
+  const std::chrono::milliseconds timeout = order.timeout;
   auto other = std::make_unique<Command::Other>();
   other->drain = state;
-  auto sent = send_other(std::move(other), 0, timeout, kWhere);
+  other->request = std::move(order);
+  auto sent = send_other(std::move(other), 0, timeout, kDrainCall);
   if (sent.ok()) return sent;
-  std::function<void()> dropped;  // destroyed without the lock
   const std::lock_guard lock(mutex_);
-  dropped.swap(state->on_drained);
   state->drain_asked = false;
   return sent;
-}
-
-Result<void> ClientLink::drain_and_wait(const std::shared_ptr<SubscriptionState>& state,
-                                        std::chrono::milliseconds timeout) {
-  constexpr const char* kWhere = "Subscription::drain";
-  PIPIT_TRY(may_wait(kWhere));
-  const auto done = std::make_shared<bool>(false);
-  PIPIT_TRY(drain(
-      state, [this, done] { tell([&] { *done = true; }); }, timeout));
-  auto waited = wait(
-      timeout, [&] { return *done || state->closed.load(); }, kWhere);
-  close_subscription(state);
-  if (waited.ok() && !*done) return Error{Errc::closed, 0, kWhere, "the subscription was closed"};
-  return waited;
 }
 
 void ClientLink::change(const std::shared_ptr<SubscriptionState>& state) {

@@ -75,12 +75,25 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   Result<Message> request_and_wait(const Outgoing& out, std::chrono::milliseconds timeout,
                                    const char* where);
   Result<void> flush(std::chrono::milliseconds timeout);
+  Result<void> flush(std::chrono::milliseconds timeout, OnResult<void>::Function then);
   // Calls back at home, once: after `delay` with Errc::timeout, with Errc::closed if the server stops
   // before. Not after the subscription is closed; closing it waits for this as for its callback.
   Result<void> call_later(const std::shared_ptr<SubscriptionState>& of,
                           std::chrono::milliseconds delay, Client::OnReply call, const char* where,
                           std::chrono::milliseconds patience = kRoomPatience);
+  // Does the same for a call in progress, which the timer keeps alive until it has called back.
+  // `number`: from next_number().
+  Result<void> start_timer(uint64_t number, std::chrono::milliseconds delay,
+                           std::function<void(const Error&)> call, const char* where,
+                           std::chrono::milliseconds patience = kRoomPatience);
+  // [reactor] Destroys the callback of a timer that has not fired yet.
+  void cancel_timer(uint64_t number);
+  // Calls `then` at home, soon and not inside this call; with Errc::closed if the server stops first.
+  Result<void> post(OnResult<void>::Function then, const char* where,
+                    std::chrono::milliseconds patience = kRoomPatience);
   void close();
+  // Whether this thread is the client's home.
+  bool here() const { return doorbell_->here(); }
 
   // For calls that wait for what callbacks bring. May this thread? Not at home, and in no callback.
   Result<void> may_wait(const char* where) const;
@@ -89,9 +102,12 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   bool may_wait_for_room() const;
   // [any thread] `change` makes true what somebody waits for.
   void tell(const std::function<void()>& change);
-  // Until `told`, which is asked while nobody changes it.
+  // Until `told`, which is asked while nobody changes it. Waits longer than `timeout` while calls of
+  // this client make progress.
   Result<void> wait(std::chrono::milliseconds timeout, const std::function<bool()>& told,
                     const char* where);
+  // [any thread] A call with several steps, each with a timeout of its own, has finished one.
+  void note_progress() { progress_.fetch_add(1, std::memory_order_relaxed); }
   // A subject for answers that no other call of this client uses, and a token may follow it.
   std::string make_inbox();
   // [any thread] Of a request.
@@ -103,11 +119,10 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
       const std::shared_ptr<SubscriptionState>& handle) const;
   void close_handle(std::shared_ptr<SubscriptionState>& handle);
   void close_after(const std::shared_ptr<SubscriptionState>& state, uint64_t max);
-  // `timeout`: how long the call may wait for room in the queue.
-  Result<void> drain(const std::shared_ptr<SubscriptionState>& state, std::function<void()> on_done,
-                     std::chrono::milliseconds timeout = std::chrono::milliseconds::max());
-  Result<void> drain_and_wait(const std::shared_ptr<SubscriptionState>& state,
-                              std::chrono::milliseconds timeout);
+  Result<void> drain(const std::shared_ptr<SubscriptionState>& state,
+                     std::function<void()> on_done);
+  Result<void> drain(const std::shared_ptr<SubscriptionState>& state,
+                     std::chrono::milliseconds timeout, OnResult<void>::Function then);
 
   bool closed() const { return closed_.load(std::memory_order_seq_cst); }
   const Identity& identity() const { return identity_; }
@@ -161,7 +176,9 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
 
   Error closed_error(const char* where) const;
   Result<void> check_publish(const Outgoing& out, const char* where) const;
-  bool here() const { return doorbell_->here(); }
+  // Starts an order that publishes nothing.
+  Result<void> start(RequestOrder order, std::chrono::milliseconds patience, const char* where);
+  Result<void> start_drain(const std::shared_ptr<SubscriptionState>& state, RequestOrder order);
   void call_home();
   Result<void> send_message(const Outgoing& out, std::unique_ptr<Command::Other> other,
                             std::chrono::milliseconds timeout, const char* where);
@@ -188,7 +205,7 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   std::atomic<bool> closed_{false}, close_asked_{false}, rung_{false};
   std::atomic<proto::CloseReason> why_closed_{proto::CloseReason::client_closed};
   std::atomic<int64_t> subscriptions_{0};
-  std::atomic<uint64_t> next_request_{1};
+  std::atomic<uint64_t> next_request_{1}, progress_{0};
 
   CallQueue calls_;
   // CallQueue::taken_bytes() when a thread last waited for room without success. While this does not change,

@@ -42,6 +42,16 @@ int64_t number_in(std::string_view text) {
   return number;
 }
 
+Result<void> check_order(const ClientLink& link, const Consumption::Order& order,
+                         const char* where) {
+  if (!order.on_message) return Error{Errc::invalid_argument, 0, where, "no callback"};
+  PIPIT_TRY(check_jetstream(link, where));
+  // Later requests are made at home, where no call could return that they are denied.
+  if (order.ordered) PIPIT_TRY(check_right(link, js::api::create_consumer({order.stream}), where));
+  const std::string_view consumer = order.ordered ? std::string_view("any") : order.consumer;
+  return check_right(link, js::api::pull(order.stream, consumer, {}), where);
+}
+
 }  // namespace
 
 std::string_view status_text(const MessageView& message) {
@@ -78,16 +88,12 @@ Consumption::Consumption(ClientLink& link, Order order)
 Result<Subscription> Consumption::begin(const std::shared_ptr<ClientLink>& link, Order order,
                                         std::chrono::milliseconds timeout, const char* where) {
   const auto deadline = std::chrono::steady_clock::now() + timeout;
-  if (!order.on_message) return Error{Errc::invalid_argument, 0, where, "no callback"};
-  PIPIT_TRY(check_jetstream(*link, where));
-  // Later requests are made at home, where no call could return that they are denied.
-  if (order.ordered) PIPIT_TRY(check_right(*link, js::api::create_consumer({order.stream}), where));
-  const std::string_view consumer = order.ordered ? std::string_view("any") : order.consumer;
-  PIPIT_TRY(check_right(*link, js::api::pull(order.stream, consumer, {}), where));
+  PIPIT_TRY(check_order(*link, order, where));
   const std::shared_ptr<Consumption> made(new Consumption(*link, std::move(order)));
   auto subscribed = link->subscribe(
       made->inbox_ + '*', "", [made](const MessageView& message) { made->receive(message); },
-      {[made] { made->removed(); }, !made->order_.ordered}, timeout);
+      {[made] { made->removed(); }, !made->order_.ordered, false, [made] { made->resumed(); }},
+      timeout);
   if (!subscribed.ok()) {
     Error error = subscribed.take_error();
     error.where = where;
@@ -112,37 +118,80 @@ Result<Subscription> Consumption::begin_and_wait(const std::shared_ptr<ClientLin
   if (!link->may_wait_for_room()) return begin(link, std::move(order), timeout, where);
   const auto deadline = std::chrono::steady_clock::now() + timeout;
   struct Start {
-    bool begun = false, awaited = true;
-    std::optional<Error> error;
+    bool awaited = true;
+    std::optional<Result<void>> result;
   };
   const auto start = std::make_shared<Start>();
-  ClientLink* const waits = link.get();  // runs the callbacks, so it is there
-  // Told before the program is called, as its callbacks may need a lock that the caller of this holds.
-  order.on_begin = [waits, start, then = std::move(order.on_begin)](const Beginning& beginning) {
-    waits->tell([&] { start->begun = true; });
-    then(beginning);
-  };
-  order.on_end = [waits, start, then = std::move(order.on_end)](const Error& error) {
-    bool returned = false;
+  // The link runs the callback, so it is there.
+  order.on_start = [waits = link.get(), start](const Result<void>& result) {
+    bool awaited = false;
     waits->tell([&] {
-      returned = start->awaited && !start->begun;
-      if (returned) start->error = error;
+      awaited = start->awaited;
+      start->result = result;
     });
-    if (!returned && then) then(error);
+    return awaited;
   };
   auto subscription = begin(link, std::move(order), timeout, where);
   if (!subscription.ok()) return subscription;
-  const auto waited = link->wait(
-      time_until(deadline), [&] { return start->begun || start->error.has_value(); }, where);
-  std::optional<Error> error;
+  auto result = link->wait(
+      time_until(deadline), [&] { return start->result.has_value(); }, where);
+  if (!result.ok() && result.error().code == Errc::timeout) result = {};
   link->tell([&] {
     start->awaited = false;
-    error = start->error;
+    if (start->result && !start->result->ok()) result = *start->result;
   });
-  if (!error && !waited.ok() && waited.error().code != Errc::timeout) error = waited.error();
-  if (!error) return subscription;
-  error->where = where;
-  return std::move(*error);
+  if (result.ok()) return subscription;
+  Error error = result.take_error();
+  error.where = where;
+  return error;
+}
+
+Result<void> Consumption::begin_then(ClientLink& link, Order order,
+                                     std::chrono::milliseconds timeout,
+                                     OnResult<Subscription>::Function then, const char* where) {
+  if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
+  PIPIT_TRY(check_order(link, order, where));
+  // The timer owns the subscription until `then` gets it.
+  struct Start {
+    OnResult<Subscription>::Function then;
+    Subscription subscription;
+  };
+  const auto start = std::make_shared<Start>();
+  start->then = std::move(then);
+  const uint64_t timer = link.next_number();
+  const auto finish = [&link, weak = std::weak_ptr(start), timer, where](Result<void> result) {
+    const auto own = weak.lock();
+    if (own == nullptr || !own->then) return false;
+    link.cancel_timer(timer);
+    const auto report = std::exchange(own->then, nullptr);
+    if (result.ok()) {
+      report(std::move(own->subscription));
+    } else {
+      own->subscription.close();
+      Error error = result.take_error();
+      error.where = where;
+      report(std::move(error));
+    }
+    return true;
+  };
+  order.on_start = finish;
+  return link.post(
+      [&link, order = std::move(order), start, finish, timer, timeout,
+       where](Result<void> result) mutable {
+        if (result.ok()) {
+          auto begun = begin(link.shared_from_this(), std::move(order), timeout, where);
+          if (!begun.ok()) return void(finish(begun.take_error()));
+          start->subscription = std::move(begun).value();
+          result = link.start_timer(
+              timer, timeout,
+              [start, finish](const Error& over) {
+                finish(over.code == Errc::timeout ? Result<void>() : over);
+              },
+              where);
+        }
+        if (!result.ok()) finish(std::move(result));
+      },
+      where, timeout);
 }
 
 void Consumption::call_later(std::chrono::milliseconds delay, bool again) {
@@ -192,14 +241,25 @@ void Consumption::look_after() {
     const bool unanswered = open_ > 0 && now - asked_at_ > expires_ + kGrace / 2;
     if (unanswered) open_ = 0;
     ask_for_more();
-    if (first || unanswered)
-      (void)send(js::api::consumer_info(order_.stream, consumer_),
-                 std::to_string(round_) + std::string(kAboutConsumer));
+    if (first || unanswered) check_consumer();
   }
   call_later(consumer_.empty()
                  ? kGrace
                  : std::chrono::duration_cast<std::chrono::milliseconds>(expires_) + kGrace,
              true);
+}
+
+void Consumption::check_consumer() {
+  (void)send(js::api::consumer_info(order_.stream, consumer_),
+             std::to_string(round_) + std::string(kAboutConsumer));
+}
+
+// During a long pause the server may have deleted the consumer, and it does not always say so.
+void Consumption::resumed() {
+  if (ended_ || consumer_.empty()) return;
+  const bool was_long = open_ == 0 && std::chrono::steady_clock::now() - asked_at_ > kGrace;
+  ask_for_more();
+  if (was_long) check_consumer();
 }
 
 Result<void> Consumption::send(const js::api::Request& request, const std::string& about) {
@@ -216,7 +276,7 @@ void Consumption::not_sent(const Error& error) {
 void Consumption::ask_for_more() {
   const int64_t here = open_ + called_;
   if (reading_ ? open_ > 0 : here * 2 > window_) return;
-  if (ended_ || consumer_.empty() || !is_live()) return;
+  if (ended_ || consumer_.empty() || !is_live() || is_paused()) return;
   const int64_t count = large_ ? 1 : reading_ ? window_ : std::max<int64_t>(window_ / 2, 1);
   js::PullRequest request;
   request.batch = count;
@@ -258,6 +318,11 @@ void Consumption::receive(const MessageView& message) {
 bool Consumption::is_live() const {
   const auto subscription = subscription_.lock();
   return subscription != nullptr && subscription->live;
+}
+
+bool Consumption::is_paused() const {
+  const auto subscription = subscription_.lock();
+  return subscription != nullptr && subscription->paused;
 }
 
 // By the callback that runs just now, perhaps.
@@ -363,8 +428,11 @@ void Consumption::consumer_created(const MessageView& message) {
   auto info = read_consumer_info(message.payload, kConsume);
   if (!info.ok()) return end(info.error());
   consumer_ = info.value().name;
-  if (!std::exchange(began_, true) && order_.on_begin)
-    order_.on_begin({info.value().pending, last_seq_});
+  if (!std::exchange(began_, true)) {
+    // First, because the program's callbacks may need a lock that a thread in begin_and_wait() holds.
+    if (order_.on_start) order_.on_start({});
+    if (order_.on_begin && !is_closed()) order_.on_begin({info.value().pending, last_seq_});
+  }
   if (!is_closed()) ask_for_more();
 }
 
@@ -382,7 +450,8 @@ void Consumption::lost(const Error& error) {
 }
 
 void Consumption::end(const Error& error) {
-  if (std::exchange(ended_, true) || !order_.on_end) return;
+  if (std::exchange(ended_, true)) return;
+  if ((!began_ && order_.on_start && order_.on_start(error)) || !order_.on_end) return;
   Error told = error;
   told.where = kConsume;
   order_.on_end(told);

@@ -43,6 +43,9 @@ class Consumption {
     std::function<void()> on_taken = nullptr;
     // Called once, when all messages that existed at the beginning have been delivered.
     std::function<void()> on_read = nullptr;
+    // Set by the forms of begin(). Called before on_begin, or with the error that ends the consumption before
+    // that. False: nobody waits any more, so on_end gets the error.
+    std::function<bool(const Result<void>&)> on_start = nullptr;
   };
 
   // `timeout`: how long it may wait for room in the client's queue.
@@ -53,6 +56,9 @@ class Consumption {
   // as begin().
   static Result<Subscription> begin_and_wait(const std::shared_ptr<ClientLink>& link, Order order,
                                              std::chrono::milliseconds timeout, const char* where);
+  // Does the same without waiting: `then` gets what begin_and_wait() returns.
+  static Result<void> begin_then(ClientLink& link, Order order, std::chrono::milliseconds timeout,
+                                 OnResult<Subscription>::Function then, const char* where);
   // Lets a consumption go on without its handle, until ClientLink::close_subscription().
   static std::weak_ptr<SubscriptionState> detach(Subscription subscription);
 
@@ -61,12 +67,15 @@ class Consumption {
   void receive(const MessageView& message);
   bool is_closed() const;
   bool is_live() const;
+  bool is_paused() const;
+  void resumed();
   void removed();
   // Ends the consumption if the server has removed its subscription.
   void check_subscription();
   void receive_answer(std::string_view about, const MessageView& message);
   void receive_status(int64_t asked, const MessageView& message);
   void ask_for_more();
+  void check_consumer();
   // Checks whether the stream is still the same one, then creates a consumer.
   void begin_anew();
   void stream_found(const MessageView& message);

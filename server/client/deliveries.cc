@@ -1,5 +1,6 @@
 // The half of pipit/jetstream.h that is about what consumers deliver: fetching, acknowledging.
 #include <algorithm>
+#include <atomic>
 #include <charconv>
 #include <chrono>
 #include <memory>
@@ -27,72 +28,102 @@ std::chrono::milliseconds answer_grace(std::chrono::milliseconds patience) {
   return std::min(std::chrono::milliseconds(200), patience / 2);
 }
 
-// One fetch(): asks in portions that the client surely has room for. Its callbacks run at home.
+// One fetch(): asks in portions that the client surely has room for. After start() it runs at home, and its
+// timer keeps it alive.
 class Fetch : public std::enable_shared_from_this<Fetch> {
  public:
+  // `patience`: how long it waits for a server that does not say when `timeout` is over.
   Fetch(ClientLink& link, std::string_view stream, std::string_view consumer, size_t most,
-        std::chrono::milliseconds timeout)
+        std::chrono::milliseconds timeout, std::chrono::milliseconds patience)
       : link_(link),
         stream_(stream),
         consumer_(consumer),
         inbox_(link.make_inbox()),
+        timer_(link.next_number()),
         most_(most),
         window_(to_size(pull_window(link.limits()))),
-        deadline_(std::chrono::steady_clock::now() + timeout) {}
+        deadline_(std::chrono::steady_clock::now() + bounded(timeout)),
+        patience_(patience) {}
 
-  const std::string& inbox() const { return inbox_; }
-  // Those that are there, or the first that comes in time.
-  Result<void> ask() { return ask(std::min(most_, window_), true); }
-  // [any thread] For a server that is silent: ends the fetch if the consumer does not exist.
-  void check_consumer() {
-    const std::string subject = js::api::consumer_info(stream_, consumer_).subject();
-    (void)link_.publish({.subject = subject, .reply = inbox_}, kFetch, time_left());
-  }
-  std::chrono::milliseconds time_left() const { return time_until(deadline_); }
-  bool is_over() const { return over_; }  // as ClientLink::wait() asks
-  void receive(const MessageView& message);
-  // After the subscription was closed: the messages, or why there are none.
-  Result<std::vector<Message>> result() {
-    if (messages_.empty() && error_) return std::move(*error_);
-    return std::move(messages_);
-  }
-  // For a fetch that calls back. Set before ask().
-  JetStream::OnMessages on_messages;
-  std::weak_ptr<SubscriptionState> subscription;
-  // Closes the subscription and calls back, the first time that it is called.
-  void finish() {
-    const auto own = subscription.lock();
-    if (own == nullptr || std::exchange(finished_, true)) return;
-    link_.close_subscription(own);
-    on_messages(result());
-  }
-  // At once if the client is closed.
-  void finish_after(std::chrono::milliseconds delay) {
-    const auto later = [self = shared_from_this()](const Result<MessageView>&) { self->finish(); };
-    const auto own = subscription.lock();
-    if (own != nullptr && !link_.call_later(own, delay, later, kFetch).ok()) finish();
+  Result<void> start(JetStream::OnMessages then);
+  // [any thread] Messages that arrive from now on are returned to the consumer.
+  void unsubscribe() {
+    if (const auto open = subscription_.lock()) link_.close_subscription(open);
   }
 
  private:
+  std::chrono::milliseconds time_left() const { return time_until(deadline_); }
+  // Those that are there, or the first that comes in time.
+  Result<void> ask() { return ask(std::min(most_, window_), true); }
   Result<void> ask(size_t count, bool no_wait);
+  void receive(const MessageView& message);
   void receive_status(const MessageView& message);
-  void end(std::optional<Error> error = {}) {
-    link_.tell([&] {
-      error_ = std::move(error);
-      over_ = true;
-    });
-  }
+  // For a server that is silent: ends the fetch if the consumer does not exist.
+  void check_consumer();
+  // Calls back, the first time that it is called. `error` counts only if there is no message.
+  void end(std::optional<Error> error = {});
 
   ClientLink& link_;
   const std::string stream_, consumer_, inbox_;
+  const uint64_t timer_;
   const size_t most_;
   size_t window_;
   const std::chrono::steady_clock::time_point deadline_;
+  const std::chrono::milliseconds patience_;
+  JetStream::OnMessages then_;
+  std::weak_ptr<SubscriptionState> subscription_;
   size_t open_ = 0;  // asked for and not there yet
   std::vector<Message> messages_;
-  std::optional<Error> error_;
-  bool over_ = false, finished_ = false;
+  std::atomic<bool> over_{false};  // the server may stop during start()
 };
+
+Result<void> Fetch::start(JetStream::OnMessages then) {
+  PIPIT_TRY(check_jetstream(link_, kFetch));
+  PIPIT_TRY(check_name("stream", stream_, kFetch));
+  PIPIT_TRY(check_name("consumer", consumer_, kFetch));
+  if (most_ == 0) return Error{Errc::invalid_argument, 0, kFetch, "asks for no message"};
+  if (!then) return Error{Errc::invalid_argument, 0, kFetch, "no callback"};
+  PIPIT_TRY(check_right(link_, js::api::pull(stream_, consumer_, {}), kFetch));
+  const auto self = shared_from_this();
+  auto subscribed = link_.subscribe(
+      inbox_, "", [self](const MessageView& message) { self->receive(message); }, {nullptr, true},
+      time_left());
+  if (!subscribed.ok()) return subscribed.take_error();
+  subscription_ = subscribed.value();
+  then_ = std::move(then);
+  auto asked = link_.start_timer(
+      timer_, time_left() + answer_grace(patience_),
+      [self](const Error& over) {
+        if (over.code != Errc::timeout) return self->end(over);
+        self->check_consumer();
+      },
+      kFetch, time_left());
+  if (asked.ok()) asked = ask();
+  if (asked.ok() || over_.exchange(true)) return {};
+  unsubscribe();
+  then_ = nullptr;
+  if (link_.here()) link_.cancel_timer(timer_);
+  return asked;
+}
+
+void Fetch::check_consumer() {
+  if (over_) return;
+  const std::string subject = js::api::consumer_info(stream_, consumer_).subject();
+  (void)link_.publish({.subject = subject, .reply = inbox_}, kFetch);
+  auto waits = link_.start_timer(
+      timer_, patience_ - answer_grace(patience_),
+      [self = shared_from_this()](const Error& over) { self->end(over); }, kFetch);
+  if (!waits.ok()) end(waits.take_error());
+}
+
+void Fetch::end(std::optional<Error> error) {
+  if (over_.exchange(true)) return;
+  link_.cancel_timer(timer_);
+  unsubscribe();
+  const auto then = std::exchange(then_, nullptr);
+  if (messages_.empty() && error) return then(std::move(*error));
+  then(std::move(messages_));
+}
 
 Result<void> Fetch::ask(size_t count, bool no_wait) {
   open_ = count;
@@ -113,6 +144,7 @@ void Fetch::receive(const MessageView& message) {
   if (over_) return;
   if (message.subject == inbox_) return receive_status(message);
   messages_.push_back(message.retain());
+  link_.note_progress();
   if (messages_.size() == most_) return end();
   if (--open_ == 0 && !ask(std::min(most_ - messages_.size(), window_), true).ok()) end();
 }
@@ -145,13 +177,11 @@ void Fetch::receive_status(const MessageView& message) {
   end(Error{Errc::refused, 0, kFetch, std::string(text)});
 }
 
-Result<void> check_fetch(const ClientLink& link, std::string_view stream, std::string_view consumer,
-                         size_t most) {
-  PIPIT_TRY(check_jetstream(link, kFetch));
-  PIPIT_TRY(check_name("stream", stream, kFetch));
-  PIPIT_TRY(check_name("consumer", consumer, kFetch));
-  if (most == 0) return Error{Errc::invalid_argument, 0, kFetch, "asks for no message"};
-  return {};
+Result<Message> first_message(Result<std::vector<Message>> fetched) {
+  if (!fetched.ok()) return fetched.take_error();
+  if (fetched.value().empty())
+    return Error{Errc::timeout, 0, "JetStream::next", "no message in time"};
+  return std::move(fetched.value().front());
 }
 
 Error consumer_is_gone(const char* where) {
@@ -171,84 +201,46 @@ Result<void> answer_delivery(ClientLink& link, const MessageView& message, std::
 Result<std::vector<Message>> JetStream::fetch(std::string_view stream, std::string_view consumer,
                                               size_t most,
                                               std::chrono::milliseconds timeout) noexcept {
-  PIPIT_TRY(check_fetch(*link_, stream, consumer, most));
-  PIPIT_TRY(link_->may_wait(kFetch));
-  timeout = bounded(timeout);
-  const auto fetch = std::make_shared<Fetch>(*link_, stream, consumer, most, timeout);
-  Result<void> waited;
-  {
-    auto subscribed = link_->subscribe(
-        fetch->inbox(), "", [fetch](const MessageView& message) { fetch->receive(message); },
-        {nullptr, true}, timeout);
-    if (!subscribed.ok()) return subscribed.take_error();
-    const auto is_over = [&] { return fetch->is_over(); };
-    waited = fetch->ask();
-    if (waited.ok())
-      waited = link_->wait(fetch->time_left() + answer_grace(timeout_), is_over, kFetch);
-    if (!waited.ok() && waited.error().code == Errc::timeout) {
-      fetch->check_consumer();
-      waited = link_->wait(timeout_ - answer_grace(timeout_), is_over, kFetch);
-    }
-    link_->close_subscription(subscribed.value());
-  }
-  auto fetched = fetch->result();
-  if (!waited.ok() && fetched.ok() && fetched.value().empty()) return waited.take_error();
+  const auto fetch = std::make_shared<Fetch>(*link_, stream, consumer, most, timeout, timeout_);
+  auto fetched =
+      wait_for<std::vector<Message>>(*link_, bounded(timeout) + timeout_, kFetch,
+                                     [&](auto then) { return fetch->start(std::move(then)); });
+  if (!fetched.ok()) fetch->unsubscribe();  // the wait may have ended before the fetch
   return fetched;
 }
-
 Result<void> JetStream::fetch(std::string_view stream, std::string_view consumer, size_t most,
-                              std::chrono::milliseconds timeout, OnMessages on_messages) noexcept {
-  PIPIT_TRY(check_fetch(*link_, stream, consumer, most));
-  if (!on_messages) return Error{Errc::invalid_argument, 0, kFetch, "no callback"};
-  timeout = bounded(timeout);
-  const auto fetch = std::make_shared<Fetch>(*link_, stream, consumer, most, timeout);
-  fetch->on_messages = std::move(on_messages);
-  auto subscribed = link_->subscribe(
-      fetch->inbox(), "",
-      [fetch](const MessageView& message) {
-        fetch->receive(message);
-        if (fetch->is_over()) fetch->finish();
-      },
-      {nullptr, true}, timeout);
-  if (!subscribed.ok()) return subscribed.take_error();
-  fetch->subscription = subscribed.value();
-  auto asked = fetch->ask();
-  // The server says when the time is over. If it cannot, this does.
-  if (asked.ok())
-    asked = link_->call_later(
-        subscribed.value(), timeout + answer_grace(timeout_),
-        [fetch, rest = timeout_ - answer_grace(timeout_)](const Result<MessageView>&) {
-          fetch->check_consumer();
-          fetch->finish_after(rest);
-        },
-        kFetch, fetch->time_left());
-  if (!asked.ok()) link_->close_subscription(subscribed.value());
-  return asked;
+                              std::chrono::milliseconds timeout,
+                              OnResult<std::vector<Message>> on_messages) noexcept {
+  return std::make_shared<Fetch>(*link_, stream, consumer, most, timeout, timeout_)
+      ->start(std::move(on_messages));
 }
 
 Result<Message> JetStream::next(std::string_view stream, std::string_view consumer,
                                 std::chrono::milliseconds timeout) noexcept {
-  auto got = fetch(stream, consumer, 1, timeout);
-  if (!got.ok()) return got.take_error();
-  if (got.value().empty()) return Error{Errc::timeout, 0, "JetStream::next", "no message in time"};
-  return std::move(got.value().front());
+  return first_message(fetch(stream, consumer, 1, timeout));
+}
+Result<void> JetStream::next(std::string_view stream, std::string_view consumer,
+                             std::chrono::milliseconds timeout,
+                             OnResult<Message> on_message) noexcept {
+  return fetch(stream, consumer, 1, timeout, converting(first_message, std::move(on_message)));
 }
 
 Result<Subscription> JetStream::consume(std::string_view stream, std::string_view consumer,
-                                        Client::OnMessage on_message, OnEnd on_end) noexcept {
-  return consume(stream, consumer, {0, std::move(on_end)}, std::move(on_message));
+                                        Callback<void(const MessageView&)> on_message,
+                                        Callback<void(const Error&)> on_end) noexcept {
+  return consume(stream, consumer, ConsumeOptions{0, std::move(on_end)}, std::move(on_message));
 }
 
 Result<Subscription> JetStream::consume(std::string_view stream, std::string_view consumer,
                                         ConsumeOptions options,
-                                        Client::OnMessage on_message) noexcept {
+                                        Callback<void(const MessageView&)> on_message) noexcept {
   constexpr const char* kWhere = "JetStream::consume";
   PIPIT_TRY(check_name("stream", stream, kWhere));
   PIPIT_TRY(check_name("consumer", consumer, kWhere));
   Consumption::Order order;
   order.stream = stream;
   order.consumer = consumer;
-  order.on_message = std::move(on_message);
+  order.on_message = Client::OnMessage(std::move(on_message));
   order.on_end = std::move(options.on_end);
   order.most = options.max_messages;
   return Consumption::begin(link_, std::move(order), timeout_, kWhere);
@@ -258,40 +250,44 @@ Result<void> JetStream::ack(const MessageView& message) noexcept {
   return answer_delivery(*link_, message, "+ACK", "JetStream::ack");
 }
 
-Result<void> JetStream::ack_and_wait(const MessageView& message) noexcept {
+Result<void> JetStream::ack_and_wait(const MessageView& message,
+                                     OnResult<void> on_stored) noexcept {
   constexpr const char* kWhere = "JetStream::ack_and_wait";
   if (!message.reply.starts_with(js::kAckPrefix))
     return Error{Errc::invalid_argument, 0, kWhere, "no consumer has delivered this message"};
-  PIPIT_TRY(link_->may_wait(kWhere));
-  const auto deadline = std::chrono::steady_clock::now() + bounded(timeout_);
-  const auto outcome = std::make_shared<std::optional<Result<void>>>();
-  const auto settle = [link = link_.get(), outcome](Result<void> result) {
-    link->tell([&] {
-      if (!outcome->has_value()) outcome->emplace(std::move(result));
-    });
+  if (!on_stored) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
+  // The request owns the callback; the first answer takes it.
+  const auto then = std::make_shared<OnDone>(std::move(on_stored));
+  const auto settle = [](OnDone& callback, Result<void> result) {
+    if (callback) std::exchange(callback, nullptr)(std::move(result));
   };
-  const auto is_settled = [&] { return outcome->has_value(); };
-  PIPIT_TRY(link_->request(
-      {.subject = message.reply, .bytes = "+ACK"}, timeout_,
-      [settle](const Result<MessageView>& reply) {
-        if (reply.ok()) return settle({});
+  const auto place = js::parse_ack_subject(message.reply);
+  const auto check =
+      place ? std::optional(js::api::consumer_info(place->stream, place->consumer)) : std::nullopt;
+  const auto link = link_;  // the callback may destroy this object and the message
+  const std::chrono::milliseconds timeout = timeout_;
+  PIPIT_TRY(link->request(
+      {.subject = message.reply, .bytes = "+ACK"}, timeout,
+      [then, settle](const Result<MessageView>& reply) {
+        if (reply.ok()) return settle(*then, {});
         Error error = reply.error();
         error.where = kWhere;
-        settle(error.code == Errc::no_responders ? consumer_is_gone(kWhere) : error);
+        settle(*then, error.code == Errc::no_responders ? consumer_is_gone(kWhere) : error);
       },
       kWhere));
+  if (!check) return {};
   // The server does not say that the consumer is gone if a client subscribes to ">", or if it was deleted just now.
-  const auto place = js::parse_ack_subject(message.reply);
-  if (place &&
-      !link_->wait(std::min(answer_grace(timeout_), time_until(deadline)), is_settled, kWhere).ok())
-    (void)ask(
-        *link_, js::api::consumer_info(place->stream, place->consumer), time_until(deadline),
-        [settle](const Result<MessageView>& info) {
-          if (info.ok() && says_missing(info.value())) settle(consumer_is_gone(kWhere));
-        },
-        kWhere);
-  PIPIT_TRY(link_->wait(time_until(deadline), is_settled, kWhere));
-  return std::move(**outcome);
+  const auto on_info = [weak = std::weak_ptr(then), settle](const Result<MessageView>& info) {
+    if (const auto open = weak.lock(); open != nullptr && info.ok() && says_missing(info.value()))
+      settle(*open, consumer_is_gone(kWhere));
+  };
+  (void)link->start_timer(
+      link->next_number(), answer_grace(timeout),
+      [asks = link.get(), weak = std::weak_ptr(then), check, timeout, on_info](const Error&) {
+        if (!weak.expired()) (void)ask(*asks, *check, timeout, on_info, kWhere);
+      },
+      kWhere, {});
+  return {};
 }
 
 Result<void> JetStream::nak(const MessageView& message, std::chrono::nanoseconds delay) noexcept {

@@ -1,11 +1,8 @@
 #include "server/client/inproc_client.h"
 
 #include <algorithm>
-#include <charconv>
-#include <chrono>
 #include <utility>
 
-#include "pipit_config.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/to_size.h"
@@ -16,66 +13,17 @@
 #include "server/broker/publishing.h"
 #include "server/broker/reactor.h"
 #include "server/client/inproc_clients.h"
+#include "server/client/inproc_request.h"
 #include "server/threads/callback_scope.h"
 #include "transport/loop.h"
 
 namespace pipit {
 namespace {
 
-// Pauses in a row for connections that take nothing: a second of them.
-constexpr uint8_t kVainPauses = 200;
-
-constexpr const char* kWindowIsFull = "too many requests wait for JetStream: try again later";
-
-constexpr const char* kReplyDropped =
-    "the reply was dropped: more than max_pending bytes of replies wait for their callbacks";
-
 // At most what the message adds to Inbox::bytes().
 size_t size_of_entry(size_t body_size) { return sizeof(Inbox::Entry) + body_size; }
 
-// Do more commands wait than a program brings that publishes at a steady rate?
-bool has_burst(ClientLink& link) { return link.calls().bytes() > link.limits().max_pending / 16; }
-
 }  // namespace
-
-// One request that waits for its reply.
-struct InprocClient::Request final : net::Timer {
-  Request(InprocClient& of, RequestOrder given) : owner(of), order(std::move(given)) {}
-  ~Request() override { owner.reactor_.timers().cancel(*this); }
-  // A reply that came in time may still wait for its callback, and who answers on this reactor for
-  // its own: they have another turn.
-  void on_timer(int64_t now_ns) override {
-    if (refusal != Errc::ok) return owner.give_up(order.number, refusal, why);
-    const bool first = !std::exchange(late, true);
-    if (!first && last == 0) last = owner.inbox_.pushed();
-    if (first || owner.inbox_.popped() < last)
-      owner.reactor_.timers().arm(*this, now_ns);
-    else if (dropped)
-      owner.give_up(order.number, Errc::slow_consumer, kReplyDropped);
-    else
-      owner.give_up(order.number, Errc::timeout, "no reply in time");
-  }
-
-  // It fails once the inbox has shown that no other reply came before this one.
-  void drop_reply() {
-    dropped = true;
-    owner.reactor_.timers().arm(*this, owner.reactor_.now_ns());
-  }
-
-  // There can be no reply. Its callback is told between messages, as any is.
-  void refuse(Errc code, const char* text) {
-    refusal = code;
-    why = text;
-    owner.reactor_.timers().arm(*this, owner.reactor_.now_ns());
-  }
-
-  InprocClient& owner;
-  RequestOrder order;
-  Errc refusal = Errc::ok;
-  const char* why = nullptr;  // of the refusal
-  bool late = false, dropped = false;
-  uint64_t last = 0;  // of the inbox that may be its reply
-};
 
 InprocClient::InprocClient(Reactor& reactor, uint32_t slot, std::shared_ptr<ClientLink> link)
     : Endpoint(reactor, slot, link->identity().cid, kInProcess), link_(std::move(link)) {
@@ -111,6 +59,7 @@ InprocClient::~InprocClient() {
     drop_subscriptions();
     link_->client = nullptr;
     link_->end(proto::CloseReason::server_shutdown);
+    link_->calls().seal();  // the callbacks of queued calls may own the link
   }
   finished_ = true;  // nothing can be published any more
   drop_inbox();
@@ -276,13 +225,14 @@ void InprocClient::on_removed(const SubscriptionRecord& sub) {
   link_->uncount(state);
   // Perhaps inside a delivery, where nothing can be published.
   if (state.own.gives_back) unseen_.has_ended({slot(), sub.slot, sub.generation, reactor_.index()});
-  if (state.own.on_removed && !closing_)
-    call_later({link_->next_number(),
-                {},
-                [call = state.own.on_removed](const Result<MessageView>& over) {
-                  if (over.error().code == Errc::timeout) call();
-                },
-                {}});
+  for (const auto& call : {state.own.on_removed, state.on_gone})
+    if (call && !closing_)
+      call_later({RequestOrder::Kind::timer,
+                  link_->next_number(),
+                  {},
+                  [call](const Result<MessageView>& over) {
+                    if (over.error().code == Errc::timeout) call();
+                  }});
   drained(state);
   if (state.waiting == 0) state.self.reset();
 }
@@ -294,14 +244,19 @@ void InprocClient::done_with(SubscriptionState& state) {
   state.self.reset();
 }
 
+void InprocClient::begin_drain(SubscriptionState& state, RequestOrder order) {
+  state.drain_number = order.number;
+  call_later(std::move(order));
+  state.drains.store(true, std::memory_order_release);
+}
+
 void InprocClient::drained(SubscriptionState& state) {
-  if (state.waiting > 0 || closing_ || !state.drains.load(std::memory_order_acquire)) return;
-  const auto call = std::exchange(state.on_drained, nullptr);
-  if (!call) return;
-  call_later({link_->next_number(),
-              {},
-              [call](const Result<MessageView>&) { call(); },
-              state.weak_from_this()});
+  if (state.waiting > 0 || closing_ || state.drain_number == 0) return;
+  const uint64_t number = std::exchange(state.drain_number, 0);
+  if (state.closed.load(std::memory_order_relaxed))
+    settle(number, Errc::closed, "the subscription was closed");
+  else
+    settle(number, Errc::ok, "");
 }
 
 Delivered InprocClient::deliver(const router::SubRef& ref, const proto::Message& message,
@@ -329,17 +284,6 @@ Delivered InprocClient::deliver(const router::SubRef& ref, const proto::Message&
             account_traffic());
   if (is_from_consumer(message, origin_cid) && inbox_.bytes() > pause_limit())
     return Delivered::link_full;
-  return result;
-}
-
-Delivered InprocClient::judge_reply(const proto::Message& reply) {
-  const auto most = to_size(reactor_.settings().options.max_pending);
-  const size_t cost = Inbox::cost(reply);
-  if (reply_bytes_ == 0) return Delivered::yes;
-  const Delivered result = reply_bytes_ + cost > most ? Delivered::no : judge(reply_bytes_ + cost);
-  if (result != Delivered::no) return result;
-  if (const auto found = requests_.find(number_of(reply.subject)); found != requests_.end())
-    found->second->drop_reply();
   return result;
 }
 
@@ -376,99 +320,6 @@ bool InprocClient::send_no_responders(const router::SubRef& ref, const proto::Me
   const Composed composed = compose(out, area, true);
   push(*states_[sub->slot], composed.message, true, composed.own ? composed.own : area.slab());
   return true;
-}
-
-bool InprocClient::run_commands() {
-  // Asked first: what was published before it was closed is in the ring then.
-  const bool close_asked = link_->close_asked();
-  take_commands(false);
-  make_changes();
-  if (closing_ || held()) return false;
-  if (link_->calls().front() != nullptr) return true;
-  if (!close_asked) return false;
-  send_waiting_requests(true);
-  close(proto::CloseReason::client_closed);
-  return false;
-}
-
-// Who asked for them may have seen effects of messages that still wait in the mailbox, so that comes
-// between looking how many there are and running them.
-void InprocClient::take_commands(bool in_call, uint64_t most) {
-  CallQueue& calls = link_->calls();
-  uint64_t count = std::min(calls.count(), most);
-  if (count > 0 || in_call) reactor_.take_mail();
-  if (count == 0) return;
-  const auto goes_on = [&] { return !closing_ && (in_call ? may_publish() : !held()); };
-  for (; count > 0 && goes_on(); --count) {
-    // A subscription closed before a publish gets nothing of it. With the callback of a subscription this client may
-    // go, too, which takes all commands and closes it.
-    make_changes();
-    Command* const command = goes_on() ? calls.front() : nullptr;
-    if (command == nullptr) break;
-    const uint64_t size = command->size;
-    run_command(*command);
-    calls.pop();
-    pass_ -= std::min(pass_, size);
-    ++commands_run_;
-  }
-  count_buffers();
-  link_->made_room();
-}
-
-void InprocClient::make_changes() {
-  for (const auto& state : link_->take_changes()) change(*state);
-}
-
-void InprocClient::run_command(Command& command) {
-  if (command.other != nullptr) {
-    if (command.other->subscribe != nullptr) return subscribe(command.other->subscribe);
-    if (command.other->fence != nullptr) {
-      const uint64_t late = late_ == nullptr || late_->empty() ? 0 : late_->last_number();
-      fences_.push_back(
-          {inbox_.pushed(), api_window_.pushed(), late, std::move(command.other->fence)});
-      reactor_.mark_dirty(*this);
-      return;
-    }
-    if (command.other->drain != nullptr) {
-      command.other->drain->drains.store(true, std::memory_order_release);
-      return change(*command.other->drain);
-    }
-    if (command.other->request->timer_of) return call_later(std::move(*command.other->request));
-    const uint64_t number = command.other->request->number;
-    const bool to_api = PIPIT_JETSTREAM && command.other->request->to_api;
-    if (!expect_reply(std::move(*command.other->request)))
-      return requests_.at(number)->refuse(Errc::exhausted, proto::err::kMaxSubscriptions.data());
-    if (to_api) {
-      const proto::Message& message = command.message;
-      const ApiWindow::Turn turn = api_window_.enter(
-          number, {.subject = message.subject, .reply = message.reply, .bytes = message.body()},
-          link_->limits().max_pending);
-      if (turn == ApiWindow::Turn::never)
-        requests_.at(number)->refuse(Errc::slow_consumer, kWindowIsFull);
-      if (turn != ApiWindow::Turn::now) return;
-    }
-  }
-  send(command.message, link_->calls().slab_of(command));
-}
-
-// A connection that has stopped reading would have every publish wait, to all subjects, until it is cut: it
-// gets no pause. In a burst it gets kVainPauses, for it may only be slow: its kernel asks for more once much
-// of its buffer is free. One that still reads gets pauses, and calls that wait at the same time share one.
-// With little room left it gets one after each message, as a burst might be larger than that room.
-void InprocClient::stall(Delivered why) {
-  if ((holds_ & kHoldStall) != 0 || (why == Delivered::behind && pass_ > 0)) return;
-  const uint8_t in_vain = why == Delivered::stopped ? stalls_taken_ : 0;
-  if (why == Delivered::stopped && (!has_burst(*link_) || in_vain == kVainPauses)) return;
-  allow_stalls();
-  Endpoint::stall(why);
-  stalls_taken_ = why == Delivered::stopped ? static_cast<uint8_t>(in_vain + 1) : 0;
-}
-
-// What they hold back is published and what waits for them called by what runs next anyway.
-void InprocClient::on_released() {
-  ahead_ = 0;
-  pass_ = has_burst(*link_) ? 0 : link_->calls().bytes();
-  if (run_commands()) InprocClients::of(reactor_).make_due(*this);
 }
 
 size_t InprocClient::run_callbacks(size_t budget) {
@@ -536,110 +387,6 @@ void InprocClient::run_callback(Inbox::Entry& entry) noexcept {
   state.on_message(view);
 }
 
-void InprocClient::flush() {
-  if (fences_.empty() || finished_) return;
-  // What came before a fence and goes to others must be on its way by then.
-  reactor_.mailbox().publish();
-  while (!fences_.empty() && has_caught_up_with(fences_.front()) &&
-         fences_.front().messages <= inbox_.popped() &&
-         fences_.front().requests <= api_window_.popped()) {
-    link_->finish_fence(*fences_.front().done);
-    fences_.pop_front();
-  }
-}
-
-Result<void> InprocClient::flush_at_home(const char* where) {
-  if (auto may = check_call(where); !may.ok()) return may;
-  take_commands(true, UINT64_MAX);  // it promises that they are done
-  if (closing_) return Error{Errc::closed, 0, where, "the client is closed"};
-  if (!may_publish())
-    return Error{Errc::slow_consumer, 0, where, "a subscriber is far behind: try again later"};
-  reactor_.mailbox().publish();
-  return {};
-}
-
-Result<void> InprocClient::request(const Outgoing& out, RequestOrder order, const char* where) {
-  if (auto may = check_call(where); !may.ok()) return may;
-  // Before the publish: a callback may be due before this returns, but none runs.
-  const uint64_t number = order.number;
-  const auto start = [&]() -> Result<void> {
-    const bool to_api = PIPIT_JETSTREAM && order.to_api;
-    if (!expect_reply(std::move(order)))
-      return Error{Errc::exhausted, 0, where, std::string(proto::err::kMaxSubscriptions)};
-    const ApiWindow::Turn turn =
-        to_api ? api_window_.enter(number, out, link_->limits().max_pending) : ApiWindow::Turn::now;
-    if (turn == ApiWindow::Turn::never) return Error{Errc::slow_consumer, 0, where, kWindowIsFull};
-    return turn == ApiWindow::Turn::now ? publish(out, where) : Result<void>();
-  };
-  auto result = start();
-  if (result.ok()) return result;
-  requests_.erase(number);
-  api_window_.leave(number);
-  return result;
-}
-
-void InprocClient::send_waiting_requests(bool all) {
-  while (!closing_ && (all ? api_window_.has_waiting() : api_window_.has_next())) {
-    const ApiWindow::Call call = api_window_.next();
-    if (!requests_.contains(call.number)) {  // its time is over
-      api_window_.leave(call.number);
-      continue;
-    }
-    const Outgoing out{.subject = call.subject, .reply = call.reply, .bytes = call.body};
-    ComposeArea& area = reactor_.compose_area();
-    const Composed composed = compose(out, area, false);
-    send(composed.message, composed.own ? composed.own : area.slab());
-  }
-}
-
-void InprocClient::call_later(RequestOrder order) {
-  const uint64_t number = order.number;
-  const int64_t timeout_ns = std::max<int64_t>(order.timeout.count(), 0) * kNsPerMs;
-  auto waiting = std::make_unique<Request>(*this, std::move(order));
-  reactor_.timers().arm(*waiting, reactor_.after(timeout_ns));
-  requests_.emplace(number, std::move(waiting));
-}
-
-bool InprocClient::expect_reply(RequestOrder order) {
-  call_later(std::move(order));
-  if (replies_ != nullptr) return true;
-  auto replies = std::make_shared<SubscriptionState>(
-      link_->identity().inbox + "*", "", [this](const MessageView& message) { on_reply(message); },
-      SubscriptionState::Own{nullptr, false, true});
-  if (!link_->count(*replies)) return false;
-  subscribe(replies);
-  if (replies->live) replies_ = replies.get();
-  return replies->live;
-}
-
-// 0, which no request has, for a message that a consumer delivers under another subject.
-uint64_t InprocClient::number_of(std::string_view reply_subject) const {
-  const std::string_view text =
-      reply_subject.substr(std::min(link_->identity().inbox.size(), reply_subject.size()));
-  uint64_t number = 0;
-  std::from_chars(text.data(), text.data() + text.size(), number);
-  return number;
-}
-
-void InprocClient::on_reply(const MessageView& message) {
-  const uint64_t number = number_of(message.subject);
-  if (message.payload.empty() && proto::header_status(message.headers) == "503")
-    return give_up(number, Errc::no_responders, "nobody listens to what was requested");
-  auto node = requests_.extract(number);
-  api_window_.leave(number);
-  if (!node.empty()) node.mapped()->order.on_reply(message);
-}
-
-void InprocClient::give_up(uint64_t number, Errc code, const char* text) {
-  auto node = requests_.extract(number);
-  api_window_.leave(number);
-  if (api_window_.has_next() && !closing_) InprocClients::of(reactor_).make_due(*this);
-  if (node.empty() || link_->close_asked()) return;
-  const CallbackScope scope;
-  reactor_.mailbox().publish();  // as before any callback
-  link_->give_up(node.mapped()->order, code, text, running_ == nullptr);
-}
-
 void InprocClient::close_at_home() {
   // In a turn where a subscriber holds back what was published before, or inside a delivery.
   if (may_call()) reactor_.enter();
@@ -654,13 +401,7 @@ void InprocClient::on_close() {
 }
 
 void InprocClient::end() {
-  // What did not get its turn is forgotten; a request is told so.
-  for (RequestOrder& order : link_->calls().seal()) {
-    const uint64_t number = order.number;
-    requests_.emplace(number, std::make_unique<Request>(*this, std::move(order)));
-  }
-  while (!requests_.empty())
-    give_up(requests_.begin()->first, Errc::closed, "the client is closed");
+  end_requests();
   drop_inbox();
   lingers_ = !unseen_.all_arrived(reactor_, link_);
   if (lingers_) return;

@@ -30,6 +30,10 @@ class InprocClient final : public Endpoint {
   void subscribe(const std::shared_ptr<SubscriptionState>& state);
   Result<void> request(const Outgoing& out, RequestOrder order, const char* where);
   void call_later(RequestOrder order);
+  // Destroys the order `number` without calling back.
+  void forget(uint64_t number);
+  // Follow it by change().
+  void begin_drain(SubscriptionState& state, RequestOrder order);
   Result<void> flush_at_home(const char* where);
   void close_at_home();
   // It was closed, or has another max.
@@ -59,11 +63,12 @@ class InprocClient final : public Endpoint {
 
  private:
   struct Request;
-  // A flush() of another thread. It is done when that many entries have left inbox_ and api_window_.
+  // A flush() that came through the queue. It is done when that many entries have left inbox_ and api_window_.
   struct Fence {
     uint64_t messages, requests;
     uint64_t late;  // Late::number of the last message that has to move to inbox_ first; 0: none
-    std::shared_ptr<bool> done;
+    std::shared_ptr<bool> done;  // for a thread that waits; null: the order `number` calls back
+    uint64_t number;
   };
 
   // Endpoint
@@ -84,11 +89,12 @@ class InprocClient final : public Endpoint {
   Credentials credentials() const;
   void take_rights();
   void make_changes();
-  // The most commands of other threads that run in a row, so that one client does not hold up the others.
+  // inproc_commands.cc. The most commands of other threads that run in a row, so that one client does not hold up the others.
   static constexpr uint64_t kCommandsInRow = 512;
   // Runs the oldest `most` of the queued commands, in a call at home or in a turn.
   void take_commands(bool in_call, uint64_t most = kCommandsInRow);
   void run_command(Command& command);
+  void add_fence(std::shared_ptr<bool> done, uint64_t number);
   // May a call at home publish? It cannot wait, so a full mailbox does not stop it at once.
   bool may_publish() const;
   friend class Endpoint;
@@ -121,6 +127,8 @@ class InprocClient final : public Endpoint {
   void drained(SubscriptionState& state);
   // Returns the message with this reply subject, which no callback has received, to its consumer.
   void give_back(std::string_view reply);
+  // inproc_request.cc
+  void send_request(Command& command);
   // False: too many subscriptions for one more, on the replies.
   bool expect_reply(RequestOrder order);
   // Sends the requests whose turn has come in api_window_, or `all` that wait there.
@@ -130,6 +138,9 @@ class InprocClient final : public Endpoint {
   Delivered judge_reply(const proto::Message& reply);
   void on_reply(const MessageView& message);
   void give_up(uint64_t number, Errc code, const char* text);
+  // Does the same between messages, where callbacks may run.
+  void settle(uint64_t number, Errc code, const char* text);
+  void end_requests();
   void end();
 
   const std::shared_ptr<ClientLink> link_;

@@ -69,7 +69,9 @@ void InprocClients::make_due(InprocClient& client) {
 }
 
 // Of a reactor that is abandoned: nobody is called any more.
-InprocClients::~InprocClients() { turn_away(); }
+InprocClients::~InprocClients() {
+  for (const auto& link : turn_away()) link->calls().seal();
+}
 
 std::vector<std::shared_ptr<ClientLink>> InprocClients::turn_away() {
   Doorbell::Callers links = doorbell_->shut();

@@ -1,11 +1,9 @@
 // The base of the typed calls of pipit/jetstream.h and pipit/key_value.h: requests that call
-// back, and how a thread waits for one. Each reports the call of the program that `where` names.
+// back. Each reports the call of the program that `where` names.
 #pragma once
 #include <chrono>
 #include <cstdint>
 #include <functional>
-#include <memory>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -14,6 +12,7 @@
 #include "protocol/jetstream/api_requests.h"
 #include "server/buffers/outgoing.h"
 #include "server/client/client_link.h"
+#include "server/client/wait_for.h"
 
 namespace pipit {
 
@@ -46,31 +45,13 @@ Result<void> ask(ClientLink& link, const js::api::Request& request,
       where);
 }
 
-// Starts something that calls back once, and waits for that.
-template <class T, class Start>
-Result<T> wait_for(ClientLink& link, std::chrono::milliseconds timeout, const char* where,
-                   const Start& start) {
-  PIPIT_TRY(link.may_wait(where));
-  auto got = std::make_shared<std::optional<Result<T>>>();
-  ClientLink* const waits = &link;                      // runs the callback, so it is there
-  const auto began = std::chrono::steady_clock::now();  // `start` may wait for room
-  PIPIT_TRY(start(std::function<void(Result<T>)>(
-      [waits, got](Result<T> result) { waits->tell([&] { got->emplace(std::move(result)); }); })));
-  const auto spent = std::chrono::duration_cast<std::chrono::milliseconds>(
-      std::chrono::steady_clock::now() - began);
-  PIPIT_TRY(link.wait(
-      timeout - spent, [&] { return got->has_value(); }, where));
-  return std::move(**got);
-}
-
-// Asks, waits and reads.
-template <class T>
-Result<T> ask_and_wait(ClientLink& link, const js::api::Request& request,
-                       std::chrono::milliseconds timeout,
-                       Result<T> (*read)(std::string_view, const char*), const char* where) {
-  return wait_for<T>(link, timeout, where, [&](std::function<void(Result<T>)> then) {
-    return ask<T>(link, request, timeout, read, std::move(then), where);
-  });
+// A callback that passes `convert(result)` to `then`. Null if `then` is null.
+template <class T, class From>
+std::function<void(Result<From>)> converting(Result<T> (*convert)(Result<From>), OnResult<T> then) {
+  if (!then) return nullptr;
+  return [convert, call = typename OnResult<T>::Function(std::move(then))](Result<From> result) {
+    call(convert(std::move(result)));
+  };
 }
 
 // `payload` is copied, or handed over where `owned` is not null.

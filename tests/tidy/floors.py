@@ -52,6 +52,8 @@ class Floor:
 THREADS = ("atomic", "condition_variable", "mutex", "thread")
 FLOORS = (
     Floor(VOCABULARY, world=("chrono",)),
+    Floor(VOCABULARY + "await.h", world=("atomic", "chrono", "mutex")),
+    Floor(VOCABULARY + "feed.h", world=("atomic", "chrono", "mutex")),
     Floor("protocol/", third_party=("sha2.h",)),
     Floor("transport/platform/", third_party=("uv.h",), system=True, world=("chrono",)),
     Floor("transport/", ours=("protocol/base64.h", "transport/platform/"),

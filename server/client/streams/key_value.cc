@@ -57,6 +57,46 @@ BucketInfo bucket_info(const StreamInfo& stream) {
   return info;
 }
 
+Result<BucketInfo> bucket_of_stream(Result<StreamInfo> stream) {
+  if (!stream.ok()) return stream.take_error();
+  return bucket_info(stream.value());
+}
+
+Result<std::vector<std::string>> bucket_names(Result<std::vector<StreamInfo>> streams) {
+  if (!streams.ok()) return streams.take_error();
+  std::vector<std::string> names;
+  for (const StreamInfo& stream : streams.value())
+    if (stream.config.name.starts_with(kBucketStreamPrefix))
+      names.push_back(stream.config.name.substr(kBucketStreamPrefix.size()));
+  return names;
+}
+
+Result<std::vector<std::string>> listed_keys(Result<std::vector<KeyValueEntry>> entries) {
+  if (!entries.ok()) return entries.take_error();
+  return keys_with_value(std::move(entries).value());
+}
+
+constexpr const char* kWatchCall = "KeyValue::watch";
+
+Result<Consumption::Order> watch_order(const std::string& stream, const std::string& prefix,
+                                       WatchOptions options, KeyValue::OnEntry on_entry) {
+  if (!on_entry) return Error{Errc::invalid_argument, 0, kWatchCall, "no callback"};
+  if (int{options.history} + int{options.updates_only} + int{options.from_revision > 0} > 1)
+    return Error{Errc::invalid_argument, 0, kWatchCall,
+                 "history, updates_only and from_revision exclude each other"};
+  for (const std::string& key : options.keys) PIPIT_TRY(check_key(key, true, kWatchCall));
+  const auto watch = std::make_shared<KeyWatch>(prefix, std::move(options), std::move(on_entry));
+  Consumption::Order order;
+  order.stream = stream;
+  order.ordered = watch->consumer();
+  order.on_end = watch->on_end();
+  order.on_message = [watch](const MessageView& message) { watch->receive(message); };
+  order.on_begin = [watch](const Consumption::Beginning& beginning) { watch->begin(beginning); };
+  order.on_taken = [watch] { watch->taken(); };
+  order.on_read = [watch] { watch->become_current(); };
+  return order;
+}
+
 Error no_value(const char* where) {
   return {Errc::not_found, 0, where, "the key has no value", 404, kNoMessageFound};
 }
@@ -87,14 +127,8 @@ JetStream::OnStream KeyValue::opening(const JetStream& js, OnBucket then) {
   };
 }
 
-Result<KeyValue> KeyValue::create_bucket(JetStream& js, const BucketConfig& config) noexcept {
-  return wait_for<KeyValue>(*js.link_, js.timeout_, "KeyValue::create_bucket", [&](OnBucket then) {
-    return create_bucket(js, config, std::move(then));
-  });
-}
-
 Result<void> KeyValue::create_bucket(JetStream& js, const BucketConfig& config,
-                                     OnBucket on_created) noexcept {
+                                     OnResult<KeyValue> on_created) noexcept {
   constexpr const char* kWhere = "KeyValue::create_bucket";
   PIPIT_TRY(check_bucket(config, kWhere));
   if (!on_created) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
@@ -104,15 +138,8 @@ Result<void> KeyValue::create_bucket(JetStream& js, const BucketConfig& config,
                          js.timeout_, read_stream_info, opening(js, std::move(on_created)), kWhere);
 }
 
-Result<KeyValue> KeyValue::create_or_update_bucket(JetStream& js,
-                                                   const BucketConfig& config) noexcept {
-  return wait_for<KeyValue>(
-      *js.link_, js.timeout_, "KeyValue::create_or_update_bucket",
-      [&](OnBucket then) { return create_or_update_bucket(js, config, std::move(then)); });
-}
-
 Result<void> KeyValue::create_or_update_bucket(JetStream& js, const BucketConfig& config,
-                                               OnBucket on_done) noexcept {
+                                               OnResult<KeyValue> on_done) noexcept {
   constexpr const char* kWhere = "KeyValue::create_or_update_bucket";
   PIPIT_TRY(check_bucket(config, kWhere));
   if (!on_done) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
@@ -120,12 +147,8 @@ Result<void> KeyValue::create_or_update_bucket(JetStream& js, const BucketConfig
                           opening(js, std::move(on_done)), kWhere);
 }
 
-Result<KeyValue> KeyValue::open(JetStream& js, std::string_view bucket) noexcept {
-  return wait_for<KeyValue>(*js.link_, js.timeout_, "KeyValue::open",
-                            [&](OnBucket then) { return open(js, bucket, std::move(then)); });
-}
-
-Result<void> KeyValue::open(JetStream& js, std::string_view bucket, OnBucket on_open) noexcept {
+Result<void> KeyValue::open(JetStream& js, std::string_view bucket,
+                            OnResult<KeyValue> on_open) noexcept {
   constexpr const char* kWhere = "KeyValue::open";
   PIPIT_TRY(check_bucket(bucket, kWhere));
   if (!on_open) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
@@ -133,30 +156,19 @@ Result<void> KeyValue::open(JetStream& js, std::string_view bucket, OnBucket on_
                          read_stream_info, opening(js, std::move(on_open)), kWhere);
 }
 
-Result<void> KeyValue::delete_bucket(JetStream& js, std::string_view bucket) noexcept {
-  PIPIT_TRY(check_bucket(bucket, "KeyValue::delete_bucket"));
-  return js.delete_stream(stream_of_bucket(bucket));
-}
 Result<void> KeyValue::delete_bucket(JetStream& js, std::string_view bucket,
-                                     JetStream::OnDone on_deleted) noexcept {
+                                     OnResult<void> on_deleted) noexcept {
   PIPIT_TRY(check_bucket(bucket, "KeyValue::delete_bucket"));
   return js.delete_stream(stream_of_bucket(bucket), std::move(on_deleted));
 }
 
-Result<std::vector<std::string>> KeyValue::buckets(JetStream& js) noexcept {
-  auto streams = js.streams();
-  if (!streams.ok()) return streams.take_error();
-  std::vector<std::string> names;
-  for (const StreamInfo& stream : streams.value())
-    if (stream.config.name.starts_with(kBucketStreamPrefix))
-      names.push_back(stream.config.name.substr(kBucketStreamPrefix.size()));
-  return names;
+Result<void> KeyValue::buckets(JetStream& js,
+                               OnResult<std::vector<std::string>> on_names) noexcept {
+  return js.streams({}, converting(bucket_names, std::move(on_names)));
 }
 
-Result<BucketInfo> KeyValue::info() noexcept {
-  auto stream = js_.stream(names_->stream);
-  if (!stream.ok()) return stream.take_error();
-  return bucket_info(stream.value());
+Result<void> KeyValue::info(OnResult<BucketInfo> on_info) noexcept {
+  return js_.stream(names_->stream, converting(bucket_of_stream, std::move(on_info)));
 }
 
 // -- Reading
@@ -186,19 +198,14 @@ Result<void> KeyValue::read(std::string_view key, uint64_t revision, bool delete
       where);
 }
 
-Result<void> KeyValue::get(std::string_view key, OnValue on_value) noexcept {
+Result<void> KeyValue::get(std::string_view key, OnResult<KeyValueEntry> on_value) noexcept {
   return read(key, 0, false, std::move(on_value), "KeyValue::get");
 }
-Result<KeyValueEntry> KeyValue::get(std::string_view key) noexcept {
-  return wait_for<KeyValueEntry>(*js_.link_, js_.timeout_, "KeyValue::get",
-                                 [&](OnValue then) { return get(key, std::move(then)); });
-}
-Result<KeyValueEntry> KeyValue::get(std::string_view key, uint64_t revision) noexcept {
+Result<void> KeyValue::get(std::string_view key, uint64_t revision,
+                           OnResult<KeyValueEntry> on_entry) noexcept {
   constexpr const char* kWhere = "KeyValue::get";
   if (revision == 0) return Error{Errc::invalid_argument, 0, kWhere, "revisions begin with 1"};
-  return wait_for<KeyValueEntry>(*js_.link_, js_.timeout_, kWhere, [&](OnValue then) {
-    return read(key, revision, true, std::move(then), kWhere);
-  });
+  return read(key, revision, true, std::move(on_entry), kWhere);
 }
 
 // -- Writing
@@ -217,37 +224,27 @@ Result<void> KeyValue::write(std::string_view key, std::string_view value,
 }
 
 Result<void> KeyValue::put(std::string_view key, std::string_view value,
-                           OnRevision on_done) noexcept {
+                           OnResult<uint64_t> on_done) noexcept {
   return write(key, value, {}, std::move(on_done), "KeyValue::put");
-}
-Result<uint64_t> KeyValue::put(std::string_view key, std::string_view value) noexcept {
-  return wait_for<uint64_t>(*js_.link_, js_.timeout_, "KeyValue::put",
-                            [&](OnRevision then) { return put(key, value, std::move(then)); });
 }
 
 Result<void> KeyValue::update(std::string_view key, std::string_view value, uint64_t revision,
-                              OnRevision on_done) noexcept {
+                              OnResult<uint64_t> on_done) noexcept {
   PublishOptions options;
   options.expect_last_subject_seq = revision;
   return write(key, value, options, std::move(on_done), "KeyValue::update");
 }
-Result<uint64_t> KeyValue::update(std::string_view key, std::string_view value,
-                                  uint64_t revision) noexcept {
-  return wait_for<uint64_t>(*js_.link_, js_.timeout_, "KeyValue::update", [&](OnRevision then) {
-    return update(key, value, revision, std::move(then));
-  });
-}
 
 // A key that was deleted has a message still: the new value takes the place of that one.
 Result<void> KeyValue::create(std::string_view key, std::string_view value,
-                              std::chrono::seconds ttl, OnRevision on_done) noexcept {
+                              std::chrono::seconds ttl, OnResult<uint64_t> on_done) noexcept {
   constexpr const char* kWhere = "KeyValue::create";
   if (!on_done) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
   PublishOptions options;
   options.expect_last_subject_seq = 0;
   options.ttl = ttl;
   auto retry = [bucket = *this, key = std::string(key), value = std::string(value), options,
-                then = std::move(on_done)](Result<uint64_t> created) mutable {
+                then = OnRevision(std::move(on_done))](Result<uint64_t> created) mutable {
     if (created.ok() || created.error().code != Errc::conflict) return then(std::move(created));
     const Error exists = created.take_error();
     auto asked = bucket.read(
@@ -263,12 +260,6 @@ Result<void> KeyValue::create(std::string_view key, std::string_view value,
   };
   return write(key, value, options, std::move(retry), kWhere);
 }
-Result<uint64_t> KeyValue::create(std::string_view key, std::string_view value,
-                                  std::chrono::seconds ttl) noexcept {
-  return wait_for<uint64_t>(*js_.link_, js_.timeout_, "KeyValue::create", [&](OnRevision then) {
-    return create(key, value, ttl, std::move(then));
-  });
-}
 
 Result<void> KeyValue::remove(std::string_view key, bool with_history, uint64_t revision,
                               OnRevision on_done, const char* where) {
@@ -279,88 +270,44 @@ Result<void> KeyValue::remove(std::string_view key, bool with_history, uint64_t 
   return write(key, {}, options, std::move(on_done), where);
 }
 
-Result<void> KeyValue::erase(std::string_view key, uint64_t revision, OnRevision on_done) noexcept {
+Result<void> KeyValue::erase(std::string_view key, uint64_t revision,
+                             OnResult<uint64_t> on_done) noexcept {
   return remove(key, false, revision, std::move(on_done), "KeyValue::erase");
 }
-Result<uint64_t> KeyValue::erase(std::string_view key, uint64_t revision) noexcept {
-  return wait_for<uint64_t>(*js_.link_, js_.timeout_, "KeyValue::erase",
-                            [&](OnRevision then) { return erase(key, revision, std::move(then)); });
-}
-Result<void> KeyValue::purge(std::string_view key, uint64_t revision, OnRevision on_done) noexcept {
+Result<void> KeyValue::purge(std::string_view key, uint64_t revision,
+                             OnResult<uint64_t> on_done) noexcept {
   return remove(key, true, revision, std::move(on_done), "KeyValue::purge");
-}
-Result<uint64_t> KeyValue::purge(std::string_view key, uint64_t revision) noexcept {
-  return wait_for<uint64_t>(*js_.link_, js_.timeout_, "KeyValue::purge",
-                            [&](OnRevision then) { return purge(key, revision, std::move(then)); });
 }
 
 // -- Many keys
 
-Result<Subscription> KeyValue::watch(WatchOptions options, OnEntry on_entry) noexcept {
-  constexpr const char* kWhere = "KeyValue::watch";
-  if (!on_entry) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
-  if (int{options.history} + int{options.updates_only} + int{options.from_revision > 0} > 1)
-    return Error{Errc::invalid_argument, 0, kWhere,
-                 "history, updates_only and from_revision exclude each other"};
-  for (const std::string& key : options.keys) PIPIT_TRY(check_key(key, true, kWhere));
-  const auto watch =
-      std::make_shared<KeyWatch>(names_->prefix, std::move(options), std::move(on_entry));
-  Consumption::Order order;
-  order.stream = names_->stream;
-  order.ordered = watch->consumer();
-  order.on_end = watch->on_end();
-  order.on_message = [watch](const MessageView& message) { watch->receive(message); };
-  order.on_begin = [watch](const Consumption::Beginning& beginning) { watch->begin(beginning); };
-  order.on_taken = [watch] { watch->taken(); };
-  order.on_read = [watch] { watch->become_current(); };
-  return Consumption::begin_and_wait(js_.link_, std::move(order), js_.timeout_, kWhere);
+Result<Subscription> KeyValue::watch(WatchOptions options,
+                                     Callback<void(const KeyValueEntry&)> on_entry) noexcept {
+  auto order = watch_order(names_->stream, names_->prefix, std::move(options), std::move(on_entry));
+  if (!order.ok()) return order.take_error();
+  return Consumption::begin_and_wait(js_.link_, std::move(order).value(), js_.timeout_, kWatchCall);
+}
+Result<void> KeyValue::watch(WatchOptions options, Callback<void(const KeyValueEntry&)> on_entry,
+                             OnResult<Subscription> on_begun) noexcept {
+  auto order = watch_order(names_->stream, names_->prefix, std::move(options), std::move(on_entry));
+  if (!order.ok()) return order.take_error();
+  return Consumption::begin_then(*js_.link_, std::move(order).value(), js_.timeout_,
+                                 std::move(on_begun), kWatchCall);
 }
 
-namespace {
-
-WatchOptions all_keys(std::string_view pattern) {
-  WatchOptions options;
-  options.keys.emplace_back(pattern);
-  options.without_values = true;
-  return options;
+Result<void> KeyValue::keys(std::string_view pattern,
+                            OnResult<std::vector<std::string>> on_keys) noexcept {
+  return read_entries(*this, *js_.link_, js_.timeout_,
+                      {.keys = {std::string(pattern)}, .without_values = true},
+                      converting(listed_keys, std::move(on_keys)), "KeyValue::keys");
 }
 
-WatchOptions all_of(std::string_view key) {
-  WatchOptions options;
-  options.keys.emplace_back(key);
-  options.history = true;
-  return options;
-}
-
-}  // namespace
-
-Result<std::vector<std::string>> KeyValue::keys(std::string_view pattern) noexcept {
-  auto found =
-      read_entries_and_wait(*this, *js_.link_, all_keys(pattern), js_.timeout_, "KeyValue::keys");
-  if (!found.ok()) return found.take_error();
-  return keys_with_value(std::move(found).value());
-}
-Result<void> KeyValue::keys(std::string_view pattern, OnKeys on_keys) noexcept {
-  constexpr const char* kWhere = "KeyValue::keys";
-  if (!on_keys) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
-  return read_entries_once(
-      *this, *js_.link_, all_keys(pattern),
-      [then = std::move(on_keys)](Result<std::vector<KeyValueEntry>> found) {
-        if (!found.ok()) return then(found.take_error());
-        then(keys_with_value(std::move(found).value()));
-      },
-      kWhere);
-}
-
-Result<std::vector<KeyValueEntry>> KeyValue::history(std::string_view key) noexcept {
+Result<void> KeyValue::history(std::string_view key,
+                               OnResult<std::vector<KeyValueEntry>> on_entries) noexcept {
   constexpr const char* kWhere = "KeyValue::history";
   PIPIT_TRY(check_key(key, false, kWhere));
-  return read_entries_and_wait(*this, *js_.link_, all_of(key), js_.timeout_, kWhere);
-}
-Result<void> KeyValue::history(std::string_view key, OnEntries on_entries) noexcept {
-  constexpr const char* kWhere = "KeyValue::history";
-  PIPIT_TRY(check_key(key, false, kWhere));
-  return read_entries_once(*this, *js_.link_, all_of(key), std::move(on_entries), kWhere);
+  return read_entries(*this, *js_.link_, js_.timeout_,
+                      {.keys = {std::string(key)}, .history = true}, std::move(on_entries), kWhere);
 }
 
 }  // namespace pipit

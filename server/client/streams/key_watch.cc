@@ -1,10 +1,7 @@
 #include "server/client/streams/key_watch.h"
 
 #include <algorithm>
-#include <atomic>
 #include <memory>
-#include <mutex>
-#include <optional>
 #include <unordered_set>
 #include <utility>
 
@@ -106,107 +103,95 @@ void KeyWatch::become_current() {
   if (options_.on_current) options_.on_current();
 }
 
-Result<Subscription> read_entries(KeyValue& bucket, WatchOptions options,
-                                  std::function<void()> progress,
-                                  std::function<void(Result<std::vector<KeyValueEntry>>)> then) {
-  struct Reading {
-    std::vector<KeyValueEntry> entries;
-    bool over = false;
+namespace {
+
+// One call of read_entries(). After begin() its timer keeps it alive.
+class EntryList : public std::enable_shared_from_this<EntryList> {
+ public:
+  EntryList(ClientLink& link, std::chrono::milliseconds timeout, KeyValue::OnEntries then,
+            const char* where);
+
+  // Sets on_current and on_end, and returns the callback for the entries.
+  KeyValue::OnEntry listen(WatchOptions& options);
+  void begin(Result<Subscription> watch);
+
+ private:
+  void expect_more();
+  void end(Result<void> result);
+
+  ClientLink& link_;
+  const std::chrono::milliseconds timeout_;
+  const uint64_t timer_;
+  KeyValue::OnEntries then_;
+  const char* const where_;
+  Subscription watch_;
+  std::vector<KeyValueEntry> entries_;
+};
+
+EntryList::EntryList(ClientLink& link, std::chrono::milliseconds timeout, KeyValue::OnEntries then,
+                     const char* where)
+    : link_(link),
+      timeout_(timeout),
+      timer_(link.next_number()),
+      then_(std::move(then)),
+      where_(where) {}
+
+KeyValue::OnEntry EntryList::listen(WatchOptions& options) {
+  const auto weak = weak_from_this();
+  options.on_current = [weak] {
+    if (const auto self = weak.lock()) self->end({});
   };
-  const auto reading = std::make_shared<Reading>();
-  options.on_current = [reading, then] {
-    if (!std::exchange(reading->over, true)) then(std::move(reading->entries));
+  options.on_end = [weak](const Error& error) {
+    if (const auto self = weak.lock()) self->end(error);
   };
-  options.on_end = [reading, then = std::move(then)](const Error& error) {
-    if (!std::exchange(reading->over, true)) then(error);
+  return [weak](const KeyValueEntry& entry) {
+    const auto self = weak.lock();
+    if (self == nullptr) return;
+    self->entries_.push_back(entry);
+    self->link_.note_progress();
   };
-  return bucket.watch(std::move(options),
-                      [reading, progress = std::move(progress)](const KeyValueEntry& entry) {
-                        if (reading->over) return;
-                        reading->entries.push_back(entry);
-                        progress();
-                      });
 }
 
-Result<void> read_entries_once(KeyValue& bucket, ClientLink& link, WatchOptions options,
-                               KeyValue::OnEntries then, const char* where) {
+void EntryList::begin(Result<Subscription> watch) {
+  if (!watch.ok()) return end(watch.take_error());
+  watch_ = std::move(watch).value();
+  expect_more();
+}
+
+void EntryList::expect_more() {
+  auto waits = link_.start_timer(
+      timer_, timeout_,
+      [self = shared_from_this(), before = entries_.size()](const Error& over) {
+        if (over.code != Errc::timeout || self->entries_.size() == before) return self->end(over);
+        self->expect_more();
+      },
+      where_);
+  if (!waits.ok()) end(std::move(waits));
+}
+
+void EntryList::end(Result<void> result) {
+  const auto then = std::exchange(then_, nullptr);
+  if (!then) return;
+  link_.cancel_timer(timer_);
+  watch_.close();
+  if (result.ok()) return then(std::move(entries_));
+  Error error = result.take_error();
+  error.where = where_;
+  then(std::move(error));
+}
+
+}  // namespace
+
+Result<void> read_entries(KeyValue& bucket, ClientLink& link, std::chrono::milliseconds timeout,
+                          WatchOptions options, KeyValue::OnEntries then, const char* where) {
   if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
-  // The callback may run before watch() has returned on this thread. Then the watch is closed afterwards, at home
-  // as well: here that would wait for the callback, which may want a lock that the caller holds.
-  struct Kept {
-    std::mutex mutex;
-    bool over = false;
-    std::weak_ptr<SubscriptionState> watch;
-  };
-  const auto kept = std::make_shared<Kept>();
-  ClientLink* const reads = &link;  // runs the callback, so it is there
-  auto watch = read_entries(
-      bucket, std::move(options), [] {},
-      [kept, reads, then = std::move(then), where](Result<std::vector<KeyValueEntry>> entries) {
-        std::shared_ptr<SubscriptionState> state;
-        {
-          const std::lock_guard lock(kept->mutex);
-          kept->over = true;
-          state = kept->watch.lock();
-        }
-        if (state != nullptr) reads->close_subscription(state);
-        if (entries.ok()) return then(std::move(entries));
-        Error error = entries.take_error();
-        error.where = where;
-        then(std::move(error));
-      });
-  if (!watch.ok()) return watch.take_error();
-  const std::weak_ptr<SubscriptionState> state = Consumption::detach(std::move(watch).value());
-  {
-    const std::lock_guard lock(kept->mutex);
-    kept->watch = state;
-    if (!kept->over) return {};
-  }
-  if (const auto open = state.lock())
-    (void)link.call_later(
-        open, std::chrono::milliseconds(0),
-        [reads, state](const Result<MessageView>&) {
-          if (const auto still = state.lock()) reads->close_subscription(still);
-        },
-        where);
-  return {};
-}
-
-Result<std::vector<KeyValueEntry>> read_entries_and_wait(KeyValue& bucket, ClientLink& link,
-                                                         WatchOptions options,
-                                                         std::chrono::milliseconds timeout,
-                                                         const char* where) {
-  using Entries = Result<std::vector<KeyValueEntry>>;
-  PIPIT_TRY(link.may_wait(where));
-  struct Waiting {
-    std::optional<Entries> got;
-    std::atomic<size_t> count{0};
-  };
-  const auto waiting = std::make_shared<Waiting>();
-  ClientLink* const waits = &link;  // runs the callbacks, so it is there
-  const auto deadline = std::chrono::steady_clock::now() + timeout;  // the watch may wait, too
-  const auto watch = read_entries(
-      bucket, std::move(options),
-      [waiting] { waiting->count.fetch_add(1, std::memory_order_relaxed); },
-      [waiting, waits](Entries entries) {
-        waits->tell([&] { waiting->got.emplace(std::move(entries)); });
-      });
-  Error error;
-  if (!watch.ok()) {
-    error = watch.error();
-  } else {
-    for (size_t before = 0;;) {
-      auto waited = link.wait(
-          before == 0 ? time_until(deadline) : timeout, [&] { return waiting->got.has_value(); },
-          where);
-      const size_t count = waiting->count.load(std::memory_order_relaxed);
-      if (waited.ok()) break;
-      if (waited.error().code != Errc::timeout || count == before) return waited.take_error();
-      before = count;
-    }
-    if (waiting->got->ok()) return std::move(*waiting->got);
-    error = waiting->got->take_error();
-  }
+  const auto list = std::make_shared<EntryList>(link, timeout, std::move(then), where);
+  KeyValue::OnEntry on_entry = list->listen(options);
+  auto started =
+      bucket.watch(std::move(options), std::move(on_entry),
+                   [list](Result<Subscription> watch) { list->begin(std::move(watch)); });
+  if (started.ok()) return started;
+  Error error = started.take_error();
   error.where = where;
   return error;
 }

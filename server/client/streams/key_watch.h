@@ -50,19 +50,10 @@ class KeyWatch {
   KeyValueEntry entry_;
 };
 
-// Starts a watch and calls `then` once, at home, with the entries that exist at the beginning; the caller closes
-// the watch afterwards. Replaces on_current and on_end of `options`. `progress` is called for each entry.
-Result<Subscription> read_entries(KeyValue& bucket, WatchOptions options,
-                                  std::function<void()> progress,
-                                  std::function<void(Result<std::vector<KeyValueEntry>>)> then);
-// Does the same for a caller that keeps no subscription: the watch is closed before `then` is called.
-Result<void> read_entries_once(KeyValue& bucket, ClientLink& link, WatchOptions options,
-                               KeyValue::OnEntries then, const char* where);
-// Does the same and waits for the result. Errc::timeout: no further entry arrived within `timeout`.
-Result<std::vector<KeyValueEntry>> read_entries_and_wait(KeyValue& bucket, ClientLink& link,
-                                                         WatchOptions options,
-                                                         std::chrono::milliseconds timeout,
-                                                         const char* where);
+// Calls `then` once, at home, with the entries that a watch with these options begins with. The watch is closed by
+// then. Errc::timeout: no further entry arrived within `timeout`. Pass it to wait_for() to wait.
+Result<void> read_entries(KeyValue& bucket, ClientLink& link, std::chrono::milliseconds timeout,
+                          WatchOptions options, KeyValue::OnEntries then, const char* where);
 
 // The keys that have a value after these entries, in the order of their last changes.
 std::vector<std::string> keys_with_value(std::vector<KeyValueEntry> entries);

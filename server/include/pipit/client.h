@@ -19,6 +19,7 @@
 // Errors.    No call throws. After the server has stopped, closed this client or was destroyed, every
 //            call returns Errc::closed. A Client and its Subscriptions may outlive the server.
 #pragma once
+#include <pipit/callback.h>
 #include <pipit/export.h>
 #include <pipit/message.h>
 #include <pipit/payload.h>
@@ -77,15 +78,18 @@ class PIPIT_API Subscription {
   // callback had received all of them. Errc::invalid_argument: called in a callback or on the
   // client's home thread, which must not wait.
   Result<void> drain(std::chrono::milliseconds timeout) noexcept;
-  // Does the same without waiting. Calls `on_done` once, on the home thread, after the last call of
+  // Does the same without waiting. Errc::closed: the subscription was closed before the end.
+  Result<void> drain(std::chrono::milliseconds timeout, OnResult<void> on_done) noexcept;
+  // Drains without a time limit. Calls `on_done` once, on the home thread, after the last call of
   // the callback. If the subscription is closed or destroyed before that, `on_done` is never
   // called.
-  Result<void> drain(std::function<void()> on_done) noexcept;
+  Result<void> drain(Callback<void()> on_done) noexcept;
   explicit operator bool() const noexcept { return state_ != nullptr; }
 
  private:
   friend class Client;
   friend class Consumption;
+  friend class FeedQueue;
   Subscription(std::shared_ptr<ClientLink> link, std::shared_ptr<SubscriptionState> state)
       : link_(std::move(link)), state_(std::move(state)) {}
   std::shared_ptr<ClientLink> link_;
@@ -106,8 +110,9 @@ class PIPIT_API Client {
   // one at a time, and in the order of each publisher. Subscriptions with the same `queue` share
   // the messages; an empty `queue` is an ordinary subscription.
   Result<Subscription> subscribe(std::string_view subject, std::string_view queue,
-                                 OnMessage on_message) noexcept;
-  Result<Subscription> subscribe(std::string_view subject, OnMessage on_message) noexcept {
+                                 Callback<void(const MessageView&)> on_message) noexcept;
+  Result<Subscription> subscribe(std::string_view subject,
+                                 Callback<void(const MessageView&)> on_message) noexcept {
     return subscribe(subject, {}, std::move(on_message));
   }
 
@@ -129,9 +134,9 @@ class PIPIT_API Client {
   // Sends a request. `on_reply` is called once, on the home thread, unless this Client is closed
   // first. If the call itself returns an error, `on_reply` is not called.
   Result<void> request(std::string_view subject, std::string_view payload,
-                       std::chrono::milliseconds timeout, OnReply on_reply) noexcept;
+                       std::chrono::milliseconds timeout, OnResult<MessageView> on_reply) noexcept;
   Result<void> request(std::string_view subject, const Headers& headers, Payload&& payload,
-                       std::chrono::milliseconds timeout, OnReply on_reply) noexcept;
+                       std::chrono::milliseconds timeout, OnResult<MessageView> on_reply) noexcept;
   // Sends a request and waits for the reply. Not on the home thread.
   Result<Message> request(std::string_view subject, std::string_view payload,
                           std::chrono::milliseconds timeout) noexcept;
@@ -148,6 +153,8 @@ class PIPIT_API Client {
   // (3) its callbacks have run for all messages that were queued for it.
   // On the home thread, which cannot wait, (3) is not guaranteed.
   Result<void> flush(std::chrono::milliseconds timeout) noexcept;
+  // Does not wait. When `on_done` is called, all three hold, also after a call on the home thread.
+  Result<void> flush(std::chrono::milliseconds timeout, OnResult<void> on_done) noexcept;
 
   // Closes the client and its subscriptions, and waits for a running callback. When close()
   // returns, no callback of this client is running except the one that called close(), and none

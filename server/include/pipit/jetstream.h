@@ -8,12 +8,12 @@
 //            Errc::closed.
 // Waiting.   A call that returns an answer of the server waits for it, for `timeout` at most. In a callback
 //            and on the home thread of the client this is not possible, because the server itself would
-//            wait: the call returns Errc::invalid_argument. There, use the form of the call with an
-//            `on_...` callback as the last argument. The callback is called once, on the home thread,
-//            unless the client is closed first. If the call itself returns an error, it is not called.
+//            wait: the call returns Errc::invalid_argument. There, pass a callback as the last argument
+//            (see OnResult in pipit/callback.h), or await the call (pipit/await.h).
 // Errors.    If JetStream refuses a request, the call returns Errc::not_found, conflict or refused. `text`
 //            contains JetStream's explanation, and Error::api_error the number that NATS calls err_code.
 #pragma once
+#include <pipit/callback.h>
 #include <pipit/client.h>
 #include <pipit/export.h>
 #include <pipit/message.h>
@@ -228,12 +228,12 @@ class PIPIT_API JetStream {
   Result<PubAck> publish(std::string_view subject, std::string_view payload,
                          const PublishOptions& options = {}) noexcept;
   Result<void> publish(std::string_view subject, std::string_view payload,
-                       const PublishOptions& options, OnPubAck on_ack) noexcept;
+                       const PublishOptions& options, OnResult<PubAck> on_ack) noexcept;
   // Publish without copying the payload, like Client::publish().
   Result<PubAck> publish(std::string_view subject, Payload&& payload,
                          const PublishOptions& options = {}) noexcept;
   Result<void> publish(std::string_view subject, Payload&& payload, const PublishOptions& options,
-                       OnPubAck on_ack) noexcept;
+                       OnResult<PubAck> on_ack) noexcept;
 
   // Waits for at least one message, and returns up to `most` of those that are available. The list
   // is empty if none arrived within `timeout`. Several clients that fetch from one consumer share
@@ -242,10 +242,13 @@ class PIPIT_API JetStream {
                                      size_t most, std::chrono::milliseconds timeout) noexcept;
   // `on_messages` gets an empty list if no message arrived within `timeout`.
   Result<void> fetch(std::string_view stream, std::string_view consumer, size_t most,
-                     std::chrono::milliseconds timeout, OnMessages on_messages) noexcept;
+                     std::chrono::milliseconds timeout,
+                     OnResult<std::vector<Message>> on_messages) noexcept;
   // Waits for one message. Errc::timeout: none arrived.
   Result<Message> next(std::string_view stream, std::string_view consumer,
                        std::chrono::milliseconds timeout) noexcept;
+  Result<void> next(std::string_view stream, std::string_view consumer,
+                    std::chrono::milliseconds timeout, OnResult<Message> on_message) noexcept;
   // Calls `on_message` with each message, until the Subscription is closed. `on_end` is called if
   // no more messages will come: the consumer does not exist or was deleted, or the server stops.
   // The server sends messages before the callback is ready for them. Subscription::close() returns
@@ -254,9 +257,11 @@ class PIPIT_API JetStream {
   // count as acknowledged already. Subscription::drain() passes them to the callback first.
   // Do not use Subscription::close_after() here.
   Result<Subscription> consume(std::string_view stream, std::string_view consumer,
-                               Client::OnMessage on_message, OnEnd on_end = nullptr) noexcept;
+                               Callback<void(const MessageView&)> on_message,
+                               Callback<void(const Error&)> on_end = nullptr) noexcept;
   Result<Subscription> consume(std::string_view stream, std::string_view consumer,
-                               ConsumeOptions options, Client::OnMessage on_message) noexcept;
+                               ConsumeOptions options,
+                               Callback<void(const MessageView&)> on_message) noexcept;
 
   // Acknowledges a message that a consumer delivered. Returns before the acknowledgement is on the
   // disk, so after a power cut the message may be delivered again.
@@ -264,6 +269,7 @@ class PIPIT_API JetStream {
   // Acknowledges a message, and returns when the acknowledgement is stored: the message will not be
   // delivered again. Errc::not_found: the consumer was deleted.
   Result<void> ack_and_wait(const MessageView& message) noexcept;
+  Result<void> ack_and_wait(const MessageView& message, OnResult<void> on_stored) noexcept;
   // Requests that the message is delivered again, after `delay`.
   Result<void> nak(const MessageView& message, std::chrono::nanoseconds delay = {}) noexcept;
   // Tells the consumer that the work on the message continues. The time of ack_wait starts again.
@@ -278,53 +284,75 @@ class PIPIT_API JetStream {
   Result<StoredMessage> get_message(std::string_view stream, uint64_t seq) noexcept {
     return message(stream, seq);
   }
+  Result<void> get_message(std::string_view stream, uint64_t seq,
+                           OnResult<StoredMessage> on_message) noexcept {
+    return message(stream, seq, std::move(on_message));
+  }
   Result<StoredMessage> message(std::string_view stream, uint64_t seq) noexcept;
+  Result<void> message(std::string_view stream, uint64_t seq,
+                       OnResult<StoredMessage> on_message) noexcept;
   Result<StoredMessage> last_message(std::string_view stream, std::string_view subject) noexcept;
+  Result<void> last_message(std::string_view stream, std::string_view subject,
+                            OnResult<StoredMessage> on_message) noexcept;
   Result<void> delete_message(std::string_view stream, uint64_t seq) noexcept;
-  Result<void> delete_message(std::string_view stream, uint64_t seq, OnDone on_deleted) noexcept;
+  Result<void> delete_message(std::string_view stream, uint64_t seq,
+                              OnResult<void> on_deleted) noexcept;
 
   // -- Streams. Creating an existing stream again with the same settings succeeds.
 
   Result<StreamInfo> create_stream(const StreamConfig& config) noexcept;
-  Result<void> create_stream(const StreamConfig& config, OnStream on_created) noexcept;
+  Result<void> create_stream(const StreamConfig& config, OnResult<StreamInfo> on_created) noexcept;
   Result<StreamInfo> update_stream(const StreamConfig& config) noexcept;
-  Result<void> update_stream(const StreamConfig& config, OnStream on_updated) noexcept;
+  Result<void> update_stream(const StreamConfig& config, OnResult<StreamInfo> on_updated) noexcept;
   // Updates the stream if it exists, otherwise creates it.
   Result<StreamInfo> create_or_update_stream(const StreamConfig& config) noexcept;
-  Result<void> create_or_update_stream(const StreamConfig& config, OnStream on_done) noexcept;
+  Result<void> create_or_update_stream(const StreamConfig& config,
+                                       OnResult<StreamInfo> on_done) noexcept;
   // Returns the settings and the state of a stream.
   Result<StreamInfo> stream_info(std::string_view name) noexcept { return stream(name); }
-  Result<void> stream_info(std::string_view name, OnStream on_info) noexcept {
+  Result<void> stream_info(std::string_view name, OnResult<StreamInfo> on_info) noexcept {
     return stream(name, std::move(on_info));
   }
   Result<StreamInfo> stream(std::string_view name) noexcept;
-  Result<void> stream(std::string_view name, OnStream on_info) noexcept;
+  Result<void> stream(std::string_view name, OnResult<StreamInfo> on_info) noexcept;
   // Lists the streams that store `subject`, which may have wildcards. Empty: all streams.
   Result<std::vector<StreamInfo>> streams(std::string_view subject = {}) noexcept;
+  Result<void> streams(std::string_view subject,
+                       OnResult<std::vector<StreamInfo>> on_list) noexcept;
   Result<void> delete_stream(std::string_view name) noexcept;
-  Result<void> delete_stream(std::string_view name, OnDone on_deleted) noexcept;
+  Result<void> delete_stream(std::string_view name, OnResult<void> on_deleted) noexcept;
   // Removes messages, and returns their number.
   Result<uint64_t> purge(std::string_view stream, const PurgeOptions& options = {}) noexcept;
   Result<void> purge(std::string_view stream, const PurgeOptions& options,
-                     OnCount on_purged) noexcept;
+                     OnResult<uint64_t> on_purged) noexcept;
 
   // -- Consumers
 
   Result<ConsumerInfo> create_consumer(std::string_view stream,
                                        const ConsumerConfig& config) noexcept;
   Result<void> create_consumer(std::string_view stream, const ConsumerConfig& config,
-                               OnConsumer on_created) noexcept;
+                               OnResult<ConsumerInfo> on_created) noexcept;
   Result<ConsumerInfo> update_consumer(std::string_view stream,
                                        const ConsumerConfig& config) noexcept;
+  Result<void> update_consumer(std::string_view stream, const ConsumerConfig& config,
+                               OnResult<ConsumerInfo> on_updated) noexcept;
   // Returns the settings and the state of a consumer.
   Result<ConsumerInfo> consumer_info(std::string_view stream, std::string_view name) noexcept {
     return consumer(stream, name);
   }
+  Result<void> consumer_info(std::string_view stream, std::string_view name,
+                             OnResult<ConsumerInfo> on_info) noexcept {
+    return consumer(stream, name, std::move(on_info));
+  }
   Result<ConsumerInfo> consumer(std::string_view stream, std::string_view name) noexcept;
+  Result<void> consumer(std::string_view stream, std::string_view name,
+                        OnResult<ConsumerInfo> on_info) noexcept;
   Result<std::vector<ConsumerInfo>> consumers(std::string_view stream) noexcept;
+  Result<void> consumers(std::string_view stream,
+                         OnResult<std::vector<ConsumerInfo>> on_list) noexcept;
   Result<void> delete_consumer(std::string_view stream, std::string_view name) noexcept;
   Result<void> delete_consumer(std::string_view stream, std::string_view name,
-                               OnDone on_deleted) noexcept;
+                               OnResult<void> on_deleted) noexcept;
 
  private:
   friend class KeyValue;

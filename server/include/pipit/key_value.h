@@ -4,6 +4,7 @@
 // name of a bucket consists of letters, digits, '-' and '_'. Keys may also contain '/', '=' and
 // '.', which separates tokens. For threads, waiting and errors see pipit/jetstream.h.
 #pragma once
+#include <pipit/callback.h>
 #include <pipit/export.h>
 #include <pipit/jetstream.h>
 #include <pipit/result.h>
@@ -15,6 +16,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace pipit {
@@ -84,62 +86,76 @@ class PIPIT_API KeyValue {
 
   static Result<KeyValue> create_bucket(JetStream& js, const BucketConfig& config) noexcept;
   static Result<void> create_bucket(JetStream& js, const BucketConfig& config,
-                                    OnBucket on_created) noexcept;
+                                    OnResult<KeyValue> on_created) noexcept;
   // Updates the bucket if it exists, otherwise creates it.
   static Result<KeyValue> create_or_update_bucket(JetStream& js,
                                                   const BucketConfig& config) noexcept;
   static Result<void> create_or_update_bucket(JetStream& js, const BucketConfig& config,
-                                              OnBucket on_done) noexcept;
+                                              OnResult<KeyValue> on_done) noexcept;
   // Errc::not_found: the bucket does not exist.
   static Result<KeyValue> open(JetStream& js, std::string_view bucket) noexcept;
-  static Result<void> open(JetStream& js, std::string_view bucket, OnBucket on_open) noexcept;
+  static Result<void> open(JetStream& js, std::string_view bucket,
+                           OnResult<KeyValue> on_open) noexcept;
   static Result<void> delete_bucket(JetStream& js, std::string_view bucket) noexcept;
   static Result<void> delete_bucket(JetStream& js, std::string_view bucket,
-                                    JetStream::OnDone on_deleted) noexcept;
+                                    OnResult<void> on_deleted) noexcept;
   static Result<std::vector<std::string>> buckets(JetStream& js) noexcept;
+  static Result<void> buckets(JetStream& js, OnResult<std::vector<std::string>> on_names) noexcept;
   Result<BucketInfo> info() noexcept;
+  Result<void> info(OnResult<BucketInfo> on_info) noexcept;
 
   // -- Keys
 
   // Errc::not_found: the key has no value.
   Result<KeyValueEntry> get(std::string_view key) noexcept;
-  Result<void> get(std::string_view key, OnValue on_value) noexcept;
+  Result<void> get(std::string_view key, OnResult<KeyValueEntry> on_value) noexcept;
   // Returns the entry with this revision, which may be a deletion.
   Result<KeyValueEntry> get(std::string_view key, uint64_t revision) noexcept;
+  Result<void> get(std::string_view key, uint64_t revision,
+                   OnResult<KeyValueEntry> on_entry) noexcept;
 
   // The following calls return the new revision.
   Result<uint64_t> put(std::string_view key, std::string_view value) noexcept;
-  Result<void> put(std::string_view key, std::string_view value, OnRevision on_done) noexcept;
+  Result<void> put(std::string_view key, std::string_view value,
+                   OnResult<uint64_t> on_done) noexcept;
   // Stores a value only if the key has none; otherwise Errc::conflict. The value expires after
   // `ttl`, which needs BucketConfig::marker_ttl; 0: never.
   Result<uint64_t> create(std::string_view key, std::string_view value,
                           std::chrono::seconds ttl = {}) noexcept;
   Result<void> create(std::string_view key, std::string_view value, std::chrono::seconds ttl,
-                      OnRevision on_done) noexcept;
+                      OnResult<uint64_t> on_done) noexcept;
   // Stores a value only if `revision` is still the last one of the key; otherwise Errc::conflict.
   Result<uint64_t> update(std::string_view key, std::string_view value, uint64_t revision) noexcept;
   Result<void> update(std::string_view key, std::string_view value, uint64_t revision,
-                      OnRevision on_done) noexcept;
+                      OnResult<uint64_t> on_done) noexcept;
   // Deletes the key and keeps its earlier values. If `revision` is not 0, it has to be the last one
   // of the key, as in update().
   Result<uint64_t> erase(std::string_view key, uint64_t revision = 0) noexcept;
-  Result<void> erase(std::string_view key, uint64_t revision, OnRevision on_done) noexcept;
+  Result<void> erase(std::string_view key, uint64_t revision, OnResult<uint64_t> on_done) noexcept;
   // Deletes the key and its earlier values.
   Result<uint64_t> purge(std::string_view key, uint64_t revision = 0) noexcept;
-  Result<void> purge(std::string_view key, uint64_t revision, OnRevision on_done) noexcept;
+  Result<void> purge(std::string_view key, uint64_t revision, OnResult<uint64_t> on_done) noexcept;
 
   // Lists the keys that have a value. `pattern` may have wildcards.
   Result<std::vector<std::string>> keys(std::string_view pattern = ">") noexcept;
-  Result<void> keys(std::string_view pattern, OnKeys on_keys) noexcept;
+  Result<void> keys(std::string_view pattern, OnResult<std::vector<std::string>> on_keys) noexcept;
+  Result<void> keys(OnResult<std::vector<std::string>> on_keys) noexcept {
+    return keys(">", std::move(on_keys));
+  }
   // Returns all values that are kept of the key, the oldest first.
   Result<std::vector<KeyValueEntry>> history(std::string_view key) noexcept;
-  Result<void> history(std::string_view key, OnEntries on_entries) noexcept;
+  Result<void> history(std::string_view key,
+                       OnResult<std::vector<KeyValueEntry>> on_entries) noexcept;
   // Calls `on_entry` with the existing values, then with each change, in order and once each, until
   // the Subscription is closed. Returns when the watch has begun: later changes are reported after
   // on_current. In a callback and on the home thread of the client, watch() returns earlier, and
   // still no later change is missed. Errors after the return are passed to on_end. Do not use
   // Subscription::close_after() here.
-  Result<Subscription> watch(WatchOptions options, OnEntry on_entry) noexcept;
+  Result<Subscription> watch(WatchOptions options,
+                             Callback<void(const KeyValueEntry&)> on_entry) noexcept;
+  // Passes the Subscription to `on_begun` when the watch has begun, before the first entry.
+  Result<void> watch(WatchOptions options, Callback<void(const KeyValueEntry&)> on_entry,
+                     OnResult<Subscription> on_begun) noexcept;
 
   const std::string& bucket() const noexcept { return names_->bucket; }
 

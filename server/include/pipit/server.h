@@ -14,6 +14,7 @@
 //            each other. Writing to a closed socket raises no SIGPIPE.
 // Errors.    No call throws. The Error of a failed call names the call and contains the system's errno.
 #pragma once
+#include <pipit/callback.h>
 #include <pipit/client.h>
 #include <pipit/connections.h>
 #include <pipit/export.h>
@@ -60,7 +61,7 @@ class PIPIT_API Server {
   // one over Options::lame_duck_duration_ns. `done` is called on a reactor when no client is left;
   // it may call stop(). If the server is not running, or lame duck mode has already begun, this
   // does nothing and never calls `done`.
-  void lame_duck(std::function<void()> done) noexcept;
+  void lame_duck(Callback<void()> done) noexcept;
 
   // [any] Closes all ports, then all connections; pending data is sent for at most 100 ms. May be called
   // several times, on several threads, and in callbacks.
@@ -76,7 +77,7 @@ class PIPIT_API Server {
   // more: on the thread of the last reactor, inside poll(), or by the libuv loop after all handles
   // were closed and their close callbacks have run. If the server had stopped before, stop() itself
   // calls `done`.
-  void stop(std::function<void()> done) noexcept;
+  void stop(Callback<void()> done) noexcept;
 
   // [any] Passes a connected stream socket to the server. `read_already` contains all bytes that
   // the program has read from this socket, and no others: the beginning of the HTTP request, or
@@ -94,18 +95,18 @@ class PIPIT_API Server {
   // [any] Does the same without waiting for the check of a token. `done` is called on a reactor when
   // the server is running. If the server stops first, `done` is not called.
   void connect(const ClientOptions& options,
-               std::function<void(Result<std::unique_ptr<Client>>)> done) noexcept;
+               Callback<void(Result<std::unique_ptr<Client>>)> done) noexcept;
 
   // [any] Lists the connected clients. `done` is called on a reactor when the server is running. If
   // the server stops first, `done` is not called.
-  void connections(std::function<void(std::vector<ConnectionInfo>)> done) noexcept;
+  void connections(Callback<void(std::vector<ConnectionInfo>)> done) noexcept;
   // Waits for the list. Errc::timeout: there was none within `timeout`, for example because the
   // server was not started. Errc::invalid_argument: called on a thread that runs this server, which
   // would wait for itself.
   Result<std::vector<ConnectionInfo>> connections(std::chrono::milliseconds timeout) noexcept;
   // [any] Lists the connections to other servers, as leaf node or hub, and the remotes that have none.
   // The forms are those of connections().
-  void leafnodes(std::function<void(std::vector<LeafnodeInfo>)> done) noexcept;
+  void leafnodes(Callback<void(std::vector<LeafnodeInfo>)> done) noexcept;
   Result<std::vector<LeafnodeInfo>> leafnodes(std::chrono::milliseconds timeout) noexcept;
   // [any] Lists the outboxes of all remotes. Empty before start() and after stop().
   std::vector<OutboxInfo> outboxes() noexcept;
@@ -127,7 +128,7 @@ class PIPIT_API Server {
   Result<void> reload(Options options) noexcept;
   // Does the same, and calls `done` on a reactor when the new options apply to every connection.
   // `done` is not called after an error, or if the server stops first.
-  Result<void> reload(Options options, std::function<void()> done) noexcept;
+  Result<void> reload(Options options, Callback<void()> done) noexcept;
   // [any] For a program that could not read its new configuration: monitoring shows `why` until reload() succeeds.
   void reload_failed(std::string why) noexcept;
 

@@ -1,0 +1,159 @@
+// The queue between the callback of a subscription and the coroutines of pipit/feed.h.
+#include <chrono>
+#include <iterator>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "pipit/feed.h"
+#include "server/client/client_link.h"
+
+namespace pipit {
+namespace {
+
+constexpr const char* kFeedNext = "next";
+
+void fail_reader(const FeedQueue::Reader& reader, Error error) {
+  if (error.code == Errc::timeout) error.text = "no message in time";
+  if (!reader.settled->exchange(true)) reader.take(std::move(error));
+}
+
+}  // namespace
+
+Result<Feed<Message>> subscribe(Client& client, std::string_view subject, std::string_view queue,
+                                FeedLimits limits) noexcept {
+  auto messages = std::make_shared<FeedQueue>(limits);
+  auto subscription = client.subscribe(subject, queue, [messages](const MessageView& message) {
+    messages->push(std::make_shared<Message>(message.retain()),
+                   message.subject.size() + message.reply.size() + message.headers.size() +
+                       message.payload.size());
+  });
+  if (!subscription.ok()) return subscription.take_error();
+  return Feed<Message>(std::move(messages), std::move(subscription).value());
+}
+
+void FeedQueue::attach(Subscription subscription) {
+  const std::lock_guard lock(mutex_);
+  link_ = subscription.link_;
+  state_ = subscription.state_;
+  subscription_ = std::move(subscription);
+}
+
+void FeedQueue::push(Item item, size_t bytes) {
+  std::unique_lock lock(mutex_);
+  if (closed_) return;
+  const auto state = state_.lock();
+  const bool can_pause = state != nullptr && state->own.on_resumed;
+  const bool full = entries_.size() >= limits_.messages || bytes_ + bytes > limits_.bytes;
+  if (can_pause || !full || entries_.empty()) {
+    entries_.push_back({std::move(item), bytes});
+    bytes_ += bytes;
+  } else if (entries_.back().item == nullptr) {
+    ++entries_.back().size;
+  } else {
+    entries_.push_back({nullptr, 1});
+  }
+  lock.unlock();
+  serve_waiting();
+  if (can_pause) state->paused = waiting_.empty();  // until a reader has to wait
+}
+
+void FeedQueue::end(const Error& why) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (!end_) end_ = why;
+  }
+  serve_waiting();
+}
+
+void FeedQueue::close() {
+  const auto self = shared_from_this();
+  {
+    const std::lock_guard lock(mutex_);
+    closed_ = true;
+    end_ = Error{Errc::closed, 0, kFeedNext, "the feed was closed"};
+    entries_.clear();
+    bytes_ = 0;
+  }
+  subscription_.close();  // SubscriptionState::on_gone then serves the readers
+}
+
+bool FeedQueue::serve(const Reader& reader) {
+  std::unique_lock lock(mutex_);
+  if (entries_.empty() && !end_) return false;
+  if (reader.settled->exchange(true)) return true;
+  Result<Item> result = Item();
+  if (entries_.empty()) {
+    result = *end_;
+  } else {
+    Entry entry = std::move(entries_.front());
+    entries_.pop_front();
+    if (entry.item != nullptr) {
+      bytes_ -= entry.size;
+      result = std::move(entry.item);
+    } else {
+      result = Error{Errc::slow_consumer, 0, kFeedNext,
+                     "the feed was full; messages dropped: " + std::to_string(entry.size)};
+    }
+  }
+  lock.unlock();
+  reader.take(std::move(result));
+  return true;
+}
+
+// A reader's callback may call next() or close(), so no iterator is kept across it.
+void FeedQueue::serve_waiting() {
+  while (!waiting_.empty()) {
+    auto first = waiting_.extract(waiting_.begin());
+    const auto reader = first.mapped().lock();
+    if (reader != nullptr && !serve(*reader)) return void(waiting_.insert(std::move(first)));
+    link_->cancel_timer(first.key());
+  }
+}
+
+Result<void> FeedQueue::next(std::chrono::milliseconds timeout, Reader reader) {
+  PIPIT_ASSERT(link_ != nullptr);
+  if (serve(reader)) return {};
+  if (link_->here()) {
+    wait(timeout, std::move(reader));
+    return {};
+  }
+  return link_->post(
+      [self = shared_from_this(), timeout, reader = std::move(reader)](const Result<void>&) {
+        if (!self->serve(reader)) self->wait(timeout, reader);
+      },
+      kFeedNext);
+}
+
+void FeedQueue::wait(std::chrono::milliseconds timeout, Reader reader) {
+  // A loop that cancels its next() on a silent subject must not fill the list.
+  while (!waiting_.empty()) {
+    const auto last = std::prev(waiting_.end());
+    if (const auto open = last->second.lock(); open != nullptr && !open->settled->load()) break;
+    link_->cancel_timer(waiting_.extract(last).key());
+  }
+  const auto own = std::make_shared<Reader>(std::move(reader));
+  const uint64_t timer = link_->next_number();
+  auto waits = link_->start_timer(
+      timer, timeout,
+      [self = shared_from_this(), own, timer](const Error& over) {
+        self->waiting_.erase(timer);
+        fail_reader(*own, over);
+      },
+      kFeedNext);
+  if (!waits.ok()) return fail_reader(*own, waits.take_error());
+  waiting_.emplace(timer, own);
+  // Unless close() has set another error, a reload has removed the subscription.
+  const auto on_gone = [weak = weak_from_this()] {
+    if (const auto self = weak.lock())
+      self->end({Errc::denied, 0, kFeedNext, "the subscription is no longer allowed"});
+  };
+  const auto state = state_.lock();
+  if (state == nullptr || !state->counts.load()) return on_gone();
+  if (!state->on_gone) state->on_gone = on_gone;
+  if (std::exchange(state->paused, false)) state->own.on_resumed();
+}
+
+}  // namespace pipit

@@ -1,0 +1,134 @@
+// The calls of a client in the process that come through its queue, and the fences of flush().
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <utility>
+
+#include "server/broker/reactor.h"
+#include "server/client/inproc_client.h"
+#include "server/client/inproc_clients.h"
+
+namespace pipit {
+namespace {
+
+// Pauses in a row for connections that take nothing: a second of them.
+constexpr uint8_t kVainPauses = 200;
+
+// Do more commands wait than a program brings that publishes at a steady rate?
+bool has_burst(ClientLink& link) { return link.calls().bytes() > link.limits().max_pending / 16; }
+
+}  // namespace
+
+bool InprocClient::run_commands() {
+  // Asked first: what was published before it was closed is in the ring then.
+  const bool close_asked = link_->close_asked();
+  take_commands(false);
+  make_changes();
+  if (closing_ || held()) return false;
+  if (link_->calls().front() != nullptr) return true;
+  if (!close_asked) return false;
+  send_waiting_requests(true);
+  close(proto::CloseReason::client_closed);
+  return false;
+}
+
+// Who asked for them may have seen effects of messages that still wait in the mailbox, so that comes
+// between looking how many there are and running them.
+void InprocClient::take_commands(bool in_call, uint64_t most) {
+  CallQueue& calls = link_->calls();
+  uint64_t count = std::min(calls.count(), most);
+  if (count > 0 || in_call) reactor_.take_mail();
+  if (count == 0) return;
+  const auto goes_on = [&] { return !closing_ && (in_call ? may_publish() : !held()); };
+  for (; count > 0 && goes_on(); --count) {
+    // A subscription closed before a publish gets nothing of it. With the callback of a subscription this client may
+    // go, too, which takes all commands and closes it.
+    make_changes();
+    Command* const command = goes_on() ? calls.front() : nullptr;
+    if (command == nullptr) break;
+    const uint64_t size = command->size;
+    run_command(*command);
+    calls.pop();
+    pass_ -= std::min(pass_, size);
+    ++commands_run_;
+  }
+  count_buffers();
+  link_->made_room();
+}
+
+void InprocClient::make_changes() {
+  for (const auto& state : link_->take_changes()) change(*state);
+}
+
+void InprocClient::run_command(Command& command) {
+  Command::Other* const other = command.other.get();
+  if (other == nullptr) return send(command.message, link_->calls().slab_of(command));
+  if (other->subscribe != nullptr) return subscribe(other->subscribe);
+  if (other->fence != nullptr) return add_fence(std::move(other->fence), 0);
+  RequestOrder& order = *other->request;
+  switch (order.kind) {
+    case RequestOrder::Kind::request:
+      return send_request(command);
+    case RequestOrder::Kind::timer:
+      return call_later(std::move(order));
+    case RequestOrder::Kind::flush:
+      add_fence(nullptr, order.number);
+      return call_later(std::move(order));
+    case RequestOrder::Kind::drain:
+      begin_drain(*other->drain, std::move(order));
+      return change(*other->drain);
+  }
+}
+
+// A connection that has stopped reading would have every publish wait, to all subjects, until it is cut: it
+// gets no pause. In a burst it gets kVainPauses, for it may only be slow: its kernel asks for more once much
+// of its buffer is free. One that still reads gets pauses, and calls that wait at the same time share one.
+// With little room left it gets one after each message, as a burst might be larger than that room.
+void InprocClient::stall(Delivered why) {
+  if ((holds_ & kHoldStall) != 0 || (why == Delivered::behind && pass_ > 0)) return;
+  const uint8_t in_vain = why == Delivered::stopped ? stalls_taken_ : 0;
+  if (why == Delivered::stopped && (!has_burst(*link_) || in_vain == kVainPauses)) return;
+  allow_stalls();
+  Endpoint::stall(why);
+  stalls_taken_ = why == Delivered::stopped ? static_cast<uint8_t>(in_vain + 1) : 0;
+}
+
+// What they hold back is published and what waits for them called by what runs next anyway.
+void InprocClient::on_released() {
+  ahead_ = 0;
+  pass_ = has_burst(*link_) ? 0 : link_->calls().bytes();
+  if (run_commands()) InprocClients::of(reactor_).make_due(*this);
+}
+
+void InprocClient::add_fence(std::shared_ptr<bool> done, uint64_t number) {
+  const uint64_t late = late_ == nullptr || late_->empty() ? 0 : late_->last_number();
+  fences_.push_back({inbox_.pushed(), api_window_.pushed(), late, std::move(done), number});
+  reactor_.mark_dirty(*this);
+}
+
+void InprocClient::flush() {
+  if (fences_.empty() || finished_) return;
+  // What came before a fence and goes to others must be on its way by then.
+  reactor_.mailbox().publish();
+  while (!fences_.empty() && has_caught_up_with(fences_.front()) &&
+         fences_.front().messages <= inbox_.popped() &&
+         fences_.front().requests <= api_window_.popped()) {
+    if (fences_.front().done != nullptr)
+      link_->finish_fence(*fences_.front().done);
+    else
+      settle(fences_.front().number, Errc::ok, "");
+    fences_.pop_front();
+  }
+}
+
+Result<void> InprocClient::flush_at_home(const char* where) {
+  if (auto may = check_call(where); !may.ok()) return may;
+  take_commands(true, UINT64_MAX);  // it promises that they are done
+  if (closing_) return Error{Errc::closed, 0, where, "the client is closed"};
+  if (!may_publish())
+    return Error{Errc::slow_consumer, 0, where, "a subscriber is far behind: try again later"};
+  reactor_.mailbox().publish();
+  return {};
+}
+
+}  // namespace pipit

@@ -1,0 +1,181 @@
+// The requests of a client in the process, and its other orders that call back once.
+#include "server/client/inproc_request.h"
+
+#include <algorithm>
+#include <charconv>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "pipit_config.h"
+#include "protocol/headers.h"
+#include "protocol/to_size.h"
+#include "server/client/inproc_clients.h"
+#include "server/threads/callback_scope.h"
+
+namespace pipit {
+namespace {
+
+constexpr const char* kWindowIsFull = "too many requests wait for JetStream: try again later";
+
+constexpr const char* kReplyDropped =
+    "the reply was dropped: more than max_pending bytes of replies wait for their callbacks";
+
+}  // namespace
+
+// A reply that came in time may still wait for its callback, and who answers on this reactor for
+// its own: they have another turn.
+void InprocClient::Request::on_timer(int64_t now_ns) {
+  if (why != nullptr) return owner.give_up(order.number, outcome, why);
+  // The inbox is what these two wait for.
+  const bool punctual =
+      order.kind == RequestOrder::Kind::flush || order.kind == RequestOrder::Kind::drain;
+  const bool first = !std::exchange(late, true);
+  if (!first && last == 0 && !punctual) last = owner.inbox_.pushed();
+  if (first || owner.inbox_.popped() < last)
+    owner.reactor_.timers().arm(*this, now_ns);
+  else if (dropped)
+    owner.give_up(order.number, Errc::slow_consumer, kReplyDropped);
+  else
+    owner.give_up(order.number, Errc::timeout, "no reply in time");
+}
+
+void InprocClient::settle(uint64_t number, Errc code, const char* text) {
+  const auto found = requests_.find(number);
+  if (found == requests_.end()) return;
+  found->second->outcome = code;
+  found->second->why = text;
+  reactor_.timers().arm(*found->second, reactor_.now_ns());
+}
+
+void InprocClient::forget(uint64_t number) {
+  // The callback is destroyed when the map is whole again.
+  const auto node = requests_.extract(number);
+}
+
+void InprocClient::send_request(Command& command) {
+  const proto::Message& message = command.message;
+  const uint64_t number = command.other->request->number;
+  const bool to_api = PIPIT_JETSTREAM && command.other->request->to_api;
+  if (!expect_reply(std::move(*command.other->request)))
+    return settle(number, Errc::exhausted, proto::err::kMaxSubscriptions.data());
+  if (to_api) {
+    const ApiWindow::Turn turn = api_window_.enter(
+        number, {.subject = message.subject, .reply = message.reply, .bytes = message.body()},
+        link_->limits().max_pending);
+    if (turn == ApiWindow::Turn::never) settle(number, Errc::slow_consumer, kWindowIsFull);
+    if (turn != ApiWindow::Turn::now) return;
+  }
+  send(message, link_->calls().slab_of(command));
+}
+
+Delivered InprocClient::judge_reply(const proto::Message& reply) {
+  const auto most = to_size(reactor_.settings().options.max_pending);
+  const size_t cost = Inbox::cost(reply);
+  if (reply_bytes_ == 0) return Delivered::yes;
+  const Delivered result = reply_bytes_ + cost > most ? Delivered::no : judge(reply_bytes_ + cost);
+  if (result != Delivered::no) return result;
+  // The request fails once the inbox has shown that no other reply came before this one.
+  if (const auto found = requests_.find(number_of(reply.subject)); found != requests_.end()) {
+    found->second->dropped = true;
+    reactor_.timers().arm(*found->second, reactor_.now_ns());
+  }
+  return result;
+}
+
+Result<void> InprocClient::request(const Outgoing& out, RequestOrder order, const char* where) {
+  if (auto may = check_call(where); !may.ok()) return may;
+  // Before the publish: a callback may be due before this returns, but none runs.
+  const uint64_t number = order.number;
+  const auto start = [&]() -> Result<void> {
+    const bool to_api = PIPIT_JETSTREAM && order.to_api;
+    if (!expect_reply(std::move(order)))
+      return Error{Errc::exhausted, 0, where, std::string(proto::err::kMaxSubscriptions)};
+    const ApiWindow::Turn turn =
+        to_api ? api_window_.enter(number, out, link_->limits().max_pending) : ApiWindow::Turn::now;
+    if (turn == ApiWindow::Turn::never) return Error{Errc::slow_consumer, 0, where, kWindowIsFull};
+    return turn == ApiWindow::Turn::now ? publish(out, where) : Result<void>();
+  };
+  auto result = start();
+  if (result.ok()) return result;
+  requests_.erase(number);
+  api_window_.leave(number);
+  return result;
+}
+
+void InprocClient::send_waiting_requests(bool all) {
+  while (!closing_ && (all ? api_window_.has_waiting() : api_window_.has_next())) {
+    const ApiWindow::Call call = api_window_.next();
+    if (!requests_.contains(call.number)) {  // its time is over
+      api_window_.leave(call.number);
+      continue;
+    }
+    const Outgoing out{.subject = call.subject, .reply = call.reply, .bytes = call.body};
+    ComposeArea& area = reactor_.compose_area();
+    const Composed composed = compose(out, area, false);
+    send(composed.message, composed.own ? composed.own : area.slab());
+  }
+}
+
+void InprocClient::call_later(RequestOrder order) {
+  const uint64_t number = order.number;
+  const int64_t timeout_ns = std::max<int64_t>(order.timeout.count(), 0) * kNsPerMs;
+  auto waiting = std::make_unique<Request>(*this, std::move(order));
+  reactor_.timers().arm(*waiting, reactor_.after(timeout_ns));
+  requests_.emplace(number, std::move(waiting));
+}
+
+bool InprocClient::expect_reply(RequestOrder order) {
+  call_later(std::move(order));
+  if (replies_ != nullptr) return true;
+  auto replies = std::make_shared<SubscriptionState>(
+      link_->identity().inbox + "*", "", [this](const MessageView& message) { on_reply(message); },
+      SubscriptionState::Own{nullptr, false, true});
+  if (!link_->count(*replies)) return false;
+  subscribe(replies);
+  if (replies->live) replies_ = replies.get();
+  return replies->live;
+}
+
+// 0, which no request has, for a message that a consumer delivers under another subject.
+uint64_t InprocClient::number_of(std::string_view reply_subject) const {
+  const std::string_view text =
+      reply_subject.substr(std::min(link_->identity().inbox.size(), reply_subject.size()));
+  uint64_t number = 0;
+  std::from_chars(text.data(), text.data() + text.size(), number);
+  return number;
+}
+
+void InprocClient::on_reply(const MessageView& message) {
+  const uint64_t number = number_of(message.subject);
+  if (message.payload.empty() && proto::header_status(message.headers) == "503")
+    return give_up(number, Errc::no_responders, "nobody listens to what was requested");
+  auto node = requests_.extract(number);
+  api_window_.leave(number);
+  if (!node.empty()) node.mapped()->order.on_reply(message);
+}
+
+void InprocClient::give_up(uint64_t number, Errc code, const char* text) {
+  const CallbackScope scope;  // also for the destructor of a callback that is not called
+  auto node = requests_.extract(number);
+  api_window_.leave(number);
+  if (api_window_.has_next() && !closing_) InprocClients::of(reactor_).make_due(*this);
+  if (node.empty() || link_->close_asked()) return;
+  reactor_.mailbox().publish();  // as before any callback
+  link_->give_up(node.mapped()->order, code, text, running_ == nullptr);
+}
+
+void InprocClient::end_requests() {
+  // What did not get its turn is forgotten; a request is told so.
+  for (RequestOrder& order : link_->calls().seal()) {
+    const uint64_t number = order.number;
+    requests_.emplace(number, std::make_unique<Request>(*this, std::move(order)));
+  }
+  while (!requests_.empty()) {
+    const Request& request = *requests_.begin()->second;
+    const bool succeeded = request.why != nullptr && request.outcome == Errc::ok;
+    give_up(request.order.number, succeeded ? Errc::ok : Errc::closed, "the client is closed");
+  }
+}
+
+}  // namespace pipit

@@ -1,0 +1,50 @@
+// wait_for(): makes the form of a call that waits from the form that calls back.
+#pragma once
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "server/client/client_link.h"
+
+namespace pipit {
+
+// The part of wait_for() that is the same for all calls with a Result<T>.
+template <class T>
+class AwaitedResult {
+ public:
+  explicit AwaitedResult(ClientLink& link) : link_(link) {}
+
+  std::function<void(Result<T>)> callback() const {
+    // The link runs the callback, so it is there.
+    return [link = &link_, got = got_](Result<T> result) {
+      link->tell([&] { got->emplace(std::move(result)); });
+    };
+  }
+  Result<T> wait(Result<void> started, std::chrono::milliseconds timeout, const char* where) {
+    if (!started.ok()) return started.take_error();
+    const auto has_come = [this] { return got_->has_value(); };
+    PIPIT_TRY(link_.wait(time_until(began_ + bounded(timeout)), has_come, where));
+    return std::move(**got_);
+  }
+
+ private:
+  ClientLink& link_;
+  const std::shared_ptr<std::optional<Result<T>>> got_ =
+      std::make_shared<std::optional<Result<T>>>();
+  // The start of a call may wait for room.
+  const std::chrono::steady_clock::time_point began_ = std::chrono::steady_clock::now();
+};
+
+// Passes a callback to `start`, and waits for its call. `timeout` ends the wait if the client's home does
+// not run. A call with several steps extends it by ClientLink::note_progress().
+template <class T, class Start>
+Result<T> wait_for(ClientLink& link, std::chrono::milliseconds timeout, const char* where,
+                   const Start& start) {
+  PIPIT_TRY(link.may_wait(where));
+  AwaitedResult<T> awaited(link);
+  return awaited.wait(start(awaited.callback()), timeout, where);
+}
+
+}  // namespace pipit
