@@ -4,9 +4,11 @@
 #include <chrono>
 #include <cstring>
 #include <functional>
+#include <initializer_list>
 #include <memory>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "pipit/pipit.h"
 #include "pipit/server.h"
@@ -70,6 +72,9 @@ inline constexpr const char* kNullOut = "the place for the result is null";
 inline constexpr const char* kNullCallback = "the callback is null";
 inline constexpr const char* kBroken = "a text has a length and no bytes";
 
+// Null, or what is wrong with the arguments of a call that takes a callback.
+const char* fault_of(const void* handle, bool has_callback, std::initializer_list<pipit_str> texts);
+
 // Options::on_login for the program's callback. Null, or what is wrong with it.
 class Context;
 const char* connect_login(const pipit_login_hook& hook, const Context& context, Options& options);
@@ -92,6 +97,20 @@ class Context {
   };
   std::shared_ptr<Held> held_;
 };
+
+// Callbacks that pass a result on to the program.
+OnResult<void>::Function reporting(pipit_on_code on_done, const Context& context);
+OnResult<uint64_t>::Function reporting(pipit_on_count on_done, const Context& context);
+template <class T, class Item, class Convert>
+std::function<void(Result<std::vector<T>>)> reporting_list(
+    void (*on_done)(void*, int, const Item*, size_t), const Context& context, Convert convert) {
+  return [on_done, context, convert](const Result<std::vector<T>>& all) {
+    std::vector<Item> list;
+    if (all.ok())
+      for (const T& one : all.value()) list.push_back(convert(one));
+    on_done(context.get(), code_of(all), list.data(), list.size());
+  };
+}
 
 // `on_end` may be null.
 inline std::function<void(const Error&)> end_callback(pipit_on_end on_end, const Context& context,

@@ -16,28 +16,27 @@ const char* request_fault(const pipit_client* client, const pipit_msg* msg) {
   return msg->reply.len > 0 ? "the inbox to reply to is not the caller's to choose" : nullptr;
 }
 
-}  // namespace
-
-namespace {
+// False: a text is broken.
+bool read_client_options(pipit_str account, const pipit_client_options* from,
+                         ClientOptions& options) {
+  options.account = view(account);
+  if (from == nullptr) return !broken(account);
+  options.name = view(from->name);
+  options.user = view(from->user);
+  options.password = view(from->password);
+  options.token = view(from->token);
+  options.echo = from->no_echo == 0;
+  return !broken(account) && !broken(from->name) && !broken(from->user) &&
+         !broken(from->password) && !broken(from->token);
+}
 
 int connect_as(const char* where, pipit_server* server, pipit_str account,
                const pipit_client_options* options, pipit_client** out, pipit_error* err) {
   if (out == nullptr) return invalid(err, where, kNullOut);
   *out = nullptr;
   if (server == nullptr) return invalid(err, where, kNullHandle);
-  if (broken(account)) return invalid(err, where, kBroken);
   ClientOptions wanted;
-  wanted.account = view(account);
-  if (options != nullptr) {
-    if (broken(options->name) || broken(options->user) || broken(options->password) ||
-        broken(options->token))
-      return invalid(err, where, kBroken);
-    wanted.name = view(options->name);
-    wanted.user = view(options->user);
-    wanted.password = view(options->password);
-    wanted.token = view(options->token);
-    wanted.echo = options->no_echo == 0;
-  }
+  if (!read_client_options(account, options, wanted)) return invalid(err, where, kBroken);
   auto client = server->server->connect(wanted);
   if (!client.ok()) return fail(err, where, client.error());
   *out = new pipit_client{std::move(client).value()};
@@ -220,4 +219,28 @@ int pipit_headers_add(char* buffer, size_t capacity, size_t* len, pipit_str name
   std::memcpy(buffer, block.data(), block.size());
   *len = block.size();
   return 0;
+}
+
+int pipit_connect_then(pipit_server* server, pipit_str account, const pipit_client_options* options,
+                       pipit_on_client on_done, void* ctx, pipit_release release,
+                       pipit_error* err) {
+  const Context context(ctx, release);
+  ClientOptions wanted;
+  if (const char* fault = fault_of(server, on_done != nullptr, {}))
+    return invalid(err, __func__, fault);
+  if (!read_client_options(account, options, wanted)) return invalid(err, __func__, kBroken);
+  server->server->connect(wanted, [on_done, context](Result<std::unique_ptr<Client>> client) {
+    const int code = code_of(client);
+    on_done(context.get(), code, code == 0 ? new pipit_client{std::move(client).value()} : nullptr);
+  });
+  return 0;
+}
+
+int pipit_flush_then(pipit_client* client, int64_t timeout_ms, pipit_on_code on_done, void* ctx,
+                     pipit_release release, pipit_error* err) {
+  const Context context(ctx, release);
+  if (const char* fault = fault_of(client, on_done != nullptr, {}))
+    return invalid(err, __func__, fault);
+  return answer(err, __func__,
+                client->client->flush(milliseconds(timeout_ms), reporting(on_done, context)));
 }

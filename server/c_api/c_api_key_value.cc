@@ -63,6 +63,54 @@ int give(pipit_error* err, const char* call, const Result<uint64_t>& revision, u
   return 0;
 }
 
+pipit_entry entry_of_key(const std::string& key) {
+  pipit_entry entry{};
+  entry.key = str(key);
+  return entry;
+}
+
+KeyValue::OnBucket reporting_bucket(pipit_on_kv on_done, const Context& context) {
+  return [on_done, context](Result<KeyValue> bucket) {
+    const int code = code_of(bucket);
+    on_done(context.get(), code, code == 0 ? new pipit_kv{std::move(bucket).value()} : nullptr);
+  };
+}
+
+KeyValue::OnValue reporting_value(pipit_on_value on_value, const Context& context) {
+  return [on_value, context](const Result<KeyValueEntry>& value) {
+    if (!value.ok()) return on_value(context.get(), code_of(value), nullptr);
+    const pipit_entry entry = entry_of(value.value());
+    on_value(context.get(), 0, &entry);
+  };
+}
+
+KeyValue::OnEntry reporting_entries(pipit_on_entry on_entry, const Context& context) {
+  return [on_entry, context](const KeyValueEntry& each) {
+    const pipit_entry entry = entry_of(each);
+    on_entry(context.get(), &entry);
+  };
+}
+
+pipit_str pattern_of(const pipit_watch_options* options) {
+  return options == nullptr ? pipit_str{} : options->pattern;
+}
+
+WatchOptions watch_options(const pipit_watch_options* from, pipit_on_entry on_entry,
+                           pipit_on_end on_end, const Context& context, const char* call) {
+  WatchOptions options;
+  if (from != nullptr) {
+    if (from->pattern.len > 0) options.keys.emplace_back(view(from->pattern));
+    options.history = from->history != 0;
+    options.updates_only = from->updates_only != 0;
+    options.ignore_deletes = from->ignore_deletes != 0;
+    options.without_values = from->without_values != 0;
+    options.from_revision = from->from_revision;
+  }
+  options.on_current = [on_entry, context] { on_entry(context.get(), nullptr); };
+  options.on_end = end_callback(on_end, context, call);
+  return options;
+}
+
 }  // namespace
 
 int pipit_kv_create(pipit_client* client, const pipit_bucket_config* config, int64_t timeout_ms,
@@ -85,13 +133,8 @@ int pipit_kv_create_then(pipit_client* client, const pipit_bucket_config* config
   BucketConfig wanted;
   if (const char* fault = read_config(*config, wanted)) return invalid(err, __func__, fault);
   JetStream streams(*client->client, milliseconds(timeout_ms));
-  return answer(
-      err, __func__,
-      KeyValue::create_bucket(streams, wanted, [on_created, context](Result<KeyValue> bucket) {
-        const int code = code_of(bucket);
-        on_created(context.get(), code,
-                   code == 0 ? new pipit_kv{std::move(bucket).value()} : nullptr);
-      }));
+  return answer(err, __func__,
+                KeyValue::create_bucket(streams, wanted, reporting_bucket(on_created, context)));
 }
 
 int pipit_kv_open(pipit_client* client, pipit_str bucket, int64_t timeout_ms, pipit_kv** out,
@@ -139,28 +182,17 @@ int pipit_kv_put(pipit_kv* kv, pipit_str key, pipit_str value, uint64_t* out, pi
 int pipit_kv_get_then(pipit_kv* kv, pipit_str key, pipit_on_value on_value, void* ctx,
                       pipit_release release, pipit_error* err) {
   const Context context(ctx, release);
-  if (kv == nullptr) return invalid(err, __func__, kNullHandle);
-  if (on_value == nullptr) return invalid(err, __func__, kNullCallback);
-  if (broken(key)) return invalid(err, __func__, kBroken);
-  return answer(err, __func__,
-                kv->bucket.get(view(key), [on_value, context](const Result<KeyValueEntry>& value) {
-                  if (!value.ok()) return on_value(context.get(), code_of(value), nullptr);
-                  const pipit_entry entry = entry_of(value.value());
-                  on_value(context.get(), 0, &entry);
-                }));
+  if (const char* fault = fault_of(kv, on_value != nullptr, {key}))
+    return invalid(err, __func__, fault);
+  return answer(err, __func__, kv->bucket.get(view(key), reporting_value(on_value, context)));
 }
 
 int pipit_kv_put_then(pipit_kv* kv, pipit_str key, pipit_str value, pipit_on_revision on_done,
                       void* ctx, pipit_release release, pipit_error* err) {
   const Context context(ctx, release);
-  if (kv == nullptr) return invalid(err, __func__, kNullHandle);
-  if (on_done == nullptr) return invalid(err, __func__, kNullCallback);
-  if (broken(key) || broken(value)) return invalid(err, __func__, kBroken);
-  return answer(
-      err, __func__,
-      kv->bucket.put(view(key), view(value), [on_done, context](const Result<uint64_t>& revision) {
-        on_done(context.get(), code_of(revision), revision.ok() ? revision.value() : 0);
-      }));
+  if (const char* fault = fault_of(kv, on_done != nullptr, {key, value}))
+    return invalid(err, __func__, fault);
+  return answer(err, __func__, kv->bucket.put(view(key), view(value), reporting(on_done, context)));
 }
 
 int pipit_kv_create_key(pipit_kv* kv, pipit_str key, pipit_str value, int64_t ttl_s, uint64_t* out,
@@ -193,8 +225,7 @@ int pipit_kv_keys(pipit_kv* kv, pipit_str pattern, pipit_on_entry on_entry, void
   const auto keys = pattern.len > 0 ? kv->bucket.keys(view(pattern)) : kv->bucket.keys();
   if (!keys.ok()) return fail(err, __func__, keys.error());
   for (const std::string& key : keys.value()) {
-    pipit_entry entry{};
-    entry.key = str(key);
+    const pipit_entry entry = entry_of_key(key);
     on_entry(ctx, &entry);
   }
   return 0;
@@ -220,25 +251,109 @@ int pipit_kv_watch(pipit_kv* kv, const pipit_watch_options* options, pipit_on_en
   const Context context(ctx, release);
   if (out == nullptr) return invalid(err, __func__, kNullOut);
   *out = nullptr;
-  if (kv == nullptr) return invalid(err, __func__, kNullHandle);
-  if (on_entry == nullptr) return invalid(err, __func__, kNullCallback);
-  WatchOptions wanted;
-  if (options != nullptr) {
-    if (broken(options->pattern)) return invalid(err, __func__, kBroken);
-    if (options->pattern.len > 0) wanted.keys.emplace_back(view(options->pattern));
-    wanted.history = options->history != 0;
-    wanted.updates_only = options->updates_only != 0;
-    wanted.ignore_deletes = options->ignore_deletes != 0;
-    wanted.without_values = options->without_values != 0;
-    wanted.from_revision = options->from_revision;
-  }
-  wanted.on_current = [on_entry, context] { on_entry(context.get(), nullptr); };
-  wanted.on_end = end_callback(on_end, context, __func__);
-  auto sub = kv->bucket.watch(std::move(wanted), [on_entry, context](const KeyValueEntry& each) {
-    const pipit_entry entry = entry_of(each);
-    on_entry(context.get(), &entry);
-  });
+  if (const char* fault = fault_of(kv, on_entry != nullptr, {pattern_of(options)}))
+    return invalid(err, __func__, fault);
+  auto sub = kv->bucket.watch(watch_options(options, on_entry, on_end, context, __func__),
+                              reporting_entries(on_entry, context));
   if (!sub.ok()) return fail(err, __func__, sub.error());
   *out = new pipit_sub{std::move(sub).value()};
   return 0;
+}
+
+int pipit_kv_open_then(pipit_client* client, pipit_str bucket, int64_t timeout_ms,
+                       pipit_on_kv on_done, void* ctx, pipit_release release, pipit_error* err) {
+  const Context context(ctx, release);
+  if (const char* fault = fault_of(client, on_done != nullptr, {bucket}))
+    return invalid(err, __func__, fault);
+  JetStream streams(*client->client, milliseconds(timeout_ms));
+  return answer(err, __func__,
+                KeyValue::open(streams, view(bucket), reporting_bucket(on_done, context)));
+}
+
+int pipit_kv_delete_bucket_then(pipit_client* client, pipit_str bucket, int64_t timeout_ms,
+                                pipit_on_code on_done, void* ctx, pipit_release release,
+                                pipit_error* err) {
+  const Context context(ctx, release);
+  if (const char* fault = fault_of(client, on_done != nullptr, {bucket}))
+    return invalid(err, __func__, fault);
+  JetStream streams(*client->client, milliseconds(timeout_ms));
+  return answer(err, __func__,
+                KeyValue::delete_bucket(streams, view(bucket), reporting(on_done, context)));
+}
+
+int pipit_kv_get_revision_then(pipit_kv* kv, pipit_str key, uint64_t revision,
+                               pipit_on_value on_done, void* ctx, pipit_release release,
+                               pipit_error* err) {
+  const Context context(ctx, release);
+  if (const char* fault = fault_of(kv, on_done != nullptr, {key}))
+    return invalid(err, __func__, fault);
+  return answer(err, __func__,
+                kv->bucket.get(view(key), revision, reporting_value(on_done, context)));
+}
+
+int pipit_kv_create_key_then(pipit_kv* kv, pipit_str key, pipit_str value, int64_t ttl_s,
+                             pipit_on_revision on_done, void* ctx, pipit_release release,
+                             pipit_error* err) {
+  const Context context(ctx, release);
+  if (const char* fault = fault_of(kv, on_done != nullptr, {key, value}))
+    return invalid(err, __func__, fault);
+  return answer(err, __func__,
+                kv->bucket.create(view(key), view(value), std::chrono::seconds(ttl_s),
+                                  reporting(on_done, context)));
+}
+
+int pipit_kv_update_then(pipit_kv* kv, pipit_str key, pipit_str value, uint64_t revision,
+                         pipit_on_revision on_done, void* ctx, pipit_release release,
+                         pipit_error* err) {
+  const Context context(ctx, release);
+  if (const char* fault = fault_of(kv, on_done != nullptr, {key, value}))
+    return invalid(err, __func__, fault);
+  return answer(err, __func__,
+                kv->bucket.update(view(key), view(value), revision, reporting(on_done, context)));
+}
+
+int pipit_kv_delete_then(pipit_kv* kv, pipit_str key, int purge, pipit_on_revision on_done,
+                         void* ctx, pipit_release release, pipit_error* err) {
+  const Context context(ctx, release);
+  if (const char* fault = fault_of(kv, on_done != nullptr, {key}))
+    return invalid(err, __func__, fault);
+  return answer(err, __func__,
+                purge != 0 ? kv->bucket.purge(view(key), 0, reporting(on_done, context))
+                           : kv->bucket.erase(view(key), 0, reporting(on_done, context)));
+}
+
+int pipit_kv_keys_then(pipit_kv* kv, pipit_str pattern, pipit_on_entries on_done, void* ctx,
+                       pipit_release release, pipit_error* err) {
+  const Context context(ctx, release);
+  if (const char* fault = fault_of(kv, on_done != nullptr, {pattern}))
+    return invalid(err, __func__, fault);
+  return answer(err, __func__,
+                kv->bucket.keys(pattern.len > 0 ? view(pattern) : ">",
+                                reporting_list<std::string>(on_done, context, entry_of_key)));
+}
+
+int pipit_kv_history_then(pipit_kv* kv, pipit_str key, pipit_on_entries on_done, void* ctx,
+                          pipit_release release, pipit_error* err) {
+  const Context context(ctx, release);
+  if (const char* fault = fault_of(kv, on_done != nullptr, {key}))
+    return invalid(err, __func__, fault);
+  return answer(
+      err, __func__,
+      kv->bucket.history(view(key), reporting_list<KeyValueEntry>(on_done, context, entry_of)));
+}
+
+int pipit_kv_watch_then(pipit_kv* kv, const pipit_watch_options* options, pipit_on_entry on_entry,
+                        pipit_on_end on_end, pipit_on_sub on_done, void* ctx, pipit_release release,
+                        pipit_error* err) {
+  const Context context(ctx, release);
+  if (const char* fault =
+          fault_of(kv, on_entry != nullptr && on_done != nullptr, {pattern_of(options)}))
+    return invalid(err, __func__, fault);
+  const auto report = [on_done, context](Result<Subscription> sub) {
+    const int code = code_of(sub);
+    on_done(context.get(), code, code == 0 ? new pipit_sub{std::move(sub).value()} : nullptr);
+  };
+  return answer(err, __func__,
+                kv->bucket.watch(watch_options(options, on_entry, on_end, context, __func__),
+                                 reporting_entries(on_entry, context), report));
 }

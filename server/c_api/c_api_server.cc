@@ -36,6 +36,25 @@ int invalid(pipit_error* err, const char* call, const char* text) {
   return fail(err, call, {Errc::invalid_argument, 0, call, text});
 }
 
+const char* fault_of(const void* handle, bool has_callback,
+                     std::initializer_list<pipit_str> texts) {
+  if (handle == nullptr) return kNullHandle;
+  if (!has_callback) return kNullCallback;
+  for (const pipit_str text : texts)
+    if (broken(text)) return kBroken;
+  return nullptr;
+}
+
+OnResult<void>::Function reporting(pipit_on_code on_done, const Context& context) {
+  return [on_done, context](const Result<void>& done) { on_done(context.get(), code_of(done)); };
+}
+
+OnResult<uint64_t>::Function reporting(pipit_on_count on_done, const Context& context) {
+  return [on_done, context](const Result<uint64_t>& number) {
+    on_done(context.get(), code_of(number), number.ok() ? number.value() : 0);
+  };
+}
+
 namespace {
 
 std::function<void()> done_callback(pipit_on_done done, const Context& context) {

@@ -4,6 +4,7 @@
 #include <cstring>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -118,6 +119,24 @@ int give(pipit_error* err, const char* call, const Result<ConsumerInfo>& info,
   return 0;
 }
 
+constexpr auto kInfoWithName = [](const auto& info) {
+  auto told = info_of(info);
+  if constexpr (std::is_same_v<decltype(told), pipit_stream_info>)
+    told.name = str(info.config.name);
+  return told;
+};
+
+// Passes a list of one.
+template <class T, class Item>
+std::function<void(Result<T>)> reporting_one(void (*on_done)(void*, int, const Item*, size_t),
+                                             const Context& context) {
+  return [on_done, context](const Result<T>& info) {
+    if (!info.ok()) return on_done(context.get(), code_of(info), nullptr, 0);
+    const Item told = kInfoWithName(info.value());
+    on_done(context.get(), 0, &told, 1);
+  };
+}
+
 // Reads the arguments that both forms of publishing have. Returns null, or an error text.
 const char* read_publish(const pipit_client* client, const pipit_msg* msg,
                          const pipit_publish_options* from, PublishOptions& options) {
@@ -163,6 +182,13 @@ MessageView view_of(const pipit_msg& msg) {
   MessageView message;
   message.subject = view(msg.subject);
   message.reply = view(msg.reply);
+  return message;
+}
+MessageView view_of(const StoredMessage& stored) {
+  MessageView message;
+  message.subject = stored.subject;
+  message.headers = stored.headers;
+  message.payload = stored.payload;
   return message;
 }
 
@@ -218,8 +244,7 @@ int pipit_stream_list(pipit_client* client, pipit_str subject, int64_t timeout_m
   const auto streams = streams_of(client, timeout_ms).streams(view(subject));
   if (!streams.ok()) return fail(err, __func__, streams.error());
   for (const StreamInfo& stream : streams.value()) {
-    pipit_stream_info info = info_of(stream);
-    info.name = str(stream.config.name);
+    const pipit_stream_info info = kInfoWithName(stream);
     on_stream(ctx, &info);
   }
   return 0;
@@ -291,11 +316,7 @@ int pipit_stream_message(pipit_client* client, pipit_str name, uint64_t seq, pip
   const StoredMessage& stored = got.value();
   if (seq_out != nullptr) *seq_out = stored.seq;
   if (stored_ns != nullptr) *stored_ns = stored.time.time_since_epoch().count();
-  MessageView message;
-  message.subject = stored.subject;
-  message.headers = stored.headers;
-  message.payload = stored.payload;
-  *out = keep(message.retain());
+  *out = keep(view_of(stored).retain());
   return 0;
 }
 
@@ -429,4 +450,157 @@ int pipit_delivery_of(const pipit_msg* msg, pipit_delivery* out, pipit_error* er
           from.pending,
           from.time.time_since_epoch().count()};
   return 0;
+}
+
+int pipit_stream_get_then(pipit_client* client, pipit_str name, int64_t timeout_ms,
+                          pipit_on_streams on_done, void* ctx, pipit_release release,
+                          pipit_error* err) {
+  const Context context(ctx, release);
+  if (const char* fault = fault_of(client, on_done != nullptr, {name}))
+    return invalid(err, __func__, fault);
+  return answer(err, __func__,
+                streams_of(client, timeout_ms)
+                    .stream(view(name), reporting_one<StreamInfo>(on_done, context)));
+}
+
+int pipit_stream_update_then(pipit_client* client, const pipit_stream_config* config,
+                             int64_t timeout_ms, pipit_on_streams on_done, void* ctx,
+                             pipit_release release, pipit_error* err) {
+  const Context context(ctx, release);
+  if (const char* fault = fault_of(client, on_done != nullptr, {}))
+    return invalid(err, __func__, fault);
+  if (config == nullptr) return invalid(err, __func__, kNullHandle);
+  StreamConfig texts;
+  if (const char* fault = read_config(*config, texts)) return invalid(err, __func__, fault);
+  JetStream streams = streams_of(client, timeout_ms);
+  const JetStream::OnStream report = reporting_one<StreamInfo>(on_done, context);
+  const auto update = [streams, given = *config, texts, report](Result<StreamInfo> now) mutable {
+    if (!now.ok()) return report(std::move(now));
+    // The texts of the program are gone by now.
+    std::vector<pipit_str> subjects;
+    subjects.reserve(texts.subjects.size());
+    for (const std::string& subject : texts.subjects) subjects.push_back(str(subject));
+    given.name = str(texts.name);
+    given.description = str(texts.description);
+    given.more = str(texts.more);
+    given.subjects = subjects.data();
+    (void)read_config(given, now.value().config);
+    if (auto asked = streams.update_stream(now.value().config, report); !asked.ok())
+      report(asked.take_error());
+  };
+  return answer(err, __func__, streams.stream(texts.name, update));
+}
+
+int pipit_stream_list_then(pipit_client* client, pipit_str subject, int64_t timeout_ms,
+                           pipit_on_streams on_done, void* ctx, pipit_release release,
+                           pipit_error* err) {
+  const Context context(ctx, release);
+  if (const char* fault = fault_of(client, on_done != nullptr, {subject}))
+    return invalid(err, __func__, fault);
+  return answer(
+      err, __func__,
+      streams_of(client, timeout_ms)
+          .streams(view(subject), reporting_list<StreamInfo>(on_done, context, kInfoWithName)));
+}
+
+int pipit_stream_delete_then(pipit_client* client, pipit_str name, int64_t timeout_ms,
+                             pipit_on_code on_done, void* ctx, pipit_release release,
+                             pipit_error* err) {
+  const Context context(ctx, release);
+  if (const char* fault = fault_of(client, on_done != nullptr, {name}))
+    return invalid(err, __func__, fault);
+  return answer(
+      err, __func__,
+      streams_of(client, timeout_ms).delete_stream(view(name), reporting(on_done, context)));
+}
+
+int pipit_stream_purge_then(pipit_client* client, pipit_str name, pipit_str subject, uint64_t keep,
+                            int64_t timeout_ms, pipit_on_count on_done, void* ctx,
+                            pipit_release release, pipit_error* err) {
+  const Context context(ctx, release);
+  if (const char* fault = fault_of(client, on_done != nullptr, {name, subject}))
+    return invalid(err, __func__, fault);
+  return answer(
+      err, __func__,
+      streams_of(client, timeout_ms)
+          .purge(view(name), {std::string(view(subject)), 0, keep}, reporting(on_done, context)));
+}
+
+int pipit_stream_message_then(pipit_client* client, pipit_str name, uint64_t seq, pipit_str subject,
+                              int64_t timeout_ms, pipit_on_stored on_done, void* ctx,
+                              pipit_release release, pipit_error* err) {
+  const Context context(ctx, release);
+  if (const char* fault = fault_of(client, on_done != nullptr, {name, subject}))
+    return invalid(err, __func__, fault);
+  const OnResult<StoredMessage>::Function report = [on_done,
+                                                    context](const Result<StoredMessage>& got) {
+    if (!got.ok()) return on_done(context.get(), code_of(got), nullptr, 0, 0);
+    const MessageView message = view_of(got.value());
+    const pipit_msg msg = msg_of(message);
+    on_done(context.get(), 0, &msg, got.value().seq, got.value().time.time_since_epoch().count());
+  };
+  JetStream streams = streams_of(client, timeout_ms);
+  return answer(err, __func__,
+                seq > 0 ? streams.message(view(name), seq, report)
+                        : streams.last_message(view(name), view(subject), report));
+}
+
+int pipit_consumer_get_then(pipit_client* client, pipit_str stream, pipit_str name,
+                            int64_t timeout_ms, pipit_on_consumers on_done, void* ctx,
+                            pipit_release release, pipit_error* err) {
+  const Context context(ctx, release);
+  if (const char* fault = fault_of(client, on_done != nullptr, {stream, name}))
+    return invalid(err, __func__, fault);
+  return answer(
+      err, __func__,
+      streams_of(client, timeout_ms)
+          .consumer(view(stream), view(name), reporting_one<ConsumerInfo>(on_done, context)));
+}
+
+int pipit_consumer_list_then(pipit_client* client, pipit_str stream, int64_t timeout_ms,
+                             pipit_on_consumers on_done, void* ctx, pipit_release release,
+                             pipit_error* err) {
+  const Context context(ctx, release);
+  if (const char* fault = fault_of(client, on_done != nullptr, {stream}))
+    return invalid(err, __func__, fault);
+  return answer(
+      err, __func__,
+      streams_of(client, timeout_ms)
+          .consumers(view(stream), reporting_list<ConsumerInfo>(on_done, context, kInfoWithName)));
+}
+
+int pipit_consumer_delete_then(pipit_client* client, pipit_str stream, pipit_str name,
+                               int64_t timeout_ms, pipit_on_code on_done, void* ctx,
+                               pipit_release release, pipit_error* err) {
+  const Context context(ctx, release);
+  if (const char* fault = fault_of(client, on_done != nullptr, {stream, name}))
+    return invalid(err, __func__, fault);
+  return answer(err, __func__,
+                streams_of(client, timeout_ms)
+                    .delete_consumer(view(stream), view(name), reporting(on_done, context)));
+}
+
+int pipit_consumer_fetch_then(pipit_client* client, pipit_str stream, pipit_str name, size_t most,
+                              int64_t timeout_ms, pipit_on_msgs on_done, void* ctx,
+                              pipit_release release, pipit_error* err) {
+  const Context context(ctx, release);
+  if (const char* fault = fault_of(client, on_done != nullptr, {stream, name}))
+    return invalid(err, __func__, fault);
+  return answer(err, __func__,
+                JetStream(*client->client)
+                    .fetch(view(stream), view(name), most, milliseconds(timeout_ms),
+                           reporting_list<Message>(on_done, context, [](const Message& message) {
+                             return msg_of(*message);
+                           })));
+}
+
+int pipit_ack_wait_then(pipit_client* client, const pipit_msg* msg, int64_t timeout_ms,
+                        pipit_on_code on_done, void* ctx, pipit_release release, pipit_error* err) {
+  const Context context(ctx, release);
+  if (msg == nullptr) return invalid(err, __func__, kNullHandle);
+  if (const char* fault = fault_of(client, on_done != nullptr, {msg->subject, msg->reply}))
+    return invalid(err, __func__, fault);
+  return answer(
+      err, __func__,
+      streams_of(client, timeout_ms).ack_and_wait(view_of(*msg), reporting(on_done, context)));
 }
