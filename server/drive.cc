@@ -93,6 +93,7 @@ class CallerDriven final : public HostThread {
     polling_ = true;
     loops_[0]->run();
     polling_ = false;
+    loops_[0]->loop().wake();  // a host that waits for fd() learns of the end by its next poll()
   }
 
   int fd() const override {

@@ -17,7 +17,8 @@ endif
 meson.override_dependency('pipit', declare_dependency(link_with: pipit_library,
   include_directories: public_headers, version: meson.project_version()))
 
-install_headers('pipit/accounts.h', 'pipit/callback.h', 'pipit/client.h', 'pipit/connections.h', 'pipit/export.h',
+install_headers('pipit/accounts.h', 'pipit/asio.h', 'pipit/await.h', 'pipit/feed.h',
+  'pipit/callback.h', 'pipit/client.h', 'pipit/connections.h', 'pipit/export.h',
   'pipit/jetstream.h', 'pipit/object_store.h',
   'pipit/key_value.h', 'pipit/leafnodes.h', 'pipit/listener.h',
   'pipit/login.h', 'pipit/message.h', 'pipit/mqtt.h', 'pipit/operators.h', 'pipit/options.h',

@@ -3,7 +3,7 @@ add_languages('c', native: false)
 c_options = ['c_std=c11', 'warning_level=3', 'werror=true']
 c_tests = {'c_api_test': ['fast', 'threads'], 'c_wrong_use_test': ['fast']}
 if get_option('jetstream')
-  c_tests += {'c_streams_test': ['fast', 'threads']}
+  c_tests += {'c_callbacks_test': ['fast'], 'c_streams_test': ['fast', 'threads']}
 endif
 foreach name, suites : c_tests
   test('C interface, ' + name, executable(name, name + '.c', dependencies: [server, threads],
@@ -13,4 +13,9 @@ endforeach
 if is_variable('pipit_shared') and not sanitized
   test('C interface, ctypes', python, args: [files('ctypes_test.py'), pipit_shared],
     env: {'PYTHONDONTWRITEBYTECODE': '1'}, suite: 'fast', protocol: 'tap', timeout: 60)
+endif
+# A program of its own, because Asio takes long to compile.
+if cxx.has_header('asio.hpp')
+  test('Asio', executable('asio_test', 'asio_test.cc', dependencies: [server, test_main, threads], override_options: light),
+    suite: ['fast', 'threads'], timeout: 60)
 endif

@@ -1,0 +1,287 @@
+// pipit/await.h -- the calls that wait, for C++20 coroutines of any library.
+//
+//   auto reply = co_await pipit::request(client, "time", "", 1s);  // a Result<Message>
+//
+// `co_await pipit::call(object, arguments...)` returns what `object.call(arguments...)` returns, but
+// suspends the coroutine instead of blocking the thread. PIPIT_AWAITABLE_CALLS below lists the calls.
+// Asio's coroutines cannot await them: see pipit/asio.h.
+//
+// Arguments.  The call begins at co_await. Until then it refers to the variables that it was given,
+//             and owns the temporaries. Name the type of a braced list: PublishOptions{.id = "1"}.
+// Threads.    The coroutine resumes on the home thread of the client, as one of its callbacks: it must
+//             not block or throw out of resume(). After a call of Server it resumes on a reactor. It
+//             is not suspended, and so stays on its thread, if the call fails at once or if next()
+//             finds a message waiting.
+// The end.    Each await ends exactly once. If the server stops or the client is closed, it ends with
+//             Errc::closed. That happens on the home thread and perhaps after Client::close() has
+//             returned, so do not use a Client after this error if it may have been destroyed. Stop a
+//             server on a libuv loop before destroying it, or the coroutines resume in its destructor.
+// Destroying. A coroutine may be destroyed while it waits, on the thread where it would resume. The
+//             call goes on, and its result is dropped. The message of a Feed stays there for the next
+//             reader; a consumer delivers a fetched message again after its ack_wait.
+#pragma once
+#include <pipit/client.h>
+#include <pipit/feed.h>
+#include <pipit/jetstream.h>
+#include <pipit/key_value.h>
+#include <pipit/object_store.h>
+#include <pipit/server.h>
+
+#include <atomic>
+#include <chrono>
+#include <coroutine>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <tuple>
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+// The methods of Client, Subscription, JetStream, KeyValue, ObjectStore, Service and Server, and the
+// static functions with their names here. A few more calls are at the end of this file.
+// clang-format off
+#define PIPIT_AWAITABLE_CALLS(METHOD, STATIC)                                                       \
+  METHOD(request) METHOD(flush) METHOD(drain) METHOD(connect) METHOD(reload)                        \
+  METHOD(publish) METHOD(fetch) METHOD(next) METHOD(ack_and_wait) METHOD(message)                   \
+  METHOD(get_message) METHOD(last_message) METHOD(delete_message)                                   \
+  METHOD(create_stream) METHOD(update_stream) METHOD(create_or_update_stream) METHOD(stream)        \
+  METHOD(stream_info) METHOD(streams) METHOD(delete_stream) METHOD(purge)                           \
+  METHOD(create_consumer) METHOD(update_consumer) METHOD(consumer) METHOD(consumer_info)            \
+  METHOD(consumers) METHOD(delete_consumer)                                                         \
+  METHOD(info) METHOD(get) METHOD(put) METHOD(create) METHOD(update) METHOD(erase) METHOD(keys)     \
+  METHOD(history) METHOD(watch)                                                                     \
+  METHOD(status) METHOD(put_file) METHOD(put_from) METHOD(get_file) METHOD(get_to) METHOD(list)     \
+  STATIC(create_bucket, KeyValue::create_bucket) STATIC(open_bucket, KeyValue::open)                \
+  STATIC(create_or_update_bucket, KeyValue::create_or_update_bucket)                                \
+  STATIC(delete_bucket, KeyValue::delete_bucket) STATIC(buckets, KeyValue::buckets)                 \
+  STATIC(create_store, ObjectStore::create_store) STATIC(open_store, ObjectStore::open)             \
+  STATIC(delete_store, ObjectStore::delete_store) STATIC(stores, ObjectStore::stores)
+// clang-format on
+
+namespace pipit {
+namespace detail {
+
+// Where the result of one call goes. Whoever sets `settled` may call deliver().
+template <class T>
+struct Outcome {
+  virtual ~Outcome() = default;
+  virtual void deliver(Result<T> result) = 0;
+  void finish(Result<T> result) {
+    if (!settled.exchange(true)) deliver(std::move(result));
+  }
+  std::atomic<bool> settled{false};
+};
+
+// The callback of a call. If its last copy is destroyed without a call, it reports Errc::closed.
+template <class T>
+struct Completion {
+  explicit Completion(const std::shared_ptr<Outcome<T>>& to)
+      : outcome(to.get(), [to](Outcome<T>*) {
+          if (!to->settled)
+            to->finish(Error{Errc::closed, 0, "await", "the client or server is closed"});
+        }) {}
+  void operator()(Result<T> result) const { outcome->finish(std::move(result)); }
+  void operator()() const requires std::is_void_v<T> { outcome->finish({}); }
+  void operator()(Result<MessageView> reply) const requires std::is_same_v<T, Message> {
+    outcome->finish(reply.ok() ? Result<T>(reply.value().retain()) : reply.take_error());
+  }
+  std::shared_ptr<Outcome<T>> outcome;
+};
+
+}  // namespace detail
+
+// A call that has not begun. Await it once. `Start` begins it, and takes the callback.
+template <class T, class Start>
+class [[nodiscard]] Awaitable {
+ public:
+  explicit Awaitable(Start start) : start_(std::move(start)) {}
+  Awaitable(Awaitable&&) noexcept = default;
+  ~Awaitable() {
+    if (waiter_ != nullptr) waiter_->settled = true;
+  }
+
+  bool await_ready() const noexcept { return false; }
+  bool await_suspend(std::coroutine_handle<> coroutine) {
+    const auto waiter = waiter_ = std::make_shared<Waiter>();
+    // Another thread must not resume the coroutine while the call still reads its arguments.
+    const std::lock_guard lock(waiter->mutex);
+    begin(waiter);
+    waiter->coroutine = coroutine;
+    return !waiter->result.has_value();
+  }
+  Result<T> await_resume() { return std::move(*waiter_->result); }
+
+  // For adapters such as pipit/asio.h.
+  void begin(const std::shared_ptr<detail::Outcome<T>>& outcome) {
+    const detail::Completion<T> done(outcome);
+    if constexpr (std::is_void_v<decltype(start_(done))>)
+      start_(done);
+    else if (auto started = start_(done); !started.ok())
+      done(Result<T>(started.take_error()));
+  }
+
+ private:
+  struct Waiter final : detail::Outcome<T> {
+    void deliver(Result<T> given) override {
+      std::unique_lock lock(mutex);
+      result.emplace(std::move(given));
+      const auto suspended = coroutine;
+      lock.unlock();
+      if (suspended) suspended.resume();
+    }
+    std::recursive_mutex mutex;
+    std::coroutine_handle<> coroutine;  // null during begin()
+    std::optional<Result<T>> result;
+  };
+
+  Start start_;
+  std::shared_ptr<Waiter> waiter_;
+};
+
+namespace detail {
+
+template <class T, class Start>
+Awaitable<T, Start> awaitable(Start start) {
+  return Awaitable<T, Start>(std::move(start));
+}
+
+template <class T>
+T value_of(const Result<T>&);
+// The T of the Result<T> that the waiting form of a call returns.
+template <class Call, class Self, class... A>
+using ValueOf = decltype(value_of(Call::with(std::declval<Self&>(), std::declval<A>()...)));
+
+// Calls the form with a callback. A last argument that has a default may be left out.
+template <class Call, class Self, class Done, class... A>
+auto call_back(int, Self& self, const Done& done, A&&... a)
+    -> decltype(Call::with(self, std::forward<A>(a)..., done)) {
+  return Call::with(self, std::forward<A>(a)..., done);
+}
+template <class Call, class Self, class Done, class... A>
+auto call_back(long, Self& self, const Done& done, A&&... a)
+    -> decltype(Call::with_default(self, done, std::forward<A>(a)...)) {
+  return Call::with_default(self, done, std::forward<A>(a)...);
+}
+
+template <class Call, class Self, class... A>
+concept HasBothForms = requires(Self& self, Completion<ValueOf<Call, Self, A...>> done) {
+  call_back<Call>(0, self, done, std::declval<A>()...);
+};
+
+template <class Call, class Self, class... A>
+auto adapt(Self&& self, A&&... a) {
+  using T = ValueOf<Call, Self, A...>;
+  return awaitable<T>(
+      [all = std::tuple<Self, A...>(std::forward<Self>(self), std::forward<A>(a)...)](
+          const Completion<T>& done) mutable {
+        return std::apply(
+            [&](auto&& object, auto&&... rest) {
+              return call_back<Call>(0, object, done, std::forward<decltype(rest)>(rest)...);
+            },
+            std::move(all));
+      });
+}
+
+template <class T, class Store, class WatchOptions>
+auto watch_feed(Store store, WatchOptions options) {
+  return awaitable<Feed<T>>([store = std::move(store), options = std::move(options)](
+                                const Completion<Feed<T>>& done) mutable -> Result<void> {
+    const auto queue = std::make_shared<FeedQueue>(FeedLimits());
+    options.on_end = [queue, then = std::move(options.on_end)](const Error& why) {
+      if (then) then(why);
+      queue->end(why);
+    };
+    const auto push = [queue](const T& entry) { queue->push(std::make_shared<T>(entry), 0); };
+    const auto begun = [queue, done](Result<Subscription> watch) {
+      done(watch.ok() ? Result<Feed<T>>(Feed<T>(queue, std::move(watch).value()))
+                      : watch.take_error());
+    };
+    if constexpr (requires { store.watch(options, push, begun); }) {
+      return store.watch(std::move(options), push, begun);
+    } else {
+      begun(store.watch(std::move(options), push));
+      return {};
+    }
+  });
+}
+
+}  // namespace detail
+
+// These names are common. In a namespace of their own, argument-dependent lookup does not prefer them
+// to the functions of a program.
+namespace awaitables {}
+using namespace awaitables;
+namespace awaitables {
+
+#define PIPIT_RETURNS(...) \
+  ->decltype(__VA_ARGS__) { return __VA_ARGS__; }
+#define PIPIT_ADAPT(name, function, ...)                                                           \
+  namespace forms {                                                                                \
+  struct name##_call {                                                                             \
+    template <class Self, class... A>                                                              \
+    static auto with(Self& self, A&&... a) PIPIT_RETURNS(                                          \
+        function(__VA_ARGS__ std::forward<A>(a)...)) template <class Self, class Done, class... A> \
+    static auto with_default(Self& self, const Done& done, A&&... a)                               \
+        PIPIT_RETURNS(function(__VA_ARGS__ std::forward<A>(a)..., {}, done))                       \
+  };                                                                                               \
+  }                                                                                                \
+  template <class Self, class... A>                                                                \
+  requires detail::HasBothForms<forms::name##_call, Self, A...>                                    \
+  auto name(Self&& self, A&&... a) {                                                               \
+    return detail::adapt<forms::name##_call>(std::forward<Self>(self), std::forward<A>(a)...);     \
+  }
+#define PIPIT_METHOD(name) PIPIT_ADAPT(name, self.name, )
+#define PIPIT_STATIC(name, function) PIPIT_ADAPT(name, function, self, )
+PIPIT_AWAITABLE_CALLS(PIPIT_METHOD, PIPIT_STATIC)
+#undef PIPIT_STATIC
+#undef PIPIT_METHOD
+#undef PIPIT_ADAPT
+#undef PIPIT_RETURNS
+
+// The next message of a feed. After Errc::timeout and Errc::slow_consumer the feed goes on; any other
+// error is its end. For a consumer use next(js, stream, consumer, timeout) or fetch(), which ask only
+// for the messages that they return.
+template <class T>
+auto next(Feed<T>& feed, std::chrono::milliseconds timeout = std::chrono::milliseconds::max()) {
+  return detail::awaitable<T>([queue = feed.queue(), timeout](const detail::Completion<T>& done) {
+    if (queue == nullptr) return Result<void>(Error{Errc::closed, 0, "next", "the feed is empty"});
+    const auto take = [done](Result<FeedQueue::Item> item) {
+      done.outcome->deliver(item.ok() ? Result<T>(std::move(*static_cast<T*>(item.value().get())))
+                                      : item.take_error());
+    };
+    return queue->next(timeout, {{done.outcome, &done.outcome->settled}, take});
+  });
+}
+
+// Begins a watch, and returns its Feed. `on_current` of the options is called when the existing
+// entries are in the feed, which may be before next() has returned the last of them.
+template <class Store>
+requires std::is_same_v<Store, KeyValue>
+auto watch(const Store& bucket, WatchOptions options = {}) {
+  return detail::watch_feed<KeyValueEntry>(bucket, std::move(options));
+}
+template <class Store>
+requires std::is_same_v<Store, ObjectStore>
+auto watch(const Store& store, ObjectWatchOptions options = {}) {
+  return detail::watch_feed<ObjectInfo>(store, std::move(options));
+}
+
+// The calls of Server whose callbacks get no Result.
+inline auto stop(Server& server) {
+  return detail::awaitable<void>([&server](const auto& done) { server.stop(done); });
+}
+inline auto lame_duck(Server& server) {
+  return detail::awaitable<void>([&server](const auto& done) { server.lame_duck(done); });
+}
+inline auto connections(Server& server) {
+  return detail::awaitable<std::vector<ConnectionInfo>>(
+      [&server](const auto& done) { server.connections(done); });
+}
+inline auto leafnodes(Server& server) {
+  return detail::awaitable<std::vector<LeafnodeInfo>>(
+      [&server](const auto& done) { server.leafnodes(done); });
+}
+
+}  // namespace awaitables
+}  // namespace pipit

@@ -1,0 +1,304 @@
+// Proves what pipit/await.h and pipit/feed.h promise, with a coroutine type that knows nothing of Pipit.
+#include "pipit/await.h"
+
+#include <doctest/doctest.h>
+
+#include <atomic>
+#include <chrono>
+#include <coroutine>
+#include <exception>
+#include <memory>
+#include <optional>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "tests/server/streams_world.h"
+
+namespace await_test {
+
+using namespace pipit;
+using namespace pipit::test;
+using namespace std::chrono_literals;
+
+// Begins at once, and frees itself at its end.
+struct Task {
+  struct promise_type {  // NOLINT(readability-identifier-naming)
+    Task get_return_object() { return {std::coroutine_handle<promise_type>::from_promise(*this)}; }
+    std::suspend_never initial_suspend() { return {}; }
+    std::suspend_never final_suspend() noexcept { return {}; }
+    void return_void() {}
+    void unhandled_exception() { std::terminate(); }
+  };
+  std::coroutine_handle<> handle;
+};
+
+// How awaits have ended.
+struct Ends {
+  std::atomic<size_t> ok{0}, closed{0}, other{0};
+  size_t all() const { return ok + closed + other; }
+};
+
+template <class Call>
+Task count_end(Call call, Ends& ends) {
+  const auto result = co_await call;
+  ++(result.ok() ? ends.ok : result.error().code == Errc::closed ? ends.closed : ends.other);
+}
+
+template <class Host, class Condition>
+void run_until(Host& host, const Condition& holds) {
+  const Deadline deadline(kPatience);
+  while (!holds() && !deadline.passed()) {
+    host.run_a_little(deadline);
+    std::this_thread::yield();
+  }
+  REQUIRE(holds());
+}
+
+template <class Call, class R>
+Task keep_result(Call call, std::optional<R>& result, std::atomic<bool>& done) {
+  result.emplace(co_await call);
+  done = true;
+}
+
+// Awaits one call while the host runs.
+template <class Host, class T, class Start>
+Result<T> awaited(Host& host, Awaitable<T, Start> call) {
+  std::optional<Result<T>> result;
+  std::atomic<bool> done{false};
+  keep_result(std::move(call), result, done);
+  run_until(host, [&] { return done.load(); });
+  return std::move(*result);
+}
+
+Options in_memory() {
+  Options options = local_options();
+  options.jetstream.enabled = true;
+  options.jetstream.store_dir = ":memory:";
+  return options;
+}
+
+Task ask_twice(Client& client, std::thread::id& home, std::atomic<int>& stayed) {
+  for (int round = 0; round < 2; ++round) {
+    const auto reply = co_await pipit::request(client, std::string("time"), "", kLong);
+    if (reply.ok() && reply.value()->payload == "noon" && std::this_thread::get_id() == home)
+      ++stayed;
+  }
+}
+
+TEST_CASE_TEMPLATE("a coroutine gets its replies on the home thread", Host, ThreadsHost, UvHost,
+                   PollHost) {
+  Host host(local_options());
+  const auto client = good(host.server->connect());
+  std::thread::id home;
+  // A lambda that owns messages claims to be copyable, and is not.
+  const Subscription clock = good(
+      client->subscribe("time", [&, kept = std::vector<Message>()](const MessageView& m) mutable {
+        home = std::this_thread::get_id();
+        kept.push_back(m.retain());
+        (void)client->respond(m, "noon");
+      }));
+  std::atomic<int> stayed{0};
+  for (int n = 0; n < 50; ++n) ask_twice(*client, home, stayed);
+  run_until(host, [&] { return stayed == 100; });
+  CHECK(awaited(host, request(*client, "nobody", "", kLong)).error().code == Errc::no_responders);
+  CHECK(awaited(host, request(*client, "a b", "", kLong)).error().code == Errc::invalid_argument);
+  good(awaited(host, request(*client, "time", Headers(), Payload::copy("?"), kLong)));
+  CHECK(good(awaited(host, connections(*host.server))).size() == 1);
+  CHECK(good(awaited(host, leafnodes(*host.server))).empty());
+  CHECK_FALSE(good(awaited(host, pipit::connect(*host.server)))->closed());
+  good(awaited(host, stop(*host.server)));
+  CHECK(awaited(host, connections(*host.server)).error().code == Errc::closed);
+  CHECK(awaited(host, flush(*client, kLong)).error().code == Errc::closed);
+}
+
+TEST_CASE_TEMPLATE("streams and buckets are used by awaits alone", Host, ThreadsHost, PollHost) {
+  Host host(in_memory());
+  const auto client = good(host.server->connect());
+  JetStream js(*client, kLong);
+  const auto value = [&](auto call) { return good(awaited(host, std::move(call))); };
+  value(create_stream(js, stream_of("S", {"s"})));
+  ConsumerConfig worker = consumer_of("C");
+  value(create_consumer(js, "S", worker));
+  worker.description = "changed";
+  value(update_consumer(js, "S", worker));
+  CHECK(value(pipit::publish(js, "s", "one")).seq == 1);
+  CHECK(value(pipit::publish(js, "s", Payload::copy("two"), PublishOptions())).seq == 2);
+  CHECK(value(get_message(js, "S", 1u)).payload == "one");
+  CHECK(value(last_message(js, "S", "s")).payload == "two");
+  const Message first = value(next(js, "S", "C", kLong));
+  value(ack_and_wait(js, *first));
+  CHECK(value(consumer_info(js, "S", "C")).acked_seq == 1);
+  CHECK(value(consumers(js, "S")).at(0).config.description == "changed");
+  CHECK(value(fetch(js, "S", "C", 5u, kLong)).size() == 1);
+  CHECK(awaited(host, next(js, "S", "C", 1ms)).error().code == Errc::timeout);
+  CHECK(value(purge(js, "S")) == 2);
+  value(delete_consumer(js, "S", "C"));
+  CHECK(awaited(host, ack_and_wait(js, *first)).error().code == Errc::not_found);
+
+  KeyValue lamps = value(create_bucket(js, BucketConfig{.bucket = "lamps", .history = 5}));
+  CHECK(value(streams(js)).size() == 2);
+  CHECK(value(buckets(js)) == std::vector<std::string>{"lamps"});
+  const uint64_t revision = value(create(lamps, "hall", "on"));
+  value(update(lamps, "hall", "off", revision));
+  CHECK(value(get(lamps, "hall")).value == "off");
+  CHECK(value(get(lamps, "hall", revision)).value == "on");
+  CHECK(value(keys(lamps)) == std::vector<std::string>{"hall"});
+  value(erase(lamps, "hall"));
+  CHECK(value(history(lamps, "hall")).size() == 3);
+  CHECK(value(info(lamps)).values == 3);
+  value(delete_bucket(js, "lamps"));
+  CHECK(awaited(host, open_bucket(js, "lamps")).error().code == Errc::not_found);
+  CHECK(awaited(host, watch(lamps)).error().code == Errc::not_found);
+}
+
+// 10,000 awaits that get no answer.
+template <class Host>
+struct Pending {
+  static constexpr size_t kCount = 10'000;
+
+  Pending() {
+    good(awaited(host, create_stream(js, stream_of("S", {"s"}))));
+    good(awaited(host, create_consumer(js, "S", consumer_of("C"))));
+    KeyValue bucket = good(awaited(host, create_bucket(js, BucketConfig{.bucket = "B"})));
+    changes = good(awaited(host, watch(bucket)));
+    for (size_t n = 0; n < kCount; ++n) {
+      if (n == kCount / 2) good(awaited(host, flush(*client, kLong)));  // the others may be queued
+      if (n % 100 == 0)
+        count_end(next(js, "S", "C", 1h), ends);
+      else if (n % 100 == 1)
+        count_end(next(changes), ends);
+      else if (n % 2 == 0)
+        count_end(next(messages), ends);
+      else
+        count_end(request(*client, "silent", "", 1h), ends);
+    }
+    CHECK(ends.all() == 0);
+  }
+  void expect_all_closed() {
+    run_until(host, [&] { return ends.all() >= kCount; });
+    good(awaited(host, stop(*host.server)));
+    CHECK(ends.closed == kCount);
+    CHECK(ends.all() == kCount);
+  }
+
+  Ends ends;
+  Host host{in_memory()};
+  std::unique_ptr<Client> client = good(host.server->connect());
+  JetStream js{*client, kLong};
+  Subscription silent = subscribed(*client, "silent", [](const MessageView&) {});
+  Feed<Message> messages = good(subscribe(*client, "quiet"));
+  Feed<KeyValueEntry> changes;
+};
+
+TEST_CASE_TEMPLATE("10,000 pending awaits resume once, with closed, when the server stops", Host,
+                   ThreadsHost, UvHost, PollHost) {
+  Pending<Host> pending;
+  pending.host.server->stop();
+  pending.expect_all_closed();
+}
+
+TEST_CASE_TEMPLATE("pending awaits resume once, with closed, when the client is closed", Host,
+                   ThreadsHost, PollHost) {
+  Pending<Host> pending;
+  pending.client.reset();
+  pending.expect_all_closed();
+}
+
+TEST_CASE_TEMPLATE("awaits end with a server that never ran", Host, ThreadsHost, PollHost) {
+  Options options = in_memory();
+  if (std::is_same_v<Host, PollHost>) options.reactors = 0;
+  Ends ends;
+  auto server = made(options);
+  const auto client = good(server->connect());
+  JetStream js(*client, kLong);
+  count_end(next(js, "S", "C", 1h), ends);
+  count_end(open_bucket(js, "B"), ends);
+  server.reset();
+  CHECK(ends.closed + ends.other == 2);  // a server that stops may still find that nobody answers
+}
+
+TEST_CASE_TEMPLATE("a coroutine may be destroyed while it waits", Host, UvHost, PollHost) {
+  Host host(local_options());
+  const auto client = good(host.server->connect());
+  Feed<Message> asked = good(subscribe(*client, "time"));
+  Ends ends;
+  count_end(next(asked), ends).handle.destroy();
+  const Task asker = count_end(request(*client, "time", "first", kLong), ends);
+  good(awaited(host, flush(*client, kLong)));
+  asker.handle.destroy();
+  // The destroyed reader has not taken the message, and its answer resumes nobody.
+  const Message question = good(awaited(host, next(asked)));
+  CHECK(question->payload == "first");
+  good(client->respond(*question, "noon"));
+  good(awaited(host, flush(*client, kLong)));
+  count_end(request(*client, "time", "", 1h), ends).handle.destroy();
+  good(awaited(host, stop(*host.server)));
+  CHECK(ends.all() == 0);
+}
+
+TEST_CASE_TEMPLATE("a full feed says where it has dropped messages, and how many", Host,
+                   ThreadsHost, PollHost) {
+  Host host(local_options());
+  const auto client = good(host.server->connect());
+  FeedLimits limits;
+  SUBCASE("by messages") { limits.messages = 3; }
+  SUBCASE("by bytes") { limits.bytes = 6; }
+  Feed<Message> feed = good(subscribe(*client, "n", {}, limits));
+  const auto send = [&](int from, int to) {
+    for (int n = from; n < to; ++n) good(client->publish("n", std::to_string(n)));
+    good(awaited(host, flush(*client, kLong)));
+  };
+  send(0, 8);
+  for (const char* const number : {"0", "1"})
+    CHECK(good(awaited(host, next(feed)))->payload == number);
+  send(8, 9);
+  CHECK(good(awaited(host, next(feed)))->payload == "2");
+  const Error gap = awaited(host, next(feed)).error();
+  CHECK(gap.code == Errc::slow_consumer);
+  CHECK(gap.text.ends_with(": 5"));
+  CHECK(good(awaited(host, next(feed)))->payload == "8");
+  CHECK(awaited(host, next(feed, 1ms)).error().code == Errc::timeout);
+
+  Ends ends;
+  count_end(next(feed), ends);
+  good(awaited(host, flush(*client, kLong)));
+  feed = {};
+  run_until(host, [&] { return ends.closed == 1; });
+  CHECK(awaited(host, next(feed)).error().code == Errc::closed);
+}
+
+TEST_CASE("the feed of a watch stops asking while it is not read, and loses nothing") {
+  PollHost host(in_memory());
+  const auto client = good(host.server->connect());
+  JetStream js(*client, kLong);
+  KeyValue bucket = good(awaited(host, create_bucket(js, BucketConfig{.bucket = "B"})));
+  Feed<KeyValueEntry> changes = good(awaited(host, watch(bucket)));
+  constexpr size_t kKeys = 1000;
+  Ends stored;
+  for (size_t n = 0; n < kKeys; ++n) count_end(put(bucket, std::to_string(n), "v"), stored);
+  run_until(host, [&] { return stored.ok == kKeys; });
+  good(awaited(host, flush(*client, kLong)));
+  CHECK(good(awaited(host, consumers(js, "KV_B"))).at(0).pending > kKeys / 2);
+  for (size_t n = 0; n < kKeys; ++n)
+    REQUIRE(good(awaited(host, next(changes))).key == std::to_string(n));
+  good(awaited(host, delete_bucket(js, "B")));
+  CHECK(awaited(host, next(changes)).error().code == Errc::not_found);
+}
+
+TEST_CASE("an awaited drain ends after the last message, or says that it was closed") {
+  PollHost host(local_options());
+  const auto client = good(host.server->connect());
+  size_t got = 0;
+  Subscription counts = subscribed(*client, "n", [&](const MessageView&) { ++got; });
+  Subscription closes = subscribed(*client, "n", [&](const MessageView&) { closes.close(); });
+  for (int n = 0; n < 3; ++n) good(client->publish("n", ""));
+  Ends ends;
+  count_end(drain(closes, kLong), ends);
+  good(awaited(host, drain(counts, kLong)));
+  CHECK(got == 3);
+  run_until(host, [&] { return ends.closed == 1; });
+}
+
+}  // namespace await_test
