@@ -114,7 +114,6 @@ void FeedQueue::serve_waiting() {
 }
 
 Result<void> FeedQueue::next(std::chrono::milliseconds timeout, Reader reader) {
-  PIPIT_ASSERT(link_ != nullptr);
   if (serve(reader)) return {};
   if (link_->here()) {
     wait(timeout, std::move(reader));

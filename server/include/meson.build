@@ -22,7 +22,7 @@ install_headers('pipit/accounts.h', 'pipit/asio.h', 'pipit/await.h', 'pipit/feed
   'pipit/jetstream.h', 'pipit/object_store.h',
   'pipit/key_value.h', 'pipit/leafnodes.h', 'pipit/listener.h',
   'pipit/login.h', 'pipit/message.h', 'pipit/mqtt.h', 'pipit/operators.h', 'pipit/options.h',
-  'pipit/payload.h', 'pipit/pipit.h', 'pipit/result.h', 'pipit/server.h',
+  'pipit/payload.h', 'pipit/pipit.h', 'pipit/pipit_then.h', 'pipit/result.h', 'pipit/server.h',
   'pipit/service.h', 'pipit/slow_consumer.h', 'pipit/tls.h',
   subdir: 'pipit')
 

@@ -49,7 +49,7 @@ class PIPIT_API FeedQueue : public std::enable_shared_from_this<FeedQueue> {
   void attach(Subscription subscription);
   void push(Item item, size_t bytes);
   void end(const Error& why);
-  // Requires: attach() was called.
+  // After attach().
   Result<void> next(std::chrono::milliseconds timeout, Reader reader);
   void close();
 
