@@ -19,7 +19,7 @@ meson.override_dependency('pipit', declare_dependency(link_with: pipit_library,
 
 install_headers('pipit/accounts.h', 'pipit/asio.h', 'pipit/await.h', 'pipit/feed.h',
   'pipit/callback.h', 'pipit/client.h', 'pipit/connections.h', 'pipit/export.h',
-  'pipit/jetstream.h', 'pipit/object_store.h',
+  'pipit/jetstream.h', 'pipit/object_store.h', 'pipit/pipit_object_store.h',
   'pipit/key_value.h', 'pipit/leafnodes.h', 'pipit/listener.h',
   'pipit/login.h', 'pipit/message.h', 'pipit/mqtt.h', 'pipit/operators.h', 'pipit/options.h',
   'pipit/payload.h', 'pipit/pipit.h', 'pipit/pipit_then.h', 'pipit/result.h', 'pipit/server.h',

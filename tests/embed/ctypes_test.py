@@ -358,6 +358,114 @@ def service(lib):
     lib.pipit_server_close(server)
 
 
+class ObjConfig(Structure):
+    _fields_ = [("store", Str), ("description", Str), ("ttl_ns", c_int64), ("max_bytes", c_int64),
+                ("storage", c_int), ("compress", c_int)]
+
+
+class Object(Structure):
+    _fields_ = [("name", Str), ("description", Str), ("digest", Str), ("metadata", POINTER(Str)),
+                ("metadata_count", c_size_t), ("size", c_uint64), ("chunks", c_uint64), ("revision", c_uint64),
+                ("time_ns", c_int64), ("deleted", c_int), ("link_store", Str), ("link_name", Str), ("data", Str)]
+
+
+OBJ_READ = CFUNCTYPE(c_int, c_void_p, c_void_p, c_size_t, POINTER(c_size_t))
+OBJ_WRITE = CFUNCTYPE(c_int, c_void_p, Str)
+OBJ_PROGRESS = CFUNCTYPE(c_int, c_void_p, c_uint64, c_uint64)
+
+
+class Transfer(Structure):
+    _fields_ = [("name", Str), ("path", Str), ("read", OBJ_READ), ("write", OBJ_WRITE), ("progress", OBJ_PROGRESS),
+                ("data", Str), ("description", Str), ("metadata", POINTER(Str)), ("metadata_count", c_size_t),
+                ("chunk_size", c_size_t)]
+
+
+def object_store(lib):
+    """objects in memory, in files and by callbacks, with and without waiting"""
+    told = queue.Queue()
+    timeout = c_int64(PATIENCE_MS)
+    on_code = CFUNCTYPE(None, c_void_p, c_int)(lambda _, code: told.put(code))
+    on_store = CFUNCTYPE(None, c_void_p, c_int, c_void_p)(lambda _, code, obj: told.put(code or c_void_p(obj)))
+    on_names = CFUNCTYPE(None, c_void_p, c_int, POINTER(Str), c_size_t)(
+        lambda _, code, names, count: told.put(code or [name.bytes() for name in names[:count]]))
+    on_status = CFUNCTYPE(None, c_void_p, c_int, POINTER(ObjConfig), c_uint64)(
+        lambda _, code, config, size: told.put(code or (config.contents.store.bytes(), size > 0)))
+    on_objects = CFUNCTYPE(None, c_void_p, c_int, POINTER(Object), c_size_t)(
+        lambda _, code, found, count: told.put(code or [(o.name.bytes(), o.data.bytes()) for o in found[:count]]))
+
+    def answer(function, *arguments):
+        call(function, *arguments)
+        return told.get(timeout=PATIENCE_MS / 1000)
+
+    def then(function, *arguments):
+        return answer(function, *arguments, None, NO_RELEASE)
+
+    def transfer(name, **more):
+        return byref(Transfer(name=Str.of(name), **more))
+
+    def read(_, room, __, count):
+        piece = pieces.pop(0)
+        ctypes.memmove(room, piece, len(piece))
+        count[0] = len(piece)
+        return OK
+
+    with tempfile.TemporaryDirectory() as folder:
+        try:
+            server = made(lib.pipit_server_open, ABI, Str.of(CONFIG + f'jetstream {{ store_dir: "{folder}" }}'), None)
+        except Failed as failed:
+            assert failed.code == NOT_BUILT, failed
+            return
+        call(lib.pipit_server_start, server)
+        client = made(lib.pipit_connect, server, None)
+        one, two, path = Str.of("one"), Str.of("two"), Str.of(folder + "/file")
+        stores = [made(lib.pipit_obj_create, client, byref(ObjConfig(store=one)), timeout),
+                  then(lib.pipit_obj_create_then, client, byref(ObjConfig(store=two)), timeout, on_store),
+                  made(lib.pipit_obj_open, client, one, timeout),
+                  then(lib.pipit_obj_open_then, client, one, timeout, on_store)]
+        store = stores[-1]
+        assert answer(lib.pipit_obj_stores, client, timeout, on_names, None) == [b"one", b"two"]
+        assert then(lib.pipit_obj_stores_then, client, timeout, on_names) == [b"one", b"two"]
+
+        pieces, steps = [b"he", b"llo", b""], []
+        progress = OBJ_PROGRESS(lambda _, done, size: steps.append(done) or OK)
+        call(lib.pipit_obj_put, store, transfer("a", read=OBJ_READ(read), progress=progress, metadata_count=1,
+                                                metadata=(Str * 2)(one, two)), None, None)
+        assert steps == [5]
+        found = POINTER(Object)()
+        call(lib.pipit_obj_info, store, Str.of("a"), byref(found))
+        assert (found.contents.size, found.contents.metadata[1].bytes()) == (5, b"two")
+        lib.pipit_object_free(found)
+        call(lib.pipit_obj_get, store, transfer("a", path=path), None, None)
+        assert then(lib.pipit_obj_put_then, store, transfer("b", path=path), on_objects) == [(b"b", b"")]
+        assert then(lib.pipit_obj_get_then, store, transfer("b"), on_objects) == [(b"b", b"hello")]
+        call(lib.pipit_obj_put, store, transfer("b", data=Str.of("abcde"), chunk_size=3), None, None)
+        write = OBJ_WRITE(lambda _, piece: pieces.append(piece.bytes()) or OK)
+        call(lib.pipit_obj_get, store, transfer("b", write=write), None, None)
+        assert pieces == [b"abc", b"de"]
+        cancel = OBJ_PROGRESS(lambda *_: CLOSED)
+        assert then(lib.pipit_obj_get_then, store, transfer("b", progress=cancel), on_objects) == CLOSED
+        assert lib.pipit_obj_put(store, transfer("c", path=path, data=one), None, None, None) == INVALID_ARGUMENT
+        assert lib.pipit_obj_get(None, transfer("a"), None, None, None) == INVALID_ARGUMENT
+        assert then(lib.pipit_obj_info_then, store, Str.of("b"), on_objects) == [(b"b", b"")]
+        assert answer(lib.pipit_obj_status, store, on_status, None) == (b"one", True)
+        assert then(lib.pipit_obj_status_then, stores[1], on_status) == (b"two", False)
+        assert answer(lib.pipit_obj_list, store, on_objects, None) == [(b"a", b""), (b"b", b"")]
+        call(lib.pipit_obj_delete, store, Str.of("a"))
+        assert then(lib.pipit_obj_list_then, store, on_objects) == [(b"b", b"")]
+        assert then(lib.pipit_obj_delete_then, store, Str.of("b"), on_code) == OK
+
+        watch = made(lib.pipit_obj_watch, stores[1], 0, on_objects, ON_END(), None, NO_RELEASE)
+        assert told.get(timeout=PATIENCE_MS / 1000) == []
+        assert answer(lib.pipit_obj_put, stores[1], transfer("new"), None, None) == [(b"new", b"")]
+        lib.pipit_sub_close(watch)
+        call(lib.pipit_obj_delete_store, client, one, timeout)
+        assert then(lib.pipit_obj_delete_store_then, client, two, timeout, on_code) == OK
+        for each in stores:
+            lib.pipit_obj_close(each)
+        lib.pipit_client_close(client)
+        lib.pipit_server_close(server)
+
+
 def wrong_use(lib):
     """another ABI, a wrong configuration and null handles are errors"""
     assert lib.pipit_abi() == ABI
@@ -378,7 +486,7 @@ def wrong_use(lib):
 
 def main():
     lib = load(sys.argv[1])
-    tests = (on_own_threads, driven_by_the_caller, key_value, service, wrong_use)
+    tests = (on_own_threads, driven_by_the_caller, key_value, service, object_store, wrong_use)
     print(f"1..{len(tests)}")
     for number, test in enumerate(tests, 1):
         try:

@@ -77,9 +77,9 @@ FLOORS = (
 # For a folder, the rows of its subfolders, the highest first. "." stands for the files directly in the folder.
 # A subfolder may include only itself and the rows below it, so the subfolders of one row do not include each other.
 ROWS = {
-    "server/": ("process c_api", ".", "system", "monitor", "nats mqtt leaf http service", "client jetstream_host rooms",
-                "js_client", "ingress bans", "auth presence", "broker", "config", "tokens", "accounts https",
-                "buffers memory threads crypto files", "router", "include"),
+    "server/": ("process c_api", ".", "system", "monitor", "nats mqtt leaf http service object_store",
+                "client jetstream_host rooms", "js_client", "ingress bans", "auth presence", "broker", "config",
+                "tokens", "accounts https", "buffers memory threads crypto files", "router", "include"),
     "jetstream/": (".", "api", "follow transfer", "stream", "consumer schedule", "read", "formats setup",
                    "config runtime", "archive store"),
 }

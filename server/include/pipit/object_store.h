@@ -108,19 +108,18 @@ class PIPIT_API ObjectStore {
 
   static Result<ObjectStore> create_store(JetStream& js, const ObjectStoreConfig& config) noexcept;
   static Result<void> create_store(JetStream& js, const ObjectStoreConfig& config,
-                                   Callback<void(Result<ObjectStore>)> on_created) noexcept;
+                                   OnResult<ObjectStore> on_created) noexcept;
   // Errc::not_found: the store does not exist.
   static Result<ObjectStore> open(JetStream& js, std::string_view store) noexcept;
   static Result<void> open(JetStream& js, std::string_view store,
-                           Callback<void(Result<ObjectStore>)> on_open) noexcept;
+                           OnResult<ObjectStore> on_open) noexcept;
   static Result<void> delete_store(JetStream& js, std::string_view store) noexcept;
   static Result<void> delete_store(JetStream& js, std::string_view store,
-                                   Callback<void(Result<void>)> on_deleted) noexcept;
+                                   OnResult<void> on_deleted) noexcept;
   static Result<std::vector<std::string>> stores(JetStream& js) noexcept;
-  static Result<void> stores(JetStream& js,
-                             Callback<void(Result<std::vector<std::string>>)> on_names) noexcept;
+  static Result<void> stores(JetStream& js, OnResult<std::vector<std::string>> on_names) noexcept;
   Result<ObjectStoreStatus> status() noexcept;
-  Result<void> status(Callback<void(Result<ObjectStoreStatus>)> on_status) noexcept;
+  Result<void> status(OnResult<ObjectStoreStatus> on_status) noexcept;
 
   // -- Writing. A put replaces the object of that name when all chunks are stored, and then removes
   // the old chunks. Replacing and erasing need the right to purge the stream.
@@ -128,48 +127,50 @@ class PIPIT_API ObjectStore {
   Result<ObjectInfo> put(std::string_view name, std::string_view data,
                          const PutOptions& options = {}) noexcept;
   Result<void> put(std::string_view name, std::string_view data, const PutOptions& options,
-                   Callback<void(Result<ObjectInfo>)> on_done) noexcept;
+                   OnResult<ObjectInfo> on_done) noexcept;
   // Errc::io: `path` cannot be read, or is not a regular file.
   Result<ObjectInfo> put_file(std::string_view name, std::string_view path,
                               const PutOptions& options = {}) noexcept;
   Result<void> put_file(std::string_view name, std::string_view path, const PutOptions& options,
-                        Callback<void(Result<ObjectInfo>)> on_done) noexcept;
+                        OnResult<ObjectInfo> on_done) noexcept;
   Result<ObjectInfo> put_from(std::string_view name, Source source,
                               const PutOptions& options = {}) noexcept;
   Result<void> put_from(std::string_view name, Source source, const PutOptions& options,
-                        Callback<void(Result<ObjectInfo>)> on_done) noexcept;
+                        OnResult<ObjectInfo> on_done) noexcept;
   // Deletes an object, also from a full store. Errc::not_found: there is none.
   Result<void> erase(std::string_view name) noexcept;
-  Result<void> erase(std::string_view name, Callback<void(Result<void>)> on_done) noexcept;
+  Result<void> erase(std::string_view name, OnResult<void> on_done) noexcept;
 
   // -- Reading. A get follows links, and checks the size and the digest. Errc::not_found: there is
   // no such object, or it was deleted during the get. Errc::conflict: it was replaced during the
   // get. Errc::io: it is damaged.
 
   Result<std::string> get(std::string_view name) noexcept;
-  Result<void> get(std::string_view name, Callback<void(Result<std::string>)> on_data) noexcept;
+  Result<void> get(std::string_view name, OnResult<std::string> on_data) noexcept;
   // Writes a new file in the folder of `path`, and renames it to `path` when it is checked and on
-  // the disk. After an error `path` is unchanged.
+  // the disk. So `path` never has only a part of the object.
   Result<ObjectInfo> get_file(std::string_view name, std::string_view path,
                               const GetOptions& options = {}) noexcept;
   Result<void> get_file(std::string_view name, std::string_view path, const GetOptions& options,
-                        Callback<void(Result<ObjectInfo>)> on_done) noexcept;
+                        OnResult<ObjectInfo> on_done) noexcept;
   // The digest is checked before the last piece. After an error, discard the earlier pieces.
   Result<ObjectInfo> get_to(std::string_view name, Sink sink,
                             const GetOptions& options = {}) noexcept;
   Result<void> get_to(std::string_view name, Sink sink, const GetOptions& options,
-                      Callback<void(Result<ObjectInfo>)> on_done) noexcept;
+                      OnResult<ObjectInfo> on_done) noexcept;
 
   // Describes an object or a link. Errc::not_found: there is none.
   Result<ObjectInfo> info(std::string_view name) noexcept;
-  Result<void> info(std::string_view name, Callback<void(Result<ObjectInfo>)> on_info) noexcept;
+  Result<void> info(std::string_view name, OnResult<ObjectInfo> on_info) noexcept;
   // Describes all objects and links, in the order of their names.
   Result<std::vector<ObjectInfo>> list() noexcept;
-  Result<void> list(Callback<void(Result<std::vector<ObjectInfo>>)> on_list) noexcept;
+  Result<void> list(OnResult<std::vector<ObjectInfo>> on_list) noexcept;
   // Calls `on_change` with the existing objects, then with each put and deletion, until the
   // Subscription is closed. It begins and ends as KeyValue::watch() does.
   Result<Subscription> watch(ObjectWatchOptions options,
                              Callback<void(const ObjectInfo&)> on_change) noexcept;
+  Result<void> watch(ObjectWatchOptions options, Callback<void(const ObjectInfo&)> on_change,
+                     OnResult<Subscription> on_begun) noexcept;
 
   const std::string& store() const noexcept;
 
