@@ -327,6 +327,8 @@ Result<void> FileStore::keep_poisoned_index(const Segment& next) {
     if (!before || !before->poisoned) return {};
     parts = before->live_parts;
   }
+  // It has no messages, or recovery has synced them and has written their index.
+  if (parts.empty()) return {};
   // Its name is synced with the next segment's.
   return SegmentFiles::write_index(vfs_, *before, parts, true);
 }

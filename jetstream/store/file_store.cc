@@ -20,7 +20,7 @@ FileStore::FileStore(Vfs& vfs, Clock& clock, StoreListener& listener,
       listener_(&listener),
       options_(within_memory_limit(options)),
       filters_{options_.filter_bytes},
-      files_(vfs, options_.cache_bytes, options_.verify),
+      files_(vfs, options_.cache_bytes, options_.build_bytes, options_.verify),
       messages_(options_.message_cache_bytes),
       state_([this](const Part& part, StreamId stream, Patience patience) {
         return files_.index(part.segment, part.count, stream, patience);

@@ -35,11 +35,15 @@
 
 namespace pipit::js::store {
 
+class IndexSink;
+
 struct FileStoreOptions {
   uint64_t segment_bytes = 32u << 20;  // smaller ones are made where the disk is small
   // These bound the index of a segment, which is in memory until the segment is sealed.
   uint32_t segment_records = 1u << 17;
   uint64_t index_bytes = 32u << 20;
+  // Recovery, rewriting and repair make an index in memory up to this size, and sort a larger one on the disk.
+  size_t build_bytes = 5u << 20;
   size_t unindexed_segments =
       2;  // with more sealed ones whose index is in memory, the writer waits for an index
   size_t cache_bytes = 16u << 20;  // of indexes
@@ -351,7 +355,9 @@ class FileStore final : public Store {
   std::vector<std::shared_ptr<Segment>> choose_for_space(uint64_t room,
                                                          const IsUsable& is_usable) const;
   Result<void> copy_records(Rewrite& rewrite, File* file);
+  Result<void> index_copy(Rewrite& rewrite, const std::shared_ptr<File>& file, IndexSink& sink);
   Result<void> copy(Rewrite& rewrite);
+  static Result<void> count_copy(Rewrite& rewrite);
   void adopt(Rewrite& rewrite);
   void drop_copy(const Rewrite& rewrite);
   bool roll_for_space();

@@ -6,7 +6,6 @@
 #include <bit>
 #include <cstring>
 
-#include "jetstream/store/store.h"
 #include "pipit/result.h"
 
 namespace pipit::js::store {
@@ -192,11 +191,7 @@ void LiveIndex::add_id(const IdRow& row) {
 size_t LiveIndex::add(const Record& record, uint64_t offset, uint64_t counted_bytes) {
   const auto number = static_cast<uint32_t>(entries_.size());
   const std::string_view subject = record.subject;
-  IndexEntry entry;
-  entry.seq = record.seq;
-  entry.ts_ns = record.ts_ns;
-  entry.offset = static_cast<uint32_t>(offset) & 0x7fffffff;
-  entry.bytes = static_cast<uint32_t>(counted_bytes);
+  IndexEntry entry = index_entry(record, offset, counted_bytes);
   size_t added = sizeof entry;
   if (subject.empty()) {
     entries_.push_back(entry);
@@ -206,8 +201,7 @@ size_t LiveIndex::add(const Record& record, uint64_t offset, uint64_t counted_by
     add_id({record.id, record.seq, record.ts_ns});
     added += kIdBytes;
   }
-  if (record.expires_ns == kNeverExpires) entry.ageless = 1;
-  if (record.expires_ns != 0 && record.expires_ns != kNeverExpires) {
+  if (has_ttl(record)) {
     expiries_added_.push_back({record.expires_ns, number});
     expiries_.insert(expiries_added_.back());
     added += sizeof(ExpiryRow) + kExpiryNodeBytes;

@@ -16,6 +16,7 @@
 
 #include "jetstream/store/large_blocks.h"
 #include "jetstream/store/record.h"
+#include "jetstream/store/store.h"
 
 namespace pipit::js::store {
 
@@ -35,6 +36,18 @@ static_assert(sizeof(IndexEntry) == 32);
 // The record of the entry is not longer than this.
 constexpr uint64_t most_record_bytes(const IndexEntry& entry) {
   return aligned(uint64_t{entry.bytes} + kRecordHeader + front_size(0xff) - 30);
+}
+
+// The entry of a message, without its links. A record whose body is damaged has no subject.
+inline IndexEntry index_entry(const Record& record, uint64_t offset, uint64_t counted_bytes) {
+  return {.seq = record.seq,
+          .ts_ns = record.ts_ns,
+          .offset = static_cast<uint32_t>(offset) & 0x7fffffff,
+          .ageless = !record.subject.empty() && record.expires_ns == kNeverExpires,
+          .bytes = static_cast<uint32_t>(counted_bytes)};
+}
+inline bool has_ttl(const Record& record) {
+  return record.expires_ns != 0 && record.expires_ns != kNeverExpires;
 }
 
 struct SubjectRow {

@@ -1,118 +1,26 @@
 #include "jetstream/store/index_file.h"
 
-#include <xxhash.h>
-
 #include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstring>
-#include <numeric>
 
 #include "protocol/to_size.h"
 
 namespace pipit::js::store {
 namespace {
 
-constexpr size_t kPayload = 4080;             // then 8 unused bytes and the checksum
-constexpr uint32_t kMaxText = 65535;          // of a subject
-constexpr uint32_t kIndexMagic = 0x58444950;  // "PIDX"
-constexpr uint32_t kIndexVersion = 3;
+constexpr uint32_t kMaxText = 65535;  // of a subject
 // Version 2 has no fences, and its rows are plain SubjectRows. It is still read, because an index may hold ids that are
 // not in the records. An index of any other version is made again.
 constexpr uint32_t kOldestIndexVersion = 2;
-
-struct IndexHeader {
-  uint32_t magic = kIndexMagic;
-  uint32_t version = kIndexVersion;
-  uint64_t data_end = 0;
-  uint32_t parts = 0;
-  uint32_t content = 0;  // a checksum of all that follows
-};
-static_assert(sizeof(IndexHeader) == 24);
 
 bool is_readable(const IndexHeader& header, uint64_t data_end) {
   return header.magic == kIndexMagic && header.version >= kOldestIndexVersion &&
          header.version <= kIndexVersion && header.data_end == data_end;
 }
 
-// A row in the file. It repeats where the newest message is, so that a lookup need not read the block of that entry.
-struct StoredRow {
-  SubjectRow row;
-  uint64_t seq = 0;
-  uint32_t offset = 0, bytes = 0;
-};
-constexpr uint32_t kRowsInBlock = kPayload / sizeof(StoredRow);
-static_assert(sizeof(StoredRow) == 40 && kPayload % sizeof(StoredRow) == 0);
-
-uint32_t fences_for(uint32_t subjects) {
-  return static_cast<uint32_t>((uint64_t{subjects} + kRowsInBlock - 1) / kRowsInBlock);
-}
-
-// How many rows fit into the first `blocks` blocks of a table that begins at the offset `rows_at`.
-uint64_t rows_in_blocks(uint64_t rows_at, uint64_t blocks) {
-  return blocks == 0 ? 0 : blocks * kRowsInBlock - rows_at % kPayload / sizeof(StoredRow);
-}
-
 Error damaged() { return {Errc::io, 0, "index", "the index of a segment is damaged"}; }
-
-// Of one id the newest last.
-bool by_id(const IdRow& a, const IdRow& b) {
-  if (a.id.high != b.id.high) return a.id.high < b.id.high;
-  if (a.id.low != b.id.low) return a.id.low < b.id.low;
-  return a.seq < b.seq;
-}
-
-// An index that is made again after erasures knows less than the first one. A file that a power cut
-// left with blocks of both is told by the content.
-uint64_t block_checksum(const void* bytes, uint64_t key, uint32_t number, uint32_t content) {
-  const uint64_t place[2] = {key, uint64_t{content} << 32 | number};
-  return checksum({static_cast<const std::byte*>(bytes), kPayload},
-                  checksum(std::as_bytes(std::span(place))));
-}
-
-using Sink = std::function<void(std::string_view)>;
-
-// Passes the blocks of an index file to `out`, a few at a time. `contents` passes the header and all that follows to its
-// argument. It is called twice, because the checksum of each block depends on the whole contents.
-void make_blocks(uint64_t key, const std::function<void(const Sink&)>& contents, const Sink& out) {
-  constexpr size_t kBlock = BlockCache::kBlock;
-  XXH3_state_t state;
-  XXH3_INITSTATE(&state);
-  XXH3_64bits_reset(&state);
-  size_t header = sizeof(IndexHeader);  // what is left of it
-  contents([&](std::string_view bytes) {
-    const size_t skipped = std::min(header, bytes.size());
-    header -= skipped;
-    XXH3_64bits_update(&state, bytes.data() + skipped, bytes.size() - skipped);
-  });
-  const auto content = static_cast<uint32_t>(XXH3_64bits_digest(&state));
-
-  std::string blocks;
-  blocks.reserve(FileWindow::kBytes);
-  size_t start = 0;  // of the block that is being filled
-  uint32_t number = 0;
-  const auto end_block = [&] {
-    blocks.resize(start + kBlock);
-    char* const block = blocks.data() + start;
-    if (number == 0) put(block + offsetof(IndexHeader, content), content);
-    put(block + kBlock - 8, block_checksum(block, key, number++, content));
-    if (blocks.size() == FileWindow::kBytes) {
-      out(blocks);
-      blocks.clear();
-    }
-    start = blocks.size();
-  };
-  contents([&](std::string_view bytes) {
-    while (!bytes.empty()) {
-      const size_t count = std::min(bytes.size(), start + kPayload - blocks.size());
-      blocks.append(bytes.substr(0, count));
-      bytes.remove_prefix(count);
-      if (blocks.size() == start + kPayload) end_block();
-    }
-  });
-  if (blocks.size() > start || number == 0) end_block();
-  out(blocks);
-}
 
 }  // namespace
 
@@ -167,153 +75,6 @@ size_t BlockCache::bytes() {
   return order_.size() * kBlock;
 }
 
-// Lays out the contents of an index file. It sorts numbers of rows, and copies nothing.
-class IndexEncoder {
- public:
-  IndexEncoder(uint64_t data_end, const IndexedParts& parts) : data_end_(data_end) {
-    for (const auto& [stream, index] : parts) fences_ += fences_for(index->subjects());
-    uint64_t at = sizeof(IndexHeader) + parts.size() * sizeof(IndexFile::Part) +
-                  uint64_t{fences_} * sizeof(uint32_t);
-    uint32_t fence = 0;
-    parts_.reserve(parts.size());
-    for (const auto& [stream, index] : parts) {
-      Sorted& sorted = parts_.emplace_back();
-      sorted.index = index;
-      sort(sorted);
-      IndexFile::Part& part = sorted.part;
-      part.stream = stream;
-      part.entries = index->size();
-      part.subjects = index->subjects();
-      part.ids = index->ids();
-      part.expiries = static_cast<uint32_t>(index->expiries().size());
-      part.first_fence = fence;
-      fence += fences_for(part.subjects);
-      part.entries_at = aligned(at);
-      // At a multiple of their size, so that no row lies in two blocks.
-      const uint64_t entries_end = part.entries_at + uint64_t{part.entries} * sizeof(IndexEntry);
-      part.rows_at = (entries_end + sizeof(StoredRow) - 1) / sizeof(StoredRow) * sizeof(StoredRow);
-      part.ids_at = part.rows_at + uint64_t{part.subjects} * sizeof(StoredRow);
-      part.expiries_at = part.ids_at + uint64_t{part.ids} * sizeof(IdRow);
-      part.order_at = part.expiries_at + uint64_t{part.expiries} * sizeof(ExpiryRow);
-      part.texts_at = part.order_at + uint64_t{part.subjects} * sizeof(uint32_t);
-      part.texts_size = index->texts().size();
-      at = part.texts_at + part.texts_size;
-    }
-  }
-
-  void write(uint64_t key, const Sink& out) const {
-    make_blocks(
-        key, [this](const Sink& sink) { pass_contents(sink); }, out);
-  }
-
- private:
-  struct Sorted {
-    const LiveIndex* index = nullptr;
-    IndexFile::Part part{};
-    std::vector<uint32_t> by_hash, by_text, ids;  // numbers of rows in `index`
-    std::vector<uint32_t> place;                  // of each subject row in the file
-  };
-
-  static std::vector<uint32_t> numbers(uint32_t count) {
-    std::vector<uint32_t> all(count);
-    std::iota(all.begin(), all.end(), 0);
-    return all;
-  }
-
-  static void sort(Sorted& sorted) {
-    const LiveIndex& index = *sorted.index;
-    const auto& rows = index.rows();
-    // Rows go by hash, so that a subject is found by bisection; entries name rows by position.
-    sorted.by_hash = sorted.by_text = sorted.place = numbers(index.subjects());
-    std::sort(sorted.by_hash.begin(), sorted.by_hash.end(), [&rows](uint32_t a, uint32_t b) {
-      return rows[a].hash != rows[b].hash ? rows[a].hash < rows[b].hash : a < b;
-    });
-    for (uint32_t i = 0; i < index.subjects(); ++i) sorted.place[sorted.by_hash[i]] = i;
-    const auto text = [&](uint32_t row) {
-      return std::string_view(index.texts()).substr(rows[row].text_at, rows[row].text_size);
-    };
-    std::sort(sorted.by_text.begin(), sorted.by_text.end(),
-              [&text](uint32_t a, uint32_t b) { return text(a) < text(b); });
-    sorted.ids = numbers(index.ids());
-    std::sort(sorted.ids.begin(), sorted.ids.end(),
-              [&ids = index.id_rows()](uint32_t a, uint32_t b) { return by_id(ids[a], ids[b]); });
-  }
-
-  void pass_contents(const Sink& sink) const {
-    uint64_t at = 0;
-    const auto pass = [&](const void* bytes, size_t size) {
-      sink({static_cast<const char*>(bytes), size});
-      at += size;
-    };
-    const auto pad_to = [&](uint64_t end) {
-      constexpr std::array<char, sizeof(StoredRow)> kZeros{};
-      pass(kZeros.data(), to_size(end - at));
-    };
-    IndexHeader header;
-    header.data_end = data_end_;
-    header.parts = static_cast<uint32_t>(parts_.size());
-    pass(&header, sizeof header);
-    for (const Sorted& sorted : parts_) pass(&sorted.part, sizeof sorted.part);
-    for (const Sorted& sorted : parts_) {
-      for (uint32_t block = 1; block <= fences_for(sorted.part.subjects); ++block) {
-        const uint64_t end =
-            std::min<uint64_t>(rows_in_blocks(sorted.part.rows_at, block), sorted.part.subjects);
-        const auto fence = static_cast<uint32_t>(
-            sorted.index->rows()[sorted.by_hash[to_size(end - 1)]].hash >> 32);
-        pass(&fence, sizeof fence);
-      }
-    }
-    for (const Sorted& sorted : parts_) {
-      const LiveIndex& index = *sorted.index;
-      pad_to(sorted.part.entries_at);
-      for (IndexEntry entry : index.entries()) {
-        if (entry.subject != kNone) entry.subject = sorted.place[entry.subject];
-        pass(&entry, sizeof entry);
-      }
-      pad_to(sorted.part.rows_at);
-      for (const uint32_t row : sorted.by_hash) {
-        const IndexEntry& newest = index.entries()[index.rows()[row].last];
-        const StoredRow stored{index.rows()[row], newest.seq, newest.offset, newest.bytes};
-        pass(&stored, sizeof stored);
-      }
-      for (const uint32_t row : sorted.ids) pass(&index.id_rows()[row], sizeof(IdRow));
-      for (const ExpiryRow& expiry : index.expiries()) pass(&expiry, sizeof expiry);
-      for (const uint32_t row : sorted.by_text) pass(&sorted.place[row], sizeof(uint32_t));
-      pass(index.texts().data(), index.texts().size());
-    }
-  }
-
-  const uint64_t data_end_;
-  uint32_t fences_ = 0;
-  std::vector<Sorted> parts_;
-};
-
-Result<void> write_index_file(File& file, uint64_t key, uint64_t data_end,
-                              const IndexedParts& parts) {
-  PIPIT_TRY(file.truncate(0));
-  Result<void> written;
-  uint64_t offset = 0;
-  IndexEncoder(data_end, parts).write(key, [&](std::string_view blocks) {
-    if (written) written = write_all(file, bytes_of(blocks), offset);
-    offset += blocks.size();
-  });
-  return written;
-}
-
-std::string encode_index(uint64_t key, uint64_t data_end, const IndexedParts& parts) {
-  std::string out;
-  IndexEncoder(data_end, parts).write(key, [&out](std::string_view blocks) { out += blocks; });
-  return out;
-}
-
-std::string frame_index(uint64_t key, std::string_view plain) {
-  std::string out;
-  make_blocks(
-      key, [plain](const Sink& sink) { sink(plain); },
-      [&out](std::string_view blocks) { out += blocks; });
-  return out;
-}
-
 bool index_is_sound(FileWindow& bytes, uint64_t key, uint64_t data_end) {
   constexpr size_t kBlock = BlockCache::kBlock;
   IndexHeader header;
@@ -365,9 +126,9 @@ class IndexFile::DiskIndex final : public Index {
   Result<size_t> rows(uint32_t subject, std::span<SubjectRow> into) override {
     if (subject >= subjects()) return size_t{0};
     const size_t count = std::min<size_t>(into.size(), subjects() - subject);
-    std::array<std::byte, kPayload> bytes;
+    std::array<std::byte, kIndexPayload> bytes;
     for (size_t done = 0; done < count;) {
-      const size_t some = std::min(count - done, kPayload / row_size());
+      const size_t some = std::min(count - done, kIndexPayload / row_size());
       PIPIT_TRY(read_rows(subject + done, bytes.data(), some * row_size()));
       for (size_t i = 0; i < some; ++i) into[done++] = get<SubjectRow>(&bytes[i * row_size()]);
     }
@@ -488,7 +249,7 @@ class IndexFile::DiskIndex final : public Index {
           std::min<uint64_t>(rows_in_blocks(part().rows_at, static_cast<uint64_t>(blocks)), high));
       guess = low;
     }
-    std::array<std::byte, kPayload> bytes;
+    std::array<std::byte, kIndexPayload> bytes;
     const auto hash_at = [&](uint32_t row) { return get<uint64_t>(&bytes[row * row_size()]); };
     for (int guesses = 0; low < high; ++guesses) {
       const uint32_t at = guesses < 4
@@ -531,9 +292,9 @@ class IndexFile::DiskIndex final : public Index {
   // more than it alone.
   std::pair<uint32_t, uint32_t> rows_beside(uint32_t row) const {
     const uint64_t from = part().rows_at, size = row_size();
-    const uint64_t block = (from + row * size) / kPayload * kPayload;
+    const uint64_t block = (from + row * size) / kIndexPayload * kIndexPayload;
     const uint64_t begin = block > from ? (block - from + size - 1) / size : 0;
-    const uint64_t end = (block + kPayload - from) / size;
+    const uint64_t end = (block + kIndexPayload - from) / size;
     return {static_cast<uint32_t>(begin), std::max(static_cast<uint32_t>(end), row + 1)};
   }
   template <class T>
@@ -667,8 +428,9 @@ Result<void> IndexFile::read(const Contents& contents, uint64_t from, void* into
                              Patience patience) {
   auto* out = static_cast<std::byte*>(into);
   while (size > 0) {
-    const auto number = static_cast<uint32_t>(from / kPayload);
-    const size_t start = to_size(from % kPayload), part = std::min(size, kPayload - start);
+    const auto number = static_cast<uint32_t>(from / kIndexPayload);
+    const size_t start = to_size(from % kIndexPayload),
+                 part = std::min(size, kIndexPayload - start);
     const uint64_t at = uint64_t{number} * BlockCache::kBlock;
     if (!contents.renewed.empty()) {
       if (contents.renewed.size() < at + BlockCache::kBlock) return damaged();

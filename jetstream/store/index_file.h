@@ -4,13 +4,13 @@
 #pragma once
 #include <functional>
 #include <list>
-#include <map>
 #include <mutex>
 #include <unordered_map>
 #include <vector>
 
 #include "jetstream/store/file_window.h"
 #include "jetstream/store/index.h"
+#include "jetstream/store/index_format.h"
 #include "jetstream/store/record.h"
 #include "jetstream/store/vfs.h"
 
@@ -19,7 +19,7 @@ namespace pipit::js::store {
 // The newest blocks that were read, of all index files of a directory. Any thread.
 class BlockCache {
  public:
-  static constexpr size_t kBlock = 4096;
+  static constexpr size_t kBlock = kIndexBlock;
   explicit BlockCache(size_t bytes) { set_size(bytes); }
 
   // Which block of which index: one that was made again has another `content`.
@@ -53,19 +53,6 @@ class BlockCache {
   std::unordered_map<Key, std::list<Block>::iterator, KeyHash> by_place_;
 };
 
-using IndexedParts = std::map<uint32_t, const LiveIndex*>;  // by stream
-
-// Replaces the contents of `file` with the index of these parts of a segment. It needs 12 bytes of memory for each subject
-// and 4 for each id.
-Result<void> write_index_file(File& file, uint64_t key, uint64_t data_end,
-                              const IndexedParts& parts);
-// The same bytes in memory.
-std::string encode_index(uint64_t key, uint64_t data_end, const IndexedParts& parts);
-
-// The blocks of an index file whose contents, one after another, are `plain`: a header and what it
-// tells of. The checksum of what follows the header is filled in.
-std::string frame_index(uint64_t key, std::string_view plain);
-
 // Every block of an index file is what was written for these records.
 bool index_is_sound(FileWindow& bytes, uint64_t key, uint64_t data_end);
 
@@ -88,14 +75,8 @@ class IndexFile : public std::enable_shared_from_this<IndexFile> {
   size_t bytes();  // of memory, without the blocks in the cache
 
  private:
-  struct Part {
-    uint32_t stream, entries, subjects, ids, expiries, first_fence;
-    uint64_t entries_at, rows_at, ids_at, expiries_at, order_at, texts_at;
-    uint64_t texts_size;
-  };
-  static_assert(sizeof(Part) == 80);
+  using Part = IndexPart;
   class DiskIndex;
-  friend class IndexEncoder;
 
   IndexFile(std::shared_ptr<File> file, uint64_t segment, uint64_t key, BlockCache& cache,
             uint64_t data_end, Rebuild rebuild)

@@ -31,6 +31,7 @@ FileStoreOptions FileStore::within_memory_limit(FileStoreOptions options) {
   lower(options.batch_bytes, limit / 128);
   lower(options.behind_bytes, limit / 64);
   options.index_bytes = std::min(options.index_bytes, limit / 28);
+  lower(options.build_bytes, limit / 24);
   // A power of two fills the vectors of the index.
   options.segment_records = static_cast<uint32_t>(
       std::min<uint64_t>(options.segment_records, std::bit_floor(limit / 1024 + 1)));

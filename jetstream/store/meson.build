@@ -7,7 +7,8 @@ store_sources = files(
   'message_cache.cc', 'packing.cc', 'part_filters.cc', 'part_scan.cc', 'quick_read.cc', 'reads.cc', 'record.cc',
   'recovery.cc', 'removal.cc', 'scrub.cc', 'segment_files.cc', 'segment_scan.cc', 'sequence_set.cc', 'space.cc',
   'state.cc', 'store_thread.cc', 'stream_list.cc', 'subject_merge.cc', 'tidy.cc', 'trim.cc', 'vfs.cc',
-  'disk_limit.cc', 'file_window.cc', 'memory_limit.cc', 'memory_vfs.cc')
+  'disk_limit.cc', 'file_window.cc', 'memory_limit.cc', 'memory_vfs.cc', 'external_sort.cc', 'index_builder.cc',
+  'index_sort.cc', 'index_writer.cc')
 subdir('platform')
 store_lib = static_library('pipit_store', store_sources, kwargs: folder_library,
   cpp_args: ['-Wconversion'], override_options: one_part + busy,

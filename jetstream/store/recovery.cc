@@ -5,6 +5,7 @@
 
 #include "jetstream/store/checkpoint.h"
 #include "jetstream/store/file_store.h"
+#include "jetstream/store/index_builder.h"
 #include "jetstream/store/segment_scan.h"
 
 namespace pipit::js::store {
@@ -20,6 +21,53 @@ bool lacks_its_message(const State& state, const SegmentSurvey& seen, const Reco
   return std::any_of(lost.begin(), lost.end(), [&](SequenceRange range) {
     return range.first <= record.evicts && record.evicts <= range.last;
   });
+}
+
+bool is_of_torn_group(const SegmentSurvey& seen, const Record& record) {
+  return record.group_last != 0 && seen.torn.contains(group_of(record));
+}
+
+// True if the record that `scan` has found is the first that the cut takes: a group that was cut goes as a whole.
+bool is_cut_off(const SegmentScan& scan, const SegmentSurvey& seen,
+                const std::optional<CutBatch>& cut) {
+  const Record& record = scan.parsed().record;
+  return cut && record.batch == cut->number &&
+         (is_of_torn_group(seen, record) || scan.offset() >= cut->end);
+}
+
+// Passes the messages that replay() applies to `sink`, and sets the end of the segment.
+Result<void> index_for_replay(Segment& segment, SegmentScan scan, const SegmentSurvey& seen,
+                              const std::optional<CutBatch>& cut, IndexSink& sink) {
+  for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;) {
+    if (found != SegmentScan::Found::record) continue;
+    if (is_cut_off(scan, seen, cut)) {
+      segment.end = scan.offset();
+      return {};
+    }
+    const Record& record = scan.parsed().record;
+    if (record.kind != RecordKind::message) continue;
+    if (scan.parsed().body_good && !is_of_torn_group(seen, record))
+      PIPIT_TRY(sink.add(record, scan.offset(), record.counted()));
+    else
+      PIPIT_TRY(sink.add(bare(record), scan.offset(), 0));
+  }
+  segment.end = cut ? cut->end : scan.data_end();
+  return {};
+}
+
+// Gives the parts of the active segment their indexes, after its records were applied.
+Result<void> take_index(State& state, IndexBuilder& builder) {
+  Segment& segment = state.active();
+  segment.live_parts = builder.in_memory();
+  segment.index_bytes = builder.index_bytes();
+  for (const auto& [id, stream] : state.streams) {
+    if (stream->parts.empty() || stream->parts.back()->segment.get() != &segment) continue;
+    Part& part = *stream->parts.back();
+    if (builder.part(id)->size() != part.count)
+      return Error{Errc::io, 0, "store", "a segment has changed while it was read"};
+    if (!builder.is_in_file()) part.live_index = segment.live_parts[id];
+  }
+  return {};
 }
 
 // Who is to listen may need the store to be ready for it.
@@ -150,7 +198,7 @@ Result<void> FileStore::recover() {
   if (options_.disk_limit != nullptr ? may_shrink(*active) : is_roomy(*active)) shrink(*active);
   give_up(batch.given_up);
   shorten_reserves();
-  // An index that was made under a higher memory limit is freed before anything else needs memory.
+  // A large index that the disk could not sort is freed before anything else needs memory.
   if (active->index_bytes > 2 * options_.index_bytes) write_an_index();
   std::unique_lock lock(mutex_);
   for (const auto& [id, stream] : state_.streams) {
@@ -224,6 +272,16 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
     cut = cut_batch(view, segment.key, options_.verify);
   if (cut && mark && mark->number >= cut->number) cut.reset();  // it was whole once
   report_.cut_batch = cut.has_value();
+  // An earlier start may have left an index. A power cut could bring it back if it were only overwritten.
+  (void)vfs_.remove(SegmentFiles::index_name(segment.id));
+  const auto messages = [&](IndexSink& sink) -> Result<void> {
+    PIPIT_TRY(index_for_replay(segment, {view, segment.key, options_.verify}, seen, cut, sink));
+    return view.status();
+  };
+  IndexBuilder builder(vfs_, segment, options_.build_bytes);
+  PIPIT_TRY(builder.build(messages));
+  // After a failure nobody uses the state again.
+  state_.active_index = [&builder](StreamId id) { return builder.part(id); };
   SegmentScan scan(view, segment.key, options_.verify);
   for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;) {
     if (found == SegmentScan::Found::damage) {
@@ -232,13 +290,8 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
     }
     if (found != SegmentScan::Found::record) continue;
     const Record& record = scan.parsed().record;
-    const bool of_torn = record.group_last != 0 && seen.torn.contains(group_of(record));
-    if (cut && record.batch == cut->number && (of_torn || scan.offset() >= cut->end)) {
-      // Here ends what is whole: a group that was cut is the last thing in front of the cut.
-      cut->end = scan.offset();
-      break;
-    }
-    const bool good = scan.parsed().body_good && !of_torn &&
+    if (is_cut_off(scan, seen, cut)) break;
+    const bool good = scan.parsed().body_good && !is_of_torn_group(seen, record) &&
                       (record.batch <= seen.synced || !lacks_its_message(state_, seen, record));
     if (scan.has_bad_header()) segment.damaged = true;
     ++report_.records;
@@ -257,10 +310,11 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
           --report_.damaged_bodies;
           ++report_.erased_bodies;
         }
-        auto place = state_.next_match(*stream, {}, first, last);
+        const uint64_t through = std::min(last, stream->last_seq);
+        auto place = state_.next_match(*stream, {}, first, through);
         while (place && place.value()) {
           erases.push_back({place.value()->part->segment, place.value()->index});
-          place = state_.next_match(*stream, {}, place.value()->index.seq + 1, last);
+          place = state_.next_match(*stream, {}, place.value()->index.seq + 1, through);
         }
         if (!place) return place.take_error();
       }
@@ -268,7 +322,8 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
     PIPIT_TRY(state_.apply(record, scan.offset(), good, nullptr));
   }
   PIPIT_TRY(view.status());  // what could not be read must not count as missing
-  segment.end = cut ? cut->end : scan.data_end();
+  state_.active_index = nullptr;
+  PIPIT_TRY(take_index(state_, builder));
   // Of a batch that was acknowledged not even the header is there.
   const bool ends_early = mark && mark->number > scan.batch().number;
   if (!intact || ends_early || (!cut && !scan.whole_tail())) {
@@ -319,7 +374,8 @@ void FileStore::settle_files(const std::vector<std::string>& names) {
   }
   // A good checkpoint names everything that counts: the rest was given up, or never begun.
   for (const std::string& name : names)
-    if ((name.ends_with(".seg") || name.ends_with(".idx") || name.starts_with(kPlacePrefix)) &&
+    if ((name.ends_with(".seg") || name.ends_with(".idx") ||
+         name.ends_with(IndexBuilder::kScratchSuffix) || name.starts_with(kPlacePrefix)) &&
         !known.contains(name))
       (void)vfs_.remove(name);
   keep_reserve();

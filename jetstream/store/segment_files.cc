@@ -6,6 +6,8 @@
 #include <memory>
 #include <utility>
 
+#include "jetstream/store/index_builder.h"
+#include "jetstream/store/index_writer.h"
 #include "jetstream/store/packing.h"
 #include "jetstream/store/segment_scan.h"
 #include "protocol/to_size.h"
@@ -121,13 +123,17 @@ Result<std::string> SegmentFiles::rebuild(const Segment& segment,
   const std::lock_guard lock(rebuilding_);
   auto bytes = FileWindow::open(vfs_.open(data_name(segment.id), Vfs::Mode::existing), segment.end);
   if (!bytes) return bytes.take_error();
-  LiveParts parts;
-  SegmentScan scan(bytes.value(), segment.key, verify_);
-  for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;)
-    if (found == SegmentScan::Found::record && scan.parsed().record.kind == RecordKind::message)
-      add_to_index(parts, scan.parsed(), scan.offset());
-  PIPIT_TRY(bytes.value().status());
-  const IndexedParts views = to_be_indexed(parts);
+  const auto messages = [&](IndexSink& sink) -> Result<void> {
+    SegmentScan scan(bytes.value(), segment.key, verify_);
+    for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;)
+      if (found == SegmentScan::Found::record && scan.parsed().record.kind == RecordKind::message)
+        PIPIT_TRY(sink.add(scan.parsed().record, scan.offset(), scan.parsed().counted));
+    return bytes.value().status();
+  };
+  IndexBuilder builder(vfs_, segment, build_bytes_, file);
+  PIPIT_TRY(builder.build(messages));
+  if (builder.is_in_file()) return std::string();
+  const IndexedParts views = to_be_indexed(builder.in_memory());
   if (write_index_file(*file, segment.key, segment.end, views)) {
     auto written = FileWindow::open(file, ~uint64_t{0});
     if (written && index_is_sound(written.value(), segment.key, segment.end)) return std::string();

@@ -20,8 +20,9 @@ class SegmentFiles {
  public:
   static constexpr size_t kOpenMax = 64;
 
-  SegmentFiles(Vfs& vfs, size_t cache_bytes, bool verify)
-      : vfs_(vfs), cache_(cache_bytes), verify_(verify) {}
+  // The sizes are those of FileStoreOptions.
+  SegmentFiles(Vfs& vfs, size_t cache_bytes, size_t build_bytes, bool verify)
+      : vfs_(vfs), cache_(cache_bytes), build_bytes_(build_bytes), verify_(verify) {}
 
   Result<std::shared_ptr<File>> data(const Segment& segment);
   // Of a sealed segment, in which the stream had `count` messages. One that was made again may have
@@ -68,8 +69,9 @@ class SegmentFiles {
 
   Vfs& vfs_;
   BlockCache cache_;
+  const size_t build_bytes_;
   const bool verify_;
-  std::mutex rebuilding_;                  // only one index at a time is in memory for that
+  std::mutex rebuilding_;                  // only one index at a time is made again
   std::mutex mutex_;                       // of what is below
   std::list<std::shared_ptr<Open>> open_;  // the latest used first
   std::set<std::shared_ptr<Segment>> incomplete_;

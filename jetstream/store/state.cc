@@ -54,6 +54,7 @@ size_t Stream::part_at(uint64_t seq) const {
 
 Result<std::shared_ptr<Index>> State::index(const Part& part, StreamId stream, Patience patience) {
   if (part.live_index) return std::shared_ptr<Index>(part.live_index);
+  if (active_index && part.segment == segments.back()) return active_index(stream);
   return index_of_(part, stream, patience);
 }
 
@@ -127,14 +128,16 @@ void State::append(Stream& stream, const Record& record, uint64_t offset, bool b
   if (stream.parts.empty() || stream.parts.back()->segment != segments.back()) {
     auto part = std::make_shared<Part>();
     part->segment = segments.back();
-    part->live_index = std::make_shared<LiveIndex>();
     part->first_seq = record.seq;
-    part->segment->live_parts[stream.id] = part->live_index;
+    if (!active_index)
+      part->segment->live_parts[stream.id] = part->live_index = std::make_shared<LiveIndex>();
     stream.parts.push_back(std::move(part));
   }
   Part& part = *stream.parts.back();
   const uint64_t bytes = body_good ? record.counted() : 0;
-  if (body_good) {  // no `?:` in the call: it would copy the record
+  if (!part.live_index) {
+    stream.subjects.reset();
+  } else if (body_good) {  // no `?:` in the call: it would copy the record
     part.segment->index_bytes += part.live_index->add(record, offset, bytes);
     count_subject(stream, part, record.subject);
   } else {
@@ -142,7 +145,7 @@ void State::append(Stream& stream, const Record& record, uint64_t offset, bool b
   }
   part.last_seq = record.seq;
   part.newest_ns = std::max(part.newest_ns, record.ts_ns);
-  part.ids = part.live_index->ids();
+  if (body_good && record.id && !record.subject.empty()) ++part.ids;
   if (body_good && record.id)
     part.segment->ids_until_ns = std::max(part.segment->ids_until_ns,
                                           later(record.ts_ns, stream.settings.duplicate_window_ns));
@@ -211,7 +214,8 @@ Result<uint64_t> State::remove(Stream& stream, SequenceRange range, Undo* undo) 
     for (uint32_t number = start.value();; ++number) {
       auto next = part->next_live(*index.value(), number, entry);
       if (!next) return next.take_error();
-      if (next.value() >= index.value()->size() || entry.seq > range.last) break;
+      if (next.value() >= index.value()->size() || entry.seq > std::min(range.last, part->last_seq))
+        break;
       if (undo)
         undo->push_back({.kind = UndoStep::Kind::remove,
                          .stream = stream.id,

@@ -199,6 +199,9 @@ class State {
   uint64_t next_segment = 1;
   StreamId next_stream = 1;
   uint64_t generation = 0;  // of the checkpoint
+  // Set during recovery, which makes the index of the active segment first. Then apply() adds to no index, and an index
+  // has entries beyond the last sequence of its part.
+  std::function<std::shared_ptr<Index>(StreamId)> active_index;
 
   Stream* find(StreamId id) {
     const auto found = streams.find(id);

@@ -6,6 +6,8 @@
 
 #include "jetstream/store/file_store.h"
 #include "jetstream/store/file_window.h"
+#include "jetstream/store/index_builder.h"
+#include "jetstream/store/segment_scan.h"
 #include "protocol/to_size.h"
 
 namespace pipit::js::store {
@@ -21,8 +23,7 @@ class SegmentWriter {
  public:
   SegmentWriter(File* file, uint64_t key) : file_(file), key_(key) {}
 
-  // Returns the offset of the record.
-  Result<uint64_t> add(Record record) {
+  Result<void> add(Record record) {
     if (bytes_.size() + record.size() > FileWindow::kBytes) PIPIT_TRY(end_batch());
     if (batch_.count++ == 0) {
       bytes_.reserve(kBatchHeader + to_size(aligned(record.size())));
@@ -35,9 +36,8 @@ class SegmentWriter {
     // What was in between is not in this segment; that it is not lost is known already.
     record.evicts = 0;
     record.group_first = record.group_last = 0;
-    const uint64_t offset = end();
-    write_record(bytes_, record, key_, offset);
-    return offset;
+    write_record(bytes_, record, key_, end());
+    return {};
   }
 
   Result<void> end_batch() {
@@ -84,6 +84,9 @@ struct FileStore::Rewrite {
     int64_t ids_after_ns = 0;  // younger ids go along, also those of what is deleted
     std::shared_ptr<Part> part;
     std::vector<std::shared_ptr<Part>> sources;
+    uint32_t copied = 0;   // messages
+    uint64_t counted = 0;  // what they count for
+    SequenceSet with_ids;  // those of them that have an id
   };
   // A stream's parts, with what was deleted when they were chosen.
   struct Wanted {
@@ -95,7 +98,8 @@ struct FileStore::Rewrite {
   std::shared_ptr<Segment> segment;
   std::map<StreamId, Target> targets;
   std::vector<std::pair<StreamId, uint64_t>> damaged;
-  bool makes_room = false;   // on a disk that is full, or nearly
+  std::unique_ptr<IndexBuilder> index;  // of `segment`
+  bool makes_room = false;              // on a disk that is full, or nearly
   bool ids_outlive = false;  // their messages, so the index cannot be made again from the records
 };
 
@@ -262,7 +266,7 @@ std::optional<FileStore::Rewrite> FileStore::choose_rewrite() {
   };
   const auto small = [&](const Segment& segment) { return segment.live_bytes < usual_bytes / 4; };
   const auto wanting = [&](const Segment& segment) {
-    // Faster reads are not worth the memory for a segment that was written under a higher limit.
+    // Faster reads are not worth a sort on the disk for a segment that was written under a higher limit.
     const bool interleaved = !segment.sorted && contents[&segment].streams > 1 &&
                              segment.live_bytes / std::max(1u, segment.live) < (32u << 10) &&
                              index_bytes(segment) <= 2 * options_.index_bytes;
@@ -344,26 +348,21 @@ std::optional<FileStore::Rewrite> FileStore::choose_rewrite() {
   return rewrite;
 }
 
-// Sets the end of the new segment, and makes its index. Without a file it writes nothing.
+// Sets the end of the new segment. Without a file it writes nothing.
 Result<void> FileStore::copy_records(Rewrite& rewrite, File* file) {
   Segment& segment = *rewrite.segment;
   SegmentWriter writer(file, segment.key);
-  segment.index_bytes = 0;
   rewrite.damaged.clear();
   std::vector<IndexEntry> entries;
-  MemoryTally tally(options_.memory->indexes);
   for (const auto& [id, wanted] : rewrite.wanted) {
     Rewrite::Target& target = rewrite.targets[id];
-    target.part = std::make_shared<Part>();
-    target.part->segment = rewrite.segment;
-    target.part->live_index = std::make_shared<LiveIndex>();
-    LiveIndex& made = *target.part->live_index;
-    std::vector<std::shared_ptr<Index>> indexes;
+    target.copied = 0;
+    target.with_ids = {};
     for (const Rewrite::Wanted& from : wanted) {
       const std::shared_ptr<Segment>& source = from.part->segment;
       auto opened = files_.index(source, from.part->count, id);
       if (!opened) return opened.take_error();
-      Index& index = *indexes.emplace_back(std::move(opened).value());
+      Index& index = *opened.value();
       if (index.size() < from.part->count)  // find_missing() comes first
         return Error{Errc::io, 0, "store", "messages of a segment are missing"};
       auto data = files_.data(*source);
@@ -374,7 +373,6 @@ Result<void> FileStore::copy_records(Rewrite& rewrite, File* file) {
         PIPIT_TRY(index.entries(next, entries));
         std::erase_if(entries,
                       [&from](const IndexEntry& entry) { return from.gone.contains(entry.seq); });
-        tally.set(segment.index_bytes, FileWindow::kBytes);
         uint64_t read_end = 0;
         for (size_t i = 0; i < entries.size(); ++i) {
           const IndexEntry& entry = entries[i];
@@ -389,23 +387,10 @@ Result<void> FileStore::copy_records(Rewrite& rewrite, File* file) {
             rewrite.damaged.emplace_back(id, entry.seq);
             continue;
           }
-          auto offset = writer.add(parsed->record);
-          if (!offset) return offset.take_error();
-          segment.index_bytes += made.add(parsed->record, offset.value(), entry.bytes);
+          PIPIT_TRY(writer.add(parsed->record));
+          ++target.copied;
+          if (parsed->record.id) target.with_ids.insert({entry.seq, entry.seq});
         }
-      }
-    }
-    const uint32_t with_message = made.ids();  // these are sorted by sequence
-    for (const std::shared_ptr<Index>& index : indexes) {
-      for (uint32_t i = 0; i < index->ids(); ++i) {
-        auto row = index->id(i);
-        if (!row) return row.take_error();
-        if (row.value().ts_ns <= target.ids_after_ns ||
-            std::ranges::binary_search(std::span(made.id_rows()).first(with_message),
-                                       row.value().seq, {}, &IdRow::seq))
-          continue;
-        made.add_id(row.value());
-        rewrite.ids_outlive = true;
       }
     }
   }
@@ -414,8 +399,35 @@ Result<void> FileStore::copy_records(Rewrite& rewrite, File* file) {
   return {};
 }
 
+// Passes the messages of the new segment to `sink`, and the young ids of the messages that were not copied.
+Result<void> FileStore::index_copy(Rewrite& rewrite, const std::shared_ptr<File>& file,
+                                   IndexSink& sink) {
+  FileWindow bytes(file, rewrite.segment->end);
+  SegmentScan scan(bytes, rewrite.segment->key, options_.verify);
+  for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;)
+    if (found == SegmentScan::Found::record && scan.parsed().body_good)
+      PIPIT_TRY(sink.add(scan.parsed().record, scan.offset(), scan.parsed().counted));
+  PIPIT_TRY(bytes.status());
+  for (const auto& [id, wanted] : rewrite.wanted) {
+    const Rewrite::Target& target = rewrite.targets[id];
+    for (const Rewrite::Wanted& from : wanted) {
+      auto index = files_.index(from.part->segment, from.part->count, id);
+      if (!index) return index.take_error();
+      for (uint32_t i = 0; i < index.value()->ids(); ++i) {
+        auto row = index.value()->id(i);
+        if (!row) return row.take_error();
+        if (row.value().ts_ns <= target.ids_after_ns || target.with_ids.contains(row.value().seq))
+          continue;
+        PIPIT_TRY(sink.add_id(id, row.value()));
+        rewrite.ids_outlive = true;
+      }
+    }
+  }
+  return {};
+}
+
 Result<void> FileStore::copy(Rewrite& rewrite) {
-  const Segment& segment = *rewrite.segment;
+  Segment& segment = *rewrite.segment;
   const std::string name = SegmentFiles::data_name(segment.id);
   // On a full disk the copy needs all of its space at once, so its size has to be known first.
   if (rewrite.makes_room) PIPIT_TRY(copy_records(rewrite, nullptr));
@@ -437,10 +449,46 @@ Result<void> FileStore::copy(Rewrite& rewrite) {
   }
   PIPIT_TRY(file.value()->sync());
   PIPIT_TRY(vfs_.sync_names());
-  LiveParts parts;
-  for (const auto& [id, target] : rewrite.targets) parts[id] = target.part->live_index;
-  const auto indexed = SegmentFiles::write_index(vfs_, segment, parts, rewrite.ids_outlive);
+  MemoryTally tally(options_.memory->indexes);
+  tally.set(std::min<uint64_t>(options_.build_bytes, segment.end), 0);
+  rewrite.index = std::make_unique<IndexBuilder>(vfs_, segment, options_.build_bytes);
+  PIPIT_TRY(rewrite.index->build(
+      [&](IndexSink& sink) { return index_copy(rewrite, file.value(), sink); }));
+  segment.index_bytes = rewrite.index->index_bytes();
+  const auto indexed = rewrite.index->save(rewrite.ids_outlive);
   return rewrite.ids_outlive || !rewrite.makes_room ? indexed : Result<void>();
+}
+
+// Makes the parts of the new segment, without what was deleted during the copy. With the lock.
+Result<void> FileStore::count_copy(Rewrite& rewrite) {
+  std::vector<IndexEntry> entries;
+  for (auto& [id, target] : rewrite.targets) {
+    const std::shared_ptr<Index> index = rewrite.index->part(id);
+    if (index->size() != target.copied)
+      return Error{Errc::io, 0, "store", "the copy of a segment is damaged"};
+    target.part = std::make_shared<Part>();
+    Part& part = *target.part;
+    part.segment = rewrite.segment;
+    part.count = index->size();
+    part.ids = index->ids();
+    auto copied_from = target.sources.begin();
+    for (uint32_t next = 0; next < part.count; next += kCopiedAtOnce) {
+      entries.resize(std::min(kCopiedAtOnce, part.count - next));
+      PIPIT_TRY(index->entries(next, entries));
+      for (const IndexEntry& entry : entries) {
+        target.counted += entry.bytes;
+        while ((*copied_from)->last_seq < entry.seq && copied_from + 1 != target.sources.end())
+          ++copied_from;
+        if ((*copied_from)->gone.contains(entry.seq)) {
+          part.gone.insert({entry.seq, entry.seq});
+          continue;
+        }
+        ++part.live;
+        part.live_bytes += entry.bytes;
+      }
+    }
+  }
+  return {};
 }
 
 void FileStore::adopt(Rewrite& rewrite) {
@@ -458,7 +506,7 @@ void FileStore::adopt(Rewrite& rewrite) {
   for (const Rewrite::Source& source : rewrite.sources)
     good = good && std::find(state_.segments.begin(), state_.segments.end(), source.segment) !=
                        state_.segments.end();
-  if (!good) return drop_copy(rewrite);
+  if (!good || !count_copy(rewrite)) return drop_copy(rewrite);
   bool ids = false;
   for (auto& [id, target] : rewrite.targets) {
     Stream* const stream = state_.find(id);
@@ -466,33 +514,15 @@ void FileStore::adopt(Rewrite& rewrite) {
     if (!rewrite.damaged.empty()) stream->subjects.reset(), ++stream->removals;
     stream->first.reset();
     Part& part = *target.part;
-    const auto& entries = part.live_index->entries();
-    part.count = static_cast<uint32_t>(entries.size());
-    uint64_t messages = 0, bytes = 0;
-    auto copied_from = target.sources.begin();
-    for (uint32_t i = 0; i < part.count; ++i) {
-      rewrite.segment->counted += entries[i].bytes;
-      while ((*copied_from)->last_seq < entries[i].seq && copied_from + 1 != target.sources.end())
-        ++copied_from;
-      if ((*copied_from)->gone.contains(entries[i].seq)) {
-        part.gone.insert({entries[i].seq, entries[i].seq});
-        continue;
-      }
-      ++messages;
-      bytes += entries[i].bytes;
-    }
-    part.live = static_cast<uint32_t>(messages);
-    part.live_bytes = bytes;
+    rewrite.segment->counted += target.counted;
     rewrite.segment->live += part.live;
-    rewrite.segment->live_bytes += bytes;
+    rewrite.segment->live_bytes += part.live_bytes;
     part.first_seq = target.sources.front()->first_seq;
     part.last_seq = target.sources.back()->last_seq;
-    part.ids = part.live_index->ids();
     for (const auto& source : target.sources)
       part.newest_ns = std::max(part.newest_ns, source->newest_ns);
     part.forget_cursors();
     if (part.ids > 0) ids = true;
-    part.live_index.reset();
     const auto first =
         stream->parts.begin() + static_cast<ptrdiff_t>(stream->part_at(part.first_seq));
     auto at = stream->parts.insert(first, target.part) + 1;
@@ -503,8 +533,8 @@ void FileStore::adopt(Rewrite& rewrite) {
       stream->bytes -= (*at)->live_bytes;
       at = stream->parts.erase(at);
     }
-    stream->messages += messages;
-    stream->bytes += bytes;
+    stream->messages += part.live;
+    stream->bytes += part.live_bytes;
   }
   for (const Rewrite::Source& source : rewrite.sources) {
     if (ids)

@@ -5,6 +5,7 @@
 #include <cstdlib>
 
 #include "jetstream/store/index_file.h"
+#include "jetstream/store/index_writer.h"
 #include "jetstream/store/state.h"
 #include "tests/sim/sim_vfs.h"
 

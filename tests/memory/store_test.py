@@ -112,6 +112,40 @@ def store_of_a_larger_machine():
                     peak.check_below(limit_mb * MB)
 
 
+def index_larger_than_the_limit():
+    """Recovery, repair and rewriting each meet an index that is larger than memory_limit."""
+    count, size = (100_000, 200) if FULL else (8000, 3500)
+
+    def subject(number):
+        return f"LONG.{number:0{size}}"
+
+    def start_and_read(server, how):
+        restart(server, how, config_with(16))
+        peak.pid = server.pid
+        with NatsClient(server.port()) as client:
+            check_stored(client, "LONG", subject(count - 2), count - 1, b"value")
+
+    with ServerProcess(PIPIT, config_with()) as server, Peak(0) as peak:
+        with NatsClient(server.port()) as client:
+            create_stream(client, "LONG")
+            equal(publish_many(client, subject, count, b"value"), None)
+        start_and_read(server, signal.SIGKILL)
+        server.stop()
+        (index,) = store_files(server, "*.idx")
+        written = index.read_bytes()
+        check(len(written) > 24 * MB)
+        index.unlink()
+        start_and_read(server, signal.SIGINT)
+        check(index.read_bytes() == written)
+        with NatsClient(server.port()) as client:
+            check(api(client, "STREAM.PURGE.LONG", {"keep": count * 49 // 100})["success"])
+        wait_until(lambda: any(each.stat().st_size > 12 * MB for each in store_files(server, "*.idx") if each != index))
+        start_and_read(server, signal.SIGINT)
+        check(not index.exists())
+        peak.check_below(16 * MB)
+        equal(store_files(server, "*.sort"), [])
+
+
 def fill_within(server, client, subject, count, size, limit):
     most = 0
     for start in range(0, count, 100):
@@ -141,6 +175,7 @@ CASES = [
     *((f"two streams at their limits, and kills, within {mb} MB", partial(two_streams_with_kills, mb)) for mb in LIMITS_MB),
     *((f"a bucket of many keys within {mb} MB", partial(bucket, mb)) for mb in LIMITS_MB),
     ("a start on the store of a larger machine", store_of_a_larger_machine),
+    ("an index that is larger than the limit", index_larger_than_the_limit),
     ("the folder follows max_file_store, also after a reload", folder_follows_the_limit),
 ]
 WORDS = [word for word in sys.argv[2:] if word != "--full"]

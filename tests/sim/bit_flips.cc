@@ -103,6 +103,8 @@ class Flips final : public StoreListener {
   }
 
   void flip(const std::string& name, uint64_t bit) {
+    // Every third time, indexes are sorted on the disk.
+    options_.build_bytes = flips_ % 3 == 0 ? 6000 : FileStoreOptions().build_bytes;
     store_.reset();
     vfs_.kill();
     for (const std::string& there : vfs_.names())

@@ -37,6 +37,7 @@ class Simulation final : public StoreListener {
     if (below(4) == 0) vfs_.capacity = (600u << 10) + below(1000) * 1024;
     vfs_.spares = below(2) == 0;
     if (seed % 3 == 0) options_.index_bytes = 2000 + below(10'000);
+    if (seed % 7 < 2) options_.build_bytes = 1000 + below(6000);  // indexes are sorted on the disk
     if (seed % 5 == 0) options_.filter_bytes = below(2000);
   }
 

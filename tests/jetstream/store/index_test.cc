@@ -1,7 +1,7 @@
 // Proves that the index in memory and the one read back from its file answer alike, for random
 // messages over few and many subjects; that taking back undoes adding; that the cache of blocks
 // stays within its size; that an index made again is held in memory only where its file cannot be
-// written; and that a flipped bit of the file is an error, never another answer.
+// written; that one sorted on the disk has the same bytes; and that a flipped bit of the file is an error, never another answer.
 #include "jetstream/store/index_file.h"
 
 #include <algorithm>
@@ -10,6 +10,8 @@
 
 #include <doctest/doctest.h>
 
+#include "jetstream/store/index_builder.h"
+#include "jetstream/store/index_writer.h"
 #include "tests/sim/counting_vfs.h"
 #include "tests/sim/sim_vfs.h"
 
@@ -130,6 +132,65 @@ TEST_CASE_FIXTURE(Fixture, "an index file answers as the index it was written fr
       CHECK(read->lower_bound(seq).value() == first.lower_bound(seq).value());
     CHECK(cache.bytes() <= 8 * BlockCache::kBlock);
   }
+}
+
+// Interleaved messages of three streams, and a fourth stream that has only an id.
+Result<void> mixed_messages(uint32_t count, IndexSink& sink) {
+  std::mt19937_64 random(count);
+  for (uint32_t i = 0; i < count; ++i) {
+    std::string subject = random() % 40 == 0 ? "" : subject_of(random() % count);
+    if (i == 7) subject.assign(65535, '\xe4');
+    Record record;
+    record.stream = std::array<uint32_t, 4>{2, 2, 255, 256}[random() % 4];
+    record.seq = i + 1;
+    record.ts_ns = i;
+    record.subject = subject;
+    if (random() % 3 == 0) record.id = hash_id(std::to_string(random() % 100));
+    record.expires_ns = std::array<int64_t, 5>{0, kNeverExpires, -5, 300, count - i}[random() % 5];
+    PIPIT_TRY(sink.add(record, uint64_t{i} * 80, 50 + i % 7));
+  }
+  return sink.add_id(9, {hash_id("outlives its message"), 5, 6});
+}
+
+TEST_CASE_FIXTURE(Fixture,
+                  "an index that is sorted on the disk has the bytes of one made in memory") {
+  const Segment segment{.id = 1, .key = 99, .end = 1000};
+  const std::string name = "0000000000000001.idx";
+  for (const uint32_t count : {0u, 1u, 20u, 1500u}) {
+    const auto source = [count](IndexSink& sink) { return mixed_messages(count, sink); };
+    IndexBuilder small(vfs, segment, ~size_t{0});
+    REQUIRE(small.build(source).ok());
+    REQUIRE_FALSE(small.is_in_file());
+    REQUIRE(small.save(false).ok());
+    const std::string wanted = std::exchange(vfs.bytes(name), "");
+    IndexBuilder large(vfs, segment, 500);  // the runs are too many for one merge
+    REQUIRE(large.build(source).ok());
+    REQUIRE(large.is_in_file());
+    CHECK(large.in_memory().empty());
+    CHECK((vfs.bytes(name) == wanted));
+    CHECK(vfs.names() == std::vector{name});
+  }
+}
+
+TEST_CASE_FIXTURE(Fixture,
+                  "a large index is made in memory if its scratch file is full or damaged") {
+  const Segment segment{.id = 1, .key = 99, .end = 1000};
+  bool is_full = false;
+  SUBCASE("full") { is_full = true; }
+  SUBCASE("damaged") {}
+  if (is_full) vfs.capacity = 20'000;
+  int calls = 0;
+  IndexBuilder builder(vfs, segment, 3000);
+  const auto built = builder.build([&](IndexSink& sink) {
+    auto passed = mixed_messages(500, sink);
+    if (++calls == 2 && !is_full) vfs.bytes("0000000000000001.idx.sort")[100] ^= 1;
+    return passed;
+  });
+  REQUIRE(built.ok());
+  CHECK_FALSE(builder.is_in_file());
+  CHECK(builder.part(2)->size() + builder.part(255)->size() + builder.part(256)->size() == 500);
+  CHECK(vfs.names() == std::vector<std::string>{"0000000000000001.idx"});
+  CHECK(vfs.bytes("0000000000000001.idx").empty());
 }
 
 TEST_CASE_FIXTURE(Fixture, "the newest entry of any subject of any stream costs one block") {
