@@ -54,6 +54,12 @@ class Delivery {
     const std::string_view* groups = nullptr;
   };
   using Named = HeldMessage;
+  // An account that a message reaches, with its subject and its subscribers there.
+  struct Destination {
+    const Account* account;
+    std::string subject;
+    router::MatchRef match;  // not null
+  };
   // Has the last word on which member of a queue group gets a message. It is called inside publish().
   class MemberChooser {
    public:
@@ -140,6 +146,10 @@ class Delivery {
   size_t listeners(const Account& account, std::string_view subject) {
     return cache_of(account).find(subject)->plain.size();
   }
+
+  // Where a message to `subject` would go now, also through service imports and as an answer to them. Accounts without
+  // interest are left out. Of weighted mappings it draws one.
+  std::vector<Destination> destinations(const Account& account, std::string_view subject);
 
   // Inside publish() or handle(): neither may be called now. Only the log is called from there.
   bool busy() const { return busy_; }

@@ -29,6 +29,13 @@ bool needs_import_mark(const Endpoint* publisher, const proto::Message& message)
          message.header_size > 0;
 }
 
+std::string subject_at_service(const ServiceRoute& route, std::string_view subject,
+                               Reactor& reactor) {
+  std::string there = route.name_there(subject), mapped;
+  const Mappings* const mappings = route.to->mappings();
+  return mappings != nullptr && mappings->apply(there, mapped, reactor.random()) ? mapped : there;
+}
+
 }  // namespace
 
 Delivery::Named Delivery::named(const proto::Message& message, const net::SlabRef& slab,
@@ -140,11 +147,7 @@ void Delivery::add_request(std::deque<AccountHop>& legs, size_t at,
   next.account = route->to;
   next.parent = at;
   next.depth = from.depth + 1;
-  next.to = route->name_there(from.to);
-  if (const Mappings* const mappings = next.account->mappings()) {
-    std::string mapped;
-    if (mappings->apply(next.to, mapped, reactor_.random())) next.to = mapped;
-  }
+  next.to = subject_at_service(*route, from.to, reactor_);
   const proto::Message& message = from.named.message;
   // An answer goes where the asker says. It shall not ask JetStream for something by another name, with
   // rights that the asker does not have.
@@ -222,6 +225,38 @@ void Delivery::add_answer(std::deque<AccountHop>& legs, size_t at, Endpoint* pub
             marked.empty() ? message.headers() : std::string_view(marked),
             renamed ? std::string_view() : std::string_view(next.to));
   add_leg(legs, std::move(next));
+}
+
+std::vector<Delivery::Destination> Delivery::destinations(const Account& account,
+                                                          std::string_view subject) {
+  std::vector<Destination> all;
+  const auto add = [&all](const Account& there, std::string name) {
+    const auto is_same = [&](const Destination& known) {
+      return known.account == &there && known.subject == name;
+    };
+    if (all.size() == kMaxLegs || std::ranges::any_of(all, is_same)) return;
+    if (router::MatchRef match = there.interest.match(name))
+      all.push_back({&there, std::move(name), std::move(match)});
+  };
+  add(account, std::string(subject));
+  const std::vector<Reactor*>& reactors = reactor_.broker().reactors;
+  for (size_t at = 0; at < all.size(); ++at) {
+    const router::MatchResult& match = *all[at].match;
+    if (!match.crosses_border()) continue;
+    const Account& here = *all[at].account;
+    const std::string name = all[at].subject;  // add() moves the elements
+    const Borders* const borders = here.borders();
+    for (const router::SubRef& ref : match.plain_on(match.slices.back())) {
+      if (ref.connection != 0) {
+        if (const auto route = borders == nullptr ? nullptr : borders->service(ref.connection))
+          add(*route->to, subject_at_service(*route, name, reactor_));
+      } else if (const auto home = ReplyMap::reactor_of(name); home && *home < reactors.size()) {
+        if (auto back = reactors[*home]->delivery().answers_.way_back(name, here))
+          add(*back->first, std::move(back->second));
+      }
+    }
+  }
+  return all;
 }
 
 std::string Delivery::expect(ReplyMap::Expected expected) {

@@ -89,6 +89,14 @@ std::optional<ReplyMap::Expected> ReplyMap::answered(std::string_view reply, con
                   expected.subject, expected.route, std::move(expected.sample)};
 }
 
+std::optional<std::pair<Account*, std::string>> ReplyMap::way_back(std::string_view reply,
+                                                                   const Account& service) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = by_reply_.find(reply);
+  if (found == by_reply_.end() || found->second->expected.service != &service) return std::nullopt;
+  return std::pair(found->second->expected.asker, found->second->expected.reply);
+}
+
 std::optional<ReplyMap::Expected> ReplyMap::forget(std::string_view reply) {
   const std::lock_guard lock(mutex_);
   const auto found = by_reply_.find(reply);

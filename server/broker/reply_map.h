@@ -17,6 +17,7 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "server/accounts/import.h"
@@ -66,6 +67,9 @@ class ReplyMap {
   // `last` no other may follow. `sample` is with the first answer only.
   std::optional<Expected> answered(std::string_view reply, const Account& service, bool last,
                                    int64_t now_ns);
+  // [any thread] The account and the subject to which answered() would send it on. It changes nothing.
+  std::optional<std::pair<Account*, std::string>> way_back(std::string_view reply,
+                                                           const Account& service) const;
   // [any thread] Nobody will answer.
   std::optional<Expected> forget(std::string_view reply);
   // [its reactor] What the first asker of a request that nobody took had said, if `reply` was made

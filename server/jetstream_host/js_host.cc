@@ -1,7 +1,9 @@
 #include "server/jetstream_host/js_host.h"
 
 #include <algorithm>
+#include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -50,23 +52,28 @@ std::optional<js::HostMessage> message_for(const js::Receiver& receiver, const r
   return passed;
 }
 
-// Whether a message may reach a subscriber for which `is_meant` is true. In another account it may reach any.
+// Whether the message reaches a subscriber for which `is_meant` is true.
 template <class Predicate>
-bool may_reach(const router::MatchResult& match, const Predicate& is_meant) {
+bool reaches(const Delivery::Destination& destination, const Predicate& is_meant) {
+  const auto is_subscriber = [&is_meant](const router::SubRef& ref) {
+    return ref.reactor != router::kBorder && is_meant(ref);
+  };
   const auto has_one = [&is_meant](const router::QueueGroup& group) {
     return std::ranges::any_of(group.members, is_meant);
   };
-  return match.crosses_border() || std::ranges::any_of(match.plain, is_meant) ||
-         std::ranges::any_of(match.groups, has_one);
+  return std::ranges::any_of(destination.match->plain, is_subscriber) ||
+         std::ranges::any_of(destination.match->groups, has_one);
+}
+
+template <class Predicate>
+bool reaches(std::span<const Delivery::Destination> destinations, const Predicate& is_meant) {
+  return std::ranges::any_of(destinations, [&is_meant](const Delivery::Destination& each) {
+    return reaches(each, is_meant);
+  });
 }
 
 bool belongs_to(const router::SubRef& ref, const Origin& endpoint) {
   return ref.reactor == endpoint.reactor && ref.connection == endpoint.slot;
-}
-
-bool may_reach_endpoint(const router::MatchResult& match, const Origin& endpoint) {
-  return may_reach(match,
-                   [&endpoint](const router::SubRef& ref) { return belongs_to(ref, endpoint); });
 }
 
 }  // namespace
@@ -213,10 +220,11 @@ void JsHost::link_has_room(const Origin& link) {
 uint64_t JsHost::pause_of(std::string_view subject) {
   if (std::ranges::none_of(full_links_, &FullLink::pause)) [[likely]]
     return 0;
-  const router::MatchRef found = account().interest.match(subject);
-  if (!found) return 0;
-  for (const FullLink& full : full_links_)
-    if (full.pause != 0 && may_reach_endpoint(*found, full.link)) return full.pause;
+  const auto destinations = reactor_.delivery().destinations(account(), subject);
+  for (const FullLink& full : full_links_) {
+    const auto is_link = [&full](const router::SubRef& ref) { return belongs_to(ref, full.link); };
+    if (full.pause != 0 && reaches(destinations, is_link)) return full.pause;
+  }
   return 0;
 }
 
@@ -227,17 +235,16 @@ bool JsHost::lasts(uint64_t pause) {
 bool JsHost::is_backed_up(std::string_view subject) {
   if (progress_.empty()) [[likely]]
     return false;
-  router::MatchRef found;
-  const auto look_up = [&] {
-    if (!found) found = account().interest.match(subject);
-    return static_cast<bool>(found);
+  std::optional<std::vector<Delivery::Destination>> found;
+  const auto destinations = [&]() -> std::span<const Delivery::Destination> {
+    if (!found) found = reactor_.delivery().destinations(account(), subject);
+    return *found;
   };
-  if (!std::ranges::all_of(full_links_, &FullLink::pause) && look_up() &&
-      are_readers_full(subject, *found))
+  if (!std::ranges::all_of(full_links_, &FullLink::pause) && are_readers_full(destinations()))
     return true;
   for (size_t index = 0; index < progress_.size(); ++index) {
     const auto lives_there = [index](const router::SubRef& ref) { return ref.reactor == index; };
-    if (lags(index) && look_up() && may_reach(*found, lives_there)) return true;
+    if (lags(index) && reaches(destinations(), lives_there)) return true;
   }
   return false;
 }
@@ -249,23 +256,26 @@ bool JsHost::is_full_client(const router::SubRef& ref) const {
 }
 
 // A subscription that ends in ">" only watches, unless all do. It neither pauses a consumer nor keeps it going.
-bool JsHost::are_readers_full(std::string_view subject, const router::MatchResult& match) const {
-  if (match.crosses_border()) return true;
-  router::MatchRef watchers;
-  const auto has_reader = [&](bool is_full) {
-    return may_reach(match, [&](const router::SubRef& ref) {
-      const auto is_same = [&ref](const router::SubRef& other) {
-        return other.reactor == ref.reactor && other.connection == ref.connection &&
-               other.sub == ref.sub;
-      };
-      return is_full_client(ref) == is_full &&
-             !(watchers && std::ranges::any_of(watchers->plain, is_same));
-    });
-  };
-  if (!has_reader(true)) return false;
-  if (!has_reader(false)) return true;
-  watchers = account().interest.match(std::string(subject) + ".-");
-  return has_reader(true) && !has_reader(false);
+bool JsHost::are_readers_full(std::span<const Delivery::Destination> destinations) const {
+  const auto is_full = [this](const router::SubRef& ref) { return is_full_client(ref); };
+  if (!reaches(destinations, is_full)) return false;
+  if (!reaches(destinations, std::not_fn(is_full))) return true;
+  bool has_full_reader = false;
+  for (const Delivery::Destination& each : destinations) {
+    const router::MatchRef watchers = each.account->interest.match(each.subject + ".-");
+    const auto has_reader = [&](bool full) {
+      return reaches(each, [&](const router::SubRef& ref) {
+        const auto is_same = [&ref](const router::SubRef& other) {
+          return other.reactor == ref.reactor && other.connection == ref.connection &&
+                 other.sub == ref.sub;
+        };
+        return is_full(ref) == full && !(watchers && std::ranges::any_of(watchers->plain, is_same));
+      });
+    };
+    if (has_reader(false)) return false;
+    has_full_reader = has_full_reader || has_reader(true);
+  }
+  return has_full_reader;
 }
 
 uint64_t JsHost::mail_window() const {

@@ -11,6 +11,7 @@
 #include <deque>
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -99,8 +100,7 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
   void send(const proto::Message& message, const net::SlabRef& slab, std::string_view to);
   void drain();
   bool is_full_client(const router::SubRef& ref) const;
-  // `match` is that of `subject`. Call it only while some client is full.
-  bool are_readers_full(std::string_view subject, const router::MatchResult& match) const;
+  bool are_readers_full(std::span<const Delivery::Destination> destinations) const;
   // Bytes that consumers may deliver before a reactor confirms that it has taken them.
   uint64_t mail_window() const;
   bool lags(size_t reactor) const;

@@ -6,6 +6,7 @@
 
 import json
 import sys
+from contextlib import ExitStack
 from functools import partial
 
 from tests.memory.jetstream_scenarios import (
@@ -190,6 +191,37 @@ def watcher_neither_stops_nor_hurries_a_consumer():
             check(seen < BACKLOG)
 
 
+ACCOUNTS = """no_auth_user: owner
+    accounts {
+      OWNER { jetstream: enabled, users: [{user: owner, password: pw}]
+              exports: [{service: "$JS.API.CONSUMER.MSG.NEXT.B.*", response_type: stream, response_threshold: "600s"}]
+              imports: [{service: {account: GUEST, subject: "jobs.*"}}] }
+      GUEST { users: [{user: guest, password: pw}], exports: [{service: "jobs.*"}]
+              imports: [{service: {account: OWNER, subject: "$JS.API.CONSUMER.MSG.NEXT.B.*"}, to: "next.*"}] }
+    }"""
+
+
+def readers_in_another_account_pause_only_their_own_consumers():
+    guest = {"user": "guest", "pass": "pw"}
+    with server_with(32, more=PATIENT + "\n" + ACCOUNTS) as server, NatsClient(server.port()) as client, ExitStack() as stack:
+        store_backlog(client)
+        readers = {name: stack.enter_context(NatsClient(server.port(), **guest)) for name in ("pull1", "push", "pull2")}
+        for name, reader in readers.items():
+            if name == "push":
+                reader.subscribe("jobs.push")
+                reader.flush()
+                create_consumer(client, "B", name, deliver_subject="jobs.push")
+            else:
+                create_consumer(client, "B", name)
+                reader.publish(f"next.{name}", str(BACKLOG), reply=reader.new_inbox())
+            wait_until(lambda name=name: delivered_by(client, name) > 0)
+        # Each gets everything while the earlier ones read nothing.
+        for name, reader in reversed(readers.items()):
+            check(delivered_by(client, name) < BACKLOG)
+            equal(read_sequences(reader, BACKLOG), list(range(1, BACKLOG + 1)))
+        equal(server.json("/varz")["slow_consumers"], 0)
+
+
 def messages_that_waited_for_another_reactor_arrive():
     """One turn sends more than the other reactor may have waiting, and nothing wakes JetStream afterwards."""
     with server_with() as server, NatsClient(server.port()) as client, NatsClient(server.port()) as other:
@@ -244,4 +276,5 @@ tap([(f"{scenario.__name__} at {limit} MB", partial(stays_within, scenario, limi
                                           full_worker_does_not_stop_others, many_consumers_share_one_client,
                                           write_deadline_ends_the_pause, direct_batch_fits_its_client,
                                           watcher_neither_stops_nor_hurries_a_consumer,
+                                          readers_in_another_account_pause_only_their_own_consumers,
                                           messages_that_waited_for_another_reactor_arrive)])
