@@ -46,7 +46,10 @@ void MqttConnection::resume() {
                                   sub.id, sub.by_queue ? Way::queue : Way::live);
     // Without the filter, the connection would drop the queued messages that match it.
     if (why == Reason::quota_exceeded)
-      return fail(why, "memory_limit leaves no room for the filters of its session",
+      return fail(why,
+                  "memory_limit leaves no room for the " +
+                      std::to_string(own.subscriptions.size()) +
+                      " filters of its session now; the session and its messages are kept",
                   proto::CloseReason::kicked);
   }
   (void)leave_denied_groups();

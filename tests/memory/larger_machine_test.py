@@ -23,10 +23,14 @@ def reasons(home):
     return [each for each in home.json("/overviewz")["reasons"] if each["kind"] == "memory_limit"]
 
 
-def case_unacknowledged_messages():
+def case_unacknowledged_messages_and_large_sessions():
     messages, consumers = 20_000, 12
     with Home(top="memory_limit: -1", store=FILES) as home:
         leave(home, ["lamp"])
+        for name in ("large", "unwanted"):  # their filters take more than a 64th of the limit
+            lamp = keeper(home, name)
+            lamp.subscribe("fleet/all", *(f"{name}/{n}/{'x' * 500}" for n in range(300)), qos=1)
+            lamp.goodbye()
         device(home).publish("fleet/all", "kept", qos=1)
         with home.program() as client, home.program() as reader:
             create_stream(client, "S")
@@ -43,13 +47,21 @@ def case_unacknowledged_messages():
         wait_until(lambda: reasons(home))
         check("mostly by consumers" in reasons(home)[0]["what"] and "exceeds it" in reasons(home)[0]["more"])
         equal(keeper(home, "lamp").next().payload, b"kept")
-        wait_until(lambda: home.stored("$MQTT_msgs") == 0)
+        for number, name in enumerate(("large", "unwanted"), 1):
+            keeper(home, name)
+            home.wait_log("no room for the 301 filters of its session now; the session and its messages are kept", number)
+            wait_until(lambda: held(home, "subscriptions") < MB // 8)
+        equal(len(home.queues()), 3)
+        device(home, "unwanted")
+        wait_until(lambda: len(home.queues()) == 2)
         with home.program() as client:
             for number in range(0, consumers, 2):
                 equal(client.request(f"$JS.ACK.S.c{number}.1.{messages}.{messages}.0.0").data, b"")
                 equal(api(client, f"CONSUMER.INFO.S.c{number}")["num_ack_pending"], 0)
                 check(api(client, f"CONSUMER.DELETE.S.c{number + 1}")["success"])
-        wait_until(lambda: held(home, "consumers") < MB)
+        wait_until(lambda: held(home, "consumers") < MB and sum(home.json("/varz")["memory"]["held_by"].values()) < 12 * MB)
+        equal(keeper(home, "large").next().payload, b"kept")
+        wait_until(lambda: home.stored("$MQTT_msgs") == 0)
 
 
 def case_sessions():
