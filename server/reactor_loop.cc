@@ -187,7 +187,7 @@ void ReactorLoop::turn() {
   if (ended_) return;
   reactor_.turn();
   ingress_.end_turn(reactor_.settings());
-  ingress_.count_tls(reactor_);
+  ingress_.count_memory(reactor_);
   load_.store(static_cast<int64_t>(reactor_.client_count() + ingress_.handshakes()),
               std::memory_order_relaxed);
   // Clients that began while all were closed, as JetStream of one more account does after a reload.

@@ -20,6 +20,8 @@ WsScratch::WsScratch() = default;
 WsScratch::~WsScratch() = default;
 void WsScratch::forget_shared() {}
 uint64_t WsScratch::messages_deflated() const { return 0; }
+size_t WsScratch::head_bytes() const { return 0; }
+void WsScratch::limit_heads(size_t) {}
 
 class WsStream::Impl {
  public:

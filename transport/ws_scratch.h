@@ -4,6 +4,7 @@
 #pragma once
 #include <algorithm>
 #include <array>
+#include <cstdint>
 #include <cstring>
 #include <memory>
 #include <span>
@@ -89,8 +90,8 @@ struct WsScratch::Impl {
   static constexpr size_t kInflatersKept = 4;
   // A buffer that one large message blew up is not kept.
   static constexpr size_t kBufferKept = 1 << 20;
-  // An incomplete head is all that a stranger costs, besides 1.8 KiB for the connection. Up to
-  // kShortHead each stream holds what it needs; longer heads share kLongHeads.
+  // An incomplete head is all that a stranger costs, besides 1.8 KiB for the connection. Those over kShortHead share
+  // kLongHeads, and at most half of `most_heads`.
   static constexpr size_t kShortHead = 6 * 1024, kLongHeads = 16 << 20;
 
   std::unique_ptr<WsInflater> take_inflater() {
@@ -117,7 +118,9 @@ struct WsScratch::Impl {
   std::vector<std::unique_ptr<WsInflater>> inflaters;
   std::unique_ptr<FastDeflate> deflater;  // once something was compressed
   std::string request;                    // the head of an upgrade request being read
-  size_t long_heads = 0;        // bytes that streams hold of incomplete heads over kShortHead
+  size_t heads_held = 0;                  // bytes that streams hold of incomplete heads
+  size_t long_heads = 0;                  // of them, those of heads over kShortHead
+  size_t most_heads = SIZE_MAX;           // for heads_held
   std::string input;            // what was read behind compressed bytes, on its way to the handler
   std::vector<uint8_t> packed;  // of one incoming message, to be inflated
   std::string heads;            // of the frames of one write

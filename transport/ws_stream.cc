@@ -30,6 +30,8 @@ WsScratch::WsScratch() : impl_(std::make_unique<Impl>()) {}
 WsScratch::~WsScratch() = default;
 void WsScratch::forget_shared() { impl_->compressed.forget(); }
 uint64_t WsScratch::messages_deflated() const { return impl_->deflated; }
+size_t WsScratch::head_bytes() const { return impl_->heads_held; }
+void WsScratch::limit_heads(size_t bytes) { impl_->most_heads = bytes; }
 
 class WsStream::Impl final : public StreamHandler {
  public:
@@ -164,22 +166,24 @@ void WsStream::Impl::read_head(size_t n) {
 // Until the next read brings more of it.
 void WsStream::Impl::hold_head(std::string_view bytes) {
   WsScratch::Impl& scratch = handshake_->settings.scratch->impl();
-  const size_t more = bytes.size() - handshake_->head.size();
-  if (bytes.size() <= WsScratch::Impl::kShortHead) {
-    handshake_->head = std::string(bytes);  // and no byte more
-    return;
-  }
-  const size_t held = handshake_->head.size() > WsScratch::Impl::kShortHead ? more : bytes.size();
-  if (scratch.long_heads + held > WsScratch::Impl::kLongHeads)
+  drop_head();
+  const size_t long_bytes = bytes.size() > WsScratch::Impl::kShortHead ? bytes.size() : 0;
+  const size_t most_long = std::min(WsScratch::Impl::kLongHeads, scratch.most_heads / 2);
+  if (scratch.long_heads + long_bytes > most_long)
     return refuse(503, "too many large HTTP request heads at a time");
-  scratch.long_heads += held;
-  handshake_->head.append(bytes.substr(handshake_->head.size()));
+  if (scratch.heads_held + bytes.size() > scratch.most_heads)
+    return refuse(503, "memory_limit leaves no room for more incomplete HTTP request heads");
+  scratch.long_heads += long_bytes;
+  scratch.heads_held += bytes.size();
+  handshake_->head = std::string(bytes);  // and no byte more
 }
 
 void WsStream::Impl::drop_head() {
   if (!handshake_) return;
-  if (handshake_->head.size() > WsScratch::Impl::kShortHead)
-    handshake_->settings.scratch->impl().long_heads -= handshake_->head.size();
+  WsScratch::Impl& scratch = handshake_->settings.scratch->impl();
+  const size_t size = handshake_->head.size();
+  scratch.heads_held -= size;
+  if (size > WsScratch::Impl::kShortHead) scratch.long_heads -= size;
   free_text(handshake_->head);
 }
 

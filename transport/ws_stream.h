@@ -37,6 +37,9 @@ class WsScratch {
   void forget_shared();
   // How many texts were compressed. What several streams shared counts once.
   uint64_t messages_deflated() const;
+  // The bytes that streams hold of incomplete request heads. A head that would exceed the limit gets a 503.
+  size_t head_bytes() const;
+  void limit_heads(size_t bytes);
   struct Impl;
   Impl& impl() { return *impl_; }
 

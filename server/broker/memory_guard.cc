@@ -38,7 +38,7 @@ MemoryGuard::MemoryGuard(Reactor& reactor, MemoryLedger& ledger, uint32_t reacto
              &alarm_),
       buffers_(ledger, MemoryKind::buffers),
       connections_(ledger, MemoryKind::connections),
-      tls_(ledger, MemoryKind::connections),
+      streams_(ledger, MemoryKind::connections),
       subscriptions_(ledger, MemoryKind::subscriptions),
       matches_(ledger, MemoryKind::subscriptions) {
   ledger.add_slabs(slabs_);

@@ -53,7 +53,8 @@ class MemoryGuard {
   void count_again(const Endpoint& endpoint) { to_count_.push_back(endpoint.slot()); }
   void count_subscription(const SubscriptionRecord& sub, bool added);
   void count_connections(size_t count) { connections_.set(count * size_t{kMemoryOfConnection}); }
-  void count_tls(size_t bytes) { tls_.set(bytes); }
+  // The state of TLS, and incomplete request heads.
+  void count_streams(size_t bytes) { streams_.set(bytes); }
   // False: the limit leaves no room for another connection or subscription. The refusal is counted.
   bool admits();
 
@@ -98,7 +99,7 @@ class MemoryGuard {
   const uint32_t reactors_;
   net::SlabPool slabs_;
   UploadQueue uploads_{reactor_, reactors_};
-  MemoryCharge buffers_, connections_, tls_, subscriptions_, matches_;
+  MemoryCharge buffers_, connections_, streams_, subscriptions_, matches_;
   std::vector<uint32_t> to_count_;  // slots
   MemberTimer<MemoryGuard> timer_{*this, &MemoryGuard::on_timer};
 };

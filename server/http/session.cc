@@ -187,6 +187,14 @@ void Session::on_read(size_t n) {
     if (body_.complete() && step_ == Step::body) after_body();
     return watch_input();
   }
+  take_input(n);
+  // The Connection sees nothing of an incomplete head, so it would not count it.
+  if (up_ == nullptr) return;
+  client_->count_buffers();
+  reactor_.memory().check();
+}
+
+void Session::take_input(size_t n) {
   in_.resize(filled_ + n);
   // Without another line end the head is not complete either.
   if (step_ == Step::head && began_head_ && in_.size() < net::kMaxHttpHead &&

@@ -98,6 +98,7 @@ class Session final : public net::ByteStream,
   void set_deadline(int64_t delay_ns);
 
   // From HTTP to the Connection.
+  void take_input(size_t n);  // the bytes that were read into in_
   void read_head();
   // Fills in what is known of the request. A status other than 0: it is refused.
   Refusal judge(const net::HttpHead& head);

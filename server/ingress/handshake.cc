@@ -86,7 +86,7 @@ void Handshake::add_tls() {
 void Handshake::start_websocket(const net::WsHandshakeRules& rules) {
   rules_ = &rules;
   if (!awaits_proxy_header_) address_.enter(reactor_, stream_->peer().host);
-  stream_ = ingress_.add_websocket(reactor_.settings(), std::move(stream_), rules,
+  stream_ = ingress_.add_websocket(reactor_, std::move(stream_), rules,
                                    [this](const net::WsUpgrade& request) { on_upgrade(request); });
   if (refuse_flood()) return;
   const int64_t timeout_ns = reactor_.settings().options.websocket.handshake_timeout_ns;
@@ -98,7 +98,7 @@ void Handshake::start_websocket(const net::WsHandshakeRules& rules) {
 // only a few clients get one, and with it the reason for their refusal.
 bool Handshake::refuse_flood() {
   constexpr size_t kHandshakesAtLimit = 8;
-  ingress_.count_tls(reactor_);
+  ingress_.count_memory(reactor_);
   if (ingress_.handshakes() > kHandshakesAtLimit && !reactor_.memory().admits()) {
     fail(proto::CloseReason::max_connections);
     return true;

@@ -5,6 +5,7 @@
 
 #include "protocol/limits.h"
 #include "protocol/to_size.h"
+#include "server/broker/broker.h"
 #include "server/config/config.h"
 #include "server/ingress/handshake.h"
 #include "server/memory/shares.h"
@@ -46,11 +47,14 @@ net::TlsStream* Ingress::add_tls(Reactor& reactor, WayIn way,
                              std::move(events));
 }
 
-std::unique_ptr<net::ByteStream> Ingress::add_websocket(const Settings& now,
+std::unique_ptr<net::ByteStream> Ingress::add_websocket(Reactor& reactor,
                                                         std::unique_ptr<net::ByteStream> below,
                                                         const net::WsHandshakeRules& rules,
                                                         net::WsStream::OnOpen on_open) {
+  const Settings& now = reactor.settings();
   follow_max_payload(now);
+  const Broker& broker = reactor.broker();
+  ws_scratch_.limit_heads(broker.memory.shares().request_heads(broker.reactors.size()));
   return std::make_unique<net::WsStream>(
       std::move(below),
       net::WsStream::Settings{.rules = &rules,
@@ -89,10 +93,11 @@ void Ingress::follow_max_payload(const Settings& now) {
   ws_max_message_ = to_size(max < 0 ? proto::kMaxSize : max);
 }
 
-void Ingress::count_tls(Reactor& reactor) const {
+void Ingress::count_memory(Reactor& reactor) const {
   const size_t streams = tls_scratch_.streams();
-  reactor.memory().count_tls(
-      to_size(streams * kMemoryOfTls + std::min(handshakes_, streams) * kMemoryOfTlsHandshake));
+  reactor.memory().count_streams(
+      to_size(streams * kMemoryOfTls + std::min(handshakes_, streams) * kMemoryOfTlsHandshake) +
+      ws_scratch_.head_bytes());
 }
 
 void Ingress::end_turn(const Settings& now) {

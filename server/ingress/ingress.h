@@ -43,8 +43,8 @@ class Ingress {
 
   // Call it after each turn of the reactor.
   void end_turn(const Settings& now);
-  // Reports the memory of TLS to the reactor.
-  void count_tls(Reactor& reactor) const;
+  // Reports the memory of TLS and of incomplete request heads to the reactor.
+  void count_memory(Reactor& reactor) const;
   size_t handshakes() const { return handshakes_; }  // under way
   net::TlsScratch& tls_scratch() { return tls_scratch_; }
   const net::WsScratch& websocket_scratch() const { return ws_scratch_; }
@@ -57,7 +57,7 @@ class Ingress {
   // As Listeners::add_tls().
   net::TlsStream* add_tls(Reactor& reactor, WayIn way, std::unique_ptr<net::ByteStream>& stream,
                           bool allow_plain, net::TlsStream::Events events);
-  std::unique_ptr<net::ByteStream> add_websocket(const Settings& now,
+  std::unique_ptr<net::ByteStream> add_websocket(Reactor& reactor,
                                                  std::unique_ptr<net::ByteStream> below,
                                                  const net::WsHandshakeRules& rules,
                                                  net::WsStream::OnOpen on_open);

@@ -22,7 +22,7 @@ using js::store::MemoryPressure;
 
 enum class MemoryKind : uint8_t {
   buffers,        // messages that wait for connections and links, or are being received
-  connections,    // their state, with that of TLS
+  connections,    // their state, with that of TLS, and incomplete request heads
   subscriptions,  // with the caches of their matches
   mqtt,           // sessions, their queues, and retained messages
   outbox,         // messages on their way to a hub

@@ -1,6 +1,7 @@
 // MemoryShares: the sizes and thresholds that follow from `memory_limit`, in bytes. JetStream derives its own.
 #pragma once
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
 
 namespace pipit {
@@ -24,6 +25,10 @@ struct MemoryShares {
   // What buffers, and what connections with their subscriptions, may take whatever else there is.
   uint64_t least_buffers() const { return limit / 32 * 3; }
   uint64_t least_clients() const { return limit / 64; }
+  // For incomplete HTTP heads before a client is known, if so many reactors or ports share it. The largest head fits twice.
+  size_t request_heads(size_t sharers) const {
+    return static_cast<size_t>(std::max<uint64_t>(part(32 * sharers, SIZE_MAX), 128 << 10));
+  }
 
   // One part in `parts` of the limit, but at most `most`, which is also the size without a limit.
   uint64_t part(uint64_t parts, uint64_t most) const {

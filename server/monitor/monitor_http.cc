@@ -123,10 +123,13 @@ struct MonitorHttp::Impl {
           stream_(std::move(stream)),
           timer_(*this, &Peer::on_deadline),
           waited_since_ns_(owner.now_ns() - silent_in_backlog_ns(fd)) {
-      buffer_.resize(kFirstBuffer);
+      grow_buffer(kFirstBuffer);
       arm(kRequestDeadlineNs);
     }
-    ~Peer() override { owner_.home().timers().cancel(timer_); }
+    ~Peer() override {
+      owner_.home().timers().cancel(timer_);
+      owner_.heads.remove(buffer_.size());
+    }
     void start() { stream_->start(this); }
     // `body` is sent after `text`, piece by piece.
     void answer(std::string text, Body body = nullptr) {
@@ -187,8 +190,19 @@ struct MonitorHttp::Impl {
     }
 
    private:
+    void grow_buffer(size_t bytes) {
+      buffer_.resize(buffer_.size() + bytes);
+      owner_.heads.add(bytes);
+    }
+    void await_rest_of_head() {
+      if (filled_ < buffer_.size()) return;
+      const size_t more = std::min(filled_, net::kMaxHttpHead - filled_);
+      if (owner_.heads.bytes() + more <= owner_.broker.memory.shares().request_heads(1))
+        return grow_buffer(more);
+      stream_->pause_reading();
+      answer(response(503, kText, "memory_limit leaves no room for this request\n", "", false));
+    }
     std::span<std::byte> on_alloc() override {
-      if (filled_ == buffer_.size()) buffer_.resize(std::min(2 * filled_, net::kMaxHttpHead));
       return {reinterpret_cast<std::byte*>(buffer_.data()) + filled_, buffer_.size() - filled_};
     }
     void on_read(size_t n) override {
@@ -198,7 +212,7 @@ struct MonitorHttp::Impl {
       size_t size = 0;
       switch (net::parse_http_head({buffer_.data(), filled_}, head, size)) {
         case net::HttpParse::need_more:
-          return;
+          return await_rest_of_head();
         case net::HttpParse::done:
           break;
         case net::HttpParse::bad:
@@ -335,6 +349,8 @@ struct MonitorHttp::Impl {
   StatusSources& status;
   Broker& broker;
   MemoryCharge answers{broker.memory, MemoryKind::monitoring};  // that readers have not taken yet
+  MemoryCharge heads{broker.memory, MemoryKind::connections,
+                     kFirstBuffer};  // the buffers of the peers
   ServePage serve_page;
   net::TcpListener listener;
   net::TlsScratch tls_scratch;

@@ -5,11 +5,12 @@ clients_test.py PIPIT [--full] [PATTERN]
 """
 
 import re
+import select
 import signal
 import subprocess
 import sys
 import tempfile
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, suppress
 from functools import partial
 from pathlib import Path
 
@@ -17,7 +18,7 @@ from tests.docs.markdown import pages
 from tests.memory import clients
 from tests.memory.weighing import MB, Peak, anonymous_bytes, wait_until_below
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import Client, ServerProcess, Skipped, check, equal, tap, wait_until
+from tests.support.server_process import PATIENCE_S, Client, ServerProcess, Skipped, check, equal, tap, wait_until
 
 PIPIT = str(Path(sys.argv[1]).resolve())
 FULL = "--full" in sys.argv
@@ -49,6 +50,39 @@ def memory_returns_without_a_limit():
             clients.subscribers_stall(server, full=FULL)
         check(peak.bytes > before + 30 * MB, "that was no overload")
         wait_until_below(server.pid, before + 10 * MB)
+
+
+def begin_heads(server, lines, size, holder):
+    """Each line begins a head of `size` bytes and never ends it. The first ones have to be counted for `holder`."""
+    def counted():
+        return server.json("/varz")["memory"]["held_by"][holder]
+
+    before, head = counted(), b"GET / HTTP/1.1\r\nCookie: " + b"c" * size
+    for line in lines[: 240_000 // size]:
+        line.sendall(head)
+    wait_until(lambda: counted() > before + 150_000)
+    for line in lines[240_000 // size :]:
+        with suppress(ConnectionError):
+            line.sendall(head)
+
+
+def incomplete_heads_are_bounded(kind):
+    """`kind`: short or long first heads, the second head of an HTTP client, or heads for the monitoring port."""
+    with start("memory_limit: 16MB\nreactors: 1") as server, ExitStack() as stack:
+        peak = stack.enter_context(Peak(server.ready().pid))
+        stack.enter_context(clients.healthy_client(server.port()))
+        port = server.monitor_port() if kind == "monitoring" else server.port("websocket clients")
+        lines = [stack.enter_context(clients.narrow_socket(port)) for _ in range(40 if kind == "monitoring" else 300)]
+        if kind == "second":
+            for line in lines:
+                line.sendall(b"OPTIONS /nowhere HTTP/1.1\r\nHost: localhost\r\n\r\n")
+                check(line.recv(4096).startswith(b"HTTP/1.1 "))
+        begin_heads(server, lines, 6000 if kind == "short" else 60_000, "buffers" if kind == "second" else "connections")
+        if kind == "second":
+            server.wait_log("Slow Consumer Detected: the server is at its memory_limit")
+        else:
+            check(any(line.recv(12) == b"HTTP/1.1 503" for line in select.select(lines, [], [], PATIENCE_S)[0]))
+        peak.check_below(16 * MB)
 
 
 def subscriptions_and_connections_are_refused():
@@ -141,6 +175,9 @@ CASES = [
     (f"{scenario.__name__}, {limit} MB, {reactors} reactors", partial(overload, scenario, limit, reactors))
     for scenario in clients.SCENARIOS
     for limit, reactors in (SIZES if FULL else SIZES[2:])
+] + [
+    (f"incomplete heads are bounded, {kind}", partial(incomplete_heads_are_bounded, kind))
+    for kind in ("short", "long", "second", "monitoring")
 ] + [
     (case.__name__, case)
     for case in (
