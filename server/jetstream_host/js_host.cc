@@ -54,7 +54,7 @@ std::optional<js::HostMessage> message_for(const js::Receiver& receiver, const r
 
 // Whether the message reaches a subscriber for which `is_meant` is true.
 template <class Predicate>
-bool reaches(const Delivery::Destination& destination, const Predicate& is_meant) {
+bool is_reached(const Delivery::Destination& destination, const Predicate& is_meant) {
   const auto is_subscriber = [&is_meant](const router::SubRef& ref) {
     return ref.reactor != router::kBorder && is_meant(ref);
   };
@@ -66,9 +66,9 @@ bool reaches(const Delivery::Destination& destination, const Predicate& is_meant
 }
 
 template <class Predicate>
-bool reaches(std::span<const Delivery::Destination> destinations, const Predicate& is_meant) {
+bool is_reached(std::span<const Delivery::Destination> destinations, const Predicate& is_meant) {
   return std::ranges::any_of(destinations, [&is_meant](const Delivery::Destination& each) {
-    return reaches(each, is_meant);
+    return is_reached(each, is_meant);
   });
 }
 
@@ -223,7 +223,7 @@ uint64_t JsHost::pause_of(std::string_view subject) {
   const auto destinations = reactor_.delivery().destinations(account(), subject);
   for (const FullLink& full : full_links_) {
     const auto is_link = [&full](const router::SubRef& ref) { return belongs_to(ref, full.link); };
-    if (full.pause != 0 && reaches(destinations, is_link)) return full.pause;
+    if (full.pause != 0 && is_reached(destinations, is_link)) return full.pause;
   }
   return 0;
 }
@@ -244,7 +244,7 @@ bool JsHost::is_backed_up(std::string_view subject) {
     return true;
   for (size_t index = 0; index < progress_.size(); ++index) {
     const auto lives_there = [index](const router::SubRef& ref) { return ref.reactor == index; };
-    if (lags(index) && reaches(destinations(), lives_there)) return true;
+    if (lags(index) && is_reached(destinations(), lives_there)) return true;
   }
   return false;
 }
@@ -258,13 +258,13 @@ bool JsHost::is_full_client(const router::SubRef& ref) const {
 // A subscription that ends in ">" only watches, unless all do. It neither pauses a consumer nor keeps it going.
 bool JsHost::are_readers_full(std::span<const Delivery::Destination> destinations) const {
   const auto is_full = [this](const router::SubRef& ref) { return is_full_client(ref); };
-  if (!reaches(destinations, is_full)) return false;
-  if (!reaches(destinations, std::not_fn(is_full))) return true;
+  if (!is_reached(destinations, is_full)) return false;
+  if (!is_reached(destinations, std::not_fn(is_full))) return true;
   bool has_full_reader = false;
   for (const Delivery::Destination& each : destinations) {
     const router::MatchRef watchers = each.account->interest.match(each.subject + ".-");
     const auto has_reader = [&](bool full) {
-      return reaches(each, [&](const router::SubRef& ref) {
+      return is_reached(each, [&](const router::SubRef& ref) {
         const auto is_same = [&ref](const router::SubRef& other) {
           return other.reactor == ref.reactor && other.connection == ref.connection &&
                  other.sub == ref.sub;

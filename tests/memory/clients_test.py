@@ -77,7 +77,8 @@ def incomplete_heads_are_bounded(kind):
             for line in lines:
                 line.sendall(b"OPTIONS /nowhere HTTP/1.1\r\nHost: localhost\r\n\r\n")
                 check(line.recv(4096).startswith(b"HTTP/1.1 "))
-        begin_heads(server, lines, 6000 if kind == "short" else 60_000, "buffers" if kind == "second" else "connections")
+        holder = "buffers" if kind == "second" else "connections"
+        begin_heads(server, lines, 6000 if kind == "short" else 60_000, holder)
         if kind == "second":
             server.wait_log("Slow Consumer Detected: the server is at its memory_limit")
         else:

@@ -203,7 +203,8 @@ ACCOUNTS = """no_auth_user: owner
 
 def readers_in_another_account_pause_only_their_own_consumers():
     guest = {"user": "guest", "pass": "pw"}
-    with server_with(32, more=PATIENT + "\n" + ACCOUNTS) as server, NatsClient(server.port()) as client, ExitStack() as stack:
+    with server_with(32, more=PATIENT + "\n" + ACCOUNTS) as server, NatsClient(server.port()) as client, \
+            ExitStack() as stack:
         store_backlog(client)
         readers = {name: stack.enter_context(NatsClient(server.port(), **guest)) for name in ("pull1", "push", "pull2")}
         for name, reader in readers.items():

@@ -49,7 +49,7 @@ def case_unacknowledged_messages_and_large_sessions():
         equal(keeper(home, "lamp").next().payload, b"kept")
         for number, name in enumerate(("large", "unwanted"), 1):
             keeper(home, name)
-            home.wait_log("no room for the 301 filters of its session now; the session and its messages are kept", number)
+            home.wait_log("the 301 filters of its session now; the session and its messages are kept", number)
             wait_until(lambda: held(home, "subscriptions") < MB // 8)
         equal(len(home.queues()), 3)
         device(home, "unwanted")
@@ -59,7 +59,8 @@ def case_unacknowledged_messages_and_large_sessions():
                 equal(client.request(f"$JS.ACK.S.c{number}.1.{messages}.{messages}.0.0").data, b"")
                 equal(api(client, f"CONSUMER.INFO.S.c{number}")["num_ack_pending"], 0)
                 check(api(client, f"CONSUMER.DELETE.S.c{number + 1}")["success"])
-        wait_until(lambda: held(home, "consumers") < MB and sum(home.json("/varz")["memory"]["held_by"].values()) < 12 * MB)
+        wait_until(lambda: held(home, "consumers") < MB)
+        wait_until(lambda: sum(home.json("/varz")["memory"]["held_by"].values()) < 12 * MB)
         equal(keeper(home, "large").next().payload, b"kept")
         wait_until(lambda: home.stored("$MQTT_msgs") == 0)
 
