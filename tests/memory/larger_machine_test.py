@@ -25,7 +25,8 @@ def reasons(home):
 
 def case_unacknowledged_messages_and_large_sessions():
     messages, consumers = 20_000, 12
-    with Home(top="memory_limit: -1", store=FILES) as home:
+    # The reader reads nothing, and must stay connected until all is delivered.
+    with Home(top='memory_limit: -1, write_deadline: "600s"', store=FILES) as home:
         leave(home, ["lamp"])
         for name in ("large", "unwanted"):  # their filters take more than a 64th of the limit
             lamp = keeper(home, name)
