@@ -9,11 +9,14 @@
 #include <exception>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <thread>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
+#include "pipit/service.h"
 #include "tests/server/streams_world.h"
 
 namespace await_test {
@@ -50,7 +53,8 @@ template <class Host, class Condition>
 void run_until(Host& host, const Condition& holds) {
   const Deadline deadline(kPatience);
   while (!holds() && !deadline.passed()) {
-    host.run_a_little(deadline);
+    // libuv would go on to sleep after the callback that the test waits for.
+    host.run_a_little(std::is_same_v<Host, UvHost> ? Deadline(0ms) : deadline);
     std::this_thread::yield();
   }
   REQUIRE(holds());
@@ -207,16 +211,17 @@ TEST_CASE_TEMPLATE("pending awaits resume once, with closed, when the client is 
 }
 
 TEST_CASE_TEMPLATE("awaits end with a server that never ran", Host, ThreadsHost, PollHost) {
-  Options options = in_memory();
+  Options options = local_options();
   if (std::is_same_v<Host, PollHost>) options.reactors = 0;
   Ends ends;
   auto server = made(options);
   const auto client = good(server->connect());
-  JetStream js(*client, kLong);
-  count_end(next(js, "S", "C", 1h), ends);
-  count_end(open_bucket(js, "B"), ends);
+  Feed<Message> quiet = good(subscribe(*client, "quiet"));
+  const Subscription silent = subscribed(*client, "silent", [](const MessageView&) {});
+  count_end(next(quiet), ends);
+  count_end(request(*client, "silent", "", 1h), ends);
   server.reset();
-  CHECK(ends.closed + ends.other == 2);  // a server that stops may still find that nobody answers
+  CHECK(ends.closed == 2);
 }
 
 TEST_CASE_TEMPLATE("a coroutine may be destroyed while it waits", Host, UvHost, PollHost) {
@@ -285,6 +290,51 @@ TEST_CASE("the feed of a watch stops asking while it is not read, and loses noth
     REQUIRE(good(awaited(host, next(changes))).key == std::to_string(n));
   good(awaited(host, delete_bucket(js, "B")));
   CHECK(awaited(host, next(changes)).error().code == Errc::not_found);
+}
+
+TEST_CASE("a feed ends when a reload takes away the right to its subject") {
+  Options options = local_options();
+  options.reactors = 0;
+  options.authorization.users.push_back({"joe", "secret", {}, {}});
+  PollHost host(options);
+  const auto joe = good(host.server->connect({.user = "joe", .password = "secret"}));
+  Feed<Message> read = good(subscribe(*joe, "news")), unread = good(subscribe(*joe, "news"));
+  Ends ends;
+  count_end(next(read), ends);
+  options.authorization.users[0].permissions.subscribe.deny = {"news"};
+  good(awaited(host, pipit::reload(*host.server, options)));
+  run_until(host, [&] { return ends.other == 1; });
+  CHECK(awaited(host, next(read)).error().code == Errc::denied);
+  CHECK(awaited(host, next(unread)).error().code == Errc::denied);
+}
+
+TEST_CASE("object stores and services are awaited like the rest") {
+  PollHost host(in_memory());
+  const auto client = good(host.server->connect());
+  JetStream js(*client, kLong);
+  const auto value = [&](auto call) { return good(awaited(host, std::move(call))); };
+  value(create_store(js, ObjectStoreConfig{.store = "files"}));
+  ObjectStore files = value(open_store(js, "files"));
+  CHECK(value(stores(js)) == std::vector<std::string>{"files"});
+  Feed<ObjectInfo> changes = value(watch(files));
+  CHECK(value(put(files, "a", "text")).size == 4);
+  CHECK(value(next(changes)).name == "a");
+  const TempDir folder;
+  const std::string path = std::string(folder.path()) + "/a";
+  value(get_file(files, "a", path));
+  value(put_file(files, "b", path));
+  CHECK(value(get(files, "b")) == "text");
+  value(put_from(files, "c", [](std::span<char>) { return Result<size_t>(0); }));
+  CHECK(value(get_to(files, "a", [](std::string_view) { return Result<void>(); })).size == 4);
+  value(erase(files, "a"));
+  CHECK(value(info(files, "c")).size == 0);
+  CHECK(value(list(files)).size() == 2);
+  CHECK(value(status(files)).bytes > 0);
+  value(delete_store(js, "files"));
+
+  Service service = good(Service::create(*client, {.name = "clock", .version = "1.0.0"}));
+  value(drain(service, kLong));
+  CHECK(service.stopped());
 }
 
 TEST_CASE("an awaited drain ends after the last message, or says that it was closed") {
