@@ -457,10 +457,4 @@ void Consumption::end(const Error& error) {
   order_.on_end(told);
 }
 
-std::weak_ptr<SubscriptionState> Consumption::detach(Subscription subscription) {
-  std::weak_ptr<SubscriptionState> state = subscription.state_;
-  subscription.state_ = nullptr;
-  return state;
-}
-
 }  // namespace pipit

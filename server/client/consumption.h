@@ -59,8 +59,6 @@ class Consumption {
   // Does the same without waiting: `then` gets what begin_and_wait() returns.
   static Result<void> begin_then(ClientLink& link, Order order, std::chrono::milliseconds timeout,
                                  OnResult<Subscription>::Function then, const char* where);
-  // Lets a consumption go on without its handle, until ClientLink::close_subscription().
-  static std::weak_ptr<SubscriptionState> detach(Subscription subscription);
 
  private:
   Consumption(ClientLink& link, Order order);

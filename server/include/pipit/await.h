@@ -29,6 +29,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <concepts>
 #include <coroutine>
 #include <memory>
 #include <mutex>
@@ -183,8 +184,8 @@ auto adapt(Self&& self, A&&... a) {
       });
 }
 
-template <class T, class Store, class WatchOptions>
-auto watch_feed(Store store, WatchOptions options) {
+template <class T, class Store, class Settings>
+auto watch_feed(Store store, Settings options) {
   return awaitable<Feed<T>>([store = std::move(store), options = std::move(options)](
                                 const Completion<Feed<T>>& done) mutable -> Result<void> {
     const auto queue = std::make_shared<FeedQueue>(FeedLimits());
@@ -197,12 +198,7 @@ auto watch_feed(Store store, WatchOptions options) {
       done(watch.ok() ? Result<Feed<T>>(Feed<T>(queue, std::move(watch).value()))
                       : watch.take_error());
     };
-    if constexpr (requires { store.watch(options, push, begun); }) {
-      return store.watch(std::move(options), push, begun);
-    } else {
-      begun(store.watch(std::move(options), push));
-      return {};
-    }
+    return store.watch(std::move(options), push, begun);
   });
 }
 
@@ -214,23 +210,28 @@ namespace awaitables {}
 using namespace awaitables;
 namespace awaitables {
 
-#define PIPIT_RETURNS(...) \
-  ->decltype(__VA_ARGS__) { return __VA_ARGS__; }
-#define PIPIT_ADAPT(name, function, ...)                                                           \
-  namespace forms {                                                                                \
-  struct name##_call {                                                                             \
-    template <class Self, class... A>                                                              \
-    static auto with(Self& self, A&&... a) PIPIT_RETURNS(                                          \
-        function(__VA_ARGS__ std::forward<A>(a)...)) template <class Self, class Done, class... A> \
-    static auto with_default(Self& self, const Done& done, A&&... a)                               \
-        PIPIT_RETURNS(function(__VA_ARGS__ std::forward<A>(a)..., {}, done))                       \
-  };                                                                                               \
-  }                                                                                                \
-  template <class Self, class... A>                                                                \
-  requires detail::HasBothForms<forms::name##_call, Self, A...>                                    \
-  auto name(Self&& self, A&&... a) {                                                               \
-    return detail::adapt<forms::name##_call>(std::forward<Self>(self), std::forward<A>(a)...);     \
+// Defines name(self, arguments...) for those arguments with which `function` has both forms.
+// clang-format off
+// NOLINTBEGIN(bugprone-macro-parentheses)
+#define PIPIT_RETURNS(...) -> decltype(__VA_ARGS__) { return __VA_ARGS__; }
+#define PIPIT_ADAPT(name, function, ...)                                                        \
+  namespace forms {                                                                             \
+  struct name##_call {                                                                          \
+    template <class Self, class... A>                                                           \
+    static auto with(Self& self, A&&... a)                                                      \
+        PIPIT_RETURNS(function(__VA_ARGS__ std::forward<A>(a)...))                              \
+    template <class Self, class Done, class... A>                                               \
+    static auto with_default(Self& self, const Done& done, A&&... a)                            \
+        PIPIT_RETURNS(function(__VA_ARGS__ std::forward<A>(a)..., {}, done))                    \
+  };                                                                                            \
+  }                                                                                             \
+  template <class Self, class... A>                                                             \
+    requires detail::HasBothForms<forms::name##_call, Self, A...>                               \
+  auto name(Self&& self, A&&... a) {                                                            \
+    return detail::adapt<forms::name##_call>(std::forward<Self>(self), std::forward<A>(a)...);  \
   }
+// NOLINTEND(bugprone-macro-parentheses)
+// clang-format on
 #define PIPIT_METHOD(name) PIPIT_ADAPT(name, self.name, )
 #define PIPIT_STATIC(name, function) PIPIT_ADAPT(name, function, self, )
 PIPIT_AWAITABLE_CALLS(PIPIT_METHOD, PIPIT_STATIC)
@@ -256,13 +257,11 @@ auto next(Feed<T>& feed, std::chrono::milliseconds timeout = std::chrono::millis
 
 // Begins a watch, and returns its Feed. `on_current` of the options is called when the existing
 // entries are in the feed, which may be before next() has returned the last of them.
-template <class Store>
-requires std::is_same_v<Store, KeyValue>
+template <std::same_as<KeyValue> Store>
 auto watch(const Store& bucket, WatchOptions options = {}) {
   return detail::watch_feed<KeyValueEntry>(bucket, std::move(options));
 }
-template <class Store>
-requires std::is_same_v<Store, ObjectStore>
+template <std::same_as<ObjectStore> Store>
 auto watch(const Store& store, ObjectWatchOptions options = {}) {
   return detail::watch_feed<ObjectInfo>(store, std::move(options));
 }
