@@ -40,7 +40,7 @@ class Callback<void(Arguments...)> {
                    std::is_trivially_copyable_v<F>)&&std::is_copy_constructible_v<F>) {
       return Function(std::move(function));
     } else {
-      return [shared = std::make_shared<F>(std::move(function))](Arguments... arguments) {
+      return [shared = std::make_shared<F>(std::move(function))](Arguments&&... arguments) {
         (void)std::invoke(*shared, std::forward<Arguments>(arguments)...);
       };
     }
