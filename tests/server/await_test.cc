@@ -53,8 +53,11 @@ template <class Host, class Condition>
 void run_until(Host& host, const Condition& holds) {
   const Deadline deadline(kPatience);
   while (!holds() && !deadline.passed()) {
-    // libuv would go on to sleep after the callback that the test waits for.
-    host.run_a_little(std::is_same_v<Host, UvHost> ? Deadline(0ms) : deadline);
+    if constexpr (std::is_same_v<Host, UvHost>)
+      uv_run(&host.loop,
+             UV_RUN_NOWAIT);  // else it sleeps after the callback that the test waits for
+    else
+      host.run_a_little(deadline);
     std::this_thread::yield();
   }
   REQUIRE(holds());
