@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string_view>
 
+#include "protocol/ascii.h"
 #include "protocol/json_syntax.h"
 #include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
@@ -30,16 +31,18 @@ void begin_service_endpoint(proto::JsonWriter& json, const EndpointStats& endpoi
   json.field("queue_group", endpoint.queue_group);
 }
 
-// Only one whole JSON value is inserted as it is, so that no text can break the answer.
+// The schema of the answer, which `nats micro` checks, requires an object. Only one whole object is
+// inserted as it is, so that no text can break the answer.
 void write_stats_data(proto::JsonWriter& json, std::string_view data) {
   if (data.empty()) return;
-  const proto::JsonScan scan = proto::scan_json(data);
-  const std::string_view rest = data.substr(scan.size);
-  if (scan.end == proto::JsonScan::End::value &&
-      std::all_of(rest.begin(), rest.end(), proto::is_json_blank))
-    json.key("data").raw(data);
+  const std::string_view value = proto::trimmed(data);
+  const proto::JsonScan scan = proto::scan_json(value);
+  json.key("data");
+  if (value.starts_with('{') && scan.end == proto::JsonScan::End::value &&
+      scan.size == value.size())
+    json.raw(value);
   else
-    json.field("data", data);
+    json.begin_object().field("text", data).end_object();
 }
 
 }  // namespace

@@ -331,7 +331,7 @@ def service(lib):
     info = json.loads(ask("$SRV.INFO.shop." + lib.pipit_service_id(shop).bytes().decode())[1])
     assert (info["description"], info["metadata"]) == ("sells", {"k": "v"}), info
     assert info["endpoints"] == [{"name": "buy", "subject": "v1.buy", "queue_group": "own", "metadata": {"k": "v"}}]
-    assert json.loads(ask("$SRV.STATS")[1])["endpoints"][0]["data"] == [7]
+    assert json.loads(ask("$SRV.STATS")[1])["endpoints"][0]["data"] == {"text": "[7]"}
 
     request = ask("v1.buy")
     assert lib.pipit_service_request_msg(request)[0].payload.bytes() == b"?"

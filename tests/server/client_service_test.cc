@@ -100,7 +100,7 @@ TEST_CASE("a service answers PING, INFO and STATS in all three forms, and text s
       echo));
   const ServiceGroup orders = service.add_group("v1", "own").add_group("").add_group("orders");
   must(orders.add_endpoint(
-      {.name = "get", .subject = "*.get", .stats_data = [] { return "1,\"x\":2"; }}, echo));
+      {.name = "get", .subject = "*.get", .stats_data = [] { return "{},\"x\":2"; }}, echo));
   must(orders.add_endpoint({.name = "all", .queue_group = ""}, echo));
   CHECK(answer_to(*client, "v1.orders.7.get", "seven") == "seven");
 
@@ -118,9 +118,9 @@ TEST_CASE("a service answers PING, INFO and STATS in all three forms, and text s
                            R"("metadata":{"a":"b"}},)" + second + R"("metadata":{}},)" + third +
                            R"("metadata":{}}]})";
   const std::string stats = begin("stats") + R"(,"started":#,"endpoints":[)" + first +
-                            R"("num_requests":0)" + rest + ",\"data\":{\"n\": 1}\n}," + second +
-                            R"("num_requests":1)" + rest + R"(,"data":"1,\"x\":2"},)" + third +
-                            R"("num_requests":0)" + rest + "}]}";
+                            R"("num_requests":0)" + rest + ",\"data\":{\"n\": 1}}," + second +
+                            R"("num_requests":1)" + rest + R"(,"data":{"text":"{},\"x\":2"}},)" +
+                            third + R"("num_requests":0)" + rest + "}]}";
   for (const std::string& form : {std::string(), std::string(".shop"), ".shop." + id}) {
     CHECK(answer_to(*client, "$SRV.PING" + form) == begin("ping") + "}");
     CHECK(answer_to(*client, "$SRV.INFO" + form) == info);

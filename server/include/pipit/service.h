@@ -58,8 +58,8 @@ struct EndpointConfig {
   std::string subject = {};  // follows the prefix of the group, may have wildcards; empty: the name
   std::map<std::string, std::string> metadata = {};
   std::optional<std::string> queue_group = {};  // not set: that of the group; empty: none
-  // Returns JSON for the field "data" of this endpoint in answers to $SRV.STATS. Other text is sent
-  // as a JSON string. Called on the home thread.
+  // Returns a JSON object for the field "data" of this endpoint in answers to $SRV.STATS. Other text
+  // is sent as {"text": "..."}. Called on the home thread.
   std::function<std::string()> stats_data = {};
 };
 
