@@ -3,6 +3,9 @@ examples = {}
 example_needs = {'hello_embed': [], 'game_loop': [], 'uv_host': [libuv], 'web_port': []}
 if get_option('jetstream')
   example_needs += {'job_queue': [], 'lamps': []}
+  if get_option('websocket') and cxx.has_header('asio.hpp')
+    example_needs += {'notes': []}
+  endif
 endif
 foreach name, needs : example_needs
   examples += {name: executable(name, name + '.cc', dependencies: [server] + needs)}

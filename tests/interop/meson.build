@@ -65,6 +65,12 @@ if node.found()
   test('interop web_port', node, args: ['--test-reporter=tap', files('web_port.test.mjs')],
     env: {'WEB_PORT': examples['web_port'].full_path()}, depends: examples['web_port'],
     suite: 'interop', protocol: 'tap', timeout: 200)
+  if 'notes' in examples
+    # Not in the suite "interop", which the runs with sanitizers leave out.
+    test('example on Asio', node, args: ['--test-reporter=tap', files('notes.test.mjs')],
+      env: {'NOTES': examples['notes'].full_path()}, depends: examples['notes'],
+      suite: ['examples', 'threads'], protocol: 'tap', timeout: 200)
+  endif
   if get_option('jetstream')
     embedded_buckets = executable('embedded_buckets', 'embedded_buckets.cc', dependencies: server)
     test('interop embedded_buckets', node,

@@ -69,7 +69,7 @@ FLOORS = (
     Floor("server/process/platform/", all=True, system=True),
     Floor("server/", all=True),
     Floor("docs/examples/", ours=(VOCABULARY,), third_party=("uv.h",), system=True,
-          world=("chrono", "fstream", "future")),
+          world=("chrono", "csignal", "fstream", "future")),
     Floor("bench/", all=True, system=True),
     Floor("tests/", all=True, system=True),
 )
