@@ -199,6 +199,18 @@ def as_the_readme_shows(installed, source_root, folder):
     assert said == "hello.world: from inside\n", said
 
 
+def with_asio(installed, source_root, folder):
+    """tests/interop/notes.test.mjs tests what the example does."""
+    folder.mkdir()
+    flags = shlex.split(run("pkg-config", "--cflags", "--libs", "pipit", env=installed.environment))
+    example = source_root / "docs/examples/notes.cc"
+    run("c++", "-std=c++20", example, "-o", folder / "notes", *flags)
+    # The example fails at its last step, because a folder is no file to store.
+    said = subprocess.run([folder / "notes", "0", example.parent, ":memory:", folder], env=installed.environment,
+                          capture_output=True, text=True, check=False).stderr
+    assert said.startswith("ObjectStore::put_file: "), said
+
+
 def main():
     os.environ.pop("LD_LIBRARY_PATH", None)  # meson's, which leads to the build folder's library
     source_root, build_root = (Path(argument).resolve() for argument in sys.argv[1:])
@@ -221,6 +233,8 @@ def main():
         steps.append(("a program that sets few fields compiles without a warning", lambda: with_few_fields(installed)))
         steps.append(("the program in the README does what it says, compiled as shown there",
                       lambda: as_the_readme_shows(installed, source_root, folder / "readme")))
+        if (build_root / "docs/examples/notes.p").exists():  # the build has found Asio
+            steps.append(("the example on Asio is built", lambda: with_asio(installed, source_root, folder / "asio")))
         steps.append(("parts that a library fills are all found",
                       lambda: in_parts_of_any_size(source_root, folder / "parts")))
         steps.append(("a CMake project takes the source by FetchContent",
