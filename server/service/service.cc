@@ -8,7 +8,7 @@
 #include "protocol/header_edit.h"
 #include "protocol/quote.h"
 #include "protocol/subject.h"
-#include "server/client/jetstream_calls.h"
+#include "server/client/wait_for.h"
 #include "server/service/service_names.h"
 #include "server/service/service_state.h"
 
@@ -164,8 +164,7 @@ Result<void> Service::drain(std::chrono::milliseconds timeout) noexcept {
   return drained;
 }
 
-Result<void> Service::drain(std::chrono::milliseconds timeout,
-                            Callback<void(Result<void>)> on_done) noexcept {
+Result<void> Service::drain(std::chrono::milliseconds timeout, OnResult<void> on_done) noexcept {
   if (state_ == nullptr) return no_service(kServiceDrain);
   if (!on_done) return Error{Errc::invalid_argument, 0, kServiceDrain, "no callback"};
   return state_->drain(timeout, std::move(on_done), kServiceDrain);

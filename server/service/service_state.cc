@@ -11,14 +11,13 @@ namespace {
 
 // A description may repeat a request, and answers to $SRV.STATS have to fit into max_payload.
 constexpr size_t kLastServiceErrorMax = 1024;
+// The timer of a service that has stopped stays for at most this time.
+constexpr std::chrono::minutes kServiceWatchPeriod{10};
+// Error::where for errors outside a call of the program.
+constexpr const char* kServiceItself = "Service";
 
 Error service_stopped(const char* where) {
   return {Errc::closed, 0, where, "the service drains or has stopped"};
-}
-
-// ClientLink::call_later() needs a subscription. This one receives no messages.
-std::shared_ptr<SubscriptionState> make_timer_owner() {
-  return std::make_shared<SubscriptionState>("", "", nullptr, SubscriptionState::Own{});
 }
 
 void count_service_error(ServiceCall& call, std::string_view text) {
@@ -48,7 +47,7 @@ struct ServiceState::Drain {
   std::weak_ptr<ServiceState> service;
   std::function<void(Result<void>)> on_done;
   const char* where;
-  std::shared_ptr<SubscriptionState> timer = make_timer_owner();
+  uint64_t timer;  // the number of the timer for the timeout
 };
 
 ServiceCall::ServiceCall(std::shared_ptr<ServiceState> of, std::shared_ptr<ServiceEndpoint> to)
@@ -59,7 +58,7 @@ ServiceCall::~ServiceCall() { service->finish(*this); }
 ServiceState::ServiceState(std::shared_ptr<ClientLink> link, const ServiceConfig& config)
     : link_(std::move(link)),
       identity_{config.name, make_unique_id(), config.version, config.description, config.metadata},
-      end_timer_(make_timer_owner()),
+      end_timer_(std::make_shared<SubscriptionState>("", "", nullptr, SubscriptionState::Own{})),
       started_ns_(net::Loop::unix_ns()),
       on_end_(config.on_end) {}
 
@@ -75,7 +74,34 @@ Result<void> ServiceState::start(const char* where) {
     for (const std::string& suffix : {std::string(), name, name + "." + identity_.id})
       PIPIT_TRY(subscribe(subject + suffix, {}, answer, nullptr, where));
   }
-  return {};
+  return watch_for_end(kServiceWatchPeriod, where);
+}
+
+// A link reports its end only to pending calls, so a timer is always pending.
+Result<void> ServiceState::watch_for_end(std::chrono::milliseconds delay, const char* where) {
+  return link_->call_later(
+      end_timer_, delay,
+      [weak = weak_from_this()](const Result<MessageView>&) {
+        if (const auto self = weak.lock()) self->check_for_end();
+      },
+      where);
+}
+
+void ServiceState::check_for_end() {
+  std::unique_lock lock(mutex_);
+  Error why{Errc::denied, 0, kServiceItself, proto::err::subscribe_violation(lost_subject_)};
+  const bool lost = !lost_subject_.empty();
+  if (!on_end_ || (phase_ != Phase::running && !lost)) return;
+  lock.unlock();
+  if (!lost) {
+    auto goes_on = watch_for_end(kServiceWatchPeriod, kServiceItself);
+    if (goes_on.ok()) return;
+    why = goes_on.take_error();
+  }
+  lock.lock();
+  const auto on_end = std::exchange(on_end_, nullptr);
+  lock.unlock();
+  if (on_end) on_end(why);
 }
 
 Result<void> ServiceState::add_endpoint(ServiceEndpoint endpoint,
@@ -131,14 +157,13 @@ void ServiceState::answer_discovery(Verb verb, const MessageView& message) {
     lock.unlock();
     text = stats_answer(identity_, endpoints(), started_ns);
   }
-  constexpr const char* kWhere = "Service";
-  const auto sent = link_->publish({.subject = message.reply, .bytes = text}, kWhere);
+  const auto sent = link_->publish({.subject = message.reply, .bytes = text}, kServiceItself);
   if (sent.ok() || sent.error().code != Errc::exhausted) return;
   // The answer is larger than max_payload. The sender should not have to wait for its timeout.
   Headers headers;
   (void)headers.add(kServiceErrorHeader, sent.error().text);
   (void)headers.add(kServiceErrorCodeHeader, "500");
-  (void)link_->publish({.subject = message.reply, .headers = headers.block()}, kWhere);
+  (void)link_->publish({.subject = message.reply, .headers = headers.block()}, kServiceItself);
 }
 
 ServiceRequest ServiceState::accept(const MessageView& message,
@@ -201,10 +226,10 @@ void ServiceState::reset_stats() {
 // The work begins on the home thread, where no call can fail because the queue is full.
 Result<void> ServiceState::drain(std::chrono::milliseconds timeout,
                                  std::function<void(Result<void>)> on_done, const char* where) {
-  const auto drain = std::make_shared<Drain>(Drain{weak_from_this(), std::move(on_done), where});
-  return link_->call_later(
-      drain->timer, {},
-      [drain, timeout](const Result<MessageView>&) {
+  const auto drain = std::make_shared<Drain>(
+      Drain{weak_from_this(), std::move(on_done), where, link_->next_number()});
+  return link_->post(
+      [drain, timeout](const Result<void>&) {
         const auto self = drain->service.lock();
         auto begun =
             self != nullptr ? self->begin_drain(drain, timeout) : service_stopped(drain->where);
@@ -222,8 +247,8 @@ Result<void> ServiceState::begin_drain(const std::shared_ptr<Drain>& drain,
   const auto subscriptions = subscriptions_;
   open_ += subscriptions.size();
   lock.unlock();
-  PIPIT_TRY(link_->call_later(
-      drain->timer, timeout, [drain](const Result<MessageView>&) { drain->end(); }, drain->where));
+  PIPIT_TRY(link_->start_timer(
+      drain->timer, timeout, [drain](const Error&) { drain->end(); }, drain->where));
   const auto on_drained = [weak = weak_from_this()] {
     if (const auto self = weak.lock()) self->close_one();
   };
@@ -246,8 +271,12 @@ void ServiceState::notify_drain() {
   lock.unlock();
   if (drain == nullptr) return;
   // If this fails, the timer of begin_drain() ends the drain.
-  (void)link_->call_later(
-      drain->timer, {}, [drain](const Result<MessageView>&) { drain->end(); }, drain->where);
+  (void)link_->post(
+      [drain, link = link_.get()](const Result<void>&) {
+        link->cancel_timer(drain->timer);
+        drain->end();
+      },
+      drain->where);
 }
 
 Result<void> ServiceState::end_drain(const char* where) {
@@ -266,17 +295,10 @@ Result<void> ServiceState::end_drain(const char* where) {
 void ServiceState::on_removed(const std::string& subject) {
   std::unique_lock lock(mutex_);
   if (phase_ != Phase::running) return;
-  auto on_end = std::exchange(on_end_, nullptr);
+  lost_subject_ = subject;
   lock.unlock();
   unsubscribe();
-  if (!on_end) return;
-  constexpr const char* kWhere = "Service";
-  (void)link_->call_later(
-      end_timer_, {},
-      [on_end = std::move(on_end), subject](const Result<MessageView>&) {
-        on_end(Error{Errc::denied, 0, kWhere, proto::err::subscribe_violation(subject)});
-      },
-      kWhere);
+  (void)watch_for_end({}, kServiceItself);
 }
 
 // The list stays, so that a later stop() on another thread also waits for a running handler.

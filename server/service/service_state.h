@@ -72,6 +72,8 @@ class ServiceState : public std::enable_shared_from_this<ServiceState> {
   Result<void> subscribe(const std::string& subject, std::string_view queue,
                          Client::OnMessage on_message,
                          const std::shared_ptr<ServiceEndpoint>& endpoint, const char* where);
+  // Calls check_for_end() after `delay`, or when the client is closed by the server.
+  Result<void> watch_for_end(std::chrono::milliseconds delay, const char* where);
   // Stops without notifying a drain or cancelling ServiceConfig::on_end.
   void unsubscribe();
   // Call this after one of the things that `open_` counts has ended.
@@ -83,18 +85,21 @@ class ServiceState : public std::enable_shared_from_this<ServiceState> {
   void answer_discovery(Verb verb, const MessageView& message);
   ServiceRequest accept(const MessageView& message, std::shared_ptr<ServiceEndpoint> endpoint);
   void on_removed(const std::string& subject);
+  // Calls ServiceConfig::on_end if there is a reason, or else goes on watching.
+  void check_for_end();
   Result<void> begin_drain(const std::shared_ptr<Drain>& drain, std::chrono::milliseconds timeout);
   Result<void> end_drain(const char* where);
 
   const std::shared_ptr<ClientLink> link_;
   const ServiceIdentity identity_;
-  // on_end_ runs as its timer, so closing it cancels that call or waits for it.
+  // Receives no messages. on_end_ runs as its timer, so closing it cancels or waits for that call.
   const std::shared_ptr<SubscriptionState> end_timer_;
 
   mutable std::mutex mutex_;
   Phase phase_ = Phase::running;
   int64_t started_ns_;
   std::function<void(const Error&)> on_end_;
+  std::string lost_subject_;  // whose subscription a reload has removed; empty: none
   std::vector<std::shared_ptr<ServiceEndpoint>> endpoints_;
   std::vector<std::shared_ptr<SubscriptionState>> subscriptions_;
   size_t open_ = 0;  // calls that are not finished, and subscriptions that still drain

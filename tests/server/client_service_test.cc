@@ -284,6 +284,21 @@ TEST_CASE_FIXTURE(Shop, "a handler may destroy its service, which releases the h
   CHECK(failure_of(host->request("$SRV.PING", "", kLong)) == Errc::no_responders);
 }
 
+TEST_CASE_FIXTURE(Shop, "a service reports the end of its server, unless it was stopped before") {
+  std::vector<Errc> ends;
+  const ServiceConfig config{.name = "a", .version = "1.0.0", .on_end = [&](const Error& why) {
+                               ends.push_back(why.code);
+                             }};
+  const Service running = must(Service::create(*host, config));
+  Service stopped = must(Service::create(*host, config));
+  Service drained = must(Service::create(*host, config));
+  stopped.stop();
+  must(drained.drain(kLong));
+  world.server->stop();
+  CHECK(ends == std::vector{Errc::closed});
+  CHECK(running.stopped());
+}
+
 TEST_CASE_TEMPLATE("a service is created, answers and drains in each run mode", Host, ThreadsHost,
                    PollHost, UvHost) {
   Host host(local_options());

@@ -48,8 +48,9 @@ struct ServiceConfig {
   std::map<std::string, std::string> metadata = {};
   // Instances with the same queue group share the requests. Empty: each gets every request.
   std::string queue_group = "q";
-  // Called once, on the home thread, if the service stops because a reload has taken away the
-  // permission for one of its subjects (Errc::denied).
+  // Called once, on the home thread, if the service stops although the program did not stop or drain
+  // it. Errc::closed: the server has stopped, or has closed the client. Errc::denied: a reload has
+  // taken away the permission for one of the service's subjects.
   std::function<void(const Error&)> on_end = {};
 };
 
@@ -149,12 +150,9 @@ class PIPIT_API Service : public ServiceGroup {
   void stop() noexcept;
   // Unsubscribes, waits until each request that has arrived is answered or destroyed, and stops.
   // Errc::timeout: the service was stopped before that, because the time was over. Errc::closed:
-  // it drains already, or something else has stopped it. Not in a callback or on the home thread.
+  // it drains already, or something else has stopped it. Callbacks use the second form.
   Result<void> drain(std::chrono::milliseconds timeout) noexcept;
-  // Does the same without waiting. Calls `on_done` once, on the home thread, unless the call itself
-  // returns an error or the program closes the client first.
-  Result<void> drain(std::chrono::milliseconds timeout,
-                     Callback<void(Result<void>)> on_done) noexcept;
+  Result<void> drain(std::chrono::milliseconds timeout, OnResult<void> on_done) noexcept;
   // Also true if the client is closed.
   bool stopped() const noexcept;
 };
