@@ -44,7 +44,12 @@ if get_option('unity') != 'off' and cxx.get_id() == 'gcc'
   add_project_arguments('-Wno-subobject-linkage', language: 'cpp')
 endif
 
-if get_option('optimization') in ['s', '2', '3']
+optimised = get_option('optimization') in ['s', '2', '3']
+if optimised
+  # Debuggers and profilers need the tables. On some CPUs, code without exceptions has none by default.
+  add_project_arguments('-funwind-tables', language: 'cpp')
+  # Without exceptions this inline function aborts. Under its own name it could replace the copy of a program.
+  add_project_arguments('-D__throw_bad_variant_access=__pipit_bad_variant_access', language: 'cpp')
   # The linker drops unused code. It would take memory, too, because the kernel maps the pages around code that runs.
   add_project_arguments('-ffunction-sections', '-fdata-sections', language: 'cpp')
   add_project_link_arguments(host_machine.system() == 'darwin' ? '-Wl,-dead_strip' : '-Wl,--gc-sections',
@@ -153,8 +158,14 @@ small = get_option('optimization') in ['2', '3'] ? ['optimization=s'] : []
 one_part = ['unity_size=1000']
 folder_library = {'include_directories': [build_root, public_headers], 'implicit_include_directories': false,
                   'cpp_pch': meson.project_source_root() / 'server/pch/standard.h'}
-for_speed = folder_library + {'override_options': one_part}
-for_size = folder_library + {'override_options': one_part + small}
+# Pipit throws nothing, and the code that cleans up after an exception is a twelfth of a release. Debug builds keep it:
+# they inline nothing, so the linker could give a program Pipit's copy of a function of the standard library.
+no_exceptions = optimised ? ['cpp_eh=none'] : []
+for_speed = folder_library + {'override_options': one_part + no_exceptions}
+for_size = folder_library + {'override_options': one_part + no_exceptions + small}
+# For files that catch the error of std::thread, and for those that hold locks while they call the program.
+for_speed_with_exceptions = folder_library + {'override_options': one_part}
+for_size_with_exceptions = folder_library + {'override_options': one_part + small}
 # Only the platform folders ask glibc for a 64-bit time_t, which their headers do not show. For all of Pipit it would
 # change structures of the TLS libraries.
 for_platform = {'include_directories': [build_root, public_headers], 'implicit_include_directories': false,

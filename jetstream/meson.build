@@ -7,6 +7,8 @@ subdir('store')
 subdir('archive')
 jetstream_needs = [protocol, store, archive]
 jetstream_libs = []
+# Files of the folders `for_speed` that run once, or on request. They join the last library, built for size.
+jetstream_cold = []
 subdir('runtime')
 subdir('config')
 subdir('formats')
@@ -19,7 +21,7 @@ subdir('follow')
 subdir('transfer')
 subdir('api')
 sources = files('jetstream.cc', 'manager.cc', 'storage.cc')
-jetstream_libs += static_library('pipit_jetstream', sources, cpp_args: '-Wconversion', kwargs: for_size,
-  dependencies: jetstream_needs)
+jetstream_libs += static_library('pipit_jetstream', sources, jetstream_cold, cpp_args: '-Wconversion',
+  kwargs: for_size_with_exceptions, dependencies: jetstream_needs)
 jetstream = declare_dependency(link_with: jetstream_libs, include_directories: [build_root, public_headers],
   dependencies: jetstream_needs)

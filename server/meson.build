@@ -2,6 +2,8 @@
 # that the build leaves out.
 server_needs = [protocol, transport_without_tls, router, jetstream, threads]
 server_libs = []
+# Files of the folders `for_speed` that run once, or on request. They join the last library, built for size.
+server_cold = []
 subdir('buffers')
 subdir('memory')
 subdir('threads')
@@ -30,8 +32,8 @@ subdir('monitor')
 subdir('system')
 subdir('c_api')
 sources = files('connected_clients.cc', 'drive.cc', 'reactor_loop.cc', 'server.cc', 'server_impl.cc')
-server_libs += static_library('pipit_server', sources, kwargs: for_size,
-  dependencies: server_needs)
+server_libs += static_library('pipit_server', sources, server_cold, kwargs: for_size_with_exceptions,
+  dependencies: [server_needs, libcrypt, libmd])
 subdir('process')
 subdir('process/mosquitto')
 server_without_tls = declare_dependency(link_with: [process_lib, mosquitto_lib, process_platform_libs, server_libs],

@@ -13,13 +13,17 @@ if get_option('websocket')
 endif
 transport_sources = files(ws_files) + files(
   'handover_stream.cc', 'http/body.cc', 'http/gzip.cc', 'http/head.cc', 'http/response_parser.cc', 'http/response_writer.cc',
-  'loop.cc', 'memory_stream.cc', 'proxy_header.cc',
-  'proxy_stream.cc', 'sha1.cc', 'slab.cc', 'start_thread.cc', 'tcp_listener.cc', 'tcp_stream.cc', 'timer_heap.cc',
-  'tls_handshakes.cc', 'tls_names.cc', 'tls_pem.cc', 'tls_stream.cc', 'worker_pool.cc',
+  'loop.cc', 'memory_stream.cc',
+  'proxy_stream.cc', 'sha1.cc', 'slab.cc', 'tcp_stream.cc', 'timer_heap.cc',
+  'tls_handshakes.cc', 'tls_stream.cc', 'worker_pool.cc')
+# These run once for each listener or connection. start_thread.cc needs exceptions.
+transport_cold = files('proxy_header.cc', 'start_thread.cc', 'tcp_listener.cc', 'tls_names.cc', 'tls_pem.cc',
   'ws_client.cc', 'ws_handshake.cc')
 transport_lib = static_library('pipit_transport', transport_sources, kwargs: for_speed,
   dependencies: [platform, libmd, wslay, zlib, threads])
-transport_without_tls = declare_dependency(link_with: [transport_lib, ws_lane_lib],
+transport_cold_lib = static_library('pipit_transport_cold', transport_cold, kwargs: for_size_with_exceptions,
+  dependencies: [platform, libmd, zlib, threads])
+transport_without_tls = declare_dependency(link_with: [transport_lib, transport_cold_lib, ws_lane_lib],
   include_directories: [build_root, public_headers], dependencies: [platform, protocol])
 
 # The seam to the TLS library, or its absence: one of these is linked into each program, and into the

@@ -1,17 +1,21 @@
 # Tests under AddressSanitizer work it so hard that it pays to optimise it, when all else is compiled as
 # fast as can be.
 busy = get_option('b_sanitize').contains('address') ? ['optimization=1'] : []
-store_sources = files(
-  'bloom_filter.cc', 'check.cc', 'checkpoint.cc', 'commit.cc', 'count.cc', 'due.cc', 'faults.cc', 'file_snapshot.cc', 'file_store.cc', 'index.cc',
-  'index_file.cc', 'lookup.cc', 'mark.cc', 'memory_pool.cc', 'memory_snapshot.cc', 'memory_store.cc', 'memory_stream.cc',
-  'message_cache.cc', 'packing.cc', 'part_filters.cc', 'part_scan.cc', 'quick_read.cc', 'reads.cc', 'record.cc',
-  'recovery.cc', 'removal.cc', 'scrub.cc', 'segment_files.cc', 'segment_scan.cc', 'sequence_set.cc', 'space.cc',
-  'state.cc', 'store_thread.cc', 'stream_list.cc', 'subject_merge.cc', 'tidy.cc', 'trim.cc', 'vfs.cc',
-  'disk_limit.cc', 'file_window.cc', 'memory_limit.cc', 'memory_vfs.cc', 'external_sort.cc', 'index_builder.cc',
-  'index_sort.cc', 'index_writer.cc')
+store_sources = files('bloom_filter.cc', 'commit.cc', 'count.cc', 'due.cc', 'file_store.cc', 'index.cc',
+  'index_file.cc', 'lookup.cc', 'mark.cc', 'memory_pool.cc', 'memory_store.cc', 'memory_stream.cc', 'message_cache.cc',
+  'packing.cc', 'part_filters.cc', 'part_scan.cc', 'quick_read.cc', 'reads.cc', 'record.cc', 'removal.cc',
+  'segment_files.cc', 'segment_scan.cc', 'sequence_set.cc', 'state.cc', 'subject_merge.cc', 'trim.cc', 'vfs.cc',
+  'file_window.cc', 'memory_limit.cc', 'memory_vfs.cc', 'external_sort.cc', 'index_builder.cc', 'index_sort.cc',
+  'index_writer.cc')
 subdir('platform')
+# These run at the start, in the background or on request. store_thread.cc needs exceptions.
+store_cold = files('check.cc', 'checkpoint.cc', 'disk_limit.cc', 'faults.cc', 'file_snapshot.cc', 'memory_snapshot.cc',
+  'recovery.cc', 'scrub.cc', 'space.cc', 'store_thread.cc', 'stream_list.cc', 'tidy.cc')
 store_lib = static_library('pipit_store', store_sources, kwargs: folder_library,
-  cpp_args: ['-Wconversion'], override_options: one_part + busy,
+  cpp_args: ['-Wconversion'], override_options: one_part + no_exceptions + busy,
   dependencies: [xxhash, lz4, threads])
-store = declare_dependency(link_with: [store_lib, store_platform_libs],
+store_cold_lib = static_library('pipit_store_cold', store_cold, kwargs: folder_library,
+  cpp_args: ['-Wconversion'], override_options: one_part + (busy == [] ? small : busy),
+  dependencies: [xxhash, lz4, threads])
+store = declare_dependency(link_with: [store_lib, store_cold_lib, store_platform_libs],
   include_directories: [build_root, public_headers], dependencies: [lz4, threads])

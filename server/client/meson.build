@@ -3,6 +3,6 @@ sources = files('api_window.cc', 'call_queue.cc', 'client.cc', 'client_link.cc',
 if get_option('jetstream')
   sources += files('consumption.cc', 'deliveries.cc', 'jetstream_calls.cc')
 endif
-server_libs += static_library('pipit_client', sources, kwargs: for_speed,
+server_libs += static_library('pipit_client', sources, kwargs: for_speed_with_exceptions,
   dependencies: server_needs)
 subdir('streams')

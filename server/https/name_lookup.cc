@@ -6,11 +6,10 @@
 #include <memory>
 #include <mutex>
 #include <optional>
-#include <system_error>
 #include <thread>
 #include <utility>
 
-#include "transport/platform/thread.h"
+#include "transport/start_thread.h"
 
 namespace pipit::web {
 namespace {
@@ -29,17 +28,16 @@ struct Lookup {
 // The system's call cannot be stopped: its thread goes on alone when nobody waits any more.
 std::shared_ptr<Lookup> start_lookup(const std::string& host, uint16_t port) {
   auto lookup = std::make_shared<Lookup>();
-  const net::SignalsBlocked blocked;
-  try {
-    std::thread([lookup, host, port] {
-      auto found = net::resolve(host, port, net::Resolve::reachable);
-      const std::lock_guard lock(lookup->mutex);
-      lookup->found.emplace(std::move(found));
-      lookup->ended.notify_all();
-    }).detach();
-  } catch (const std::system_error&) {
+  auto thread = net::start_thread([lookup, host, port] {
+    auto found = net::resolve(host, port, net::Resolve::reachable);
+    const std::lock_guard lock(lookup->mutex);
+    lookup->found.emplace(std::move(found));
+    lookup->ended.notify_all();
+  });
+  if (thread.ok())
+    thread.value().detach();
+  else
     lookup->found.emplace(Error{Errc::io, 0, "look_up", "no thread can be started"});
-  }
   return lookup;
 }
 

@@ -2,7 +2,8 @@
 # meson that has Pipit as a subproject find them. `default_library` says which of the two libraries.
 pkgconfig = import('pkgconfig')
 
-library_parts = [protocol_lib, platform_libs, transport_lib, ws_lane_lib, router_lib, server_libs, tls_of_library_lib]
+library_parts = [protocol_lib, protocol_cold_lib, platform_libs, transport_lib, transport_cold_lib, ws_lane_lib,
+                 router_lib, server_libs, tls_of_library_lib]
 library_needs = [libuv, simdjson, libmd, lz4, snappy, wslay, zlib, libcrypt, sodium, threads] + mbedtls
 if get_option('default_library') != 'shared'
   pipit_static = static_library('pipit', link_whole: library_parts, dependencies: library_needs,
@@ -10,8 +11,14 @@ if get_option('default_library') != 'shared'
   pipit_library = pipit_static
 endif
 if get_option('default_library') != 'static'
+  exports = []
+  if host_machine.system() not in ['darwin', 'windows']
+    # dlclose() must not unmap it: a thread that looks up a name can outlive its server.
+    exports = ['-Wl,--version-script=' + meson.current_source_dir() / 'exports.map', '-Wl,-z,nodelete']
+  endif
   pipit_shared = shared_library('pipit', link_whole: library_parts, dependencies: library_needs,
-    link_args: pack_relocations, version: meson.project_version(), soversion: '0', install: true)
+    link_args: pack_relocations + exports, link_depends: 'exports.map',
+    version: meson.project_version(), soversion: '0', install: true)
   pipit_library = pipit_shared
 endif
 meson.override_dependency('pipit', declare_dependency(link_with: pipit_library,

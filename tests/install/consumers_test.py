@@ -25,8 +25,9 @@ OF_EACH_THREAD = {"pipit::CallbackScope::depth_", "pipit::ReactorThread::marks()
 # What the system refuses to one thread concerns all servers of the process: each of them logs it.
 # So does the number of mappings, which the system limits for the whole process.
 OF_THE_PROCESS = re.compile(r"pipit::net::\(anonymous namespace\)::(alarms\(\)::alarms|mapped_slabs)$")
-FULL_BYTES, SMALL_BYTES = 6_200_000, 1_960_000  # of the shared library, stripped
-EXPORTED = re.compile(r"pipit|std::|std$|__gnu_cxx|__cxx11")
+FULL_BYTES, SMALL_BYTES = 6_000_000, 1_960_000  # of the shared library, stripped
+EXPORTED = re.compile(r"pipit(_|::)")
+STATED_SIZES = re.compile(r"stripped shared library has ([\d.]+) MB.*? ([\d.]+) MB")  # full, small
 
 
 def run(*command, **more):
@@ -37,11 +38,21 @@ def run(*command, **more):
     return done.stdout
 
 
-def check_weight(library, limit):
+def stated_megabytes():
+    """Returns the sizes of the full and of the small library that the manual states."""
+    page = " ".join((HERE.parents[1] / "docs/EMBEDDING.md").read_text(encoding="utf-8").split())
+    stated = STATED_SIZES.search(page)
+    assert stated, f"EMBEDDING.md has no sentence that matches {STATED_SIZES.pattern}"
+    return float(stated[1]), float(stated[2])
+
+
+def check_weight(library, limit, stated):
     with tempfile.NamedTemporaryFile() as stripped:
         run("strip", "-o", stripped.name, library)
         size = os.path.getsize(stripped.name)
+    print(f"# {library.name} has {size} bytes")
     assert size < limit, f"{library.name} weighs {size} bytes, more than {limit}"
+    assert abs(size / 1e6 - stated) < 0.1, f"{library.name} has {size} bytes, and EMBEDDING.md says {stated} MB"
 
 
 def cached_compiler():
@@ -71,13 +82,19 @@ class Installed:
         assert "libpipit" not in needed, "the binary needs libpipit.so"
 
     def weighs_little(self):
-        check_weight(self.library, FULL_BYTES)
+        check_weight(self.library, FULL_BYTES, stated_megabytes()[0])
 
     def exports_what_is_marked(self):
         for line in run("nm", "-DC", "--defined-only", self.library).splitlines():
             kind, name = line.split(maxsplit=2)[1:]
-            assert EXPORTED.search(name), f"exports {name}"
-            assert kind not in "bBdD" or "typeinfo" in name or "vtable" in name, f"exports data: {name}"
+            assert EXPORTED.match(name), f"exports {name}"
+            assert kind not in "bBdD", f"exports data: {name}"
+
+    def leaves_exceptions_of_programs_alone(self):
+        """The linker may give a program the static library's copy of an inline function. It must still throw."""
+        for member in run("nm", "-C", self.lib / "libpipit.a").split("\n\n"):
+            throwers = re.findall(r" W (std::__throw_\w+)", member)
+            assert not throwers or " U __cxa_throw" in member, f"{member.split()[0]} has a {throwers[0]} that aborts"
 
     def keeps_no_globals(self):
         sections = {}
@@ -154,7 +171,7 @@ def as_subproject(source_root, folder):
     run("ninja", "-C", source / "build")
     run(source / "build/consumer", "without websocket")
     [library] = (source / "build").rglob("libpipit.so")
-    check_weight(library, SMALL_BYTES)
+    check_weight(library, SMALL_BYTES, stated_megabytes()[1])
 
 
 def in_parts_of_any_size(source_root, folder):
@@ -223,6 +240,8 @@ def main():
         steps = [("everything that was promised is installed", installed.everything_is_there),
                  ("the shared library exports what is marked", installed.exports_what_is_marked),
                  ("the shared library keeps no globals", installed.keeps_no_globals),
+                 ("the static library leaves the exceptions of programs alone",
+                  installed.leaves_exceptions_of_programs_alone),
                  ("the shared library weighs little", installed.weighs_little)]
         for how in (by_meson, by_cmake, by_pkg_config, in_c_by_pkg_config):
             for static in (False, True):
