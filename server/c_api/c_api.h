@@ -5,7 +5,9 @@
 #include <cstring>
 #include <functional>
 #include <initializer_list>
+#include <map>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -75,6 +77,9 @@ inline constexpr const char* kBroken = "a text has a length and no bytes";
 // Null, or what is wrong with the arguments of a call that takes a callback.
 const char* fault_of(const void* handle, bool has_callback, std::initializer_list<pipit_str> texts);
 
+// False: a pointer is null although there is something to read.
+bool read_metadata(const pipit_pair* pairs, size_t count, std::map<std::string, std::string>& out);
+
 // Options::on_login for the program's callback. Null, or what is wrong with it.
 class Context;
 const char* connect_login(const pipit_login_hook& hook, const Context& context, Options& options);
@@ -101,6 +106,7 @@ class Context {
 // Callbacks that pass a result on to the program.
 OnResult<void>::Function reporting(pipit_on_code on_done, const Context& context);
 OnResult<uint64_t>::Function reporting(pipit_on_count on_done, const Context& context);
+OnResult<Subscription>::Function reporting(pipit_on_sub on_done, const Context& context);
 template <class T, class Item, class Convert>
 std::function<void(Result<std::vector<T>>)> reporting_list(
     void (*on_done)(void*, int, const Item*, size_t), const Context& context, Convert convert) {

@@ -1,4 +1,4 @@
-// Key-value buckets of pipit/pipit.h.
+// The calls of pipit/pipit_key_value.h.
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
@@ -349,11 +349,8 @@ int pipit_kv_watch_then(pipit_kv* kv, const pipit_watch_options* options, pipit_
   if (const char* fault =
           fault_of(kv, on_entry != nullptr && on_done != nullptr, {pattern_of(options)}))
     return invalid(err, __func__, fault);
-  const auto report = [on_done, context](Result<Subscription> sub) {
-    const int code = code_of(sub);
-    on_done(context.get(), code, code == 0 ? new pipit_sub{std::move(sub).value()} : nullptr);
-  };
-  return answer(err, __func__,
-                kv->bucket.watch(watch_options(options, on_entry, on_end, context, __func__),
-                                 reporting_entries(on_entry, context), report));
+  return answer(
+      err, __func__,
+      kv->bucket.watch(watch_options(options, on_entry, on_end, context, __func__),
+                       reporting_entries(on_entry, context), reporting(on_done, context)));
 }

@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "pipit/object_store.h"
-#include "pipit/pipit_object_store.h"
 #include "server/c_api/c_api.h"
 
 using namespace pipit;
@@ -66,7 +65,7 @@ struct TransferArguments {
     if (obj == nullptr || from == nullptr) return kNullHandle;
     if (broken(from->name) || broken(from->path) || broken(from->data) || broken(from->description))
       return kBroken;
-    if (from->metadata == nullptr && from->metadata_count > 0) return "the metadata is null";
+    if (!read_metadata(from->metadata, from->metadata_count, options.metadata)) return kBroken;
     if (puts ? from->write != nullptr : from->read != nullptr)
       return "a put uses `read`, and a get uses `write`";
     const bool has_callback = from->read != nullptr || from->write != nullptr;
@@ -76,10 +75,6 @@ struct TransferArguments {
     path = view(from->path);
     options.description = view(from->description);
     options.chunk_size = from->chunk_size;
-    for (const pipit_pair& pair : std::span(from->metadata, from->metadata_count)) {
-      if (broken(pair.key) || broken(pair.value)) return kBroken;
-      options.metadata[std::string(view(pair.key))] = view(pair.value);
-    }
     if (from->progress != nullptr)
       options.on_progress = [call = from->progress, context](uint64_t bytes, uint64_t size) {
         return call(context.get(), bytes, size) == 0;
@@ -181,6 +176,14 @@ std::function<void(Result<ObjectInfo>)> object_callback(pipit_on_objects call,
     const HeldObject object(info.value(), data == nullptr ? std::string() : std::move(*data));
     call(context.get(), 0, &object, 1);
   };
+}
+
+ObjectWatchOptions object_watch_options(int updates_only, pipit_on_objects on_change,
+                                        pipit_on_end on_end, const Context& context,
+                                        const char* call) {
+  return {.updates_only = updates_only != 0,
+          .on_current = [on_change, context] { on_change(context.get(), 0, nullptr, 0); },
+          .on_end = end_callback(on_end, context, call)};
 }
 
 }  // namespace
@@ -395,12 +398,21 @@ int pipit_obj_watch(pipit_obj* obj, int updates_only, pipit_on_objects on_change
   if (out != nullptr) *out = nullptr;
   if (const char* fault = object_call_fault(obj, {}, on_change != nullptr && out != nullptr))
     return invalid(err, __func__, fault);
-  ObjectWatchOptions options;
-  options.updates_only = updates_only != 0;
-  options.on_current = [on_change, context] { on_change(context.get(), 0, nullptr, 0); };
-  options.on_end = end_callback(on_end, context, __func__);
-  auto sub = obj->store.watch(std::move(options), object_callback(on_change, context, nullptr));
+  auto sub =
+      obj->store.watch(object_watch_options(updates_only, on_change, on_end, context, __func__),
+                       object_callback(on_change, context, nullptr));
   if (!sub.ok()) return fail(err, __func__, sub.error());
   *out = new pipit_sub{std::move(sub).value()};
   return 0;
+}
+int pipit_obj_watch_then(pipit_obj* obj, int updates_only, pipit_on_objects on_change,
+                         pipit_on_end on_end, pipit_on_sub on_done, void* ctx,
+                         pipit_release release, pipit_error* err) {
+  const Context context(ctx, release);
+  if (const char* fault = fault_of(obj, on_change != nullptr && on_done != nullptr, {}))
+    return invalid(err, __func__, fault);
+  return answer(
+      err, __func__,
+      obj->store.watch(object_watch_options(updates_only, on_change, on_end, context, __func__),
+                       object_callback(on_change, context, nullptr), reporting(on_done, context)));
 }

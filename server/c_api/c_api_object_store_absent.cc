@@ -1,7 +1,6 @@
 // The calls of pipit/pipit_object_store.h in a library without JetStream: each call says so, and releases what it was given.
 #include <cstdint>
 
-#include "pipit/pipit_object_store.h"
 #include "server/c_api/c_api.h"
 
 using namespace pipit;
@@ -99,5 +98,9 @@ int pipit_obj_list_then(pipit_obj*, pipit_on_objects, void* ctx, pipit_release r
 }
 int pipit_obj_delete_then(pipit_obj*, pipit_str, pipit_on_code, void* ctx, pipit_release release,
                           pipit_error* err) {
+  return no_stores(err, __func__, ctx, release);
+}
+int pipit_obj_watch_then(pipit_obj*, int, pipit_on_objects, pipit_on_end, pipit_on_sub, void* ctx,
+                         pipit_release release, pipit_error* err) {
   return no_stores(err, __func__, ctx, release);
 }

@@ -45,8 +45,24 @@ const char* fault_of(const void* handle, bool has_callback,
   return nullptr;
 }
 
+bool read_metadata(const pipit_pair* pairs, size_t count, std::map<std::string, std::string>& out) {
+  if (pairs == nullptr) return count == 0;
+  for (size_t i = 0; i < count; ++i) {
+    if (broken(pairs[i].key) || broken(pairs[i].value)) return false;
+    out[std::string(view(pairs[i].key))] = view(pairs[i].value);
+  }
+  return true;
+}
+
 OnResult<void>::Function reporting(pipit_on_code on_done, const Context& context) {
   return [on_done, context](const Result<void>& done) { on_done(context.get(), code_of(done)); };
+}
+
+OnResult<Subscription>::Function reporting(pipit_on_sub on_done, const Context& context) {
+  return [on_done, context](Result<Subscription> sub) {
+    const int code = code_of(sub);
+    on_done(context.get(), code, code == 0 ? new pipit_sub{std::move(sub).value()} : nullptr);
+  };
 }
 
 OnResult<uint64_t>::Function reporting(pipit_on_count on_done, const Context& context) {

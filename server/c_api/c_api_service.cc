@@ -1,5 +1,4 @@
-// The services of pipit/pipit.h.
-#include <map>
+// The calls of pipit/pipit_service.h.
 #include <optional>
 #include <string>
 #include <utility>
@@ -24,17 +23,6 @@ using namespace pipit::c;
 
 namespace {
 
-// False: a pointer is null although there is something to read.
-bool read_service_metadata(const pipit_pair* pairs, size_t count,
-                           std::map<std::string, std::string>& out) {
-  if (pairs == nullptr) return count == 0;
-  for (size_t i = 0; i < count; ++i) {
-    if (broken(pairs[i].key) || broken(pairs[i].value)) return false;
-    out[std::string(view(pairs[i].key))] = view(pairs[i].value);
-  }
-  return true;
-}
-
 // Not set: the queue group is inherited.
 std::optional<std::string> queue_group_of(pipit_str name, int none) {
   if (none != 0) return std::string();
@@ -57,7 +45,7 @@ int pipit_service_create(pipit_client* client, const pipit_service_config* confi
   ServiceConfig wanted;
   if (broken(config->name) || broken(config->version) || broken(config->description) ||
       broken(config->queue_group) ||
-      !read_service_metadata(config->metadata, config->metadata_count, wanted.metadata))
+      !read_metadata(config->metadata, config->metadata_count, wanted.metadata))
     return invalid(err, __func__, kBroken);
   wanted.name = view(config->name);
   wanted.version = view(config->version);
@@ -104,7 +92,7 @@ int pipit_service_add_endpoint(const pipit_service_group* group,
   if (on_request == nullptr) return invalid(err, __func__, kNullCallback);
   EndpointConfig wanted;
   if (broken(config->name) || broken(config->subject) || broken(config->queue_group) ||
-      !read_service_metadata(config->metadata, config->metadata_count, wanted.metadata))
+      !read_metadata(config->metadata, config->metadata_count, wanted.metadata))
     return invalid(err, __func__, kBroken);
   wanted.name = view(config->name);
   wanted.subject = view(config->subject);
@@ -187,10 +175,7 @@ int pipit_service_drain_then(pipit_service* service, int64_t timeout_ms, pipit_o
   if (service == nullptr) return invalid(err, __func__, kNullHandle);
   if (on_done == nullptr) return invalid(err, __func__, kNullCallback);
   return answer(err, __func__,
-                service->service.drain(milliseconds(timeout_ms),
-                                       [on_done, context](const Result<void>& drained) {
-                                         on_done(context.get(), code_of(drained));
-                                       }));
+                service->service.drain(milliseconds(timeout_ms), reporting(on_done, context)));
 }
 
 int pipit_service_stopped(const pipit_service* service) {

@@ -1,4 +1,4 @@
-// Streams and consumers of pipit/pipit.h.
+// The calls of pipit/pipit_jetstream.h.
 #include <algorithm>
 #include <chrono>
 #include <cstring>

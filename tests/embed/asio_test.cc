@@ -6,9 +6,11 @@
 
 #include <chrono>
 #include <exception>
+#include <functional>
 #include <future>
 #include <memory>
 #include <stdexcept>
+#include <string>
 #include <thread>
 #include <utility>
 
@@ -110,6 +112,27 @@ TEST_CASE("futures and plain handlers are tokens, and a wait can be cancelled") 
   });
   REQUIRE(client->publish("news", "kept").ok());
   CHECK(arrived.get().value()->payload == "kept");
+}
+
+TEST_CASE("a plain handler that asks for the next message does not run inside itself") {
+  const auto server = pipit::Server::create(without_ports()).value();
+  REQUIRE(server->start().ok());
+  const auto client = server->connect().value();
+  auto feed = pipit::subscribe(*client, "n").value();
+  constexpr int kCount = 100;
+  for (int n = 0; n < kCount; ++n) REQUIRE(client->publish("n", std::to_string(n)).ok());
+  REQUIRE(client->flush(1h).ok());
+  int read = 0;
+  bool running = false;
+  std::function<void(pipit::Result<pipit::Message>)> on_message;
+  on_message = [&](const pipit::Result<pipit::Message>& message) {
+    CHECK_FALSE(std::exchange(running, true));
+    CHECK(message.value()->payload == std::to_string(read));
+    if (++read < kCount) pipit::async_next(feed, on_message);
+    running = false;
+  };
+  pipit::async_next(feed, on_message);
+  CHECK(read == kCount);
 }
 
 TEST_CASE("run() on another thread than serve() says so") {

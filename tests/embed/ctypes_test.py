@@ -385,7 +385,7 @@ def object_store(lib):
     told = queue.Queue()
     timeout = c_int64(PATIENCE_MS)
     on_code = CFUNCTYPE(None, c_void_p, c_int)(lambda _, code: told.put(code))
-    on_store = CFUNCTYPE(None, c_void_p, c_int, c_void_p)(lambda _, code, obj: told.put(code or c_void_p(obj)))
+    on_handle = CFUNCTYPE(None, c_void_p, c_int, c_void_p)(lambda _, code, new: told.put(code or c_void_p(new)))
     on_names = CFUNCTYPE(None, c_void_p, c_int, POINTER(Str), c_size_t)(
         lambda _, code, names, count: told.put(code or [name.bytes() for name in names[:count]]))
     on_status = CFUNCTYPE(None, c_void_p, c_int, POINTER(ObjConfig), c_uint64)(
@@ -419,9 +419,9 @@ def object_store(lib):
         client = made(lib.pipit_connect, server, None)
         one, two, path = Str.of("one"), Str.of("two"), Str.of(folder + "/file")
         stores = [made(lib.pipit_obj_create, client, byref(ObjConfig(store=one)), timeout),
-                  then(lib.pipit_obj_create_then, client, byref(ObjConfig(store=two)), timeout, on_store),
+                  then(lib.pipit_obj_create_then, client, byref(ObjConfig(store=two)), timeout, on_handle),
                   made(lib.pipit_obj_open, client, one, timeout),
-                  then(lib.pipit_obj_open_then, client, one, timeout, on_store)]
+                  then(lib.pipit_obj_open_then, client, one, timeout, on_handle)]
         store = stores[-1]
         assert answer(lib.pipit_obj_stores, client, timeout, on_names, None) == [b"one", b"two"]
         assert then(lib.pipit_obj_stores_then, client, timeout, on_names) == [b"one", b"two"]
@@ -457,6 +457,9 @@ def object_store(lib):
         watch = made(lib.pipit_obj_watch, stores[1], 0, on_objects, ON_END(), None, NO_RELEASE)
         assert told.get(timeout=PATIENCE_MS / 1000) == []
         assert answer(lib.pipit_obj_put, stores[1], transfer("new"), None, None) == [(b"new", b"")]
+        lib.pipit_sub_close(watch)
+        watch = then(lib.pipit_obj_watch_then, stores[1], 0, on_objects, ON_END(), on_handle)
+        assert [told.get(timeout=PATIENCE_MS / 1000) for _ in range(2)] == [[(b"new", b"")], []]
         lib.pipit_sub_close(watch)
         call(lib.pipit_obj_delete_store, client, one, timeout)
         assert then(lib.pipit_obj_delete_store_then, client, two, timeout, on_code) == OK

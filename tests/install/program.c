@@ -17,6 +17,8 @@ SAME_TYPE(pipit_consumer_create_async, pipit_consumer_create_then);
 SAME_TYPE(pipit_kv_create_async, pipit_kv_create_then);
 SAME_TYPE(pipit_kv_get_async, pipit_kv_get_then);
 SAME_TYPE(pipit_kv_put_async, pipit_kv_put_then);
+SAME_TYPE(pipit_obj_watch_async, pipit_obj_watch_then);
+SAME_TYPE(pipit_service_drain_async, pipit_service_drain_then);
 SAME_TYPE(pipit_sub_auto_unsubscribe, pipit_sub_close_after);
 _Static_assert(sizeof((pipit_owned_msg*)0 == (struct pipit_kept*)0), "two names");
 

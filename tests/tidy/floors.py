@@ -52,6 +52,7 @@ class Floor:
 THREADS = ("atomic", "condition_variable", "mutex", "thread")
 FLOORS = (
     Floor(VOCABULARY, world=("chrono",)),
+    Floor(VOCABULARY + "asio.h", world=("mutex",)),
     Floor(VOCABULARY + "await.h", world=("atomic", "chrono", "mutex")),
     Floor(VOCABULARY + "feed.h", world=("atomic", "chrono", "mutex")),
     Floor("protocol/", third_party=("sha2.h",)),

@@ -9,7 +9,7 @@
 //
 // Threads.      A handler is posted to its associated executor, so a coroutine stays on its own. A
 //               handler without one runs where pipit/await.h would resume a coroutine, perhaps inside
-//               the call, and must not block or throw.
+//               the call, and must not block or throw. Such handlers never run inside each other.
 // Cancellation. Terminal cancellation ends the wait with Errc::closed. The call itself goes on, as if
 //               its coroutine had been destroyed.
 // Lifetime.     Destroy the server before the io_context.
@@ -18,7 +18,10 @@
 
 #include <cerrno>
 #include <cstddef>
+#include <deque>
+#include <functional>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <stdexcept>
 #include <tuple>
@@ -46,6 +49,17 @@ namespace asio = ::boost::asio;
 namespace asio = ::asio;
 #endif
 
+// Calls `handler` now or, if this thread is inside another one, after that. Otherwise a handler that
+// asks for the next message of a feed would take stack for each message that is waiting.
+inline void call_unnested(Callback<void()> handler) noexcept {
+  thread_local std::deque<std::function<void()>>* running = nullptr;
+  if (running != nullptr) return running->push_back(std::move(handler));
+  std::deque<std::function<void()>> due;
+  running = &due;
+  for (due.push_back(std::move(handler)); !due.empty(); due.pop_front()) due.front()();
+  running = nullptr;
+}
+
 template <class T, class Handler>
 class AsioOutcome final : public Outcome<T> {
  public:
@@ -55,11 +69,12 @@ class AsioOutcome final : public Outcome<T> {
         handler_(std::move(handler)) {}
 
   void deliver(Result<T> result) override {
+    { const std::lock_guard has_begun(this->mutex); }
     auto call = [handler = std::move(handler_), given = std::move(result)]() mutable {
       std::move(handler)(std::move(given));
     };
     if constexpr (std::is_same_v<Executor, asio::system_executor>)
-      call();
+      call_unnested(std::move(call));
     else
       asio::post(*work_, std::move(call));
     work_.reset();
@@ -86,6 +101,7 @@ auto initiate(Awaitable<T, Start> call, Token&& token) {
             (type & asio::cancellation_type::terminal) != asio::cancellation_type::none)
           open->finish(Error{Errc::closed, 0, "await", "the wait was cancelled"});
       });
+    const std::lock_guard lock(outcome->mutex);
     own.begin(outcome);
   };
   return asio::async_initiate<Token, void(Result<T>)>(begin, token, std::move(call));

@@ -7,7 +7,8 @@
 // Asio's coroutines cannot await them: see pipit/asio.h.
 //
 // Arguments.  The call begins at co_await. Until then it refers to the variables that it was given,
-//             and owns the temporaries. Name the type of a braced list: PublishOptions{.id = "1"}.
+//             and owns the temporaries. Pass options and configurations as variables: g++ 12 corrupts
+//             a braced temporary such as PublishOptions{.id = "1"} inside a co_await expression.
 // Threads.    The coroutine resumes on the home thread of the client, as one of its callbacks: it must
 //             not block or throw out of resume(). After a call of Server it resumes on a reactor. It
 //             is not suspended, and so stays on its thread, if the call fails at once or if next()
@@ -72,6 +73,9 @@ struct Outcome {
     if (!settled.exchange(true)) deliver(std::move(result));
   }
   std::atomic<bool> settled{false};
+  // Held while the call begins, and taken by deliver(): another thread must not go on with the
+  // coroutine or handler while the call still uses its object and its arguments.
+  std::recursive_mutex mutex;
 };
 
 // The callback of a call. If its last copy is destroyed without a call, it reports Errc::closed.
@@ -103,9 +107,10 @@ class [[nodiscard]] Awaitable {
   }
 
   bool await_ready() const noexcept { return false; }
-  bool await_suspend(std::coroutine_handle<> coroutine) {
+  // If clang before version 17 inlines this, it may put the locals into the frame of the coroutine,
+  // which another thread may destroy as soon as the mutex is free.
+  [[gnu::noinline]] bool await_suspend(std::coroutine_handle<> coroutine) {
     const auto waiter = waiter_ = std::make_shared<Waiter>();
-    // Another thread must not resume the coroutine while the call still reads its arguments.
     const std::lock_guard lock(waiter->mutex);
     begin(waiter);
     waiter->coroutine = coroutine;
@@ -113,7 +118,7 @@ class [[nodiscard]] Awaitable {
   }
   Result<T> await_resume() { return std::move(*waiter_->result); }
 
-  // For adapters such as pipit/asio.h.
+  // For adapters such as pipit/asio.h, which hold the mutex of `outcome` during this call.
   void begin(const std::shared_ptr<detail::Outcome<T>>& outcome) {
     const detail::Completion<T> done(outcome);
     if constexpr (std::is_void_v<decltype(start_(done))>)
@@ -125,13 +130,12 @@ class [[nodiscard]] Awaitable {
  private:
   struct Waiter final : detail::Outcome<T> {
     void deliver(Result<T> given) override {
-      std::unique_lock lock(mutex);
+      std::unique_lock lock(this->mutex);
       result.emplace(std::move(given));
       const auto suspended = coroutine;
       lock.unlock();
       if (suspended) suspended.resume();
     }
-    std::recursive_mutex mutex;
     std::coroutine_handle<> coroutine;  // null during begin()
     std::optional<Result<T>> result;
   };

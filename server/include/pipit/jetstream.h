@@ -235,9 +235,9 @@ class PIPIT_API JetStream {
   Result<void> publish(std::string_view subject, Payload&& payload, const PublishOptions& options,
                        OnResult<PubAck> on_ack) noexcept;
 
-  // Waits for at least one message, and returns up to `most` of those that are available. The list
-  // is empty if none arrived within `timeout`. Several clients that fetch from one consumer share
-  // its messages.
+  // Waits for at least one message, and returns up to `most` of those that are available; none if
+  // none arrived within `timeout`. Clients that fetch from one consumer share its messages.
+  // Errc::timeout: the server has not answered within `timeout` plus the timeout of this object.
   Result<std::vector<Message>> fetch(std::string_view stream, std::string_view consumer,
                                      size_t most, std::chrono::milliseconds timeout) noexcept;
   // `on_messages` gets an empty list if no message arrived within `timeout`.

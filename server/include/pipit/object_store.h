@@ -13,6 +13,8 @@
 // Failures.  A put that fails or is cancelled leaves the old object as it was, and removes its own
 //            chunks. It cannot remove them if the client is closed or the server stops or does not
 //            answer, or without the right to purge the stream. They then take room in the store.
+//            After Errc::timeout, slow_consumer or closed, a put whose chunks were all sent, or an
+//            erase, may have taken effect all the same: info() tells.
 #pragma once
 #include <pipit/callback.h>
 #include <pipit/export.h>

@@ -1,7 +1,7 @@
-/* pipit/pipit_object_store.h -- the C form of pipit/object_store.h. The conventions of
- * pipit/pipit.h apply. */
+/* pipit/pipit_object_store.h -- the C form of pipit/object_store.h.
+ * The conventions of pipit/pipit.h apply. */
 #pragma once
-#include <pipit/pipit.h>
+#include <pipit/pipit_jetstream.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -102,6 +102,10 @@ PIPIT_API int pipit_obj_list_then(pipit_obj* obj, pipit_on_objects on_done, void
                                   pipit_release release, pipit_error* err);
 PIPIT_API int pipit_obj_delete_then(pipit_obj* obj, pipit_str name, pipit_on_code on_done,
                                     void* ctx, pipit_release release, pipit_error* err);
+/* Calls `on_done` when the watch has begun, before the first object. */
+PIPIT_API int pipit_obj_watch_then(pipit_obj* obj, int updates_only, pipit_on_objects on_change,
+                                   pipit_on_end on_end, pipit_on_sub on_done, void* ctx,
+                                   pipit_release release, pipit_error* err);
 
 #ifdef __cplusplus
 }

@@ -1,0 +1,355 @@
+/* pipit/pipit_core.h -- the C form of pipit/server.h and client.h.
+ * The conventions of pipit/pipit.h apply. */
+#pragma once
+#include <pipit/export.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* The version of this interface. pipit_server_open() compares it with that of the library. */
+#define PIPIT_ABI 1u
+
+enum pipit_code {
+  PIPIT_OK = 0,
+  PIPIT_INVALID_ARGUMENT = 1, /* an argument is not valid, or the call is not allowed here */
+  PIPIT_INVALID_CONFIG = 2,   /* the text lists the errors, one a line, as far as there is room */
+  PIPIT_NOT_BUILT = 3,        /* this library does not have the feature, or has another PIPIT_ABI */
+  PIPIT_ADDRESS = 4,          /* a port could not be opened */
+  PIPIT_IO = 5,               /* a file or socket call failed; see sys_errno */
+  PIPIT_CLOSED = 6,           /* the server or client is closed */
+  PIPIT_EXHAUSTED = 7,        /* a limit was reached */
+  PIPIT_DENIED = 8,           /* the client does not have the permission */
+  PIPIT_SLOW_CONSUMER = 9,    /* a queue is full; try again later */
+  PIPIT_NO_RESPONDERS = 10,   /* nobody subscribes to the subject of the request */
+  PIPIT_TIMEOUT = 11,         /* the time limit has passed */
+  PIPIT_NOT_FOUND = 12,       /* the stream, consumer, message or key does not exist */
+  PIPIT_CONFLICT = 13,        /* it exists already, or has changed since */
+  PIPIT_REFUSED = 14,         /* JetStream refuses the request; the text says why */
+  PIPIT_WOULD_BLOCK = PIPIT_SLOW_CONSUMER /* another name for the same error */
+};
+
+typedef struct pipit_server pipit_server;
+typedef struct pipit_client pipit_client;
+typedef struct pipit_sub pipit_sub;
+typedef struct pipit_kept pipit_kept;      /* a message that the program owns */
+typedef struct pipit_kept pipit_owned_msg; /* another name for the same type */
+
+typedef struct {
+  const char* data;
+  size_t len;
+} pipit_str;
+
+typedef struct {
+  pipit_str key, value;
+} pipit_pair;
+
+typedef struct {
+  uint16_t code;     /* enum pipit_code */
+  int32_t sys_errno; /* errno of the system, or the err_code of an error of JetStream; else 0 */
+  char text[500];    /* ends with a zero */
+} pipit_error;
+
+/* Valid until the callback returns that gets it. For publishing, set `own` to null. */
+typedef struct {
+  pipit_str subject;
+  pipit_str reply; /* the subject for an answer; empty if the sender expects none */
+  /* "NATS/1.0\r\nName: value\r\n\r\n", or empty; see pipit_headers_add() */
+  pipit_str headers;
+  pipit_str payload;
+  const void* own; /* Pipit's */
+} pipit_msg;
+
+typedef void (*pipit_release)(void* ctx);
+typedef void (*pipit_on_msg)(void* ctx, const pipit_msg* msg);
+/* If `code` is 0, `msg` is the reply. Otherwise `code` is the error, and `msg` is null. */
+typedef void (*pipit_on_reply)(void* ctx, int code, const pipit_msg* msg);
+typedef void (*pipit_on_done)(void* ctx);
+typedef void (*pipit_on_code)(void* ctx, int code);
+/* Called if no more messages will come although the subscription is open. */
+typedef void (*pipit_on_end)(void* ctx, const pipit_error* why);
+/* The program owns these handles. */
+typedef void (*pipit_on_client)(void* ctx, int code, pipit_client* client);
+typedef void (*pipit_on_sub)(void* ctx, int code, pipit_sub* sub);
+
+enum pipit_log_level {
+  PIPIT_LOG_FATAL,
+  PIPIT_LOG_ERROR,
+  PIPIT_LOG_WARNING,
+  PIPIT_LOG_INFO,
+  PIPIT_LOG_DEBUG,
+  PIPIT_LOG_TRACE
+};
+/* Several threads may call it at the same time. It must not use a client. */
+typedef void (*pipit_on_log)(void* ctx, int level, pipit_str line);
+
+enum pipit_event_kind {
+  PIPIT_CONNECTED,
+  PIPIT_AUTHENTICATED,
+  PIPIT_AUTH_FAILED,
+  PIPIT_DISCONNECTED
+};
+typedef struct {
+  int kind;     /* enum pipit_event_kind */
+  uint64_t cid; /* the number of the client, as in /connz */
+  /* "tcp", "websocket", "mqtt", "mqtt-websocket", "in-process", or "leafnode" for another server */
+  pipit_str transport;
+  pipit_str host;
+  uint16_t port;
+  pipit_str name, user; /* from the client's login; empty before */
+  pipit_str reason;     /* for PIPIT_AUTH_FAILED and PIPIT_DISCONNECTED */
+} pipit_event;
+/* Called on the thread that serves the client, between messages. It may use clients. */
+typedef void (*pipit_on_event)(void* ctx, const pipit_event* event);
+
+/* Who runs the server, and callbacks. All fields zero: threads of its own, and no callbacks. */
+typedef struct {
+  int caller_driven; /* not 0: the program runs the server by pipit_server_poll() */
+  int dont_listen; /* not 0: open no port; only clients of this process and pipit_server_adopt() */
+  struct uv_loop_s* loop; /* not null: run on this libuv loop, which has to outlive the server */
+  pipit_on_log on_log;
+  void* log_ctx;
+  pipit_release log_release;
+  pipit_on_event on_event;
+  void* event_ctx;
+  pipit_release event_release;
+} pipit_hooks;
+
+/* -- The program decides about logins: pipit/login.h -- */
+
+typedef struct pipit_answer pipit_answer;
+
+/* What a client on a socket sent to log in. It is valid until the callback returns. */
+typedef struct {
+  uint64_t cid;
+  pipit_str transport; /* "tcp", "websocket", "mqtt" or "mqtt-websocket" */
+  pipit_str host;
+  uint16_t port;
+  pipit_str name; /* what the client calls itself */
+  pipit_str user, password, token, jwt;
+  pipit_str certificate; /* the subject of the client's TLS certificate; empty if it has none */
+  const void* own;       /* Pipit's */
+} pipit_login;
+
+/* [callback] A header or cookie of the HTTP request that began the WebSocket; empty if there is
+ * none. pipit_login_hook.headers has to name the header, for cookies "Cookie". */
+PIPIT_API pipit_str pipit_login_header(const pipit_login* login, pipit_str name);
+PIPIT_API pipit_str pipit_login_cookie(const pipit_login* login, pipit_str name);
+
+/* The program owns `answer`: it answers now or later, on any thread, and then frees it. */
+typedef void (*pipit_on_login)(void* ctx, const pipit_login* login, pipit_answer* answer);
+
+typedef struct {
+  pipit_on_login on_login;
+  void* ctx;
+  pipit_release release;
+  const pipit_str* headers; /* headers of a WebSocket's HTTP request that on_login needs */
+  size_t header_count;
+} pipit_login_hook;
+
+typedef struct {
+  const pipit_str* patterns;
+  size_t count;
+} pipit_subjects;
+
+/* All fields zero: a user without a name, in the global account, who may do everything. */
+typedef struct {
+  pipit_str name;
+  pipit_str account; /* an account of the configuration; empty: the global account */
+  pipit_subjects publish_allow, publish_deny, subscribe_allow, subscribe_deny;
+  int64_t max_responses; /* see Permissions::max_responses */
+  int64_t expires_ns;    /* Unix time at which it is disconnected; 0: never */
+} pipit_user;
+
+/* [any] Accepts the client; `user` may be null. PIPIT_INVALID_ARGUMENT: `user` is not valid, and
+ * the client still waits. PIPIT_CLOSED: it was answered before or has left, or the server stopped. */
+PIPIT_API int pipit_login_accept(const pipit_answer* answer, const pipit_user* user,
+                                 pipit_error* err);
+/* [any] Refuses the client. `reason` appears in the log only. */
+PIPIT_API int pipit_login_refuse(const pipit_answer* answer, pipit_str reason, pipit_error* err);
+/* [any] Returns 1 if an answer has no effect any more, or if `answer` is null. */
+PIPIT_API int pipit_login_over(const pipit_answer* answer);
+/* [any] `answer` may be null. A client without an answer is closed after the login's time limit. */
+PIPIT_API void pipit_answer_free(pipit_answer* answer);
+
+/* [any] The PIPIT_ABI of the header that the library was built with. */
+PIPIT_API uint32_t pipit_abi(void);
+/* [any] Checks the text of a nats-server configuration. Opens no port and no store. */
+PIPIT_API int pipit_config_check(pipit_str config, pipit_error* err);
+
+/* -- Server -- */
+
+/* Opens a server and its ports, but accepts no connections yet. Pass PIPIT_ABI as `abi`. `config`
+ * is the text of a nats-server configuration, or empty. Settings for files of the process
+ * (pid_file, log_file, ports_file_dir) are ignored. `hooks` may be null. For streams without a
+ * disk, write `jetstream { store_dir: ":memory:" }`. */
+PIPIT_API int pipit_server_open(uint32_t abi, pipit_str config, const pipit_hooks* hooks,
+                                pipit_server** out, pipit_error* err);
+/* Does the same for a program that decides about logins. `login` is copied. */
+PIPIT_API int pipit_server_open_with_login(uint32_t abi, pipit_str config, const pipit_hooks* hooks,
+                                           const pipit_login_hook* login, pipit_server** out,
+                                           pipit_error* err);
+/* [owner] Accepts connections. */
+PIPIT_API int pipit_server_start(pipit_server* server, pipit_error* err);
+/* [any] Server::lame_duck(). `done` is called when no client is left; it may be null. */
+PIPIT_API int pipit_server_lame_duck(pipit_server* server, pipit_on_done done, void* ctx,
+                                     pipit_release release, pipit_error* err);
+/* [any] Server::stop(): stops the server. With threads of its own, it waits for their end. */
+PIPIT_API int pipit_server_stop(pipit_server* server, pipit_error* err);
+/* [any] Server::stop(done): does not wait, and calls `done` when the server has stopped. */
+PIPIT_API int pipit_server_stop_then(pipit_server* server, pipit_on_done done, void* ctx,
+                                     pipit_release release, pipit_error* err);
+/* [owner] Stops the server like ~Server(), and frees it. Not in a callback. Null is allowed. */
+PIPIT_API void pipit_server_close(pipit_server* server);
+
+/* [any] The open ports. 0: this port is off, or `server` is null. */
+PIPIT_API uint16_t pipit_server_client_port(const pipit_server* server);
+PIPIT_API uint16_t pipit_server_websocket_port(const pipit_server* server);
+PIPIT_API uint16_t pipit_server_monitor_port(const pipit_server* server);
+PIPIT_API uint16_t pipit_server_leafnode_port(const pipit_server* server);
+PIPIT_API pipit_str pipit_server_id(const pipit_server* server);
+
+/* A connection to another server as leaf node or hub, or a remote that has none. */
+typedef struct {
+  int connected;
+  int is_spoke;      /* not 0: this server is the leaf node, and the other one its hub */
+  pipit_str account; /* of this server */
+  pipit_str server;  /* the name of the other one */
+  pipit_str host;
+  uint16_t port;
+  pipit_str url;      /* the first one of a remote without a connection */
+  pipit_str fault;    /* why its last attempt has failed */
+  uint64_t id;        /* as in pipit_event and /leafz */
+  int64_t round_trip; /* nanoseconds */
+  uint64_t pending_bytes, subscriptions;
+  uint64_t sent_messages, sent_bytes, received_messages, received_bytes;
+} pipit_leafnode;
+/* On a reactor. The list is valid while this runs. */
+typedef void (*pipit_on_leafnodes)(void* ctx, const pipit_leafnode* list, size_t count);
+/* [any] Calls `done` once; never, if the server stops before. */
+PIPIT_API int pipit_server_leafnodes(pipit_server* server, pipit_on_leafnodes done, void* ctx,
+                                     pipit_release release, pipit_error* err);
+
+/* The outbox of a remote: numbers of messages, since the start of the server where nothing else is
+ * said. */
+typedef struct {
+  pipit_str stream, account;
+  pipit_str fault;                 /* why the hub does not take messages now; empty: it does */
+  uint64_t waiting, waiting_bytes; /* now: the hub has not acknowledged them */
+  uint64_t sent;                   /* acknowledged by the hub */
+  uint64_t repeated;               /* sent again although the hub may have them */
+  uint64_t refused;                /* refused by the hub, and tried again later */
+  uint64_t deleted;                /* by max_bytes or max_age; the hub never got them */
+} pipit_outbox;
+/* The list is valid while this runs. */
+typedef void (*pipit_on_outboxes)(void* ctx, const pipit_outbox* list, size_t count);
+/* [any] Calls `done` once, before it returns. */
+PIPIT_API int pipit_server_outboxes(pipit_server* server, pipit_on_outboxes done, void* ctx,
+                                    pipit_error* err);
+
+enum pipit_handover { PIPIT_HANDOVER_NATS, PIPIT_HANDOVER_WEBSOCKET };
+/* [any] Server::adopt(): passes a connected socket to the server, with the bytes that were read
+ * from it. After an error the program still owns the socket. */
+PIPIT_API int pipit_server_adopt(pipit_server* server, int fd, pipit_str read_already, int handover,
+                                 pipit_error* err);
+
+/* [any] Server::reload(): applies another configuration, completely or not at all. The callbacks
+ * stay. PIPIT_INVALID_ARGUMENT: the text names the settings that a running server cannot change. */
+PIPIT_API int pipit_server_reload(pipit_server* server, pipit_str config, pipit_error* err);
+/* [any] Reads the files of TLS certificates again. After an error the old ones stay in use. */
+PIPIT_API int pipit_server_reload_certificates(pipit_server* server, pipit_error* err);
+
+/* [owner] For a server with pipit_hooks.caller_driven: wait until the fd is readable or the timeout
+ * has passed (milliseconds; -1: no limit), then call pipit_server_poll(). For other servers the fd
+ * and the timeout are -1, and pipit_server_poll() returns an error. */
+PIPIT_API int pipit_server_fd(const pipit_server* server);
+PIPIT_API int64_t pipit_server_timeout(const pipit_server* server);
+PIPIT_API int pipit_server_poll(pipit_server* server, pipit_error* err);
+
+/* -- Client -- */
+
+typedef struct {
+  pipit_str name;
+  pipit_str user, password, token;
+  int no_echo; /* not 0: the client does not receive the messages that it publishes */
+} pipit_client_options;
+
+/* [any] Creates a client in this process. `options` may be null. */
+PIPIT_API int pipit_connect(pipit_server* server, const pipit_client_options* options,
+                            pipit_client** out, pipit_error* err);
+/* [any] Creates a client in an account of the configuration; an empty `account` is the global one.
+ * With credentials, the client is in the account of its user instead. */
+PIPIT_API int pipit_connect_in(pipit_server* server, pipit_str account,
+                               const pipit_client_options* options, pipit_client** out,
+                               pipit_error* err);
+/* [any] As pipit_connect_in(). If the server stops first, `on_done` is not called. */
+PIPIT_API int pipit_connect_then(pipit_server* server, pipit_str account,
+                                 const pipit_client_options* options, pipit_on_client on_done,
+                                 void* ctx, pipit_release release, pipit_error* err);
+/* [client] Closes the client and its subscriptions, and frees the handle, which may be null. */
+PIPIT_API void pipit_client_close(pipit_client* client);
+/* [any] Returns 1 if the client is closed or null. */
+PIPIT_API int pipit_client_closed(const pipit_client* client);
+/* [any] The `cid` of the client in /connz; 0 if `client` is null. */
+PIPIT_API uint64_t pipit_client_id(const pipit_client* client);
+
+/* [client] Publishes a message, and copies the payload. */
+PIPIT_API int pipit_publish(pipit_client* client, pipit_str subject, pipit_str reply,
+                            pipit_str payload, pipit_error* err);
+/* [client] Publishes a message with headers. If `release` is not null, the payload is not copied:
+ * it has to stay unchanged until release(ctx) is called, which also happens after an error. */
+PIPIT_API int pipit_publish_msg(pipit_client* client, const pipit_msg* msg, pipit_release release,
+                                void* ctx, pipit_error* err);
+/* [client] Answers a request. */
+PIPIT_API int pipit_respond(pipit_client* client, const pipit_msg* msg, pipit_str payload,
+                            pipit_error* err);
+/* [client] Subscriptions with the same `queue` share the messages; it may be empty. */
+PIPIT_API int pipit_subscribe(pipit_client* client, pipit_str subject, pipit_str queue,
+                              pipit_on_msg on_msg, void* ctx, pipit_release release,
+                              pipit_sub** out, pipit_error* err);
+/* [any] Unsubscribes, waits for a running callback, and frees the handle, which may be null. If a
+ * callback of this subscription calls it, that callback is the last one. */
+PIPIT_API void pipit_sub_close(pipit_sub* sub);
+/* [any] Unsubscribes after `count` messages, counting earlier ones. The handle stays valid. */
+PIPIT_API int pipit_sub_close_after(pipit_sub* sub, uint64_t count, pipit_error* err);
+/* [client] Unsubscribes, and waits until the callback has run for all messages that have arrived.
+ * Not in a callback, and not on the home thread of the client. The handle stays valid.
+ * PIPIT_TIMEOUT: the callback did not get all of them. */
+PIPIT_API int pipit_sub_drain(pipit_sub* sub, int64_t timeout_ms, pipit_error* err);
+/* [client] Does not wait: calls `on_done` after the last call of the subscription's callback. */
+PIPIT_API int pipit_sub_drain_then(pipit_sub* sub, pipit_on_done on_done, void* ctx,
+                                   pipit_release release, pipit_error* err);
+/* [client] Sends a request. `on_reply` is called once, with the reply or an error. */
+PIPIT_API int pipit_request(pipit_client* client, const pipit_msg* msg, int64_t timeout_ms,
+                            pipit_on_reply on_reply, void* ctx, pipit_release release,
+                            pipit_error* err);
+/* [client] Sends a request and waits for the reply. Not on the home thread of the client. */
+PIPIT_API int pipit_request_wait(pipit_client* client, const pipit_msg* msg, int64_t timeout_ms,
+                                 pipit_kept** out, pipit_error* err);
+/* [client] Client::flush(): waits until all earlier calls of this client have taken effect. */
+PIPIT_API int pipit_flush(pipit_client* client, int64_t timeout_ms, pipit_error* err);
+PIPIT_API int pipit_flush_then(pipit_client* client, int64_t timeout_ms, pipit_on_code on_done,
+                               void* ctx, pipit_release release, pipit_error* err);
+
+/* -- Messages -- */
+
+/* [callback] Keeps a message after the callback, until pipit_kept_free(). */
+PIPIT_API int pipit_keep(const pipit_msg* msg, pipit_kept** out, pipit_error* err);
+/* [any] The contents of a kept message; null if `kept` is null. */
+PIPIT_API const pipit_msg* pipit_kept_msg(const pipit_kept* kept);
+PIPIT_API void pipit_kept_free(pipit_kept* kept);
+
+/* Returns 1 and sets *value to the value of the first header `name`; returns 0 if it is missing. */
+PIPIT_API int pipit_header(pipit_str headers, pipit_str name, pipit_str* value);
+/* The status in the first line of the headers, such as "503". Most messages have none. */
+PIPIT_API pipit_str pipit_header_status(pipit_str headers);
+/* Adds a header to those in `buffer`, which have *len bytes; start with *len = 0. After an error
+ * they are unchanged. PIPIT_EXHAUSTED: `capacity` is too small. */
+PIPIT_API int pipit_headers_add(char* buffer, size_t capacity, size_t* len, pipit_str name,
+                                pipit_str value, pipit_error* err);
+
+#ifdef __cplusplus
+}
+#endif

@@ -1,0 +1,91 @@
+/* pipit/pipit_service.h -- the C form of pipit/service.h.
+ * The conventions of pipit/pipit.h apply. */
+#pragma once
+#include <pipit/pipit_core.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+typedef struct pipit_service pipit_service;
+typedef struct pipit_service_group pipit_service_group;
+typedef struct pipit_service_request pipit_service_request;
+
+typedef struct {
+  pipit_str name, version, description; /* `version` is a semantic version, such as "1.0.0" */
+  const pipit_pair* metadata;
+  size_t metadata_count;
+  pipit_str queue_group; /* empty: "q" */
+  int no_queue_group;    /* not 0: each instance gets every request */
+} pipit_service_config;
+
+/* [client] Starts a service, and does not wait. `on_end` may be null; see ServiceConfig::on_end. */
+PIPIT_API int pipit_service_create(pipit_client* client, const pipit_service_config* config,
+                                   pipit_on_end on_end, void* ctx, pipit_release release,
+                                   pipit_service** out, pipit_error* err);
+/* [any] Stops the service, and frees the handle, which may be null. */
+PIPIT_API void pipit_service_close(pipit_service* service);
+/* [any] The results of these two calls belong to `service`. The root is its outermost group. */
+PIPIT_API pipit_str pipit_service_id(const pipit_service* service);
+PIPIT_API const pipit_service_group* pipit_service_root(const pipit_service* service);
+/* [any] Creates a group inside `parent`. An empty `queue_group` is that of `parent`. */
+PIPIT_API int pipit_service_add_group(const pipit_service_group* parent, pipit_str prefix,
+                                      pipit_str queue_group, int no_queue_group,
+                                      pipit_service_group** out, pipit_error* err);
+/* [any] Frees the handle, which may be null. The endpoints of the group stay. */
+PIPIT_API void pipit_service_group_free(pipit_service_group* group);
+
+typedef struct {
+  pipit_str name, subject; /* an empty `subject` is the name */
+  const pipit_pair* metadata;
+  size_t metadata_count;
+  pipit_str queue_group; /* empty: that of the group */
+  int no_queue_group;
+  /* May be null; see EndpointConfig::stats_data. It gets the `ctx` of the endpoint, and sets *json
+   * to a text that stays valid until the next callback of this client. */
+  void (*stats_data)(void* ctx, pipit_str* json);
+} pipit_endpoint_config;
+/* The program owns `request`: it answers now or later, on any thread, and then frees it. */
+typedef void (*pipit_on_request)(void* ctx, pipit_service_request* request);
+/* [client] */
+PIPIT_API int pipit_service_add_endpoint(const pipit_service_group* group,
+                                         const pipit_endpoint_config* config,
+                                         pipit_on_request on_request, void* ctx,
+                                         pipit_release release, pipit_error* err);
+
+/* [any] The message, valid as long as `request`; null if `request` is null. */
+PIPIT_API const pipit_msg* pipit_service_request_msg(const pipit_service_request* request);
+/* [client] In these two calls `headers` may be empty; see pipit_headers_add(). */
+PIPIT_API int pipit_service_respond(const pipit_service_request* request, pipit_str headers,
+                                    pipit_str payload, pipit_error* err);
+PIPIT_API int pipit_service_respond_error(const pipit_service_request* request, int code,
+                                          pipit_str description, pipit_str headers,
+                                          pipit_str payload, pipit_error* err);
+PIPIT_API void pipit_service_request_free(pipit_service_request* request);
+
+typedef struct {
+  pipit_str name, subject, queue_group;
+  uint64_t requests, errors;
+  pipit_str last_error;
+  int64_t processing_time_ns;
+} pipit_endpoint_stats;
+typedef void (*pipit_on_endpoint_stats)(void* ctx, const pipit_endpoint_stats* stats);
+/* [any] Calls `on_stats` for each endpoint, before it returns. */
+PIPIT_API int pipit_service_stats(const pipit_service* service, pipit_on_endpoint_stats on_stats,
+                                  void* ctx, pipit_error* err);
+PIPIT_API int pipit_service_reset_stats(pipit_service* service, pipit_error* err);
+
+/* [any] Service::stop(). The handle stays valid, also after the next two calls. */
+PIPIT_API int pipit_service_stop(pipit_service* service, pipit_error* err);
+/* [client] Service::drain(). Not in a callback, and not on the home thread of the client. */
+PIPIT_API int pipit_service_drain(pipit_service* service, int64_t timeout_ms, pipit_error* err);
+/* [client] Does the same without waiting. */
+PIPIT_API int pipit_service_drain_then(pipit_service* service, int64_t timeout_ms,
+                                       pipit_on_code on_done, void* ctx, pipit_release release,
+                                       pipit_error* err);
+/* [any] Returns 1 if the service has stopped or is null. */
+PIPIT_API int pipit_service_stopped(const pipit_service* service);
+
+#ifdef __cplusplus
+}
+#endif
