@@ -13,7 +13,7 @@ UNITY = ("-Dunity=on", "-Dunity_size=100", "-Db_pch=false", "-Dbenchmarks=false"
 
 @dataclass(frozen=True)
 class Toolchain:
-    folder: Path  # holds the libraries in root/, and Pipit's build in pipit/
+    folder: Path  # holds the libraries in root/, and Pipit's build
     system: str  # as meson names it
     cpu_family: str  # as meson names it
     cc: Sequence[str]
@@ -22,6 +22,8 @@ class Toolchain:
     link_args: Sequence[str] = ()
     libdir: str = "usr/lib"
     meson: str = "meson"
+    build_name: str = "pipit"  # several builds may share the libraries
+    more_binaries: Sequence[str] = ()  # lines for that section of meson's cross file
 
     @property
     def root(self) -> Path:
@@ -29,7 +31,7 @@ class Toolchain:
 
     @property
     def build(self) -> Path:
-        return self.folder / "pipit"
+        return self.folder / self.build_name
 
     def add_library(self, name: str, sources: Sequence[Path], flags: Sequence[str]) -> None:
         """Compiles libNAME.a into the root, unless it is there."""
@@ -39,10 +41,11 @@ class Toolchain:
         scratch = self.folder / "objects"
         scratch.mkdir(parents=True, exist_ok=True)
         objects = [f"{number}.o" for number in range(len(sources))]
+        position_independent = [] if self.system == "windows" else ["-fPIC"]
 
         def compile_one(source: Path, output: str) -> None:
             compiler = self.cc if source.suffix == ".c" else self.cxx
-            run(*compiler, "-w", "-fPIC", *flags, "-c", source, "-o", output, cwd=scratch)
+            run(*compiler, "-w", *position_independent, *flags, "-c", source, "-o", output, cwd=scratch)
 
         with ThreadPoolExecutor(os.cpu_count()) as threads:
             list(threads.map(compile_one, sources, objects))
@@ -51,12 +54,13 @@ class Toolchain:
 
     def set_up(self, *options: str) -> None:
         """Configures Pipit's build, anew if the toolchain or the options have changed."""
+        binaries = "\n".join(["pkgconfig = 'pkg-config'", *self.more_binaries])
         text = f"""# {" ".join(options)}
 [binaries]
 c = {list(self.cc)}
 cpp = {list(self.cxx)}
 ar = {list(self.ar)}
-pkgconfig = 'pkg-config'
+{binaries}
 [built-in options]
 c_link_args = {list(self.link_args)}
 cpp_link_args = {list(self.link_args)}
@@ -70,8 +74,8 @@ cpu_family = '{self.cpu_family}'
 cpu = '{self.cpu_family}'
 endian = 'little'
 """
-        cross_file = self.folder / "cross.ini"
-        if (self.build / "build.ninja").exists() and cross_file.read_text() == text:
+        cross_file = self.build.with_suffix(".ini")
+        if (self.build / "build.ninja").exists() and cross_file.exists() and cross_file.read_text() == text:
             return
         shutil.rmtree(self.build, ignore_errors=True)
         cross_file.write_text(text)

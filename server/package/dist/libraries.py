@@ -1,0 +1,93 @@
+"""Compiles the libraries that Pipit needs from Debian's sources, for a system that Debian has no packages for.
+
+Their headers come from Debian's packages, which have the generated ones too. Of OpenSSL only the headers are needed.
+"""
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from server.package.dist import debian_archive
+from server.package.dist.toolchain import Toolchain
+
+
+@dataclass(frozen=True)
+class Library:
+    name: str  # for the linker
+    pkg_config: str
+    headers: str  # Debian's package
+    source: str = ""  # Debian's source package
+    files: str = ""  # patterns
+    flags: str = ""  # {source} stands for the folder of the source
+    needs: str = ""  # libraries of the system, as flags
+
+
+LIBUV_ON_POSIX = ("async core dl fs getaddrinfo getnameinfo loop-watcher loop pipe poll process random-devurandom "
+                  "signal stream tcp thread tty udp")
+LIBUV_BY_SYSTEM = {
+    "linux": "epoll linux-* procfs-exepath proctitle random-getrandom random-sysctl-linux",
+    "darwin": "bsd-ifaddrs darwin darwin-proctitle fsevents kqueue proctitle random-getentropy",
+    "freebsd": "bsd-ifaddrs bsd-proctitle freebsd kqueue posix-hrtime random-getrandom",
+}
+
+
+def libuv(system: str) -> Library:
+    if system == "windows":
+        return Library("uv", "libuv", "libuv1-dev", "libuv1", "src/*.c src/win/*.c",
+                       "-DWIN32_LEAN_AND_MEAN -I{source}/src", "-lpsapi -liphlpapi -luserenv -lws2_32")
+    files = " ".join(f"src/unix/{name}.c" for name in f"{LIBUV_ON_POSIX} {LIBUV_BY_SYSTEM[system]}".split())
+    return Library("uv", "libuv", "libuv1-dev", "libuv1", f"src/*.c {files}", "-D_GNU_SOURCE -I{source}/src")
+
+
+def for_system(system: str) -> list[Library]:
+    windows = system == "windows"
+    return [
+        libuv(system),
+        Library("simdjson", "simdjson", "libsimdjson-dev", "simdjson", "singleheader/simdjson.cpp",
+                "-std=c++17 -DSIMDJSON_IMPLEMENTATION_ICELAKE=0"),
+        Library("lz4", "liblz4", "liblz4-dev", "lz4", "lib/lz4.c"),
+        Library("snappy", "snappy", "libsnappy-dev", "snappy", "snappy.cc snappy-c.cc snappy-s*.cc"),
+        Library("wslay", "libwslay", "libwslay-dev", "wslay", "lib/*.c",
+                "-DHAVE_WINSOCK2_H" if windows else "-DHAVE_ARPA_INET_H"),
+        # Without its header for aliases, which macOS does not have.
+        Library("md", "libmd", "libmd-dev", "libmd", "src/sha1.c src/sha2.c",
+                "-DLIBMD_LOCAL_LINK_H" + (" -include sys/param.h" if windows else "")),
+        Library("sodium", "libsodium", "libsodium-dev", "libsodium", "src/libsodium/**/*.c",
+                "-DCONFIGURED -DNATIVE_LITTLE_ENDIAN -D_GNU_SOURCE -Wno-implicit-function-declaration "
+                "-I{source}/src/libsodium/include/sodium -I{root}/usr/include/sodium"),
+        # Its three parts as one.
+        Library("mbedtls", "mbedtls mbedx509 mbedcrypto", "libmbedtls-dev", "mbedtls", "library/*.c"),
+        Library("", "libxxhash", "libxxhash-dev"),
+        Library("", "doctest", "doctest-dev"),
+        Library("z", "zlib", "libz-mingw-w64-dev") if windows else Library("", "openssl", "libssl-dev"),
+    ]
+
+
+def unpack_headers(tools: Toolchain) -> None:
+    debian_archive.unpack("amd64", [library.headers for library in for_system(tools.system)], tools.root)
+    include = tools.root / "usr/include"
+    (include / "config.h").touch()  # libmd includes it
+    if tools.system == "windows":
+        generated = include / "snappy-stubs-public.h"  # says that there is a sys/uio.h
+        generated.write_text(generated.read_text().replace("#if 1 ", "#if 0 ").replace("#if !1 ", "#if !0 "))
+        for name in "include/zconf.h", "include/zlib.h", "lib/libz.a":  # the one library that Debian has ready
+            (tools.root / "usr/x86_64-w64-mingw32" / name).rename(tools.root / "usr" / name)
+
+
+def build(tools: Toolchain, flags: Sequence[str] = ()) -> None:
+    """Puts the headers, the libraries and their files for pkg-config into the root, unless they are there."""
+    needed = for_system(tools.system)
+    descriptions = tools.root / tools.libdir / "pkgconfig"
+    if not descriptions.exists():
+        unpack_headers(tools)
+        descriptions.mkdir()
+    versions = debian_archive.versions("amd64", [library.headers for library in needed])
+    for library in needed:
+        if library.source:
+            source = debian_archive.source(library.source)
+            files = sorted(path for pattern in library.files.split() for path in source.glob(pattern))
+            own_flags = library.flags.format(source=source, root=tools.root).split()
+            tools.add_library(library.name, files, [*flags, *own_flags])
+        version = versions[library.headers].partition("-")[0]
+        for package in library.pkg_config.split():
+            (descriptions / f"{package}.pc").write_text(
+                f"Name: {package}\nDescription:\nVersion: {version}\n"
+                + (f"Libs: -L/{tools.libdir} -l{library.name} {library.needs}\n" if library.name else ""))

@@ -1,0 +1,37 @@
+"""Builds Pipit for 64-bit Windows, with clang and the headers and libraries of mingw-w64."""
+import shutil
+from pathlib import Path
+
+from server.package.dist import libraries
+from server.package.dist.commands import ROOT, output_of
+from server.package.dist.toolchain import Toolchain
+
+TRIPLE = "x86_64-w64-mingw32"
+FOLDER = ROOT / "build/static/windows"
+LEFT_OUT = ("bcrypt",)  # libxcrypt is not made for Windows
+OPTIONS = ("-Dtls=mbedtls", "-Dnkeys=enabled", *(f"-D{feature}=disabled" for feature in LEFT_OUT))
+
+
+def toolchain() -> Toolchain:
+    """With the libraries that Pipit needs. What it links needs no DLL but those of Windows."""
+    gcc = Path(output_of(f"{TRIPLE}-gcc-posix", "-print-libgcc-file-name").strip()).parent
+    cache = ["ccache"] if shutil.which("ccache") else []
+    # clang does not find Debian's folders for this system, and would take /usr/include. libstdc++ has emulated TLS.
+    flags = [f"--target={TRIPLE}", "-nostdlibinc", "-femulated-tls", "-idirafter", f"/usr/{TRIPLE}/include",
+             "-isystem", f"{FOLDER}/root/usr/include", "-DSODIUM_STATIC"]
+    standard_library = ["-isystem", f"{gcc}/include/c++", "-isystem", f"{gcc}/include/c++/{TRIPLE}"]
+    # With C++20, the headers of libstdc++ 12 define type_info::operator== a second time (GCC bug 110572).
+    link_args = ["-fuse-ld=lld", "-static", "-pthread", f"-L{gcc}", "-Wl,--allow-multiple-definition"]
+    tools = Toolchain(FOLDER, "windows", "x86_64", [*cache, "clang", *flags],
+                      [*cache, "clang++", *flags, *standard_library], ["llvm-ar"], link_args,
+                      more_binaries=["c_ld = 'lld'", "cpp_ld = 'lld'", f"windres = '{TRIPLE}-windres'"])
+    libraries.build(tools, ["-O2", "-DNDEBUG", "-ffunction-sections", "-fdata-sections"])
+    return tools
+
+
+def build_broker() -> Toolchain:
+    """Afterwards the broker for `./dev dist` is pipit.exe in the toolchain's build folder."""
+    tools = toolchain()
+    tools.set_up("--buildtype=release", "-Ddefault_library=static", "-Dtests=false", *OPTIONS)
+    tools.compile("pipit.exe")
+    return tools
