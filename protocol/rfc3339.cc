@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "protocol/ascii.h"
+#include "protocol/checked.h"
 
 namespace pipit::proto {
 namespace {
@@ -203,11 +204,10 @@ int64_t days_in_month(int64_t year, int64_t month) {
 }
 
 int64_t Timestamp::unix_ns() const {
-  int64_t ns = 0;
-  if (__builtin_mul_overflow(seconds, kNanosASecond, &ns) ||
-      __builtin_add_overflow(ns, int64_t{nanos}, &ns))
-    return seconds < 0 ? std::numeric_limits<int64_t>::min() : std::numeric_limits<int64_t>::max();
-  return ns;
+  std::optional<int64_t> ns = checked_product(seconds, kNanosASecond);
+  if (ns) ns = checked_sum(*ns, nanos);
+  return ns.value_or(seconds < 0 ? std::numeric_limits<int64_t>::min()
+                                 : std::numeric_limits<int64_t>::max());
 }
 
 Timestamp timestamp_utc(int64_t unix_ns) {

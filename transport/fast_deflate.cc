@@ -10,6 +10,12 @@
 namespace pipit::net {
 namespace {
 
+[[maybe_unused]] constexpr uint64_t reversed_bytes(uint64_t value) {
+  uint64_t reversed = 0;
+  for (int i = 0; i < 8; ++i, value >>= 8) reversed = reversed << 8 | (value & 0xff);
+  return reversed;
+}
+
 constexpr int kHashBits = 13;  // the table fits into the first cache of a core
 // Deflate allows matches of 3 bytes. Those below 7 make texts hardly smaller, and both ends slower.
 constexpr size_t kMinMatch = 7, kMaxMatch = 258;
@@ -285,7 +291,7 @@ class FastDeflate::Bits {
   void put(Code code) { put(code.bits, code.size); }
   void flush() {
     uint64_t bytes = pending_;
-    if constexpr (std::endian::native == std::endian::big) bytes = __builtin_bswap64(bytes);
+    if constexpr (std::endian::native == std::endian::big) bytes = reversed_bytes(bytes);
     std::memcpy(at_, &bytes, sizeof bytes);
     at_ += size_ >> 3;
     pending_ >>= size_ & ~7;
@@ -366,8 +372,8 @@ bool FastDeflate::is_like_last(const uint8_t* text) {
       };
       uint64_t first = load64(at) ^ load64(from), second = load64(at + 8) ^ load64(from + 8);
       if constexpr (std::endian::native == std::endian::big) {
-        first = __builtin_bswap64(first);
-        second = __builtin_bswap64(second);
+        first = reversed_bytes(first);
+        second = reversed_bytes(second);
       }
       if (((first & bits_of_half(length)) | (second & bits_of_half(length > 8 ? length - 8 : 0))) !=
           0)

@@ -61,17 +61,19 @@ uint32_t ws_rotate_key(uint32_t key, size_t count) {
 }
 
 uint32_t ws_unmask(std::byte* target, const std::byte* source, size_t size, uint32_t key) {
+  const uint64_t wide = key | static_cast<uint64_t>(key) << 32;
+  size_t at = 0;
+#ifdef __GNUC__
   // 16 bytes: the vectors that every x86-64 and ARM64 has. A block is loaded whole before it is
   // stored, and `target` is not behind `source`: overlapping is safe.
   using Vector = uint64_t __attribute__((vector_size(16)));
-  const uint64_t wide = key | static_cast<uint64_t>(key) << 32;
   const Vector mask = {wide, wide};
-  size_t at = 0;
   for (Vector block[4]; at + sizeof block <= size; at += sizeof block) {
     std::memcpy(block, source + at, sizeof block);
     for (Vector& part : block) part ^= mask;
     std::memcpy(target + at, block, sizeof block);
   }
+#endif
   for (uint64_t part; at + sizeof part <= size; at += sizeof part) {
     std::memcpy(&part, source + at, sizeof part);
     part ^= wide;

@@ -5,6 +5,7 @@
 #include <unordered_map>
 
 #include "jetstream/config/stream_origin_check.h"
+#include "protocol/checked.h"
 #include "protocol/go_duration.h"
 #include "protocol/quote.h"
 #include "protocol/subject.h"
@@ -292,17 +293,14 @@ Fault check_placement(StreamConfig& config) {
 }
 
 int64_t add_saturating(int64_t a, int64_t b) {
-  int64_t sum = 0;
-  return __builtin_add_overflow(a, b, &sum) ? std::numeric_limits<int64_t>::max() : sum;
+  return proto::checked_sum(a, b).value_or(std::numeric_limits<int64_t>::max());
 }
 
 // What `bytes` of a stream count for in its account: replicas count, each.
 int64_t account_bytes(int64_t replicas, int64_t bytes) {
   if (bytes <= 0) return 0;
-  int64_t product = bytes;
-  if (replicas > 1 && __builtin_mul_overflow(bytes, replicas, &product))
-    return std::numeric_limits<int64_t>::max();
-  return product;
+  if (replicas <= 1) return bytes;
+  return proto::checked_product(bytes, replicas).value_or(std::numeric_limits<int64_t>::max());
 }
 
 // What the streams other than `config` have reserved of its kind of storage.

@@ -13,6 +13,16 @@ namespace {
 
 constexpr size_t kExpiryNodeBytes = 64;  // in a std::set
 
+// Null: it is not in `text`.
+const char* first_place_of(std::string_view part, std::string_view text) {
+#ifdef _GNU_SOURCE  // faster where the first byte is frequent
+  return static_cast<const char*>(memmem(text.data(), text.size(), part.data(), part.size()));
+#else
+  const size_t at = text.find(part);
+  return at == std::string_view::npos ? nullptr : text.data() + at;
+#endif
+}
+
 }  // namespace
 
 uint64_t hash_subject(std::string_view subject) {
@@ -116,8 +126,7 @@ bool LiveIndex::find_more(std::string_view prefix, size_t most, uint32_t& next,
   const char* at = texts_.data() + first->text_at;
   const char* const end = texts_.data() + last[-1].text_at + last[-1].text_size;
   while (at < end && found.size() < most) {
-    at = static_cast<const char*>(
-        memmem(at, static_cast<size_t>(end - at), prefix.data(), prefix.size()));
+    at = first_place_of(prefix, {at, end});
     if (at == nullptr) break;
     const auto place = static_cast<uint32_t>(at - texts_.data());
     const SubjectRow& row =

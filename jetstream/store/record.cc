@@ -27,8 +27,8 @@ uint64_t bound_checksum(const void* bytes, size_t size, uint64_t key, uint64_t o
 // Magic and length stand in front of the checksum; the rest of the header behind it.
 uint64_t header_checksum(const char* header, uint64_t key, uint64_t offset) {
   char covered[kRecordHeader - 8];
-  __builtin_memcpy(covered, header, 8);
-  __builtin_memcpy(covered + 8, header + 16, kRecordHeader - 16);
+  std::memcpy(covered, header, 8);
+  std::memcpy(covered + 8, header + 16, kRecordHeader - 16);
   return bound_checksum(covered, sizeof covered, key, offset);
 }
 
@@ -176,7 +176,7 @@ std::optional<ParsedRecord> read_record_but_for_a_bit(Bytes bytes, uint64_t key,
                                                       std::string& mended) {
   if (bytes.size() < kRecordHeader) return {};
   std::byte header[kRecordHeader];
-  __builtin_memcpy(header, bytes.data(), sizeof header);
+  std::memcpy(header, bytes.data(), sizeof header);
   for (size_t bit = 0; bit < 8 * sizeof header; ++bit) {
     std::byte& flipped = header[bit / 8];
     flipped ^= std::byte{1} << (bit % 8);
@@ -185,7 +185,7 @@ std::optional<ParsedRecord> read_record_but_for_a_bit(Bytes bytes, uint64_t key,
       if (parsed->record.kind == RecordKind::message) return parsed;
       mended.assign(reinterpret_cast<const char*>(bytes.data()),
                     std::min<size_t>(bytes.size(), get<uint32_t>(header + 4)));
-      __builtin_memcpy(mended.data(), header, sizeof header);
+      std::memcpy(mended.data(), header, sizeof header);
       return read_record(bytes_of(mended), key, offset);
     }
     flipped ^= std::byte{1} << (bit % 8);

@@ -8,6 +8,7 @@
 #pragma once
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <optional>
 #include <span>
 #include <string>
@@ -167,12 +168,12 @@ std::optional<ParsedRecord> read_record_but_for_a_bit(Bytes bytes, uint64_t key,
 // Little endian at any address.
 template <class T>
 void put(char* out, T value) {
-  __builtin_memcpy(out, &value, sizeof value);
+  std::memcpy(out, &value, sizeof value);
 }
 template <class T>
 T get(const void* in) {
   T value;
-  __builtin_memcpy(&value, in, sizeof value);
+  std::memcpy(&value, in, sizeof value);
   return value;
 }
 

@@ -7,6 +7,7 @@
 
 #include "pipit/result.h"
 #include "protocol/ascii.h"
+#include "protocol/checked.h"
 
 namespace pipit {
 namespace {
@@ -99,7 +100,9 @@ bool ConfigValue::take_type_of_word() {
   if (factor == 0) return true;
   int64_t number = 0;
   const auto [end, status] = std::from_chars(word.data(), word.data() + digits, number);
-  if (status != std::errc() || __builtin_mul_overflow(number, factor, &integer)) return false;
+  const auto product = proto::checked_product(number, factor);
+  if (status != std::errc() || !product) return false;
+  integer = *product;
   type = Type::integer;
   return true;
 }

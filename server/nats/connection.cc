@@ -106,10 +106,12 @@ Delivered Connection::deliver(const router::SubRef& ref, const proto::Message& m
       outbound_.pending() + bound > unjudged_max_ || reactor_.tracing()) [[unlikely]]
     return deliver_any(ref, *sub, message, slab, origin_cid);
   char* const begin = outbound_.room(bound, reactor_.chunks());
+#ifdef __GNUC__
   // The processor's own prefetcher follows only a few buffers at a time.
   __builtin_prefetch(begin + kPrefetchAhead, 1);
   __builtin_prefetch(begin + kPrefetchAhead + 64, 1);
   __builtin_prefetch(begin + kPrefetchAhead + 128, 1);
+#endif
   char* out =
       proto::write_msg_line(begin, message.subject, sub->sid(), message.reply, message.size_text);
   out = proto::put_literal(proto::put_short(out, message.payload), "\r\n");
