@@ -8,10 +8,17 @@ project('pipit', 'cpp',
 cxx = meson.get_compiler('cpp')
 # Each platform folder has both files. The portable one is that of macOS and FreeBSD; it runs on Linux, too.
 platform_variant = host_machine.system() == 'linux' and get_option('platform') == 'auto' ? 'linux.cc' : 'portable.cc'
+windows = host_machine.system() == 'windows'
+if windows
+  platform_variant = 'windows.cc'
+  # uv.h includes windows.h, which would define min, max and ERROR.
+  add_project_arguments('-DNOMINMAX', '-DWIN32_LEAN_AND_MEAN', '-DNOGDI', '-D_WIN32_WINNT=0x0A00',
+    get_option('default_library') == 'static' ? [] : '-DPIPIT_BUILDING_DLL', language: 'cpp')
+endif
 static_broker = get_option('static_broker')
 assert(not static_broker or get_option('default_library') == 'static', '-Dstatic_broker=true needs -Ddefault_library=static')
 # The shared library exports what is marked PIPIT_API.
-add_project_arguments('-fvisibility=hidden', '-fvisibility-inlines-hidden', language: 'cpp')
+add_project_arguments(windows ? [] : ['-fvisibility=hidden', '-fvisibility-inlines-hidden'], language: 'cpp')
 add_project_arguments(cxx.get_supported_arguments(
   '-Wshadow', '-Wnon-virtual-dtor', '-Woverloaded-virtual', '-Wno-missing-field-initializers'),
   language: 'cpp')
@@ -94,6 +101,10 @@ endif
 tls_wish = get_option('tls')
 if tls_wish == 'auto' and get_option('auto_features').disabled()
   tls_wish = 'disabled'
+endif
+if windows and tls_wish != 'disabled'
+  assert(tls_wish != 'openssl', 'on Windows, TLS is by mbed TLS')
+  tls_wish = 'mbedtls'
 endif
 # In other prefixes (Conan, vcpkg) it is found by its files for pkg-config or CMake. Debian's 2.28 comes
 # without either. 4 has another API.
@@ -189,8 +200,10 @@ if not meson.is_subproject()
   pipit = executable('pipit', 'server/process/pipit_main.cc', dependencies: [server_without_tls, tls_of_broker],
     link_args: static_broker ? '-static' : pack_relocations, override_options: small, install: true)
   man_page = files('docs/pipit.1')
-  install_man(man_page)
-  subdir('tests/install')
+  if not windows
+    install_man(man_page)
+    subdir('tests/install')
+  endif
 endif
 
 if get_option('tests') and not meson.is_subproject()
@@ -198,6 +211,6 @@ if get_option('tests') and not meson.is_subproject()
   subdir('docs/examples')
   subdir('tests')
 endif
-if get_option('benchmarks') and not meson.is_subproject()
+if get_option('benchmarks') and not windows and not meson.is_subproject()
   subdir('bench')
 endif

@@ -93,7 +93,7 @@ Result<void> Server::reload(Options options, Callback<void()> done) noexcept {
 void Server::reload_failed(std::string why) noexcept {
   impl_->broker().incidents.reloaded(std::move(why));
 }
-Result<void> Server::adopt(int fd, std::span<const std::byte> read_already,
+Result<void> Server::adopt(pipit_socket fd, std::span<const std::byte> read_already,
                            Handover kind) noexcept {
   return impl_->adopt(fd, read_already, kind == Handover::nats ? kNatsTcp : kNatsWebsocket);
 }

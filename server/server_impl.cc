@@ -247,7 +247,8 @@ Result<std::shared_ptr<ClientLink>> Server::Impl::admit(const ClientOptions& opt
   return link;
 }
 
-Result<void> Server::Impl::adopt(int fd, std::span<const std::byte> read_already, WayIn way) {
+Result<void> Server::Impl::adopt(pipit_socket fd, std::span<const std::byte> read_already,
+                                 WayIn way) {
   if (way == kNatsWebsocket && !PIPIT_WEBSOCKET)
     return Error{Errc::not_built, 0, "Server::adopt", "websocket is left out of this build"};
   const Error closed{Errc::closed, 0, "Server::adopt", "the server does not run"};
@@ -257,14 +258,14 @@ Result<void> Server::Impl::adopt(int fd, std::span<const std::byte> read_already
   }
   auto taken = net::take_socket(fd);
   if (!taken.ok()) return taken.take_error();
-  Arrival arrival{fd,
+  Arrival arrival{taken.value().fd,
                   taken.value().peer,
                   way,
                   {reinterpret_cast<const char*>(read_already.data()), read_already.size()}};
   const bool posted = loops_[0]->reactor().mailbox().post(
       [this, arrival = std::move(arrival)]() mutable { place(std::move(arrival)); });
   if (posted) return {};
-  net::give_socket_back(fd, taken.value());
+  net::give_socket_back(taken.value());
   return closed;
 }
 

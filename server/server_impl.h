@@ -46,7 +46,7 @@ class Server::Impl final : private BrokerOwner {
   Result<void> start();
   void lame_duck(std::function<void()> done);
   void begin_stop(std::function<void()> done);
-  Result<void> adopt(int fd, std::span<const std::byte> read_already, WayIn way);
+  Result<void> adopt(pipit_socket fd, std::span<const std::byte> read_already, WayIn way);
   Result<std::shared_ptr<ClientLink>> connect(const ClientOptions& options);
   void connect(const ClientOptions& options,
                std::function<void(Result<std::shared_ptr<ClientLink>>)> done);

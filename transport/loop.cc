@@ -3,6 +3,7 @@
 #include <atomic>
 #include <utility>
 
+#include "transport/platform/error.h"
 #include "transport/platform/wake.h"
 
 namespace pipit::net {
@@ -49,7 +50,7 @@ int PollHandle::open(uv_loop_t* loop, int fd, Callback callback, void* context) 
   block->callback = callback;
   block->context = context;
   block->events = 0;
-  if (int error = uv_poll_init_socket(loop, &block->poll, fd); error != 0) return error;
+  if (int error = uv_poll_init_socket(loop, &block->poll, fd); error != 0) return from_libuv(error);
   block_ = block.release();
   block_->poll.data = block_;
   return 0;
@@ -115,7 +116,7 @@ struct Loop::Handles {
 };
 
 Loop::Loop(uv_loop_t* host) : uv_(host == nullptr ? &own_ : host) {
-  if (host == nullptr) status_ = uv_loop_init(&own_);
+  if (host == nullptr) status_ = from_libuv(uv_loop_init(&own_));
   if (status_ != 0) return;
   status_ = open();
   if (status_ != 0 && host == nullptr) uv_loop_close(&own_);
@@ -126,7 +127,7 @@ int Loop::open() {
   const int wake_fd = handles->wake_signal.descriptor();
   if (wake_fd < 0) return wake_fd;
   if (const int status = uv_poll_init_socket(uv_, &handles->wake, wake_fd); status != 0)
-    return status;
+    return from_libuv(status);
   uv_timer_init(uv_, &handles->timer);
   uv_prepare_init(uv_, &handles->prepare);
   uv_check_init(uv_, &handles->check);

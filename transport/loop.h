@@ -65,7 +65,7 @@ class Loop {
   void run();              // until stop()
   void stop();             // [loop's thread]
   void turn();             // one turn without sleeping
-  int backend_fd() const;  // readable when there is something for turn()
+  int backend_fd() const;  // readable when there is something for turn(); -1 on Windows
   bool must_turn() const;  // there is work that backend_fd() does not know of
   // When to turn() at the latest though backend_fd() stays silent, by every timer on the loop: so
   // many milliseconds from now; -1: never.

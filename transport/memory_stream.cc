@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cstring>
 
+#include "transport/platform/error.h"
+
 namespace pipit::net {
 
 void MemoryStream::feed(std::string_view bytes) {
@@ -86,7 +88,7 @@ void MemoryStream::pump() {
     ended_ = true;
     reading_ = false;
     if (gone()) starved_ = false;
-    handler_->on_end(end_errno_, 0, end_errno_ != 0 ? std::strerror(end_errno_) : "");
+    handler_->on_end(end_errno_, 0, end_errno_ != 0 ? error_text(end_errno_) : "");
   }
   pumping_ = false;
 }

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstring>
 #include <utility>
 
+#include "transport/platform/error.h"
 #include "transport/platform/socket.h"
 
 namespace pipit::net {
@@ -75,7 +75,7 @@ void TcpListener::adopt(int fd, const std::string& name) {
 }
 
 Result<void> TcpListener::bound(int fd, const char* where, const std::string& host, int port) {
-  if (fd < 0) return failed(where, host, port, -fd, std::strerror(-fd));
+  if (fd < 0) return failed(where, host, port, -fd, error_text(-fd));
   adopt(fd, host);
   port_ = local_port(fd);
   return {};
@@ -85,7 +85,7 @@ Result<void> TcpListener::start(Loop& loop, OnAccept on_accept, OnExhausted on_e
   on_accept_ = std::move(on_accept);
   on_exhausted_ = std::move(on_exhausted);
   if (const int status = poll_.open(loop.uv(), fd_, &TcpListener::on_poll, this); status != 0)
-    return failed("uv_poll_init", host_, port_, -status, uv_strerror(status));
+    return failed("uv_poll_init", host_, port_, -status, error_text(-status));
   pause_ = new uv_timer_t;
   uv_timer_init(loop.uv(), pause_);
   pause_->data = this;

@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "transport/platform/error.h"
 #include "transport/platform/socket.h"
 
 namespace pipit::net {
@@ -178,7 +179,7 @@ void TcpStream::end(int sys_errno) {
   ended_ = true;
   reading_ = want_write_ = false;
   poll_.close();
-  if (!input_ended_) handler_->on_end(sys_errno, 0, std::strerror(sys_errno));
+  if (!input_ended_) handler_->on_end(sys_errno, 0, error_text(sys_errno));
 }
 
 int TcpStream::interest() const {

@@ -71,8 +71,8 @@ inline void forget_fragment_length(mbedtls_ssl_context* ssl) {
     session->MBEDTLS_PRIVATE(mfl_code) = MBEDTLS_SSL_MAX_FRAG_LEN_NONE;
 }
 using GroupId = uint16_t;  // of the TLS registry
-inline int parse_key_file(mbedtls_pk_context* key, const char* path) {
-  return mbedtls_pk_parse_keyfile(key, path, nullptr, &random, nullptr);
+inline int parse_key(mbedtls_pk_context* key, const unsigned char* bytes, size_t size) {
+  return mbedtls_pk_parse_key(key, bytes, size, nullptr, 0, &random, nullptr);
 }
 inline int check_pair(const mbedtls_pk_context* crt, const mbedtls_pk_context* key) {
   return mbedtls_pk_check_pair(crt, key, &random, nullptr);
@@ -102,8 +102,8 @@ inline void forget_fragment_length(mbedtls_ssl_context* ssl) {
     ssl->session_negotiate->mfl_code = MBEDTLS_SSL_MAX_FRAG_LEN_NONE;
 }
 using GroupId = mbedtls_ecp_group_id;
-inline int parse_key_file(mbedtls_pk_context* key, const char* path) {
-  return mbedtls_pk_parse_keyfile(key, path, nullptr);
+inline int parse_key(mbedtls_pk_context* key, const unsigned char* bytes, size_t size) {
+  return mbedtls_pk_parse_key(key, bytes, size, nullptr, 0);
 }
 inline int check_pair(const mbedtls_pk_context* crt, const mbedtls_pk_context* key) {
   return mbedtls_pk_check_pair(crt, key);

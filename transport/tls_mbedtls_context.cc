@@ -1,11 +1,16 @@
+#include <mbedtls/platform_util.h>
+
 #include <algorithm>
 #include <array>
 #include <cctype>
-#include <cerrno>
 #include <cstring>
+#include <functional>
 
 #include "transport/platform/clock.h"
+#include "transport/platform/error.h"
+#include "transport/platform/file.h"
 #include "transport/platform/random.h"
+#include "transport/platform/system_data.h"
 #include "transport/tls_mbedtls.h"
 #include "transport/tls_names.h"
 
@@ -73,13 +78,23 @@ Error wrong_file(const TlsContext::PlaceOf& place_of, const std::string& file, s
   return wrong((place_of ? place_of(file) : "") + std::move(text));
 }
 
-// What is wrong with a file that the library has just refused. Why it could not be read, only errno
-// knows.
-std::string reason_of(int code) {
-  if (code > 0) return "not every certificate in it can be read";
-  const bool unread =
-      code == MBEDTLS_ERR_PK_FILE_IO_ERROR || code == MBEDTLS_ERR_X509_FILE_IO_ERROR;
-  return unread && errno != 0 ? std::strerror(errno) : mbed::error_text(code);
+// Passes the contents of a file to one of the library's parsers, and returns what is wrong with it; empty: nothing. The
+// library's own functions for files do not take UTF-8 on Windows.
+template <class Parse>
+std::string parse_file(const std::string& path, Parse parse) {
+  constexpr size_t kMaxFileBytes = size_t{16} << 20;
+  auto read = read_file(path, kMaxFileBytes);
+  if (!read)
+    return read.error().code == Errc::exhausted ? "it is larger than 16 MiB"
+                                                : error_text(read.error().sys_errno);
+  std::string& text = read.value();
+  const bool is_pem =
+      text.find("-----BEGIN ") != std::string::npos;  // then the size includes the NUL
+  const int code =
+      parse(reinterpret_cast<const unsigned char*>(text.c_str()), text.size() + (is_pem ? 1 : 0));
+  mbedtls_platform_zeroize(text.data(), text.size());
+  if (code == 0) return {};
+  return code > 0 ? "not every certificate in it can be read" : mbed::error_text(code);
 }
 
 Result<std::unique_ptr<mbed::Pair>> load_pair(const TlsCertificate& files,
@@ -87,13 +102,15 @@ Result<std::unique_ptr<mbed::Pair>> load_pair(const TlsCertificate& files,
   auto pair = std::make_unique<mbed::Pair>();
   if (files.cert_file.empty()) return wrong("missing 'cert_file' in TLS configuration");
   if (files.key_file.empty()) return wrong("missing 'key_file' in TLS configuration");
-  if (const int code = mbedtls_x509_crt_parse_file(pair->chain.get(), files.cert_file.c_str());
-      code != 0)
+  if (const std::string fault =
+          parse_file(files.cert_file, std::bind_front(&mbedtls_x509_crt_parse, pair->chain.get()));
+      !fault.empty())
     return wrong_file(place_of, files.cert_file,
-                      "TLS certificate " + files.cert_file + ": " + reason_of(code));
-  if (const int code = mbed::parse_key_file(pair->key.get(), files.key_file.c_str()); code != 0)
-    return wrong_file(place_of, files.key_file,
-                      "TLS key " + files.key_file + ": " + reason_of(code));
+                      "TLS certificate " + files.cert_file + ": " + fault);
+  if (const std::string fault =
+          parse_file(files.key_file, std::bind_front(&mbed::parse_key, pair->key.get()));
+      !fault.empty())
+    return wrong_file(place_of, files.key_file, "TLS key " + files.key_file + ": " + fault);
   if (mbed::check_pair(&pair->chain->pk, pair->key.get()) != 0)
     return wrong_file(
         place_of, files.key_file,
@@ -214,11 +231,20 @@ int parse_ticket(void* context, mbedtls_ssl_session* session, unsigned char* byt
   return good ? 0 : MBEDTLS_ERR_SSL_SESSION_TICKET_EXPIRED;
 }
 
-// Returns 0, or why none of the file can be trusted. Some may be of a kind that mbed TLS does not
-// know.
-int load_authorities(TlsContext::Impl& impl, const std::string& file) {
-  const int code = mbedtls_x509_crt_parse_file(impl.authorities.get(), file.c_str());
-  return code > 0 && impl.authorities->raw.len > 0 ? 0 : code;
+// Returns why none of the file can be trusted; empty: some can. Others may be of a kind that mbed TLS does not know.
+std::string load_authorities(TlsContext::Impl& impl, const std::string& file) {
+  return parse_file(file, [&impl](const unsigned char* bytes, size_t size) {
+    const int code = mbedtls_x509_crt_parse(impl.authorities.get(), bytes, size);
+    return code > 0 && impl.authorities->raw.len > 0 ? 0 : code;
+  });
+}
+
+// Whether the system has some outside of a file.
+bool load_stored_authorities(TlsContext::Impl& impl) {
+  for (const std::string& der : stored_authorities())
+    mbedtls_x509_crt_parse_der(impl.authorities.get(),
+                               reinterpret_cast<const unsigned char*>(der.data()), der.size());
+  return impl.authorities->raw.len > 0;
 }
 
 }  // namespace
@@ -283,9 +309,8 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::load(const TlsOptions& opt
   if (impl->pairs.size() > 1) mbedtls_ssl_conf_sni(config, &choose_by_name, impl.get());
 
   if (!options.ca_file.empty())
-    if (const int code = load_authorities(*impl, options.ca_file); code != 0)
-      return wrong_file(place_of, options.ca_file,
-                        "TLS ca_file " + options.ca_file + ": " + reason_of(code));
+    if (const std::string fault = load_authorities(*impl, options.ca_file); !fault.empty())
+      return wrong_file(place_of, options.ca_file, "TLS ca_file " + options.ca_file + ": " + fault);
   if (options.verify || options.verify_optional) {
     if (options.ca_file.empty()) return wrong("TLS 'verify' needs a 'ca_file'");
     mbedtls_ssl_conf_ca_chain(config, impl->authorities.get(), nullptr);
@@ -348,9 +373,12 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::load_client(const std::str
     return std::shared_ptr<const TlsContext>(new TlsContext(std::move(impl)));
   }
   const std::string file = ca_file.empty() ? system_authorities() : ca_file;
-  if (file.empty()) return wrong("the system has no list of authorities that it trusts");
-  if (const int code = load_authorities(*impl, file); code != 0)
-    return wrong("TLS authorities " + file + ": " + reason_of(code));
+  if (file.empty()) {
+    if (!load_stored_authorities(*impl))
+      return wrong("the system has no list of authorities that it trusts");
+  } else if (const std::string fault = load_authorities(*impl, file); !fault.empty()) {
+    return wrong("TLS authorities " + file + ": " + fault);
+  }
   mbedtls_ssl_conf_ca_chain(config, impl->authorities.get(), nullptr);
   mbedtls_ssl_conf_authmode(config, MBEDTLS_SSL_VERIFY_REQUIRED);
   return std::shared_ptr<const TlsContext>(new TlsContext(std::move(impl)));

@@ -1,8 +1,7 @@
 #include "transport/tls_names.h"
 
-#include <cstdlib>
-
-#include "transport/platform/file.h"
+#include "transport/platform/process.h"
+#include "transport/platform/system_data.h"
 
 namespace pipit::net {
 namespace {
@@ -16,13 +15,8 @@ int hex_digit(char c) {
 }  // namespace
 
 std::string system_authorities() {
-  if (const char* said = getenv("SSL_CERT_FILE"); said != nullptr && *said != '\0') return said;
-  for (const char* file :
-       {"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
-        "/etc/ssl/ca-bundle.pem", "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
-        "/etc/ssl/cert.pem"})
-    if (is_readable(file)) return file;
-  return {};
+  const std::string said = environment_variable("SSL_CERT_FILE").value_or("");
+  return said.empty() ? authorities_file() : said;
 }
 
 std::string key_curve_fault(std::string_view curve) {

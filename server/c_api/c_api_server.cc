@@ -241,7 +241,7 @@ pipit_str pipit_server_id(const pipit_server* server) {
   return server == nullptr ? pipit_str{nullptr, 0} : str(server->server->id());
 }
 
-int pipit_server_adopt(pipit_server* server, int fd, pipit_str read_already, int handover,
+int pipit_server_adopt(pipit_server* server, pipit_socket fd, pipit_str read_already, int handover,
                        pipit_error* err) {
   if (server == nullptr) return invalid(err, __func__, kNullHandle);
   if (broken(read_already)) return invalid(err, __func__, kBroken);

@@ -9,6 +9,7 @@
 #include "protocol/ascii.h"
 #include "protocol/limits.h"
 #include "protocol/quote.h"
+#include "protocol/utf8.h"
 #include "server/config/config_abuse.h"
 #include "server/config/config_accounts.h"
 #include "server/config/config_authorization.h"
@@ -34,6 +35,7 @@
 #include "server/config/config_slow_consumer.h"
 #include "server/config/config_tls.h"
 #include "server/config/left_out.h"
+#include "server/files/file_path.h"
 #include "server/https/host_port.h"
 #include "server/threads/mailbox.h"
 #include "transport/platform/file.h"
@@ -371,6 +373,12 @@ void read_tree(ConfigValue& root, std::shared_ptr<ConfigOrigins> origins, Option
   options.origins = process.origins = std::move(origins);
 }
 
+bool is_utf8_text(std::string_view text) {
+  for (size_t size = 0; !text.empty(); text.remove_prefix(size))
+    if (size = proto::utf8_sequence_size(text); size == 0) return false;
+  return true;
+}
+
 }  // namespace
 
 void parse_config_file(const std::string& path, Options& options, ProcessOptions& process,
@@ -442,6 +450,11 @@ void validate(const Options& options, ConfigFaults& faults) {
   for (std::string& text : left_out(options)) faults.errors.push_back(std::move(text));
   if (const std::string text = memory_misfit(options, memory_limit_of(options, 0)); !text.empty())
     fault(at(options.memory_limit), text);
+  if (kWindowsPaths)  // there std::filesystem throws at other bytes
+    for (const std::string* path :
+         {&options.jetstream.store_dir, &options.bans_file, &options.operators.resolver.dir})
+      if (!is_utf8_text(*path))
+        fault(at(*path), "the path " + proto::quoted(*path) + " is not UTF-8");
   validate_authorization(options, faults);
   validate_passwords(options, faults);
   validate_accounts(options, faults);

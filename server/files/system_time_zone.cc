@@ -1,9 +1,9 @@
 #include "server/files/system_time_zone.h"
 
-#include <cstdlib>
 #include <string>
 
 #include "server/files/read_file.h"
+#include "transport/platform/system_data.h"
 
 namespace pipit {
 namespace {
@@ -17,8 +17,9 @@ std::optional<TimeZone> zone_in(const std::string& path) {
 }
 
 std::optional<TimeZone> zone_named(std::string_view name) {
-  if (!proto::is_time_zone_name(name)) return std::nullopt;
-  return zone_in("/usr/share/zoneinfo/" + std::string(name));
+  const std::string folder = net::time_zone_folder();
+  if (folder.empty() || !proto::is_time_zone_name(name)) return std::nullopt;
+  return zone_in(folder + '/' + std::string(name));
 }
 
 }  // namespace
@@ -35,8 +36,9 @@ TimeZone local_time_zone(const char* variable, const std::string& localtime) {
 
 std::optional<TimeZone> system_time_zone(std::string_view name) {
   if (name == "UTC") return TimeZone();
-  if (name == "Local") return local_time_zone(std::getenv("TZ"), "/etc/localtime");
-  return zone_named(name);
+  if (name != "Local") return zone_named(name);
+  const std::optional<std::string> setting = net::local_time_zone_setting();
+  return local_time_zone(setting ? setting->c_str() : nullptr, "/etc/localtime");
 }
 
 }  // namespace pipit

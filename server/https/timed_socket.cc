@@ -3,8 +3,9 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdint>
-#include <cstring>
 #include <span>
+
+#include "transport/platform/error.h"
 
 namespace pipit::web {
 
@@ -93,7 +94,7 @@ int TimedSocket::left_ms(Clock::time_point until) {
 std::string TimedSocket::text_of(int fault) {
   timed_out_ = fault == ETIMEDOUT;
   if (fault == 0) return {};
-  return timed_out_ ? "there is no whole answer in time" : std::strerror(fault);
+  return timed_out_ ? "there is no whole answer in time" : net::error_text(fault);
 }
 
 }  // namespace pipit::web

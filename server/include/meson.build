@@ -5,6 +5,7 @@ pkgconfig = import('pkgconfig')
 library_parts = [protocol_lib, protocol_cold_lib, platform_libs, transport_lib, transport_cold_lib, ws_lane_lib,
                  router_lib, server_libs, tls_of_library_lib]
 library_needs = [libuv, simdjson, libmd, lz4, snappy, wslay, zlib, libcrypt, sodium, threads] + mbedtls
+library_needs += system_libraries
 if get_option('default_library') != 'shared'
   pipit_static = static_library('pipit', link_whole: library_parts, dependencies: library_needs,
     install: true)
@@ -20,6 +21,12 @@ if get_option('default_library') != 'static'
     link_args: pack_relocations + exports, link_depends: 'exports.map',
     version: meson.project_version(), soversion: '0', install: true)
   pipit_library = pipit_shared
+  if windows
+    # From this, the tools of other compilers make an import library for the C interface.
+    custom_target(input: 'pipit/pipit.h', output: 'pipit.def', capture: true, install: true,
+      command: [find_program('python3', 'python'), files('c_exports.py'), '@INPUT@', 'libpipit-0.dll'],
+      install_dir: get_option('libdir'))
+  endif
 endif
 meson.override_dependency('pipit', declare_dependency(link_with: pipit_library,
   include_directories: public_headers, version: meson.project_version()))
@@ -54,6 +61,9 @@ foreach name, found : {'mbedtls': mbedtls_found, 'mbedx509': mbedtls_found, 'mbe
     private_libraries += '-l' + name
   endif
 endforeach
+if windows
+  private_libraries += ['-lws2_32', '-lcrypt32', '-lpsapi', '-liphlpapi', '-luserenv']
+endif
 pkgconfig.generate(filebase: 'pipit', name: 'pipit',
   description: 'A NATS-compatible message broker to run inside a program',
   libraries: ['-L${libdir}', '-lpipit'], libraries_private: private_libraries)

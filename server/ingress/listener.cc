@@ -2,13 +2,13 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstring>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "server/accounts/abuse_address.h"
 #include "server/config/config_origins.h"
+#include "transport/platform/error.h"
 
 namespace pipit {
 namespace {
@@ -79,8 +79,8 @@ Result<void> Listener::start(net::Loop& loop, Broker& broker, const OnAccept& on
       [this, &broker](int sys_errno) {
         broker.incidents.accept_failed(sys_errno, broker.wall_ns(net::Loop::now_ns()));
         broker.log.line(LogLevel::error,
-                        accept_error_line(
-                            way_, "accept " + address_ + ": accept4: " + std::strerror(sys_errno)));
+                        accept_error_line(way_, "accept " + address_ +
+                                                    ": accept4: " + net::error_text(sys_errno)));
       });
 }
 
@@ -91,7 +91,7 @@ void Listener::close() {
 
 std::string Listener::name() const {
   if (way_.is_further_listener()) return "listeners[" + std::to_string(way_.listener) + "]";
-  return way_ == kPageClient        ? "the monitoring port"
+  return way_ == kPageClient      ? "the monitoring port"
          : way_ == kNatsWebsocket ? "the WebSocket port"
          : way_ == kMqttTcp       ? "the MQTT port"
          : way_ == kLeafTcp       ? "the leaf node port"

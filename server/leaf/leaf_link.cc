@@ -26,6 +26,7 @@
 #include "server/leaf/compressed_stream.h"
 #include "server/leaf/interest_updates.h"
 #include "server/leaf/request_info.h"
+#include "transport/platform/error.h"
 
 namespace pipit {
 namespace {
@@ -458,7 +459,8 @@ void LeafLink::on_hang_up() {
 }
 
 void LeafLink::on_end(int sys_errno, uint16_t code, std::string_view why) {
-  if (sys_errno != 0 && !closing_) why_ = why.empty() ? std::strerror(sys_errno) : std::string(why);
+  if (sys_errno != 0 && !closing_)
+    why_ = why.empty() ? net::error_text(sys_errno) : std::string(why);
   SocketEndpoint::on_end(sys_errno, code, why);
 }
 

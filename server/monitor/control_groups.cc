@@ -4,6 +4,7 @@
 #include <charconv>
 
 #include "server/files/read_file.h"
+#include "transport/platform/process.h"
 
 namespace pipit {
 namespace {
@@ -36,6 +37,7 @@ bool names_controller(std::string_view controllers, std::string_view wanted) {
 }  // namespace
 
 std::string own_control_groups() {
+  if (!net::can_trust_proc()) return {};
   const auto membership = read_file("/proc/self/cgroup", size_t{1} << 20);
   return membership.ok() ? membership.value() : std::string();
 }

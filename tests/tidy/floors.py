@@ -32,7 +32,8 @@ THIRD_PARTY = re.compile(
 # Headers of the C standard library that a header for C needs.
 C_STANDARD = {"stddef.h", "stdint.h"}
 # Headers of the platform folders that show types of the operating system.
-SYSTEM_TYPES = {"transport/platform/posix_socket.h", "server/process/platform/reload_signal.h"}
+SYSTEM_TYPES = {"transport/platform/posix_socket.h", "transport/platform/system_address.h",
+                "transport/platform/windows_system.h", "server/process/platform/reload_signal.h"}
 # Headers of the standard library by which a floor would wait, read a clock or touch a file.
 WORLD = {"atomic", "barrier", "chrono", "condition_variable", "csignal", "ctime", "filesystem",
          "fstream", "future", "iostream", "latch", "mutex", "semaphore", "shared_mutex",
@@ -70,7 +71,7 @@ FLOORS = (
     Floor("server/process/platform/", all=True, system=True),
     Floor("server/", all=True),
     Floor("docs/examples/", ours=(VOCABULARY,), third_party=("uv.h",), system=True,
-          world=("chrono", "csignal", "fstream", "future")),
+          world=("chrono", "csignal", "fstream", "future", "thread")),
     Floor("bench/", all=True, system=True),
     Floor("tests/", all=True, system=True),
 )

@@ -153,15 +153,20 @@ def compile_rows(command, root, rows, common=()):
                 yield done.stdout
 
 
+def is_for_posix(path):
+    return "windows" not in path.name
+
+
 def main():
     root, build = map(Path, sys.argv[1:3])
     compiler, folders = sys.argv[3], sys.argv[4:]
     paths = sorted(str(path.relative_to(root)) for folder in folders
-                   for path in (root / folder).rglob("*") if path.suffix in (".h", ".cc"))
+                   for path in (root / folder).rglob("*") if path.suffix in (".h", ".cc") and is_for_posix(path))
     assert paths, f"{root}: no files in {folders}"
     faults = [fault for path in paths for fault in missing(root, path)]
     sources = [path for path in paths if path.endswith(".cc")]
-    own = OwnNames(root, [str(path.relative_to(root)) for floor in FLOORS for path in (root / floor).rglob("*.h")])
+    own = OwnNames(root, [str(path.relative_to(root)) for floor in FLOORS for path in (root / floor).rglob("*.h")
+                          if is_for_posix(path)])
     faults += [fault for path in paths for fault in own.missing(path)]
     common = own.reached_by(sources, COMMON)
     command = compiler_command(root, build, compiler)

@@ -66,7 +66,7 @@ def checks(root: Path, build: Path, tools: Path, files: list[str]) -> Iterator[t
     # As the library is compiled: files of one folder of the top go together.
     groups: dict[str, list[str]] = defaultdict(list)
     for path in files:
-        if path.endswith((".cc", ".h")):
+        if path.endswith((".cc", ".h")) and "windows" not in path:  # those need the headers of Windows
             depth = 2 if path.startswith("tests/") else 1
             library = ONE_OF_TWO.match(path)
             groups[library[0] if library else "/".join(path.split("/")[:depth])].append(path)

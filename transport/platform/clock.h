@@ -13,7 +13,7 @@ int64_t unix_clock_ns();
 int64_t thread_cpu_ns();
 
 enum class Zone : bool { utc, local };
-// `format` as for strftime(), for at most 63 bytes.
+// `format` as for strftime() of C89, for at most 63 bytes.
 std::string format_time(int64_t unix_ns, Zone zone, const char* format);
 
 // Seconds since 1970 of a time in UTC; months and days count from 1. timegm() ends in 2038 where time_t has 32 bits.

@@ -1,16 +1,25 @@
 #include "transport/platform/file.h"
 
 #include <sys/stat.h>
-#include <unistd.h>
 #include <uv.h>
+#ifndef _WIN32
+#include <unistd.h>
+#endif
 
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
-#include <cstring>
+
+#include "transport/platform/error.h"
 
 namespace pipit::net {
 namespace {
+
+#ifdef _WIN32
+constexpr bool kOnWindows = true;
+#else
+constexpr bool kOnWindows = false;
+#endif
 
 // Calls a uv_fs_ function on this thread. Returns its result, or a negative errno.
 template <class Function, class... Arguments>
@@ -18,7 +27,7 @@ int call_fs(Function function, Arguments... arguments) {
   uv_fs_t request;
   const int result = function(nullptr, &request, arguments..., nullptr);
   uv_fs_req_cleanup(&request);
-  return result;
+  return from_libuv(result);
 }
 
 template <class Function, class File>
@@ -36,14 +45,14 @@ template <class Function>
 int transfer(Function function, int file, const char* bytes, size_t size, int64_t offset = -1) {
   const uv_buf_t piece = uv_buf_init(const_cast<char*>(bytes),
                                      static_cast<unsigned>(std::min<size_t>(size, 1U << 30)));
-  int done = UV_EINTR;
-  while (done == UV_EINTR) done = call_fs(function, file, &piece, 1U, offset);
+  int done = -EINTR;
+  while (done == -EINTR) done = call_fs(function, file, &piece, 1U, offset);
   return done;
 }
 
 Result<void> outcome_of(int result, const char* where, const std::string& path) {
   if (result >= 0) return {};
-  return Error{Errc::io, -result, where, path + ": " + std::strerror(-result)};
+  return Error{Errc::io, -result, where, path + ": " + error_text(-result)};
 }
 
 // Without links and "..". Empty: there is no such file.
@@ -53,6 +62,7 @@ std::string real_path(const std::string& path) {
   if (uv_fs_realpath(nullptr, &request, path.c_str(), nullptr) == 0)
     real = static_cast<const char*>(request.ptr);
   uv_fs_req_cleanup(&request);
+  if (kOnWindows) std::ranges::replace(real, '\\', '/');
   return real;
 }
 
@@ -62,6 +72,15 @@ uint64_t type_of_file(const std::string& path) {
       uv_fs_lstat(nullptr, &request, path.c_str(), nullptr) == 0 ? request.statbuf.st_mode : 0;
   uv_fs_req_cleanup(&request);
   return mode & S_IFMT;
+}
+
+// Windows refuses while another program has either file open, as a virus scanner has for a moment after a write.
+int rename_over(const std::string& from, const std::string& to) {
+  for (int tries_left = kOnWindows ? 40 : 0;; --tries_left) {
+    const int result = call_fs(uv_fs_rename, from.c_str(), to.c_str());
+    if (tries_left == 0 || (result != -EPERM && result != -EBUSY)) return result;
+    uv_sleep(25);
+  }
 }
 
 // Makes a new name survive a power cut. Some file systems cannot do that, and the file is in place anyway.
@@ -111,7 +130,7 @@ Result<void> write_file(const std::string& path, std::string_view bytes, int mod
 Result<void> replace_file(const std::string& path, std::string_view bytes, int mode, Sync sync) {
   const std::string fresh = path + ".new";
   Result<void> done = write_file(fresh, bytes, mode, sync);
-  if (done) done = outcome_of(call_fs(uv_fs_rename, fresh.c_str(), path.c_str()), "rename", path);
+  if (done) done = outcome_of(rename_over(fresh, path), "rename", path);
   if (!done) call_fs(uv_fs_unlink, fresh.c_str());
   if (done && sync == Sync::yes) sync_folder_of(path);
   return done;
@@ -136,6 +155,8 @@ Result<void> check_folder_access(const std::string& path) {
 bool is_terminal(int descriptor) { return uv_guess_handle(descriptor) == UV_TTY; }
 
 PublicFile::PublicFile(const std::string& folder, const std::string& name) {
+  // These would name a file in another way than its URL does, or a hidden stream of one.
+  if (kOnWindows && name.find_first_of(":\\") != std::string::npos) return;
   std::string root = real_path(folder);
   if (root.empty()) return;
   if (!root.ends_with('/')) root += '/';

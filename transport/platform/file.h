@@ -1,6 +1,8 @@
 // Files outside of the store. Any thread; the calls wait for the disk. The streams of the standard library would add a quarter
 // of a megabyte to an idle broker.
 //
+// Paths are UTF-8. On Windows a new file has the permissions of its folder.
+//
 // Errors are Errc::io, with the errno, and with the path and the cause as their text.
 #pragma once
 #include <cstddef>

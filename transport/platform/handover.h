@@ -1,5 +1,6 @@
 // Takes over a socket of the host program. Any thread.
 #pragma once
+#include "pipit/export.h"
 #include "pipit/result.h"
 #include "transport/platform/address.h"
 
@@ -7,12 +8,13 @@ namespace pipit::net {
 
 struct TakenSocket {
   PeerAddress peer;
+  int fd = -1;
   int status_flags = 0, descriptor_flags = 0;  // as the host had them
 };
 
 // Makes `fd` non-blocking and close-on-exec. An error of Server::adopt(): it is no connected stream socket.
-Result<TakenSocket> take_socket(int fd);
-// Undoes take_socket().
-void give_socket_back(int fd, const TakenSocket& taken);
+Result<TakenSocket> take_socket(pipit_socket fd);
+// Undoes take_socket(). Windows does not tell whether a socket was blocking, so there it stays non-blocking.
+void give_socket_back(const TakenSocket& taken);
 
 }  // namespace pipit::net

@@ -19,7 +19,7 @@ Error adopt_error(Errc code, int sys_errno, std::string what) {
 
 }  // namespace
 
-Result<TakenSocket> take_socket(int fd) {
+Result<TakenSocket> take_socket(pipit_socket fd) {
   int type = 0, listening = 0;
   socklen_t size = sizeof type;
   if (getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &size) != 0)
@@ -37,12 +37,12 @@ Result<TakenSocket> take_socket(int fd) {
   if (flags < 0 || close_on_exec < 0 || fcntl(fd, F_SETFL, flags | O_NONBLOCK) != 0 ||
       fcntl(fd, F_SETFD, close_on_exec | FD_CLOEXEC) != 0)
     return adopt_error(Errc::io, errno, "fcntl");
-  return TakenSocket{peer.peer(), flags, close_on_exec};
+  return TakenSocket{peer.peer(), fd, flags, close_on_exec};
 }
 
-void give_socket_back(int fd, const TakenSocket& taken) {
-  fcntl(fd, F_SETFL, taken.status_flags);
-  fcntl(fd, F_SETFD, taken.descriptor_flags);
+void give_socket_back(const TakenSocket& taken) {
+  fcntl(taken.fd, F_SETFL, taken.status_flags);
+  fcntl(taken.fd, F_SETFD, taken.descriptor_flags);
 }
 
 }  // namespace pipit::net

@@ -3,30 +3,9 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 
-#include <optional>
-#include <string_view>
-
-#include "transport/platform/address.h"
+#include "transport/platform/system_address.h"
 
 namespace pipit::net {
-
-// An address as system calls take and return it.
-struct SystemAddress {
-  SystemAddress() = default;  // room for any address
-  explicit SystemAddress(const SocketAddress& address);
-  // Of a Unix socket: a path or, after a NUL, an abstract name of Linux. Nothing if it is too long.
-  static std::optional<SystemAddress> local(std::string_view name);
-
-  sockaddr* get() { return reinterpret_cast<sockaddr*>(&storage); }
-  const sockaddr* get() const { return reinterpret_cast<const sockaddr*>(&storage); }
-  int family() const { return storage.ss_family; }
-  // Both are empty for a Unix socket.
-  SocketAddress ip_address() const;
-  PeerAddress peer() const;
-
-  sockaddr_storage storage{};
-  socklen_t size = sizeof storage;
-};
 
 enum class Blocking : bool { no, yes };
 // These two return a close-on-exec socket, or a negative errno. The accepted one is non-blocking.

@@ -2,10 +2,16 @@
 #pragma once
 #include <cstddef>
 #include <cstdint>
+#include <optional>
+#include <string>
 
 namespace pipit::net {
 
 int process_id();
+// In UTF-8 on Windows, too. Nothing: it is not set.
+std::optional<std::string> environment_variable(const std::string& name);
+// Whether /proc, if it exists, is the kernel's. On Windows any user may make such a folder.
+bool can_trust_proc();
 // CPU time of the process so far.
 int64_t used_cpu_ns();
 int64_t resident_bytes();

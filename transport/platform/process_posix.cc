@@ -3,11 +3,19 @@
 
 #include <algorithm>
 #include <array>
+#include <cstdlib>
 
 #include "pipit/result.h"
 #include "transport/platform/process.h"
 
 namespace pipit::net {
+
+std::optional<std::string> environment_variable(const std::string& name) {
+  const char* const value = std::getenv(name.c_str());
+  return value == nullptr ? std::nullopt : std::optional<std::string>(value);
+}
+
+bool can_trust_proc() { return true; }
 
 uint64_t open_files_limit() {
   rlimit limit{};

@@ -42,14 +42,15 @@ bool has_unread_input(int socket);
 bool has_hung_up(int socket);
 // Bytes that were sent and that the peer has not confirmed. 0: none, or not known.
 size_t unconfirmed_bytes(int socket);
-// Makes the kernel take no more while it holds `bytes` that it has not sent; 0: no limit. FreeBSD ignores it.
+// Makes the kernel take no more while it holds `bytes` that it has not sent; 0: no limit. FreeBSD and Windows ignore it.
 void limit_unsent_bytes(int socket, size_t bytes);
 // Sets the size of the receive buffer. Linux doubles it, for its own overhead.
 void limit_unread_bytes(int socket, size_t bytes);
 // The time since the last data arrived, or since the connection was made. 0: not known, as on all systems but Linux.
 int64_t silent_for_ns(int socket);
 
-// A descriptor that only takes a place in the table of the process. Close it by close_socket().
+// A descriptor that only takes a place in the table of the process. Close it by close_socket(). Windows has
+// no such table, and answers -ENOTSUP.
 int open_spare_descriptor();
 
 }  // namespace pipit::net

@@ -3,9 +3,12 @@
 #include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <cerrno>
+#include <cstddef>
+#include <cstring>
 
 #include "transport/platform/posix_socket.h"
 #include "transport/platform/socket.h"
@@ -29,6 +32,19 @@ ssize_t send_once(int socket, std::span<const iovec> parts) {
 }
 
 }  // namespace
+
+std::optional<SystemAddress> SystemAddress::local(std::string_view name) {
+  sockaddr_un local{};
+  if (name.size() >= sizeof local.sun_path) return std::nullopt;
+  local.sun_family = AF_UNIX;
+  name.copy(local.sun_path, name.size());
+  SystemAddress address;
+  std::memcpy(&address.storage, &local, sizeof local);
+  // Each byte up to `size` is a part of an abstract name.
+  address.size = static_cast<socklen_t>(
+      name.starts_with('\0') ? offsetof(sockaddr_un, sun_path) + name.size() : sizeof local);
+  return address;
+}
 
 int close_after_failure(int socket) {
   const int error = errno;

@@ -13,10 +13,10 @@ class SignalsBlocked {
   SignalsBlocked(const SignalsBlocked&) = delete;
 
  private:
-  alignas(8) std::byte mask_before_[128];
+  [[maybe_unused]] alignas(8) std::byte mask_before_[128];
 };
 
-// Linux sets this nice value, macOS a lower class of service. Other systems have neither for a single thread.
+// Linux sets this nice value, macOS and Windows a lower class. Other systems have neither for a single thread.
 void lower_thread_priority(int niceness);
 
 }  // namespace pipit::net

@@ -24,8 +24,8 @@ class UnixSocketFile {
 
  private:
   std::string path_;  // empty: there is no file
-  uint64_t device_ = 0, inode_ = 0;
-  int owner_ = 0;  // a forked child leaves the file to its parent
+  [[maybe_unused]] uint64_t device_ = 0, inode_ = 0;
+  [[maybe_unused]] int owner_ = 0;  // a forked child leaves the file to its parent
 };
 
 }  // namespace pipit::net

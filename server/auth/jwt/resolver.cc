@@ -11,6 +11,7 @@
 #include "protocol/to_size.h"
 #include "server/auth/jwt/url_resolver.h"
 #include "server/crypto/nkey.h"
+#include "server/files/file_path.h"
 #include "server/files/read_file.h"
 #include "server/tokens/jwt.h"
 #include "transport/platform/file.h"
@@ -69,7 +70,7 @@ class DirectoryResolver final : public Resolver {
       else if (!fault)
         fs::last_write_time(path, now, fault);
     }
-    Result<std::string> token = read_file(path, kMaxTokenSize);
+    Result<std::string> token = read_file(path.string(), kMaxTokenSize);
     if (!token && token.error().sys_errno == ENOENT) return no_account();
     return token;
   }
@@ -90,7 +91,7 @@ class DirectoryResolver final : public Resolver {
     if (options_.hard_delete)
       fs::remove(path, fault);
     else
-      fs::rename(path, path.string() + ".deleted", fault);
+      fs::rename(path, fs::path(path) += ".deleted", fault);
     if (fault && fault != std::errc::no_such_file_or_directory)
       return Error{Errc::io, fault.value(), "remove", "the JWT of an account cannot be deleted"};
     return {};
@@ -99,9 +100,9 @@ class DirectoryResolver final : public Resolver {
   std::vector<std::string> list() const override {
     std::vector<std::string> names;
     std::error_code fault;
-    for (fs::directory_iterator at(options_.dir, fault), end; !fault && at != end;
+    for (fs::directory_iterator at(system_path(options_.dir), fault), end; !fault && at != end;
          at.increment(fault))
-      if (std::string name = at->path().stem();
+      if (std::string name = at->path().stem().string();
           at->path().extension() == ".jwt" && nkey::is_public(name, nkey::Kind::account))
         names.push_back(std::move(name));
     std::ranges::sort(names);
@@ -111,7 +112,7 @@ class DirectoryResolver final : public Resolver {
  private:
   fs::path path_of(const std::string& account) const {
     PIPIT_ASSERT(nkey::is_public(account, nkey::Kind::account));
-    return fs::path(options_.dir) / (account + ".jwt");
+    return system_path(options_.dir) / (account + ".jwt");
   }
 
   Result<void> make_room(const std::string& account) {
@@ -138,7 +139,7 @@ Result<std::unique_ptr<Resolver>> make_resolver(const ResolverOptions& options) 
     return std::unique_ptr<Resolver>(std::make_unique<UrlResolver>(options));
   if (!has_directory(options)) return std::unique_ptr<Resolver>(std::make_unique<MemoryResolver>());
   std::error_code fault;
-  fs::create_directories(options.dir, fault);
+  fs::create_directories(system_path(options.dir), fault);
   const auto usable = net::check_folder_access(options.dir);
   if (fault || !usable)
     return Error{Errc::io, fault ? fault.value() : usable.error().sys_errno, "jwt::make_resolver",

@@ -1,8 +1,19 @@
 /* pipit/export.h -- marks the functions and classes that the shared library exports. Also for C. */
 #pragma once
 
-#if defined(__GNUC__)
+/* Only functions are exported, so a program needs no dllimport, and the same headers fit the static library. */
+#if defined(_WIN32) && defined(PIPIT_BUILDING_DLL)
+#define PIPIT_API __declspec(dllexport)
+#elif !defined(_WIN32) && defined(__GNUC__)
 #define PIPIT_API __attribute__((visibility("default")))
 #else
 #define PIPIT_API
+#endif
+
+/* A socket of the operating system: a SOCKET on Windows, a file descriptor elsewhere. */
+#if defined(_WIN32)
+#include <stdint.h>
+typedef uintptr_t pipit_socket;
+#else
+typedef int pipit_socket;
 #endif

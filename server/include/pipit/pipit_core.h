@@ -252,8 +252,8 @@ PIPIT_API int pipit_server_outboxes(pipit_server* server, pipit_on_outboxes done
 enum pipit_handover { PIPIT_HANDOVER_NATS, PIPIT_HANDOVER_WEBSOCKET };
 /* [any] Server::adopt(): passes a connected socket to the server, with the bytes that were read
  * from it. After an error the program still owns the socket. */
-PIPIT_API int pipit_server_adopt(pipit_server* server, int fd, pipit_str read_already, int handover,
-                                 pipit_error* err);
+PIPIT_API int pipit_server_adopt(pipit_server* server, pipit_socket fd, pipit_str read_already,
+                                 int handover, pipit_error* err);
 
 /* [any] Server::reload(): applies another configuration, completely or not at all. The callbacks
  * stay. PIPIT_INVALID_ARGUMENT: the text names the settings that a running server cannot change. */
@@ -263,7 +263,8 @@ PIPIT_API int pipit_server_reload_certificates(pipit_server* server, pipit_error
 
 /* [owner] For a server with pipit_hooks.caller_driven: wait until the fd is readable or the timeout
  * has passed (milliseconds; -1: no limit), then call pipit_server_poll(). For other servers the fd
- * and the timeout are -1, and pipit_server_poll() returns an error. */
+ * and the timeout are -1, and pipit_server_poll() returns an error. On Windows the fd is always -1: call
+ * pipit_server_poll() regularly. */
 PIPIT_API int pipit_server_fd(const pipit_server* server);
 PIPIT_API int64_t pipit_server_timeout(const pipit_server* server);
 PIPIT_API int pipit_server_poll(pipit_server* server, pipit_error* err);

@@ -84,8 +84,9 @@ class PIPIT_API Server {
   // what a NATS client has sent; it may be empty. All options for client and WebSocket connections
   // apply (limits, authorization, origins), even if no port is configured. On success Pipit owns
   // the socket, even if it refuses the client later. After an error the caller still owns it,
-  // unchanged.
-  Result<void> adopt(int fd, std::span<const std::byte> read_already, Handover kind) noexcept;
+  // unchanged (on Windows perhaps non-blocking).
+  Result<void> adopt(pipit_socket fd, std::span<const std::byte> read_already,
+                     Handover kind) noexcept;
 
   // [any] Creates a client inside this process. Before start() its calls are queued. The
   // credentials are checked during this call, which takes a while for bcrypt passwords;
@@ -144,6 +145,7 @@ class PIPIT_API Server {
 
   // For a server that is run by poll(): wait until fd() is readable or timeout() has passed, then
   // call poll(). Each call that brings work, such as a publish on any thread, makes fd() readable.
+  // Windows has no such descriptor, and fd() is -1. There, call poll() regularly, such as once a frame.
   int fd() const noexcept;  // [owner] for epoll, poll or select; -1 in the other run modes
   // [owner] Call it after each poll(). It is 0 while work is left, such as an own message.
   // -1: there is no time limit.

@@ -1,14 +1,14 @@
-#include <netdb.h>
-#include <netinet/in.h>
-#include <sys/socket.h>
-#include <sys/un.h>
+#include "transport/platform/system_address.h"
 
-#include <cstddef>
+#include <uv.h>
+
 #include <cstring>
 #include <memory>
 
 #include "transport/platform/address.h"
-#include "transport/platform/posix_socket.h"
+#ifdef _WIN32
+#include "transport/platform/windows_system.h"
+#endif
 
 namespace pipit::net {
 
@@ -28,19 +28,6 @@ SystemAddress::SystemAddress(const SocketAddress& address) {
     std::memcpy(&v6.sin6_addr, address.ip.data(), sizeof v6.sin6_addr);
     std::memcpy(&storage, &v6, size = sizeof v6);
   }
-}
-
-std::optional<SystemAddress> SystemAddress::local(std::string_view name) {
-  sockaddr_un local{};
-  if (name.size() >= sizeof local.sun_path) return std::nullopt;
-  local.sun_family = AF_UNIX;
-  name.copy(local.sun_path, name.size());
-  SystemAddress address;
-  std::memcpy(&address.storage, &local, sizeof local);
-  // Each byte up to `size` is a part of an abstract name.
-  address.size = static_cast<socklen_t>(
-      name.starts_with('\0') ? offsetof(sockaddr_un, sun_path) + name.size() : sizeof local);
-  return address;
 }
 
 SocketAddress SystemAddress::ip_address() const {
@@ -67,10 +54,17 @@ Result<std::vector<SocketAddress>> resolve(const std::string& host, uint16_t por
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
   if (which == Resolve::numeric) hints.ai_flags = AI_NUMERICHOST;
+#ifdef _WIN32
+  // Without AI_ADDRCONFIG, with which a machine that is offline does not find "localhost".
+  start_winsock();
+  const auto text_of = [](int code) { return uv_strerror(lookup_error(code)); };
+#else
   if (which == Resolve::reachable) hints.ai_flags = AI_ADDRCONFIG;
+  const auto text_of = gai_strerror;
+#endif
   addrinfo* list = nullptr;
   if (const int code = getaddrinfo(host.c_str(), nullptr, &hints, &list); code != 0)
-    return Error{Errc::address, 0, "getaddrinfo", gai_strerror(code)};
+    return Error{Errc::address, 0, "getaddrinfo", text_of(code)};
   const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owner(list, &freeaddrinfo);
   std::vector<SocketAddress> found;
   for (const addrinfo* each = list; each != nullptr; each = each->ai_next) {

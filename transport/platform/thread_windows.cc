@@ -1,0 +1,9 @@
+#include "transport/platform/thread.h"
+
+namespace pipit::net {
+
+// Windows sends no signals to threads.
+SignalsBlocked::SignalsBlocked() = default;
+SignalsBlocked::~SignalsBlocked() = default;
+
+}  // namespace pipit::net
