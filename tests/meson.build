@@ -17,6 +17,11 @@ python = find_program('python3')
 subdir('support')
 subdir('protocol')
 subdir('router')
+if windows
+  subdir('jetstream')
+  subdir('windows')
+  subdir_done()
+endif
 subdir('transport')
 subdir('server')
 subdir('portable')

@@ -7,13 +7,16 @@
 //     nats pub game.quit ''
 #include <pipit/client.h>
 #include <pipit/server.h>
+#ifndef _WIN32
 #include <poll.h>
+#endif
 
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
 #include <map>
 #include <string>
+#include <thread>
 
 namespace {
 
@@ -35,12 +38,16 @@ struct Game {
 // when it has a deadline of its own. False: it has stopped.
 bool run_until(pipit::Server& server, Clock::time_point end) {
   do {
-    const auto left = std::chrono::ceil<std::chrono::milliseconds>(end - Clock::now());
     const auto own = server.timeout();
+#ifdef _WIN32  // there is no fd() to wait for
+    if (own.count() != 0) std::this_thread::sleep_for(std::chrono::milliseconds(1));
+#else
+    const auto left = std::chrono::ceil<std::chrono::milliseconds>(end - Clock::now());
     pollfd watched{server.fd(), POLLIN, 0};
     ::poll(&watched, 1,
            static_cast<int>(
                std::max<int64_t>(own.count() < 0 ? left.count() : std::min(own, left).count(), 0)));
+#endif
     if (!server.poll()) return false;
   } while (Clock::now() < end);
   return true;

@@ -1,6 +1,9 @@
 # Each is a program as an embedder writes it: public headers only. tests/examples runs them.
 examples = {}
-example_needs = {'hello_embed': [], 'game_loop': [], 'uv_host': [libuv], 'web_port': []}
+example_needs = {'hello_embed': [], 'game_loop': [], 'uv_host': [libuv]}
+if not windows
+  example_needs += {'web_port': []}
+endif
 if get_option('jetstream')
   example_needs += {'job_queue': [], 'lamps': []}
   if get_option('websocket') and cxx.has_header('asio.hpp')

@@ -2,6 +2,8 @@
 """The example programs do what their first lines say, seen by a NATS client on a socket.
 
     examples_test.py HELLO_EMBED GAME_LOOP UV_HOST WEB_PORT PAGE [JOB_QUEUE LAMPS]
+
+WEB_PORT is "-" on a system for which it is not written.
 """
 import os
 import re
@@ -133,8 +135,9 @@ def main():
     hello, game, host, web, page, *stored = (os.path.abspath(argument) for argument in sys.argv[1:])
     steps = {"hello_embed hears itself": lambda: hello_embed(hello),
              "game_loop moves its players and quits": lambda: game_loop(game),
-             "uv_host ticks, and stops when asked": lambda: uv_host(host),
-             "web_port serves its page and NATS on one port": lambda: web_port(web, page)}
+             "uv_host ticks, and stops when asked": lambda: uv_host(host)}
+    if os.path.basename(web) != "-":
+        steps["web_port serves its page and NATS on one port"] = lambda: web_port(web, page)
     if stored:
         steps["job_queue does its jobs, and remembers"] = lambda: job_queue(stored[0])
         steps["lamps reports a change, also after a restart"] = lambda: lamps(stored[1])

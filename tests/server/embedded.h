@@ -2,7 +2,6 @@
 // has a host that lets the server run a little and wait for a reason to run, no longer.
 #pragma once
 #include <doctest/doctest.h>
-#include <poll.h>
 #include <uv.h>
 
 #include <algorithm>
@@ -12,6 +11,7 @@
 
 #include "pipit/server.h"
 #include "tests/support/tcp_client.h"
+#include "transport/platform/socket.h"
 
 namespace pipit::test {
 
@@ -51,10 +51,10 @@ struct PollHost {
     server = started(std::move(options));
   }
   void run_a_little(Deadline deadline) {
-    pollfd watched{server->fd(), POLLIN, 0};
+    const int fd = server->fd();  // Windows has none
     const auto timeout = static_cast<int>(server->timeout().count());
-    const int left = deadline.remaining_ms();
-    ::poll(&watched, 1, timeout < 0 ? left : std::min(timeout, left));
+    const int left = fd < 0 ? 1 : deadline.remaining_ms();
+    net::wait_for_socket(fd, net::Ready::to_read, -1, timeout < 0 ? left : std::min(timeout, left));
     const auto polled = server->poll();
     CHECK((polled.ok() || polled.error().code == Errc::closed));
   }

@@ -1,11 +1,11 @@
 # What tests that talk to a server need: places for files, processes, sockets, frames.
 support_lib = static_library('test_support',
-  'server_process.cc', 'tcp_client.cc', 'temp_dir.cc', 'ws_frame.cc',
+  windows ? 'tcp_client_windows.cc' : ['server_process.cc', 'tcp_client.cc'], 'temp_dir.cc', 'ws_frame.cc',
   include_directories: build_root, dependencies: dependency('zlib'), override_options: brisk)
 test_support = declare_dependency(link_with: support_lib, include_directories: build_root,
   dependencies: dependency('zlib'))
 # Of OpenSSL: the TLS of tests is not the one under test.
-if tls_found
+if tls_found and not windows
   libssl = dependency('openssl', version: '>=3.0')
   tls_client_lib = static_library('test_tls_client', 'tls_client.cc',
     include_directories: build_root, dependencies: libssl, override_options: brisk)

@@ -1,20 +1,19 @@
 #include "tests/support/temp_dir.h"
 
-#include <cstdio>
-#include <cstdlib>
 #include <fstream>
+#include <random>
 #include <string>
 #include <system_error>
 
 namespace pipit::test {
 
 TempDir::TempDir() {
-  std::string name = (std::filesystem::temp_directory_path() / "pipit-test-XXXXXX").string();
-  if (!::mkdtemp(name.data())) {
-    std::perror("mkdtemp");
-    std::abort();  // no test means anything without a place for its files
-  }
-  path_ = name;
+  namespace fs = std::filesystem;
+  std::random_device random;
+  do {
+    path_ = fs::temp_directory_path() / ("pipit-test-" + std::to_string(random() % 1'000'000));
+  } while (!fs::create_directory(path_));
+  fs::permissions(path_, fs::perms::owner_all);
 }
 
 TempDir::~TempDir() {
