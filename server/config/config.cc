@@ -450,7 +450,7 @@ void validate(const Options& options, ConfigFaults& faults) {
   for (std::string& text : left_out(options)) faults.errors.push_back(std::move(text));
   if (const std::string text = memory_misfit(options, memory_limit_of(options, 0)); !text.empty())
     fault(at(options.memory_limit), text);
-  if (kWindowsPaths)  // there std::filesystem throws at other bytes
+  if (kWindowsPaths)  // text in a code page would name another folder
     for (const std::string* path :
          {&options.jetstream.store_dir, &options.bans_file, &options.operators.resolver.dir})
       if (!is_utf8_text(*path))

@@ -23,8 +23,9 @@ if get_option('default_library') != 'static'
   pipit_library = pipit_shared
   if windows
     # From this, the tools of other compilers make an import library for the C interface.
-    custom_target(input: 'pipit/pipit.h', output: 'pipit.def', capture: true, install: true,
-      command: [find_program('python3', 'python'), files('c_exports.py'), '@INPUT@', 'libpipit-0.dll'],
+    custom_target(output: 'pipit.def', capture: true, build_always_stale: true, install: true,
+      command: [find_program('python3', 'python'), files('c_exports.py'), 'libpipit-0.dll',
+                meson.current_source_dir() / 'pipit'],
       install_dir: get_option('libdir'))
   endif
 endif

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "transport/platform/error.h"
 #include "transport/platform/random.h"
 
 namespace pipit::net {
@@ -31,7 +32,7 @@ class FsRequest {
 
 Result<void> check_fs_result(int result, const std::string& path) {
   if (result >= 0) return {};
-  return Error{Errc::io, -result, "file", path + ": " + uv_strerror(result)};
+  return Error{Errc::io, -from_libuv(result), "file", path + ": " + uv_strerror(result)};
 }
 
 Error not_regular(const std::string& path) {
