@@ -1,6 +1,6 @@
 #include <uv.h>
 
-#include <ctime>
+#include <time.h>
 
 #include "transport/platform/clock.h"
 
