@@ -9,8 +9,8 @@
 #include <filesystem>
 #include <string>
 
+#include "jetstream/store/disk_vfs.h"
 #include "jetstream/store/file_store.h"
-#include "jetstream/store/posix_vfs.h"
 #include "jetstream/store/state.h"
 #include "tests/sim/counting_vfs.h"
 
@@ -30,7 +30,7 @@ struct Directory {
   Directory() {
     char name[] = "bench_store.XXXXXX";
     path = mkdtemp(name);
-    disk = std::move(PosixVfs::open_directory(path)).value();
+    disk = std::move(DiskVfs::open_directory(path)).value();
     vfs = std::make_unique<sim::CountingVfs>(*disk);
     store = std::move(FileStore::open(*vfs, clock, quiet, {})).value();
   }
@@ -47,10 +47,10 @@ struct Directory {
     while (store->turn()) {
     }
   }
-  PosixClock clock;
+  SystemClock clock;
   Quiet quiet;
   std::string path;
-  std::unique_ptr<PosixVfs> disk;
+  std::unique_ptr<DiskVfs> disk;
   std::unique_ptr<sim::CountingVfs> vfs;
   std::unique_ptr<FileStore> store;
   int made = 0;

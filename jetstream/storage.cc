@@ -22,7 +22,7 @@ Result<void> Storage::open_vfs() {
                                               settings_.memory);
     return {};
   }
-  auto vfs = store::PosixVfs::open_directory(store_folder(settings_.folder));
+  auto vfs = store::DiskVfs::open_directory(store_folder(settings_.folder));
   if (!vfs) return vfs.take_error();
   for (const std::string& warning : vfs.value()->warnings())
     settings_.log(Settings::Say::warning, "JetStream store: " + warning);

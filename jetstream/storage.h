@@ -20,9 +20,9 @@
 #include "jetstream/config/stores.h"
 #include "jetstream/follow/source_notes.h"
 #include "jetstream/runtime/worker_pool.h"
+#include "jetstream/store/disk_vfs.h"
 #include "jetstream/store/file_store.h"
 #include "jetstream/store/memory_store.h"
-#include "jetstream/store/posix_vfs.h"
 #include "jetstream/store/store_thread.h"
 #include "jetstream/stream/js_clock.h"
 #include "jetstream/stream/open_batches.h"
@@ -117,7 +117,7 @@ class Storage final : public store::StoreListener {
 
   Settings settings_;
   Pools pools_;
-  store::PosixClock system_clock_;
+  store::SystemClock system_clock_;
   JsClock clock_{system_clock_};
   ServerBatches batches_;
   std::mutex rooms_mutex_;

@@ -9,7 +9,7 @@
 #include <span>
 #include <utility>
 
-#include "jetstream/store/posix_vfs.h"
+#include "jetstream/store/disk_vfs.h"
 #include "protocol/to_size.h"
 
 namespace pipit::js::store {

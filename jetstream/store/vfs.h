@@ -1,4 +1,4 @@
-// Vfs and Clock: the only way of the store to files, time and randomness. PosixVfs is the real one;
+// Vfs and Clock: the only way of the store to files, time and randomness. DiskVfs is the real one;
 // tests put a disk in its place that loses, tears and reorders what was not synced.
 //
 // A Vfs is one flat directory. Names are made by the store from numbers; no name that came from a
@@ -37,7 +37,7 @@ class File {
   virtual Result<uint64_t> size() = 0;
 };
 
-// Vfs::check_place() makes files whose names begin so, and removes them.
+// A Vfs gives its own short-lived files names that begin so. A start removes those that a crash has left.
 inline constexpr const char* kPlacePrefix = "place-";
 
 class Vfs {

@@ -1,11 +1,10 @@
 #include "server/process/check_store.h"
 
 #include <cstdio>
-#include <filesystem>
 
 #include "jetstream/storage.h"
 #include "jetstream/store/check.h"
-#include "jetstream/store/posix_vfs.h"
+#include "jetstream/store/disk_vfs.h"
 #include "server/jetstream_host/setup/store_folder.h"
 
 namespace pipit {
@@ -28,17 +27,13 @@ int check_store(const std::string& program, const std::vector<std::string>& args
     return kUnchecked;
   }
   // The folder of the store itself, or the one that store_dir names.
-  std::string found;
-  for (const std::string& each : {folder, js::Storage::store_folder(find_jetstream_folder(folder))})
-    for (const char* copy : {"/checkpoint.a", "/checkpoint.b"}) {
-      std::error_code none;
-      if (found.empty() && std::filesystem::exists(each + copy, none)) found = each;
-    }
-  if (found.empty()) {
+  const std::string found =
+      is_store_folder(folder) ? folder : js::Storage::store_folder(find_jetstream_folder(folder));
+  if (!is_store_folder(found)) {
     std::fprintf(stderr, "%s: there is no store in %s\n", program.c_str(), folder.c_str());
     return kUnchecked;
   }
-  auto vfs = store::PosixVfs::open_directory(found);
+  auto vfs = store::DiskVfs::open_directory(found);
   auto report =
       vfs ? store::check(*vfs.value(), repair) : Result<store::CheckReport>(vfs.take_error());
   if (!report) {

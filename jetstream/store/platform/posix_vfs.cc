@@ -1,5 +1,3 @@
-#include "jetstream/store/posix_vfs.h"
-
 #include <dirent.h>
 #include <fcntl.h>
 #include <sys/file.h>
@@ -13,8 +11,10 @@
 #include <cerrno>
 #include <climits>
 #include <cstring>
+#include <optional>
 #include <utility>
 
+#include "jetstream/store/disk_vfs.h"
 #include "jetstream/store/platform/disk_calls.h"
 #include "jetstream/store/record.h"
 
@@ -27,7 +27,6 @@ namespace {
 // size.
 constexpr size_t kWrittenAtOnce = 128u << 10;
 
-constexpr const char* kLockName = "lock";
 // Differs from EOPNOTSUPP on macOS only.
 constexpr int kNotSupported = ENOTSUP;
 
@@ -161,6 +160,37 @@ int64_t read_clock(clockid_t id) {
   return int64_t{now.tv_sec} * 1'000'000'000 + now.tv_nsec;
 }
 
+class PosixVfs final : public DiskVfs {
+ public:
+  explicit PosixVfs(int directory) : directory_(directory) {}
+  ~PosixVfs() override;
+  PosixVfs(const PosixVfs&) = delete;
+  PosixVfs& operator=(const PosixVfs&) = delete;
+
+  // Makes this process the only user of the directory, which `path` names.
+  Result<void> claim(const std::string& path);
+
+  Result<std::shared_ptr<File>> open(std::string_view name, Mode mode) override;
+  Result<void> rename(std::string_view from, std::string_view to) override;
+  Result<void> remove(std::string_view name) override;
+  Result<std::vector<std::string>> list() override;
+  Result<void> sync_names() override;
+  Result<uint64_t> free_bytes() override;
+  Result<void> check_place(std::span<const std::string> files) override;
+  uint64_t boot() override;
+
+ private:
+  Result<void> lock(const std::string& path);
+  void remember_place(const std::string& path);
+  bool is_same_folder();
+
+  const int directory_;  // locked, as is the file `lock_` in it
+  int lock_ = -1;
+  std::string place_;  // its absolute path; empty: check_place() cannot check this file system
+  // What the file system said of `place_` when that was last found to be `directory_`.
+  std::optional<std::pair<uint64_t, uint64_t>> place_id_;  // device and inode
+};
+
 }  // namespace
 
 Result<void> make_directories(const std::string& path) {
@@ -171,26 +201,26 @@ Result<void> make_directories(const std::string& path) {
   return {};
 }
 
-Result<std::unique_ptr<PosixVfs>> PosixVfs::open_unlocked(const std::string& path) {
+Result<std::unique_ptr<DiskVfs>> DiskVfs::open_unlocked(const std::string& path) {
   const int fd = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (fd < 0) return os_error("open", path);
-  return std::unique_ptr<PosixVfs>(new PosixVfs(fd));
+  return std::unique_ptr<DiskVfs>(std::make_unique<PosixVfs>(fd));
 }
 
-Result<std::unique_ptr<PosixVfs>> PosixVfs::open_directory(const std::string& path) {
+Result<std::unique_ptr<DiskVfs>> DiskVfs::open_directory(const std::string& path) {
   PIPIT_TRY(make_directories(path));
   auto opened = open_unlocked(path);
-  if (!opened) return opened;
-  std::unique_ptr<PosixVfs> vfs = std::move(opened).value();
-  vfs->remember_place(path);
-  PIPIT_TRY(vfs->lock(path));
-  auto synced = sync_directory(vfs->directory_);
+  if (opened) PIPIT_TRY(static_cast<PosixVfs&>(*opened.value()).claim(path));
+  return opened;
+}
+
+Result<void> PosixVfs::claim(const std::string& path) {
+  remember_place(path);
+  PIPIT_TRY(lock(path));
+  auto synced = sync_directory(directory_);
   if (!synced) return synced.take_error();
-  if (!synced.value())
-    vfs->warnings_.push_back("the file system of " + path +
-                             " cannot sync directories: a power cut may take files that were made "
-                             "just before");
-  return vfs;
+  if (!synced.value()) warn_of_unsynced_names(path);
+  return {};
 }
 
 // NFS and SMB keep the lock of a directory on this host; only that of a file is the server's. Older
@@ -337,7 +367,7 @@ uint64_t PosixVfs::boot() {
   return id.empty() ? 0 : checksum(std::as_bytes(std::span(id)));
 }
 
-int64_t PosixClock::wall_ns() { return read_clock(CLOCK_REALTIME); }
-int64_t PosixClock::monotonic_ns() { return read_clock(CLOCK_MONOTONIC); }
+int64_t SystemClock::wall_ns() { return read_clock(CLOCK_REALTIME); }
+int64_t SystemClock::monotonic_ns() { return read_clock(CLOCK_MONOTONIC); }
 
 }  // namespace pipit::js::store

@@ -3,6 +3,8 @@
 #include <filesystem>
 #include <system_error>
 
+#include "server/files/file_path.h"
+
 namespace pipit {
 
 // <account>/streams/<stream>/meta.inf
@@ -11,7 +13,7 @@ size_t count_nats_server_streams(const std::string& folder) {
   constexpr size_t kCountMax = 100'000;
   size_t count = 0;
   std::error_code ignored;
-  for (const auto& account : fs::directory_iterator(folder, ignored))
+  for (const auto& account : fs::directory_iterator(system_path(folder), ignored))
     for (const auto& stream : fs::directory_iterator(account.path() / "streams", ignored)) {
       if (fs::exists(stream.path() / "meta.inf", ignored)) ++count;
       if (count == kCountMax) return count;

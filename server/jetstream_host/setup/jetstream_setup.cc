@@ -2,8 +2,8 @@
 
 #include "jetstream/config/memory_sizes.h"
 #include "jetstream/jetstream.h"
+#include "jetstream/store/disk_vfs.h"
 #include "jetstream/store/memory_vfs.h"
-#include "jetstream/store/posix_vfs.h"
 
 #include <algorithm>
 #include <cerrno>
@@ -20,6 +20,7 @@
 #include "server/broker/reactor.h"
 #include "server/config/config_origins.h"
 #include "server/crypto/identity.h"
+#include "server/files/file_path.h"
 #include "server/files/system_time_zone.h"
 #include "server/jetstream_host/setup/foreign_streams.h"
 #include "server/jetstream_host/setup/jetstream_accounts.h"
@@ -55,9 +56,11 @@ int64_t memory_streams_share(uint64_t memory_limit, int64_t max_memory_store) {
 js::DiskSpace disk_space(const std::string& folder) {
   js::DiskSpace disk;
   std::error_code error;
-  const uint64_t available = std::filesystem::space(folder, error).available;
+  const uint64_t available = std::filesystem::space(system_path(folder), error).available;
   disk.free = error ? uint64_t{1} << 40 : available;
-  for (std::filesystem::directory_iterator at(js::Storage::store_folder(folder), error), end;
+  for (std::filesystem::directory_iterator
+           at(system_path(js::Storage::store_folder(folder)), error),
+       end;
        !error && at != end; at.increment(error)) {
     std::error_code gone;
     if (const uint64_t size = at->file_size(gone); !gone) disk.taken += size;

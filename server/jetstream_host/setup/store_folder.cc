@@ -4,23 +4,21 @@
 #include <filesystem>
 
 #include "jetstream/storage.h"
-#include "jetstream/store/posix_vfs.h"
+#include "jetstream/store/disk_vfs.h"
 #include "jetstream/store/stream_list.h"
+#include "server/files/file_path.h"
 
 namespace pipit {
 namespace {
 
 bool has_store(const std::string& folder) {
-  std::error_code ignored;
-  const std::string store = js::Storage::store_folder(folder);
-  return std::filesystem::exists(store + "/checkpoint.a", ignored) ||
-         std::filesystem::exists(store + "/checkpoint.b", ignored);
+  return is_store_folder(js::Storage::store_folder(folder));
 }
 
 // True as well if it cannot be read: opening it gives the reason. Another server may be using the store, or starting on it.
 bool may_have_streams(const std::string& folder) {
   namespace store = js::store;
-  auto vfs = store::PosixVfs::open_unlocked(js::Storage::store_folder(folder));
+  auto vfs = store::DiskVfs::open_unlocked(js::Storage::store_folder(folder));
   if (!vfs) return true;
   const auto streams = store::read_stream_list(*vfs.value());
   if (!streams) return true;
@@ -30,6 +28,16 @@ bool may_have_streams(const std::string& folder) {
 }
 
 }  // namespace
+
+// Not by std::filesystem, which on Windows cannot look into a path of more than 260 characters.
+bool is_store_folder(const std::string& folder) {
+  const auto vfs = js::store::DiskVfs::open_unlocked(folder);
+  if (!vfs) return false;
+  const auto names = vfs.value()->list();
+  return names && std::ranges::any_of(names.value(), [](const std::string& name) {
+           return name == "checkpoint.a" || name == "checkpoint.b";
+         });
+}
 
 std::string find_jetstream_folder(const std::string& store_dir) {
   std::string below = store_dir + "/jetstream";
@@ -42,13 +50,13 @@ std::string own_store_dir(std::string domain) {
   const std::filesystem::path temporary = std::filesystem::temp_directory_path(error);
   std::ranges::replace(domain, '/', '.');  // no domain has a dot
   const std::string name = domain.empty() ? "nats" : "nats-" + domain;
-  return ((error ? std::filesystem::path("/tmp") : temporary) / name).string();
+  return ((error ? std::filesystem::path("/tmp") : temporary) / system_path(name)).string();
 }
 
 std::string default_store_dir(const std::string& domain) {
   std::error_code ignored;
   std::string own = own_store_dir(domain);
-  if (domain.empty() || std::filesystem::exists(own, ignored)) return own;
+  if (domain.empty() || std::filesystem::exists(system_path(own), ignored)) return own;
   const std::string common = own_store_dir({});
   const std::string folder = find_jetstream_folder(common);
   return has_store(folder) && may_have_streams(folder) ? common : own;

@@ -8,6 +8,9 @@
 
 namespace pipit {
 
+// Whether the files of a store lie directly in `folder`.
+bool is_store_folder(const std::string& folder);
+
 // The parent folder of the store: `store_dir` itself if it has a store and `store_dir`/jetstream has no stream, else
 // `store_dir`/jetstream. Reads a store only if both exist, and changes none.
 std::string find_jetstream_folder(const std::string& store_dir);

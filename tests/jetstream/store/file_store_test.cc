@@ -10,7 +10,7 @@
 
 #include <doctest/doctest.h>
 
-#include "jetstream/store/posix_vfs.h"
+#include "jetstream/store/disk_vfs.h"
 #include "jetstream/store/store_thread.h"
 #include "tests/jetstream/store/store_fixture.h"
 #include "tests/support/temp_dir.h"
@@ -653,7 +653,7 @@ TEST_CASE("what one of several streams held can be used again on a full disk") {
 
 TEST_CASE("many threads append to a real directory, and all of it is there after a kill") {
   test::TempDir dir;
-  PosixClock clock;
+  SystemClock clock;
   struct Waiter final : StoreListener {
     void written(Ticket) override {}
     void durable(Ticket through) override {
@@ -671,7 +671,7 @@ TEST_CASE("many threads append to a real directory, and all of it is there after
   FileStoreOptions options;
   options.segment_bytes = 256u << 10;
   {
-    auto vfs = PosixVfs::open_directory(dir.path().string());
+    auto vfs = DiskVfs::open_directory(dir.path().string());
     REQUIRE(vfs.ok());
     auto store = FileStore::open(*vfs.value(), clock, listener, options);
     REQUIRE(store.ok());
@@ -701,7 +701,7 @@ TEST_CASE("many threads append to a real directory, and all of it is there after
     std::unique_lock lock(listener.mutex);
     listener.changed.wait(lock, [&] { return listener.last >= all; });
   }
-  auto vfs = PosixVfs::open_directory(dir.path().string());
+  auto vfs = DiskVfs::open_directory(dir.path().string());
   auto store = FileStore::open(*vfs.value(), clock, listener, options);
   REQUIRE(store.ok());
   for (const StreamId id : ids)

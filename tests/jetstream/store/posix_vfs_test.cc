@@ -1,6 +1,6 @@
-// Proves that PosixVfs does on a real directory what Vfs promises: bytes come back, lengths hold, a
+// Proves that DiskVfs does on a real directory what Vfs promises: bytes come back, lengths hold, a
 // directory is had by one at a time, and errors carry their errno.
-#include "jetstream/store/posix_vfs.h"
+#include "jetstream/store/disk_vfs.h"
 
 #include <fcntl.h>
 #include <sched.h>
@@ -24,7 +24,7 @@ namespace {
 
 TEST_CASE("files are written, read, resized, renamed and removed in a directory of their own") {
   test::TempDir dir;
-  auto opened = PosixVfs::open_directory((dir.path() / "a" / "b").string());
+  auto opened = DiskVfs::open_directory((dir.path() / "a" / "b").string());
   REQUIRE(opened.ok());
   Vfs& vfs = *opened.value();
   CHECK(vfs.open("one", Vfs::Mode::existing).error().sys_errno == ENOENT);
@@ -51,28 +51,28 @@ TEST_CASE("files are written, read, resized, renamed and removed in a directory 
 
 TEST_CASE("a directory is had by one at a time") {
   test::TempDir dir;
-  auto first = PosixVfs::open_directory(dir.path().string());
+  auto first = DiskVfs::open_directory(dir.path().string());
   REQUIRE(first.ok());
-  auto second = PosixVfs::open_directory(dir.path().string());
+  auto second = DiskVfs::open_directory(dir.path().string());
   REQUIRE_FALSE(second.ok());
   CHECK(second.error().text.find("in use") != std::string::npos);
   first.value().reset();
-  CHECK(PosixVfs::open_directory(dir.path().string()).ok());
+  CHECK(DiskVfs::open_directory(dir.path().string()).ok());
 }
 
 // Another host sees only the lock of the file, and an older version takes only the directory's.
 TEST_CASE("a directory is refused where the directory or the file in it is locked") {
   test::TempDir dir;
-  REQUIRE(PosixVfs::open_directory(dir.path().string()).ok());
+  REQUIRE(DiskVfs::open_directory(dir.path().string()).ok());
   for (const std::filesystem::path& locked : {dir.path(), dir.path() / "lock"}) {
     INFO(locked.string());
     const int fd = ::open(locked.c_str(), O_RDONLY | O_CLOEXEC);
     REQUIRE(::flock(fd, LOCK_EX | LOCK_NB) == 0);
-    const auto opened = PosixVfs::open_directory(dir.path().string());
+    const auto opened = DiskVfs::open_directory(dir.path().string());
     REQUIRE_FALSE(opened.ok());
     CHECK(opened.error().text.find("in use") != std::string::npos);
     ::close(fd);
-    const auto free = PosixVfs::open_directory(dir.path().string());
+    const auto free = DiskVfs::open_directory(dir.path().string());
     REQUIRE(free.ok());
     const int other = ::open(locked.c_str(), O_RDONLY | O_CLOEXEC);
     CHECK(::flock(other, LOCK_EX | LOCK_NB) != 0);
@@ -84,7 +84,7 @@ TEST_CASE("a directory that was moved, replaced or emptied is not in its place")
   namespace fs = std::filesystem;
   test::TempDir dir;
   const fs::path place = dir.path() / "a" / "store", elsewhere = dir.path() / "elsewhere";
-  auto opened = PosixVfs::open_directory(place.string());
+  auto opened = DiskVfs::open_directory(place.string());
   REQUIRE(opened.ok());
   Vfs& vfs = *opened.value();
   const std::vector<std::string> files{"one"};
@@ -107,7 +107,7 @@ TEST_CASE("a folder is in its place, whatever its inode number is by now") {
   const std::string place = dir.path() / "store", other = dir.path() / "other";
   for (const char* name : {"store", "other", "work"})
     std::filesystem::create_directory(dir.path() / name);
-  auto vfs = PosixVfs::open_directory(place);
+  auto vfs = DiskVfs::open_directory(place);
   REQUIRE(vfs.ok());
   bool mounted = false, same = false;
   std::thread([&] {  // with mounts of its own
@@ -129,7 +129,7 @@ TEST_CASE("what root makes gets the owner of the folder, and errors name the fil
   test::TempDir dir;
   constexpr uid_t kService = 1234;
   const bool root = ::geteuid() == 0 && ::chown(dir.path().c_str(), kService, kService + 1) == 0;
-  auto opened = PosixVfs::open_directory((dir.path() / "a" / "b").string());
+  auto opened = DiskVfs::open_directory((dir.path() / "a" / "b").string());
   REQUIRE(opened.ok());
   Vfs& vfs = *opened.value();
   const Error missing = vfs.open("two", Vfs::Mode::existing).error();
