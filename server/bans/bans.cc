@@ -4,7 +4,6 @@
 #include <array>
 #include <cerrno>
 #include <chrono>
-#include <filesystem>
 #include <map>
 #include <utility>
 
@@ -22,6 +21,7 @@
 #include "server/broker/served_subject.h"
 #include "server/config/config_bans.h"
 #include "server/config/config_origins.h"
+#include "server/files/file_path.h"
 #include "transport/platform/clock.h"
 #include "transport/platform/file.h"
 
@@ -150,7 +150,7 @@ Result<void> Bans::open() {
         Errc::io, 0, "Bans::open",
         place_of(options, options.bans_file) + "cannot use the bans in " + path_ + ": " + why};
   };
-  const std::string folder = std::filesystem::path(path_).parent_path().string();
+  const std::string folder = system_path(path_).parent_path().string();
   if (const auto usable = net::check_folder_access(folder.empty() ? "." : folder);
       !usable.ok() && !options.bans_file.empty())
     return failed(usable.error().text);

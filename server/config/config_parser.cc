@@ -11,7 +11,9 @@
 #include "protocol/ascii.h"
 #include "protocol/utf8.h"
 #include "server/files/config_encoding.h"
+#include "server/files/file_path.h"
 #include "server/files/read_file.h"
+#include "transport/platform/process.h"
 
 namespace pipit {
 namespace {
@@ -30,7 +32,7 @@ bool is_visible_ascii(char c) { return c > ' ' && c < '\x7F'; }
 
 // "/a" of "/a/b", "" of "b"; what is in the root is in "/.".
 std::string folder_of(const std::string& file) {
-  const size_t slash = file.rfind('/');
+  const size_t slash = last_separator(file);
   return slash == 0 ? "/." : file.substr(0, slash == std::string::npos ? 0 : slash);
 }
 
@@ -274,7 +276,7 @@ class ConfigText {
     } else if (!bare_text(path.text)) {
       return false;
     }
-    const bool absolute = path.text.starts_with('/');
+    const bool absolute = has_root(path.text);
     std::string target = absolute || folder_.empty() ? path.text : folder_ + '/' + path.text;
     auto text = read_file(target, ConfigParser::kMaxFile);
     if (absolute && !text.ok() && text.error().sys_errno == ENOENT) {
@@ -465,14 +467,14 @@ class ConfigText {
         return true;
       }
     }
-    const char* text = std::getenv(name.c_str());
+    const std::optional<std::string> text = net::environment_variable(name);
     auto& resolving = parser_.environment_;
     if (std::find(resolving.begin(), resolving.end(), name) != resolving.end())
       return fail_at(at, "variable reference cycle for '" + name + "'");
-    if (text == nullptr)
+    if (!text)
       return fail_at(at, "variable reference for '" + name + "' can not be found");
     resolving.push_back(name);
-    ConfigText inner(parser_, text, *where_.file, folder_);
+    ConfigText inner(parser_, *text, *where_.file, folder_);
     inner.where_ = at;
     inner.depth_ = depth_;
     const bool ok = inner.lone_value(out);
@@ -486,7 +488,7 @@ class ConfigText {
   std::string folder_;
   size_t pos_ = 0;
   int depth_ = 0;
-  int top_depth_ = 0;  // of this text's own entries
+  int top_depth_ = 0;               // of this text's own entries
   std::vector<ConfigValue> items_;  // of the arrays that are being read, the innermost last
   ConfigPosition where_;
 };

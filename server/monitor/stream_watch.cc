@@ -13,6 +13,7 @@
 #include "protocol/ascii.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/files/file_path.h"
 #include "server/jetstream_host/setup/outbox_stream.h"
 #include "server/monitor/forecast.h"
 #include "server/mqtt/mqtt.h"
@@ -341,7 +342,7 @@ StoreFigures StreamWatch::look(const js::JetStream& jetstream, const StreamsWant
   all.max_storage = jetstream.settings().max->file.load();
   all.max_memory = jetstream.settings().max->memory.load();
   std::error_code error;
-  if (const auto disk = std::filesystem::space(all.folder, error); !error) {
+  if (const auto disk = std::filesystem::space(system_path(all.folder), error); !error) {
     all.disk_size = disk.capacity;
     all.disk_free = disk.available;
   }

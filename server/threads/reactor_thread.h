@@ -5,6 +5,8 @@
 #include <memory>
 #include <vector>
 
+#include "transport/platform/thread_owned.h"
+
 namespace pipit {
 
 class ReactorThread {
@@ -28,8 +30,8 @@ class ReactorThread {
   using Marks = std::vector<std::weak_ptr<const bool>>;
 
   static Marks& marks() {
-    thread_local Marks of_this_thread;
-    return of_this_thread;
+    thread_local net::ThreadOwned<Marks> of_this_thread;
+    return of_this_thread.get();
   }
 
   std::shared_ptr<const bool> mark_;
