@@ -197,7 +197,8 @@ subdir('server/include')
 
 # Declared here so that it lands at <build folder>/pipit. One file: it has the library inside.
 if not meson.is_subproject()
-  pipit = executable('pipit', 'server/process/pipit_main.cc', dependencies: [server_without_tls, tls_of_broker],
+  pipit = executable('pipit', 'server/process/pipit_main.cc', process_resources,
+    dependencies: [server_without_tls, tls_of_broker],
     link_args: static_broker ? '-static' : pack_relocations, override_options: small, install: true)
   man_page = files('docs/pipit.1')
   if not windows

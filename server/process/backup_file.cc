@@ -11,6 +11,7 @@
 #include "jetstream/archive/s2_stream.h"
 #include "jetstream/transfer/archived_state.h"
 #include "protocol/to_size.h"
+#include "server/files/file_path.h"
 #include "transport/platform/file.h"
 
 namespace pipit {
@@ -110,7 +111,7 @@ Result<void> write_entries(BackupEntries& from, const std::string& path,
   OpenFile file;
   PIPIT_TRY(file.open(path, "wb"));
   std::error_code ignored;  // some file systems have no permissions
-  std::filesystem::permissions(path, rights, ignored);
+  std::filesystem::permissions(system_path(path), rights, ignored);
   js::archive::S2Writer compressed(file);
   js::archive::EntryWriter to(compressed);
   std::string state;
@@ -145,8 +146,8 @@ BackupFile::BackupFile(const std::string& folder, std::string_view stream)
 
 BackupFile::~BackupFile() {
   // std::remove() would also delete an empty folder that has kept the file from being written.
-  if (std::error_code none; std::filesystem::is_regular_file(fresh_, none))
-    std::filesystem::remove(fresh_, none);
+  if (std::error_code none; std::filesystem::is_regular_file(system_path(fresh_), none))
+    std::filesystem::remove(system_path(fresh_), none);
 }
 
 bool BackupFile::exists() const { return net::file_status(path_).has_value(); }
@@ -168,12 +169,14 @@ Result<void> BackupFile::rewrite(
   if (consumers) consumers(from.consumers);
   fresh_ = path_ + ".new";
   std::error_code ignored;
-  const auto rights = std::filesystem::status(path_, ignored).permissions();
+  const auto rights = std::filesystem::status(system_path(path_), ignored).permissions();
   return naming(path_, write_entries(from, fresh_, rights, message));
 }
 
 Result<void> BackupFile::replace() {
-  if (std::rename(fresh_.c_str(), path_.c_str()) != 0) return naming(path_, file_fault());
+  std::error_code fault;  // std::rename() replaces no file on Windows
+  std::filesystem::rename(system_path(fresh_), system_path(path_), fault);
+  if (fault) return naming(path_, Error{Errc::io, fault.value(), "export", fault.message()});
   fresh_.clear();
   return {};
 }

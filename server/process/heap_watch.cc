@@ -2,11 +2,8 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cstdlib>
-#include <string>
 #include <utility>
 
-#include "server/files/read_file.h"
 #include "server/monitor/control_groups.h"
 #include "server/monitor/process_usage.h"
 #include "server/process/platform/own_process.h"
@@ -14,20 +11,6 @@
 #include "transport/start_thread.h"
 
 namespace pipit {
-namespace {
-
-// 0: not known, as on all systems but Linux, or without a free descriptor.
-int64_t anonymous_bytes() {
-  // Pages: all, the resident ones, and those of them that belong to files or shared memory.
-  const auto counts = read_file("/proc/self/statm", 160);
-  if (!counts.ok()) return 0;
-  char* rest = nullptr;
-  (void)std::strtoll(counts.value().c_str(), &rest, 10);
-  const int64_t resident = std::strtoll(rest, &rest, 10);
-  return (resident - std::strtoll(rest, nullptr, 10)) * page_bytes();
-}
-
-}  // namespace
 
 uint64_t inherited_memory_limit() {
   const uint64_t bytes = memory_limit_bytes(kControlGroupRoot, own_control_groups());

@@ -2,14 +2,15 @@
 
 #include <algorithm>
 #include <cstdio>
-#include <cstdlib>
 #include <cstring>
 #include <filesystem>
+#include <optional>
 #include <utility>
 #include <vector>
 
 #include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
+#include "server/files/file_path.h"
 #include "server/process/platform/log_descriptor.h"
 #include "server/process/platform/syslog.h"
 #include "transport/platform/clock.h"
@@ -57,14 +58,6 @@ std::string json_line(int64_t when_ns, LogLevel level, std::string_view text) {
   return line;
 }
 
-// systemd says by this variable which file is its journal.
-bool is_journal(int fd) {
-  const char* const journal = getenv("JOURNAL_STREAM");
-  if (journal == nullptr) return false;
-  const auto file = net::file_status(fd);
-  return file && std::to_string(file->device) + ":" + std::to_string(file->inode) == journal;
-}
-
 std::string journal_prefix(LogLevel level) {
   return "<" + std::to_string(syslog_severity(level)) + ">";
 }
@@ -72,15 +65,15 @@ std::string journal_prefix(LogLevel level) {
 }  // namespace
 
 void print_before_log(LogLevel level, const std::string& program, const std::string& text) {
-  const std::string prefix = is_journal(2) ? journal_prefix(level) : "";
-  std::fprintf(stderr, "%s%s: %s\n", prefix.c_str(), program.c_str(), text.c_str());
+  const std::string prefix = stderr_is_system_log() ? journal_prefix(level) : "";
+  write_log(2, prefix + program + ": " + text + '\n');
 }
 
 LogOutput::LogOutput(Settings settings, int fd) : settings_(std::move(settings)), fd_(fd) {
-  if (const auto file = net::file_status(fd_); file && !settings_.path.empty())
+  if (const auto file = settings_.path.empty() ? std::nullopt : net::file_status(fd_))
     size_ = static_cast<int64_t>(file->size);
   colour_ = fd_ == 2 && net::is_terminal(fd_);
-  to_journal_ = fd_ == 2 && is_journal(fd_);
+  to_journal_ = fd_ == 2 && stderr_is_system_log();
 }
 
 LogOutput::~LogOutput() {
@@ -163,7 +156,7 @@ void LogOutput::rotate() {
 void LogOutput::drop_old() const {
   if (settings_.max_files <= 0) return;
   namespace fs = std::filesystem;
-  const fs::path live(settings_.path);
+  const fs::path live = system_path(settings_.path);
   const std::string prefix = live.filename().string() + ".";
   const fs::path folder = live.parent_path().empty() ? fs::path(".") : live.parent_path();
   std::vector<std::string> old;

@@ -13,6 +13,7 @@
 #include "protocol/ascii.h"
 #include "server/config/config_parser.h"
 #include "server/config/config_value.h"
+#include "server/files/file_path.h"
 #include "transport/platform/process.h"
 
 namespace pipit {
@@ -25,7 +26,8 @@ std::vector<std::string> files_below(const fs::path& folder) {
   std::error_code error;
   for (fs::recursive_directory_iterator at(folder, error), end; !error && at != end;
        at.increment(error))
-    if (at->is_regular_file(error)) names.push_back(fs::relative(at->path(), folder).string());
+    if (at->is_regular_file(error))
+      names.push_back(fs::relative(at->path(), folder).generic_string());
   return names;
 }
 
@@ -66,7 +68,7 @@ fs::path store_of(const fs::path& process) {
       std::getline(command, value, '\0');
     (is_config ? config : store) = value;
   }
-  if (store.empty() && !config.empty()) store = store_in_config(folder / config);
+  if (store.empty() && !config.empty()) store = store_in_config((folder / config).string());
   return store.empty() ? fs::path() : fs::weakly_canonical(folder / store, none);
 }
 
@@ -75,21 +77,21 @@ fs::path store_of(const fs::path& process) {
 std::vector<NatsStream> find_nats_streams(const std::string& folder) {
   std::vector<NatsStream> streams;
   std::error_code none;
-  for (const fs::path& root : {fs::path(folder) / "jetstream", fs::path(folder)})
+  for (const fs::path& root : {system_path(folder) / "jetstream", system_path(folder)})
     for (const auto& account : fs::directory_iterator(root, none))
       for (const auto& stream : fs::directory_iterator(account.path() / "streams", none)) {
-        const std::string name = stream.path().filename();
+        const std::string name = stream.path().filename().string();
         const bool defined = fs::exists(stream.path() / "meta.inf", none);
         // nats-server puts a dot in front of a stream that it deletes.
         if (!defined && (name.starts_with('.') || files_below(stream.path()).empty())) continue;
         NatsStream& found = streams.emplace_back();
-        found.account = account.path().filename();
+        found.account = account.path().filename().string();
         found.name = name;
         found.defined = defined;
-        found.path = stream.path();
+        found.path = stream.path().string();
         found.encrypted = fs::exists(stream.path() / "meta.key", none);
         for (const std::string& file : files_below(stream.path())) {
-          const uint64_t size = fs::file_size(stream.path() / file, none);
+          const uint64_t size = fs::file_size(stream.path() / system_path(file), none);
           if (!none) found.bytes += size;
         }
       }
@@ -106,11 +108,11 @@ std::string find_user_of(const std::string& folder, const std::vector<NatsStream
   folders.reserve(streams.size());
   std::error_code none;
   for (const NatsStream& stream : streams)
-    folders.push_back(fs::canonical(stream.path, none).string() + '/');
+    folders.push_back(fs::canonical(system_path(stream.path), none).string() + '/');
   std::sort(folders.begin(), folders.end());
-  const fs::path store = fs::weakly_canonical(folder, none);
+  const fs::path store = fs::weakly_canonical(system_path(folder), none);
   for (const auto& process : fs::directory_iterator("/proc", none)) {
-    const std::string pid = process.path().filename();
+    const std::string pid = process.path().filename().string();
     if (pid.find_first_not_of("0123456789") != pid.npos || pid == std::to_string(net::process_id()))
       continue;
     std::string name;
@@ -122,7 +124,7 @@ std::string find_user_of(const std::string& folder, const std::vector<NatsStream
           !its.empty() && (its == store || its / "jetstream" == store))
         return told;
     for (const auto& open : fs::directory_iterator(process.path() / "fd", none)) {
-      const std::string file = fs::read_symlink(open.path(), none);
+      const std::string file = fs::read_symlink(open.path(), none).string();
       const auto behind = std::upper_bound(folders.begin(), folders.end(), file);
       if (behind == folders.begin() || !file.starts_with(*std::prev(behind))) continue;
       return told;
@@ -131,7 +133,7 @@ std::string find_user_of(const std::string& folder, const std::vector<NatsStream
   return {};
 }
 
-std::vector<std::string> NatsStreamFolder::names() { return files_below(path_); }
+std::vector<std::string> NatsStreamFolder::names() { return files_below(system_path(path_)); }
 
 Result<std::string> NatsStreamFolder::read(const std::string& name) {
   std::ifstream file(path_ + '/' + name, std::ios::binary | std::ios::ate);

@@ -5,7 +5,6 @@
 #include <charconv>
 #include <cstdio>
 #include <cstdlib>
-#include <cstring>
 #include <fstream>
 #include <functional>
 #include <memory>
@@ -41,6 +40,7 @@
 #include "server/process/ports_file.h"
 #include "server/process/reload.h"
 #include "server/server_impl.h"
+#include "transport/platform/error.h"
 #include "transport/platform/process.h"
 
 namespace pipit {
@@ -51,11 +51,6 @@ constexpr int kExitImportNotBegun = 2;
 constexpr int kExitNeedsRestart = 3;  // of -t --test_reload, as nats-server's
 constexpr int64_t kLargePayload = 8 << 20;
 
-std::string program_name(const char* argv0) {
-  const std::string path = argv0 == nullptr ? "pipit" : argv0;
-  return path.substr(path.rfind('/') + 1);
-}
-
 void print_version(const std::string& program) {
   if (program == "nats-server")
     std::printf("nats-server: v%s\n", PIPIT_NATS_VERSION);
@@ -63,7 +58,7 @@ void print_version(const std::string& program) {
     std::printf("pipit: v%s (nats %s)\n", PIPIT_VERSION, PIPIT_NATS_VERSION);
 }
 
-// The process that --signal means: a pid, a file that holds one, or the only one of our name.
+// The process that --signal means: a pid, a file that holds one, a service of Windows, or the only one of our name.
 std::vector<int> find_processes(const std::string& program, const std::string& which) {
   const auto parse = [](std::string_view text, int& pid) {
     const auto [end, status] = std::from_chars(text.data(), text.data() + text.size(), pid);
@@ -77,6 +72,8 @@ std::vector<int> find_processes(const std::string& program, const std::string& w
     if (parse(which, pid)) return {pid};
     std::string text;
     if (std::ifstream(which) >> text && parse(text, pid)) return {pid};
+    pid = process_of_service(which);
+    if (pid != 0) return {pid};
     return {};
   }
   std::vector<int> found = processes_named(program);
@@ -122,7 +119,7 @@ int signal_servers(const std::string& program, const std::string& command) {
       std::fprintf(stderr, "%s: %s\n", program.c_str(), reloaded.error().text.c_str());
       if (reloaded.error().code != Errc::timeout) code = kExitFailed;
     } else if (const int error = send_signal(pid, *signal); error != 0) {
-      std::fprintf(stderr, "%s: %s\n", program.c_str(), std::strerror(error));
+      std::fprintf(stderr, "%s: %s\n", program.c_str(), net::error_text(error));
       return kExitFailed;
     }
   }
@@ -387,7 +384,7 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
                                "Error writing ports file: " + written.error().text);
   }
 
-  notify_service("READY=1");
+  notify_service(ServiceState::ready);
   heed_signals(
       server, say,
       [&] {
@@ -400,7 +397,7 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
           say(LogLevel::info, "File log re-opened");
       },
       reload_config);
-  notify_service("STOPPING=1");
+  notify_service(ServiceState::stopping);
   say(LogLevel::info, "Initiating Shutdown...");
   server.stop();
   if (!ports_path.empty()) std::remove(ports_path.c_str());
@@ -437,7 +434,7 @@ bool take_source(std::vector<std::string>& args, ImportSource& source) {
 
 int run_program(int argc, char** argv, int64_t health_minute_ns) {
   open_standard_streams();
-  const std::string program = program_name(argc > 0 ? argv[0] : nullptr);
+  const std::string program = program_name(argc > 0 ? argv[0] : "pipit");
   if (argc > 1 && std::string_view(argv[1]) == "check")
     return check_store(program, {argv + 2, argv + argc});
   if (argc > 1 && std::string_view(argv[1]) == "export")

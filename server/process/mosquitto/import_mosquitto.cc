@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "server/config/config.h"
+#include "server/files/file_path.h"
 #include "server/https/host_port.h"
 #include "server/process/mosquitto/imported_logins.h"
 
@@ -155,8 +156,7 @@ std::string config_text(const MosquittoConfig& config, const ImportedLogins& log
     out += "max_pending: " + std::to_string(2 * config.max_payload) + "\n";
   if (config.persistence)
     out += "jetstream { store_dir: " +
-           config_string((std::filesystem::path(config.persistence_location) / "pipit").string()) +
-           " }\n";
+           config_string((system_path(config.persistence_location) / "pipit").string()) + " }\n";
   return out + listeners_text(config, logins.listeners) + users_text(logins);
 }
 
@@ -174,8 +174,9 @@ void warn_of_faults(const std::string& text, SourceFiles& files) {
 
 bool names_config(const std::vector<std::string>& args) {
   std::error_code ignored;
-  return !args.empty() && !std::filesystem::is_directory(args.front(), ignored) &&
-         (args.front().ends_with(".conf") || std::filesystem::exists(args.front(), ignored));
+  return !args.empty() && !std::filesystem::is_directory(system_path(args.front()), ignored) &&
+         (args.front().ends_with(".conf") ||
+          std::filesystem::exists(system_path(args.front()), ignored));
 }
 
 int import_config(const std::vector<std::string>& args) {

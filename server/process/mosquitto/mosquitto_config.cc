@@ -10,6 +10,7 @@
 
 #include "protocol/ascii.h"
 #include "protocol/quote.h"
+#include "server/files/file_path.h"
 
 namespace pipit::mosquitto {
 namespace {
@@ -126,7 +127,7 @@ class MosquittoReader {
   // The import does not read it, but the start does.
   std::string tls_file() {
     std::string file = path();
-    if (std::error_code ignored; !std::filesystem::exists(file, ignored))
+    if (std::error_code ignored; !std::filesystem::exists(system_path(file), ignored))
       files_.warn(line_->place, "Pipit will need " + proto::quoted(file) + ", which is not here");
     return file;
   }
@@ -149,8 +150,8 @@ class MosquittoReader {
     std::vector<std::pair<std::string, std::string>> found;
     std::error_code error;
     const std::string folder = path();
-    for (fs::directory_iterator at(folder, error); !error && at != fs::directory_iterator();
-         at.increment(error))
+    for (fs::directory_iterator at(system_path(folder), error);
+         !error && at != fs::directory_iterator(); at.increment(error))
       if (const std::string file = at->path().string(); at->path().extension() == ".conf")
         found.emplace_back(proto::lowered(file), file);
     if (error)

@@ -8,6 +8,7 @@
 #include "protocol/ascii.h"
 #include "protocol/quote.h"
 #include "protocol/utf8.h"
+#include "server/files/file_path.h"
 #include "server/files/read_file.h"
 
 namespace pipit::mosquitto {
@@ -59,8 +60,9 @@ std::string SourceFiles::locate(const SourceLine& line, std::string_view path) {
   std::error_code ignored;
   const std::string_view file = path.substr(0, path.find_last_not_of("/\\") + 1);
   const std::string_view name = file.substr(file.find_last_of("/\\") + 1);
-  const fs::path beside = fs::path(config_file_).parent_path() / name;
-  if (fs::exists(path, ignored) || ignored || name.empty() || !fs::exists(beside, ignored))
+  const fs::path beside = system_path(config_file_).parent_path() / system_path(name);
+  if (fs::exists(system_path(path), ignored) || ignored || name.empty() ||
+      !fs::exists(beside, ignored))
     return std::string(path);
   warn(line.place, "there is no " + proto::quoted(path) + ", so " + proto::quoted(beside.string()) +
                        " is used");

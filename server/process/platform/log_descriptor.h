@@ -13,4 +13,8 @@ int open_log_file(const std::string& path, bool wait);
 size_t write_log(int fd, std::string_view bytes);
 void close_log(int fd);
 
+// Whether descriptor 2 leads to systemd's journal or to the event log of Windows. Then each line has to begin with its
+// severity, as in "<3>".
+bool stderr_is_system_log();
+
 }  // namespace pipit

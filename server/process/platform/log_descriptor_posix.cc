@@ -3,8 +3,10 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <cstdlib>
 
 #include "server/process/platform/log_descriptor.h"
+#include "transport/platform/file.h"
 
 namespace pipit {
 
@@ -34,5 +36,13 @@ size_t write_log(int fd, std::string_view bytes) {
 }
 
 void close_log(int fd) { close(fd); }
+
+// systemd says by this variable which file is its journal.
+bool stderr_is_system_log() {
+  const char* const journal = getenv("JOURNAL_STREAM");
+  if (journal == nullptr) return false;
+  const auto file = net::file_status(2);
+  return file && std::to_string(file->device) + ":" + std::to_string(file->inode) == journal;
+}
 
 }  // namespace pipit

@@ -1,11 +1,16 @@
 // Settings of the whole process, which a library must not touch. Call them on the main thread, unless one says otherwise.
 #pragma once
 #include <cstdint>
+#include <string>
+#include <string_view>
 
 namespace pipit {
 
 // Opens /dev/null for stdin, stdout or stderr if it is closed. Else a socket would get that descriptor, and the log.
+// On Windows it also makes the console show UTF-8.
 void open_standard_streams();
+// [any thread] `path` without its folder, and on Windows without ".exe".
+std::string program_name(std::string_view path);
 // To the hard limit.
 void raise_descriptor_limit();
 // A write to a pipe without a reader fails, and does not end the process.
@@ -14,7 +19,8 @@ void ignore_broken_pipes();
 void tune_allocator(uint64_t memory_limit);
 // [any thread] Returns the free memory of malloc to the system.
 void return_free_memory();
-// [any thread] The size of a page of memory.
-int64_t page_bytes();
+// [any thread] The resident memory that belongs to no file. 0: not known, as on all systems but Linux, or without a free
+// descriptor.
+int64_t anonymous_bytes();
 
 }  // namespace pipit

@@ -11,14 +11,20 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdlib>
 
 #include "server/process/platform/own_process.h"
+#include "transport/platform/file.h"
 
 namespace pipit {
 
 void open_standard_streams() {
   for (int fd = 0; fd <= 2; ++fd)
     if (fcntl(fd, F_GETFD) < 0 && errno == EBADF && open("/dev/null", O_RDWR) < 0) return;
+}
+
+std::string program_name(std::string_view path) {
+  return std::string(path.substr(path.rfind('/') + 1));
 }
 
 // The hard limit of macOS is "unlimited", but it refuses more than a number of its own.
@@ -56,6 +62,14 @@ void return_free_memory() {
 #endif
 }
 
-int64_t page_bytes() { return sysconf(_SC_PAGESIZE); }
+int64_t anonymous_bytes() {
+  // Pages: all, the resident ones, and those of them that belong to files or shared memory.
+  const auto counts = net::read_file("/proc/self/statm", 160);
+  if (!counts.ok()) return 0;
+  char* rest = nullptr;
+  (void)std::strtoll(counts.value().c_str(), &rest, 10);
+  const int64_t resident = std::strtoll(rest, &rest, 10);
+  return (resident - std::strtoll(rest, nullptr, 10)) * sysconf(_SC_PAGESIZE);
+}
 
 }  // namespace pipit

@@ -2,6 +2,7 @@
 //
 // A signal carries no text. So the command waits for datagrams on a Unix socket, and the server sends two: when it has
 // received the signal, and when the reload has ended. reload_signal.h says how it finds the socket.
+// On Windows a named pipe carries the command and one answer.
 #pragma once
 #include <string>
 #include <vector>

@@ -1,11 +1,16 @@
-// Tells the service manager how the process is doing (systemd's Type=notify).
+// The process as a service: of systemd (Type=notify), or of Windows.
 #pragma once
-#include <string_view>
+#include <cstdint>
+#include <functional>
 
 namespace pipit {
 
-// Sends `state`, such as "READY=1", to the socket that NOTIFY_SOCKET names. Without that variable, or where
-// nobody listens, it does nothing.
-void notify_service(std::string_view state);
+// Runs `program` and returns its exit status. In a service of Windows it runs on another thread, while the calling one takes
+// the commands of the service control manager.
+int run_for_service_manager(const std::function<int()>& program);
+
+enum class ServiceState : uint8_t { ready, stopping };
+// Does nothing if the process is no service. systemd names its socket in NOTIFY_SOCKET.
+void notify_service(ServiceState state);
 
 }  // namespace pipit

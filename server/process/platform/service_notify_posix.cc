@@ -3,13 +3,16 @@
 
 #include <cstdlib>
 #include <string>
+#include <string_view>
 
 #include "server/process/platform/service_notify.h"
 #include "transport/platform/posix_socket.h"
 
 namespace pipit {
 
-void notify_service(std::string_view state) {
+int run_for_service_manager(const std::function<int()>& program) { return program(); }
+
+void notify_service(ServiceState state) {
   const char* const path = std::getenv("NOTIFY_SOCKET");
   if (path == nullptr || path[0] == '\0') return;
   std::string name = path;
@@ -17,8 +20,9 @@ void notify_service(std::string_view state) {
   const auto address = net::SystemAddress::local(name);
   const int fd = address ? net::open_socket(AF_UNIX, SOCK_DGRAM, net::Blocking::yes) : -1;
   if (fd < 0) return;
+  const std::string_view text = state == ServiceState::ready ? "READY=1" : "STOPPING=1";
   // Nobody to tell is no reason not to serve.
-  (void)!sendto(fd, state.data(), state.size(), net::kNoSigpipe, address->get(), address->size);
+  (void)!sendto(fd, text.data(), text.size(), net::kNoSigpipe, address->get(), address->size);
   close(fd);
 }
 

@@ -7,12 +7,12 @@
 
 namespace pipit {
 
-// SIGINT, SIGTERM, SIGUSR1, SIGUSR2, SIGHUP and SIGKILL.
+// SIGINT, SIGTERM, SIGUSR1, SIGUSR2, SIGHUP and SIGKILL. Windows has other ways to deliver them.
 enum class Signal : uint8_t { interrupt, terminate, reopen_log, lame_duck, reload, kill };
 
 struct ReceivedSignal {
   Signal signal;
-  std::vector<std::string> answer_to;  // of a reload: the sockets of the commands that wait
+  std::vector<std::string> answer_to;  // of a reload: the commands that wait, for ReloadAnswer
 };
 
 // From now on these wait for wait_for_signal(). Call it before any thread starts.
@@ -24,5 +24,7 @@ ReceivedSignal wait_for_signal();
 int send_signal(int pid, Signal signal);
 // The other processes that were started by the name `program`, also through a link or from a file that was replaced since.
 std::vector<int> processes_named(const std::string& program);
+// The process of the service of Windows with that name. 0: none runs, as on all other systems.
+int process_of_service(const std::string& name);
 
 }  // namespace pipit

@@ -107,4 +107,6 @@ std::vector<int> processes_named(const std::string& program) {
   return found;
 }
 
+int process_of_service(const std::string&) { return 0; }
+
 }  // namespace pipit

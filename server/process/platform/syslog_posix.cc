@@ -66,23 +66,6 @@ Result<int> open_remote(std::string_view host_port, int type, const std::string&
 
 }  // namespace
 
-int syslog_severity(LogLevel level) {
-  switch (level) {
-    case LogLevel::fatal:
-      return LOG_CRIT;
-    case LogLevel::error:
-      return LOG_ERR;
-    case LogLevel::warning:
-      return LOG_WARNING;
-    case LogLevel::debug:
-      return LOG_DEBUG;
-    case LogLevel::info:
-    case LogLevel::trace:
-      break;
-  }
-  return LOG_NOTICE;
-}
-
 Result<int> open_syslog(const std::string& address) {
   if (address.empty()) return open_local(kLocalSyslog, address);
   const size_t end = address.find("://");
