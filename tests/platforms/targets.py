@@ -2,17 +2,17 @@
 
     python3 -m tests.platforms.targets [TARGET...]
 """
-import shlex
 import sys
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import cache, partial
 from pathlib import Path
 
-from server.package.dist import archives, static_broker
+from server.package.dist import archives, static_broker, windows
 from server.package.dist.commands import ROOT
 from server.package.dist.toolchain import Toolchain
-from tests.platforms import debian_13, oldest, zig
+from tests.platforms import debian_13, oldest, windows_broker, windows_library, wine, zig
+from tests.platforms.broker_script import as_program
 from tests.platforms.report import Report
 
 Command = Sequence[str | Path]
@@ -36,15 +36,6 @@ BROKER_TESTS = ("released/stores_test.py", "released/accounts_store_test.py", "r
 @cache
 def static_build(cpu: str) -> Toolchain:
     return static_broker.build(cpu)
-
-
-def as_program(name: str, command: Command) -> Path:
-    """A script that becomes the broker, for tests that take one file."""
-    script = ROOT / "build/platforms/brokers" / name
-    script.parent.mkdir(parents=True, exist_ok=True)
-    script.write_text(f'#!/bin/sh\nexec {shlex.join(map(str, command))} "$@"\n')
-    script.chmod(0o755)
-    return script
 
 
 def static(cpu: str) -> Command:
@@ -75,10 +66,21 @@ def test_debian_13(report: Report, name: str, _: Command) -> None:
         report.step(f"{name}, {compiler}", partial(debian_13.compiles_without_warnings, compiler))
 
 
+def for_windows() -> Command:
+    return [archives.pack_for_windows(windows.build_broker()) / "pipit.exe"]
+
+
+def test_windows(report: Report, _: str, broker: Command) -> None:
+    with wine.running():
+        windows_library.test(report)
+        if linux_broker := report.step("windows, build of a broker for Linux", lambda: static("x86_64")[-1]):
+            windows_broker.test(report, Path(broker[0]), Path(linux_broker), transcript_player())
+
+
 @dataclass(frozen=True)
 class Target:
     build: Callable[[], Command]  # returns the command that starts the broker
-    runs_here: bool = True
+    runs_here: bool = True  # with the tests that all brokers for POSIX get
     own_tests: Callable[[Report, str, Command], None] | None = None
     left_out: Sequence[str] = ()  # features, as the names of their transcripts have them
 
@@ -93,6 +95,7 @@ TARGETS = {
     "freebsd": Target(partial(by_zig, "freebsd", "x86_64-freebsd", "freebsd", "-Db_lundef=false"), runs_here=False),
     "oldest": Target(oldest.build),
     "debian-13": Target(debian_13.build, own_tests=test_debian_13),
+    "windows": Target(for_windows, runs_here=False, own_tests=test_windows),
 }
 
 
@@ -122,10 +125,11 @@ def main(names: list[str]) -> int:
     player = report.step("build of the player of transcripts", transcript_player) if runs_any else None
     for name, target in chosen.items():
         command = report.step(f"{name}, build", target.build)
-        if not (command and player and target.runs_here):
+        if not command:
             continue
-        brokers.append(as_program(name, command))
-        test_broker(report, name, brokers[-1], player)
+        if player and target.runs_here:
+            brokers.append(as_program(name, command))
+            test_broker(report, name, brokers[-1], player)
         if target.own_tests:
             target.own_tests(report, name, command)
         if name == "aarch64":
