@@ -2,12 +2,7 @@
 // so that a list of parts is passed without a copy.
 #pragma once
 #ifdef _WIN32
-#include <cstddef>
-
-struct iovec {
-  void* iov_base;
-  size_t iov_len;
-};
+#include "transport/platform/windows_iovec.h"
 #else
 #include <sys/uio.h>
 #endif
