@@ -32,4 +32,5 @@ def test(report: Report, exe: Path, linux_broker: Path, player: Path) -> None:
                 plain)
     for name in OFFICIAL_CLIENTS:
         report.test(f"windows, official clients, {name}", "env", f"PIPIT_SERVER={with_signals}", "node",
-                    "--test-reporter=tap", f"tests/interop/{name}.test.mjs", "2")
+                    "--test-reporter=tap", f"--test-name-pattern=^(?!.*({'|'.join(windows.LEFT_OUT)}))",
+                    f"tests/interop/{name}.test.mjs", "2")

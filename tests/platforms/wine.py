@@ -8,7 +8,9 @@ from server.package.dist.commands import ROOT
 
 PREFIX = ROOT / "build/platforms/wine"
 # Without the overrides a new prefix asks for .NET and a browser. Wine takes the encoding of file names from the locale.
-ENVIRONMENT = ("env", f"WINEPREFIX={PREFIX}", "WINEDEBUG=-all", "WINEDLLOVERRIDES=mscoree=;mshtml=", "LC_ALL=C.UTF-8")
+# Of its messages only those remain that say why it could not load a program.
+ENVIRONMENT = ("env", f"WINEPREFIX={PREFIX}", "WINEDEBUG=-all,err+virtual,err+module",
+               "WINEDLLOVERRIDES=mscoree=;mshtml=", "LC_ALL=C.UTF-8")
 
 
 def command(program: str | Path, *arguments: str | Path) -> list[str]:
