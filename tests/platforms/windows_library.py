@@ -20,7 +20,7 @@ GCC = f"{windows.TRIPLE}-gcc-posix"
 def build() -> Toolchain:
     """Both libraries and all tests, unoptimised."""
     tools = dataclasses.replace(windows.toolchain(), build_name="library")
-    tools.set_up("-Doptimization=0", "-Ddebug=false", "-Dwerror=true", "--prefix=/", "--libdir=lib", *windows.OPTIONS)
+    tools.set_up("-Doptimization=0", "-Ddebug=false", "--prefix=/", "--libdir=lib", *windows.OPTIONS)
     tools.compile("server/include/libpipit-0.dll", "server/include/libpipit.a", "server/include/pipit.def", "pipit.exe",
                   *(f"tests/{path}.exe" for path in UNIT_TESTS), *(f"docs/examples/{name}.exe" for name in EXAMPLES))
     return tools

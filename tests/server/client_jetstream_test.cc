@@ -226,7 +226,7 @@ TEST_CASE("a loop of typed calls does not overrun the server's queue of requests
   Options options = local_options();
   options.jetstream.enabled = true;
   options.jetstream.sync_always = false;
-  options.jetstream.store_dir = folder.path();
+  options.jetstream.store_dir = folder.path().string();
   options.jetstream.request_queue_limit = 300;
   const ThreadsWorld world(1, options);
   Tally missing;
@@ -405,7 +405,7 @@ TEST_CASE("messages of any size are consumed, also by a client with little room"
   const TempDir folder;
   Options options = local_options();
   options.jetstream.enabled = true;
-  options.jetstream.store_dir = folder.path();
+  options.jetstream.store_dir = folder.path().string();
   options.max_pending = 1 << 20;
   options.max_payload = 300'000;
   ThreadsWorld world(2, options);
@@ -553,7 +553,7 @@ TEST_CASE("driven by the caller nothing waits, and callbacks do it all") {
   const TempDir folder;
   Options options = local_options();
   options.jetstream.enabled = true;
-  options.jetstream.store_dir = folder.path();
+  options.jetstream.store_dir = folder.path().string();
   PollHost host(options);
   const auto client = std::move(host.server->connect()).value();
   JetStream js(*client, kLong);

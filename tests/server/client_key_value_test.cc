@@ -29,7 +29,7 @@ Options with_streams(const TempDir& folder) {
   Options options = local_options();
   options.jetstream.enabled = true;
   options.jetstream.sync_always = false;
-  options.jetstream.store_dir = folder.path();
+  options.jetstream.store_dir = folder.path().string();
   return options;
 }
 

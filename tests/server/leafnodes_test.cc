@@ -26,38 +26,38 @@ TEST_CASE("a program is told when its leaf node joins a hub and loses it") {
   hub.server_name = "hub";
   hub.leafnodes.host = "127.0.0.1";
   hub.leafnodes.port = -1;
-  ThreadsHost far(hub);
+  ThreadsHost central(hub);
 
   std::promise<std::string> joined;
   std::promise<void> lost;
   Options edge = local_options();
   edge.server_name = "edge";
   edge.leafnodes.remotes = {
-      {.urls = {"nats://127.0.0.1:" + std::to_string(far.server->leafnode_port())}}};
+      {.urls = {"nats://127.0.0.1:" + std::to_string(central.server->leafnode_port())}}};
   edge.on_event = [&](const ConnectionEvent& event) {
     if (event.transport != "leafnode") return;
     if (event.kind == ConnectionEvent::Kind::connected) joined.set_value(std::string(event.name));
     if (event.kind == ConnectionEvent::Kind::disconnected) lost.set_value();
   };
-  ThreadsHost near(edge);
+  ThreadsHost local(edge);
   std::future<std::string> name = joined.get_future();
   REQUIRE(name.wait_for(kPatience) == std::future_status::ready);
   CHECK(name.get() == "hub");
 
-  const std::vector<LeafnodeInfo> here = leafnodes_of(*near.server);
+  const std::vector<LeafnodeInfo> here = leafnodes_of(*local.server);
   REQUIRE(here.size() == 1);
   CHECK(here[0].connected);
   CHECK(here[0].is_spoke);
   CHECK(here[0].server == "hub");
   CHECK(here[0].account == "$G");
-  const std::vector<LeafnodeInfo> there = leafnodes_of(*far.server);
+  const std::vector<LeafnodeInfo> there = leafnodes_of(*central.server);
   REQUIRE(there.size() == 1);
   CHECK_FALSE(there[0].is_spoke);
   CHECK(there[0].server == "edge");
 
-  far.server->stop();
+  central.server->stop();
   REQUIRE(lost.get_future().wait_for(kPatience) == std::future_status::ready);
-  const std::vector<LeafnodeInfo> left = leafnodes_of(*near.server);
+  const std::vector<LeafnodeInfo> left = leafnodes_of(*local.server);
   REQUIRE(left.size() == 1);
   CHECK_FALSE(left[0].connected);
   CHECK(left[0].urls == edge.leafnodes.remotes[0].urls);
@@ -70,8 +70,8 @@ TEST_CASE("a program sees the state of its outbox") {
   edge.jetstream.enabled = true;
   const TempDir folder;
   edge.jetstream.store_dir = folder.path().string();
-  ThreadsHost near(edge);
-  const std::vector<OutboxInfo> all = near.server->outboxes();
+  ThreadsHost local(edge);
+  const std::vector<OutboxInfo> all = local.server->outboxes();
   REQUIRE(all.size() == 1);
   CHECK(all[0].stream == "OUTBOX");
   CHECK(all[0].account == "$G");
@@ -87,20 +87,20 @@ TEST_CASE("an outbox stores and counts messages at once after a reload and a sta
   const TempDir folder;
   edge.jetstream.store_dir = folder.path().string();
   {
-    ThreadsHost near(edge);
-    auto client = near.server->connect().value();
+    ThreadsHost local(edge);
+    auto client = local.server->connect().value();
     for (uint64_t count = 1; count <= kCount; ++count) {
       const std::string subject = "more." + std::to_string(count);
       edge.leafnodes.remotes[0].outbox.subjects.push_back(subject);
       std::promise<void> applied;
-      REQUIRE(near.server->reload(edge, [&applied] { applied.set_value(); }).ok());
+      REQUIRE(local.server->reload(edge, [&applied] { applied.set_value(); }).ok());
       REQUIRE(applied.get_future().wait_for(kPatience) == std::future_status::ready);
       REQUIRE(client->request(subject, "x", kPatience).ok());
-      CHECK(near.server->outboxes().at(0).waiting == count);
+      CHECK(local.server->outboxes().at(0).waiting == count);
     }
   }
-  ThreadsHost near(edge);
-  CHECK(near.server->outboxes().at(0).waiting == kCount);
+  ThreadsHost local(edge);
+  CHECK(local.server->outboxes().at(0).waiting == kCount);
 }
 
 TEST_CASE("a program without a store uses the buckets of its hub by a default domain") {
@@ -111,14 +111,14 @@ TEST_CASE("a program without a store uses the buckets of its hub by a default do
   hub.jetstream.enabled = true;
   hub.jetstream.domain = "hub";
   hub.jetstream.store_dir = folder.path().string();
-  ThreadsHost far(hub);
+  ThreadsHost central(hub);
   Options front = local_options();
   front.leafnodes.remotes = {
-      {.urls = {"nats://127.0.0.1:" + std::to_string(far.server->leafnode_port())}}};
+      {.urls = {"nats://127.0.0.1:" + std::to_string(central.server->leafnode_port())}}};
   front.default_js_domain = {{"$G", "hub"}};
-  ThreadsHost near(front);
+  ThreadsHost local(front);
 
-  const auto here = near.server->connect().value(), there = far.server->connect().value();
+  const auto here = local.server->connect().value(), there = central.server->connect().value();
   JetStream of_front(*here, kPatience), of_hub(*there, kPatience);
   // The hub's interest needs a moment to reach the front.
   const auto insist = [](const auto& call) {

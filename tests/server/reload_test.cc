@@ -152,7 +152,7 @@ TEST_CASE("beside JetStream max_payload changes as ever, of JetStream its limits
   const TempDir folder;
   Options options = local_options();
   options.jetstream.enabled = true;
-  options.jetstream.store_dir = folder.path();
+  options.jetstream.store_dir = folder.path().string();
   ThreadsHost host(options);
   options.max_payload = 100;
   options.jetstream.duplicate_window_max_ns = 60 * kNsPerSecond;

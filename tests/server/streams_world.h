@@ -19,7 +19,7 @@ struct StreamsWorld {
   Options with_streams(Options options) const {
     options.jetstream.enabled = true;
     options.jetstream.sync_always = false;
-    options.jetstream.store_dir = folder.path();
+    options.jetstream.store_dir = folder.path().string();
     return options;
   }
   std::unique_ptr<Client> client() { return world.client(); }

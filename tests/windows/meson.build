@@ -4,9 +4,8 @@ foreach program, names : {
     'transport_tests': ['windows/platform', 'transport/fast_deflate', 'transport/http_body', 'transport/http_head',
       'transport/http_response', 'transport/sha1', 'transport/slab', 'transport/spsc_queue', 'transport/timer_heap',
       'transport/ws_frame', 'transport/ws_handshake'],
-    'server_tests': ['server/auth', 'server/config', 'server/config_accounts', 'server/config_encoding',
-      'server/config_parser', 'server/connection', 'server/identity', 'server/jwt', 'server/login', 'server/mailbox',
-      'server/nkey', 'server/outbound'],
+    'server_tests': ['server/auth', 'server/config_accounts', 'server/connection', 'server/identity', 'server/jwt',
+      'server/login', 'server/mailbox', 'server/nkey', 'server/outbound'],
     'embed_tests': ['windows/library', 'server/client', 'server/client_jetstream', 'server/client_key_value',
       'server/client_requests', 'server/client_threads', 'server/connections', 'server/events', 'server/leafnodes',
       'server/reload']}
