@@ -1,4 +1,6 @@
-doctest_main = static_library('doctest_main', 'main.cc', override_options: ['optimization=0'])
+# mingw-w64 frees the variables of a thread before it runs their destructors, and doctest has such variables.
+doctest_main = static_library('doctest_main', 'main.cc', override_options: ['optimization=0'],
+  cpp_args: windows ? ['-DDOCTEST_THREAD_LOCAL='] : [])
 # What a test throws in a CHECK ends it, instead of being told as that CHECK's: a quarter less to compile.
 test_main = declare_dependency(link_with: doctest_main,
   compile_args: '-DDOCTEST_CONFIG_SUPER_FAST_ASSERTS')
