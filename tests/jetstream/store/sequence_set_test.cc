@@ -55,13 +55,13 @@ TEST_CASE("a purge takes one run, every second message a bit each, and far ones 
   CHECK(second.contains(99'998));
   CHECK_FALSE(second.contains(99'997));
   CHECK(second.contains(~uint64_t{0}));
-  SequenceSet far;
-  for (uint64_t i = 0; i < 1000; ++i) far.insert({i << 40, i << 40});
-  CHECK(far.bytes() == 1000 * sizeof(SequenceRange));
-  CHECK_FALSE(far.assign({{5, 4}}, 0, {}));
-  CHECK_FALSE(far.assign({{5, 8}, {7, 9}}, 0, {}));
-  CHECK_FALSE(far.assign({}, 3, {1}));
-  CHECK(far.contains(uint64_t{5} << 40));
+  SequenceSet distant;
+  for (uint64_t i = 0; i < 1000; ++i) distant.insert({i << 40, i << 40});
+  CHECK(distant.bytes() == 1000 * sizeof(SequenceRange));
+  CHECK_FALSE(distant.assign({{5, 4}}, 0, {}));
+  CHECK_FALSE(distant.assign({{5, 8}, {7, 9}}, 0, {}));
+  CHECK_FALSE(distant.assign({}, 3, {1}));
+  CHECK(distant.contains(uint64_t{5} << 40));
 }
 
 TEST_CASE("what is left above a sequence, and the next one that is there") {
