@@ -2,6 +2,7 @@
 // other threads, and stops as server.h says; what is asked of the wrong mode is an error. The hosts
 // wait only for what the server tells them to, so a wake that is missing is a test that fails.
 #include <doctest/doctest.h>
+#include <poll.h>
 #include <sys/resource.h>
 
 #include <atomic>
