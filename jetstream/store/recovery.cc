@@ -282,6 +282,7 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
   PIPIT_TRY(builder.build(messages));
   // After a failure nobody uses the state again.
   state_.active_index = [&builder](StreamId id) { return builder.part(id); };
+  std::set<StreamId> dropped;
   SegmentScan scan(view, segment.key, options_.verify);
   for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;) {
     if (found == SegmentScan::Found::damage) {
@@ -291,6 +292,9 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
     if (found != SegmentScan::Found::record) continue;
     const Record& record = scan.parsed().record;
     if (is_cut_off(scan, seen, cut)) break;
+    // A power cut may leave a deletion that had failed, and a part of the batch that was written in its place.
+    if (dropped.contains(record.stream)) continue;
+    if (record.kind == RecordKind::stream_drop) dropped.insert(record.stream);
     const bool good = scan.parsed().body_good && !is_of_torn_group(seen, record) &&
                       (record.batch <= seen.synced || !lacks_its_message(state_, seen, record));
     if (scan.has_bad_header()) segment.damaged = true;

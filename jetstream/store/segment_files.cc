@@ -85,7 +85,13 @@ Result<std::shared_ptr<Index>> SegmentFiles::index(const std::shared_ptr<Segment
     else if (!lock.try_lock())
       return would_wait();
     if (!open->index) {
-      auto file = vfs_.open(index_name(segment->id), Vfs::Mode::create);
+      auto file = vfs_.open(index_name(segment->id), Vfs::Mode::existing);
+      if (!file) {
+        // A segment may be given up while it is copied. It must not get an index file again then.
+        if (auto records = vfs_.open(data_name(segment->id), Vfs::Mode::existing); !records)
+          return records.take_error();
+        file = vfs_.open(index_name(segment->id), Vfs::Mode::create);
+      }
       if (!file) return file.take_error();
       auto index = IndexFile::open(
           file.value(), segment->id, segment->key, segment->end, cache_,

@@ -12,6 +12,7 @@
 
 #include "jetstream/store/index_builder.h"
 #include "jetstream/store/index_writer.h"
+#include "jetstream/store/segment_files.h"
 #include "tests/sim/counting_vfs.h"
 #include "tests/sim/sim_vfs.h"
 
@@ -191,6 +192,12 @@ TEST_CASE_FIXTURE(Fixture,
   CHECK(builder.part(2)->size() + builder.part(255)->size() + builder.part(256)->size() == 500);
   CHECK(vfs.names() == std::vector<std::string>{"0000000000000001.idx"});
   CHECK(vfs.bytes("0000000000000001.idx").empty());
+}
+
+TEST_CASE_FIXTURE(Fixture, "a segment that was given up gets no new index file") {
+  SegmentFiles files(vfs, 0, 3000, true);
+  CHECK_FALSE(files.index(std::make_shared<Segment>(), 1, 1).ok());
+  CHECK(vfs.names().empty());
 }
 
 TEST_CASE_FIXTURE(Fixture, "the newest entry of any subject of any stream costs one block") {

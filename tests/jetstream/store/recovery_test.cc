@@ -75,6 +75,32 @@ TEST_CASE("acknowledged batches of which nothing is left are told, and no sequen
   killed.expect_lost(1);
 }
 
+TEST_CASE_FIXTURE(Killed, "a message behind the deletion of its stream does not stop a start") {
+  std::string& bytes = vfs.bytes(segment);
+  SegmentHeader header;
+  REQUIRE(read_segment_header(bytes_of(bytes), header) == SegmentVerdict::good);
+  const size_t at = batches.back();
+  const auto last = read_batch_header(bytes_of(bytes).subspan(at), header.key, at);
+  REQUIRE(last.has_value());
+  Record record;
+  record.stream = id;
+  record.batch = last->number;
+  record.seq = record.prev_seq = 9;
+  record.kind = RecordKind::stream_drop;
+  std::string batch(kBatchHeader, '\0');
+  write_record(batch, record, header.key, at + batch.size());
+  record.kind = RecordKind::message;
+  record.seq = 10;
+  record.subject = "s";
+  write_record(batch, record, header.key, at + batch.size());
+  write_batch_header(batch.data(),
+                     {last->number, 2, static_cast<uint32_t>(batch.size()), id, 10, 0}, header.key,
+                     at);
+  bytes.replace(at, batch.size(), batch);
+  open();
+  CHECK(store->streams().empty());
+}
+
 TEST_CASE("a segment that was cut short is told, wherever that is") {
   for (const size_t into : {0, 20, 60}) {
     Killed killed;
