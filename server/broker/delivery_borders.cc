@@ -29,6 +29,10 @@ bool needs_import_mark(const Endpoint* publisher, const proto::Message& message)
          message.header_size > 0;
 }
 
+bool is_same_service(const ServiceRoute& a, const ServiceRoute& b) {
+  return a.to == b.to && a.service.subject == b.service.subject;
+}
+
 std::string subject_at_service(const ServiceRoute& route, std::string_view subject,
                                Reactor& reactor) {
   std::string there = route.name_there(subject), mapped;
@@ -141,8 +145,7 @@ void Delivery::add_request(std::deque<AccountHop>& legs, size_t at,
   const AccountHop& from = legs[at];
   // The same service twice is a circle that nobody noticed.
   for (size_t i = at; legs[i].route != nullptr; i = legs[i].parent)
-    if (legs[i].route->to == route->to && legs[i].route->service.subject == route->service.subject)
-      return;
+    if (is_same_service(*legs[i].route, *route)) return;
   AccountHop next;
   next.account = route->to;
   next.parent = at;
@@ -229,16 +232,29 @@ void Delivery::add_answer(std::deque<AccountHop>& legs, size_t at, Endpoint* pub
 
 std::vector<Delivery::Destination> Delivery::destinations(const Account& account,
                                                           std::string_view subject) {
+  struct Hop {
+    size_t parent;
+    std::shared_ptr<const ServiceRoute> route;  // null: it is an answer
+  };
   std::vector<Destination> all;
-  const auto add = [&all](const Account& there, std::string name) {
+  std::vector<Hop> hops;  // one for each of `all` but the first
+  const auto add = [&](const Account& there, std::string name, Hop hop) {
     const auto is_same = [&](const Destination& known) {
       return known.account == &there && known.subject == name;
     };
     if (all.size() == kMaxLegs || std::ranges::any_of(all, is_same)) return;
-    if (router::MatchRef match = there.interest.match(name))
-      all.push_back({&there, std::move(name), std::move(match)});
+    router::MatchRef match = there.interest.match(name);
+    if (!match) return;
+    if (!all.empty()) hops.push_back(std::move(hop));
+    all.push_back({&there, std::move(name), std::move(match)});
   };
-  add(account, std::string(subject));
+  // As in add_request(). In a circle, mappings could make the subject longer each time.
+  const auto has_passed = [&hops](size_t at, const ServiceRoute& route) {
+    for (; at > 0; at = hops[at - 1].parent)
+      if (hops[at - 1].route != nullptr && is_same_service(*hops[at - 1].route, route)) return true;
+    return false;
+  };
+  add(account, std::string(subject), {});
   const std::vector<Reactor*>& reactors = reactor_.broker().reactors;
   for (size_t at = 0; at < all.size(); ++at) {
     const router::MatchResult& match = *all[at].match;
@@ -248,11 +264,12 @@ std::vector<Delivery::Destination> Delivery::destinations(const Account& account
     const Borders* const borders = here.borders();
     for (const router::SubRef& ref : match.plain_on(match.slices.back())) {
       if (ref.connection != 0) {
-        if (const auto route = borders == nullptr ? nullptr : borders->service(ref.connection))
-          add(*route->to, subject_at_service(*route, name, reactor_));
+        const auto route = borders == nullptr ? nullptr : borders->service(ref.connection);
+        if (route != nullptr && !has_passed(at, *route))
+          add(*route->to, subject_at_service(*route, name, reactor_), {at, route});
       } else if (const auto home = ReplyMap::reactor_of(name); home && *home < reactors.size()) {
         if (auto back = reactors[*home]->delivery().answers_.way_back(name, here))
-          add(*back->first, std::move(back->second));
+          add(*back->first, std::move(back->second), {at, nullptr});
       }
     }
   }

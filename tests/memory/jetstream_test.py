@@ -197,7 +197,13 @@ ACCOUNTS = """no_auth_user: owner
               exports: [{service: "$JS.API.CONSUMER.MSG.NEXT.B.*", response_type: stream, response_threshold: "600s"}]
               imports: [{service: {account: GUEST, subject: "jobs.*"}}] }
       GUEST { users: [{user: guest, password: pw}], exports: [{service: "jobs.*"}]
-              imports: [{service: {account: OWNER, subject: "$JS.API.CONSUMER.MSG.NEXT.B.*"}, to: "next.*"}] }
+              imports: [{service: {account: OWNER, subject: "$JS.API.CONSUMER.MSG.NEXT.B.*"}, to: "next.*"},
+                        {service: {account: THERE, subject: "jobs.push"}}] }
+      # A circle in which the subject grows.
+      THERE { exports: [{service: "jobs.>"}], mappings: {"jobs.>": "back.and-forth.>"}
+              imports: [{service: {account: BACK, subject: "back.>"}}] }
+      BACK { exports: [{service: "back.>"}], mappings: {"back.>": "jobs.and-forth.>"}
+             imports: [{service: {account: THERE, subject: "jobs.>"}}] }
     }"""
 
 
@@ -205,6 +211,7 @@ def readers_in_another_account_pause_only_their_own_consumers():
     guest = {"user": "guest", "pass": "pw"}
     with server_with(32, more=PATIENT + "\n" + ACCOUNTS) as server, NatsClient(server.port()) as client, \
             ExitStack() as stack:
+        peak = stack.enter_context(Peak(server.pid))
         store_backlog(client)
         readers = {name: stack.enter_context(NatsClient(server.port(), **guest)) for name in ("pull1", "push", "pull2")}
         for name, reader in readers.items():
@@ -221,6 +228,7 @@ def readers_in_another_account_pause_only_their_own_consumers():
             check(delivered_by(client, name) < BACKLOG)
             equal(read_sequences(reader, BACKLOG), list(range(1, BACKLOG + 1)))
         equal(server.json("/varz")["slow_consumers"], 0)
+        peak.check_below(32 * MB)
 
 
 def messages_that_waited_for_another_reactor_arrive():
