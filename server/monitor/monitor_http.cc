@@ -197,8 +197,9 @@ struct MonitorHttp::Impl {
     void await_rest_of_head() {
       if (filled_ < buffer_.size()) return;
       const size_t more = std::min(filled_, net::kMaxHttpHead - filled_);
-      if (owner_.heads.bytes() + more <= owner_.broker.memory.shares().request_heads(1))
-        return grow_buffer(more);
+      // kMaxPeers bounds the first buffers. If they counted here, idle peers would leave no room for a browser's cookies.
+      const uint64_t grown = owner_.heads.bytes() - owner_.peers.size() * kFirstBuffer;
+      if (grown + more <= owner_.broker.memory.shares().request_heads(1)) return grow_buffer(more);
       stream_->pause_reading();
       answer(response(503, kText, "memory_limit leaves no room for this request\n", "", false));
     }

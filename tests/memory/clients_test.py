@@ -86,6 +86,13 @@ def incomplete_heads_are_bounded(kind):
         peak.check_below(16 * MB)
 
 
+def idle_connections_leave_room_for_cookies():
+    with start("memory_limit: 16MB") as server, ExitStack() as stack:
+        lines = [stack.enter_context(clients.narrow_socket(server.ready().monitor_port())) for _ in range(150)]
+        lines[-1].sendall(b"GET /healthz HTTP/1.1\r\nHost: localhost\r\nCookie: " + b"c" * 4096 + b"\r\n\r\n")
+        equal(lines[-1].recv(12), b"HTTP/1.1 200")
+
+
 def subscriptions_and_connections_are_refused():
     with start("memory_limit: 16MB") as server, ExitStack() as stack:
         peak = stack.enter_context(Peak(server.ready().pid))
@@ -183,6 +190,7 @@ CASES = [
     (case.__name__, case)
     for case in (
         memory_returns_without_a_limit,
+        idle_connections_leave_room_for_cookies,
         subscriptions_and_connections_are_refused,
         sizes_follow_unless_they_are_configured,
         what_cannot_fit_is_refused,
