@@ -83,10 +83,14 @@ void MemoryGuard::report() {
   if (ledger_.update_pressure() == MemoryPressure::at_limit) note_limit_reached();
 }
 
-bool MemoryGuard::admits() {
+bool MemoryGuard::has_room_for_clients() {
   if (!has_limit_) return true;
   report();
-  if (ledger_.admits_clients()) return true;
+  return ledger_.admits_clients();
+}
+
+bool MemoryGuard::admits() {
+  if (has_room_for_clients()) return true;
   ledger_.count_refusal();
   note_limit_reached();
   return false;

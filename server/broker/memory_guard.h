@@ -57,6 +57,8 @@ class MemoryGuard {
   void count_streams(size_t bytes) { streams_.set(bytes); }
   // False: the limit leaves no room for another connection or subscription. The refusal is counted.
   bool admits();
+  // The same, and nothing is counted.
+  bool has_room_for_clients();
 
  private:
   struct Round;

@@ -6,6 +6,7 @@
 
 #include "protocol/quote.h"
 #include "protocol/to_size.h"
+#include "server/accounts/abuse_address.h"
 #include "server/accounts/lower_limit.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
@@ -68,13 +69,26 @@ void Admission::open() {
   apply_rates();
   if (!has_room)
     client_.close_as_surplus();
-  else if (client_.is_client() && !reactor().memory().admits())
+  else if (client_.is_client() && !fits_memory_limit())
     client_.reject(CloseReason::max_connections, proto::err::kNoMemoryForConnection);
   else
     refuse_full_address();
 }
 
+// Only NATS clients on this machine get a reserved connection. Devices and pages that reconnect would take them all.
+bool Admission::fits_memory_limit() {
+  MemoryGuard& memory = reactor().memory();
+  if (memory.has_room_for_clients()) return true;
+  const std::string& host = client_.peer().host;
+  is_reserved_ =
+      client_.way_.protocol == Protocol::nats && client_.way_.transport == Transport::tcp &&
+      (is_loopback(host) || host == kUnixPeer) && client_.broker_.memory.take_reserved_connection();
+  return is_reserved_ || memory.admits();
+}
+
 void Admission::stop() {
+  if (is_reserved_) client_.broker_.memory.return_reserved_connection();
+  is_reserved_ = false;
   if (decision_ != nullptr) decision_->abandon();
   reactor().timers().cancel(*this);
   if (limits_ != nullptr) reactor().timers().cancel(limits_->pace_timer);

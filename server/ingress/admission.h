@@ -108,6 +108,7 @@ class Admission final : private net::Timer {
   void log_limit(AbuseGuard::Limit limit);
   void log_denial(std::string_view why) const;
 
+  bool fits_memory_limit();
   void count_address();
   void refuse_full_address();
   void authenticate(const RequestRef& request);
@@ -141,6 +142,7 @@ class Admission final : private net::Timer {
   bool unnamed_ : 1 = false;      // it gave no credentials, whatever name it has now
   bool by_settings_ : 1 = true;
   bool paces_ : 1 = false;
+  bool is_reserved_ : 1 = false;  // see MemoryLedger::take_reserved_connection()
 };
 
 }  // namespace pipit

@@ -107,6 +107,14 @@ bool MemoryLedger::admits_clients() const {
              shares().least_clients();
 }
 
+bool MemoryLedger::take_reserved_connection() {
+  constexpr uint32_t kReservedConnections = 8;
+  if (reserved_connections_.fetch_add(1, std::memory_order_relaxed) < kReservedConnections)
+    return true;
+  return_reserved_connection();
+  return false;
+}
+
 bool MemoryLedger::note_reached(int64_t unix_ns) {
   constexpr int64_t kMinuteNs = 60'000'000'000;
   uint64_t largest = 0;

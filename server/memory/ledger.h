@@ -99,6 +99,11 @@ class MemoryLedger {
   uint64_t upload_room() const;
   // With a limit: whether there is room for more connections and subscriptions.
   bool admits_clients() const;
+  // A few connections may be opened without that room, so that an operator can delete. False: all of them are in use.
+  bool take_reserved_connection();
+  void return_reserved_connection() {
+    reserved_connections_.fetch_sub(1, std::memory_order_relaxed);
+  }
   // For MemorySnapshot. True: the limit was not reached in the minute before.
   bool note_reached(int64_t unix_ns);
   void count_closed_client() { closed_clients_.fetch_add(1, std::memory_order_relaxed); }
@@ -122,6 +127,7 @@ class MemoryLedger {
   std::atomic<int64_t> reached_ns_{0};
   std::atomic<uint64_t> largest_{0};  // its bytes, times kMemoryKinds, plus its kind
   std::atomic<uint64_t> closed_clients_{0}, refusals_{0};
+  std::atomic<uint32_t> reserved_connections_{0};  // in use
 };
 
 // The bytes of one holder. The ledger has them rounded up, by at most two steps, and is touched only when they have

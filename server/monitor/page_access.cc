@@ -17,10 +17,6 @@ std::string_view host_of(std::string_view field) {
   return field.substr(0, field.find(':'));
 }
 
-bool is_loopback(std::string_view host) {
-  return host.starts_with("127.") || host == "::1" || host.starts_with("::ffff:127.");
-}
-
 // `name` is in lower case. "*.example.com" covers the names below example.com, and "*" all.
 bool is_covered(std::string_view name, std::string_view pattern) {
   return pattern.starts_with('*') ? name.ends_with(pattern.substr(1)) : name == pattern;

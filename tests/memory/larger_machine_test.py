@@ -6,12 +6,13 @@ larger_machine_test.py PIPIT [CASE]
 """
 
 import sys
+from contextlib import closing
 
 from tests.memory.devices_mqtt_test import FILES, QUOTA_EXCEEDED, await_reason, device, held, keeper, leave
 from tests.memory.jetstream_scenarios import api, create_consumer, create_stream, publish_many
 from tests.memory.weighing import MB
 from tests.mqtt.home import Home, run_cases
-from tests.support.server_process import check, equal, wait_until
+from tests.support.server_process import Client, check, equal, wait_until
 
 
 def shrink(home):
@@ -55,6 +56,13 @@ def case_unacknowledged_messages_and_large_sessions():
         equal(len(home.queues()), 3)
         device(home, "unwanted")
         wait_until(lambda: len(home.queues()) == 2)
+        # An operator can connect although other clients have taken all room, and also more often than the reserve is large.
+        with closing(Client(home.port(), name="greedy")) as greedy:
+            greedy.send("\r\n".join(f"SUB many.{n}.{'x' * 500} {n}" for n in range(400)))
+            check(any("memory_limit" in line for line in greedy.flush()))
+            for _ in range(10):
+                home.api("INFO")
+                wait_until(lambda: not any(each.get("name") is None for each in home.json("/connz")["connections"]))
         with home.program() as client:
             for number in range(0, consumers, 2):
                 equal(client.request(f"$JS.ACK.S.c{number}.1.{messages}.{messages}.0.0").data, b"")
