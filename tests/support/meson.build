@@ -1,7 +1,7 @@
 # What tests that talk to a server need: places for files, processes, sockets, frames.
 support_lib = static_library('test_support',
   windows ? 'tcp_client_windows.cc' : ['server_process.cc', 'tcp_client.cc'], 'temp_dir.cc', 'ws_frame.cc',
-  include_directories: build_root, dependencies: dependency('zlib'), override_options: brisk)
+  include_directories: build_root, dependencies: [dependency('zlib'), system_libraries], override_options: brisk)
 test_support = declare_dependency(link_with: support_lib, include_directories: build_root,
   dependencies: dependency('zlib'))
 # Of OpenSSL: the TLS of tests is not the one under test.
