@@ -43,7 +43,7 @@ struct FileStoreOptions {
   uint32_t segment_records = 1u << 17;
   uint64_t index_bytes = 32u << 20;
   // Recovery, rewriting and repair make an index in memory up to this size, and sort a larger one on the disk.
-  size_t build_bytes = 5u << 20;
+  size_t build_bytes = 20u << 20;
   size_t unindexed_segments =
       2;  // with more sealed ones whose index is in memory, the writer waits for an index
   size_t cache_bytes = 16u << 20;  // of indexes
