@@ -22,7 +22,7 @@ void check(const pipit::Error& error) {
   std::exit(1);
 }
 template <class T>
-T value_of(pipit::Result<T> result) {
+T value_of(pipit::Result<T>&& result) {
   if (!result.ok()) check(result.error());
   return std::move(result).value();
 }
