@@ -5,7 +5,7 @@ clients_test.py PIPIT [--full] [PATTERN]
 """
 
 import re
-import select
+import selectors
 import signal
 import subprocess
 import sys
@@ -82,7 +82,10 @@ def incomplete_heads_are_bounded(kind):
         if kind == "second":
             server.wait_log("Slow Consumer Detected: the server is at its memory_limit")
         else:
-            check(any(line.recv(12) == b"HTTP/1.1 503" for line in select.select(lines, [], [], PATIENCE_S)[0]))
+            answered = stack.enter_context(selectors.DefaultSelector())
+            for line in lines:
+                answered.register(line, selectors.EVENT_READ)
+            check(any(key.fileobj.recv(12) == b"HTTP/1.1 503" for key, _ in answered.select(PATIENCE_S)))
         peak.check_below(16 * MB)
 
 
