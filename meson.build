@@ -41,6 +41,12 @@ if cxx.get_id() == 'gcc' and cxx.version().version_compare('<13')
   endif
 endif
 
+# For programs with coroutines. Before version 15, clang cannot compile them with UBSan's check of function types.
+coroutine_args = []
+if cxx.get_id() == 'clang' and cxx.version().version_compare('<15') and get_option('b_sanitize').contains('undefined')
+  coroutine_args = ['-fno-sanitize=function']
+endif
+
 if cxx.get_id() == 'clang' and cxx.version().version_compare('>=15')
   # It tells of what std::stable_sort uses in libstdc++. GCC tells of what Pipit uses.
   add_project_arguments('-Wno-deprecated-declarations', language: 'cpp')

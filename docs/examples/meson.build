@@ -11,5 +11,5 @@ if get_option('jetstream')
   endif
 endif
 foreach name, needs : example_needs
-  examples += {name: executable(name, name + '.cc', dependencies: [server] + needs)}
+  examples += {name: executable(name, name + '.cc', dependencies: [server] + needs, cpp_args: coroutine_args)}
 endforeach

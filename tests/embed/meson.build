@@ -16,6 +16,6 @@ if is_variable('pipit_shared') and not sanitized
 endif
 # A program of its own, because Asio takes long to compile.
 if cxx.has_header('asio.hpp')
-  test('Asio', executable('asio_test', 'asio_test.cc', dependencies: [server, test_main, threads], override_options: light),
-    suite: ['fast', 'threads'], timeout: 60)
+  test('Asio', executable('asio_test', 'asio_test.cc', dependencies: [server, test_main, threads],
+    cpp_args: coroutine_args, override_options: light), suite: ['fast', 'threads'], timeout: 60)
 endif
