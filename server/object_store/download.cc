@@ -18,9 +18,9 @@ namespace {
 
 constexpr int kMaxObjectLinks = 8;
 
-class Download final : public Transfer {
+class ObjectDownload final : public Transfer {
  public:
-  explicit Download(Order order) : Transfer(std::move(order)) {}
+  explicit ObjectDownload(Order order) : Transfer(std::move(order)) {}
 
  private:
   void described(Result<StoredDescription> found) override {
@@ -67,7 +67,7 @@ class Download final : public Transfer {
 
   void open_linked_store() {
     auto asked = store_->js.stream_info(stream_of_store(info_.link_store),
-                                        callback(&Download::store_opened));
+                                        callback(&ObjectDownload::store_opened));
     if (!asked.ok()) store_opened(asked.take_error());
   }
 
@@ -77,7 +77,7 @@ class Download final : public Transfer {
       return describe();
     }
     Error error = stream.take_error();
-    if (retries(error, callback(&Download::open_linked_store))) return;
+    if (retries(error, callback(&ObjectDownload::open_linked_store))) return;
     error.text += " (the store that a link names)";
     finish(std::move(error));
   }
@@ -101,14 +101,14 @@ class Download final : public Transfer {
         read_from_stream(store_->link, layout_.stream,
                          {.seq = last_seq_ + 1, .next_by_subject = layout_.chunk_subject(info_.id)},
                          layout_.allow_direct ? FirstGet::direct : FirstGet::api, store_->timeout,
-                         callback(&Download::chunk_received), where_);
+                         callback(&ObjectDownload::chunk_received), where_);
     if (!asked.ok()) chunk_received(asked.take_error());
   }
 
   void chunk_received(Result<StoredMessage> chunk) {
     if (is_finished()) return;
     if (!chunk.ok()) {
-      if (retries(chunk.error(), callback(&Download::request_chunk))) return;
+      if (retries(chunk.error(), callback(&ObjectDownload::request_chunk))) return;
       lacks_chunk_ = chunk.error().api_error == kNoMessageFound;
       return lacks_chunk_ ? describe() : finish(chunk.take_error());
     }
@@ -137,7 +137,7 @@ class Download final : public Transfer {
 
 std::shared_ptr<Transfer> make_download(Transfer::Order order, const GetOptions& options) {
   order.content->on_progress = options.on_progress;
-  return std::make_shared<Download>(std::move(order));
+  return std::make_shared<ObjectDownload>(std::move(order));
 }
 
 }  // namespace pipit

@@ -33,9 +33,9 @@ constexpr size_t kUploadWindowBytes = size_t{1} << 20, kUploadWindowChunks = 64;
 constexpr std::chrono::milliseconds kNoStreamRetry{100};
 constexpr int kMaxDescriptionConflicts = 100;
 
-class Upload final : public Transfer {
+class ObjectUpload final : public Transfer {
  public:
-  Upload(Order order, ObjectInfo info) : Transfer(std::move(order)), info_(std::move(info)) {
+  ObjectUpload(Order order, ObjectInfo info) : Transfer(std::move(order)), info_(std::move(info)) {
     info_.name = name_;
   }
 
@@ -116,9 +116,9 @@ class Upload final : public Transfer {
     sending_ = false;
     if (failure_ || is_finished() || content_->chunk.empty()) return proceed();
     auto sent =
-        publish(layout_.chunk_subject(info_.id), content_->chunk, {}, &Upload::chunk_stored);
+        publish(layout_.chunk_subject(info_.id), content_->chunk, {}, &ObjectUpload::chunk_stored);
     if (!sent.ok()) {
-      sending_ = retries(sent.error(), callback(&Upload::send_chunk));
+      sending_ = retries(sent.error(), callback(&ObjectUpload::send_chunk));
       return sending_ ? void() : fail(sent.take_error());
     }
     ++info_.chunks;
@@ -130,7 +130,7 @@ class Upload final : public Transfer {
     --unacknowledged_;
     if (!ack.ok() && ack.error().code == Errc::no_responders && !is_taken_) {
       --info_.chunks;
-      sending_ = retries_after(kNoStreamRetry, callback(&Upload::send_chunk));
+      sending_ = retries_after(kNoStreamRetry, callback(&ObjectUpload::send_chunk));
       if (sending_) return;
       return fail({Errc::no_responders, 0, where_,
                    "no stream takes the chunks; if the store is at a hub with a small max_payload, "
@@ -143,7 +143,7 @@ class Upload final : public Transfer {
   }
 
   Result<void> publish(const std::string& subject, std::string_view payload,
-                       const PublishOptions& options, void (Upload::*then)(Result<PubAck>)) {
+                       const PublishOptions& options, void (ObjectUpload::*then)(Result<PubAck>)) {
     return publish_to_stream(store_->link, subject, payload, nullptr, options, store_->timeout,
                              callback(then), where_);
   }
@@ -157,15 +157,17 @@ class Upload final : public Transfer {
     info_.time = StoredTime(std::chrono::nanoseconds(net::unix_clock_ns()));
     auto sent = publish(layout_.description_subject(name_),
                         write_description(info_, layout_.store, chunk_size_), options,
-                        &Upload::description_stored);
-    if (!sent.ok() && !retries(sent.error(), callback(&Upload::commit))) fail(sent.take_error());
+                        &ObjectUpload::description_stored);
+    if (!sent.ok() && !retries(sent.error(), callback(&ObjectUpload::commit)))
+      fail(sent.take_error());
   }
 
   void description_stored(Result<PubAck> ack) {
     if (ack.ok()) return committed(ack.value().seq);
     const Errc code = ack.error().code;
     if (code == Errc::conflict && ++conflicts_ <= kMaxDescriptionConflicts) return describe();
-    if (code == Errc::no_responders && retries_after(kNoStreamRetry, callback(&Upload::commit)))
+    if (code == Errc::no_responders &&
+        retries_after(kNoStreamRetry, callback(&ObjectUpload::commit)))
       return;
     if (code == Errc::timeout || code == Errc::slow_consumer || code == Errc::closed) {
       unsure_ = ack.take_error();
@@ -194,12 +196,12 @@ class Upload final : public Transfer {
   void send_purge() {
     if (purged_id_.empty()) return purged(uint64_t{0});
     auto asked = store_->js.purge(layout_.stream, {.subject = layout_.chunk_subject(purged_id_)},
-                                  callback(&Upload::purged));
+                                  callback(&ObjectUpload::purged));
     if (!asked.ok()) purged(asked.take_error());
   }
 
   void purged(Result<uint64_t> count) {
-    if (!count.ok() && retries(count.error(), callback(&Upload::send_purge))) return;
+    if (!count.ok() && retries(count.error(), callback(&ObjectUpload::send_purge))) return;
     if (failure_) {
       if (!count.ok() && !erases() && count.error().code != Errc::not_found)
         failure_->text += "; the chunks could not be removed: " + count.error().text;
@@ -228,14 +230,15 @@ class Upload final : public Transfer {
 std::shared_ptr<Transfer> make_upload(Transfer::Order order, const PutOptions& options) {
   order.content->chunk_size = options.chunk_size;
   order.content->on_progress = options.on_progress;
-  return std::make_shared<Upload>(std::move(order), ObjectInfo{.description = options.description,
-                                                               .metadata = options.metadata,
-                                                               .headers = options.headers,
-                                                               .id = make_unique_id()});
+  return std::make_shared<ObjectUpload>(std::move(order),
+                                        ObjectInfo{.description = options.description,
+                                                   .metadata = options.metadata,
+                                                   .headers = options.headers,
+                                                   .id = make_unique_id()});
 }
 
 std::shared_ptr<Transfer> make_erasure(Transfer::Order order) {
-  return std::make_shared<Upload>(std::move(order), ObjectInfo{.deleted = true});
+  return std::make_shared<ObjectUpload>(std::move(order), ObjectInfo{.deleted = true});
 }
 
 }  // namespace pipit

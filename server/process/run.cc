@@ -384,7 +384,7 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
                                "Error writing ports file: " + written.error().text);
   }
 
-  notify_service(ServiceState::ready);
+  notify_service(ProcessState::ready);
   heed_signals(
       server, say,
       [&] {
@@ -397,7 +397,7 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
           say(LogLevel::info, "File log re-opened");
       },
       reload_config);
-  notify_service(ServiceState::stopping);
+  notify_service(ProcessState::stopping);
   say(LogLevel::info, "Initiating Shutdown...");
   server.stop();
   if (!ports_path.empty()) std::remove(ports_path.c_str());

@@ -9,8 +9,8 @@ namespace pipit {
 // the commands of the service control manager.
 int run_for_service_manager(const std::function<int()>& program);
 
-enum class ServiceState : uint8_t { ready, stopping };
+enum class ProcessState : uint8_t { ready, stopping };
 // Does nothing if the process is no service. systemd names its socket in NOTIFY_SOCKET.
-void notify_service(ServiceState state);
+void notify_service(ProcessState state);
 
 }  // namespace pipit

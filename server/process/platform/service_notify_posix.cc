@@ -12,7 +12,7 @@ namespace pipit {
 
 int run_for_service_manager(const std::function<int()>& program) { return program(); }
 
-void notify_service(ServiceState state) {
+void notify_service(ProcessState state) {
   const char* const path = std::getenv("NOTIFY_SOCKET");
   if (path == nullptr || path[0] == '\0') return;
   std::string name = path;
@@ -20,7 +20,7 @@ void notify_service(ServiceState state) {
   const auto address = net::SystemAddress::local(name);
   const int fd = address ? net::open_socket(AF_UNIX, SOCK_DGRAM, net::Blocking::yes) : -1;
   if (fd < 0) return;
-  const std::string_view text = state == ServiceState::ready ? "READY=1" : "STOPPING=1";
+  const std::string_view text = state == ProcessState::ready ? "READY=1" : "STOPPING=1";
   // Nobody to tell is no reason not to serve.
   (void)!sendto(fd, text.data(), text.size(), net::kNoSigpipe, address->get(), address->size);
   close(fd);

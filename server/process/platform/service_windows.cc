@@ -86,9 +86,9 @@ int run_for_service_manager(const std::function<int()>& program) {
   return StartServiceCtrlDispatcherW(services) ? service_exit_status : program();
 }
 
-void notify_service(ServiceState state) {
+void notify_service(ProcessState state) {
   if (is_service())
-    report_state(state == ServiceState::ready ? SERVICE_RUNNING : SERVICE_STOP_PENDING);
+    report_state(state == ProcessState::ready ? SERVICE_RUNNING : SERVICE_STOP_PENDING);
 }
 
 }  // namespace pipit
