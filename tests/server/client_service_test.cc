@@ -250,7 +250,7 @@ TEST_CASE_FIXTURE(Shop, "a drain of a service waits for a request that another t
   }
   SUBCASE("until the client is closed, which destroys the callback") {
     host.reset();
-    CHECK_THROWS_AS(awaited(end), std::future_error);
+    CHECK(is_abandoned(end));
   }
   CHECK(service.stopped());
 }
@@ -280,7 +280,7 @@ TEST_CASE_FIXTURE(Shop, "a handler may destroy its service, which releases the h
                               echo(request);
                             }));
   CHECK(answer_to(*host, "quit", "bye") == "bye");
-  CHECK_THROWS_AS(awaited(released), std::future_error);
+  CHECK(is_abandoned(released));
   CHECK(failure_of(host->request("$SRV.PING", "", kLong)) == Errc::no_responders);
 }
 

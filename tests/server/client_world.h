@@ -2,6 +2,7 @@
 // need them.
 #pragma once
 #include <condition_variable>
+#include <future>
 #include <memory>
 #include <mutex>
 #include <string_view>
@@ -11,6 +12,21 @@
 #include "tests/server/embedded.h"
 
 namespace pipit::test {
+
+// Waits for the future, and returns whether its promise was destroyed without a value.
+template <class T>
+bool is_abandoned(std::future<T>& future) {
+  // A shared future keeps the exception alive. ThreadSanitizer cannot see the reference count of an exception, and
+  // would report a race if the promise's thread freed it.
+  const std::shared_future<T> kept = future.share();
+  REQUIRE(kept.wait_for(kPatience) == std::future_status::ready);
+  try {
+    static_cast<void>(kept.get());
+    return false;
+  } catch (const std::future_error&) {
+    return true;
+  }
+}
 
 inline constexpr std::chrono::milliseconds kLong{20'000};
 

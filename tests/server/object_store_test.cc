@@ -427,8 +427,7 @@ TEST_CASE("objects: transfers end with their server or their client") {
   }
   SUBCASE("the client is closed") {
     shelf.client->close();
-    REQUIRE(put.wait_for(kLong) == std::future_status::ready);
-    CHECK_THROWS_AS((void)put.get(), std::future_error);  // the callback was only destroyed
+    CHECK(is_abandoned(put));  // the callback was only destroyed
     const auto client = shelf.world.client();
     JetStream js(*client, kLong);
     CHECK(good(good(ObjectStore::open(js, "shelf")).get("a")) == "old");
