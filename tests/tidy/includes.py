@@ -168,7 +168,7 @@ def main():
     own = OwnNames(root, [str(path.relative_to(root)) for floor in FLOORS for path in (root / floor).rglob("*.h")
                           if is_for_posix(path)])
     faults += [fault for path in paths for fault in own.missing(path)]
-    common = own.reached_by(sources, COMMON)
+    common = [header for header in own.reached_by(sources, COMMON) if is_for_posix(Path(header))]
     command = compiler_command(root, build, compiler)
     unsure = for_the_compiler(root, command, sources, own)
     rows = in_rows(root, unsure, list(parts_of_libraries(root, build)), own, common)
