@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "transport/platform/error.h"
+#include "transport/platform/process.h"
 #include "transport/platform/wake.h"
 
 namespace pipit::net {
@@ -118,6 +119,7 @@ struct Loop::Handles {
 Loop::Loop(uv_loop_t* host) : uv_(host == nullptr ? &own_ : host) {
   if (host == nullptr) status_ = from_libuv(uv_loop_init(&own_));
   if (status_ != 0) return;
+  protect_host_program();
   status_ = open();
   if (status_ != 0 && host == nullptr) uv_loop_close(&own_);
 }

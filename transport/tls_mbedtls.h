@@ -181,6 +181,7 @@ struct TlsContext::Impl {
   mbedtls_x509_crt_profile profile;       // what a client's certificate may be made of
   bool verify = false;                    // a client's certificate is judged
   bool verify_optional = false;           // if it shows one
+  bool asks_system = false;               // about a server's chain; `authorities` is empty
   std::vector<std::unique_ptr<mbed::Pair>> pairs;
   std::vector<int> suites;            // zero-ended, as config refers to it
   std::vector<mbed::GroupId> groups;  // the same

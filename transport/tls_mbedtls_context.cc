@@ -239,14 +239,6 @@ std::string load_authorities(TlsContext::Impl& impl, const std::string& file) {
   });
 }
 
-// Whether the system has some outside of a file.
-bool load_stored_authorities(TlsContext::Impl& impl) {
-  for (const std::string& der : stored_authorities())
-    mbedtls_x509_crt_parse_der(impl.authorities.get(),
-                               reinterpret_cast<const unsigned char*>(der.data()), der.size());
-  return impl.authorities->raw.len > 0;
-}
-
 }  // namespace
 
 std::string tls_library() { return library_name(); }
@@ -374,8 +366,9 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::load_client(const std::str
   }
   const std::string file = ca_file.empty() ? system_authorities() : ca_file;
   if (file.empty()) {
-    if (!load_stored_authorities(*impl))
+    if (!system_checks_chains())
       return wrong("the system has no list of authorities that it trusts");
+    impl->asks_system = true;
   } else if (const std::string fault = load_authorities(*impl, file); !fault.empty()) {
     return wrong("TLS authorities " + file + ": " + fault);
   }

@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <cstring>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "transport/platform/address.h"
+#include "transport/platform/system_data.h"
 #include "transport/tls_mbedtls.h"
 #include "transport/tls_names.h"
 
@@ -32,6 +34,20 @@ int check_address(void* context, mbedtls_x509_crt* certificate, int depth, uint3
       return 0;
   *faults |= MBEDTLS_X509_BADCERT_CN_MISMATCH;
   return 0;
+}
+
+// The system's verdict on the whole chain replaces the library's, except for the name and dates of the server's own certificate.
+int check_by_system(void* context, mbedtls_x509_crt* certificate, int depth, uint32_t* faults) {
+  if (depth != 0) {
+    *faults = 0;
+    return 0;
+  }
+  std::vector<std::string_view> chain;
+  for (const mbedtls_x509_crt* each = certificate; each != nullptr; each = each->next)
+    chain.emplace_back(reinterpret_cast<const char*>(each->raw.p), each->raw.len);
+  *faults &= ~uint32_t{MBEDTLS_X509_BADCERT_NOT_TRUSTED};
+  if (!system_trusts_server(chain)) *faults |= MBEDTLS_X509_BADCERT_NOT_TRUSTED;
+  return check_address(context, certificate, depth, faults);
 }
 
 // Called for each certificate of a client's chain, its own last.
@@ -162,7 +178,9 @@ std::unique_ptr<TlsSession> TlsSession::make_client(std::shared_ptr<const TlsCon
   impl.address = parse_ip(host);
   if (mbedtls_ssl_set_hostname(impl.ssl.get(), impl.address.empty() ? host.c_str() : nullptr) != 0)
     return nullptr;
-  mbedtls_ssl_set_verify(impl.ssl.get(), &check_address, &impl.address);
+  mbedtls_ssl_set_verify(impl.ssl.get(),
+                         impl.context->impl().asks_system ? &check_by_system : &check_address,
+                         &impl.address);
   return session;
 }
 

@@ -23,10 +23,16 @@ if get_option('default_library') != 'static'
   pipit_library = pipit_shared
   if windows
     # From this, the tools of other compilers make an import library for the C interface.
-    custom_target(output: 'pipit.def', capture: true, build_always_stale: true, install: true,
+    c_exports = custom_target(output: 'pipit.def', capture: true, build_always_stale: true, install: true,
       command: [find_program('python3', 'python'), files('c_exports.py'), 'libpipit-0.dll',
                 meson.current_source_dir() / 'pipit'],
       install_dir: get_option('libdir'))
+    # The import libraries of GNU's dlltool fail with MSVC's /OPT:REF.
+    dlltool = find_program('llvm-dlltool', native: true, required: false)
+    if dlltool.found()
+      custom_target(input: c_exports, output: 'pipit.lib', install: true, install_dir: get_option('libdir'),
+        command: [dlltool, '-m', 'i386:x86-64', '-d', '@INPUT@', '-l', '@OUTPUT@'])
+    endif
   endif
 endif
 meson.override_dependency('pipit', declare_dependency(link_with: pipit_library,

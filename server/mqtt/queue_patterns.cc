@@ -1,6 +1,7 @@
 #include "server/mqtt/queue_patterns.h"
 
 #include <mutex>
+#include <shared_mutex>
 
 #include "protocol/subject.h"
 

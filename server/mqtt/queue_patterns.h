@@ -3,13 +3,13 @@
 #include <functional>
 #include <map>
 #include <set>
-#include <shared_mutex>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "jetstream/consumer/filter_index.h"
+#include "transport/platform/shared_mutex.h"
 
 namespace pipit::mqtt {
 
@@ -36,7 +36,7 @@ class QueuePatterns {
   void add(Queue& queue, const std::string& pattern);
   void remove(Queue& queue, Takers& takers);
 
-  mutable std::shared_mutex mutex_;  // of what follows
+  mutable net::SharedMutex mutex_;  // of what follows
   std::map<std::string, std::multiset<Takers*>> queues_;
   std::map<std::string, Takers, std::less<>> patterns_;
   js::FilterIndex<const Takers> index_;

@@ -8,7 +8,6 @@
 #include <map>
 #include <memory>
 #include <set>
-#include <shared_mutex>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -16,6 +15,7 @@
 
 #include "server/buffers/held_message.h"
 #include "server/mqtt/memory_share.h"
+#include "transport/platform/shared_mutex.h"
 
 namespace pipit::mqtt {
 
@@ -59,7 +59,7 @@ class Retained {
   static int64_t weight(const RetainedMessage& message);
   void erase(BySubject::iterator entry);
 
-  mutable std::shared_mutex mutex_;
+  mutable net::SharedMutex mutex_;
   BySubject by_subject_;
   std::set<std::pair<int64_t, std::string_view>>
       by_expiry_;      // the views are of keys of by_subject_

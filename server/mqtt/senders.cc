@@ -2,6 +2,7 @@
 
 #include <cstring>
 #include <mutex>
+#include <shared_mutex>
 #include <utility>
 
 #include "protocol/short_hash.h"

@@ -3,13 +3,13 @@
 #pragma once
 #include <cstddef>
 #include <cstdint>
-#include <shared_mutex>
 #include <string>
 #include <string_view>
 #include <unordered_map>
 #include <vector>
 
 #include "transport/cache_line.h"
+#include "transport/platform/shared_mutex.h"
 
 namespace pipit::mqtt {
 
@@ -44,7 +44,7 @@ class Senders {
   };
 
   std::vector<Latest> latest_;  // by reactor
-  std::shared_mutex mutex_;     // of what follows
+  net::SharedMutex mutex_;      // of what follows
   std::unordered_map<uint64_t, Sender> by_cid_;
   std::vector<uint64_t> retired_;
 };

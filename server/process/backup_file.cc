@@ -12,6 +12,7 @@
 #include "jetstream/transfer/archived_state.h"
 #include "protocol/to_size.h"
 #include "server/files/file_path.h"
+#include "transport/platform/error.h"
 #include "transport/platform/file.h"
 
 namespace pipit {
@@ -174,9 +175,8 @@ Result<void> BackupFile::rewrite(
 }
 
 Result<void> BackupFile::replace() {
-  std::error_code fault;  // std::rename() replaces no file on Windows
-  std::filesystem::rename(system_path(fresh_), system_path(path_), fault);
-  if (fault) return naming(path_, Error{Errc::io, fault.value(), "export", fault.message()});
+  if (const int error = -net::rename_file(fresh_, path_); error != 0)
+    return naming(path_, Error{Errc::io, error, "export", net::error_text(error)});
   fresh_.clear();
   return {};
 }

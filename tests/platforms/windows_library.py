@@ -21,20 +21,32 @@ def build() -> Toolchain:
     """Both libraries and all tests, unoptimised."""
     tools = dataclasses.replace(windows.toolchain(), build_name="library")
     tools.set_up("-Doptimization=0", "-Ddebug=false", "--prefix=/", "--libdir=lib", *windows.OPTIONS)
-    tools.compile("server/include/libpipit-0.dll", "server/include/libpipit.a", "server/include/pipit.def", "pipit.exe",
+    tools.compile("server/include/libpipit-0.dll", "server/include/libpipit.a", "server/include/pipit.lib", "pipit.exe",
                   *(f"tests/{path}.exe" for path in UNIT_TESTS), *(f"docs/examples/{name}.exe" for name in EXAMPLES))
     return tools
 
 
-def make_certificate(folder: Path) -> Path:
+def make_certificates(folder: Path) -> Path:
+    """See tests/windows/library_test.cc."""
+    def make(name: str, *options: str) -> None:
+        run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", f"/CN={name}", "-out", f"{name}.pem",
+            "-keyout", f"{name}.key", *options, cwd=folder)
+
     folder.mkdir(exist_ok=True)
-    run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj",
-        "/CN=localhost", "-addext", "subjectAltName=IP:127.0.0.1", "-out", "cert.pem", "-keyout", "key.pem", cwd=folder)
+    own_address = ("-addext", "subjectAltName=IP:127.0.0.1")
+    make("self-signed", *own_address)
+    make("root")
+    run("openssl", "x509", "-in", "root.pem", "-outform", "der", "-out", "root.der", cwd=folder)
+    make("between", "-CA", "root.pem", "-CAkey", "root.key")
+    for name, address in ("issued", own_address), ("elsewhere", ("-addext", "subjectAltName=IP:127.0.0.2")):
+        make(name, "-CA", "between.pem", "-CAkey", "between.key", *address)
+        with (folder / f"{name}.pem").open("ab") as chain:
+            chain.write((folder / "between.pem").read_bytes())
     return folder
 
 
 def test_units(report: Report, tools: Toolchain) -> None:
-    certificates = make_certificate(tools.build / "Zertifikate für 鳥")
+    certificates = make_certificates(tools.build / "Zertifikate für 鳥")
     # Wine derives the system's time zone from TZ. This one has daylight saving time.
     environment = ["env", f"PIPIT_FORMAT_DOCUMENT={ROOT / 'docs/STORE_FORMAT.md'}", "TZ=Europe/Berlin",
                    f"PIPIT_CERTIFICATES={wine.windows_path(certificates)}"]
@@ -71,11 +83,10 @@ def build_users(tools: Toolchain) -> list[Path]:
     static = [flag for flag in flags("--static") if flag not in ("-lmbedx509", "-lmbedcrypto")]
     run(*tools.cc, in_c, "-o", "c_static.exe", *static, f"-L{tools.root / tools.libdir}", *tools.link_args, cwd=folder)
 
-    run("llvm-dlltool", "-m", "i386:x86-64", "-d", prefix / "lib/pipit.def", "-l", "pipit.lib", cwd=folder)
     run("clang", "--target=x86_64-pc-windows-msvc", "-ffreestanding", "-Wall", "-Werror", f"-I{prefix}/include", "-c",
         ROOT / "tests/windows/without_runtime.c", "-o", "msvc.obj", cwd=folder)
-    run("lld-link", "/subsystem:console", "/entry:mainCRTStartup", "/out:msvc_abi.exe", "msvc.obj", "pipit.lib",
-        f"/usr/{windows.TRIPLE}/lib/libkernel32.a", cwd=folder)
+    run("lld-link", "/subsystem:console", "/entry:mainCRTStartup", "/out:msvc_abi.exe", "msvc.obj",
+        prefix / "lib/pipit.lib", f"/usr/{windows.TRIPLE}/lib/libkernel32.a", cwd=folder)
     return [folder / f"{name}.exe" for name in ("c_with_dll", "c_wrong_use", "cxx_with_dll", "c_static", "msvc_abi")]
 
 

@@ -1,7 +1,11 @@
-// An embedded server on Windows. The variable PIPIT_CERTIFICATES names a folder with cert.pem and key.pem for 127.0.0.1.
+// An embedded server on Windows. The variable PIPIT_CERTIFICATES names a folder with certificates for 127.0.0.1: one that
+// is self-signed, and one that is issued, by way of another, by root.der. `elsewhere` is the same for another address.
 #include <doctest/doctest.h>
 #include <uv.h>
+// After the types of Windows.
+#include <wincrypt.h>
 
+#include <atomic>
 #include <future>
 #include <span>
 #include <string>
@@ -10,6 +14,7 @@
 #include "tests/server/embedded.h"
 #include "tests/support/temp_dir.h"
 #include "transport/platform/address.h"
+#include "transport/platform/file.h"
 #include "transport/platform/process.h"
 #include "transport/platform/socket.h"
 
@@ -106,25 +111,65 @@ TEST_CASE(
   CHECK(refusal_of(options).find("UTF-8") != std::string::npos);
 }
 
-TEST_CASE("a leaf node joins by TLS, with files whose names go beyond ASCII") {
-  const std::string folder = net::environment_variable("PIPIT_CERTIFICATES").value();
+std::string certificate_file(const std::string& name) {
+  return net::environment_variable("PIPIT_CERTIFICATES").value() + "\\" + name;
+}
+
+// A leaf node connects to a hub with the certificate `name`. Returns "joined", or what its log says about the certificate.
+std::string join_by_tls(const std::string& name, const std::string& ca_file) {
   Options hub = local_options();
   hub.leafnodes.host = "127.0.0.1";
   hub.leafnodes.port = -1;
-  hub.leafnodes.tls.certificates = {{folder + "\\cert.pem", folder + "\\key.pem"}};
+  hub.leafnodes.tls.certificates = {
+      {certificate_file(name + ".pem"), certificate_file(name + ".key")}};
   const ThreadsHost central(hub);
 
-  std::promise<void> joined;
+  std::promise<std::string> outcome;
+  std::atomic_flag is_known;
+  const auto tell = [&](std::string_view text) {
+    if (!is_known.test_and_set()) outcome.set_value(std::string(text));
+  };
   Options edge = local_options();
   edge.leafnodes.remotes = {
       {.urls = {"tls://127.0.0.1:" + std::to_string(central.server->leafnode_port())}}};
-  edge.leafnodes.remotes[0].tls.ca_file = folder + "\\cert.pem";
+  edge.leafnodes.remotes[0].tls.ca_file = ca_file;
   edge.on_event = [&](const ConnectionEvent& event) {
     if (event.transport == "leafnode" && event.kind == ConnectionEvent::Kind::connected)
-      joined.set_value();
+      tell("joined");
   };
+  edge.log = [&](LogLevel, std::string_view line) {
+    if (const size_t at = line.find("certificate: "); at != line.npos) tell(line.substr(at));
+  };
+  std::future<std::string> result = outcome.get_future();
   const ThreadsHost leaf(edge);
-  CHECK(joined.get_future().wait_for(kPatience) == std::future_status::ready);
+  REQUIRE(result.wait_for(kPatience) == std::future_status::ready);
+  return result.get();
+}
+
+TEST_CASE("a leaf node joins by TLS, with files whose names go beyond ASCII") {
+  CHECK(join_by_tls("self-signed", certificate_file("self-signed.pem")) == "joined");
+}
+
+TEST_CASE("without ca_file, the system's authorities decide") {
+  const std::string der = net::read_file(certificate_file("root.der"), 10'000).value();
+  HCERTSTORE store = CertOpenSystemStoreW(0, L"ROOT");
+  const CERT_CONTEXT* root = nullptr;
+  REQUIRE(CertAddEncodedCertificateToStore(
+      store, X509_ASN_ENCODING, reinterpret_cast<const BYTE*>(der.data()),
+      static_cast<DWORD>(der.size()), CERT_STORE_ADD_ALWAYS, &root));
+  CertControlStore(store, 0, CERT_STORE_CTRL_COMMIT, nullptr);
+  CHECK(join_by_tls("issued", "") == "joined");
+  CHECK(join_by_tls("elsewhere", "").starts_with("certificate: it is for another name"));
+  CHECK(join_by_tls("self-signed", "").starts_with("certificate: its authority is not trusted"));
+  CHECK(join_by_tls("issued", certificate_file("self-signed.pem"))
+            .starts_with("certificate: its authority is not trusted"));
+  CertDeleteCertificateFromStore(root);
+  CertCloseStore(store, 0);
+}
+
+TEST_CASE("a server leaves the program's crash reports on") {
+  const ThreadsHost host(local_options());
+  CHECK((GetErrorMode() & SEM_NOGPFAULTERRORBOX) == 0);
 }
 
 }  // namespace windows_library_test

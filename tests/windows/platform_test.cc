@@ -142,9 +142,11 @@ TEST_CASE("the system's time zone is given as rules, with the offset that the sy
   }
 }
 
-TEST_CASE("the authorities come from the system's store") {
-  CHECK(authorities_file().empty());
-  CHECK_FALSE(stored_authorities().empty());
+TEST_CASE("ZONEINFO names the folder of time zones") {
+  SetEnvironmentVariableW(L"ZONEINFO", L"C:\\zones");
+  CHECK(time_zone_folder() == "C:\\zones");
+  SetEnvironmentVariableW(L"ZONEINFO", nullptr);
+  CHECK(time_zone_folder().empty());
 }
 
 }  // namespace windows_platform_test

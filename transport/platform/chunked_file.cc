@@ -7,6 +7,7 @@
 #include <cerrno>
 
 #include "transport/platform/error.h"
+#include "transport/platform/file.h"
 #include "transport/platform/random.h"
 
 namespace pipit::net {
@@ -117,10 +118,11 @@ Result<void> FileReplacer::commit() {
   PIPIT_TRY(open());
   int result = uv_fs_fsync(nullptr, FsRequest().get(), descriptor_, nullptr);
   if (result >= 0) result = close_descriptor(descriptor_);
-  if (result >= 0)
-    result = uv_fs_rename(nullptr, FsRequest().get(), temporary_.c_str(), path_.c_str(), nullptr);
-  if (result >= 0) temporary_.clear();
-  return check_fs_result(result, path_);
+  PIPIT_TRY(check_fs_result(result, path_));
+  if (const int error = -rename_file(temporary_, path_); error != 0)
+    return Error{Errc::io, error, "file", path_ + ": " + error_text(error)};
+  temporary_.clear();
+  return {};
 }
 
 }  // namespace pipit::net

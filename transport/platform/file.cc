@@ -74,15 +74,6 @@ uint64_t type_of_file(const std::string& path) {
   return mode & S_IFMT;
 }
 
-// Windows refuses while another program has either file open, as a virus scanner has for a moment after a write.
-int rename_over(const std::string& from, const std::string& to) {
-  for (int tries_left = kOnWindows ? 40 : 0;; --tries_left) {
-    const int result = call_fs(uv_fs_rename, from.c_str(), to.c_str());
-    if (tries_left == 0 || (result != -EPERM && result != -EBUSY)) return result;
-    uv_sleep(25);
-  }
-}
-
 // Makes a new name survive a power cut. Some file systems cannot do that, and the file is in place anyway.
 void sync_folder_of(const std::string& path) {
   const std::string name = path.substr(0, path.rfind('/') + 1) + ".";
@@ -127,10 +118,18 @@ Result<void> write_file(const std::string& path, std::string_view bytes, int mod
   return outcome_of(result < 0 ? result : closed, "write", path);
 }
 
+int rename_file(const std::string& from, const std::string& to) {
+  for (int tries_left = kOnWindows ? 40 : 0;; --tries_left) {
+    const int result = call_fs(uv_fs_rename, from.c_str(), to.c_str());
+    if (tries_left == 0 || (result != -EPERM && result != -EBUSY)) return result;
+    uv_sleep(25);
+  }
+}
+
 Result<void> replace_file(const std::string& path, std::string_view bytes, int mode, Sync sync) {
   const std::string fresh = path + ".new";
   Result<void> done = write_file(fresh, bytes, mode, sync);
-  if (done) done = outcome_of(rename_over(fresh, path), "rename", path);
+  if (done) done = outcome_of(rename_file(fresh, path), "rename", path);
   if (!done) call_fs(uv_fs_unlink, fresh.c_str());
   if (done && sync == Sync::yes) sync_folder_of(path);
   return done;

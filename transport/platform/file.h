@@ -25,6 +25,9 @@ enum class Sync : bool { no, yes };
 Result<void> write_file(const std::string& path, std::string_view bytes, int mode, Sync sync);
 // The same by way of the file `path`.new, so that a reader sees the old or the new contents.
 Result<void> replace_file(const std::string& path, std::string_view bytes, int mode, Sync sync);
+// Replaces `to`. Windows refuses while another program, such as a virus scanner, has either file open, so there the call tries for a
+// second. Returns 0, or a negative errno.
+int rename_file(const std::string& from, const std::string& to);
 // Flushes and syncs it. Returns 0, or a negative errno.
 int sync_file(std::FILE* file);
 

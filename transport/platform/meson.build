@@ -1,7 +1,8 @@
 # All calls of the operating system that transport/ and server/ make. `..._posix.cc` is for every POSIX system,
 # `..._windows.cc` for Windows, a plain name for every system, by libuv. What Linux does in its own way is in linux.cc,
 # and for the others in portable.cc and windows.cc.
-sources = files('address.cc', 'chunked_file.cc', 'file.cc', 'process.cc', 'random.cc', 'system_address.cc')
+sources = files('address.cc', 'chunked_file.cc', 'file.cc', 'process.cc', 'random.cc', 'shared_mutex.cc',
+  'system_address.cc')
 foreach name : ['clock', 'error', 'handover', 'pages', 'process', 'socket', 'system_data', 'thread', 'unix_socket_file']
   sources += files(name + (windows ? '_windows.cc' : '_posix.cc'))
 endforeach

@@ -7,6 +7,10 @@
 
 namespace pipit::net {
 
+// Call it when libuv has made a loop. On Windows it undoes what libuv does to the program's crash reports, and keeps the DLL
+// loaded, because libuv's callbacks and threads that look up a name outlive a server.
+void protect_host_program();
+
 int process_id();
 // In UTF-8 on Windows, too. Nothing: it is not set.
 std::optional<std::string> environment_variable(const std::string& name);

@@ -10,6 +10,8 @@
 
 namespace pipit::net {
 
+void protect_host_program() {}
+
 std::optional<std::string> environment_variable(const std::string& name) {
   const char* const value = std::getenv(name.c_str());
   return value == nullptr ? std::nullopt : std::optional<std::string>(value);

@@ -2,6 +2,22 @@
 #include "transport/platform/windows_system.h"
 
 namespace pipit::net {
+namespace {
+
+const UINT error_mode_at_load = GetErrorMode();
+
+}  // namespace
+
+void protect_host_program() {
+  [[maybe_unused]] static const bool is_done = [] {
+    if ((error_mode_at_load & SEM_NOGPFAULTERRORBOX) == 0)
+      SetErrorMode(GetErrorMode() & ~UINT{SEM_NOGPFAULTERRORBOX});
+    HMODULE own = nullptr;
+    GetModuleHandleExW(GET_MODULE_HANDLE_EX_FLAG_FROM_ADDRESS | GET_MODULE_HANDLE_EX_FLAG_PIN,
+                       reinterpret_cast<const wchar_t*>(&error_mode_at_load), &own);
+    return true;
+  }();
+}
 
 std::optional<std::string> environment_variable(const std::string& name) {
   constexpr DWORD kLongest = 32'768;

@@ -1,15 +1,19 @@
 // Where the system keeps its certificate authorities and time zones. Any thread; the calls may wait for the disk.
 #pragma once
 #include <optional>
+#include <span>
 #include <string>
-#include <vector>
+#include <string_view>
 
 namespace pipit::net {
 
 // The file of the authorities that the system trusts, as Go finds it. Empty: there is none, as on Windows.
 std::string authorities_file();
-// The authorities that Windows trusts for servers, in DER. Other systems have a file.
-std::vector<std::string> stored_authorities();
+// Windows checks chains itself, because it downloads most authorities only when it first needs them.
+bool system_checks_chains();
+// `chain`: the certificates that a server has shown, in DER, its own first. Its name is not checked. The call may wait for the
+// network. Always false without system_checks_chains().
+bool system_trusts_server(std::span<const std::string_view> chain);
 
 // The folder of the files of time zones. Windows has none, unless the variable ZONEINFO names one; then it is empty.
 std::string time_zone_folder();

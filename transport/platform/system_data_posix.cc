@@ -13,7 +13,8 @@ std::string authorities_file() {
   return {};
 }
 
-std::vector<std::string> stored_authorities() { return {}; }
+bool system_checks_chains() { return false; }
+bool system_trusts_server(std::span<const std::string_view>) { return false; }
 
 std::string time_zone_folder() { return "/usr/share/zoneinfo"; }
 std::optional<std::string> local_time_zone_setting() { return environment_variable("TZ"); }

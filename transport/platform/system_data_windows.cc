@@ -3,7 +3,6 @@
 // After the types of Windows.
 #include <wincrypt.h>
 
-#include <algorithm>
 #include <cstdlib>
 #include <span>
 
@@ -13,32 +12,35 @@
 namespace pipit::net {
 namespace {
 
-// By the certificate itself, and by the limits that Windows or an administrator has put on it.
-bool may_sign_for_servers(const CERT_CONTEXT* certificate) {
-  DWORD size = 0;
-  if (!CertGetEnhancedKeyUsage(certificate, 0, nullptr, &size)) return false;
-  std::vector<CERT_ENHKEY_USAGE> room(size / sizeof(CERT_ENHKEY_USAGE) + 1);
-  SetLastError(0);
-  if (!CertGetEnhancedKeyUsage(certificate, 0, room.data(), &size)) return false;
-  const std::span uses(room[0].rgpszUsageIdentifier, room[0].cUsageIdentifier);
-  if (uses.empty())
-    return GetLastError() == static_cast<DWORD>(CRYPT_E_NOT_FOUND);  // all uses, or none
-  return std::ranges::find(uses, std::string_view(szOID_PKIX_KP_SERVER_AUTH)) != uses.end();
+// Null if `der` is no certificate. The caller frees it.
+const CERT_CONTEXT* add_certificate(HCERTSTORE store, std::string_view der) {
+  const CERT_CONTEXT* added = nullptr;
+  CertAddEncodedCertificateToStore(store, X509_ASN_ENCODING,
+                                   reinterpret_cast<const BYTE*>(der.data()),
+                                   static_cast<DWORD>(der.size()), CERT_STORE_ADD_ALWAYS, &added);
+  return added;
 }
 
-// Of the user's store, which includes the machine's.
-std::vector<std::string> certificates_in(const wchar_t* name,
-                                         bool (*is_wanted)(const CERT_CONTEXT*)) {
-  std::vector<std::string> found;
-  HCERTSTORE store = CertOpenStore(CERT_STORE_PROV_SYSTEM_W, 0, 0,
-                                   CERT_SYSTEM_STORE_CURRENT_USER | CERT_STORE_READONLY_FLAG, name);
-  if (store == nullptr) return found;
-  for (const CERT_CONTEXT* each = nullptr;
-       (each = CertEnumCertificatesInStore(store, each)) != nullptr;)
-    if (is_wanted(each))
-      found.emplace_back(reinterpret_cast<const char*>(each->pbCertEncoded), each->cbCertEncoded);
-  CertCloseStore(store, 0);
-  return found;
+// `others`: certificates that may lead from `own` to an authority.
+bool has_trusted_chain(const CERT_CONTEXT* own, HCERTSTORE others) {
+  char server_use[] = szOID_PKIX_KP_SERVER_AUTH;
+  char* uses[] = {server_use};
+  CERT_CHAIN_PARA wanted{};
+  wanted.cbSize = sizeof wanted;
+  wanted.RequestedUsage = {USAGE_MATCH_TYPE_AND, {1, uses}};
+  const CERT_CHAIN_CONTEXT* chain = nullptr;
+  if (!CertGetCertificateChain(nullptr, own, nullptr, others, &wanted, 0, nullptr, &chain))
+    return false;
+  CERT_CHAIN_POLICY_PARA policy{};
+  policy.cbSize = sizeof policy;
+  CERT_CHAIN_POLICY_STATUS verdict{};
+  verdict.cbSize = sizeof verdict;
+  const bool is_trusted =
+      chain->TrustStatus.dwErrorStatus == CERT_TRUST_NO_ERROR &&
+      CertVerifyCertificateChainPolicy(CERT_CHAIN_POLICY_SSL, chain, &policy, &verdict) &&
+      verdict.dwError == 0;
+  CertFreeCertificateChain(chain);
+  return is_trusted;
 }
 
 // Minutes west of Greenwich, as TZ has them.
@@ -59,12 +61,19 @@ std::string change_text(const SYSTEMTIME& when) {
 
 std::string authorities_file() { return {}; }
 
-std::vector<std::string> stored_authorities() {
-  std::vector<std::string> trusted = certificates_in(L"ROOT", &may_sign_for_servers);
-  for (const std::string& refused :
-       certificates_in(L"Disallowed", [](const CERT_CONTEXT*) { return true; }))
-    std::erase(trusted, refused);
-  return trusted;
+bool system_checks_chains() { return true; }
+
+bool system_trusts_server(std::span<const std::string_view> chain) {
+  if (chain.empty()) return false;
+  HCERTSTORE shown = CertOpenStore(CERT_STORE_PROV_MEMORY, 0, 0, 0, nullptr);
+  if (shown == nullptr) return false;
+  const CERT_CONTEXT* const own = add_certificate(shown, chain.front());
+  for (const std::string_view der : chain.subspan(1))
+    CertFreeCertificateContext(add_certificate(shown, der));
+  const bool is_trusted = own != nullptr && has_trusted_chain(own, shown);
+  CertFreeCertificateContext(own);
+  CertCloseStore(shown, 0);
+  return is_trusted;
 }
 
 std::string time_zone_folder() { return environment_variable("ZONEINFO").value_or(""); }

@@ -1,6 +1,8 @@
 #include <fcntl.h>
 #include <io.h>
 #include <windows.h>
+// After the types of Windows.
+#include <psapi.h>
 
 #include <cstdio>
 
@@ -55,6 +57,10 @@ void tune_allocator(uint64_t) {}
 
 void return_free_memory() { HeapCompact(GetProcessHeap(), 0); }
 
-int64_t anonymous_bytes() { return 0; }
+int64_t anonymous_bytes() {
+  PROCESS_MEMORY_COUNTERS counts{};
+  if (!K32GetProcessMemoryInfo(GetCurrentProcess(), &counts, sizeof counts)) return 0;
+  return static_cast<int64_t>(counts.PagefileUsage);  // all private memory that is committed
+}
 
 }  // namespace pipit
