@@ -505,6 +505,8 @@ void Session::on_pong() {
     refuse(status_of_error(error_), error_);
   } else if (request_.kind == Kind::publish) {
     answer(text_answer(204, "", cors_, !keeps_alive_));
+  } else if (request_.kind == Kind::request) {
+    set_deadline(request_.timeout_ns);
   } else if (feed_ != nullptr) {
     set_deadline(kHeadNs);
     ask_stream();

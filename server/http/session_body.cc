@@ -107,8 +107,9 @@ void Session::judge_collected() {
 
 void Session::after_body() {
   step_ = Step::answer;
+  // The time for a reply begins at the PONG, so that a short one hides no refusal. This bounds a paused Connection.
   if (request_.kind == Request::Kind::request)
-    set_deadline(request_.timeout_ns);
+    set_deadline(request_.timeout_ns + kHeadNs);
   else
     reactor_.timers().cancel(deadline_);
   tell_and_ask("\r\n");
