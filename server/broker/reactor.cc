@@ -98,7 +98,7 @@ void Reactor::add(std::unique_ptr<Endpoint> endpoint) {
 
 void Reactor::turn() {
   awake();
-  now_ns_ = clock_();
+  polled_ns_ = std::exchange(now_ns_, clock_());
   // Who posted them may have seen what the mailbox still has for clients of this reactor.
   const Mailbox::Tasks tasks = mailbox_.take_posted();
   take_mail();

@@ -171,6 +171,8 @@ class Reactor {
   Broker& broker() { return broker_; }
   uint16_t index() const { return index_; }
   int64_t now_ns() const { return now_ns_; }
+  // now_ns() as it was while the sockets were last read, before this turn.
+  int64_t polled_ns() const { return polled_ns_; }
   // When so much time will have passed; more than a century is for ever. By the clock, as the turn
   // may have begun long ago.
   int64_t after(int64_t delay_ns) const {
@@ -231,6 +233,7 @@ class Reactor {
   bool tracing_;
   const Clock clock_;
   int64_t now_ns_;
+  int64_t polled_ns_ = 0;
   uint32_t generation_ = 0;
   bool asleep_ = true;  // and so not in the epoch, until the first turn
   net::TimerHeap timers_;

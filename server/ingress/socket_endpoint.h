@@ -112,7 +112,8 @@ class SocketEndpoint : public RemoteEndpoint {
               reactor_.now_ns() - taken_ns_ + kBlockedNs};
     const bool is_sending = inbound_.slab_bytes() + inbound_.tail_bytes() > 0;
     const int64_t since_ns = is_sending ? last_read_ns_ : std::max(last_read_ns_, taken_ns_);
-    return {bytes, held() ? 0 : reactor_.now_ns() - since_ns};
+    // A long turn of the reactor is not the client's silence: its bytes may wait in the kernel.
+    return {bytes, held() ? 0 : std::max<int64_t>(reactor_.polled_ns() - since_ns, 0)};
   }
   // StreamHandler
   void on_end(int sys_errno, uint16_t code, std::string_view why) override {
