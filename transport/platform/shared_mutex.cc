@@ -2,7 +2,7 @@
 
 #include <uv.h>
 
-#include "pipit/result.h"
+#include <cstdlib>
 
 namespace pipit::net {
 
@@ -11,8 +11,7 @@ struct SharedMutex::State {
 };
 
 SharedMutex::SharedMutex() : state_(std::make_unique<State>()) {
-  const int status = uv_rwlock_init(&state_->lock);
-  PIPIT_ASSERT(status == 0);
+  if (uv_rwlock_init(&state_->lock) != 0) std::abort();
 }
 
 SharedMutex::~SharedMutex() { uv_rwlock_destroy(&state_->lock); }
