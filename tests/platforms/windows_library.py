@@ -48,8 +48,9 @@ def make_certificates(folder: Path) -> Path:
 def test_units(report: Report, tools: Toolchain) -> None:
     certificates = make_certificates(tools.build / "Zertifikate für 鳥")
     # Wine derives the system's time zone from TZ. This one has daylight saving time.
-    environment = ["env", f"PIPIT_FORMAT_DOCUMENT={ROOT / 'docs/STORE_FORMAT.md'}", "TZ=Europe/Berlin",
-                   f"PIPIT_CERTIFICATES={wine.windows_path(certificates)}"]
+    # SSL_CERT_FILE would replace the system's authorities.
+    environment = ["env", "--unset=SSL_CERT_FILE", f"PIPIT_FORMAT_DOCUMENT={ROOT / 'docs/STORE_FORMAT.md'}",
+                   "TZ=Europe/Berlin", f"PIPIT_CERTIFICATES={wine.windows_path(certificates)}"]
     for path in UNIT_TESTS:
         report.test(f"windows, {path}", *environment, *wine.command(tools.build / f"tests/{path}.exe"))
 
