@@ -335,7 +335,9 @@ def limits_publishing(cell: Cell) -> Steps:
 def limits_subscribing(cell: Cell) -> Steps:
     visitor = cell.enter()
     yield
-    return is_slowed(cell, visitor, lambda number: visitor.subscribe(cell.subject(str(number))))
+    # An event stream connects anew each time, which on a busy machine is too slow to exceed the rate with one subject.
+    parts = range(6 if cell.way.name == "events" else 1)
+    return is_slowed(cell, visitor, lambda number: visitor.subscribe(*(cell.subject(f"{number}-{n}") for n in parts)))
 
 
 # ---- Changes for open connections
