@@ -42,6 +42,15 @@ def store_files(server, pattern="*"):
     return sorted((server.folder / "store/jetstream/pipit").glob(pattern))
 
 
+def segments(server):
+    """With their headers, because a new segment may get the name of a copy that a kill has interrupted."""
+    found = set()
+    for file in store_files(server, "*.seg"):
+        with suppress(FileNotFoundError), file.open("rb") as opened:
+            found.add((file.name, opened.read(32)))
+    return found
+
+
 def folder_bytes(server):
     total = 0
     for file in store_files(server):
@@ -99,13 +108,13 @@ def store_of_a_larger_machine():
                 server.stop(how)
                 for index in store_files(server, "*.idx")[-3:]:
                     index.unlink()
-                before = set(store_files(server, "*.seg"))
+                before = segments(server)
                 restart(server, how, config_with(limit_mb))
                 with Peak(server.pid) as peak, NatsClient(server.port()) as client:
                     check_stored(client, "KEYS", f"KEYS.{name}.{keys - 1}", last - 1, b"value")
                     # This leaves less than half of some segments, so they are rewritten.
                     check(api(client, "STREAM.PURGE.KEYS", {"keep": keys * 2 // 5})["success"])
-                    wait_until(lambda known=before: len(set(store_files(server, "*.seg")) - known) > 1)
+                    wait_until(lambda known=before: len(segments(server) - known) > 1)
                     put_keys(client, name + "more", keys // 5)
                     for stream in "AB":
                         check_readable(client, stream, large)
