@@ -335,7 +335,8 @@ def limits_publishing(cell: Cell) -> Steps:
 def limits_subscribing(cell: Cell) -> Steps:
     visitor = cell.enter()
     yield
-    # An event stream connects anew each time, which on a busy machine is too slow to exceed the rate with one subject.
+    # The reader of events reconnects for each subscribe(). On a busy machine it makes fewer than MESSAGES_PER_S
+    # connections in a second, so it names six subjects in each request to exceed the limit.
     parts = range(6 if cell.way.name == "events" else 1)
     return is_slowed(cell, visitor, lambda number: visitor.subscribe(*(cell.subject(f"{number}-{n}") for n in parts)))
 
