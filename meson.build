@@ -30,7 +30,7 @@ if cxx.get_id() == 'gcc' and cxx.version().version_compare('<13')
   # GCC bug 105329: it sees an overlapping copy in `"text" + std::string` at -O3.
   add_project_arguments('-Wno-restrict', language: 'cpp')
   if get_option('b_pch')
-    # And ends that are passed, there as well, once <string> is precompiled. `./dev test` looks at that.
+    # And ends that are passed, there as well, once <string> is precompiled. `./dev check` looks at that.
     add_project_arguments('-Wno-array-bounds', '-Wno-stringop-overread', '-Wno-stringop-overflow',
       language: 'cpp')
   endif

@@ -1,5 +1,5 @@
 # What the manual names exists, and its commands, configurations and programs run as they stand there.
-test('manual', python, args: [files('manual_test.py'), pipit], env: python_env, suite: 'fast', protocol: 'tap',
+test('manual', python, args: [files('manual_test.py'), pipit], env: python_env, suite: ['fast', 'quick'], protocol: 'tap',
   timeout: 60)
 if not sanitized
   test('manual for operators', python, args: [files('operating_test.py'), pipit], env: python_env, suite: 'genuine',

@@ -8,7 +8,7 @@ endif
 foreach name, suites : c_tests
   test('C interface, ' + name, executable(name, name + '.c', dependencies: [server, threads],
       override_options: c_options, link_language: 'cpp'),
-    suite: suites, timeout: 60)
+    suite: suites + 'quick', timeout: 60)
 endforeach
 if is_variable('pipit_shared') and not sanitized
   test('C interface, ctypes', python, args: [files('ctypes_test.py'), pipit_shared],

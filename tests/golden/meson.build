@@ -48,6 +48,9 @@ foreach run_suite, runs : golden_runs
     if how not in spared and (zlib.found() or not how.contains('compressed')) and (
         tls_found or not how.contains('TLS'))
       suites = [run_suite]
+      if run_suite == 'golden' and how in ['in memory', 'over TCP', 'over WebSocket']
+        suites += 'quick'
+      endif
       if run_suite == 'golden' and how.contains('WebSocket')
         suites += 'websocket'
       endif

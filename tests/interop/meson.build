@@ -1,4 +1,4 @@
-# Real clients against the broker. They need `npm ci` in this folder, as `./dev test` does it.
+# Real clients against the broker. They need `npm ci` in this folder, as `./dev check` does it.
 node = find_program('node', required: false)
 libnats = dependency('libnats', required: false)
 

@@ -52,7 +52,7 @@ embed_tests = executable('embed_tests', embed_stream_files,
   'server_life_test.cc', get_option('jetstream') ? ['await_test.cc'] : [],
   include_directories: build_root, dependencies: [server, test_main, test_support, threads, libuv],
   cpp_args: coroutine_args, override_options: light)
-test('embedded servers', embed_tests, suite: ['fast', 'threads'], timeout: 120)
+test('embedded servers', embed_tests, suite: ['fast', 'quick', 'threads'], timeout: 120)
 
 # The broker with the TLS library of those who embed it.
 pipit_by_mbedtls = pipit

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Prints the arguments, one in each line, by which `meson test` runs the tests whose name or file matches a pattern.
 
-    matching.py BUILD_FOLDER PATTERN
+    matching.py BUILD_FOLDER PATTERN [SUITE...]
 
 The pattern is any part of a name or path, in upper or lower case, and may have the wildcards * and ?. The files of a
-test are those below tests/ in its command, and the sources of its executable.
+test are those below tests/ in its command, and the sources of its executable. With suites it fails if a matching test
+is in none of them.
 """
 import json
 import os
@@ -40,13 +41,16 @@ def matching(tests: list[Entry], targets: list[Entry], root: Path, pattern: str)
 
 
 def main() -> int:
-    build, pattern = sys.argv[1:]
+    build, pattern, *suites = sys.argv[1:]
     tests, targets = (json.loads(Path(build, f"meson-info/intro-{name}.json").read_text())
                       for name in ("tests", "targets"))
     names = matching(tests, targets, Path(__file__).resolve().parents[2], pattern)
     if not names:
         print(f"No test has {pattern!r} in its name or in the path of its files. "
               f"`meson test -C {build} --list` prints all names.", file=sys.stderr)
+        return 1
+    if suites and any(test["name"] in names and {each.partition(":")[2] for each in test["suite"]}.isdisjoint(suites)
+                      for test in tests):
         return 1
     # If the tests need no target, meson would build all of them.
     if not any(test["depends"] for test in tests if test["name"] in names):

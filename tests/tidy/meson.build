@@ -1,5 +1,5 @@
 # The tree keeps to its floors, and the test that says so finds what is planted.
-test('floors', python, args: [files('floors.py'), meson.project_source_root()], suite: 'fast')
+test('floors', python, args: [files('floors.py'), meson.project_source_root()], suite: ['fast', 'quick'])
 test('floors finds faults', python, args: files('floors_test.py'),
   env: {'PYTHONDONTWRITEBYTECODE': '1'}, suite: 'fast')
 test('progress follows a run', python, args: files('progress_test.py'),
