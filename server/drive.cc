@@ -29,6 +29,7 @@ class OwnThreads final : public Drive {
     loop.loop().stop();
     gone();
   }
+  bool has_own_threads() const override { return true; }
   bool on_own_thread() const override {
     return std::any_of(loops_.begin(), loops_.end(), [](const auto& loop) { return loop->here(); });
   }

@@ -34,6 +34,8 @@ class Drive {
   // [any thread] The same for stop(), which returns at once in a callback of whichever server.
   virtual void wait_in_stop() { wait(); }
 
+  // Whether start() makes the threads that turn the loops.
+  virtual bool has_own_threads() const { return false; }
   // [any thread] Is this one that start() made?
   virtual bool on_own_thread() const { return false; }
 

@@ -1,6 +1,7 @@
 #include "server/server_impl.h"
 
 #include <algorithm>
+#include <future>
 #include <thread>
 
 #include "pipit_config.h"
@@ -56,6 +57,9 @@ Result<void> Server::Impl::bind() {
   PIPIT_TRY(bans_.open());
   mqtt_ = mqtt::open_service(broker_, port(kMqttTcp));
   status_.mqtt = mqtt_.get();
+  for (const Account* const account : broker_.accounts.all())
+    if (mqtt_ != nullptr && mqtt::load_sessions(*mqtt_, *account, [this] { gate_.finish(); }))
+      gate_.expect();
   for (const auto& loop : loops_) loop->serve_protocols(*loops_[0], leaves_, mqtt_.get());
   claims_service_ = open_claims_service(broker_);
   system_ = std::make_unique<SystemAccount>(status_);
@@ -89,6 +93,10 @@ int Server::Impl::listener_port(size_t index) const {
 void Server::Impl::on_accounts_changed() {
   with_jetstream([this](js::JetStream& jetstream) { take_jetstream_options(broker_, jetstream); });
   loops_[0]->reactor().mailbox().post([this] { system_->take_settings(); });
+}
+
+void Server::Impl::on_streams_opened(const std::string& account) {
+  if (mqtt_ != nullptr) (void)mqtt::load_sessions(*mqtt_, broker_.accounts.get(account), [] {});
 }
 
 std::string Server::Impl::guard_consumer(const std::string& account, std::string_view stream,
@@ -158,7 +166,14 @@ Result<void> Server::Impl::start() {
   lock.unlock();
   if (started.ok()) with_jetstream(start_jetstream);
   if (started.ok()) logins_.prepare();
-  if (started.ok()) remotes_->take_settings();
+  if (started.ok()) gate_.pass([this] { remotes_->take_settings(); });
+  // A program may publish as soon as this returns. Only a thread that does not run the server can wait for it.
+  if (started.ok() && drive_->has_own_threads()) {
+    const auto is_open = std::make_shared<std::promise<void>>();
+    const std::future<void> opened = is_open->get_future();
+    gate_.pass([is_open] { is_open->set_value(); });
+    opened.wait();
+  }
   if (started.ok() && overview_ != nullptr)
     loops_[0]->reactor().mailbox().post([this] { overview_->start(); });
   if (!started.ok()) {
@@ -182,8 +197,10 @@ ReactorLoop& Server::Impl::least_loaded() {
 
 // On reactor 0.
 void Server::Impl::place(Arrival&& arrival) {
-  const int fd = arrival.fd;
-  if (!least_loaded().adopt(std::move(arrival))) net::close_socket(fd);
+  gate_.pass([this, arrival = std::move(arrival)]() mutable {
+    const int fd = arrival.fd;
+    if (!least_loaded().adopt(std::move(arrival))) net::close_socket(fd);
+  });
 }
 
 Result<std::shared_ptr<ClientLink>> Server::Impl::connect(const ClientOptions& options) {
@@ -239,7 +256,7 @@ Result<std::shared_ptr<ClientLink>> Server::Impl::admit(const ClientOptions& opt
     auto made = home->connect(options, std::move(grant));
     if (!made.ok()) return made;
     link = std::move(made).value();
-    if (!home->here()) link->open();
+    if (!home->here()) gate_.pass([link] { link->open(); });
   }
   // Without the lock: what is logged of it the program hears in here, and it may stop us.
   if (home->here()) home->open(link);
@@ -325,6 +342,7 @@ Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
 
 void Server::Impl::close_listeners(bool monitor) {
   listeners_.close();
+  gate_.open();
   if (monitor) monitor_.close();
 }
 

@@ -26,6 +26,7 @@
 #include "server/monitor/page_access.h"
 #include "server/monitor/status_sources.h"
 #include "server/reactor_loop.h"
+#include "server/start_gate.h"
 #include "server/system/claims_service.h"
 #include "server/system/system_account.h"
 #include "transport/platform/process.h"
@@ -73,6 +74,7 @@ class Server::Impl final : private BrokerOwner {
 
   // BrokerOwner
   void on_accounts_changed() override;
+  void on_streams_opened(const std::string& account) override;
   void on_last_client_gone() override;
   std::string guard_consumer(const std::string& account, std::string_view stream,
                              std::string_view consumer) override;
@@ -104,6 +106,7 @@ class Server::Impl final : private BrokerOwner {
   Listeners listeners_{broker_.options};
   LeafDirectory leaves_;
   std::shared_ptr<mqtt::Service> mqtt_;  // null: MQTT is off
+  StartGate gate_;
   ReactorLoops loops_;
   StatusSources status_{broker_, listeners_};
   MonitorHttp monitor_{status_};

@@ -21,6 +21,8 @@ class BrokerOwner {
   virtual ~BrokerOwner() = default;
   // [any thread] An account was configured while the server runs, and not by a reload.
   virtual void on_accounts_changed() = 0;
+  // [not a reactor] An account has got its JetStream, with the stored streams, while the server runs.
+  virtual void on_streams_opened(const std::string& account) = 0;
   // [any reactor] Broker::connections has fallen to 0.
   virtual void on_last_client_gone() = 0;
   // [not a reactor] See js::Settings::consumer_guard.

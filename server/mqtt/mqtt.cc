@@ -15,6 +15,10 @@ std::shared_ptr<Service> open_service(Broker& broker, int port) {
   return std::make_shared<Service>(broker, port);
 }
 
+bool load_sessions(Service& service, const Account& account, std::function<void()> done) {
+  return service.load_sessions(account, std::move(done));
+}
+
 Figures figures(const Service& service) { return service.figures(); }
 
 bool is_queue(std::string_view stream, std::string_view consumer) {

@@ -16,6 +16,9 @@ class Service;
 
 // `port`: of the listener, as bound. Null: the options want no MQTT.
 std::shared_ptr<Service> open_service(Broker& broker, int port);
+// [not a reactor that runs] Puts the stored sessions of an account into effect. True: `done` is called on the first reactor
+// when the attempt is over. An account without any waits for its first client, so that its streams can be restored.
+bool load_sessions(Service& service, const Account& account, std::function<void()> done);
 
 // For monitoring: the sums over all accounts.
 struct Figures {

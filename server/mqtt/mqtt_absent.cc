@@ -4,6 +4,7 @@
 namespace pipit::mqtt {
 
 std::shared_ptr<Service> open_service(Broker&, int) { return nullptr; }
+bool load_sessions(Service&, const Account&, std::function<void()>) { return false; }
 Figures figures(const Service&) { return {}; }
 bool is_queue(std::string_view, std::string_view) { return false; }
 std::vector<SessionClient> clients_of_queues(const Service&, std::string_view,

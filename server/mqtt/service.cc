@@ -11,6 +11,7 @@
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/mqtt_connection.h"
 #include "server/mqtt/retained_listener.h"
+#include "server/mqtt/stream_queries.h"
 
 namespace pipit::mqtt {
 namespace {
@@ -145,10 +146,11 @@ Service::Service(Broker& broker, int port)
     : broker_(broker), port_(port), shares_(broker.memory), senders_(broker.reactors.size()) {
   Reactor& first = *broker.reactors[0];
   first.mailbox().post([this, &first] { RetainedListener::open(first, *this); });
-  for (const Account* const account : broker.accounts.all())
-    if_load_is_urgent(broker, *account, [this, account] {
-      (void)realm(*account).load(*broker_.reactors[0], [](bool) {});
-    });
+}
+
+bool Service::load_sessions(const Account& account, std::function<void()> done) {
+  return has_stored_sessions(broker_, account) &&
+         !realm(account).load(*broker_.reactors[0], [done = std::move(done)](bool) { done(); });
 }
 
 MqttAccount& Service::realm(const Account& account) {

@@ -85,9 +85,10 @@ class MqttAccount {
 
 class Service {
  public:
-  // Loads the realms whose sessions cannot wait for the first client, as soon as the server runs.
   Service(Broker& broker, int port);
 
+  // As in mqtt.h.
+  bool load_sessions(const Account& account, std::function<void()> done);
   // Made when it is first asked for.
   MqttAccount& realm(const Account& account);
   std::vector<MqttAccount*> realms() const;  // those that were made so far

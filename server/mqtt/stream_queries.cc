@@ -10,6 +10,7 @@
 #include "server/broker/reactor.h"
 #include "server/jetstream_host/setup/jetstream_setup.h"
 #include "server/js_client/js_api_client.h"
+#include "server/mqtt/records.h"
 #if PIPIT_JETSTREAM
 #include "jetstream/jetstream.h"
 #include "jetstream/stream/stream.h"
@@ -115,19 +116,16 @@ void look_at_queued_ids(const Broker& broker, const Account& account,
   });
 }
 
-void if_any_session_record(const Broker& broker, const Account& account,
-                           bool (*test)(std::string_view record), std::function<void()> then) {
+bool has_stored_sessions(const Broker& broker, const Account& account) {
   js::Manager* const manager = manager_of(broker, account);
   const js::SetupRef stream = manager ? manager->catalogue().find(kSessionStream) : nullptr;
-  if (stream == nullptr) return;
-  manager->run_on_worker([stream, first = broker.reactors[0], test, then = std::move(then)] {
-    for (uint64_t seq = 1;;) {
-      const auto message = stream->store->next(stream->id, {}, seq);
-      if (!message) return;
-      if (test(message.value().payload)) return void(first->mailbox().post(then));
-      seq = message.value().seq + 1;
-    }
-  });
+  if (stream == nullptr) return false;
+  js::store::SubjectFilter filter;
+  filter.matches = [](std::string_view subject) {
+    return !subject.ends_with(Records::kProgressToken);
+  };
+  const auto found = stream->store->list(stream->id, filter, 1, 1);
+  return found && !found.value().empty();
 }
 
 std::vector<UserStream> user_streams(const Broker& broker, const Account& account) {
@@ -176,8 +174,7 @@ std::vector<std::string> queue_names(const Broker&, const Account&) { return {};
 bool takes_all_messages(const Broker&, const Account&, std::string_view) { return false; }
 void look_at_queued_ids(const Broker&, const Account&, std::function<void(const HasQueuedId&)>,
                         std::function<void()>) {}
-void if_any_session_record(const Broker&, const Account&, bool (*)(std::string_view),
-                           std::function<void()>) {}
+bool has_stored_sessions(const Broker&, const Account&) { return false; }
 std::vector<UserStream> user_streams(const Broker&, const Account&) { return {}; }
 bool StreamSubjects::take(const Broker&, const Account&, const proto::Message&, int64_t) {
   return false;

@@ -32,17 +32,15 @@ std::vector<std::string> queue_names(const Broker& broker, const Account& accoun
 // Whether this consumer is stored with the filter for all messages.
 bool takes_all_messages(const Broker& broker, const Account& account, std::string_view queue);
 
-// The two that follow read the disk. So they call `look` and `test` on the thread of JetStream's API, and `then` on the first
-// reactor, unless the server stops. They may be called before the reactors run.
-
 // Whether $MQTT_msgs or an outbox has a message with this id that it has got at `since_unix_ns` or later. Of messages that it has deleted
 // it knows only the latest.
 using HasQueuedId = std::function<bool(std::string_view id, int64_t since_unix_ns)>;
+// This reads the disk. So it calls `look` on the thread of JetStream's API, and `then` on the first reactor, unless the server
+// stops.
 void look_at_queued_ids(const Broker& broker, const Account& account,
                         std::function<void(const HasQueuedId&)> look, std::function<void()> then);
-// `then` is called only if a message of $MQTT_sess passes the test.
-void if_any_session_record(const Broker& broker, const Account& account,
-                           bool (*test)(std::string_view record), std::function<void()> then);
+// [may wait for the disk] Whether $MQTT_sess has the record of a session.
+bool has_stored_sessions(const Broker& broker, const Account& account);
 
 struct UserStream {
   std::string name;

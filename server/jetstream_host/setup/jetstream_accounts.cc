@@ -98,6 +98,7 @@ void begin(Broker& broker, js::JetStream& jetstream, const std::string& account)
           broker.log.line(LogLevel::error,
                           "JetStream of account " + account + ": " + back.error().text);
         manager.run_on_worker([&broker, &manager] { settle_or_log(broker, manager); });
+        if (broker.owner != nullptr) broker.owner->on_streams_opened(account);
         // A reload that came meanwhile found nothing to end.
         follow_options(broker, jetstream);
       });

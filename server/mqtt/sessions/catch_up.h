@@ -1,5 +1,5 @@
-// Copies for sessions what the account's streams have got while nobody made copies: between a start of the server and the
-// first MQTT client, and in the last moments before the server ended. See SessionCopier, which copies from then on.
+// Copies for sessions what the account's streams have got while nobody made copies: before the sessions were loaded, and in
+// the last moments before the server ended. See SessionCopier, which copies from then on.
 #pragma once
 #include <cstdint>
 #include <functional>

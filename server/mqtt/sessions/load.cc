@@ -20,7 +20,6 @@
 #include "server/jetstream_host/setup/jetstream_setup.h"
 #include "server/js_client/stream_reader.h"
 #include "server/js_client/stream_records.h"
-#include "server/mqtt/across_links.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/own_copy.h"
 #include "server/mqtt/service.h"
@@ -379,24 +378,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
   bool has_unknown_ = false, has_unsaved_ = false;  // records
 };
 
-bool is_urgent(std::string_view record) {
-  // Reading all records twice would delay the start.
-  if (record.find("\"will\":") == record.npos && record.find("$share/") == record.npos)
-    return false;
-  const std::optional<Session> session = read_session_record(record);
-  if (!session) return true;  // a change
-  const auto is_shared = [](const QueueFilter& wish) { return !wish.group.empty(); };
-  return session->will() != nullptr || std::ranges::any_of(wishes_of(*session), is_shared);
-}
-
 }  // namespace
-
-void if_load_is_urgent(const Broker& broker, const Account& account, std::function<void()> then) {
-  // Other servers send the messages for a session only while this one announces its subscriptions.
-  const auto is_any = [](std::string_view) { return true; };
-  if_any_session_record(broker, account, may_have_links(broker.options) ? +is_any : &is_urgent,
-                        std::move(then));
-}
 
 std::string_view missing_stream(const Broker& broker, const Account& account) {
   if (!has_jetstream(broker, account.name)) return {};

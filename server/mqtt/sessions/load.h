@@ -18,9 +18,6 @@ enum class Loaded : uint8_t {
 };
 // [the first reactor, not inside a delivery] Calls `done` there, unless the server stops.
 void load_realm(MqttAccount& realm, Reactor& reactor, std::function<void(Loaded)> done);
-// [before the reactors run] Calls `then` on the first reactor if a session of the account has a will that waits, or a seat in
-// a queue group: these concern NATS clients, too, which may come long before the first MQTT client.
-void if_load_is_urgent(const Broker& broker, const Account& account, std::function<void()> then);
 
 // [a reactor] One of MQTT's streams that the account lacks, $MQTT_msgs before the others. Empty: none, or it has no JetStream.
 std::string_view missing_stream(const Broker& broker, const Account& account);
