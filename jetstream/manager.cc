@@ -89,9 +89,8 @@ void Manager::assemble() {
   catalogue_ = std::make_unique<Catalogue>(settings_, storage_.stores(), commits_, homes_);
   catalogue_->set_rooms(rooms_.file, rooms_.memory);
   take_limits();
-  followers_ = std::make_unique<Followers>(
-      FollowerWorld{[this](std::string_view name) { return catalogue_->find(name); }, homes_,
-                    clock_, settings_, &storage_.notes()});
+  followers_ = std::make_unique<Followers>(FollowerWorld{
+      [this](std::string_view name) { return catalogue_->find(name); }, homes_, clock_, settings_});
   catalogue_->tell(*followers_);
   commits_.share(storage_.commits(), [this] { expect_commit(); });
   followers_->progress().share(storage_.commits(), [this] { expect_commit(); });
@@ -100,8 +99,8 @@ void Manager::assemble() {
     shard->progress().share(storage_.commits(), [this] { expect_commit(); });
     shard->tell_changes([this] { followers_->wake(); });
     shard->tell_rousing([this](const std::string& stream) { followers_->rouse(stream); });
-    shard->ask_wants([this](std::string_view stream, std::string_view subject) {
-      return followers_->wants(stream, subject);
+    shard->ask_followers([this](const StreamSetup& stream, uint64_t seq, std::string_view subject) {
+      return followers_->need(stream, seq, subject);
     });
   }
   catalogue_->on_change = [this](const std::string& name, std::string_view action) {

@@ -52,7 +52,6 @@ Result<void> Storage::open_store() {
   for (const auto& [id, name] : file_->streams())
     if (!stores_->file_internal.contains(id)) ++streams;
   settings_.recovery->streams = streams;
-  notes_ = std::make_unique<SourceNotes>(*file_, stores_->file_internal);
   constexpr uint64_t kTidyBytesPerSecond = 64u << 20;
   constexpr int64_t kScrubPeriodNs = int64_t{24} * 3600 * 1'000'000'000;
   try {

@@ -18,7 +18,6 @@
 #include "jetstream/config/account_room.h"
 #include "jetstream/config/settings.h"
 #include "jetstream/config/stores.h"
-#include "jetstream/follow/source_notes.h"
 #include "jetstream/runtime/worker_pool.h"
 #include "jetstream/store/disk_vfs.h"
 #include "jetstream/store/file_store.h"
@@ -73,7 +72,6 @@ class Storage final : public store::StoreListener {
   const Settings& settings() const { return settings_; }
   JsClock& clock() { return clock_; }
   Stores& stores() { return *stores_; }
-  SourceNotes& notes() { return *notes_; }
   ServerBatches& batches() { return batches_; }
   Pools& pools() { return pools_; }
   // [any thread] The same ones for the same account; they stay.
@@ -131,7 +129,6 @@ class Storage final : public store::StoreListener {
   std::unique_ptr<store::FileStore> file_;
   std::unique_ptr<store::MemoryStore> memory_;
   std::unique_ptr<Stores> stores_;
-  std::unique_ptr<SourceNotes> notes_;
   std::unique_ptr<store::StoreThread> store_thread_;  // the first to end: it reports to all others
 };
 

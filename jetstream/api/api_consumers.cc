@@ -158,7 +158,7 @@ ApiOutcome Api::consumer_create(ApiCall& call) {
     return fault;
   // A server that copies the stream compares its identity.
   const bool copies = !request.config.is_counted();
-  const std::string identity = copies ? stream_identity(stream->created_ns) : std::string();
+  const std::string identity = copies ? stream_identity(stream->life_ns()) : std::string();
   const auto expected = proto::header_value(call.headers, kStreamIdentity);
   if (copies && expected && !expected->empty() && *expected != identity)
     return api_error(JsErr::consumer_identity_mismatch, identity);
@@ -290,7 +290,7 @@ ApiOutcome Api::consumer_reset(ApiCall& call) {
   write_consumer(call.json, settings_, *stream, state, clock_.wall_ns());
   call.json.field("reset_seq", request.seq);
   if (proto::header_value(call.headers, kStreamIdentity))
-    headers_ = identity_block(stream_identity(stream->created_ns));
+    headers_ = identity_block(stream_identity(stream->life_ns()));
   return {};
 }
 

@@ -165,7 +165,8 @@ void BackupApi::receive(const SetupRef& stream, const std::shared_ptr<ChunkRecei
 // [worker]
 std::optional<ApiError> BackupApi::finish(const SetupRef& stream, const NewStream& filled,
                                           SetupRef& out) {
-  Catalogue::Restored restored{stream, filled.last_seq(), filled.created_ns(), {}};
+  Catalogue::Restored restored{
+      stream, filled.last_seq(), filled.created_ns(), {}, filled.is_moved()};
   const ConsumerContext context{stream->config, {}, settings_.consumer_limits(), false};
   for (const ArchivedConsumer& each : filled.consumers()) {
     ConsumerConfig config = each.config;

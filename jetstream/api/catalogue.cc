@@ -1,6 +1,7 @@
 #include "jetstream/api/catalogue.h"
 
 #include "jetstream/config/stream_config_json.h"
+#include "jetstream/follow/source_notes.h"
 #include "jetstream/schedule/schedules.h"
 #include "jetstream/stream/expiry.h"
 #include "jetstream/stream/stream.h"
@@ -23,7 +24,7 @@ uint64_t& reserved_in(Usage& usage, const StreamConfig& config) {
 }  // namespace
 
 store::StreamSettings Catalogue::settings_of(const StreamConfig& config,
-                                             const proto::Timestamp& created) {
+                                             const proto::Timestamp& created, int64_t restored_ns) {
   store::StreamSettings settings;
   settings.max_msgs = config.max_msgs;
   settings.max_bytes = config.max_bytes;
@@ -35,7 +36,7 @@ store::StreamSettings Catalogue::settings_of(const StreamConfig& config,
   settings.duplicate_window_ns = config.duplicate_window_ns;
   settings.compress = config.compression != Compression::none;
   settings.copy = config.mirror.has_value();
-  settings.config = write_stored_stream({created, config});
+  settings.config = write_stored_stream({created, config, restored_ns});
   return settings;
 }
 
@@ -75,56 +76,66 @@ void Catalogue::tell_recovered(const StreamSetup& stream, int64_t took_ns) const
                                          proto::format_go_duration(took_ns / 1000 * 1000));
 }
 
+// One stream that cannot be opened is no reason to keep the others from their users.
+void Catalogue::set_aside(StreamSetup stream, const std::string& kept_as, const std::string& why) {
+  ++settings_.recovery->opened;
+  settings_.log(Settings::Say::error,
+                "Stream " + shown(kept_as) + " is set aside, with all it has stored: " + why);
+  const StoredName stored = read_stored_name(kept_as);
+  if (stored.account.empty()) return;  // no request can mean it
+  const std::string name(stored.stream);
+  stream.config.name = name;
+  set_aside_[name] = {std::make_shared<StreamSetup>(std::move(stream)),
+                      api_error(JsErr::stream_offline_reason,
+                                why + "; its name and messages stay until it is deleted")};
+  const std::lock_guard lock(mutex_);
+  unopened_[name] = why;
+}
+
 Result<void> Catalogue::recover(store::Clock& clock) {
   const int64_t now_ns = clock.wall_ns();
   stores_.file_internal.drop_orphans();
+  // The followers of all streams have to be known before one is opened, because it may delete what nobody needs.
+  std::vector<SetupRef> defined;
   for (const auto& [id, name] : stores_.file_streams.of(settings_.account)) {
     if (drop_if_unfinished(id, name)) continue;
-    const int64_t began_ns = clock.monotonic_ns();
-    ++settings_.recovery->opened;
     const auto setup = std::make_shared<StreamSetup>();
     setup->id = id;
     setup->store = &stores_.file;
     setup->internal = &stores_.file_internal;
-    // One stream that cannot be opened is no reason to keep the others from their users.
-    const auto set_aside = [&, &kept_as = name](const std::string& why) {
-      settings_.log(Settings::Say::error,
-                    "Stream " + shown(kept_as) + " is set aside, with all it has stored: " + why);
-      const StoredName stored = read_stored_name(kept_as);
-      if (stored.account.empty()) return;  // no request can mean it
-      setup->config.name = stored.stream;
-      set_aside_[setup->name()] = {
-          setup, api_error(JsErr::stream_offline_reason,
-                           why + "; its name and messages stay until it is deleted")};
-      const std::lock_guard lock(mutex_);
-      unopened_[setup->name()] = why;
-    };
     auto kept = stores_.file.settings(id);
     if (!kept) {
-      set_aside(kept.error().text);
+      set_aside(*setup, name, kept.error().text);
       continue;
     }
     const auto stored = read_stored_stream(kept.value().config);
     if (!stored || store_name(stored->config.name) != name ||
         stored->config.storage == StorageKind::memory) {
-      set_aside("its definition cannot be read");
+      set_aside(*setup, name, "its definition cannot be read");
       continue;
     }
     setup->config = stored->config;
     setup->created_ns = stored->created.unix_ns();
+    setup->restored_ns = stored->restored_ns;
     derive(*setup);
     if (const auto internal = Schedules::open(*setup); !internal) {
-      set_aside(internal.error().text);
+      set_aside(*setup, name, internal.error().text);
       continue;
     }
+    followers_->set(setup);
+    defined.push_back(setup);
+  }
+  for (const SetupRef& setup : defined) {
+    const int64_t began_ns = clock.monotonic_ns();
     const auto opened = std::make_shared<bool>(false);
     if (!homes_.run(homes_.of(setup->name()),
                     [opened, setup](Shard& shard) { *opened = shard.open(setup); }))
       return {};  // the server stops
     if (!*opened) {
-      set_aside("one of its subjects cannot be subscribed to");
+      set_aside(*setup, store_name(setup->name()), "one of its subjects cannot be subscribed to");
       continue;
     }
+    ++settings_.recovery->opened;
     expire_all(*setup, now_ns);
     keep(setup);
     tell_recovered(*setup, clock.monotonic_ns() - began_ns);
@@ -263,7 +274,9 @@ std::optional<ApiError> Catalogue::update(const StreamSetup& old, StreamConfig c
   setup->config = std::move(config);
   derive(*setup);
   const store::StreamSettings settings =
-      settings_of(setup->config, proto::timestamp_utc(setup->created_ns));
+      settings_of(setup->config, proto::timestamp_utc(setup->created_ns), setup->restored_ns);
+  // A crash or an earlier release may have left the note of a source that is now added again.
+  if (!setup->config.sources.empty()) SourceNotes(old).keep_only(old.config.sources);
   commits_.begin();
   auto changed = setup->store->update_stream(setup->id, settings);
   if (!changed) return stream_error(JsErr::stream_update, changed.error());
@@ -275,6 +288,7 @@ std::optional<ApiError> Catalogue::update(const StreamSetup& old, StreamConfig c
   if (!homes_.run(homes_.of(setup->name()), [setup](Shard& shard) { shard.update(setup); }))
     return api_error(JsErr::stream_update, "the server stops");
   keep(setup);
+  if (!old.config.sources.empty()) SourceNotes(*setup).keep_only(setup->config.sources);
   out = setup;
   if (on_change) on_change(setup->name(), "modify");
   return {};
@@ -290,6 +304,7 @@ std::optional<ApiError> Catalogue::remove(const StreamSetup& stream) {
   commits_.begin();
   auto gone = stream.store->delete_stream(stream.id);
   if (gone) stream.internal->drop(stream.id);
+  if (gone && !stream.config.sources.empty()) SourceNotes(stream).keep_only({});
   {
     const std::lock_guard lock(mutex_);
     unlist(name);

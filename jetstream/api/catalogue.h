@@ -91,6 +91,7 @@ class Catalogue {
     uint64_t last_seq = 0;   // what was filled in ends there
     int64_t created_ns = 0;  // 0: now
     RestoredConsumers consumers;
+    bool is_moved = false;  // as in ArchivedState
   };
   std::optional<ApiError> finish_restore(const Restored& restored, SetupRef& out);
   // [worker] Nothing of it stays.
@@ -101,7 +102,8 @@ class Catalogue {
 
   // What the store enforces by itself.
   static store::StreamSettings settings_of(const StreamConfig& config,
-                                           const proto::Timestamp& created);
+                                           const proto::Timestamp& created,
+                                           int64_t restored_ns = 0);
 
  private:
   AckWhen ack_when(const StreamConfig& config) const;
@@ -110,6 +112,7 @@ class Catalogue {
   }
   // What of a setup follows from its configuration.
   void derive(StreamSetup& setup);
+  void set_aside(StreamSetup stream, const std::string& kept_as, const std::string& why);
   void keep(SetupRef setup);
   void unlist(std::string_view name);  // with the lock
   Result<void> open_internal(StreamSetup& setup);

@@ -89,6 +89,7 @@ std::optional<ApiError> Catalogue::finish_restore(const Restored& restored, Setu
   if (!is_restoring(*restored.stream))
     return api_error(JsErr::restore_failed, "the stream was deleted");
   const auto setup = std::make_shared<StreamSetup>(*restored.stream);
+  if (!restored.is_moved) setup->restored_ns = setup->created_ns;
   if (restored.created_ns != 0) setup->created_ns = restored.created_ns;
   commits_.begin();
   const auto consumers = std::make_shared<RestoredConsumers>(restored.consumers);
@@ -99,7 +100,8 @@ std::optional<ApiError> Catalogue::finish_restore(const Restored& restored, Setu
   if (state.value().last_seq != restored.last_seq)
     return failed({Errc::io, 0, "restore", "messages could not be written"});
   const auto changed = setup->store->update_stream(
-      setup->id, settings_of(setup->config, proto::timestamp_utc(setup->created_ns)));
+      setup->id,
+      settings_of(setup->config, proto::timestamp_utc(setup->created_ns), setup->restored_ns));
   if (!changed) return failed(changed.error());
   const store::Receipt& receipt = changed.value();
   if (auto safe = commits_.wait(receipt.ticket, setup->ack_when, receipt.through); !safe)

@@ -118,6 +118,7 @@ constexpr JsonField<StoredConsumer> kStoredConsumerFields[] = {
        if (created) s.created = *created;
      }},
     {"config", [](JsonReader& json, StoredConsumer& s) { json.read(s.config, kConsumer); }},
+    {"proven_from", [](JsonReader& json, StoredConsumer& s) { json.read(s.proven_from); }},
 };
 constexpr JsonShape<StoredConsumer> kStoredConsumer{"FileConsumerInfo", kStoredConsumerFields};
 
@@ -180,6 +181,7 @@ std::string write_stored_consumer(const StoredConsumer& consumer) {
   json.begin_object();
   json.field("created", proto::format_rfc3339(consumer.created));
   write_consumer_config(json.key("config"), consumer.config);
+  json.field_if_set("proven_from", consumer.proven_from);
   json.end_object();
   return out;
 }

@@ -32,6 +32,8 @@ void write_consumer_config(proto::JsonWriter& json, const ConsumerConfig& config
 struct StoredConsumer {
   proto::Timestamp created;
   ConsumerConfig config;
+  // Of a work queue: from this sequence on, a job that the consumer has passed was acknowledged. 0: that is not known.
+  uint64_t proven_from = 0;
 };
 std::string write_stored_consumer(const StoredConsumer& consumer);
 // Nothing if `text` is no such definition. Members that a later version added are ignored.

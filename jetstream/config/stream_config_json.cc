@@ -158,27 +158,31 @@ constexpr std::array<JsonField<Outer>, sizeof...(I)> embed(std::index_sequence<I
       "StreamConfig"}...};
 }
 
-template <class Outer, StreamConfig Outer::*Member>
-constexpr auto with_config_fields(JsonField<Outer> own) {
+template <class Outer, StreamConfig Outer::*Member, size_t kOwn>
+constexpr auto with_config_fields(const JsonField<Outer> (&own)[kOwn]) {
   constexpr size_t kCount = std::size(kConfigFields);
-  std::array<JsonField<Outer>, kCount + 1> fields{};
+  std::array<JsonField<Outer>, kCount + kOwn> fields{};
   const auto embedded = embed<Outer, Member>(std::make_index_sequence<kCount>());
-  std::ranges::copy(embedded, fields.begin());
-  fields[kCount] = own;
+  std::ranges::copy(own, std::ranges::copy(embedded, fields.begin()).out);
   return fields;
 }
 
+constexpr JsonField<StreamConfigRequest> kOwnRequestFields[] = {
+    {"pedantic", [](JsonReader& json, StreamConfigRequest& r) { json.read(r.pedantic); }}};
 constexpr auto kRequestFields =
-    with_config_fields<StreamConfigRequest, &StreamConfigRequest::config>(
-        {"pedantic", [](JsonReader& json, StreamConfigRequest& r) { json.read(r.pedantic); }});
+    with_config_fields<StreamConfigRequest, &StreamConfigRequest::config>(kOwnRequestFields);
 constexpr JsonShape<StreamConfigRequest> kRequest{"StreamConfigRequest", kRequestFields};
 
-constexpr auto kStoredFields = with_config_fields<StoredStream, &StoredStream::config>(
-    {"created", [](JsonReader& json, StoredStream& s) {
+constexpr JsonField<StoredStream> kOwnStoredFields[] = {
+    {"created",
+     [](JsonReader& json, StoredStream& s) {
        std::optional<proto::Timestamp> created;
        read_timestamp(json, created);
        if (created) s.created = *created;
-     }});
+     }},
+    {"restored_ns", [](JsonReader& json, StoredStream& s) { json.read(s.restored_ns); }}};
+constexpr auto kStoredFields =
+    with_config_fields<StoredStream, &StoredStream::config>(kOwnStoredFields);
 constexpr JsonShape<StoredStream> kStored{"FileStreamInfo", kStoredFields};
 
 void write_transform(JsonWriter& json, const SubjectTransformConfig& transform) {
@@ -336,6 +340,7 @@ std::string write_stored_stream(const StoredStream& stream) {
   JsonWriter json(out);
   json.begin_object();
   json.field("created", proto::format_rfc3339(stream.created));
+  json.field_if_set("restored_ns", stream.restored_ns);
   write_members(json, stream.config, nullptr);
   json.end_object();
   return out;

@@ -41,6 +41,7 @@ void write_stream_config(proto::JsonWriter& json, const StreamConfig& config,
 struct StoredStream {
   proto::Timestamp created;
   StreamConfig config;
+  int64_t restored_ns = 0;  // as in StreamSetup
 };
 std::string write_stored_stream(const StoredStream& stream);
 // Nothing if `text` is no such definition. Members that a later version added are ignored.

@@ -26,12 +26,12 @@ Consumer::Consumer(World& world, ConsumerRef setup, DeliveryState state, Message
       setup_(std::move(setup)),
       rules_(&setup_->rules()),
       state_(std::move(state)),
-      feed_(std::move(feed)) {
+      feed_(std::move(feed)),
+      proven_from_(feed_.next_seq()) {
   waiting_.is_active(world.now_ns());
   if (config().flow_control) extras_.make().window.emplace();
   set_pace();
-  refiltered_ = !state_.pending().empty();
-  if (refiltered_) expire_ns_ = 1;
+  if (!state_.pending().empty()) expire_ns_ = 1;
 }
 
 void Consumer::update(ConsumerRef setup) {
@@ -41,9 +41,9 @@ void Consumer::update(ConsumerRef setup) {
   setup_ = std::move(setup);
   rules_ = &setup_->rules();
   // Messages that the new filters take were skipped when the feed read ahead with the old ones.
-  refiltered_ = refiltered_ || filters;
   if (filters) {
-    feed_ = MessageFeed(feed_.lasts_left() > 0 ? feed_.next_seq() : place().stream + 1);
+    feed_.refilter(place().stream + 1);
+    proven_from_ = feed_.next_seq();
     forget_search();
   }
   if (target) state_.expire_all();
@@ -157,6 +157,7 @@ void Consumer::set_pace() {
 void Consumer::reset(uint64_t seq, const ConsumerStart& start) {
   state_.reset(seq);
   feed_ = MessageFeed(start);
+  proven_from_ = start.first_seq;
   if (transient_) transient_->again.clear();
   forget_search();
   looked_through_ = 0;
@@ -166,7 +167,8 @@ void Consumer::reset(uint64_t seq, const ConsumerStart& start) {
 
 Interest::Need Consumer::need(uint64_t seq, std::string_view subject) const {
   if (seq < state_.begins_at() || !filter().takes(subject)) return Interest::Need::none;
-  return state_.needs(seq) ? Interest::Need::waiting : Interest::Need::done;
+  if (state_.needs(seq)) return Interest::Need::waiting;
+  return seq >= proven_from_ ? Interest::Need::done : Interest::Need::none;
 }
 
 void Consumer::note_exceeded(const DeliveryState::Exceeded& exceeded) {
@@ -292,8 +294,9 @@ Result<store::Ticket> Consumer::save(Save what) {
     const bool all =
         what != Save::changes || shrunk || noted_bytes_ > kNotedMost + state_.encoded_bytes();
     if (what == Save::all) notes_ = {};  // its place may be another's
-    auto kept =
-        all ? notes.keep(*setup_, state_, notes_) : notes.add(name(), notes_, changes, awaited);
+    const bool is_queue = world_.stream().config.retention == Retention::workqueue;
+    auto kept = all ? notes.keep(*setup_, state_, notes_, is_queue ? proven_from_ : 0)
+                    : notes.add(name(), notes_, changes, awaited);
     if (!kept) {
       noted_bytes_ = SIZE_MAX / 2;  // all of it next time; who wanted an answer asks again
       return kept;

@@ -68,7 +68,7 @@ class Consumer final : private PullQueue::Wire {
     virtual void wake(Consumer& consumer) = 0;
     // These messages are no longer needed here.
     virtual void done(store::SequenceRange range) = 0;
-    // This one was delivered here and acknowledged.
+    // This one was acknowledged or terminated, or delivered by a consumer without acknowledgements.
     virtual void consumed(uint64_t seq) { done({seq, seq}); }
     // `reply` is answered when `ticket` is safe.
     virtual void answer(store::Ticket ticket, std::string_view reply) = 0;
@@ -141,8 +141,11 @@ class Consumer final : private PullQueue::Wire {
   // What a message of its stream is to it.
   Interest::Need need(uint64_t seq, std::string_view subject) const;
 
-  // [start] Where the store has all of it.
-  void is_kept_at(uint64_t whole) { notes_.whole = whole; }
+  // [start] As ConsumerLog::Remembered has them.
+  void is_kept_at(uint64_t whole, uint64_t proven_from) {
+    notes_.whole = whole;
+    if (proven_from != 0 && proven_from < proven_from_) proven_from_ = proven_from;
+  }
   // [Consumers] Is it on the list of those to run?
   bool& is_awake() { return awake_; }
   // True if it remembers single messages, so it has to be informed when they are deleted from the stream.
@@ -255,14 +258,15 @@ class Consumer final : private PullQueue::Wire {
   bool heard_ = false;      // of push consumers
   bool was_paused_ = false;
   bool has_skipped_ = false;  // a client that is backed up, since this was last reset
-  bool refiltered_ = false;   // it may have messages that its filters do not take any more
   int64_t next_ns_ = 0, due_ns_ = 0;
   int64_t turn_ns_ = 0;     // the time of what is delivered together, which was read at once
   int64_t recount_ns_ = 0;  // when it may count again
   int64_t expire_ns_ = 0;   // when state_ has something to do
   int64_t delivered_ns_ = 0, acked_ns_ = 0;
   uint64_t looked_through_ = 0;  // there was nothing more for it up to there
-  uint64_t searches_ = 0;        // rises when what is searched for is wanted no more
+  // From this sequence on it has skipped no message that its present filters take: see interest.h.
+  uint64_t proven_from_;
+  uint64_t searches_ = 0;  // rises when what is searched for is wanted no more
   // Changes since all of it was written, which is the first thing that is.
   size_t noted_bytes_ = SIZE_MAX / 2;
   ConsumerLog::Chain notes_;

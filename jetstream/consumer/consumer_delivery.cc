@@ -89,6 +89,11 @@ Consumer::Stop Consumer::deliver() {
     if (stop != Stop::budget) return stop;
     if (again && !held) continue;
     const store::MessageView* const message = again ? held.get() : feed_.front().get();
+    if (!again && feed_.is_last_of_subject() && !filter().takes(message->subject)) {
+      feed_.pop();  // it was chosen with earlier filters
+      if (old > 0) --old;
+      continue;
+    }
     if (old > 0 && !again) {
       const auto there = world_.recent().read(world_.stream(), message->seq, old--);
       if (!there && there.error().code == Errc::invalid_argument) {
@@ -294,7 +299,7 @@ bool Consumer::send(const store::MessageView& message, bool again) {
   }
   delivered_ns_ = now;
   if (config().ack_policy == AckPolicy::none) {
-    world_.done({message.seq, message.seq});
+    world_.consumed(message.seq);
   } else {
     const int64_t wait_ns =
         config().backoff_ns.empty()

@@ -23,6 +23,7 @@ std::optional<ConsumerLog::Remembered> read_all(std::string_view text) {
   ConsumerLog::Remembered found{{}, 0, DeliveryState(stored->config.ack_policy, 1)};
   found.config = std::move(stored->config);
   found.created_ns = stored->created.unix_ns();
+  found.proven_from = stored->proven_from;
   if (!found.state.decode(state)) return {};
   return found;
 }
@@ -41,9 +42,9 @@ Result<store::StreamId> ConsumerLog::open(const StreamSetup& stream) {
 }
 
 Result<store::Ticket> ConsumerLog::keep(const ConsumerSetup& consumer, const DeliveryState& state,
-                                        Chain& chain) {
-  const std::string definition =
-      write_stored_consumer({proto::timestamp_utc(consumer.created_ns()), consumer.config()});
+                                        Chain& chain, uint64_t proven_from) {
+  const std::string definition = write_stored_consumer(
+      {proto::timestamp_utc(consumer.created_ns()), consumer.config(), proven_from});
   std::string text(1, kWhole);
   put_varint(text, definition.size());
   text += definition;

@@ -32,9 +32,9 @@ class ConsumerLog {
     uint64_t changes = 0;  // notes behind it
   };
   // All of it. What stood before the last but one goes: a power cut may take a message that was not
-  // synced yet, and leave the removal behind it.
+  // synced yet, and leave the removal behind it. `proven_from`: as in StoredConsumer.
   Result<store::Ticket> keep(const ConsumerSetup& consumer, const DeliveryState& state,
-                             Chain& chain);
+                             Chain& chain, uint64_t proven_from = 0);
   // Adds a change of the state. A power cut may take one change and leave later ones, which mean
   // nothing then. `awaited`: somebody waits until it is on the disk.
   Result<store::Ticket> add(std::string_view name, Chain& chain, std::string_view changes,
@@ -46,7 +46,8 @@ class ConsumerLog {
     ConsumerConfig config;
     int64_t created_ns = 0;
     DeliveryState state;
-    uint64_t whole = 0;  // as in Chain
+    uint64_t whole = 0;        // as in Chain
+    uint64_t proven_from = 0;  // as in StoredConsumer
   };
   // [start] By name. What cannot be read is left out.
   std::vector<Remembered> recover();

@@ -188,6 +188,12 @@ void Consumer::acknowledge(const AckPlace& place, bool sampled, int64_t now) {
       took_ns = now - waited->second.at_ns;
   const bool passed = seq <= this->place().stream;
   if (heeded && passed) acked_ns_ = now;
+  // Its position will be no proof for those that it has delivered with earlier filters.
+  if (config().ack_policy != AckPolicy::explicitly && heeded && passed)
+    for (const auto& [waiting, pending] : state_.pending()) {
+      if (waiting > seq || waiting >= proven_from_) break;
+      world_.consumed(waiting);
+    }
   if (!state_.ack(seq, place.consumer_seq)) {
     // Done all the same, though it was given up, or skipped by a reset since.
     if (config().ack_policy == AckPolicy::explicitly && passed) world_.consumed(seq);
@@ -200,10 +206,8 @@ void Consumer::acknowledge(const AckPlace& place, bool sampled, int64_t now) {
           place.deliveries,
           {},
           took_ns});
-  if (config().ack_policy == AckPolicy::explicitly && refiltered_)
+  if (config().ack_policy == AckPolicy::explicitly)
     world_.consumed(seq);
-  else if (config().ack_policy == AckPolicy::explicitly)
-    world_.done({seq, seq});
   else
     world_.done({before + 1, state_.ack_floor().stream});
 }

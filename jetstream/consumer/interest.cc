@@ -11,62 +11,63 @@ namespace {
 // In a turn. More where much waits, as several consumers may each have done with many messages a turn;
 // fewer where each message means to ask very many consumers.
 constexpr size_t kLookedAtLeast = 512, kLookedAtMost = 4096, kAskedMost = 65'536;
+// After this many sequences in a row without a message, the store is asked for the next one.
+constexpr uint64_t kShortGap = 16;
+constexpr size_t kFarBytesMost = 4u << 20;
 
-size_t sum_of(const std::vector<store::SequenceRange>& ranges) {
-  uint64_t sum = 0;
-  for (const store::SequenceRange& range : ranges)
-    if (range.first <= range.last) sum += range.last - range.first + 1;
-  return to_size(sum);
+bool is_absent(const Error& error) { return error.code == Errc::invalid_argument; }
+
+void clip(Interest::Range& range, const store::StreamState& state) {
+  range.first = std::max(range.first, state.first_seq);
+  range.last = std::min(range.last, state.committed_seq);
 }
 
 }  // namespace
 
-void Interest::done(store::SequenceRange range) {
+void Interest::add(Range range) {
   if (range.first > range.last) return;
-  if (!done_.empty() && done_.back().last + 1 == range.first)
-    done_.back().last = range.last;
-  else
-    done_.push_back(range);
+  if (!range.is_acknowledged && range.last - range.first >= kLookedAtMost) {
+    const Range before = sweep_.value_or(range);
+    sweep_ = {std::min(before.first, range.first), std::max(before.last, range.last), false};
+  } else if (!ranges_.empty() && ranges_.back().last + 1 == range.first &&
+             ranges_.back().is_acknowledged == range.is_acknowledged) {
+    ranges_.back().last = range.last;
+  } else {
+    ranges_.push_back(range);
+  }
 }
 
-void Interest::consumed(uint64_t seq) {
-  done({seq, seq});
-  consumed_.insert(seq);
+size_t Interest::budget(uint64_t waiting) const {
+  return std::min(std::clamp(to_size(waiting / 4), kLookedAtLeast, kLookedAtMost),
+                  std::max<size_t>(kAskedMost / std::max<size_t>(asked_, 1), 1));
 }
 
-void Interest::copied_below(uint64_t seq) {
-  if (seq <= copied_below_) return;
-  done({std::max<uint64_t>(copied_below_, 1), seq - 1});
-  copied_below_ = seq;
-}
-
-bool Interest::may_go(const StreamSetup& stream, const store::MessageView& message) const {
-  const Need need = ask_(message.seq, message.subject);
+bool Interest::may_go(const StreamSetup& stream, uint64_t seq, std::string_view subject,
+                      bool is_acknowledged) const {
+  const Need need = ask_(seq, subject);
   if (need == Need::waiting) return false;
-  const bool copied = copied_(message.subject);
-  if (copied && message.seq >= copied_below_) return false;
-  // A job waits for somebody who wants it.
-  return stream.config.retention != Retention::workqueue || need == Need::done || copied ||
-         consumed_.contains(message.seq);
+  return stream.config.retention == Retention::interest || need == Need::done || is_acknowledged;
 }
 
-// Goes on with what is left of `range`, and removes what may go, neighbours together.
-void Interest::look_at(const StreamSetup& stream, RecentMessages& recent,
-                       store::SequenceRange& range, size_t& left) {
+// Continues with what is left of `range`, and deletes neighbours together.
+void Interest::examine_near(const StreamSetup& stream, RecentMessages& recent, Range& range,
+                            size_t& left) {
   store::SequenceRange gone{1, 0};
   const auto remove = [&] {
     if (gone.first <= gone.last) (void)stream.store->remove(stream.id, gone, false);
     gone = {1, 0};
   };
-  for (; range.first <= range.last && left > 0; ++range.first, --left) {
+  for (uint64_t gap = 0; range.first <= range.last && left > 0; ++range.first, --left) {
     const uint64_t likely = std::min<uint64_t>(range.last - range.first, left - 1) + 1;
     const auto message = recent.read(stream, range.first, likely);
-    const bool is_gone = !message && message.error().code == Errc::invalid_argument;
-    const bool goes = message && may_go(stream, *message.value());
-    if ((message || is_gone) && !consumed_.empty()) consumed_.erase(range.first);
-    if (is_gone) continue;
-    if (!message) far_.push_back(range.first);
-    if (!goes) {
+    gap = message ? 0 : gap + 1;
+    if (!message && is_absent(message.error()) && gap < kShortGap && left > 1) continue;
+    if (!message) {
+      far_.push_back(std::exchange(range, {1, 0, false}));
+      --left;
+      break;
+    }
+    if (!may_go(stream, range.first, message.value()->subject, range.is_acknowledged)) {
       remove();
       continue;
     }
@@ -76,45 +77,78 @@ void Interest::look_at(const StreamSetup& stream, RecentMessages& recent,
   remove();
 }
 
-void Interest::judge(const StreamSetup& stream, std::span<const uint64_t> read,
-                     const std::vector<MessageRef>& found) {
-  for (const MessageRef& message : found)
-    if (may_go(stream, *message))
-      (void)stream.store->remove(stream.id, {message->seq, message->seq}, false);
-  for (const uint64_t seq : read) consumed_.erase(seq);
-}
-
 bool Interest::run(const StreamSetup& stream, RecentMessages& recent) {
   if (stream.config.retention == Retention::limits) {
-    done_.clear();
-    consumed_.clear();
-    all_from_.reset();
-    return false;
+    ranges_.clear();
+    sweep_.reset();
   }
-  size_t finished = 0;
+  if (ranges_.empty() && !sweep_) return false;
   const auto state = stream.store->state(stream.id);
   if (!state) return false;
-  for (store::SequenceRange& range : done_)
-    range.first = std::max(range.first, state.value().first_seq);
-  size_t left = std::clamp(sum_of(done_) / 4, kLookedAtLeast, kLookedAtMost);
-  left = std::min(left, std::max<size_t>(kAskedMost / std::max<size_t>(asked_, 1), 1));
-  // Many acknowledge twice, or too late: what has gone is not looked at again.
-  consumed_.erase(consumed_.begin(), consumed_.lower_bound(state.value().first_seq));
-  while (finished < done_.size() && left > 0) {
-    look_at(stream, recent, done_[finished], left);
-    if (done_[finished].first > done_[finished].last) ++finished;
+  uint64_t waiting = 0;
+  for (Range& range : ranges_) {
+    clip(range, state.value());
+    if (range.first <= range.last) waiting += range.last - range.first + 1;
   }
-  done_.erase(done_.begin(), done_.begin() + static_cast<ptrdiff_t>(finished));
-  if (all_from_ && left > 0) {
-    store::SequenceRange rest{std::max(*all_from_, state.value().first_seq),
-                              state.value().committed_seq};
-    look_at(stream, recent, rest, left);
-    if (rest.first > rest.last)
-      all_from_.reset();
-    else
-      all_from_ = rest.first;
+  size_t left = budget(waiting);
+  auto next = ranges_.begin();
+  while (next != ranges_.end() && left > 0) {
+    examine_near(stream, recent, *next, left);
+    if (next->first > next->last) ++next;
   }
-  return !done_.empty() || all_from_.has_value();
+  ranges_.erase(ranges_.begin(), next);
+  if (sweep_) {
+    clip(*sweep_, state.value());
+    left = budget(0);
+    examine_near(stream, recent, *sweep_, left);
+    if (sweep_->first > sweep_->last) sweep_.reset();
+  }
+  return !ranges_.empty() || sweep_.has_value();
+}
+
+Interest::FarMessages Interest::read(const StreamSetup& stream, const FarRead& wanted) {
+  FarMessages found;
+  size_t bytes = 0;
+  const auto is_full = [&] {
+    return found.messages.size() + found.failed.size() >= wanted.most || bytes >= kFarBytesMost;
+  };
+  for (Range range : wanted.ranges) {
+    if (is_full()) {
+      found.rest.push_back(range);
+      continue;
+    }
+    const size_t most = std::min(to_size(range.last - range.first), wanted.most - 1) + 1;
+    const auto listed = stream.store->list(stream.id, {}, range.first, most);
+    if (!listed) {
+      found.failed.push_back(range);
+      continue;
+    }
+    auto seq = listed.value().begin();
+    for (; seq != listed.value().end() && *seq <= range.last && !is_full(); ++seq) {
+      range.first = *seq + 1;
+      auto message = stream.store->read(stream.id, *seq);
+      if (message) {
+        bytes += message.value().headers.size() + message.value().payload.size();
+        found.messages.push_back({*seq, std::move(message.value().subject), range.is_acknowledged});
+      } else if (!is_absent(message.error())) {
+        found.failed.push_back({*seq, *seq, range.is_acknowledged});
+      }
+    }
+    const bool has_more =
+        seq == listed.value().end() ? listed.value().size() == most : *seq <= range.last;
+    if (has_more && range.first <= range.last) found.rest.push_back(range);
+  }
+  return found;
+}
+
+bool Interest::finish(const StreamSetup& stream, const FarMessages& found) {
+  if (stream.config.retention == Retention::limits) return false;
+  for (const FarMessages::Message& message : found.messages)
+    if (may_go(stream, message.seq, message.subject, message.is_acknowledged))
+      (void)stream.store->remove(stream.id, {message.seq, message.seq}, false);
+  for (const Range& range : found.rest) add(range);
+  for (const Range& range : found.failed) add(range);
+  return !found.rest.empty();
 }
 
 }  // namespace pipit::js

@@ -1,16 +1,23 @@
-// Interest: which messages of a stream somebody still needs: its consumers, and the mirrors and
-// sources of other streams. A stream that keeps messages only until they are consumed asks here
-// which of them to delete.
+// Interest: decides which messages leave a work queue or an interest stream. Nothing else deletes a message because it was
+// read. Its readers are the consumers, and the mirrors and sources of other streams.
 //
-// What was done with is looked at again late in the turn, a bounded amount; so is the whole stream
-// after a consumer has gone or changed, and after a start. Owned by the stream's Consumers, on its
-// reactor.
+// Rules:
+// 1. A message stays as long as any reader is waiting for it. Each reader answers for itself alone.
+// 2. A message then leaves an interest stream. It leaves a work queue only with proof that it was acknowledged, terminated
+//    or copied.
+// 3. A position is no proof by itself. It counts only for sequences that this reader has passed with its present filters, in
+//    this life of the stream. A life ends when the stream is deleted; a restore from a backup begins a new one.
+// 4. A reader continues from a position only in the life that it is of. If it has had nothing yet, the position also ends
+//    with the start that was configured. An update of filters keeps what the reader had still to get.
+// 5. Where the stored notes cannot tell, the message stays, and a source copies it again.
+//
+// Messages are examined late in the turn, a bounded number of them. Gaps between messages cost no time. Owned by the stream's
+// Consumers, on its reactor.
 #pragma once
 #include <cstdint>
 #include <functional>
 #include <optional>
-#include <set>
-#include <span>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -22,56 +29,66 @@ namespace pipit::js {
 
 class Interest {
  public:
-  // What a message is to somebody who might need it.
+  // What a message is to a reader. To several readers it is the highest of their values.
   enum class Need : uint8_t {
-    none,     // it is not for them
-    done,     // they have had it
-    waiting,  // they still need it
+    none,     // it is not for this reader, or the reader has passed it without proof
+    done,     // the reader has provably had it
+    waiting,  // the reader has still to get it, or does not know its position yet
   };
-  // Asks the consumers. A message that is waiting for one is waiting.
+  // Asks all readers.
   using Ask = std::function<Need(uint64_t seq, std::string_view subject)>;
-  // Does another stream copy messages of this subject?
-  using Copied = std::function<bool(std::string_view subject)>;
 
-  Interest(Ask ask, Copied copied) : ask_(std::move(ask)), copied_(std::move(copied)) {}
+  explicit Interest(Ask ask) : ask_(std::move(ask)) {}
 
-  // How many consumers Ask may have to ask about one message. With many, fewer messages are looked at in a turn.
+  // How many consumers Ask may have to ask about one message. With many, fewer messages are examined in a turn.
   void set_consumers(size_t count) { asked_ = count; }
 
-  // A consumer has done with these messages.
-  void done(store::SequenceRange range);
-  // One of them has acknowledged this one: a job that is done, also if the filter of whoever did it has
-  // changed meanwhile.
-  void consumed(uint64_t seq);
-  // Everything is to be looked at again.
-  void look_at_all() { all_from_ = 0; }
-  // Other streams have copied what lies before this message.
-  void copied_below(uint64_t seq);
+  // The answer of a reader may have changed for these sequences.
+  void examine(store::SequenceRange range) { add({range.first, range.last, false}); }
+  // The same for a message that a client has just acknowledged or terminated, which is proof.
+  void acknowledged(uint64_t seq) { add({seq, seq, true}); }
 
-  // Removes what nobody needs. True: there is more to look at.
+  // Deletes what may leave. True: there is more to examine.
   bool run(const StreamSetup& stream, RecentMessages& recent);
-  // Messages that could not be read without waiting for the disk. The caller reads them and passes them
-  // to judge().
-  std::vector<uint64_t> take_far() { return std::exchange(far_, {}); }
-  // `found` are the messages of `read` that still exist.
-  void judge(const StreamSetup& stream, std::span<const uint64_t> read,
-             const std::vector<MessageRef>& found);
-  // The number of messages that it remembers as acknowledged.
-  size_t remembered() const { return consumed_.size(); }
+
+  struct Range {
+    uint64_t first = 0, last = 0;
+    bool is_acknowledged = false;
+  };
+  // What run() could not examine without waiting for the disk, or without a search for the end of a gap. The caller passes
+  // it to read() on another thread, and the result to finish().
+  struct FarRead {
+    std::vector<Range> ranges;
+    size_t most = 0;  // messages
+  };
+  struct FarMessages {
+    struct Message {
+      uint64_t seq = 0;
+      std::string subject;
+      bool is_acknowledged = false;
+    };
+    std::vector<Message> messages;
+    std::vector<Range> rest;
+    std::vector<Range> failed;  // tried again by the next run()
+  };
+  FarRead take_far() { return {std::exchange(far_, {}), budget(0)}; }
+  static FarMessages read(const StreamSetup& stream, const FarRead& wanted);
+  // True: run() has more to examine.
+  bool finish(const StreamSetup& stream, const FarMessages& found);
 
  private:
-  bool may_go(const StreamSetup& stream, const store::MessageView& message) const;
-  void look_at(const StreamSetup& stream, RecentMessages& recent, store::SequenceRange& range,
-               size_t& left);
+  void add(Range range);
+  size_t budget(uint64_t waiting) const;
+  bool may_go(const StreamSetup& stream, uint64_t seq, std::string_view subject,
+              bool is_acknowledged) const;
+  void examine_near(const StreamSetup& stream, RecentMessages& recent, Range& range, size_t& left);
 
   const Ask ask_;
-  const Copied copied_;
   size_t asked_ = 1;
-  std::vector<store::SequenceRange> done_;
-  std::set<uint64_t> consumed_;       // until they were looked at
-  std::optional<uint64_t> all_from_;  // where looking through all of it goes on
-  uint64_t copied_below_ = 0;
-  std::vector<uint64_t> far_;
+  std::vector<Range> ranges_;
+  // Covers all long ranges. It has a budget of its own, so that acknowledged jobs do not wait for it.
+  std::optional<Range> sweep_;
+  std::vector<Range> far_;
 };
 
 }  // namespace pipit::js

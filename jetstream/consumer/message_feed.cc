@@ -174,7 +174,7 @@ MessageSearch MessageFeed::search(size_t most) const {
 void MessageFeed::found(FoundMessages found) {
   if (found.failed) return;
   if (found.counted) {
-    pending_ = (is_counted_ ? pending_ : 0) + found.counted->messages;
+    pending_ = (is_counted_ ? pending_ : lasts_left()) + found.counted->messages;
     counted_ = found.counted->through;
     gone_ = found.gone;
     is_counted_ = true;
@@ -214,6 +214,12 @@ size_t MessageFeed::lasts_left() const {
   const auto gone = std::count(from, lasts_->seqs.end(), kNoMore);
   return lasts_->seqs.size() - lasts_->at - static_cast<size_t>(gone) +
          (ahead_lasts_ ? ahead_.size() - ahead_at_ : 0);
+}
+
+void MessageFeed::refilter(uint64_t seq) {
+  rest();
+  if (lasts_left() == 0) *this = MessageFeed(seq);
+  is_counted_ = false;
 }
 
 void MessageFeed::rest() {

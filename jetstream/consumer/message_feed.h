@@ -68,6 +68,11 @@ class MessageFeed {
     counted_ = std::max(counted_, through);
   }
 
+  // The filter has changed. The messages of last_per_subject that are left still come first; without any it continues at `seq`.
+  void refilter(uint64_t seq);
+  // True if front() is one of last_per_subject.
+  bool is_last_of_subject() const { return ahead_lasts_; }
+
   // Nobody wants them now: what is ahead is read again when somebody does, if it is there then.
   void rest();
 

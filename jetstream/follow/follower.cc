@@ -1,6 +1,7 @@
 #include "jetstream/follow/follower.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"
@@ -53,14 +54,31 @@ bool Follower::settled(const Progress::News& news) {
   return true;
 }
 
-std::optional<Follower::Passed> Follower::passed() const {
-  if (!met_ || !begun_) return std::nullopt;
-  return Passed{met_, from_, under_way_ == 0 ? next_ : safe_next_, origin_.filter()};
+std::optional<Follower::Passed> Follower::publish_position() {
+  if (remote_) return std::nullopt;
+  const Position now{begun_ ? met_ : nullptr, from_, under_way_ == 0 ? next_ : safe_next_};
+  std::unique_lock lock(mutex_);
+  const Position before = std::exchange(position_, now);
+  lock.unlock();
+  if (!now.origin || now.origin->config.retention == Retention::limits) return std::nullopt;
+  const bool continues = before.origin && is_same(*before.origin, *now.origin);
+  const uint64_t first = continues ? before.next : 1;
+  if (first >= now.next) return std::nullopt;
+  return Passed{now.origin, {first, now.next - 1}};
+}
+
+Interest::Need Follower::need(const StreamSetup& stream, uint64_t seq,
+                              std::string_view subject) const {
+  if (remote_ || !origin_.takes(subject)) return Interest::Need::none;
+  const std::lock_guard lock(mutex_);
+  if (!position_.origin || !is_same(*position_.origin, stream) || seq >= position_.next)
+    return Interest::Need::waiting;
+  return seq >= position_.from ? Interest::Need::done : Interest::Need::none;
 }
 
 // The lock of the store orders the flag and the state: either this sees a new message, or the stream sees the flag.
 bool Follower::rest() {
-  if (!is_idle_ || !origin_keeps_all()) return false;
+  if (!is_idle_ || !met_ || met_->config.retention != Retention::limits) return false;
   *met_->has_resting_followers = true;
   const auto state = met_->store->state(met_->id);
   return state && state.value().last_seq < next_;
@@ -126,19 +144,11 @@ void Follower::see(size_t left) {
 bool Follower::meet(const SetupRef& origin) {
   const auto state = origin->store->state(origin->id);
   if (!state) return false;
-  if (begun_ && begins_anew() && !is_same(*begun_with_, *origin)) {
-    begun_ = false;
-    world_.settings.log(Settings::Say::warning, "JetStream source stream \"" + source_.name +
-                                                    "\" for stream '" + world_.settings.account +
-                                                    " > " + stream_->name() +
-                                                    "' was recreated, resetting source state");
-  }
-  if (!begun_ && !can_begin()) return false;
-  if (!begun_) next_ = begin(*origin, state.value());
-  begun_ = true;
-  begun_with_ = origin;
+  begun_ = can_begin();
+  if (!begun_) return false;
+  next_ = begin(*origin, state.value());
   safe_next_ = next_;
-  from_ = origin->config.retention == Retention::workqueue ? brought_from(*origin) : 0;
+  from_ = origin->config.retention == Retention::workqueue ? brought_from(*origin) : next_;
   tell({});
   // A mirror's origin was made anew, perhaps. Its sequences are taken for those of the old one.
   if (next_ > std::max(state.value().last_seq + 1, source_.opt_start_seq))
@@ -158,28 +168,45 @@ bool Follower::can_begin() {
   return own.value().committed_seq >= std::min(*begin_behind_, own.value().last_seq);
 }
 
-// A job of a work queue leaves it when it is copied, and at no other time: what is in front of next_
-// was perhaps never read, or belongs to a queue that was made anew. But when the server ended, what
-// had been copied last may still have been there. From the sequence that this returns to next_ the
-// origin has only messages of which there is a copy.
+std::optional<store::StoredMessage> Follower::own_before(uint64_t seq) const {
+  constexpr int kShortGap = 16;
+  store::Store& store = *stream_->store;
+  while (seq > 1) {
+    for (int tried = 0; tried < kShortGap && seq > 1; ++tried)
+      if (auto message = store.read(stream_->id, --seq)) return std::move(message).value();
+    // The store searches forwards only, so the beginning of a long gap is found by bisection.
+    uint64_t low = 1;
+    while (low < seq) {
+      const uint64_t middle = low + (seq - low) / 2;
+      const auto next = store.list(stream_->id, {}, middle, 1);
+      if (next && !next.value().empty() && next.value().front() < seq)
+        low = next.value().front() + 1;
+      else
+        seq = middle;
+    }
+  }
+  return std::nullopt;
+}
+
+// The jobs that were copied last before the server ended may still be in the queue. Their copies are the proof: from the
+// returned sequence to next_, each job that this follower wants has one.
 uint64_t Follower::brought_from(const StreamSetup& origin) const {
   uint64_t from = next_;
   const auto own = stream_->store->state(stream_->id);
   if (!own) return from;
   const store::SubjectFilter filter = origin_.filter();
-  uint64_t seq = own.value().last_seq;
-  for (size_t looked = 0; looked < kBatchMessages && seq > 0; ++looked, --seq) {
-    const auto copy = stream_->store->read(stream_->id, seq);
-    const uint64_t copied = copy ? seq_at_origin(copy.value()) : 0;
-    if (copied == 0 || copied >= from) continue;
+  uint64_t others = 0;  // messages of publishers and of other sources
+  for (auto copy = own_before(own.value().last_seq + 1); copy && others < world_.note_every;
+       copy = own_before(copy->seq)) {
+    const uint64_t copied = seq_at_origin(*copy);
+    if (copied == 0 || copied >= from) {
+      ++others;
+      continue;
+    }
     const auto job = origin.store->read(origin.id, copied);
-    if (!job || job.value().ts_ns > copy.value().ts_ns ||
-        job.value().payload != copy.value().payload)
-      break;
-    const auto behind = origin.store->next(origin.id, filter, copied + 1);
-    const bool adjoins =
-        behind ? behind.value().seq >= from : behind.error().code == Errc::invalid_argument;
-    if (!adjoins) break;
+    if (!job || !is_copy_of(*copy, job.value())) break;
+    const auto after = origin.store->list(origin.id, filter, copied + 1, 1);
+    if (!after || (!after.value().empty() && after.value().front() < from)) break;
     from = copied;
   }
   return from;

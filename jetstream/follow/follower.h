@@ -14,9 +14,9 @@
 #include <string>
 
 #include "jetstream/config/settings.h"
+#include "jetstream/consumer/interest.h"
 #include "jetstream/follow/origin.h"
 #include "jetstream/follow/remote_origin.h"
-#include "jetstream/follow/source_notes.h"
 #include "jetstream/setup/stream_setup.h"
 #include "jetstream/store/vfs.h"
 #include "jetstream/stream/copies.h"
@@ -34,7 +34,6 @@ struct FollowerWorld {
   Homes& homes;
   store::Clock& clock;
   const Settings& settings;
-  SourceNotes* notes = nullptr;        // of streams on disk
   uint64_t note_every = 8192;          // messages of the stream
   std::function<void()> wake = [] {};  // [any thread] step() is called soon
 };
@@ -61,18 +60,17 @@ class Follower : public std::enable_shared_from_this<Follower> {
   // [Followers] One batch at most. `news`: what became of tickets since the last step. True: there
   // may be more at once.
   bool step(const Progress::News& news);
-  // [Followers] The sequences [from, below) of the origin whose matching messages are all copied and
-  // committed here. Empty if they are not known yet.
+  // [Followers, after step()] Makes need() answer by the present position. Returns the sequences for which the answer has
+  // changed, if the origin keeps messages only until they are read.
   struct Passed {
     SetupRef origin;
-    uint64_t from = 0, below = 0;
-    store::SubjectFilter wants;  // refers to the follower
+    store::SequenceRange range;
   };
-  std::optional<Passed> passed() const;
+  std::optional<Passed> publish_position();
+  // [any thread] What a message of `stream` is to this follower.
+  Interest::Need need(const StreamSetup& stream, uint64_t seq, std::string_view subject) const;
   // [Followers, after step()] True: it needs no step before its origin has a new message, and Followers::rouse() is called.
   bool rest();
-  // [Followers] True if the origin, as it was seen last, keeps messages after they were copied.
-  bool origin_keeps_all() const { return met_ && met_->config.retention == Retention::limits; }
   // [any thread]
   FollowReport report() const;
 
@@ -82,19 +80,20 @@ class Follower : public std::enable_shared_from_this<Follower> {
   }
 
   const StreamSource& source() const { return source_; }
-  // Is the origin a stream of this name in the same account, which is read from the store?
-  bool reads(std::string_view stream) const { return !remote_ && source_.name == stream; }
-  // [any thread] A message of its origin.
-  bool takes(std::string_view subject) const { return origin_.takes(subject); }
+  // True if the origin is in the same account, and is read from the store.
+  bool is_local() const { return !remote_; }
 
  protected:
-  // Where to begin with an origin that is seen for the first time: its first sequence to read.
+  // Where to begin with this life of the origin: its first sequence to read.
   virtual uint64_t begin(const StreamSetup& origin, const store::StreamState& state) = 0;
   // The same for an origin on another server. `anew`: the origin was deleted and created again.
   virtual RemoteOrigin::Start begin_remote(bool anew) = 0;
   virtual void opened_remote(const RemoteOrigin::Opened& opened) = 0;
   // The origin's sequence of a message of the stream; 0: it was not brought from there.
   virtual uint64_t seq_at_origin(const store::StoredMessage& message) const = 0;
+  // Whether a message of the stream, which names the sequence of `original`, was made of that message.
+  virtual bool is_copy_of(const store::StoredMessage& copy,
+                          const store::StoredMessage& original) const = 0;
   // The message as it is to be stored.
   virtual void adapt(store::StoredMessage& message) = 0;
   // Runs on the stream's reactor.
@@ -102,11 +101,11 @@ class Follower : public std::enable_shared_from_this<Follower> {
   // Before the batch is handed over, and after.
   virtual void prepare(Copies&) {}
   virtual void taken(const CopyOutcome&) {}
-  // An origin of the same name that was made anew is copied from where the configuration says, and
-  // not from the sequence that the old one was copied up to.
-  virtual bool begins_anew() const { return false; }
   // Nothing is under way: what it wants below `next` is safe, and `lag` messages are not.
   virtual void at_rest(uint64_t /*next*/, uint64_t /*lag*/) {}
+
+  // The newest message of the stream below `seq`.
+  std::optional<store::StoredMessage> own_before(uint64_t seq) const;
 
   uint64_t copied_ = 0;  // as FollowReport::seq; begin() sets it
   FollowerWorld& world_;
@@ -138,11 +137,10 @@ class Follower : public std::enable_shared_from_this<Follower> {
   std::vector<store::StoredMessage> left_;      // read from there, and not stored yet
   SetupRef met_;                                // the origin as it was met; null: not yet
   bool begun_ = false;                          // next_ holds
-  SetupRef begun_with_;                         // the origin that it is of
   std::optional<uint64_t> begin_behind_;        // the stream's last sequence when it wanted to
-  uint64_t from_ = 0;       // of a work queue: nobody may have copied what is older
-  uint64_t next_ = 0;       // the first sequence of the origin to read
-  uint64_t safe_next_ = 0;  // the same, if what is under way fails
+  uint64_t from_ = 0;                           // what it wants from here to `safe_next_` is copied
+  uint64_t next_ = 0;                           // the first sequence of the origin to read
+  uint64_t safe_next_ = 0;                      // the same, if what is under way fails
   store::Ticket under_way_ = 0;
   bool stopped_ = false;  // with the server
   bool at_end_ = false;   // nothing was left when it was last read
@@ -153,6 +151,10 @@ class Follower : public std::enable_shared_from_this<Follower> {
 
   mutable std::mutex mutex_;  // of what follows
   FollowReport report_;
+  struct Position {
+    SetupRef origin;  // null: not known yet
+    uint64_t from = 0, next = 0;
+  } position_;
   int64_t seen_at_ns_ = 0;  // 0: never
 };
 

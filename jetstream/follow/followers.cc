@@ -16,9 +16,9 @@ Followers::Followers(FollowerWorld world) : world_(std::move(world)) {
 }
 
 void Followers::set(const SetupRef& stream) {
-  const std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
   const auto found = streams_.find(stream->name());
-  const std::vector<Shared> old = found == streams_.end() ? std::vector<Shared>() : found->second;
+  std::vector<Shared> old = found == streams_.end() ? std::vector<Shared>() : found->second;
   // One whose origin is as before goes on where it is.
   const auto kept = [&](const StreamSource& source) -> Shared {
     for (const Shared& each : old)
@@ -34,15 +34,35 @@ void Followers::set(const SetupRef& stream) {
     const Shared same = kept(source);
     now.push_back(same ? same : std::make_shared<Source>(world_, stream, source));
   }
-  for (const Shared& each : old)
-    if (std::ranges::find(now, each) == now.end()) each->end();
   unlist(old);
+  std::erase_if(old, [&](const Shared& each) { return std::ranges::find(now, each) != now.end(); });
   all_due_ns_ = 0;
   for (const Shared& each : now) by_origin_.emplace(each->source().name, each);
   if (now.empty())
     streams_.erase(stream->name());
   else
     streams_[stream->name()] = std::move(now);
+  lock.unlock();
+  end(old);
+}
+
+// Without the lock, after unlist(): their origins need not keep messages for them any more.
+void Followers::end(const std::vector<Shared>& followers) {
+  for (const Shared& each : followers) {
+    each->end();
+    const SetupRef origin = each->is_local() ? world_.find(each->source().name) : nullptr;
+    if (origin && origin->config.retention != Retention::limits) examine(origin, {1, UINT64_MAX});
+  }
+}
+
+void Followers::examine(const SetupRef& origin, store::SequenceRange range) {
+  const size_t home = world_.homes.of(origin->name());
+  (void)world_.homes.post(home, [&shard = world_.homes.shard(home), origin, range] {
+    Stream* const stream = shard.find(origin->name());
+    if (stream != nullptr && stream->setup().store == origin->store &&
+        stream->setup().id == origin->id)
+      stream->consumers().done(range);
+  });
 }
 
 // With the lock.
@@ -64,26 +84,21 @@ void Followers::begin(const StreamSetup& stream) {
 }
 
 void Followers::drop(const StreamSetup& stream) {
+  std::vector<Shared> old;
   {
     const std::lock_guard lock(mutex_);
     all_due_ns_ = 0;
-    if (const auto found = streams_.find(stream.name()); found != streams_.end()) {
-      for (const Shared& each : found->second) each->end();
-      unlist(found->second);
-      streams_.erase(found);
-    }
+    if (auto entry = streams_.extract(stream.name())) old = std::move(entry.mapped());
+    unlist(old);
   }
+  end(old);
   job_.wake();
-  // The disk may have to be waited for, and reactors ask who wants their messages.
-  if (world_.notes != nullptr && !stream.config.sources.empty() &&
-      stream.config.storage != StorageKind::memory)
-    world_.notes->forget(stream.id);
 }
 
 void Followers::rouse(const std::string& origin) {
   {
     const std::lock_guard lock(mutex_);
-    for (auto [at, end] = by_origin_.equal_range(origin); at != end; ++at)
+    for (auto [at, last] = by_origin_.equal_range(origin); at != last; ++at)
       awake_.insert(at->second);
   }
   job_.wake();
@@ -108,16 +123,6 @@ std::vector<Followers::Shared> Followers::take_due() {
   return all();
 }
 
-std::vector<Followers::Shared> Followers::of_origins(
-    const std::set<std::string_view>& names) const {
-  const std::lock_guard lock(mutex_);
-  std::vector<Shared> followers;
-  for (const std::string_view name : names)
-    for (auto [at, end] = by_origin_.equal_range(name); at != end; ++at)
-      followers.push_back(at->second);
-  return followers;
-}
-
 void Followers::wake() {
   {
     const std::lock_guard lock(mutex_);
@@ -134,12 +139,14 @@ std::vector<Followers::Shared> Followers::all() const {
   return all;
 }
 
-bool Followers::wants(std::string_view stream, std::string_view subject) const {
+Interest::Need Followers::need(const StreamSetup& stream, uint64_t seq,
+                               std::string_view subject) const {
+  Interest::Need need = Interest::Need::none;
   const std::lock_guard lock(mutex_);
-  const auto [first, last] = by_origin_.equal_range(stream);
-  return std::any_of(first, last, [&](const auto& each) {
-    return each.second->reads(stream) && each.second->takes(subject);
-  });
+  for (auto [at, last] = by_origin_.equal_range(stream.name());
+       at != last && need != Interest::Need::waiting; ++at)
+    need = std::max(need, at->second->need(stream, seq, subject));
+  return need;
 }
 
 void Followers::start(WorkerPool& pool) {
@@ -172,48 +179,11 @@ bool Followers::step_all(const std::vector<Shared>& followers) {
   }
   const Progress::News news = progress_.look();
   bool more = false;
-  for (const Shared& follower : followers) more = follower->step(news) || more;
-  release(followers);
+  for (const Shared& follower : followers) {
+    more = follower->step(news) || more;
+    if (const auto passed = follower->publish_position()) examine(passed->origin, passed->range);
+  }
   return more;
-}
-
-// What a stream keeps only until it is consumed goes when all that follow it have it safely.
-void Followers::release(const std::vector<Shared>& followers) {
-  std::map<std::string, std::vector<Follower::Passed>> origins;
-  std::map<std::string, uint64_t> below;
-  // All followers of such an origin count, also those that have not seen its new retention yet.
-  std::set<std::string_view> releasing;
-  for (const Shared& follower : followers)
-    if (!follower->origin_keeps_all()) releasing.insert(follower->source().name);
-  for (const Shared& follower : of_origins(releasing)) {
-    const auto origin = world_.find(follower->source().name);
-    if (!origin || !follower->reads(origin->name()) ||
-        origin->config.retention == Retention::limits)
-      continue;
-    auto passed = follower->passed();
-    const auto [entry, is_first] = below.emplace(origin->name(), passed ? passed->below : 0);
-    entry->second = std::min(entry->second, passed ? passed->below : 0);
-    if (passed) origins[origin->name()].push_back(std::move(*passed));
-  }
-  for (const auto& [name, all] : origins) {
-    if (below[name] <= 1 || released_[name] == below[name]) continue;
-    released_[name] = below[name];
-    // Where there are consumers, they may need it still.
-    const SetupRef there = world_.find(name);
-    if (there && there->consumers->count() > 0) {
-      const size_t home = world_.homes.of(name);
-      Shard& shard = world_.homes.shard(home);
-      (void)world_.homes.post(home, [&shard, there, seq = below[name]] {
-        if (Stream* const stream = shard.find(there->name())) stream->consumers().copied_below(seq);
-      });
-      continue;
-    }
-    for (const Follower::Passed& each : all)
-      if (each.from < below[name])
-        (void)each.origin->store->purge_range(each.origin->id, each.wants,
-                                              {each.from, below[name] - 1});
-  }
-  std::erase_if(released_, [&](const auto& entry) { return !origins.contains(entry.first); });
 }
 
 void Followers::stop() {

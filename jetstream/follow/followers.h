@@ -35,8 +35,8 @@ class Followers {
   // [store thread]
   Progress& progress() { return progress_; }
 
-  // [any thread] Is anybody interested in this message of `stream`?
-  bool wants(std::string_view stream, std::string_view subject) const;
+  // [any thread] What a message of `stream` is to the followers that read it.
+  Interest::Need need(const StreamSetup& stream, uint64_t seq, std::string_view subject) const;
   // [any thread] The progress of each mirror or source of the stream.
   struct Report {
     StreamSource source;
@@ -46,8 +46,7 @@ class Followers {
   // [any thread] "mirror" and "sources" of a StreamInfo.
   void write(proto::JsonWriter& json, const StreamSetup& stream) const;
 
-  // [one thread at a time] A batch of each at most, and what that makes superfluous goes. True: there may be
-  // more.
+  // [one thread at a time] A batch of each at most. True: there may be more.
   bool turn();
   void start(WorkerPool& pool);  // and all that were set before; `pool` outlives this
   void stop();                   // idempotent [not in a turn]
@@ -58,16 +57,15 @@ class Followers {
   bool step_all(const std::vector<Shared>& followers);
   std::vector<Shared> all() const;
   std::vector<Shared> take_due();
-  std::vector<Shared> of_origins(const std::set<std::string_view>& names) const;
   void unlist(const std::vector<Shared>& followers);
-  void release(const std::vector<Shared>& followers);
+  void end(const std::vector<Shared>& followers);
+  void examine(const SetupRef& origin, store::SequenceRange range);
 
   FollowerWorld world_;
   Progress progress_;
   mutable std::mutex mutex_;
   std::map<std::string, std::vector<Shared>, std::less<>> streams_;  // those that have any
   std::multimap<std::string_view, Shared> by_origin_;  // the same ones, by the name of their origin
-  std::map<std::string, uint64_t> released_;  // origins that keep only what is needed: up to where
   // On a pool only these take a step, except that all do about once a second, and after a stream has changed.
   std::set<Shared> awake_;
   int64_t all_due_ns_ = 0;

@@ -15,6 +15,10 @@ class Mirror final : public Follower {
   RemoteOrigin::Start begin_remote(bool anew) override;
   void opened_remote(const RemoteOrigin::Opened& opened) override;
   uint64_t seq_at_origin(const store::StoredMessage& message) const override { return message.seq; }
+  bool is_copy_of(const store::StoredMessage& copy,
+                  const store::StoredMessage& original) const override {
+    return copy.ts_ns == original.ts_ns && copy.payload == original.payload;
+  }
   void adapt(store::StoredMessage& message) override;
   CopyOutcome hand_over(Stream& stream, const Copies& copies) const override;
   void prepare(Copies& copies) override;

@@ -93,6 +93,11 @@ std::string source_header(const StreamSource& source, uint64_t seq, std::string_
   return header.append(1, ' ').append(subject).append(1, ' ').append(identity);
 }
 
+std::string_view source_subject(std::string_view header) {
+  for (int field = 0; field < 4; ++field) (void)next_field(header);
+  return next_field(header);
+}
+
 std::string_view source_identity(std::string_view header) {
   for (int field = 0; field < 5; ++field) (void)next_field(header);
   return next_field(header);

@@ -42,6 +42,8 @@ std::string source_header(const StreamSource& source, uint64_t seq, std::string_
 // The sequence, if that header was written for a source with `key`. (Servers before 2.10 wrote name
 // and sequence alone, which is taken for every source of that name.)
 std::optional<uint64_t> source_seq(std::string_view header, std::string_view key);
+// The subject in the origin; empty in headers from before 2.10.
+std::string_view source_subject(std::string_view header);
 // The origin's identity; empty in headers from before 2.15.
 std::string_view source_identity(std::string_view header);
 

@@ -1,6 +1,7 @@
 #include "jetstream/follow/source.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "jetstream/follow/mirror.h"
 #include "jetstream/formats/stream_identity.h"
@@ -11,113 +12,142 @@
 namespace pipit::js {
 namespace {
 
-std::string_view identity_in(const store::StoredMessage& message) {
-  const auto header = proto::header_value(message.headers, kStreamSource);
-  return header ? source_identity(*header) : std::string_view();
+std::string_view source_header_of(const store::StoredMessage& message) {
+  return proto::header_value(message.headers, kStreamSource).value_or(std::string_view());
 }
 
 }  // namespace
 
 Source::Source(FollowerWorld& world, const SetupRef& stream, const StreamSource& source)
-    : Follower(world, stream, source), key_(source_key(source)) {
+    : Follower(world, stream, source),
+      key_(source_key(source)),
+      start_{source.opt_start_seq, source.opt_start_time ? source.opt_start_time->unix_ns() : 0} {
   if (const auto state = stream->store->state(stream->id)) before_ = state.value();
 }
 
-// What is in memory does not outlive the process, so nothing has to be found again.
-bool Source::keeps_notes() const {
-  return world_.notes != nullptr && stream_->config.storage != StorageKind::memory;
-}
-
 uint64_t Source::seq_at_origin(const store::StoredMessage& message) const {
-  const auto header = proto::header_value(message.headers, kStreamSource);
-  return header ? source_seq(*header, key_).value_or(0) : 0;
+  return source_seq(source_header_of(message), key_).value_or(0);
 }
 
-// All up to this sequence of the origin has been brought; 0: nothing is known to be. What is older
-// than the origin, which was created at `created_ns` (0: not known), came from another stream of that name.
-uint64_t Source::copied_through(int64_t created_ns) {
+// A restored origin has the messages of its earlier life.
+bool Source::is_copy_of(const store::StoredMessage& copy,
+                        const store::StoredMessage& original) const {
+  const std::string_view header = source_header_of(copy);
+  return seq_at_origin(copy) == original.seq && source_subject(header) == original.subject &&
+         (is_restored_ || source_identity(header) == identity_) && original.ts_ns <= copy.ts_ns &&
+         original.payload == copy.payload;
+}
+
+// By the newest copy after the note, or else by the note. Nothing: this source has never begun.
+std::optional<Source::Note> Source::find_position() const {
   const auto state = stream_->store->state(stream_->id);
-  if (!state) return 0;
-  noted_.reset();
-  copied_ = 0;
-  if (keeps_notes()) noted_ = world_.notes->find(stream_->id, key_);
-  const uint64_t first = std::max(state.value().first_seq, noted_ ? noted_->stream_seq + 1 : 1);
-  if (noted_ && !noted_->is_of(created_ns)) noted_.reset();
-  for (uint64_t seq = state.value().last_seq; seq >= first; --seq) {
-    const auto message = stream_->store->read(stream_->id, seq);
-    if (!message) continue;
-    if (message.value().ts_ns < created_ns) break;
-    const uint64_t copied = seq_at_origin(message.value());
-    if (copied == 0) continue;
-    if (!is_of_origin(message.value())) break;
-    if (identity_.empty()) identity_ = identity_in(message.value());
-    return copied_ = copied;
-  }
-  if (noted_) copied_ = noted_->copied;
-  return noted_ ? noted_->next - 1 : 0;
-}
-
-// And not of another stream that had its name.
-bool Source::is_of_origin(const store::StoredMessage& message) const {
-  const std::string_view identity = identity_in(message);
-  return identity.empty() || identity_.empty() || identity == identity_;
+  if (!state) return std::nullopt;
+  std::optional<Note> note = notes_.find(key_);
+  const uint64_t noted = note ? note->stream_seq : 0;
+  for (auto message = own_before(state.value().last_seq + 1); message && message->seq > noted;
+       message = own_before(message->seq))
+    if (const uint64_t copied = seq_at_origin(*message); copied != 0)
+      return Note{.stream_seq = message->seq,
+                  .next = copied + 1,
+                  .copied = copied,
+                  .identity = std::string(source_identity(source_header_of(*message))),
+                  .origin_ns = message->ts_ns};
+  return note;
 }
 
 // For what no batch has noted: that it has begun, what its filter passes over, and messages of
 // others in its stream, which it need not look through after a start.
 void Source::at_rest(uint64_t next, uint64_t /*lag*/) {
-  if (!keeps_notes()) return;
   const auto state = stream_->store->state(stream_->id);
   if (!state) return;
   const uint64_t here = state.value().committed_seq;
   if (noted_ && here < noted_->stream_seq + world_.note_every &&
       next < noted_->next + world_.note_every)
     return;
-  noted_ = {here, next, created_ns_, true, copied_};
-  world_.notes->write(stream_->id, key_, *noted_);
+  noted_ = {here, next, copied_, identity_, created_ns_, start_};
+  notes_.write(key_, *noted_);
 }
 
 uint64_t Source::begin(const StreamSetup& origin, const store::StreamState& state) {
+  const bool has_begun = !identity_.empty();
+  identity_ = stream_identity(origin.life_ns());
   created_ns_ = origin.created_ns;
-  identity_ = stream_identity(created_ns_);
-  if (const uint64_t copied = copied_through(created_ns_); copied > 0) return copied + 1;
-  if (source_.opt_start_seq > 0) return asked_start(state, source_.opt_start_seq);
-  const int64_t since = since_ns();
-  if (!source_.opt_start_time && since == 0) return clamped_start(state, 0);
-  const auto first = origin.store->first_since(origin.id, since);
-  return clamped_start(state, first ? first.value() : 0);
+  is_restored_ = origin.restored_ns != 0;
+  noted_.reset();
+  copied_ = 0;
+  const uint64_t start = configured_start(source_, origin, state);
+  const std::optional<Note> position = find_position();
+  if (!position) {
+    if (has_begun || start_.seq > 0 || since_ns() == 0) return start;
+    const auto first = origin.store->first_since(origin.id, since_ns());
+    return clamped_start(state, first ? first.value() : 0);
+  }
+  const bool is_same_life = position->identity.empty() ? position->origin_ns >= origin.life_ns()
+                                                       : position->identity == identity_;
+  // Earlier releases have restored streams without giving them a new identity.
+  if (is_same_life && position->copied > state.last_seq) is_restored_ = true;
+  if (!is_same_life || position->copied > state.last_seq) {
+    log_new_life(is_restored_);
+    return is_restored_ ? skip_copies(origin, start) : start;
+  }
+  copied_ = position->copied;
+  if (position->next > state.last_seq + 1) return copied_ > 0 ? copied_ + 1 : start;
+  return copied_ > 0 || position->start == start_ ? position->next : start;
 }
 
-// The time from which the origin's messages still have to be copied; 0: all of them. Limits or a purge may have deleted
-// the copies, so the newest one that the stream ever had decides.
+// The first sequence from `next` on of which the stream has no copy. So a restore of both streams repeats nothing.
+uint64_t Source::skip_copies(const StreamSetup& origin, uint64_t next) {
+  const store::SubjectFilter filter = origin_.filter();
+  auto original = origin.store->next(origin.id, filter, next);
+  for (auto copy = stream_->store->next(stream_->id, {}, 0); copy && original;
+       copy = stream_->store->next(stream_->id, {}, copy.value().seq + 1)) {
+    if (!is_copy_of(copy.value(), original.value())) continue;
+    copied_ = original.value().seq;
+    next = copied_ + 1;
+    original = origin.store->next(origin.id, filter, next);
+  }
+  return next;
+}
+
+// For a source without a position: the time from which it copies; 0: all messages. As on nats-server, a stream that has
+// lost messages takes only newer ones than its last, because it may have had the others.
 int64_t Source::since_ns() const {
-  int64_t since_ns = source_.opt_start_time ? source_.opt_start_time->unix_ns() : 0;
-  if (source_.opt_start_time || before_.first_seq > 1)
-    since_ns = std::max(since_ns, before_.last_ts_ns);
-  return since_ns;
+  if (!source_.opt_start_time && before_.first_seq <= 1) return 0;
+  return std::max(start_.unix_ns, before_.last_ts_ns);
 }
 
 RemoteOrigin::Start Source::begin_remote(bool anew) {
   identity_.clear();
-  if (!anew) {
-    const uint64_t copied = copied_through(0);
-    if (copied > 0) return {copied + 1, {}, identity_};
+  noted_.reset();
+  copied_ = 0;
+  RemoteOrigin::Start start{source_.opt_start_seq, source_.opt_start_time};
+  if (anew) return start;
+  const std::optional<Note> position = find_position();
+  if (!position) {
+    if (since_ns() > 0) start.time = proto::timestamp_utc(since_ns());
+    return start;
   }
-  if (source_.opt_start_seq > 0) return {source_.opt_start_seq};
-  const int64_t since = anew ? 0 : since_ns();
-  if (since > 0) return {0, proto::timestamp_utc(since)};
-  return {0, source_.opt_start_time};
+  copied_ = position->copied;
+  start.identity = identity_ = position->identity;
+  if (copied_ > 0 || (position->start == start_ && position->next > 1)) start.seq = position->next;
+  return start;
 }
 
 void Source::opened_remote(const RemoteOrigin::Opened& opened) {
-  identity_ = opened.identity;
+  if (std::exchange(identity_, opened.identity) != opened.identity) noted_.reset();
   if (!opened.is_new_stream) return;
   copied_ = 0;
-  noted_.reset();
+  log_new_life(false);
+}
+
+// The first text is nats-server's.
+void Source::log_new_life(bool is_restored) const {
   world_.settings.log(Settings::Say::warning,
                       "JetStream source stream \"" + source_.name + "\" for stream '" +
                           world_.settings.account + " > " + stream_->name() +
-                          "' was recreated, resetting source state");
+                          (is_restored ? "' was restored: it is copied again, from the first "
+                                         "message of which no copy is left"
+                                       : "' was recreated, resetting source state"));
 }
 
 void Source::adapt(store::StoredMessage& message) {
@@ -135,10 +165,10 @@ CopyOutcome Source::hand_over(Stream& stream, const Copies& copies) const {
   const CopyOutcome outcome = stream.source(copies);
   const auto state = stream_->store->state(stream_->id);
   // Before anybody can delete what came.
-  if (outcome.taken > 0 && keeps_notes() && state) {
+  if (outcome.taken > 0 && state) {
     const uint64_t copied = copies.messages[outcome.taken - 1].seq;
-    world_.notes->write(stream_->id, key_,
-                        {state.value().last_seq, copied + 1, created_ns_, true, copied});
+    notes_.write(key_,
+                 {state.value().last_seq, copied + 1, copied, identity_, created_ns_, start_});
   }
   return outcome;
 }

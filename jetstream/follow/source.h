@@ -1,8 +1,8 @@
-// Source: one of the streams that another one gathers messages from. They get new sequences and
-// times, and a header that says where from. After a restart it goes on where its note (SourceNotes)
-// and the headers behind that say.
+// Source: one of the streams that another one gathers messages from. They get new sequences and times, and a header that
+// says where from. It continues where its note (SourceNotes) and the headers after that say, by the rules in interest.h.
 #pragma once
 #include "jetstream/follow/follower.h"
+#include "jetstream/follow/source_notes.h"
 
 namespace pipit::js {
 
@@ -12,25 +12,31 @@ class Source final : public Follower {
   Source(FollowerWorld& world, const SetupRef& stream, const StreamSource& source);
 
  private:
+  using Note = SourceNotes::Note;
+
   uint64_t begin(const StreamSetup& origin, const store::StreamState& state) override;
   RemoteOrigin::Start begin_remote(bool anew) override;
   void opened_remote(const RemoteOrigin::Opened& opened) override;
   uint64_t seq_at_origin(const store::StoredMessage& message) const override;
+  bool is_copy_of(const store::StoredMessage& copy,
+                  const store::StoredMessage& original) const override;
   void adapt(store::StoredMessage& message) override;
   CopyOutcome hand_over(Stream& stream, const Copies& copies) const override;
   void at_rest(uint64_t next, uint64_t lag) override;
-  bool begins_anew() const override { return true; }
-  uint64_t copied_through(int64_t created_ns);
+  std::optional<Note> find_position() const;
+  uint64_t skip_copies(const StreamSetup& origin, uint64_t next);
   int64_t since_ns() const;
-  bool is_of_origin(const store::StoredMessage& message) const;
-  bool keeps_notes() const;
+  void log_new_life(bool is_restored) const;
 
   const std::string key_;
+  const SourceNotes::Start start_;
+  const SourceNotes notes_{*stream_};
   store::StreamState before_;  // of the stream, before this or a source beside it brought anything
-  int64_t created_ns_ = 0;     // the origin that it has begun with
-  std::string identity_;       // of that one
-  // The last note that was written at rest, or found at the start.
-  std::optional<SourceNotes::Note> noted_;
+  // Of the origin that it has begun with:
+  std::string identity_;
+  int64_t created_ns_ = 0;
+  bool is_restored_ = false;
+  std::optional<Note> noted_;  // the last note that was written at rest
 };
 
 }  // namespace pipit::js

@@ -1,68 +1,94 @@
 #include "jetstream/follow/source_notes.h"
 
 #include <charconv>
+#include <set>
 #include <utility>
+
+#include "jetstream/follow/origin.h"
+#include "jetstream/formats/stream_identity.h"
 
 namespace pipit::js {
 namespace {
 
-constexpr store::StreamId kOwner = InternalStreams::kWholeStore;
 constexpr std::string_view kKind = "sources";
 constexpr size_t kKeyMax = 60'000;  // a subject of the store
 
-std::string subject_of(store::StreamId stream, std::string_view key) {
-  return std::to_string(stream) + ' ' + std::string(key);
-}
-
-// Takes a number and the blank behind it off `text`.
-std::optional<uint64_t> take_number(std::string_view& text) {
-  uint64_t number = 0;
+// Takes a number and the blank after it off `text`.
+template <class Number>
+bool take_number(std::string_view& text, Number& number) {
   const auto [end, status] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (status != std::errc()) return std::nullopt;
+  if (status != std::errc()) return false;
   text.remove_prefix(static_cast<size_t>(end - text.data()));
   if (text.starts_with(' ')) text.remove_prefix(1);
-  return number;
+  return true;
 }
 
 }  // namespace
 
-std::optional<SourceNotes::Note> SourceNotes::find(store::StreamId stream, std::string_view key) {
-  const store::StreamId notes = key.size() > kKeyMax ? 0 : internal_.find(kOwner, kKind);
-  if (notes == 0) return std::nullopt;
-  const auto message = store_.last(notes, subject_of(stream, key));
-  if (!message) return std::nullopt;
-  std::string_view text = message.value().payload;
-  const auto stream_seq = take_number(text), next = take_number(text);
-  if (!stream_seq || !next) return std::nullopt;
-  const auto created_ns = take_number(text), copied = take_number(text);
-  return Note{*stream_seq, *next,
-              created_ns ? static_cast<int64_t>(*created_ns) : message.value().ts_ns,
-              created_ns.has_value(), copied.value_or(*next - 1)};
+// On the disk all streams share one internal stream. In memory each has its own, which ends with it.
+store::StreamId SourceNotes::owner() const {
+  return stream_.config.storage == StorageKind::memory ? stream_.id : InternalStreams::kWholeStore;
 }
 
-void SourceNotes::write(store::StreamId stream, std::string_view key, const Note& note) {
-  if (key.size() > kKeyMax) return;
+store::StreamId SourceNotes::find_notes() const {
+  return stream_.internal == nullptr ? 0 : stream_.internal->find(owner(), kKind);
+}
+
+std::string SourceNotes::subject_of(std::string_view key) const {
+  return std::to_string(stream_.id) + ' ' + std::string(key);
+}
+
+// The notes of earlier releases end after two or after four numbers.
+std::optional<SourceNotes::Note> SourceNotes::find(std::string_view key) const {
+  const store::StreamId notes = key.size() > kKeyMax ? 0 : find_notes();
+  if (notes == 0) return std::nullopt;
+  const auto message = stream_.store->last(notes, subject_of(key));
+  if (!message) return std::nullopt;
+  std::string_view text = message.value().payload;
+  Note note;
+  if (!take_number(text, note.stream_seq) || !take_number(text, note.next)) return std::nullopt;
+  note.copied = note.next - 1;
+  if (!take_number(text, note.origin_ns)) {
+    note.origin_ns = message.value().ts_ns;
+    return note;
+  }
+  if (take_number(text, note.copied) && take_number(text, note.start.seq) &&
+      take_number(text, note.start.unix_ns))
+    note.identity = text;
+  else if (note.origin_ns != 0)
+    note.identity = stream_identity(note.origin_ns);
+  return note;
+}
+
+void SourceNotes::write(std::string_view key, const Note& note) const {
+  if (key.size() > kKeyMax || stream_.internal == nullptr) return;
   store::StreamSettings settings;
   settings.max_msgs_per_subject = 1;
   store::StreamId notes = 0;
-  if (!internal_.open(kOwner, kKind, std::move(settings), notes)) return;
-  const std::string subject = subject_of(stream, key);
+  if (!stream_.internal->open(owner(), kKind, std::move(settings), notes)) return;
+  const std::string subject = subject_of(key);
   const std::string text = std::to_string(note.stream_seq) + ' ' + std::to_string(note.next) + ' ' +
-                           std::to_string(note.created_ns) + ' ' + std::to_string(note.copied);
+                           std::to_string(note.origin_ns) + ' ' + std::to_string(note.copied) +
+                           ' ' + std::to_string(note.start.seq) + ' ' +
+                           std::to_string(note.start.unix_ns) + ' ' + note.identity;
   store::NewMessage message;
   message.subject = subject;
   message.payload = text;
-  (void)store_.append(notes, message);  // without it more has to be looked at
+  (void)stream_.store->append(notes, message);  // without it more has to be looked at
 }
 
-void SourceNotes::forget(store::StreamId stream) {
-  const store::StreamId notes = internal_.find(kOwner, kKind);
+void SourceNotes::keep_only(const std::vector<StreamSource>& sources) const {
+  const store::StreamId notes = find_notes();
   if (notes == 0) return;
+  std::set<std::string, std::less<>> kept;
+  for (const StreamSource& source : sources) kept.insert(subject_of(source_key(source)));
+  const std::string prefix = subject_of({});
   store::SubjectFilter filter;
-  filter.matches = [begin = subject_of(stream, {})](std::string_view subject) {
-    return subject.starts_with(begin);
+  filter.prefix = prefix;
+  filter.matches = [&](std::string_view subject) {
+    return subject.starts_with(prefix) && !kept.contains(subject);
   };
-  (void)store_.purge(notes, filter, 0, 0);
+  (void)stream_.store->purge(notes, filter, 0, 0);
 }
 
 }  // namespace pipit::js

@@ -1,48 +1,51 @@
-// SourceNotes: how far sources have come with their origins, so that they go on there after a start
-// though what they have brought may have been deleted meanwhile. A source writes one behind each
-// batch that it brings. The log keeps the order: where a note is, its batch is; where a crash has
-// cut between the two, the headers of that batch say the same.
+// SourceNotes: the positions of a stream's sources, so that they continue there although their copies may have been deleted.
+// A source writes a note after each batch. The log keeps the order: where a note is, its batch is; where a crash has cut
+// between the two, the headers of that batch say the same.
 //
-// Kept in the store on disk, in an internal stream. Any thread.
+// The notes are in an internal stream of the stream's own store. Any thread; calls may wait for the disk, except write().
 #pragma once
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
-#include "jetstream/config/internal_streams.h"
-#include "jetstream/store/store.h"
+#include "jetstream/setup/stream_setup.h"
 
 namespace pipit::js {
 
 class SourceNotes {
  public:
+  // opt_start_seq and opt_start_time; 0: not set.
+  struct Start {
+    uint64_t seq = 0;
+    int64_t unix_ns = 0;
+    bool operator==(const Start&) const = default;
+  };
   struct Note {
-    uint64_t stream_seq = 0;  // up to here in the stream ...
-    uint64_t next = 0;        // ... all below this sequence of the origin has been seen to
-    // When that origin was created. The first release did not say: then when this was written.
-    int64_t created_ns = 0;
-    bool has_created = true;
-    uint64_t copied = 0;  // the last message of the origin that was stored
-
-    // A stream of the same name may have been made anew.
-    bool is_of(int64_t origin_created_ns) const {
-      return has_created ? created_ns == origin_created_ns : created_ns >= origin_created_ns;
-    }
+    uint64_t stream_seq = 0;  // up to this sequence of the stream ...
+    uint64_t next = 0;        // ... the source has passed all below this sequence of the origin
+    uint64_t copied = 0;      // the last message of the origin that was stored; 0: none
+    std::string identity;     // stream_identity() of the origin; empty: not known
+    // A time at which the origin existed; 0: it is on another server. Earlier releases read it as that of its creation.
+    int64_t origin_ns = 0;
+    Start start;  // as it was configured
   };
 
-  // Both outlive this.
-  SourceNotes(store::Store& store, InternalStreams& internal)
-      : store_(store), internal_(internal) {}
+  // `stream` outlives this.
+  explicit SourceNotes(const StreamSetup& stream) : stream_(stream) {}
 
   // `key`: source_key().
-  std::optional<Note> find(store::StreamId stream, std::string_view key);
-  void write(store::StreamId stream, std::string_view key, const Note& note);
-  // The stream is gone.
-  void forget(store::StreamId stream);
+  std::optional<Note> find(std::string_view key) const;
+  void write(std::string_view key, const Note& note) const;
+  // Deletes the notes of all other sources.
+  void keep_only(const std::vector<StreamSource>& sources) const;
 
  private:
-  store::Store& store_;
-  InternalStreams& internal_;
+  store::StreamId owner() const;
+  store::StreamId find_notes() const;
+  std::string subject_of(std::string_view key) const;
+
+  const StreamSetup& stream_;
 };
 
 }  // namespace pipit::js

@@ -5,8 +5,8 @@
 
 namespace pipit::js {
 
-std::string stream_identity(int64_t created_ns) {
-  return proto::short_hash(proto::format_unix_ns(created_ns));
+std::string stream_identity(int64_t life_ns) {
+  return proto::short_hash(proto::format_unix_ns(life_ns));
 }
 
 }  // namespace pipit::js

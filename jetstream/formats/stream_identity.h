@@ -8,7 +8,7 @@ namespace pipit::js {
 
 inline constexpr const char* kStreamIdentity = "Nats-Stream-Identity";
 
-// `created_ns`: as in StreamSetup.
-std::string stream_identity(int64_t created_ns);
+// `life_ns`: as in StreamSetup.
+std::string stream_identity(int64_t life_ns);
 
 }  // namespace pipit::js

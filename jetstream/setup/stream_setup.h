@@ -32,6 +32,7 @@ enum class AckWhen : uint8_t {
 struct StreamSetup {
   StreamConfig config;
   int64_t created_ns = 0;
+  int64_t restored_ns = 0;  // when it was restored from a backup; 0: it was not
   store::Store* store = nullptr;
   InternalStreams* internal = nullptr;  // of that store
   store::StreamId id = 0;               // there
@@ -54,6 +55,8 @@ struct StreamSetup {
       std::make_shared<std::atomic<bool>>(false);
 
   const std::string& name() const { return config.name; }
+  // When this life of the stream began. A restored stream hands out sequences that had other messages before.
+  int64_t life_ns() const { return restored_ns != 0 ? restored_ns : created_ns; }
 };
 
 using SetupRef = std::shared_ptr<const StreamSetup>;

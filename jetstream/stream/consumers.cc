@@ -1,7 +1,6 @@
 #include "jetstream/stream/consumers.h"
 
 #include <algorithm>
-#include <span>
 
 #include "jetstream/consumer/consumer_log.h"
 #include "jetstream/stream/direct_reader.h"
@@ -54,10 +53,7 @@ std::vector<std::string> filters_of(const Consumer& consumer) {
 Consumers::Consumers(Shard& shard, Stream& stream)
     : shard_(shard),
       stream_(stream),
-      interest_([this](uint64_t seq, std::string_view subject) { return need(seq, subject); },
-                [this](std::string_view subject) {
-                  return shard_.is_wanted(this->stream().name(), subject);
-                }),
+      interest_([this](uint64_t seq, std::string_view subject) { return need(seq, subject); }),
       bytes_tally_(shard.settings().memory->consumers),
       unacknowledged_tally_(*shard.settings().unacknowledged) {}
 
@@ -110,7 +106,7 @@ void Consumers::open() {
     auto one = std::make_shared<Consumer>(
         *this, stream.consumers->make(each.config, each.created_ns, notes), std::move(each.state),
         MessageFeed(next));
-    one->is_kept_at(each.whole);
+    one->is_kept_at(each.whole, each.proven_from);
     wake(*one);
     insert(std::move(one));
     farthest = std::max(farthest, next - 1);
@@ -136,7 +132,7 @@ void Consumers::open(const RestoredConsumers& restored) {
 
 void Consumers::stream_changed() {
   // What nobody had yet stays in a work queue.
-  if (stream().config.retention == Retention::interest) interest_.look_at_all();
+  if (stream().config.retention == Retention::interest) interest_.examine({1, UINT64_MAX});
   shard_.deliver_soon(stream_);
 }
 
@@ -157,35 +153,29 @@ void Consumers::remove_filters(Consumer& consumer) {
 
 bool Consumers::wants(std::string_view subject) const {
   return filters_.find(subject, [subject](const Consumer& each) { return each.takes(subject); }) ||
-         shard_.is_wanted(stream().name(), subject);
+         shard_.need_of_followers(stream(), UINT64_MAX, subject) != Interest::Need::none;
 }
 
 Interest::Need Consumers::need(uint64_t seq, std::string_view subject) const {
   Interest::Need need = Interest::Need::none;
   filters_.find(subject, [&](const Consumer& each) {
-    const Interest::Need one = each.need(seq, subject);
-    if (one != Interest::Need::none) need = one;
-    return one == Interest::Need::waiting;
+    need = std::max(need, each.need(seq, subject));
+    return need == Interest::Need::waiting;
   });
-  if (need != Interest::Need::waiting && stream_.is_active_schedule(seq, subject))
+  if (need == Interest::Need::waiting || stream_.is_active_schedule(seq, subject))
     return Interest::Need::waiting;
-  return need;
+  return std::max(need, shard_.need_of_followers(stream(), seq, subject));
 }
 
 void Consumers::done(store::SequenceRange range) {
   if (keeps_all()) return;
-  interest_.done(range);
+  interest_.examine(range);
   shard_.deliver_soon(stream_);
 }
 
 void Consumers::consumed(uint64_t seq) {
   if (keeps_all()) return;
-  interest_.consumed(seq);
-  shard_.deliver_soon(stream_);
-}
-
-void Consumers::copied_below(uint64_t seq) {
-  interest_.copied_below(seq);
+  interest_.acknowledged(seq);
   shard_.deliver_soon(stream_);
 }
 
@@ -193,31 +183,25 @@ void Consumers::copied_below(uint64_t seq) {
 bool Consumers::clean_up() {
   if (far_reads_ == kFarReadsAtOnce) return false;
   const bool more = interest_.run(stream(), recent_);
-  std::vector<uint64_t> far = interest_.take_far();
-  if (far.empty()) return more;
-  MessageSearch search;
-  search.listed = std::move(far);
+  Interest::FarRead rest = interest_.take_far();
+  if (rest.ranges.empty()) return more;
   ++far_reads_;
-  shard_.reader().read(
-      shard_.home(), [&shard = shard_, stream = stream_.setup_ref(), search = std::move(search)] {
-        const auto found = std::make_shared<const FoundMessages>(find_messages(*stream, search));
-        return [&shard, stream, listed = search.listed, found] {
-          Stream* const there = shard.find(stream->name());
-          if (there != nullptr && there->setup().id == stream->id)
-            there->consumers().judge(*stream, listed, *found);
-        };
-      });
+  shard_.reader().read(shard_.home(),
+                       [&shard = shard_, stream = stream_.setup_ref(), wanted = std::move(rest)] {
+                         return [&shard, stream, found = Interest::read(*stream, wanted)] {
+                           Stream* const there = shard.find(stream->name());
+                           if (there != nullptr && there->setup().store == stream->store &&
+                               there->setup().id == stream->id)
+                             there->consumers().finish_far_read(found);
+                         };
+                       });
   return more;
 }
 
-void Consumers::judge(const StreamSetup& stream, const std::vector<uint64_t>& listed,
-                      const FoundMessages& found) {
-  const size_t read = std::min(to_size(found.next), listed.size());
-  interest_.judge(stream, std::span(listed).first(read), found.messages);
-  // Large messages are not all read at once. What cannot be read is tried again when something happens.
-  for (size_t i = read; i < listed.size(); ++i) interest_.done({listed[i], listed[i]});
+void Consumers::finish_far_read(const Interest::FarMessages& found) {
   const bool has_waited = far_reads_ > 0 && far_reads_-- == kFarReadsAtOnce;
-  if (!found.failed && (has_waited || found.next < listed.size())) shard_.deliver_soon(stream_);
+  if (interest_.finish(stream(), found) || (has_waited && found.failed.empty()))
+    shard_.deliver_soon(stream_);
 }
 
 // What they all listen to.

@@ -80,11 +80,9 @@ class Consumers final : public Receiver, public Consumer::World {
   void arrived();
   // Is a message of this subject for anybody, here or in another stream?
   bool wants(std::string_view subject) const;
-  // It need not be kept for them, as far as who says so knows.
+  // Has Interest examine these messages.
   void done(store::SequenceRange range) override;
   void consumed(uint64_t seq) override;
-  // Other streams have copied what lies before `seq`.
-  void copied_below(uint64_t seq);
   // The stream is another one now.
   void stream_changed();
 
@@ -129,8 +127,7 @@ class Consumers final : public Receiver, public Consumer::World {
   void advise(const Advisory& advisory);
   Interest::Need need(uint64_t seq, std::string_view subject) const;
   bool clean_up();
-  void judge(const StreamSetup& stream, const std::vector<uint64_t>& listed,
-             const FoundMessages& found);
+  void finish_far_read(const Interest::FarMessages& found);
   Consumer* find(std::string_view name) const;
   void insert(Shared consumer);
   Result<store::Ticket> save(Consumer& consumer, Consumer::Save what);

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "jetstream/config/settings.h"
+#include "jetstream/consumer/interest.h"
 #include "jetstream/consumer/restored_consumer.h"
 #include "jetstream/runtime/host.h"
 #include "jetstream/runtime/timer_queue.h"
@@ -88,12 +89,15 @@ class Shard final : public Guest {
   void tell_rousing(std::function<void(const std::string& stream)> rouse) {
     rouse_ = std::move(rouse);
   }
-  // For Stream: does another one copy this message? Before the reactor runs: who knows.
-  using Wants = std::function<bool(std::string_view stream, std::string_view subject)>;
-  bool is_wanted(std::string_view stream, std::string_view subject) const {
-    return wants_ && wants_(stream, subject);
+  // For Stream: what a message is to the mirrors and sources that read it. ask_followers() sets who knows that, before the
+  // reactor runs.
+  using AskFollowers =
+      std::function<Interest::Need(const StreamSetup&, uint64_t seq, std::string_view subject)>;
+  Interest::Need need_of_followers(const StreamSetup& stream, uint64_t seq,
+                                   std::string_view subject) const {
+    return followers_ ? followers_(stream, seq, subject) : Interest::Need::none;
   }
-  void ask_wants(Wants wants) { wants_ = std::move(wants); }
+  void ask_followers(AskFollowers ask) { followers_ = std::move(ask); }
 
   // Guest
   void turn() override;
@@ -136,7 +140,7 @@ class Shard final : public Guest {
   bool changed_ = false;
   std::function<void()> tell_changes_;
   std::function<void(const std::string&)> rouse_;
-  Wants wants_;
+  AskFollowers followers_;
   StreamWaiters waiters_;
 };
 

@@ -84,9 +84,8 @@ struct Server final : store::StoreListener {
     files = std::move(opened).value();
     stores = std::make_unique<Stores>(*files, memory);
     catalogue = std::make_unique<Catalogue>(settings, *stores, commits, homes);
-    followers = std::make_unique<Followers>(
-        FollowerWorld{[this](std::string_view name) { return catalogue->find(name); }, homes, clock,
-                      settings, nullptr});
+    followers = std::make_unique<Followers>(FollowerWorld{
+        [this](std::string_view name) { return catalogue->find(name); }, homes, clock, settings});
     catalogue->tell(*followers);
   }
   ~Server() override {

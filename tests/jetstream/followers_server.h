@@ -67,13 +67,15 @@ struct Server {
                       homes, clock, settings};
   std::vector<std::shared_ptr<Follower>> followers;
   std::unique_ptr<InternalStreams> internal;
-  std::unique_ptr<SourceNotes> notes;
 
   Server(store::Vfs& vfs, store::Clock& system) : clock(system) {
     settings.log = [](Settings::Say, const std::string&) {};
     settings.new_id = [] { return std::string("id"); };
     shard.move_in(host);
-    homes.add(shard, {});
+    homes.add(shard, [](const std::function<void()>& task) {
+      task();
+      return true;
+    });
     listener.shard = &shard.progress();
     store::FileStoreOptions options;
     options.segment_bytes = 64u << 10;
@@ -81,8 +83,6 @@ struct Server {
     REQUIRE(opened.ok());
     files = std::move(opened).value();
     internal = std::make_unique<InternalStreams>(*files);
-    notes = std::make_unique<SourceNotes>(*files, *internal);
-    world.notes = notes.get();
     world.note_every = 7;
   }
   ~Server() { followers.clear(); }
@@ -93,6 +93,7 @@ struct Server {
     setup->config = std::move(config);
     setup->config.max_msg_size = -1;
     setup->store = files.get();
+    setup->internal = internal.get();
     setup->created_ns = clock.wall_ns();
     for (const auto& [id, name] : files->streams())
       if (name == setup->name()) setup->id = id;

@@ -84,12 +84,13 @@ TEST_CASE("a source notes how far it is, and looks only behind its note after a 
   f.server->settle();
   f.server->finish(f.system);
   const store::StreamId id = f.server->streams["T"]->id;
-  const auto note = f.server->notes->find(id, source_key(source));
+  const auto notes = [&](const char* stream) { return SourceNotes(*f.server->streams[stream]); };
+  const auto note = notes("T").find(source_key(source));
   REQUIRE(note);
   CHECK(note->stream_seq == 520);
   CHECK(note->next == 21);
-  CHECK(f.server->notes->find(id, source_key(idle))->next == 1);
-  CHECK_FALSE(f.server->notes->find(id + 1, source_key(source)));
+  CHECK(notes("T").find(source_key(idle))->next == 1);
+  CHECK_FALSE(notes("S").find(source_key(source)));
   // What it brought is gone, and it goes on all the same.
   REQUIRE(f.server->files->purge(id, {}, 300, 0).ok());
   f.server->publish("S", "s", "x");
@@ -98,9 +99,9 @@ TEST_CASE("a source notes how far it is, and looks only behind its note after a 
   open();
   f.server->finish(f.system);
   CHECK(f.server->brought("T", source) == std::vector<uint64_t>{21});
-  f.server->notes->forget(id);
+  notes("T").keep_only({idle});
   f.server->settle();
-  CHECK_FALSE(f.server->notes->find(id, source_key(source)));
+  CHECK_FALSE(notes("T").find(source_key(source)));
 }
 
 TEST_CASE("what was brought and is gone is not brought again after a start") {
@@ -192,7 +193,7 @@ TEST_CASE("a source copies all of an origin that was made anew") {
     f.system.wall -= int64_t{72} * 3600 * 1'000'000'000;
     f.restart();
     f.server->stream(gathers({source}));
-    f.server->notes->forget(f.server->streams["T"]->id);
+    SourceNotes(*f.server->streams["T"]).keep_only({});
     f.server->finish(f.system);
   }
   fill(3);
@@ -301,14 +302,21 @@ struct Thread {
 
   Thread(Server& of, const std::string& stream) : server(of) {
     server.listener.followers = &followers.progress();
+    server.shard.ask_followers(std::bind_front(&Followers::need, &followers));
     followers.set(server.streams.at(stream));
     followers.begin(*server.streams.at(stream));
     turn();
   }
-  ~Thread() { server.listener.followers = &server.listener.own; }
+  ~Thread() {
+    server.listener.followers = &server.listener.own;
+    server.shard.ask_followers({});
+  }
   void turn() {
     for (int i = 0; i < 5; ++i) {
       followers.turn();
+      server.shard.turn();
+      while (server.reader.turn()) {
+      }
       server.settle();
     }
   }

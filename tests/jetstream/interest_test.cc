@@ -5,7 +5,6 @@
 #include <doctest/doctest.h>
 
 #include <map>
-#include <set>
 
 #include "jetstream/store/memory_store.h"
 
@@ -27,12 +26,13 @@ struct Fixture {
   StreamSetup setup;
   RecentMessages recent;
   std::map<uint64_t, Interest::Need> needs;  // else `none`
-  std::set<std::string, std::less<>> copied;
+  uint64_t asked = 0;
   Interest interest{[this](uint64_t seq, std::string_view) {
-                      const auto found = needs.find(seq);
-                      return found == needs.end() ? Interest::Need::none : found->second;
-                    },
-                    [this](std::string_view subject) { return copied.contains(subject); }};
+    ++asked;
+    const auto found = needs.find(seq);
+    return found == needs.end() ? Interest::Need::none : found->second;
+  }};
+  int turns = 0;
 
   explicit Fixture(Retention retention = Retention::interest) {
     setup.config.name = "S";
@@ -43,8 +43,11 @@ struct Fixture {
       REQUIRE(store.append(setup.id, {subject, {}, "x"}).ok());
   }
   std::vector<uint64_t> left() {
-    while (interest.run(setup, recent)) recent.forget();
-    recent.forget();
+    for (bool more = true; more; ++turns) {
+      more = interest.run(setup, recent);
+      recent.forget();
+      more = interest.finish(setup, Interest::read(setup, interest.take_far())) || more;
+    }
     return store.list(setup.id, {}, 1, 100).value();
   }
   using Left = std::vector<uint64_t>;
@@ -53,9 +56,9 @@ struct Fixture {
 TEST_CASE_FIXTURE(Fixture, "only what was done with is looked at, and goes if nobody needs it") {
   needs = {{1, Interest::Need::done}, {2, Interest::Need::waiting}, {3, Interest::Need::done}};
   CHECK(left() == Left{1, 2, 3, 4});
-  interest.done({1, 2});
+  interest.examine({1, 2});
   CHECK(left() == Left{2, 3, 4});
-  interest.look_at_all();
+  interest.examine({1, UINT64_MAX});
   CHECK(left() == Left{2});
 }
 
@@ -64,49 +67,50 @@ TEST_CASE_FIXTURE(Fixture, "messages go as fast as several consumers have done w
   for (int turn = 0; turn < 60; ++turn) {
     const uint64_t last = store.state(setup.id).value().last_seq;
     for (uint64_t i = 0; i < kATurn; ++i) REQUIRE(store.append(setup.id, {"a", {}, "x"}).ok());
-    for (uint64_t i = 0; i < kConsumers; ++i) interest.done({last + 1, last + kATurn});
+    for (uint64_t i = 0; i < kConsumers; ++i) interest.examine({last + 1, last + kATurn});
     interest.run(setup, recent);
     recent.forget();
   }
   CHECK(store.state(setup.id).value().messages < 10 * kATurn);
 }
 
-TEST_CASE("what is acknowledged once more after it has gone is not remembered") {
-  Fixture queue(Retention::workqueue);
-  for (int times = 0; times < 2; ++times) {
-    for (const uint64_t seq : {1, 2}) queue.interest.consumed(seq);
-    CHECK(queue.left() == std::vector<uint64_t>{3, 4});
-  }
-  CHECK(queue.interest.remembered() == 0);
-}
-
-TEST_CASE("late acknowledgements are forgotten while an older job waits") {
+TEST_CASE("an acknowledgement is proof, but a job stays while another reader waits for it") {
   Fixture queue(Retention::workqueue);
   queue.needs = {{1, Interest::Need::waiting}};
   for (int times = 0; times < 2; ++times) {
-    for (const uint64_t seq : {2, 3, 1000}) queue.interest.consumed(seq);
+    for (const uint64_t seq : {1, 2, 3, 1000}) queue.interest.acknowledged(seq);
     CHECK(queue.left() == std::vector<uint64_t>{1, 4});
-    CHECK(queue.interest.remembered() == 0);
   }
-  // One that is read later, and is gone by then.
-  queue.interest.consumed(4);
-  const std::vector<uint64_t> read = {4};
-  queue.interest.judge(queue.setup, read, {});
-  CHECK(queue.interest.remembered() == 0);
 }
 
-TEST_CASE_FIXTURE(Fixture, "what another stream copies stays until it has") {
-  copied = {"b"};
-  interest.look_at_all();
-  CHECK(left() == Left{2, 4});
-  interest.copied_below(3);
-  CHECK(left() == Left{4});
+TEST_CASE_FIXTURE(Fixture, "gaps and sequences beyond the end take no turns") {
+  constexpr uint64_t kGap = 1'000'000'000;
+  needs = {{1, Interest::Need::waiting}, {2 * kGap + 1, Interest::Need::waiting}};
+  for (const uint64_t seq : {kGap, 2 * kGap, 3 * kGap}) {
+    REQUIRE(store.skip(setup.id, seq, 0).ok());
+    REQUIRE(store.append(setup.id, {"a", {}, "x"}).ok());
+  }
+  SUBCASE("with few consumers") {}
+  SUBCASE("with very many") { interest.set_consumers(1'000'000); }
+  interest.examine({1, 100 * kGap});
+  CHECK(left() == Left{1, 2 * kGap + 1});
+  CHECK(asked == 7);
+  CHECK(turns <= 10);
+}
+
+TEST_CASE("an acknowledged job does not wait while a long queue is examined") {
+  Fixture queue(Retention::workqueue);
+  for (int i = 0; i < 10'000; ++i) REQUIRE(queue.store.append(queue.setup.id, {"a", {}, "x"}).ok());
+  queue.interest.examine({1, UINT64_MAX});
+  queue.interest.acknowledged(9'000);
+  CHECK(queue.interest.run(queue.setup, queue.recent));
+  CHECK_FALSE(queue.store.read(queue.setup.id, 9'000).ok());
 }
 
 TEST_CASE("a job that nobody has had stays in a work queue") {
   Fixture queue(Retention::workqueue);
   queue.needs = {{1, Interest::Need::done}};
-  queue.interest.look_at_all();
+  queue.interest.examine({1, UINT64_MAX});
   CHECK(queue.left() == std::vector<uint64_t>{2, 3, 4});
 }
 
