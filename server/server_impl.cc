@@ -60,6 +60,10 @@ Result<void> Server::Impl::bind() {
   for (const Account* const account : broker_.accounts.all())
     if (mqtt_ != nullptr && mqtt::load_sessions(*mqtt_, *account, [this] { gate_.finish(); }))
       gate_.expect();
+  for (const auto& loop : loops_) {
+    loop->reactor().doorbell()->pause();
+    gate_.pass([doorbell = loop->reactor().doorbell()] { doorbell->resume(); });
+  }
   for (const auto& loop : loops_) loop->serve_protocols(*loops_[0], leaves_, mqtt_.get());
   claims_service_ = open_claims_service(broker_);
   system_ = std::make_unique<SystemAccount>(status_);
@@ -164,7 +168,8 @@ Result<void> Server::Impl::start() {
   if (started.ok())
     for (auto& loop : loops_) loop->reactor().doorbell()->begin();
   lock.unlock();
-  if (started.ok()) with_jetstream(start_jetstream);
+  if (started.ok())
+    with_jetstream([this](js::JetStream& jetstream) { start_jetstream(broker_, jetstream); });
   if (started.ok()) logins_.prepare();
   if (started.ok()) gate_.pass([this] { remotes_->take_settings(); });
   // A program may publish as soon as this returns. Only a thread that does not run the server can wait for it.
@@ -256,7 +261,7 @@ Result<std::shared_ptr<ClientLink>> Server::Impl::admit(const ClientOptions& opt
     auto made = home->connect(options, std::move(grant));
     if (!made.ok()) return made;
     link = std::move(made).value();
-    if (!home->here()) gate_.pass([link] { link->open(); });
+    if (!home->here()) link->open();
   }
   // Without the lock: what is logged of it the program hears in here, and it may stop us.
   if (home->here()) home->open(link);

@@ -169,6 +169,11 @@ std::optional<ApiError> BackupApi::finish(const SetupRef& stream, const NewStrea
       stream, filled.last_seq(), filled.created_ns(), {}, filled.is_moved()};
   const ConsumerContext context{stream->config, {}, settings_.consumer_limits(), false};
   for (const ArchivedConsumer& each : filled.consumers()) {
+    // A mirror on another server is ahead of a restored queue, and would acknowledge new jobs that it does not copy. It
+    // makes this consumer again.
+    if (each.config.sourcing && !filled.is_moved() &&
+        stream->config.retention == Retention::workqueue)
+      continue;
     ConsumerConfig config = each.config;
     set_static_metadata(config);
     if (const auto fault = check_consumer(context, config))

@@ -17,18 +17,24 @@ constexpr size_t kFarBytesMost = 4u << 20;
 
 bool is_absent(const Error& error) { return error.code == Errc::invalid_argument; }
 
-void clip(Interest::Range& range, const store::StreamState& state) {
-  range.first = std::max(range.first, state.first_seq);
-  range.last = std::min(range.last, state.committed_seq);
+void cover(std::optional<Interest::Range>& all, uint64_t first, uint64_t last) {
+  all = {all ? std::min(all->first, first) : first, all ? std::max(all->last, last) : last, false};
 }
 
 }  // namespace
 
+void Interest::clip(Range& range, const store::StreamState& state) {
+  range.first = std::max(range.first, state.first_seq);
+  range.last = std::min(range.last, state.last_seq);
+  if (range.first > range.last || range.last <= state.committed_seq) return;
+  cover(uncommitted_, std::max(range.first, state.committed_seq + 1), range.last);
+  range.last = state.committed_seq;
+}
+
 void Interest::add(Range range) {
   if (range.first > range.last) return;
   if (!range.is_acknowledged && range.last - range.first >= kLookedAtMost) {
-    const Range before = sweep_.value_or(range);
-    sweep_ = {std::min(before.first, range.first), std::max(before.last, range.last), false};
+    cover(sweep_, range.first, range.last);
   } else if (!ranges_.empty() && ranges_.back().last + 1 == range.first &&
              ranges_.back().is_acknowledged == range.is_acknowledged) {
     ranges_.back().last = range.last;
@@ -78,6 +84,7 @@ void Interest::examine_near(const StreamSetup& stream, RecentMessages& recent, R
 }
 
 bool Interest::run(const StreamSetup& stream, RecentMessages& recent) {
+  if (uncommitted_) add(*std::exchange(uncommitted_, std::nullopt));
   if (stream.config.retention == Retention::limits) {
     ranges_.clear();
     sweep_.reset();

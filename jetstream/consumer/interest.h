@@ -50,6 +50,8 @@ class Interest {
 
   // Deletes what may leave. True: there is more to examine.
   bool run(const StreamSetup& stream, RecentMessages& recent);
+  // True: run() has to be called when more messages are committed.
+  bool awaits_commit() const { return uncommitted_.has_value(); }
 
   struct Range {
     uint64_t first = 0, last = 0;
@@ -78,6 +80,7 @@ class Interest {
 
  private:
   void add(Range range);
+  void clip(Range& range, const store::StreamState& state);
   size_t budget(uint64_t waiting) const;
   bool may_go(const StreamSetup& stream, uint64_t seq, std::string_view subject,
               bool is_acknowledged) const;
@@ -88,6 +91,7 @@ class Interest {
   std::vector<Range> ranges_;
   // Covers all long ranges. It has a budget of its own, so that acknowledged jobs do not wait for it.
   std::optional<Range> sweep_;
+  std::optional<Range> uncommitted_;
   std::vector<Range> far_;
 };
 

@@ -193,10 +193,12 @@ std::optional<store::StoredMessage> Follower::own_before(uint64_t seq) const {
 uint64_t Follower::brought_from(const StreamSetup& origin) const {
   uint64_t from = next_;
   const auto own = stream_->store->state(stream_->id);
-  if (!own) return from;
+  const auto queue = origin.store->state(origin.id);
+  if (!own || !queue) return from;
   const store::SubjectFilter filter = origin_.filter();
-  uint64_t others = 0;  // messages of publishers and of other sources
-  for (auto copy = own_before(own.value().last_seq + 1); copy && others < world_.note_every;
+  uint64_t others = 0;  // messages that are no copy of a job in the queue
+  for (auto copy = own_before(own.value().last_seq + 1);
+       copy && from > queue.value().first_seq && others < world_.note_every;
        copy = own_before(copy->seq)) {
     const uint64_t copied = seq_at_origin(*copy);
     if (copied == 0 || copied >= from) {
@@ -204,7 +206,8 @@ uint64_t Follower::brought_from(const StreamSetup& origin) const {
       continue;
     }
     const auto job = origin.store->read(origin.id, copied);
-    if (!job || !is_copy_of(*copy, job.value())) break;
+    if (!job) ++others;  // jobs are not deleted in their order
+    if (job ? !is_copy_of(*copy, job.value()) : job.error().code != Errc::invalid_argument) break;
     const auto after = origin.store->list(origin.id, filter, copied + 1, 1);
     if (!after || (!after.value().empty() && after.value().front() < from)) break;
     from = copied;

@@ -41,8 +41,9 @@ RemoteOrigin::Start Mirror::begin_remote(bool /*anew*/) {
   const store::StreamState own = found ? found.value() : store::StreamState();
   last_seq_ = own.last_seq;
   skip_to_ = 0;
-  if (own.messages == 0 && own.last_seq == 0) return {source_.opt_start_seq, source_.opt_start_time};
-  return {own.last_seq + 1};
+  if (own.messages == 0 && own.last_seq == 0)
+    return {source_.opt_start_seq, source_.opt_start_time};
+  return {.seq = own.last_seq + 1, .has_copied = true};
 }
 
 void Mirror::opened_remote(const RemoteOrigin::Opened& opened) {

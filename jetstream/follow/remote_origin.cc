@@ -206,7 +206,8 @@ void RemoteOrigin::looked(const Reply& reply, const std::function<Start()>& anew
           : retention == "interest" ? Kept::by_interest
                                     : Kept::by_limits;
   // The origin was deleted and created again: read it from its beginning, as its sequences begin at 1 again.
-  if (is_queue() && reply.state.last_seq < last_) begin({});
+  // And such a server delivers all jobs. Those before a configured start are copied too, because acknowledging deletes them.
+  if (is_queue() && (reply.state.last_seq < last_ || !start_.has_copied)) begin({});
   if (kept_ != Kept::by_interest) return;
   refuse(api_error(JsErr::stream_invalid_config,
                    "a stream with interest retention can be copied from nats-server 2.14 on, "
@@ -352,6 +353,7 @@ void RemoteOrigin::read(std::vector<store::StoredMessage>& out, size_t messages,
     if (!arrival->reply.empty()) acks_.push_back(std::move(arrival->reply));
     if (arrival->message.seq <= last_) continue;  // it came before the last cut
     last_ = arrival->message.seq;
+    start_.has_copied = true;
     taken += arrival->message.subject.size() + arrival->message.headers.size() +
              arrival->message.payload.size();
     out.push_back(std::move(arrival->message));

@@ -30,6 +30,7 @@ class RemoteOrigin {
     std::optional<proto::Timestamp> time = {};
     // stream_identity() of the origin that the messages so far came from; empty: not known.
     std::string identity = {};
+    bool has_copied = false;  // else `seq` is only where the configuration says to begin
   };
   // What the answer to a request for a consumer says.
   struct Opened {
@@ -59,8 +60,8 @@ class RemoteOrigin {
   void close();
 
   const std::optional<ApiError>& error() const { return error_; }
-  uint64_t pending() const { return pending_; }   // messages behind the last one that was read
-  uint64_t next() const { return last_ + 1; }      // the first sequence that was not read yet
+  uint64_t pending() const { return pending_; }  // messages behind the last one that was read
+  uint64_t next() const { return last_ + 1; }    // the first sequence that was not read yet
 
  private:
   enum class State : uint8_t { closed, asked, open };

@@ -128,6 +128,7 @@ RemoteOrigin::Start Source::begin_remote(bool anew) {
     return start;
   }
   copied_ = position->copied;
+  start.has_copied = copied_ > 0;
   start.identity = identity_ = position->identity;
   if (copied_ > 0 || (position->start == start_ && position->next > 1)) start.seq = position->next;
   return start;

@@ -517,7 +517,7 @@ void Consumers::wake(Consumer& consumer) {
 
 void Consumers::arrived() {
   for (Consumer* const each : hungry_) wake(*each);
-  if (selective_.empty()) return;
+  if (selective_.empty() && !interest_.awaits_commit()) return;
   has_arrived_ = true;
   shard_.deliver_soon(stream_);
 }
@@ -573,7 +573,7 @@ bool Consumers::run() {
   }
   const bool lost = std::exchange(lost_, false);
   const store::Ticket readable = stream_.readable();
-  if (std::exchange(has_arrived_, false)) wake_matching();
+  if (std::exchange(has_arrived_, false) && !selective_.empty()) wake_matching();
   std::vector<Consumer*> more;
   std::vector<std::string> unused;
   for (Consumer* const each : std::exchange(awake_, {})) {

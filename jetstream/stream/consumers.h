@@ -75,7 +75,9 @@ class Consumers final : public Receiver, public Consumer::World {
   bool receive(const HostMessage& message) override;
 
   // Somebody wants the next message.
-  bool want_new() const { return !hungry_.empty() || !selective_.empty(); }
+  bool want_new() const {
+    return !hungry_.empty() || !selective_.empty() || interest_.awaits_commit();
+  }
   // There are new ones, which can be read.
   void arrived();
   // Is a message of this subject for anybody, here or in another stream?

@@ -8,11 +8,25 @@ bool Doorbell::ring(std::shared_ptr<ClientLink> caller) {
   const std::lock_guard lock(mutex_);
   if (shut_) return false;
   callers_.push_back(std::move(caller));
+  if (!paused_) notify();
+  return true;
+}
+
+void Doorbell::pause() {
+  const std::lock_guard lock(mutex_);
+  paused_ = true;
+}
+
+void Doorbell::resume() {
+  const std::lock_guard lock(mutex_);
+  if (std::exchange(paused_, false) && !callers_.empty()) notify();
+}
+
+void Doorbell::notify() {
   rung_.store(true, std::memory_order_seq_cst);     // I1
   if (sleeping_.load(std::memory_order_seq_cst) &&  // I1
       sleeping_.exchange(false, std::memory_order_relaxed))
     wake_();  // under the lock: shut() waits, and what it wakes outlives that
-  return true;
 }
 
 Doorbell::Callers Doorbell::take() {

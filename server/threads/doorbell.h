@@ -25,6 +25,9 @@ class Doorbell {
 
   // [any thread] False: the reactor takes nothing any more.
   bool ring(std::shared_ptr<ClientLink> caller);
+  // [any thread] Between the two, the reactor does not learn who has rung.
+  void pause();
+  void resume();
   // [any thread] Is this the reactor's thread?
   bool here() const {
     return thread_.load(std::memory_order_relaxed) == std::this_thread::get_id();
@@ -48,12 +51,14 @@ class Doorbell {
   Callers shut();
 
  private:
+  void notify();  // with the lock
+
   std::atomic<std::thread::id> thread_{};
   std::atomic<bool> begun_{false}, rung_{false}, sleeping_{false};
   std::mutex mutex_;  // of what follows
   std::function<void()> wake_;
   Callers callers_;
-  bool shut_ = false;
+  bool shut_ = false, paused_ = false;
 };
 
 }  // namespace pipit

@@ -204,6 +204,46 @@ TEST_CASE("a source copies all of an origin that was made anew") {
   CHECK(f.server->brought("T", source).size() == 23);
 }
 
+TEST_CASE("a source does not trust what an earlier release has noted beyond its copies") {
+  Fixture f;
+  Server& server = *f.server;
+  StreamSource source = from("S");
+  source.opt_start_seq = 1;
+  server.stream(plain("S"));
+  for (int i = 0; i < 8; ++i) server.publish("S", "s", "x");
+  server.stream(gathers({source}));
+  const std::string created = std::to_string(server.streams["S"]->created_ns);
+  std::string note;
+  SUBCASE("a start that was corrected since") { note = "0 7 " + created + " 0"; }
+  SUBCASE("an origin that was restored from an older backup") { note = "0 11 " + created + " 10"; }
+  store::StreamId notes = 0;
+  REQUIRE(server.internal->open(InternalStreams::kWholeStore, "sources", {}, notes).ok());
+  const std::string subject = std::to_string(server.streams["T"]->id) + ' ' + source_key(source);
+  REQUIRE(server.files->append(notes, {subject, {}, note}).ok());
+  server.settle();
+  server.finish(f.system);
+  CHECK(server.brought("T", source) == sequences(server.all("S")));
+}
+
+TEST_CASE("a source finds its last copy before a gap of a billion") {
+  Fixture f;
+  const StreamSource source = from("S");
+  const auto open = [&] {
+    f.server->stream(plain("S"));
+    f.server->stream(gathers({source}));
+    f.server->publish("S", "s", "x");
+    f.server->settle();
+    f.server->finish(f.system);
+  };
+  open();
+  REQUIRE(f.server->files->skip(f.server->streams["T"]->id, 1'000'000'000, 0).ok());
+  SourceNotes(*f.server->streams["T"]).keep_only({});
+  f.server->settle();
+  f.restart();
+  open();
+  CHECK(f.server->brought("T", source) == std::vector<uint64_t>{1, 2});
+}
+
 TEST_CASE("a client cannot say that its message is a copy") {
   Fixture f;
   const StreamSource source = from("S");

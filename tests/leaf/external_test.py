@@ -151,6 +151,22 @@ def test_copies_between_pipits():
             copied_over_a_cut(here, there, line, near, config, "edge")
 
 
+def test_a_source_notices_that_its_origin_was_recreated_while_it_was_down():
+    with both((PIPIT, PIPIT)) as (near, here, there, _):
+        add_stream(there, "orders", subjects=["orders.*"])
+        done = publish(there, "orders.a", 0, 9)
+        add_stream(here, "copy", sources=[{"name": "orders", "external": {"api": "$JS.hub.API", "deliver": ""}}])
+        wait_messages(here, "copy", done)
+        near.stop()
+        api(there, "STREAM.DELETE.orders")
+        add_stream(there, "orders", subjects=["orders.*"])
+        done = publish(there, "orders.a", done, 19)
+        near.launch()
+        with NatsClient(near.ready().port()) as again:
+            wait_messages(again, "copy", done)
+            equal(numbers(again, "copy"), list(range(done)))
+
+
 def test_a_mirror_at_a_genuine_leaf_node():
     with both((PIPIT, genuine_server())) as (_, here, there, __):
         add_stream(there, "orders", subjects=["orders.*"])

@@ -12,6 +12,7 @@ import sys
 
 from tests.mqtt.device import Message
 from tests.mqtt.home import Home, payloads, run_cases
+from tests.support.nats_client import NatsClient
 from tests.support.server_process import check, equal, wait_until
 
 WILL_DELAY = 0x18
@@ -79,6 +80,26 @@ def case_a_will_that_waits_survives_a_kill():
         wait_until(lambda: home.stored("WILLS") == 3)
         hub.subscribe("wills/+")
         equal([(message.topic, message.retain) for message in hub.take(2)], [("wills/overdue", True), ("wills/soon", True)])
+
+
+def case_stored_sessions_are_in_effect_before_any_device_is_back():
+    streams = {"plain": {}, "queue": {"retention": "workqueue"}, "unwanted": {"retention": "interest"},
+               "latest": {"max_msgs_per_subject": 1}}
+    with Home(PATIENT) as home:
+        for name, settings in streams.items():
+            home.api(f"STREAM.CREATE.{name}", {"name": name, "subjects": [f"orders.{name}"], **settings})
+        valve, brief = home.keeper("valve", 5), home.device("brief", 5, clean=False, properties=[(0x11, 1)])
+        for device in (valve, brief):
+            device.subscribe("orders/#", qos=1)
+        valve.goodbye()
+        home.restart(signal.SIGTERM)
+        sent = [b"%d" % number for number in range(12)]
+        # The port is open before the server is ready.
+        with NatsClient(home.port()) as program:
+            for name, body in zip(list(streams) * 3, sent, strict=True):
+                equal(json.loads(program.request(f"orders.{name}", body).data)["stream"], name)
+        wait_for_absent(home, 1)
+        equal(payloads(home.keeper("valve", 5).take(12)), sent)
 
 
 def case_the_wills_of_connected_clients_wait_over_a_stop():

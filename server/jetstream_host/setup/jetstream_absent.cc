@@ -11,7 +11,7 @@ namespace pipit {
 
 std::string refuse_jetstream(std::string_view, bool) { return {}; }
 void CloseJetStream::operator()(js::JetStream*) const {}
-void start_jetstream(js::JetStream&) {}
+void start_jetstream(Broker&, js::JetStream&) {}
 void tell_jetstream_clients(js::JetStream&, size_t) {}
 void take_jetstream_options(Broker&, js::JetStream&) {}
 void begin_stop_jetstream(js::JetStream&) {}

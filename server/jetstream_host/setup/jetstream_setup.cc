@@ -16,10 +16,12 @@
 
 #include "protocol/go_duration.h"
 #include "protocol/to_size.h"
+#include "server/auth/jwt/operator_mode.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/config/config_origins.h"
 #include "server/crypto/identity.h"
+#include "server/crypto/nkey.h"
 #include "server/files/file_path.h"
 #include "server/files/system_time_zone.h"
 #include "server/jetstream_host/setup/foreign_streams.h"
@@ -161,7 +163,13 @@ void tell(const Broker& broker, const js::Settings& settings) {
 
 void CloseJetStream::operator()(js::JetStream* jetstream) const { delete jetstream; }
 
-void start_jetstream(js::JetStream& jetstream) { jetstream.started(); }
+void start_jetstream(Broker& broker, js::JetStream& jetstream) {
+  jetstream.started();
+  // Their sources, schedules and sessions must not wait for the first login.
+  if (broker.options.operators.enabled())
+    for (const auto& [account, streams] : jetstream.streams_on_disk())
+      if (nkey::is_public(account, nkey::Kind::account)) fetch_account(broker, account);
+}
 
 void tell_jetstream_clients(js::JetStream& jetstream, size_t reactor) {
   for (js::Manager* const account : jetstream.all()) account->guest(reactor).server_stops();

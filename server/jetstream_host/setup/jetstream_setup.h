@@ -23,7 +23,7 @@ using JetStreamOwner = std::unique_ptr<js::JetStream, CloseJetStream>;
 // streams.
 Result<JetStreamOwner> open_jetstream(Broker& broker);
 // The reactors run.
-void start_jetstream(js::JetStream& jetstream);
+void start_jetstream(Broker& broker, js::JetStream& jetstream);
 // [that reactor's thread] Before clients are closed: answers those who wait for messages.
 void tell_jetstream_clients(js::JetStream& jetstream, size_t reactor);
 // [any thread] What Options::account_options say has changed.

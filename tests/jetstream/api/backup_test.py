@@ -4,6 +4,7 @@
     backup_test.py PIPIT            among Pipits, and what is no backup
     backup_test.py PIPIT genuine    from and to the genuine server
 """
+import base64
 import json
 import sys
 from datetime import UTC, datetime, timedelta
@@ -13,7 +14,7 @@ from typing import NamedTuple
 
 from tests.jetstream.api.usual_streams import make_streams
 from tests.support.nats_client import NatsClient, as_bytes, header_block
-from tests.support.server_process import ServerProcess, check, equal, genuine_server, genuine_version, tap
+from tests.support.server_process import ServerProcess, check, equal, genuine_server, genuine_version, tap, wait_until
 
 CONFIG = 'port: -1\njetstream { store_dir: "@DIR@/js" }\n'
 MESSAGES = 60
@@ -271,6 +272,34 @@ def client_leaves(pipit):
         equal(json.loads(watcher.next().data)["error"], "no interest")
 
 
+def with_its_source(pipit):
+    """Both streams are restored: nothing is copied twice, and nothing that is new is skipped."""
+    with ServerProcess(pipit, config=CONFIG).ready() as server, NatsClient(server.port()) as client:
+        def publish(*bodies):
+            for body in bodies:
+                client.request("S", body)
+            wait_until(lambda: copies()[-1:] == [bodies[-1]])
+
+        def copies():
+            last = api(client, "STREAM.INFO.T")["state"]["last_seq"]
+            return [base64.b64decode(api(client, "STREAM.MSG.GET.T", {"seq": seq})["message"]["data"])
+                    for seq in range(1, last + 1)]
+
+        api(client, "STREAM.CREATE.S", {"name": "S"})
+        api(client, "STREAM.CREATE.T", {"name": "T", "sources": [{"name": "S"}]})
+        publish(b"1", b"2")
+        backups = {"S": take_backup(client, "S")}
+        publish(b"3", b"4")
+        backups["T"] = take_backup(client, "T")
+        for name in backups:
+            api(client, f"STREAM.DELETE.{name}")
+        for backup in backups.values():
+            check("error" not in restore_backup(client, backup.config, backup.data))
+        publish(b"3", b"5", b"6")
+        equal(copies(), [b"1", b"2", b"3", b"4", b"3", b"5", b"6"])
+        server.wait_log("was restored: it is copied again")
+
+
 def main():
     pipit = str(Path(sys.argv[1]).resolve())
     if len(sys.argv) == 2:
@@ -279,6 +308,7 @@ def main():
                     ("a stream in memory", partial(move, pipit, pipit, storage="memory")),
                     ("what people keep", partial(usual, pipit, pipit)),
                     ("without its consumers", partial(without_consumers, pipit)),
+                    ("with a stream that has it as a source", partial(with_its_source, pipit)),
                     ("what is no whole backup", partial(refused, pipit)),
                     ("while a stream is restored", partial(while_restored, pipit)),
                     ("the process is killed", partial(killed, pipit)),

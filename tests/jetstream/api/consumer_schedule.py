@@ -96,7 +96,7 @@ class Schedule:
             return self._api("STREAM.CREATE.S", self.stream)
         kinds = {"consumer": 10, "publish": 24, "pull": 24, "ack": 26 if deliveries else 0,
                  "purge": 2 if still else 0, "delete": 3 * self.loses, "remove": 2, "limits": self.loses,
-                 "restart": 0.6, "pause": 2, "reset": 2 if there else 0, "unpin": 1}
+                 "restart": 0.6, "pause": 2, "reset": 2 if there else 0, "refilter": 3, "unpin": 1}
         kind = self.random.choices(list(kinds), weights=list(kinds.values()))[0]
         if kind == "ack":
             return self._ack(deliveries)
@@ -134,6 +134,13 @@ class Schedule:
         if config.get("filter_subject") and self._chance(80):
             return self._api(f"{call}{name}.{config['filter_subject']}", request, name)
         return self._api(call + name, request, name)
+
+    def _refilter(self) -> Step:
+        name = self._name()
+        if name not in self.consumers:
+            return self._consumer()
+        config = self.consumers[name] = self.consumers[name] | {"filter_subject": self._of(FILTERS)}
+        return self._api(f"CONSUMER.CREATE.S.{name}", {"stream_name": "S", "config": config}, name)
 
     def _new_consumer(self, name: str) -> Json:
         config: Json = {"durable_name": name}
@@ -207,7 +214,7 @@ class Schedule:
 
     def _purge(self, unused: bool) -> Step:
         """Of a part only where it concerns nobody: nats-server tells of some of its messages."""
-        options = [{"seq": self._of([2, 3, 5, 9])}, {"keep": self._of([1, 2])}, {"filter": self._of(FILTERS)}]
+        options = [{"seq": self._of([2, 3, 5, 9, 10**9])}, {"keep": self._of([1, 2])}, {"filter": self._of(FILTERS)}]
         return self._api("STREAM.PURGE.S", self._of(options) if unused and self._chance(50) else None)
 
     def _delete(self) -> Step:

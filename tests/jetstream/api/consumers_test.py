@@ -225,6 +225,7 @@ class Comparison:
         # (consumer, stream sequence) of messages that are to be delivered again at once. nats-server forgets that
         # when it ends, so it is not restarted meanwhile.
         self.naked = set()
+        self.pulled = set()  # consumers that were asked for messages
         self.resets = {}  # consumer -> how many deliveries there were before the latest one
 
     def close(self):
@@ -239,6 +240,7 @@ class Comparison:
         self.from_floor.clear()
         self.naked.clear()
         self.resets.clear()
+        self.pulled.clear()
         story = []
         for number in range(STEPS):
             infos = self.genuine.all_info()
@@ -248,6 +250,8 @@ class Comparison:
                 continue
             if step.ack is not None:
                 self._note_nak(step)
+            if step.pull:
+                self.pulled.add(step.consumer)
             self.steps += 1
             story.append(f"{number}: {step}")
             answers = [self._answer(step, side.play(step)) for side in (self.genuine, self.pipit)]
@@ -257,10 +261,9 @@ class Comparison:
                 return None if self._is_lost(answers[0], step, infos) else (story, found)
         return None
 
-    @staticmethod
-    def _is_undecided(step, infos):
-        """Does it give a consumer other filters? Then it depends on how far it has looked which messages it passes
-        over. Does somebody who does not want to wait ask a paused one where others wait? Numbers that may be old decide
+    def _is_undecided(self, step, infos):
+        """Does it give other filters to a consumer that may have passed over messages? Then it depends on how far it has
+        looked which ones it delivers. Does somebody who does not want to wait ask a paused one where others wait? Numbers that may be old decide
         whether that is refused.
         """
         info = next((info for info in infos if info["name"] == step.consumer), None)
@@ -269,6 +272,9 @@ class Comparison:
         if "CONSUMER.CREATE" not in step.subject:
             return bool(step.pull and info.get("paused") and info["num_waiting"] and b"no_wait" in step.body)
         config = json.loads(step.body)["config"]
+        has_filters = info["config"].get("filter_subject") or info["config"].get("filter_subjects")
+        if not has_filters or not (step.consumer in self.pulled or "deliver_subject" in info["config"]):
+            return False
         return any(config.get(name) != info["config"].get(name) for name in ("filter_subject", "filter_subjects"))
 
     def _is_ahead(self, step):

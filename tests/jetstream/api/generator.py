@@ -215,6 +215,8 @@ class Generator:
                  ("other", 1)]
         if not self.old:
             kinds += [("fast", 14), ("consumer", 2), ("restart", 0.5)]
+        if self.origins:
+            kinds += [("toggle_source", 8), ("gap", 1)]
         kind = self.random.choices([name for name, _ in kinds], [weight for _, weight in kinds])[0]
         operation = getattr(self, "_" + kind)()
         if not self.old and operation.subject.startswith(b"$JS.API.") and self._chance(2):
@@ -315,6 +317,20 @@ class Generator:
         self.configs[name] = config
         _avoid_kept_schedules(config)
         return self._api("STREAM.UPDATE", name, config, settings=tuple(config))
+
+    def _toggle_source(self):
+        """Removes the source of a stream, or adds one that it may have had before, with another start."""
+        if "T" not in self.configs:
+            self.configs["T"] = {"name": "T", "subjects": ["t"]}
+            return Operation(b"$JS.API.STREAM.CREATE.T", b"", dumps(self.configs["T"]).encode())
+        if self._chance(20):
+            return Operation(b"$JS.API.STREAM.PURGE.T")
+        if not self.configs["T"].pop("sources", None):
+            self.configs["T"]["sources"] = [{"name": "O1", "opt_start_seq": self._of([1, 1, 3, 100])}]
+        return Operation(b"$JS.API.STREAM.UPDATE.T", b"", dumps(self.configs["T"]).encode())
+
+    def _gap(self):
+        return Operation(b"$JS.API.STREAM.PURGE.O2", b"", b'{"seq":1000000000}')
 
     def _publish(self):
         headers = b""

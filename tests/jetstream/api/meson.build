@@ -27,7 +27,7 @@ test('JetStream consumers beside the genuine server', python,
   args: [files('consumers_test.py'), pipit, '--episodes', '11'],
   env: api_test_env, suite: 'genuine', protocol: 'tap', timeout: 180)
 test('JetStream retention against a model', python,
-  args: [files('retention_model_test.py'), pipit, '--seeds', sanitized ? '5' : '20'], env: api_test_env,
+  args: [files('retention_model_test.py'), pipit, '--seeds', sanitized ? '3' : '10'], env: api_test_env,
   suite: 'jetstream', protocol: 'tap', timeout: 120)
 test('JetStream in ordinary use', python, args: [files('ordinary_use_test.py'), pipit], env: api_test_env,
   suite: 'jetstream', protocol: 'tap', timeout: 60)

@@ -79,13 +79,15 @@ class Episode:
 
     def look(self):
         there = {seq for seq, _, _ in self.read("O", 0)}
-        for self.read_to["T"], headers, body in self.read("T", self.read_to["T"]):
+        for at, headers, body in self.read("T", self.read_to["T"]):
+            self.read_to["T"] = at
             seq, subjects = re.search(r"Nats-Stream-Source: O (\d+) (\S+)", headers).groups()
-            self.copies.append((self.read_to["T"], subjects, self.life, int(seq), body))
+            self.copies.append((at, subjects, self.life, int(seq), body))
             self.model.copied(self.model.followers["T", subjects], int(seq), body)
         if mirror := self.model.followers.get(("M", "")):
-            for self.read_to["M"], _, body in self.read("M", self.read_to["M"]):
-                self.model.copied(mirror, self.read_to["M"], body)
+            for at, _, body in self.read("M", self.read_to["M"]):
+                self.read_to["M"] = at
+                self.model.copied(mirror, at, body)
         self.model.compare(there)
         if mirror:  # it passes over what the origin lacks when it begins, and never goes back
             kept = [each.seq for each in self.model.messages() if not each.is_free]
@@ -135,7 +137,7 @@ class Episode:
         retention = self.model.origin.retention
         self.api("STREAM.CREATE.O", {"name": "O", "retention": retention, "storage": self.storage["O"], **more})
         self.begin_life(Origin(retention))
-        self.model.had.clear()
+        self.model.had -= {each.body for each in self.feed}
         for message in self.feed:
             self.model.publish(copy.copy(message))
         self.wait_for_feed()
@@ -202,6 +204,7 @@ class Episode:
         check("error" not in answer, answer)
         for consumer in origin.consumers.values():
             consumer.has_one_filter = False  # a backup does not say
+            consumer.start = min(consumer.start, origin.last_seq + 1)
         self.begin_life(origin, is_restored=True)
 
     def maybe_kill(self):
