@@ -74,6 +74,11 @@ ACCEPTED = (
              lambda operation, genuine, pipit: _same_but(REFUSED_LAG, genuine, pipit)
              and bool(re.search('"max_msg_size":[1-9]|"discard":"new"|"allow_msg_counter":true',
                                 expanded(pipit[0])))),
+    Accepted("`seq` of a source in an interest stream that has kept none of its copies",
+             "is missing",
+             "is the last one that was read",
+             lambda operation, genuine, pipit: _same_but(r'(?<="lag":0),"seq":\d+', genuine, pipit)
+             and '"retention":"interest"' in pipit[0]),
     Accepted("`consumers` of an account",
              "includes those by which mirrors and sources copy",
              "counts only consumers that clients created",

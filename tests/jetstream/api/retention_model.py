@@ -1,7 +1,9 @@
 """What a stream and its readers owe each other, by the rules in jetstream/consumer/interest.h. It knows no positions of
 the server: only which messages each reader has to get, may get, and has had.
 """
+from collections.abc import Container, Iterable
 from dataclasses import dataclass, field
+from typing import Any
 
 from tests.support.server_process import check
 
@@ -17,27 +19,27 @@ class Message:
 
 @dataclass
 class Consumer:
-    config: dict
+    config: dict[str, Any]
     start: int
-    owed: set = field(default_factory=set)  # sequences that it has to deliver
-    pending: dict = field(default_factory=dict)  # sequence -> the subject of its acknowledgement; None after a kill
-    seen: set = field(default_factory=set)  # sequences that it must not deliver again
-    done: set = field(default_factory=set)
+    owed: set[int] = field(default_factory=set)  # sequences that it has to deliver
+    pending: dict[int, bytes | None] = field(default_factory=dict)  # the subject of each acknowledgement, until a kill
+    seen: set[int] = field(default_factory=set)  # sequences that it must not deliver again
+    done: set[int] = field(default_factory=set)
     has_one_filter: bool = True  # it never had others, so its position proves what it has done
 
-    def takes(self, message):
+    def takes(self, message: Message) -> bool:
         return message.subject in self.config.get("filter_subjects", [message.subject])
 
-    def waits_for(self, message):
+    def waits_for(self, message: Message) -> bool:
         return message.seq in self.owed or (message.seq in self.pending and self.takes(message))
 
-    def may_wait_for(self, message):
+    def may_wait_for(self, message: Message) -> bool:
         return self.takes(message) and message.seq >= self.start and message.seq not in self.done
 
-    def owe(self, messages):
+    def owe(self, messages: Iterable[Message]) -> None:
         self.owed |= {each.seq for each in messages if self.takes(each) and each.seq >= self.start and not each.is_free}
 
-    def killed(self):
+    def killed(self) -> None:
         """The latest deliveries may not have been written."""
         if self.config["ack_policy"] == "none":
             self.done.clear()
@@ -48,18 +50,18 @@ class Consumer:
 @dataclass
 class Follower:
     """A mirror or a source."""
-    config: dict
+    config: dict[str, Any]
     is_mirror: bool
     next: int = 1  # it has to copy what it takes from this sequence on
     may_from: int = 1  # a mirror may copy from this sequence on
     has_copied: bool = False  # in this life of the origin
-    owed: set = field(default_factory=set)  # bodies
-    allowed: set = field(default_factory=set)
+    owed: set[str] = field(default_factory=set)  # bodies
+    allowed: set[str] = field(default_factory=set)
 
-    def takes(self, message):
-        return self.config.get("filter_subject", message.subject) == message.subject
+    def takes(self, message: Message) -> bool:
+        return self.config.get("filter_subject") in (None, message.subject)
 
-    def owe(self, messages, optional=()):
+    def owe(self, messages: Iterable[Message], optional: Container[str] = ()) -> None:
         for each in filter(self.takes, messages):
             if each.seq >= self.next and not each.is_free and each.body not in optional:
                 self.owed.add(each.body)
@@ -72,41 +74,43 @@ class Origin:
     """One life of the stream that is read."""
     retention: str
     last_seq: int = 0
-    messages: dict = field(default_factory=dict)  # by sequence
-    consumers: dict = field(default_factory=dict)  # by name
+    messages: dict[int, Message] = field(default_factory=dict)  # by sequence
+    consumers: dict[str, Consumer] = field(default_factory=dict)  # by name
 
 
 class Model:
-    def __init__(self, retention):
+    def __init__(self, retention: str) -> None:
         self.origin = Origin(retention)
-        self.followers = {}  # by (stream, filter)
-        self.had = set()  # bodies that were acknowledged, terminated or copied
-        self.due = set()  # sequences that have to leave the origin now
+        self.followers: dict[tuple[str, str], Follower] = {}  # by (stream, filter)
+        self.had: set[str] = set()  # bodies that were acknowledged, terminated or copied
+        self.due: set[int] = set()  # sequences that have to leave the origin now
 
-    def messages(self):
+    def messages(self) -> list[Message]:
         return list(self.origin.messages.values())
 
-    def publish(self, message):
+    def publish(self, message: Message) -> None:
         self.origin.messages[message.seq] = message
         self.origin.last_seq = message.seq
-        for reader in [*self.origin.consumers.values(), *self.followers.values()]:
-            reader.owe([message])
+        for consumer in self.origin.consumers.values():
+            consumer.owe([message])
+        for follower in self.followers.values():
+            follower.owe([message])
 
-    def remove(self, seq):
+    def remove(self, seq: int) -> None:
         del self.origin.messages[seq]
         self.due.discard(seq)
         for consumer in self.origin.consumers.values():
             consumer.owed.discard(seq)
             consumer.pending.pop(seq, None)
 
-    def may_leave(self, message):
+    def may_leave(self, message: Message) -> bool:
         waits = (any(each.waits_for(message) for each in self.origin.consumers.values()) or
                  any(message.body in each.owed for each in self.followers.values()))
         retention = self.origin.retention
         return message.is_free or (not waits and (retention == "interest" or
                                                   (retention == "workqueue" and message.body in self.had)))
 
-    def expect_to_leave(self, messages):
+    def expect_to_leave(self, messages: Iterable[Message]) -> None:
         """Those of them that no reader can want any more."""
         for message in messages:
             may_wait = (any(each.may_wait_for(message) for each in self.origin.consumers.values()) or
@@ -114,7 +118,7 @@ class Model:
             if not may_wait and self.may_leave(message):
                 self.due.add(message.seq)
 
-    def delivered(self, consumer, deliveries, is_all):
+    def delivered(self, consumer: Consumer, deliveries: list[tuple[int, bytes]], is_all: bool) -> None:
         """`deliveries`: (sequence, subject of the acknowledgement). `is_all`: the consumer had no more."""
         sequences = [seq for seq, _ in deliveries]
         check(sequences == sorted(set(sequences)), "out of order:", sequences)
@@ -130,8 +134,9 @@ class Model:
             if consumer.config["ack_policy"] == "none":
                 self.acknowledged(consumer, seq)
 
-    def acknowledged(self, consumer, last):
-        covered = [seq for seq in consumer.pending if seq == last or (consumer.config["ack_policy"] == "all" and seq < last)]
+    def acknowledged(self, consumer: Consumer, last: int) -> None:
+        covers_all = consumer.config["ack_policy"] == "all"
+        covered = [seq for seq in consumer.pending if seq == last or (covers_all and seq < last)]
         for seq in covered:
             del consumer.pending[seq]
             consumer.done.add(seq)
@@ -139,7 +144,7 @@ class Model:
         if consumer.has_one_filter or self.origin.retention == "interest":
             self.expect_to_leave(self.origin.messages[seq] for seq in covered)
 
-    def copied(self, follower, seq, body):
+    def copied(self, follower: Follower, seq: int, body: str) -> None:
         check(body in follower.owed | follower.allowed, follower.config, "should not copy", body)
         is_certain = body in follower.owed
         follower.owed.discard(body)
@@ -151,7 +156,7 @@ class Model:
         if is_certain and seq in self.origin.messages:
             self.expect_to_leave([self.origin.messages[seq]])
 
-    def compare(self, there):
+    def compare(self, there: set[int]) -> None:
         """`there`: the sequences that the origin had before the copies were last read."""
         check(there <= set(self.origin.messages), "the origin should not have", there - set(self.origin.messages))
         for message in self.messages():
@@ -160,7 +165,7 @@ class Model:
                 check(message.is_free, "lost without a reason:", message)
                 self.remove(message.seq)
 
-    def unfinished(self):
+    def unfinished(self) -> list[str]:
         """What the server has still to do; empty: nothing."""
         return ([f"{key} lacks {each.owed}" for key, each in self.followers.items() if each.owed] +
                 ([f"the origin still has {self.due}"] if self.due else []))

@@ -30,6 +30,7 @@ USUAL_REFUSALS = {10099, 10100, 10204}
 WEIGHTS = {"publish": 16, "add_consumer": 6, "refilter": 6, "reset": 2, "delete_consumer": 1.5, "fetch": 12, "ack": 14,
            "toggle_source": 6, "change_start": 3, "toggle_mirror": 2, "purge_copies": 2.5, "purge": 1, "gap": 1.5,
            "recreate": 2, "back_up": 2, "restore": 3, "restart": 3}
+OPTIONAL = [("toggle_source", "toggle_mirror"), ("toggle_mirror",), ("gap", "purge"), ("recreate", "restore"), ("reset",)]
 
 
 class Episode:
@@ -121,8 +122,11 @@ class Episode:
         wait_until(is_idle)
 
     def play(self, steps):
+        # Each episode does without some operations, so that the others meet in more ways.
+        left_out = [name for group in OPTIONAL if self.random.random() < 0.35 for name in group]
+        weights = {name: weight for name, weight in WEIGHTS.items() if name not in left_out}
         for _ in range(steps):
-            getattr(self, self.random.choices(list(WEIGHTS), list(WEIGHTS.values()))[0])()
+            getattr(self, self.random.choices(list(weights), list(weights.values()))[0])()
             self.settle()
             self.server.forget_log()
         for name in list(self.model.origin.consumers):
