@@ -27,7 +27,7 @@ HOUR_NS = 3600 * 10**9
 POLICIES = ["all", "all", "new", "last", "last_per_subject", "last_per_subject", "by_start_sequence", "by_start_time"]
 # Filters that overlap in a work queue, and a reset that the deliver policy does not allow.
 USUAL_REFUSALS = {10099, 10100, 10204}
-WEIGHTS = {"publish": 16, "add_consumer": 6, "refilter": 6, "reset": 2, "delete_consumer": 1.5, "fetch": 12, "ack": 14,
+WEIGHTS = {"publish": 16, "add_consumer": 6, "refilter": 6, "reset": 2, "delete_consumer": 3, "fetch": 12, "ack": 14,
            "toggle_source": 6, "change_start": 3, "toggle_mirror": 2, "purge_copies": 2.5, "purge": 1, "gap": 1.5,
            "recreate": 2, "back_up": 2, "restore": 3, "restart": 3}
 OPTIONAL = [("toggle_source", "toggle_mirror"), ("toggle_mirror",), ("gap", "purge"), ("recreate", "restore"), ("reset",)]
@@ -264,9 +264,12 @@ class Episode:
         consumer = self.model.origin.consumers[name] = Consumer(settings, info["delivered"]["stream_seq"] + 1)
         lasts = {each.subject: each for each in self.model.messages()}
         consumer.owe(lasts.values() if settings["deliver_policy"] == "last_per_subject" else self.model.messages())
+        if self.random.random() < 0.3:
+            self.refilter(name)
+            self.fetch(name)
 
-    def refilter(self):
-        if not (consumer := self.model.origin.consumers.get(self.some_consumer())):
+    def refilter(self, name=None):
+        if not (consumer := self.model.origin.consumers.get(name or self.some_consumer())):
             return
         settings = consumer.config | {"filter_subjects": self.random.sample(SUBJECTS, self.random.choice([1, 2, 2, 3]))}
         if self.write_consumer(settings):
