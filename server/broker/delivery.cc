@@ -428,7 +428,7 @@ bool Delivery::taken_with(Endpoint& target, Delivered result, const Origin& orig
 void Delivery::hold_back(const Origin& origin, Delivered why) {
   if (origin.reactor == reactor_.index()) {
     if (Endpoint* publisher = reactor_.find(origin))
-      why == Delivered::flooding ? publisher->wait_for_disk() : publisher->stall(why);
+      why == Delivered::flooding ? publisher->pauses().wait_for_disk() : publisher->stall(why);
     return;
   }
   MailItem item;

@@ -14,10 +14,6 @@
 namespace pipit {
 namespace {
 
-// Pauses of a publisher for what it sent at once: as in nats-server 10 ms at most, or all others would
-// wait with a subscriber that is far behind.
-constexpr uint8_t kStalls = 2;
-
 // Of the peer's, which whoever runs the server may want to know. What else is one is told in more
 // words where it is found.
 bool is_fault(proto::CloseReason reason) {
@@ -50,7 +46,7 @@ Endpoint::Endpoint(Reactor& reactor, uint32_t slot, uint64_t cid, WayIn way)
       broker_(reactor.broker()),
       account_(&broker_.accounts.global()),
       account_traffic_(&reactor.counters().traffic_of(*account_)),
-      stall_timer_(*this, &Endpoint::on_stall_timer),
+      pauses_(reactor, *this, way == kInternal),
       cid_(cid),
       start_ns_(reactor.now_ns()),
       last_activity_ns_(reactor.now_ns()),
@@ -58,8 +54,6 @@ Endpoint::Endpoint(Reactor& reactor, uint32_t slot, uint64_t cid, WayIn way)
       way_(way) {}
 
 Endpoint::~Endpoint() {
-  reactor_.timers().cancel(stall_timer_);
-  if (holds_ != 0) reactor_.memory().count_paused(false);
   // The last client of an account has left, and so have its subscriptions.
   if (is_client() && account_->connections.load(std::memory_order_relaxed) == 0)
     account_->interest.forget_changes();
@@ -68,62 +62,6 @@ Endpoint::~Endpoint() {
 Origin Endpoint::origin() const { return {cid_, slot_, reactor_.index()}; }
 
 const net::PeerAddress& Endpoint::peer() const { return broker_.own_address; }
-
-void Endpoint::hold(uint16_t why) {
-  if (holds_ == 0) {
-    reactor_.memory().count_paused(true);
-    on_held();
-  }
-  holds_ |= why;
-}
-
-void Endpoint::release(uint16_t why) {
-  if ((holds_ & why) == 0) return;
-  holds_ &= static_cast<uint16_t>(~why);
-  if (holds_ != 0) return;
-  reactor_.memory().count_paused(false);
-  if (!closing_) on_released();
-}
-
-void Endpoint::never_stall() { stalls_taken_ = kStalls; }
-
-void Endpoint::stall(Delivered) {
-  if (closing_ || stall_timer_.armed() || stalls_taken_ == kStalls) return;
-  ++stalls_taken_;
-  ++reactor_.counters().stalled_clients;
-  hold(kHoldStall);
-  reactor_.timers().arm(stall_timer_, reactor_.after(kStallNs));
-}
-
-void Endpoint::wait_for_disk() {
-  // What streams publish by themselves is little, and acknowledgements are among it.
-  if (closing_ || way_ == kInternal || (holds_ & kHoldDisk) != 0) return;
-  ++reactor_.counters().stalled_clients;
-  reactor_.counters().disk_waits.begin(cid_, reactor_.now_ns());
-  hold(kHoldDisk);
-  if (!stall_timer_.armed()) reactor_.timers().arm(stall_timer_, reactor_.after(kStallNs));
-}
-
-// The server's own endpoints would only queue what they publish.
-void Endpoint::wait_for_link(const Origin&) {
-  if (way_ == kInternal) return;
-  ++reactor_.counters().stalled_clients;
-  ++details().full_links;
-  hold(kHoldLink);
-}
-
-void Endpoint::link_has_room(const Origin&) {
-  if (way_ != kInternal && --details().full_links == 0) release(kHoldLink);
-}
-
-void Endpoint::on_stall_timer() {
-  if ((holds_ & kHoldDisk) != 0) {
-    if (reactor_.disk_is_behind())
-      return reactor_.timers().arm(stall_timer_, reactor_.after(kStallNs));
-    reactor_.counters().disk_waits.end(cid_, reactor_.now_ns());
-  }
-  release(kHoldStall | kHoldDisk);
-}
 
 std::string Endpoint::refusal(std::string_view subject, std::string_view reply) {
   return reserved_subject(subject) ? proto::err::publish_violation(subject)
@@ -377,11 +315,14 @@ void Endpoint::slow_consumer(proto::CloseReason reason, std::string_view cause) 
   if (cause.empty())
     line += std::string(proto::reason_text(reason)) + " of " + std::to_string(pending_bytes()) +
             " bytes pending";
-  say(LogLevel::info, line.append(cause));
+  line.append(cause);
+  const MessageCount lost = pending_messages();
+  if (is_link()) line += "; " + lost_text(lost);
+  say(is_link() ? LogLevel::warning : LogLevel::info, line);
   ConnectionSnapshot client = snapshot(false);
   client.stop_ns = broker_.wall_ns(reactor_.now_ns());
   client.reason = proto::reason_text(reason);
-  broker_.incidents.cut_off(client);
+  broker_.incidents.cut_off(client, lost);
   close(reason);
 }
 
@@ -390,8 +331,7 @@ void Endpoint::close(proto::CloseReason reason) {
   closing_ = true;
   reason_ = reason;
   stop_ns_ = reactor_.now_ns();
-  reactor_.timers().cancel(stall_timer_);
-  if ((holds_ & kHoldDisk) != 0) reactor_.counters().disk_waits.end(cid_, stop_ns_);
+  pauses_.close();
   if (opened_) {
     reactor_.remember_closed(*this);
     if (reason == proto::CloseReason::auth_violation || reason == proto::CloseReason::auth_timeout)

@@ -22,6 +22,7 @@
 #include "server/accounts/access.h"
 #include "server/accounts/account.h"
 #include "server/accounts/auth.h"
+#include "server/broker/backpressure/pauses.h"
 #include "server/broker/extensions.h"
 #include "server/broker/link_id.h"
 #include "server/broker/login_proof.h"
@@ -67,7 +68,7 @@ enum class Delivered : uint8_t {
   stopped,      // it has read nothing for a while
   // Delivered, and the publisher has to pause until fewer messages wait for the disk.
   flooding,
-  // Delivered to a link that is full. The publisher is passed to Endpoint::pause_publisher().
+  // Delivered to a client for which much waits. The publisher is passed to Endpoint::pause_publisher().
   link_full,
 };
 
@@ -92,7 +93,7 @@ struct Upload {
 // The beginning of a line of the log about a connection: "203.0.113.7/127.0.0.1:4711 - wid:7 - ". `info` may be null.
 std::string log_prefix(const net::PeerAddress& peer, const PeerInfo* info, WayIn way, uint64_t cid);
 
-class Endpoint {
+class Endpoint : private Pauses::Reader {
  public:
   Endpoint(Reactor& reactor, uint32_t slot, uint64_t cid, WayIn way);
   virtual ~Endpoint();
@@ -110,24 +111,15 @@ class Endpoint {
   // Sends 503 for its request to the subscription. False: that is gone, or the protocol has no such reply.
   virtual bool send_no_responders(const router::SubRef&, const proto::Message&) { return false; }
   // A subscriber of what this endpoint publishes is far behind: it pauses for a moment.
-  virtual void stall(Delivered why);
-  // Publishes to streams exceed what the disk takes: pauses until that has caught up.
-  void wait_for_disk();
-  // Of a link whose deliver() has said link_full: calls wait_for_link() of the publisher, and later link_has_room().
+  virtual void stall(Delivered) { pauses_.stall(); }
+  // Of a client whose deliver() has said link_full: calls wait_for_link() of the publisher, and later link_has_room().
   virtual void pause_publisher(const Origin&) {}
   // Pauses until link_has_room() of the same link. May be called inside a delivery, unlike the latter.
-  virtual void wait_for_link(const Origin& link);
-  virtual void link_has_room(const Origin& link);
-  // Another reactor is behind with the mail from here: it pauses until release_congested().
-  void hold_congested() { hold(kHoldCongested); }
-  void release_congested() { release(kHoldCongested); }
-  bool congested() const { return (holds_ & kHoldCongested) != 0; }
-  // It waits in the UploadQueue.
-  void hold_upload() { hold(kHoldUpload); }
-  void release_upload() { release(kHoldUpload); }
+  virtual void wait_for_link(const Origin&) { pauses_.wait_for_link(); }
+  virtual void link_has_room(const Origin&) { pauses_.link_has_room(); }
+  Pauses& pauses() { return pauses_; }
+  const Pauses& pauses() const { return pauses_; }
 
-  // The trace that it waited for is on its way.
-  void trace_sent() { release(kHoldTrace); }
   // endpoint_trace.cc. What a trace says of the subscription in `ref`, and why deliver() would say no.
   MessageTrace::Egress judge_traced(const router::SubRef& ref, std::string_view subject,
                                     uint64_t origin_cid);
@@ -289,13 +281,12 @@ class Endpoint {
     total.out_bytes += size;
     if (++sub.delivered == sub.max) remove_subscription(sub);
   }
-  // Publishing stops here, and goes on.
-  virtual void on_held() = 0;
-  virtual void on_released() = 0;
   // It is closing: subscriptions are gone. Ends with finish(), now or later.
   virtual void on_close() = 0;
   virtual void on_removed(const SubscriptionRecord&) {}
   virtual size_t pending_bytes() const = 0;
+  // Of a leaf link: what is lost if it closes now.
+  virtual MessageCount pending_messages() const { return {}; }
   // An error that is no answer to a call.
   virtual void tell_error(std::string_view text) { say(LogLevel::error, text); }
   // Call it if awaits_room_, when the client has taken what waited for it.
@@ -389,26 +380,13 @@ class Endpoint {
   void leave_account();
   // Last call: gone at the end of the turn. Idempotent.
   void finish();
-  void hold(uint16_t why);
-  void release(uint16_t why);
-  bool held() const { return holds_ != 0; }
-  // A pause that may last long, during which the PONG of its peer waits unread.
-  bool held_for_long() const { return (holds_ & (kHoldPace | kHoldLink | kHoldUpload)) != 0; }
-  // Allows kStalls further stalls.
-  void allow_stalls() { stalls_taken_ = 0; }
-  void never_stall();
   // Tells the program, if it wants to know. `reason` is a static text.
   void note(ConnectionEvent::Kind kind, std::string_view reason = {});
   // "127.0.0.1:4711 - cid:7 - "v1.2:go:name" - "$G/user:joe" - what", as far as it is known.
   void say(LogLevel level, std::string_view what) const;
 
-  static constexpr uint16_t kHoldAuth = 1, kHoldStall = 2, kHoldCongested = 4, kHoldDisk = 8,
-                            kHoldPace = 16, kHoldTrace = 32, kHoldUpload = 512,
-                            kHoldLink = 256;  // 64 and 128 are for derived classes
   // Bytes that may wait for a client in the process before has_room() says no.
   static constexpr size_t kServedWindow = size_t{64} << 10;
-  // The length of the pause of stall().
-  static constexpr int64_t kStallNs = 5'000'000;
 
   struct Details {  // as the client gave them, for monitoring
     std::string name, lang, version, user;
@@ -421,8 +399,7 @@ class Endpoint {
     int64_t dropped_ns = 0;  // the latest count_dropped(), by the same clock
     int64_t issued_ns = 0;   // LoginGrant::issued_ns
     PendingPeak pending_peak;
-    uint32_t full_links = 0;  // that it waits for
-    SenderSettings sender;    // LoginGrant::sender
+    SenderSettings sender;  // LoginGrant::sender
     bool tls_first = false;
     bool token = false;  // it showed one
   };
@@ -462,7 +439,7 @@ class Endpoint {
   Subscriptions subscriptions_;
   std::unique_ptr<Details> details_;
   std::unique_ptr<Access> access_;  // null: it may do everything
-  MemberTimer<Endpoint> stall_timer_;
+  Pauses pauses_;
   uint64_t cid_;  // that of a leaf link changes once, before messages pass: see link_id.h
   Traffic traffic_;
   int64_t start_ns_, stop_ns_ = 0, rtt_ns_ = 0;
@@ -471,8 +448,6 @@ class Endpoint {
   uint64_t dropped_ = 0;      // messages, see count_dropped()
   const uint32_t slot_;
   const WayIn way_;
-  uint16_t holds_ = 0;
-  uint8_t stalls_taken_ = 0;
   proto::CloseReason reason_ = proto::CloseReason::client_closed;
   Wants wants_{};
   // 1 if it is_named_, or has a `reply` list. No bool, so that it shares a branch with the size of the headers.
@@ -537,7 +512,6 @@ class Endpoint {
   void count_in_presence(const SubscriptionRecord& sub, bool is_subscribed);
   // For a subject that begins with ServedSubject::kPrefix. False: it is an ordinary message.
   bool serve_request(const proto::Message& message);
-  void on_stall_timer();
   void tell_system(ConnectionEvent::Kind kind);
   bool has_right_to_publish(std::string_view subject);
   void count_violation(std::string_view subject);

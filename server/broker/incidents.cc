@@ -14,11 +14,11 @@ uint64_t Incidents::Failures::recent(int64_t now_ns, int64_t minute_ns) const {
   return sum;
 }
 
-void Incidents::cut_off(const ConnectionSnapshot& client) {
+void Incidents::cut_off(const ConnectionSnapshot& client, MessageCount lost) {
   using Name = Text<kNameBytes>;
   const KeptCutOff one{
-      client.stop_ns,    client.reason,        client.pending_bytes,          Name(client.name),
-      Name(client.user), Name(client.account), Text<kAddressBytes>(client.ip)};
+      client.stop_ns,    client.reason,     client.pending_bytes, lost,
+      Name(client.name), Name(client.user), Name(client.account), Text<kAddressBytes>(client.ip)};
   const std::lock_guard lock(mutex_);
   ++cut_off_count_;
   cut_off_.reserve(kCutOff);
@@ -75,7 +75,7 @@ std::vector<Incidents::CutOff> Incidents::cut_off_since(uint64_t number) const {
     if (++its_number > number)
       some.push_back({its_number, each.at_ns, std::string(each.name.view()),
                       std::string(each.user.view()), std::string(each.account.view()),
-                      std::string(each.ip.view()), each.reason, each.unsent});
+                      std::string(each.ip.view()), each.reason, each.unsent, each.lost});
   return some;
 }
 

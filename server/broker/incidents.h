@@ -28,6 +28,7 @@ class Incidents {
     std::string name, user, account, ip;
     std::string_view reason;  // static text
     uint64_t unsent = 0;      // bytes
+    MessageCount lost = {};   // known only of a leaf link
   };
   struct Failures {
     uint64_t total = 0;  // since the address is remembered
@@ -50,7 +51,7 @@ class Incidents {
 
   explicit Incidents(int64_t minute_ns) : minute_ns_(minute_ns) {}
 
-  void cut_off(const ConnectionSnapshot& client);
+  void cut_off(const ConnectionSnapshot& client, MessageCount lost = {});
   void login_failed(std::string_view ip, std::string_view user, int64_t now_ns);
   // The system has no more descriptors or memory for connections.
   void accept_failed(int sys_errno, int64_t now_ns);
@@ -86,6 +87,7 @@ class Incidents {
     int64_t at_ns;
     std::string_view reason;
     uint64_t unsent;
+    MessageCount lost;
     Text<kNameBytes> name, user, account;
     Text<kAddressBytes> ip;
   };

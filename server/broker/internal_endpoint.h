@@ -16,8 +16,8 @@ class InternalEndpoint : public Endpoint {
   void flush() override {}
 
  protected:
-  void on_held() override {}
-  void on_released() override {}
+  void on_paused() override {}
+  void on_resumed() override {}
   size_t pending_bytes() const override { return 0; }
 };
 

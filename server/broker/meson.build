@@ -1,6 +1,7 @@
 sources = files('conflation_queue.cc', 'delivery.cc', 'delivery_borders.cc', 'domain_prefix.cc', 'endpoint.cc',
-  'endpoint_sender.cc', 'event_queue.cc', 'memory_guard.cc', 'paused_publishers.cc', 'reactor.cc', 'reply_map.cc',
+  'endpoint_sender.cc', 'event_queue.cc', 'memory_guard.cc', 'reactor.cc', 'reply_map.cc',
   'subscriptions.cc', 'upload_queue.cc')
+sources += files('backpressure/paused_publishers.cc', 'backpressure/pauses.cc')
 server_cold += files('broker.cc', 'client_lookup.cc', 'endpoint_served.cc', 'incidents.cc', 'log.cc',
   'reactor_snapshots.cc', 'served_subject.cc', 'settings.cc', 'stats.cc')
 server_libs += static_library('pipit_broker', sources, kwargs: for_speed,

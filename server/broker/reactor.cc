@@ -170,9 +170,9 @@ void Reactor::flush_clients_early(const std::function<void()>& after_each) {
 }
 
 void Reactor::hold_congested(Endpoint& endpoint) {
-  if (endpoint.congested()) return;
+  if (endpoint.pauses().has(Pause::congestion)) return;
   congested_.push_back({endpoint.cid(), endpoint.slot(), index_});
-  endpoint.hold_congested();
+  endpoint.pauses().pause(Pause::congestion);
 }
 
 bool Reactor::disk_is_behind() const {
@@ -184,7 +184,7 @@ void Reactor::resume_congested() {
   std::vector<Origin> waiting;
   waiting.swap(congested_);
   for (const Origin& origin : waiting)
-    if (Endpoint* endpoint = find(origin)) endpoint->release_congested();
+    if (Endpoint* endpoint = find(origin)) endpoint->pauses().resume(Pause::congestion);
   mailbox_.publish();
 }
 

@@ -16,8 +16,8 @@
 #include <memory>
 #include <vector>
 
+#include "server/broker/backpressure/disk_waits.h"
 #include "server/broker/delivery.h"
-#include "server/broker/disk_waits.h"
 #include "server/broker/endpoint.h"
 #include "server/broker/event_queue.h"
 #include "server/broker/extensions.h"

@@ -4,6 +4,11 @@
 
 namespace pipit {
 
+std::string lost_text(const MessageCount& lost) {
+  return std::to_string(lost.all) + (lost.all == 1 ? " message is" : " messages are") + " lost, " +
+         std::to_string(lost.with_qos) + " of them with QoS 1 or 2";
+}
+
 std::string shortened(std::string_view text, size_t most) {
   if (text.size() <= most) return std::string(text);
   size_t end = most;

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "server/accounts/way_in.h"
-#include "server/broker/disk_waits.h"
+#include "server/broker/backpressure/disk_waits.h"
 
 namespace pipit {
 
@@ -22,6 +22,20 @@ struct Traffic {
     return *this;
   }
 };
+
+// Messages that wait for a leaf link.
+struct MessageCount {
+  uint32_t all = 0;
+  uint32_t with_qos = 0;  // those among them that MQTT clients have published with QoS 1 or 2
+
+  MessageCount& operator+=(const MessageCount& other) {
+    all += other.all;
+    with_qos += other.with_qos;
+    return *this;
+  }
+};
+// "12 messages are lost, 3 of them with QoS 1 or 2"
+std::string lost_text(const MessageCount& lost);
 
 // How often something has happened to messages or subscriptions, and a recent example.
 struct SubjectTally {

@@ -41,7 +41,7 @@ bool UploadQueue::may_receive(Endpoint& client, size_t size, size_t received) {
     return true;
   }
   waiting_.push_back({client.origin(), size});
-  client.hold_upload();
+  client.pauses().pause(Pause::upload);
   if (!timer_.armed()) reactor_.timers().arm(timer_, reactor_.after(kLookForRoomNs));
   return false;
 }
@@ -108,7 +108,7 @@ void UploadQueue::on_timer() {
     waiting_.pop_front();
     if (!is_there) continue;
     count(client->upload, next.size);
-    client->release_upload();
+    client->pauses().resume(Pause::upload);
   }
 }
 

@@ -174,11 +174,12 @@ Result<void> InprocClient::publish(const Outgoing& out, const char* where) {
 }
 
 bool InprocClient::may_publish() const {
-  return !held() || (holds_ == kHoldCongested && ahead_ <= link_->limits().max_pending);
+  return !pauses().any() ||
+         (pauses().has_only(Pause::congestion) && ahead_ <= link_->limits().max_pending);
 }
 
 void InprocClient::send(const proto::Message& message, const net::SlabRef& slab) {
-  if (held()) ahead_ += Inbox::cost(message);
+  if (pauses().any()) ahead_ += Inbox::cost(message);
   last_activity_ns_ = reactor_.now_ns();
   count_in(message.header_size + message.body().size(), account_traffic());
   Endpoint::publish(*this, message, slab);

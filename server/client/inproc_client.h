@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "server/accounts/auth.h"
+#include "server/broker/backpressure/paused_publishers.h"
 #include "server/broker/conflation_queue.h"
 #include "server/broker/endpoint.h"
-#include "server/broker/paused_publishers.h"
 #include "server/buffers/inbox.h"
 #include "server/client/api_window.h"
 #include "server/client/callback_pace.h"
@@ -73,8 +73,8 @@ class InprocClient final : public Endpoint {
 
   // Endpoint
   void pause_publisher(const Origin& publisher) override;
-  void on_held() override {}
-  void on_released() override;
+  void on_paused() override {}
+  void on_resumed() override;
   void on_close() override;
   void on_removed(const SubscriptionRecord& sub) override;
   ClientBacklog backlog() const override { return {pending_bytes(), 0}; }

@@ -24,7 +24,7 @@ bool InprocClient::run_commands() {
   const bool close_asked = link_->close_asked();
   take_commands(false);
   make_changes();
-  if (closing_ || held()) return false;
+  if (closing_ || pauses().any()) return false;
   if (link_->calls().front() != nullptr) return true;
   if (!close_asked) return false;
   send_waiting_requests(true);
@@ -39,7 +39,7 @@ void InprocClient::take_commands(bool in_call, uint64_t most) {
   uint64_t count = std::min(calls.count(), most);
   if (count > 0 || in_call) reactor_.take_mail();
   if (count == 0) return;
-  const auto goes_on = [&] { return !closing_ && (in_call ? may_publish() : !held()); };
+  const auto goes_on = [&] { return !closing_ && (in_call ? may_publish() : !pauses().any()); };
   for (; count > 0 && goes_on(); --count) {
     // A subscription closed before a publish gets nothing of it. With the callback of a subscription this client may
     // go, too, which takes all commands and closes it.
@@ -85,16 +85,16 @@ void InprocClient::run_command(Command& command) {
 // of its buffer is free. One that still reads gets pauses, and calls that wait at the same time share one.
 // With little room left it gets one after each message, as a burst might be larger than that room.
 void InprocClient::stall(Delivered why) {
-  if ((holds_ & kHoldStall) != 0 || (why == Delivered::behind && pass_ > 0)) return;
-  const uint8_t in_vain = why == Delivered::stopped ? stalls_taken_ : 0;
+  if (pauses().has(Pause::stall) || (why == Delivered::behind && pass_ > 0)) return;
+  const uint8_t in_vain = why == Delivered::stopped ? pauses().stalls_taken() : 0;
   if (why == Delivered::stopped && (!has_burst(*link_) || in_vain == kVainPauses)) return;
-  allow_stalls();
-  Endpoint::stall(why);
-  stalls_taken_ = why == Delivered::stopped ? static_cast<uint8_t>(in_vain + 1) : 0;
+  pauses().allow_stalls();
+  pauses().stall();
+  pauses().allow_stalls(why == Delivered::stopped ? static_cast<uint8_t>(in_vain + 1) : 0);
 }
 
 // What they hold back is published and what waits for them called by what runs next anyway.
-void InprocClient::on_released() {
+void InprocClient::on_resumed() {
   ahead_ = 0;
   pass_ = has_burst(*link_) ? 0 : link_->calls().bytes();
   if (run_commands()) InprocClients::of(reactor_).make_due(*this);

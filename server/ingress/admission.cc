@@ -253,7 +253,7 @@ void Admission::authenticate(const RequestRef& request) {
   AuthResult result;
   if (decision.settle(result)) return finish_login(*request, std::move(result));
   decision_ = std::make_unique<LoginDecision>(decision);
-  client_.hold(RemoteEndpoint::kHoldAuth);
+  client_.pauses().pause(Pause::login);
   home.timers().arm(*this, home.after(settings().auth_timeout_ns(client_.way_)));
 }
 
@@ -296,7 +296,7 @@ void Admission::finish_login(const LoginRequest& request, AuthResult result) {
   apply_grant(request, std::move(result.grant));
   client_.on_logged_in(request.connected);
   check_proof();  // it may have changed while the answer was on its way
-  client_.release(RemoteEndpoint::kHoldAuth);
+  client_.pauses().resume(Pause::login);
 }
 
 void Admission::apply_grant(const LoginRequest& request, LoginGrant grant) {
@@ -507,11 +507,11 @@ void Admission::charge(size_t size) {
   const int64_t wait_ns = bucket().take(limits_->rates, size, reactor().now_ns());
   if (wait_ns == 0 || client_.closing_) return;
   if (!limits_->pace_timer.armed()) log_limit(AbuseGuard::Limit::rate);
-  client_.hold(RemoteEndpoint::kHoldPace);
+  client_.pauses().pause(Pause::rate);
   reactor().timers().arm(limits_->pace_timer, reactor().after(wait_ns));
 }
 
-void Admission::on_pace_timer() { client_.release(RemoteEndpoint::kHoldPace); }
+void Admission::on_pace_timer() { client_.pauses().resume(Pause::rate); }
 
 std::optional<int64_t> Admission::book(size_t messages, size_t bytes) {
   if (limits_ == nullptr || !limits_->rates.any()) return 0;

@@ -41,7 +41,7 @@ class SocketEndpoint : public RemoteEndpoint {
     if (charged_bytes != 0) reactor_.memory().charge(*this, 0);
   }
 
-  bool may_parse() const { return !closing_ && !held(); }
+  bool may_parse() const { return !closing_ && !pauses().any(); }
 
   // Queues a text of the server's own, which is written at the end of the turn.
   void send(std::string_view text) {
@@ -102,7 +102,7 @@ class SocketEndpoint : public RemoteEndpoint {
     // UploadQueue bounds the messages that arrive. MemoryGuard::read_size() bounds the bytes that a paused client keeps.
     const bool may_upload = reactor_.memory().uploads().keeps_room_for(*this);
     const size_t excused =
-        held() || may_upload ? std::min<size_t>(inbound_.tail_bytes(), charged_bytes) : 0;
+        pauses().any() || may_upload ? std::min<size_t>(inbound_.tail_bytes(), charged_bytes) : 0;
     // The client is not to blame for bytes that the stream has not been offered yet.
     const size_t waiting = pending_bytes() - (blocked_ ? 0 : outbound_.pending());
     const size_t bytes =
@@ -118,7 +118,7 @@ class SocketEndpoint : public RemoteEndpoint {
     const bool is_sending = inbound_.slab_bytes() + inbound_.tail_bytes() > 0;
     const int64_t since_ns = is_sending ? last_read_ns_ : std::max(last_read_ns_, taken_ns_);
     // A long turn of the reactor is not the client's silence: its bytes may wait in the kernel.
-    return {bytes, held() ? 0 : std::max<int64_t>(reactor_.polled_ns() - since_ns, 0)};
+    return {bytes, pauses().any() ? 0 : std::max<int64_t>(reactor_.polled_ns() - since_ns, 0)};
   }
   // StreamHandler
   void on_end(int sys_errno, uint16_t code, std::string_view why) override {
@@ -176,7 +176,7 @@ class SocketEndpoint : public RemoteEndpoint {
     const std::string_view bytes = inbound_.filled(n);
     const uint64_t had = traffic_.in_msgs;
     if (n > 0) last_read_ns_ = reactor_.now_ns();
-    allow_stalls();
+    pauses().allow_stalls();
     process(bytes);
     reading_ = false;
     if (traffic_.in_msgs != had) last_activity_ns_ = last_read_ns_;
@@ -193,8 +193,8 @@ class SocketEndpoint : public RemoteEndpoint {
   }
 
   // Endpoint
-  void on_held() final { stream_->pause_reading(); }
-  void on_released() final {
+  void on_paused() final { stream_->pause_reading(); }
+  void on_resumed() final {
     last_read_ns_ = reactor_.now_ns();  // a pause is not the client's silence
     const bool was_reading = std::exchange(reading_, true);
     process(inbound_.kept(reactor_.read_area()));

@@ -91,7 +91,7 @@ JsHost::JsHost(Reactor& reactor, uint32_t slot, uint64_t cid, std::string_view a
     : InternalEndpoint(reactor, slot, cid), wake_timer_(*this, &JsHost::on_wake_timer) {
   // A stream may capture what another one republishes.
   wants_.echo = wants_.headers = true;
-  never_stall();
+  pauses().never_stall();
   enter(account);
 }
 
@@ -146,7 +146,7 @@ void JsHost::publish(const js::HostMessage& message) {
   // Imports can bring it to a link of any account.
   if (reactor_.interest_observer() != nullptr) [[unlikely]]
     out.to = message.to;
-  const bool now = !reactor_.delivery().busy() && waiting_.empty() && !held();
+  const bool now = !reactor_.delivery().busy() && waiting_.empty() && !pauses().any();
   if (now && in_turn_ && !message.to.empty() && gather(out, message.to)) return;
   if (!run_.empty()) send_run();
   // gather() leaves what is for this reactor, and what is for nobody any more.
@@ -372,7 +372,7 @@ void JsHost::wake() {
 void JsHost::work() {
   const uint64_t before = delivered_bytes_;
   drain();
-  const bool has_drained = !held();
+  const bool has_drained = !pauses().any();
   is_due_ = has_news_ = false;
   in_turn_ = true;
   if (guest_ != nullptr) guest_->turn();
@@ -388,7 +388,7 @@ void JsHost::work() {
 
 // What one turn brings about by publishing to streams again waits for the next.
 void JsHost::drain() {
-  for (size_t left = waiting_.size(); left > 0 && !held(); --left) {
+  for (size_t left = waiting_.size(); left > 0 && !pauses().any(); --left) {
     const Waiting next = std::move(waiting_.front());
     waiting_.pop_front();
     if (!next.to.empty() && !has_interest(next.to))

@@ -63,7 +63,7 @@ JsApiClient::JsApiClient(Reactor& reactor, uint32_t slot, uint64_t cid, const Ac
       closed_(std::move(closed)),
       late_timer_(*this, &JsApiClient::on_late_timer) {
   wants_.headers = wants_.echo = wants_.no_responders = true;
-  never_stall();
+  pauses().never_stall();
   enter(account.name);
 }
 

@@ -113,7 +113,7 @@ void LeafLink::join(Peer peer, LeafRules rules, bool alone) {
   fixed_ = fixed_interest(*account_, broker_, reactor_.settings().options);
   for (const std::string& subject : fixed_) announce(subject, {}, 1);
   reactor_.timers().arm(ping_timer_, reactor_.after(kFirstPingNs));
-  hold(kHoldInterest);
+  pauses().pause(Pause::leaf_interest);
   if (interest_->complete()) interest_complete();
 }
 
@@ -125,7 +125,7 @@ void LeafLink::announce_more() {
   if (interest_->tell_more(*this, kAnnouncedPerTurn))
     return reactor_.timers().arm(announce_timer_, reactor_.now_ns());
   on_announced();
-  release(kHoldInterest);
+  pauses().resume(Pause::leaf_interest);
 }
 
 void LeafLink::on_settings(const Settings& before) {
@@ -425,7 +425,7 @@ void LeafLink::on_ping_timer() {
   // A chunk of a megabyte is read only when it is complete.
   if (compressed_ != nullptr && compressed_->has_received()) silent_pings_ = 0;
   // The PONG of a link that is read slowly waits unread.
-  if (progress_ns_ > last_ping_ns_ || held_for_long()) silent_pings_ = 0;
+  if (progress_ns_ > last_ping_ns_ || pauses().may_last_long()) silent_pings_ = 0;
   if (silent_pings_ >= std::max(options.ping_max, 1U)) {
     ++reactor_.counters().stale_connections;
     return fail(proto::err::kStale, proto::CloseReason::stale_connection);

@@ -25,7 +25,7 @@
 #include "pipit/leafnodes.h"
 #include "protocol/leaf/leaf_hello.h"
 #include "protocol/leaf/leaf_parser.h"
-#include "server/broker/paused_publishers.h"
+#include "server/broker/backpressure/paused_publishers.h"
 #include "server/buffers/outgoing.h"
 #include "server/ingress/socket_endpoint.h"
 #include "server/leaf/interest_table.h"
@@ -180,7 +180,6 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   void on_ping_timer();
 
   static constexpr uint32_t kRefusalsSaid = 16;
-  static constexpr uint8_t kHoldInterest = 64;  // until the interest of the account is announced
 
   InterestTable* interest_ = nullptr;  // of the account; null: enter_as() was not called
   proto::LeafParser parser_;

@@ -216,7 +216,7 @@ void MqttConnection::on_idle_timer() {
   if (keep_alive_s_ == 0 || closing_) return;
   const int64_t most_ns = int64_t{keep_alive_s_} * kNsPerSecond * 3 / 2;
   const int64_t silent_ns = reactor_.now_ns() - last_read_ns_;
-  if (silent_ns >= most_ns && !held())
+  if (silent_ns >= most_ns && !pauses().any())
     return fail(Reason::keep_alive_timeout, "nothing came for 1.5 times the keep-alive",
                 CloseReason::stale_connection);
   reactor_.timers().arm(idle_timer_, reactor_.after(std::max(most_ns - silent_ns, kNsPerMs)));

@@ -220,7 +220,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
                                           uint8_t qos, std::vector<Share> shares);
   // The latest message with QoS 1, if its PUBACK is still due.
   std::shared_ptr<StoredPublish> unanswered() const;
-  // True: it is sent now. False: it waits for PUBACK packets, and kHoldSession is held until it is sent.
+  // True: it is sent now. False: it waits for PUBACK packets, and reading pauses until it is sent.
   // `has_to_follow`: false lets it pass them while they wait for room in the store.
   bool send_after_pubacks(const std::string& answer, bool has_to_follow = false);
   void answer_if_retrying(const std::shared_ptr<std::string>& answer);
@@ -325,7 +325,6 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
   void ask_if_drained();
   void end_check();
 
-  static constexpr uint8_t kHoldSession = 64, kHoldStore = 128;
   static constexpr uint8_t kRefusalsLogged = 16;
 
   Service& service_;
@@ -367,7 +366,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
   bool overlaps_ : 1 = false;         // two filters may match one message
   bool sends_will_ : 1 = false;       // it closes, and the will is due
   bool awaits_end_ : 1 = false;       // it has left, and closes the connection itself
-  bool awaits_received_ : 1 = false;  // kHoldSession is held for publish_unreleased()
+  bool awaits_received_ : 1 = false;  // reading pauses for publish_unreleased()
   bool refused_ : 1 = false;          // the message under way
   bool is_retained_ : 1 = false;      // the message under way has changed Retained
 };

@@ -154,7 +154,7 @@ void MqttConnection::join() {
     device->refuse(Reason::server_unavailable, {}, CloseReason::kicked);
   };
   if (realm_->load(reactor_, loaded)) return claim_session();
-  hold(kHoldSession);
+  pauses().pause(Pause::mqtt_session);
 }
 
 void MqttConnection::claim_session() {
@@ -162,7 +162,7 @@ void MqttConnection::claim_session() {
   const Sessions::Claimed claimed =
       realm_->sessions().claim(details().name, origin(), reactor_.now_ns());
   if (!claimed.waits) return take_session(claimed.session, claimed.is_over);
-  hold(kHoldSession);
+  pauses().pause(Pause::mqtt_session);
 }
 
 void MqttConnection::collect_session() {
@@ -185,7 +185,7 @@ void MqttConnection::take_session(const std::shared_ptr<Session>& former, bool i
   const bool resumes = !clean_start_ && !is_over;
   const WillMessage* const will = former->will();
   if (resumes && will == nullptr) return begin(true);
-  hold(kHoldSession);
+  pauses().pause(Pause::mqtt_session);
   if (!resumes || will->due_ns <= reactor_.now_ns()) realm_->publish_will(api(), *former);
   if (resumes) {
     former->unfinished->will.reset();
@@ -223,7 +223,7 @@ void MqttConnection::begin(bool resumes) {
   send(connack(version_, resumes, Reason::success, connack_properties()));
   if (kept_ != nullptr) resume();
   on_idle_timer();
-  release(kHoldSession);
+  pauses().resume(Pause::mqtt_session);
 }
 
 }  // namespace pipit::mqtt

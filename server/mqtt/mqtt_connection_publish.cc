@@ -227,7 +227,7 @@ bool MqttConnection::send_after_pubacks(const std::string& answer, bool has_to_f
     send(answer);
     return true;
   }
-  hold(kHoldSession);
+  pauses().pause(Pause::mqtt_session);
   const auto held = std::make_shared<std::string>(answer);
   const auto then = on_me([held](MqttConnection& device) { device.send_held_answer(*held); });
   const auto last = std::make_shared<StoredPublish>();
@@ -249,7 +249,7 @@ void MqttConnection::answer_if_retrying(const std::shared_ptr<std::string>& answ
 void MqttConnection::send_held_answer(std::string& answer) {
   if (answer.empty()) return;
   send(std::exchange(answer, {}));
-  release(kHoldSession);
+  pauses().resume(Pause::mqtt_session);
 }
 
 // The JsApiClient that writes for all devices is never paused, so each of them pauses itself.
@@ -257,8 +257,8 @@ uint32_t MqttConnection::count_unstored(const proto::Message& message) {
   const uint32_t unit = bytes_in_transit(broker_.memory) / kMaxUnstored;
   const auto units = static_cast<uint32_t>(1 + message.payload.size() / unit);
   unstored_ += units;
-  if (unstored_ >= kMaxUnstored) hold(kHoldStore);
-  if (reactor_.disk_is_behind()) wait_for_disk();
+  if (unstored_ >= kMaxUnstored) pauses().pause(Pause::mqtt_store);
+  if (reactor_.disk_is_behind()) pauses().wait_for_disk();
   // A full store is never behind, and its refusals free the messages only after this turn.
   if (MemoryGuard& memory = reactor_.memory();
       memory.has_limit() && memory.slabs().bytes() > broker_.memory.limit() / 8 && !closing_)
@@ -271,7 +271,8 @@ void MqttConnection::count_stored(uint32_t units, const std::string& error) {
   unstored_ -= units;
   if (unstored_ == 0) last_stored_.reset();  // frees its memory
   if (unstored_ <= kMaxUnstored / 2 && unstored_ + units > kMaxUnstored / 2)
-    reactor_.mailbox().post(on_me([](MqttConnection& device) { device.release(kHoldStore); }));
+    reactor_.mailbox().post(
+        on_me([](MqttConnection& device) { device.pauses().resume(Pause::mqtt_store); }));
   if (!error.empty() && error != kNoRight && refusals_ < kRefusalsLogged) {
     ++refusals_;
     say(LogLevel::error, "a message could not be stored: " + error);
@@ -336,10 +337,10 @@ void MqttConnection::receive(uint16_t packet_id, ReceivedPublish&& publish) {
   known->second.is_stored = false;
   if (session().record_hash != 0) return save_received(packet_id);
   // Without a record of the session nobody would find the message after a restart.
-  hold(kHoldSession);
+  pauses().pause(Pause::mqtt_session);
   save_session([packet_id](MqttConnection& device, const std::string&) {
     device.save_received(packet_id);
-    device.release(kHoldSession);
+    device.pauses().resume(Pause::mqtt_session);
   });
 }
 
@@ -366,7 +367,7 @@ void MqttConnection::save_received(uint16_t packet_id) {
       if (!error.empty() && device->unreleased_) std::erase(*device->unreleased_, packet_id);
       if (device->awaits_received_) {
         device->awaits_received_ = false;
-        device->release(kHoldSession);
+        device->pauses().resume(Pause::mqtt_session);
       }
     }
     open->end_write();
@@ -384,7 +385,7 @@ bool MqttConnection::publish_unreleased() {
   const auto is_stored = [this](uint16_t packet_id) { return received()[packet_id].is_stored; };
   if (!closing_ && !std::ranges::all_of(*unreleased_, is_stored)) {
     awaits_received_ = true;
-    hold(kHoldSession);
+    pauses().pause(Pause::mqtt_session);
     return false;
   }
   const std::unique_ptr<std::vector<uint16_t>> packet_ids = std::move(unreleased_);

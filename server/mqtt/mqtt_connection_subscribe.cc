@@ -81,12 +81,12 @@ void MqttConnection::on_subscribe(std::string_view body) {
         {std::string(requested.filter), reason, retained && !is_error(reason)});
   }
   if (kept_ == nullptr) return finish_subscribe(subscribing);
-  hold(kHoldSession);
+  pauses().pause(Pause::mqtt_session);
   save_session(
       [subscribing](MqttConnection& device, const std::string& error) mutable {
         device.end_moves(subscribing, error);
         device.finish_subscribe(subscribing);
-        device.release(kHoldSession);
+        device.pauses().resume(Pause::mqtt_session);
       },
       &changes);
 }
@@ -286,10 +286,10 @@ void MqttConnection::on_unsubscribe(std::string_view body) {
   }
   const std::string answer = suback(Packet::unsuback, version_, packet.packet_id, reasons);
   if (kept_ == nullptr) return void(send_after_pubacks(answer));
-  hold(kHoldSession);
+  pauses().pause(Pause::mqtt_session);
   save_session(
       [answer](MqttConnection& device, const std::string&) {
-        if (device.send_after_pubacks(answer)) device.release(kHoldSession);
+        if (device.send_after_pubacks(answer)) device.pauses().resume(Pause::mqtt_session);
       },
       &changes);
 }

@@ -38,7 +38,7 @@ SessionCopier::SessionCopier(Reactor& reactor, uint32_t slot, uint64_t cid, Mqtt
       heard_since_(reactor.next_generation()),
       copying_bytes_(broker_.memory, MemoryKind::mqtt, 1024) {
   wants_.headers = wants_.echo = true;
-  never_stall();
+  pauses().never_stall();
   enter(realm.account().name);
   seats_.begin(account(), {slot_, 0, heard_since_, reactor_.index()});
 }

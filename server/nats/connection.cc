@@ -405,7 +405,8 @@ void Connection::on_liveness_timer() {
   const int64_t interval = ping_interval_ns();
   const int64_t now = reactor_.now_ns();
   // Its PONG would wait unread, or another deadline applies.
-  if (held_for_long() || admission_.awaits_login() || awaits_tls()) return arm_liveness(interval);
+  if (pauses().may_last_long() || admission_.awaits_login() || awaits_tls())
+    return arm_liveness(interval);
   const bool is_unanswered = pings_out_ > 0 && last_read_ns_ <= last_ping_ns_;
   if (!is_http()) set_silent(is_unanswered);
   if (is_unanswered && now - last_ping_ns_ < interval)

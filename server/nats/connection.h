@@ -7,7 +7,7 @@
 
 #include "protocol/connect_info.h"
 #include "protocol/parser.h"
-#include "server/broker/paused_publishers.h"
+#include "server/broker/backpressure/paused_publishers.h"
 #include "server/ingress/socket_endpoint.h"
 
 namespace pipit {

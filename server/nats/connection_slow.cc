@@ -33,7 +33,7 @@ void Connection::take_slow_rules() {
 
 // While the server does not read from the client, its PONG may wait unread.
 bool Connection::reads_too_slowly() const {
-  return blocked_ || (!held() && late_->receipts.is_behind(reactor_.now_ns()));
+  return blocked_ || (!pauses().any() && late_->receipts.is_behind(reactor_.now_ns()));
 }
 
 void Connection::ask_for_receipt() {

@@ -30,7 +30,7 @@ CalloutClient::CalloutClient(Reactor& reactor, uint32_t slot, uint64_t cid,
       closed_(std::move(closed)),
       late_timer_(*this, &CalloutClient::on_late_timer) {
   wants_.headers = true;
-  never_stall();
+  pauses().never_stall();
   enter(account);
 }
 

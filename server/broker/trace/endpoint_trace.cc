@@ -63,7 +63,7 @@ bool Endpoint::publish_traced(const proto::Message& message, const net::SlabRef&
     traced_ += 1 + static_cast<uint32_t>(reactor_.delivery().publish_traced(*this, named, *trace));
     if (traced_ > kManyTraced && way_ != kInProcess) {
       traced_ = 0;
-      hold(kHoldTrace);
+      pauses().pause(Pause::trace);
       trace->hold_publisher();
     }
   }

@@ -132,7 +132,7 @@ void MessageTrace::send() {
   if (publisher_waits_) {
     Reactor& home = *broker_.reactors[publisher_.reactor];
     home.mailbox().post([&home, publisher = publisher_] {
-      if (Endpoint* const waiting = home.find(publisher)) waiting->trace_sent();
+      if (Endpoint* const waiting = home.find(publisher)) waiting->pauses().resume(Pause::trace);
     });
   }
   // A slow subscriber may keep the message for long, and this with it.

@@ -64,7 +64,7 @@ class MessageTrace : public std::enable_shared_from_this<MessageTrace> {
   void stored(std::string_view stream, std::string_view subject, bool no_interest,
               std::string_view error);
 
-  // Endpoint::trace_sent() is to be called. Before done().
+  // Pause::trace is to be ended. Before done().
   void hold_publisher() { publisher_waits_ = true; }
   // Somebody more will add something, and call done() when that is done.
   void expect() { waiting_.fetch_add(1, std::memory_order_relaxed); }

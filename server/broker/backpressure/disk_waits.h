@@ -7,6 +7,8 @@
 
 namespace pipit {
 
+class Pauses;
+
 struct DiskWaitFigures {
   uint64_t waiting = 0;                  // now
   uint64_t ended = 0;                    // waits since the start
@@ -23,12 +25,12 @@ struct DiskWaitFigures {
 
 class DiskWaits {
  public:
-  void begin(uint64_t cid, int64_t now_ns) {
-    if (since_ns_.emplace(cid, now_ns).second) ++figures_.waiting;
+  void begin(const Pauses* client, int64_t now_ns) {
+    if (since_ns_.emplace(client, now_ns).second) ++figures_.waiting;
   }
   // Does nothing if that client does not wait.
-  void end(uint64_t cid, int64_t now_ns) {
-    const auto found = since_ns_.find(cid);
+  void end(const Pauses* client, int64_t now_ns) {
+    const auto found = since_ns_.find(client);
     if (found == since_ns_.end()) return;
     const int64_t waited_ns = now_ns - found->second;
     since_ns_.erase(found);
@@ -38,7 +40,7 @@ class DiskWaits {
   const DiskWaitFigures& figures() const { return figures_; }
 
  private:
-  std::unordered_map<uint64_t, int64_t> since_ns_;  // by cid; few clients ever wait
+  std::unordered_map<const Pauses*, int64_t> since_ns_;  // few clients ever wait
   DiskWaitFigures figures_;
 };
 

@@ -1,4 +1,4 @@
-#include "server/broker/paused_publishers.h"
+#include "server/broker/backpressure/paused_publishers.h"
 
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/to_size.h"
