@@ -1,5 +1,8 @@
 # JetStream reaches the server only through runtime/host.h; the store and the streams come on top of it.
-jetstream = declare_dependency(include_directories: [build_root, public_headers])
+# The server needs the budget of memory also without JetStream.
+budget_lib = static_library('pipit_budget', files('store/memory_owner.cc', 'store/memory_use.cc'),
+  kwargs: folder_library, cpp_args: '-Wconversion', override_options: one_part + no_exceptions, dependencies: threads)
+jetstream = declare_dependency(link_with: budget_lib, include_directories: [build_root, public_headers])
 if not get_option('jetstream')
   subdir_done()
 endif

@@ -1,6 +1,7 @@
 #include "server/memory/ledger.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace pipit {
 
@@ -17,12 +18,6 @@ std::string megabytes_text(uint64_t bytes) {
 }
 
 MemoryLedger::MemoryLedger(uint64_t limit) : use_(std::make_shared<js::store::MemoryUse>()) {
-  for (size_t i = 0; i < kMemoryKinds; ++i) gauge_of_[i] = &gauges_[i];
-  gauge_of_[static_cast<size_t>(MemoryKind::store_caches)] = &use_->caches;
-  gauge_of_[static_cast<size_t>(MemoryKind::store_indexes)] = &use_->indexes;
-  gauge_of_[static_cast<size_t>(MemoryKind::store_writes)] = &use_->writes;
-  gauge_of_[static_cast<size_t>(MemoryKind::memory_streams)] = &use_->memory_streams;
-  gauge_of_[static_cast<size_t>(MemoryKind::consumers)] = &use_->consumers;
   use_->limit = limit;
   set_unreported(0);
   if (limit == 0) return;
@@ -30,11 +25,15 @@ MemoryLedger::MemoryLedger(uint64_t limit) : use_(std::make_shared<js::store::Me
   call_budget_->most = static_cast<int64_t>(limit / 8);
 }
 
+std::shared_ptr<MemoryOwner> MemoryLedger::new_owner(std::string_view account,
+                                                     std::string name) const {
+  return std::make_shared<MemoryOwner>(use_, account, std::move(name));
+}
+
 uint64_t MemoryLedger::sum_of(MemoryKind first, MemoryKind last) const {
   uint64_t sum = 0;
   for (auto i = static_cast<size_t>(first); i <= static_cast<size_t>(last); ++i)
-    sum +=
-        static_cast<uint64_t>(std::max<int64_t>(gauge_of_[i]->load(std::memory_order_relaxed), 0));
+    sum += use_->bytes_of(static_cast<MemoryKind>(i));
   if (first == MemoryKind::buffers)
     for (const net::SlabSource& slabs : slabs_) sum += slabs.bytes();
   return sum;
@@ -122,12 +121,6 @@ bool MemoryLedger::note_reached(int64_t unix_ns) {
     largest = std::max(largest, bytes_of(static_cast<MemoryKind>(i)) * kMemoryKinds + i);
   largest_.store(largest, std::memory_order_relaxed);
   return unix_ns - reached_ns_.exchange(unix_ns, std::memory_order_release) > kMinuteNs;
-}
-
-void MemoryCharge::report() {
-  const int64_t rounded = bytes_ + step_;
-  ledger_.add(kind_, rounded - reported_);
-  reported_ = rounded;
 }
 
 }  // namespace pipit

@@ -12,30 +12,18 @@
 #include <string_view>
 #include <vector>
 
-#include "jetstream/store/memory_use.h"
+#include "jetstream/store/memory_owner.h"
 #include "server/memory/shares.h"
 #include "transport/slab.h"
 
 namespace pipit {
 
+using js::store::kMemoryKinds;
+using js::store::MemoryCharge;
+using js::store::MemoryHolding;
+using js::store::MemoryKind;
+using js::store::MemoryOwner;
 using js::store::MemoryPressure;
-
-enum class MemoryKind : uint8_t {
-  buffers,        // messages that wait for connections and links, or are being received
-  connections,    // their state, with that of TLS, and incomplete request heads
-  subscriptions,  // with the caches of their matches
-  mqtt,           // sessions, their queues, and retained messages
-  outbox,         // messages on their way to a hub
-  monitoring,     // answers that are being built or sent
-  // The gauges of js::store::MemoryUse.
-  store_caches,
-  store_indexes,
-  store_writes,
-  memory_streams,
-  consumers,
-  other,  // the server at rest; in the binary, all anonymous memory that no other kind explains
-};
-inline constexpr size_t kMemoryKinds = static_cast<size_t>(MemoryKind::other) + 1;
 
 // The name of the enumerator, for JSON keys and labels of metrics.
 std::string_view name_of(MemoryKind kind);
@@ -74,6 +62,10 @@ class MemoryLedger {
   MemoryPressure pressure() const { return use_->pressure.load(std::memory_order_relaxed); }
   // For js::Settings::memory.
   const std::shared_ptr<js::store::MemoryUse>& jetstream() const { return use_; }
+  // For a MemoryCharge without an owner.
+  operator js::store::MemoryUse&() const { return *use_; }  // NOLINT(google-explicit-constructor)
+  // See the constructor of MemoryOwner.
+  std::shared_ptr<MemoryOwner> new_owner(std::string_view account, std::string name) const;
   // Null without a limit.
   const std::shared_ptr<CallBudget>& call_budget() const { return call_budget_; }
 
@@ -117,9 +109,7 @@ class MemoryLedger {
   void count_refusal() { refusals_.fetch_add(1, std::memory_order_relaxed); }
 
  private:
-  std::atomic<int64_t>& gauge(MemoryKind kind) const {
-    return *gauge_of_[static_cast<size_t>(kind)];
-  }
+  std::atomic<int64_t>& gauge(MemoryKind kind) const { return use_->gauge(kind); }
   // Of the kinds from `first` to `last`.
   uint64_t sum_of(MemoryKind first, MemoryKind last) const;
   // Of all kinds except buffers.
@@ -127,44 +117,12 @@ class MemoryLedger {
 
   const std::shared_ptr<js::store::MemoryUse> use_;
   std::shared_ptr<CallBudget> call_budget_;
-  std::array<std::atomic<int64_t>, kMemoryKinds> gauges_{};  // of the kinds that use_ lacks
-  std::array<std::atomic<int64_t>*, kMemoryKinds> gauge_of_{};
   std::vector<net::SlabSource> slabs_;
   std::atomic<Weigh> weigh_{nullptr};
   std::atomic<int64_t> reached_ns_{0};
   std::atomic<uint64_t> largest_{0};  // its bytes, times kMemoryKinds, plus its kind
   std::atomic<uint64_t> closed_clients_{0}, refusals_{0};
   std::atomic<uint32_t> reserved_connections_{0};  // in use
-};
-
-// The bytes of one holder. The ledger has them rounded up, by at most two steps, and is touched only when they have
-// changed by a step. Many small holders should share one MemoryCharge, or have a small step.
-//
-// One thread at a time. The ledger outlives it. The destructor takes the bytes out of the ledger.
-class MemoryCharge {
- public:
-  MemoryCharge(MemoryLedger& ledger, MemoryKind kind, uint32_t step = 16 * 1024)
-      : ledger_(ledger), step_(step), kind_(kind) {}
-  MemoryCharge(const MemoryCharge&) = delete;
-  ~MemoryCharge() { ledger_.add(kind_, -reported_); }
-
-  void add(size_t bytes) { change_to(bytes_ + static_cast<int64_t>(bytes)); }
-  void remove(size_t bytes) { change_to(bytes_ - static_cast<int64_t>(bytes)); }
-  void set(size_t bytes) { change_to(static_cast<int64_t>(bytes)); }
-  uint64_t bytes() const { return static_cast<uint64_t>(bytes_); }
-  MemoryLedger& ledger() const { return ledger_; }
-
- private:
-  void change_to(int64_t bytes) {
-    bytes_ = bytes;
-    if (static_cast<uint64_t>(reported_ - bytes) > 2 * uint64_t{step_}) report();
-  }
-  void report();
-
-  MemoryLedger& ledger_;
-  int64_t bytes_ = 0, reported_ = 0;
-  const uint32_t step_;
-  const MemoryKind kind_;
 };
 
 }  // namespace pipit
