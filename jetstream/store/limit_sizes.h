@@ -29,6 +29,9 @@ inline constexpr LimitSize kInTransit{8};  // that owners leave to messages
 // ---- The broker and its connections.
 
 // ---- Links and outboxes.
+inline constexpr LimitSize kLinkInTransit{16};  // waits for a link without being charged to it
+inline constexpr LimitSize kOutboxWindows{16, 128 << 10};
+inline constexpr LimitSize kDeliveriesToClient{128};  // that wait before consumers pause
 
 // ---- The store.
 

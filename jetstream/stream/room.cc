@@ -28,6 +28,17 @@ uint64_t growth_of(const StreamSetup& stream, uint64_t bytes) {
   return std::min(bytes, most - std::min(most, state.value().bytes));
 }
 
+// The bytes that a stream leaves free for others. An outbox without max_bytes fills whenever its line is down, and never
+// deletes. So it may grow only while it holds less than three times what is free.
+uint64_t kept_free_by(const StreamSetup& stream) {
+  const StreamConfig& config = stream.config;
+  if (config.retention != Retention::workqueue || config.max_bytes > 0 ||
+      !config.metadata.contains(kOutboxKey))
+    return 0;
+  const auto state = stream.store->state(stream.id);
+  return state ? state.value().bytes / 3 : 0;
+}
+
 }  // namespace
 
 bool has_room(const StreamSetup& stream) { return server_has_room(stream, 0); }
@@ -39,7 +50,7 @@ std::optional<JsErr> find_limit_reached(const StreamSetup& stream,
     if (!each.absent)
       earlier +=
           std::exchange(last, counted_size(stream, each.subject, each.headers, each.payload));
-  earlier = growth_of(stream, earlier);
+  earlier = growth_of(stream, earlier) + kept_free_by(stream);
   if (!server_has_room(stream, earlier)) return JsErr::insufficient_resources;
   if (!account_has_room(stream, earlier + last)) return JsErr::account_resources_exceeded;
   return {};

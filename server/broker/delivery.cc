@@ -90,13 +90,17 @@ router::CacheStats Delivery::cache_stats() const {
                                                         const std::string_view* groups) {
   busy_ = true;
   const router::MatchResult* const match = cache_of(publisher.account()).find(to);
-  if (!match->only_plain_on(reactor_.index()) || match->plain.size() >= SharedText::kMany)
+  if (!match->only_plain_on(reactor_.index()) || match->plain.size() >= SharedText::kMany) {
+    if (!match->empty()) publisher.pauses().count_message();
     return route(match, to, publisher.account(), &publisher, message, slab, groups);
+  }
+  publisher.pauses().count_message();
   bool taken = false;
   for (const router::SubRef& ref : match->plain) {
     Endpoint* const target = reactor_.at(ref.connection);
     if (target == nullptr) continue;
     if (ref.import != 0) [[unlikely]] {
+      match_ = match;
       taken |= to_importer_here(*target, ref, publisher, message, slab);
       continue;
     }
@@ -147,6 +151,7 @@ void Delivery::publish_to_links(Endpoint& publisher, const proto::Message& messa
                                 const net::SlabRef& slab) {
   busy_ = true;
   const router::MatchResult& match = *cache_of(publisher.account()).find(message.subject);
+  if (std::ranges::any_of(match.plain, is_of_link)) publisher.pauses().count_message();
   RequestPiece request;
   const Origin origin = origin_of(&publisher);
   const Parcel parcel{message, slab, origin, request};
@@ -162,13 +167,15 @@ void Delivery::publish_to_links(Endpoint& publisher, const proto::Message& messa
       reactor_.mailbox().send(slice.reactor, std::move(item));
     }
   }
-  to_links(here, parcel);
+  to_links(match, here, parcel);
   reactor_.mailbox().end_message();
   if (reactor_.mailbox().congested()) reactor_.hold_congested(publisher);
   busy_ = false;
 }
 
-void Delivery::to_links(std::span<const router::SubRef> refs, const Parcel& parcel) {
+void Delivery::to_links(const router::MatchResult& match, std::span<const router::SubRef> refs,
+                        const Parcel& parcel) {
+  match_ = &match;
   for (const router::SubRef& ref : refs)
     if (is_of_link(ref)) to_one(ref, parcel);
 }
@@ -299,7 +306,24 @@ void Delivery::route(const router::MatchResult* match, std::string_view to, Acco
 
 Origin Delivery::origin_of(const Endpoint* publisher) const {
   if (publisher == nullptr) return {0, 0, reactor_.index()};
-  return {publisher->cid(), publisher->slot(), reactor_.index()};
+  Origin origin{publisher->cid(), publisher->slot(), reactor_.index()};
+  origin.is_client = publisher->is_client();
+  origin.number = publisher->pauses().message_number() & Origin::kNumberMask;
+  return origin;
+}
+
+bool Delivery::reaches_others(const Endpoint& link, bool only_links) const {
+  const auto is_other = [&](const router::SubRef& ref) {
+    const auto belongs_to = [&ref](const Origin& end) {
+      return end.cid != 0 && ref.reactor == end.reactor && ref.connection == end.slot;
+    };
+    return !belongs_to(link.origin()) && !belongs_to(*publisher_) &&
+           (!only_links || is_of_link(ref));
+  };
+  return std::ranges::any_of(match_->plain, is_other) ||
+         std::ranges::any_of(match_->groups, [&](const router::QueueGroup& group) {
+           return std::ranges::any_of(group.members, is_other);
+         });
 }
 
 void Delivery::handle(MailItem& item) {
@@ -321,7 +345,7 @@ void Delivery::dispatch(MailItem& item) {
       if (item.request.end(taken)) found_nobody(parcel);
       return;
     case MailItem::Kind::links:
-      return to_links(item.match->plain_on(item.match->slices[item.slice]), parcel);
+      return to_links(*item.match, item.match->plain_on(item.match->slices[item.slice]), parcel);
     case MailItem::Kind::run: {
       const auto* const messages =
           reinterpret_cast<const proto::Message*>(item.message.payload.data());
@@ -350,6 +374,7 @@ void Delivery::dispatch(MailItem& item) {
 
 bool Delivery::to_plain(const router::MatchResult& match, const router::ReactorSlice& slice,
                         const Parcel& parcel) {
+  match_ = &match;
   if (slice.end - slice.begin >= SharedText::kMany && !parcel.traced &&
       reactor_.shared_text().begin(parcel.message))
     return to_many(match.plain_on(slice), parcel);
@@ -383,6 +408,7 @@ bool Delivery::to_many(std::span<const router::SubRef> refs, const Parcel& parce
 // True if it was delivered here. It may have gone on to another reactor.
 bool Delivery::to_group(const router::MatchResult& match, uint32_t group, uint32_t member,
                         uint32_t tries, const Parcel& parcel) {
+  match_ = &match;
   const auto& members = match.groups[group].members;
   const auto count = static_cast<uint32_t>(members.size());
   for (; tries < count; ++tries, member = member + 1 == count ? 0 : member + 1) {

@@ -154,6 +154,11 @@ class Delivery {
   // Inside publish() or handle(): neither may be called now. Only the log is called from there.
   bool busy() const { return busy_; }
 
+  // Inside deliver() of a leaf link: who has published the message, and whether it has a subscriber besides `link` and its
+  // publisher. With `only_links` other subscribers do not count, as for publish_to_links().
+  const Origin& publisher() const { return *publisher_; }
+  bool reaches_others(const Endpoint& link, bool only_links) const;
+
   // The sum over all accounts.
   router::CacheStats cache_stats() const;
 
@@ -222,7 +227,8 @@ class Delivery {
   void dispatch(MailItem& item);
   bool to_plain(const router::MatchResult& match, const router::ReactorSlice& slice,
                 const Parcel& parcel);
-  void to_links(std::span<const router::SubRef> refs, const Parcel& parcel);
+  void to_links(const router::MatchResult& match, std::span<const router::SubRef> refs,
+                const Parcel& parcel);
   bool to_many(std::span<const router::SubRef> refs, const Parcel& parcel);
   bool to_group(const router::MatchResult& match, uint32_t group, uint32_t member, uint32_t tries,
                 const Parcel& parcel);
@@ -254,6 +260,9 @@ class Delivery {
   const DomainPrefix domain_;
   std::vector<Picked> picked_here_;  // members on this reactor for the message under way
   MemberChooser* chooser_ = nullptr;
+  // Of the message under way; valid only inside deliver() of a leaf link.
+  const router::MatchResult* match_ = nullptr;
+  const Origin* publisher_ = nullptr;
   bool busy_ = false;
 
   struct Imports {

@@ -343,6 +343,7 @@ std::shared_ptr<const StreamImports> Delivery::change_imports(const Account& acc
 
 // Small payloads are copied together with their names, so the name need not lie in a slab.
 bool Delivery::to_importer(Endpoint& target, const router::SubRef& ref, const Parcel& parcel) {
+  publisher_ = &parcel.origin;
   if (ref.import >= router::kByLink)
     return taken_with(target, target.deliver(ref, parcel.message, parcel.slab, parcel.origin.cid),
                       parcel.origin);

@@ -11,6 +11,8 @@ namespace pipit {
 
 inline constexpr std::string_view kMqttSubjects = "$MQTT.", kMqttQueued = "$MQTT.msgs.",
                                   kMqttRetained = "$MQTT.rmsgs.";
+// Has the QoS of the publisher, on each message of an MQTT client.
+inline constexpr std::string_view kMqttQosHeader = "Nmqtt-Pub";
 
 // The subject of the message that `subject` is a copy of. Empty: it is no copy.
 constexpr std::string_view original_of_mqtt_copy(std::string_view subject) {

@@ -179,6 +179,21 @@ void Outbound::consume(size_t taken, ChunkPool& pool) {
   }
 }
 
+size_t Outbound::memory(const std::byte*& last_slab) const {
+  if (queue_ == nullptr) return 0;
+  size_t bytes = queue_->parts.capacity() * sizeof(OutboundPart);
+  const Chunk* last_chunk = nullptr;
+  for (size_t at = queue_->head; at < queue_->parts.size(); ++at) {
+    const OutboundPart& part = queue_->parts[at];
+    if (part.chunk != nullptr) {
+      if (std::exchange(last_chunk, part.chunk) != part.chunk) bytes += part.chunk->capacity;
+    } else if (std::exchange(last_slab, part.slab.bytes()) != part.slab.bytes()) {
+      bytes += part.slab.capacity();
+    }
+  }
+  return bytes;
+}
+
 void Outbound::clear(ChunkPool& pool) {
   pending_ = 0;
   cursor_ = chunk_end_ = nullptr;

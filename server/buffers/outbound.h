@@ -115,6 +115,8 @@ class Outbound {
 
   size_t pending() const { return pending_; }
   bool empty() const { return pending_ == 0; }
+  // The bytes of the chunks and slabs that it keeps alive. `last_slab` is counted already, and becomes the last one of this queue.
+  size_t memory(const std::byte*& last_slab) const;
   // Remembers what is pending, however small it gets by compression.
   void mark() {
     if (queue_ != nullptr) queue_->marked = pending_;

@@ -98,7 +98,7 @@ class SocketEndpoint : public RemoteEndpoint {
     if (reactor_.memory().has_limit()) [[unlikely]]
       charge_buffers();
   }
-  ClientBacklog backlog() const final {
+  ClientBacklog backlog() const override {
     // UploadQueue bounds the messages that arrive. MemoryGuard::read_size() bounds the bytes that a paused client keeps.
     const bool may_upload = reactor_.memory().uploads().keeps_room_for(*this);
     const size_t excused =

@@ -43,6 +43,10 @@ LeafLink::Reach LeafLink::reach(std::string_view subject) {
   return is_heard(subject, groups) ? Reach::somebody : Reach::nobody;
 }
 
+size_t LeafLink::room_to_forward() const {
+  return throttle_.consumer_limit() - std::min(throttle_.consumer_limit(), outbound_.pending());
+}
+
 void LeafLink::forward(const Outgoing& message) {
   if (closing_) return;
   std::string groups;

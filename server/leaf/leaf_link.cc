@@ -9,6 +9,7 @@
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
 #include "protocol/leaf/leaf_writer.h"
+#include "protocol/quote.h"
 #include "protocol/sender_headers.h"
 #include "protocol/short_hash.h"
 #include "protocol/to_size.h"
@@ -75,6 +76,7 @@ LeafLink::~LeafLink() {
   reactor_.timers().cancel(ping_timer_);
   reactor_.timers().cancel(announce_timer_);
   reactor_.timers().cancel(long_pause_timer_);
+  reactor_.timers().cancel(close_timer_);
   directory_.leave_cluster(cluster_of(cid_));
 }
 
@@ -105,6 +107,10 @@ void LeafLink::join(Peer peer, LeafRules rules, bool alone) {
   joined_ = accepted_ = true;
   if (compressed_ != nullptr) compressed_->trust();
   details().name = peer_.server_name;
+  backlog_charge_ = {
+      broker_.memory.new_owner(account_->name, "link to " + proto::quoted(peer_.server_name)),
+      MemoryKind::link_buffers};
+  update_room();
   account_->leaf_links.fetch_add(1, std::memory_order_relaxed);
   tell_account();
   note(ConnectionEvent::Kind::connected);
@@ -447,6 +453,8 @@ void LeafLink::before_close() {
   }
   joined_ = false;
   resume_publishers();
+  paused_consumers_.resume_all(reactor_, origin());
+  backlog_charge_.set(0);
   reactor_.timers().cancel(announce_timer_);
   reactor_.timers().cancel(ping_timer_);
   if (why_.empty()) why_ = proto::reason_text(reason_);

@@ -8,8 +8,8 @@
 // A message may match several subscriptions of a link. It is sent once, with the names of all queue groups that were
 // chosen for it: deliver() gathers them, and the line is written when the next message comes, or at flush().
 //
-// A link is not closed for max_pending. From three quarters of it on, whoever publishes to the link pauses until the other
-// side has taken some bytes. If it takes none, the write deadline closes the link.
+// A link is full at max_pending, or at its threshold under `memory_limit`. LinkThrottle says who waits before that, and when
+// a hub closes the link. If the other side takes no bytes at all, the write deadline closes it.
 //
 // OutboundLeafLink adds the tasks of the side that has opened the connection, InboundLeafLink those of the side that has accepted it.
 #pragma once
@@ -32,6 +32,8 @@
 #include "server/leaf/leaf_directory.h"
 #include "server/leaf/leaf_outbound.h"
 #include "server/leaf/leaf_rules.h"
+#include "server/leaf/link_throttle.h"
+#include "server/memory/ledger.h"
 #include "server/router/match_cache.h"
 
 namespace pipit {
@@ -52,7 +54,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   // Endpoint
   Delivered deliver(const router::SubRef& ref, const proto::Message& message,
                     const net::SlabRef& slab, uint64_t origin_cid) override;
-  void pause_publisher(const Origin& publisher) final;
+  ClientBacklog backlog() const final;
   void flush() final;
   void on_settings(const Settings& before) override;
 
@@ -70,6 +72,8 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   // Sends a message over this link alone, whatever is denied for messages of clients. Queue groups with a member on this
   // side do not get it. Call it only where reach() finds somebody, and the other side takes the size.
   void forward(const Outgoing& message);
+  // The bytes that forward() may add before half of the link's room is taken.
+  size_t room_to_forward() const;
   // Calls `then` when the other side has read all that was sent so far; never if the link closes before.
   void after_round_trip(std::function<void()> then);
 
@@ -163,10 +167,8 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   void announce_answers(std::string_view reply);
   void announce(std::string_view subject, std::string_view queue, uint64_t count);
   void say_too_large(std::string_view subject, size_t size);
-  size_t pause_limit() const;
-  Delivered judge_full(size_t size);
-  void resume_publishers();
-  void resume_links();
+  bool is_gathered(const proto::Message& message, const net::SlabRef& slab) const;
+  static MessageCount count_of(const proto::Message& message);
   void gather(const proto::Message& message, const net::SlabRef& slab);
   void copy_names();
   void write_gathered();
@@ -179,6 +181,19 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   void announce_more();
   void on_ping_timer();
 
+  // leaf_backlog.cc
+  bool leads_to_hub() const { return (cid_ & kOfHub) != 0; }
+  void update_room();
+  // For a message of `size` bytes that may take more than half of the room. `no`: it is dropped.
+  Delivered check_backlog(const proto::Message& message, size_t size, uint64_t origin_cid);
+  // True: the message is dropped, and was counted.
+  bool overflows(size_t size, bool can_wait);
+  void resume_if_room();
+  void resume_publishers();
+  void resume_links();
+  void close_as_slow();
+  MessageCount pending_messages() const final;
+
   static constexpr uint32_t kRefusalsSaid = 16;
 
   InterestTable* interest_ = nullptr;  // of the account; null: enter_as() was not called
@@ -187,7 +202,9 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   LeafCompression compression_;             // as agreed
   Gathered gathered_;
   Peer peer_;
-  PausedPublishers paused_;
+  LinkThrottle throttle_;
+  PausedPublishers paused_publishers_, paused_consumers_;
+  MemoryCharge backlog_charge_;                    // has an owner from join() on
   std::set<std::string, std::less<>> fixed_;       // announced even without a subscription
   std::set<std::string, std::less<>> answers_;     // announced: "_R_.<6>.>", see ReplyMap::root()
   std::unique_ptr<const PermissionSet> forwards_;  // null: allow_forwarding() was not called
@@ -196,6 +213,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   std::string why_;                                // the reason for closing
   MemberTimer<LeafLink> ping_timer_, announce_timer_;
   MemberTimer<LeafLink> long_pause_timer_{*this, &LeafLink::resume_links};
+  MemberTimer<LeafLink> close_timer_{*this, &LeafLink::close_as_slow};
   size_t largest_sent_ = 0;
   int64_t last_ping_ns_ = 0;
   int64_t progress_ns_ = 0;    // when the other side last took bytes that had to wait

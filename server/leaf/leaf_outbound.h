@@ -3,10 +3,13 @@
 //
 // One thread.
 #pragma once
+#include <algorithm>
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 #include <string_view>
 
+#include "server/broker/stats.h"
 #include "server/buffers/outbound.h"
 
 namespace pipit {
@@ -18,38 +21,85 @@ class LeafOutbound {
   LeafOutbound() { batches_.emplace_back(); }
 
   size_t pending() const {
-    return batches_.front().pending() + between_ +
-           (batches_.size() > 1 ? batches_.back().pending() : 0);
+    return batches_.front().out.pending() + between_ +
+           (batches_.size() > 1 ? batches_.back().out.pending() : 0);
   }
-  bool empty() const { return batches_.size() == 1 && batches_.front().empty(); }
+  bool empty() const { return batches_.size() == 1 && batches_.front().out.empty(); }
+  // The bytes of the buffers that it keeps alive. The last batch counts only with what is pending.
+  size_t memory() const { return memory_ + batches_.back().out.pending(); }
+  // The messages that are not sent completely. Those of the first batch are estimated by its bytes.
+  MessageCount messages() const {
+    MessageCount sum;
+    for (const Batch& batch : batches_) {
+      const uint64_t all = std::max<uint64_t>(batch.message_bytes, 1);
+      const uint64_t left = std::min<uint64_t>(batch.out.pending(), all);
+      const auto share = [&](uint32_t count) {
+        return static_cast<uint32_t>((count * left + all - 1) / all);
+      };
+      sum += {share(batch.messages.all), share(batch.messages.with_qos)};
+    }
+    return sum;
+  }
+
   // Where the next line or message is written, as a whole.
   Outbound& next() {
-    if (batches_.back().pending() >= kBatch) [[unlikely]] {
-      if (batches_.size() > 1) between_ += batches_.back().pending();
+    if (Batch& last = batches_.back(); last.out.pending() >= kBatch) [[unlikely]] {
+      if (batches_.size() > 1) between_ += last.out.pending();
+      last.memory = last.out.memory(last_slab_);
+      memory_ += last.memory;
       batches_.emplace_back();
     }
-    return batches_.back();
+    return batches_.back().out;
+  }
+  // Counts the message of so many `bytes` that was just written to next().
+  void count(MessageCount message, size_t bytes) {
+    Batch& last = batches_.back();
+    last.messages += message;
+    last.message_bytes += bytes;
   }
   // Ahead of all but the first batch.
-  void append_early(std::string_view text, ChunkPool& pool) { batches_.front().append(text, pool); }
+  void append_early(std::string_view text, ChunkPool& pool) {
+    batches_.front().out.append(text, pool);
+  }
   // Shows the stream what is pending. True if it took everything.
   bool flush(net::ByteStream& stream, ChunkPool& pool) {
-    while (batches_.front().flush(stream, pool)) {
-      if (batches_.size() == 1) return true;
+    while (batches_.front().out.flush(stream, pool)) {
+      if (batches_.size() == 1) {
+        forget_counts();
+        return true;
+      }
+      memory_ -= batches_.front().memory;
       batches_.pop_front();
-      if (batches_.size() > 1) between_ -= batches_.front().pending();
+      if (batches_.size() > 1) between_ -= batches_.front().out.pending();
     }
     return false;
   }
   void clear(ChunkPool& pool) {
-    for (Outbound& batch : batches_) batch.clear(pool);
+    for (Batch& batch : batches_) batch.out.clear(pool);
     batches_.resize(1);
-    between_ = 0;
+    forget_counts();
   }
 
  private:
-  std::deque<Outbound> batches_;  // never empty
-  size_t between_ = 0;            // bytes in those between the first and the last
+  struct Batch {
+    Outbound out;
+    size_t memory = 0;      // set when the next batch begins
+    MessageCount messages;  // also those that are sent already
+    uint64_t message_bytes = 0;
+  };
+
+  void forget_counts() {
+    Batch& only = batches_.front();
+    between_ = memory_ = only.memory = 0;
+    only.messages = {};
+    only.message_bytes = 0;
+    last_slab_ = nullptr;
+  }
+
+  std::deque<Batch> batches_;  // never empty
+  size_t between_ = 0;         // bytes in those between the first and the last
+  size_t memory_ = 0;          // of all but the last
+  const std::byte* last_slab_ = nullptr;
 };
 
 }  // namespace pipit

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "protocol/errors.h"
+#include "protocol/headers.h"
 #include "protocol/leaf/leaf_writer.h"
 #include "protocol/sender_headers.h"
 #include "protocol/to_size.h"
@@ -21,11 +22,6 @@ namespace {
 
 // Bytes pending after which a link is flushed within a turn.
 constexpr size_t kLeafEarlyFlush = 64 * 1024;
-// Bytes beyond max_pending for the last message of each publisher that pauses, and for messages of the server itself.
-constexpr size_t kLeafReserve = size_t{128} << 20;
-
-// A link that is not read for long is closed by its other side, and holds up all its other clients meanwhile.
-constexpr int64_t kLongestLinkPauseNs = kNsPerSecond;
 
 bool lies_in(const net::SlabRef& slab, std::string_view text) {
   return reinterpret_cast<uintptr_t>(text.data()) - reinterpret_cast<uintptr_t>(slab.bytes()) <
@@ -56,13 +52,14 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
     return Delivered::no;
   }
   Delivered result = Delivered::yes;
-  if (outbound_.pending() + size > pause_limit()) [[unlikely]] {
-    // What is gathered stays: it may be this very message, for another subscription.
-    if (!blocked_) flush_written();
-    result = judge_full(size);
-    if (result == Delivered::no) return result;
+  if (!is_gathered(message, slab)) {
+    write_gathered();
+    if (outbound_.pending() + size > throttle_.consumer_limit()) [[unlikely]] {
+      result = check_backlog(message, size, origin_cid);
+      if (result == Delivered::no) return result;
+    }
+    gather(message, slab);
   }
-  gather(message, slab);
   if (const std::string_view queue = sub->queue(); !queue.empty()) {
     if (!gathered_.groups.empty()) gathered_.groups += ' ';
     gathered_.groups += queue;
@@ -91,40 +88,6 @@ bool LeafLink::is_too_large(std::string_view headers, size_t size) const {
          proto::exceeds_limit(peer_.knows_senders ? headers : "", size, peer_.max_payload);
 }
 
-size_t LeafLink::pause_limit() const {
-  return to_size(reactor_.settings().options.max_pending) / 4 * 3;
-}
-
-Delivered LeafLink::judge_full(size_t size) {
-  const Options& options = reactor_.settings().options;
-  const size_t pending = outbound_.pending() + size;
-  if (outbound_.empty() || pending <= pause_limit()) return Delivered::yes;
-  if (options.no_fast_producer_stall) return Delivered::no;
-  if (pending <= to_size(options.max_pending) + kLeafReserve) return Delivered::link_full;
-  ++reactor_.counters().dropped_msgs;
-  if (!std::exchange(overflows_, true))
-    say(LogLevel::warning, "messages for \"" + peer_.server_name + "\" are dropped: " +
-                               std::to_string(outbound_.pending()) + " bytes wait for the line");
-  return Delivered::no;
-}
-
-void LeafLink::pause_publisher(const Origin& publisher) {
-  if (closing_ || !paused_.pause(reactor_, origin(), publisher)) return;
-  ++stalls_;
-  reactor_.mark_dirty(*this);
-  if ((publisher.cid & kOfLink) != 0 && !long_pause_timer_.armed())
-    reactor_.timers().arm(long_pause_timer_, reactor_.after(kLongestLinkPauseNs));
-}
-
-void LeafLink::resume_publishers() {
-  overflows_ = false;
-  reactor_.timers().cancel(long_pause_timer_);
-  paused_.resume_all(reactor_, origin());
-}
-
-// Their further messages go into the reserve of this link.
-void LeafLink::resume_links() { paused_.resume_links(reactor_, origin()); }
-
 void LeafLink::say_too_large(std::string_view subject, size_t size) {
   if (dropped_++ < kRefusalsSaid)
     say(LogLevel::warning, "a message of " + std::to_string(size) + " bytes on " +
@@ -132,15 +95,24 @@ void LeafLink::say_too_large(std::string_view subject, size_t size) {
                                "\" takes up to " + std::to_string(peer_.max_payload));
 }
 
+// True for a further subscription that the same message matches.
+bool LeafLink::is_gathered(const proto::Message& message, const net::SlabRef& slab) const {
+  const proto::Message& kept = gathered_.message;
+  return gathered_.is_waiting && kept.payload.data() == message.payload.data() &&
+         gathered_.slab.get() == slab.get() && kept.payload.size() == message.payload.size() &&
+         kept.to == (message.to.empty() ? message.subject : message.to);
+}
+
+// The copies of an MQTT message do not count beside their original.
+MessageCount LeafLink::count_of(const proto::Message& message) {
+  if (message.header_size == 0) return {1, 0};
+  if (message.to.starts_with(kMqttSubjects)) return {};
+  const auto qos = proto::header_value(message.headers(), kMqttQosHeader);
+  return {1, qos == "1" || qos == "2" ? 1U : 0U};
+}
+
 void LeafLink::gather(const proto::Message& message, const net::SlabRef& slab) {
   proto::Message& kept = gathered_.message;
-  if (gathered_.is_waiting) {
-    if (kept.payload.data() == message.payload.data() && gathered_.slab.get() == slab.get() &&
-        kept.payload.size() == message.payload.size() &&
-        kept.to == (message.to.empty() ? message.subject : message.to))
-      return;
-    write_gathered();
-  }
   if (gathered_.slab.get() != slab.get()) gathered_.slab = slab.share();
   gathered_.is_waiting = true;
   kept = message;
@@ -198,6 +170,7 @@ void LeafLink::write_gathered() {
     out_to.append(proto::kCrlf, chunks);
   }
   gathered_.groups.clear();
+  outbound_.count(count_of(m), line + size + proto::kCrlf.size());
   largest_sent_ = std::max(largest_sent_, size);
   Traffic& total = account_traffic();
   ++traffic_.out_msgs;
@@ -233,14 +206,17 @@ void LeafLink::flush() {
   write_gathered();
   gathered_.slab.reset();
   flush_written();
-  if (!paused_.empty() && outbound_.pending() <= pause_limit()) resume_publishers();
+  resume_if_room();
 }
 
 void LeafLink::flush_written() {
   if (finished_ || outbound_.empty()) return;
   has_written_ = true;
   const bool was_blocked = blocked_;
+  const size_t before = outbound_.pending();
   write_pending();
+  const size_t left = outbound_.pending();
+  throttle_.on_sent(before - std::min(before, left), left);
   // Only once: look_at_progress() would else miss what the other side takes between two messages.
   if (blocked_ && !was_blocked) unsent_ = stream_->unsent_bytes();
 }

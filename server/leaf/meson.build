@@ -1,5 +1,5 @@
-sources = files('interest_table.cc', 'interest_updates.cc', 'leaf_forward.cc', 'leaf_link.cc', 'leaf_rules.cc',
-  'leaf_send.cc', 'request_info.cc')
+sources = files('interest_table.cc', 'interest_updates.cc', 'leaf_backlog.cc', 'leaf_forward.cc', 'leaf_link.cc',
+  'leaf_rules.cc', 'leaf_send.cc', 'link_throttle.cc', 'request_info.cc')
 if get_option('jetstream')
   sources += files('compressed_stream.cc')
 endif

@@ -119,6 +119,8 @@ void judge_storage_limit(const HealthFigures& now, std::vector<HealthReason>& re
            (full || !refusal.account_limits || stream.account == refusal.account);
   });
   const bool found = most != store.largest.end();
+  if (!full && found && most->owner == StreamOwner::outbox)
+    reason.more += " An outbox without max_bytes holds at most three times what is free.";
   reason.todo += found && most->owner != StreamOwner::none
                      ? ". Until then new messages are refused. " + advice_for_own(*most)
                      : ", or purge a stream. Until then new messages are refused.";
@@ -403,22 +405,35 @@ void judge_clients(const Broker& broker, const HealthFigures& now,
     }
     reasons.push_back(std::move(reason));
   }
-  // By who was cut off; the value: how often, and how much was unsent the last time.
-  std::map<std::tuple<std::string, std::string>, std::pair<uint64_t, uint64_t>> clients;
+  struct CutOffs {
+    uint64_t times = 0;
+    const Incidents::CutOff* last = nullptr;
+    MessageCount lost;
+  };
+  std::map<std::tuple<std::string, std::string>, CutOffs> clients;  // by name and account
   for (const Incidents::CutOff& each : now.cut_off) {
     if (now.now_ns - each.at_ns >= 10 * minute) continue;
-    auto& [times, unsent] = clients[{each.name.empty() ? each.ip : each.name, each.account}];
-    ++times;
-    unsent = each.unsent;
+    CutOffs& how = clients[{each.name.empty() ? each.ip : each.name, each.account}];
+    ++how.times;
+    how.last = &each;
+    how.lost += each.lost;
   }
   for (const auto& [who, how] : clients) {
     const std::string name = name_text(std::get<0>(who));
     HealthReason reason{HealthKind::cut_off, name + " was cut off", std::get<1>(who), {}};
     reason.what = name + " was cut off " +
-                  (how.first == 1 ? "once" : count_text(how.first) + " times") + " in 10 minutes";
+                  (how.times == 1 ? "once" : count_text(how.times) + " times") + " in 10 minutes";
     reason.more = "It did not read what it subscribed to. What was unsent (" +
-                  size_text(how.second) + ") is lost to it.";
+                  size_text(how.last->unsent) + ") is lost to it.";
     reason.todo = "Let it subscribe to less, or read by a consumer, which waits for it.";
+    if (how.lost.all > 0) {
+      reason.more =
+          "Its link was too slow for what it subscribed to: " + std::string(how.last->reason) +
+          ". " + lost_text(how.lost) + ".";
+      reason.todo =
+          "Let its clients subscribe to less, or read by a consumer or a source, which wait for "
+          "the line.";
+    }
     reason.show = Show::clients;
     reasons.push_back(std::move(reason));
   }

@@ -282,6 +282,8 @@ void write_incidents(JsonWriter& w, const Broker& broker) {
     const Incidents::CutOff& each = cut_off[i];
     w.begin_object().field("at", ms(each.at_ns)).field("name", each.name).field("user", each.user);
     w.field("account", each.account).field("ip", each.ip).field("reason", each.reason);
+    if (each.lost.all > 0)
+      w.field("lost", uint64_t{each.lost.all}).field("lost_with_qos", uint64_t{each.lost.with_qos});
     w.field("unsent", each.unsent).end_object();
   }
   w.end_array();

@@ -13,6 +13,7 @@
 #include "protocol/mqtt/topics.h"
 #include "protocol/sender_headers.h"
 #include "protocol/subject.h"
+#include "server/broker/mqtt_subjects.h"
 #include "server/buffers/content_hash.h"
 #include "transport/loop.h"
 
@@ -24,7 +25,7 @@ using proto::mqtt::Property;
 constexpr std::array<std::string_view, 3> kPlain = {"NATS/1.0\r\nNmqtt-Pub: 0\r\n\r\n",
                                                     "NATS/1.0\r\nNmqtt-Pub: 1\r\n\r\n",
                                                     "NATS/1.0\r\nNmqtt-Pub: 2\r\n\r\n"};
-constexpr std::string_view kPub = "Nmqtt-Pub", kContentType = "Content-Type",
+constexpr std::string_view kPub = kMqttQosHeader, kContentType = "Content-Type",
                            kCorrelation = "Nmqtt-Correlation", kExpires = "Nmqtt-Expires",
                            kTextMark = "Nmqtt-Text", kUserText = "Nmqtt-User",
                            kRetain = "Nmqtt-Retain", kMissed = "Nmqtt-Missed",

@@ -49,6 +49,11 @@ struct Origin {
   uint64_t cid = 0;
   uint32_t slot = 0;
   uint16_t reactor = 0;
+  // Set only for the publisher of a message. `number` is Pauses::message_number(), and wraps around.
+  uint16_t is_client : 1 = 0;
+  uint16_t number : 15 = 0;
+
+  static constexpr uint16_t kNumberMask = 0x7fff;
 };
 
 struct MailItem {

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Proves that a link with more than max_pending to send stays open, while those who publish to it pause. Both sides are
-Pipit, and the line is frozen until the link is full.
+"""Proves that a link with more than max_pending to send stays open, while those who publish only to it pause. Both sides
+are Pipit, and the line is frozen until the link is full.
 
     full_link_test.py PIPIT [CASE]
 """
@@ -39,8 +39,8 @@ def link_of(hub):
     return next(one for one in hub.json("/connz")["connections"] if one["kind"] == "Leafnode")
 
 
-def await_full(hub):
-    wait_until(lambda: link_of(hub)["pending_bytes"] > MAX_PENDING // 4 * 3)
+def await_full(hub, most=MAX_PENDING // 4 * 3):
+    wait_until(lambda: link_of(hub)["pending_bytes"] > most)
 
 
 def numbered(number):
@@ -114,14 +114,14 @@ def test_only_the_consumers_behind_the_link_pause():
                 config = {"durable_name": name, "filter_subject": name, "ack_policy": "none", **more}
                 api(office, f"CONSUMER.DURABLE.CREATE.S.{name}", {"stream_name": "S", "config": config})
             office.publish("$JS.API.CONSUMER.MSG.NEXT.S.pulled", b"%d" % COUNT, reply=b"far.pull")
-            await_full(hub)
+            await_full(hub, MAX_PENDING // 2)
             config = {"durable_name": "near", "ack_policy": "none"}
             api(office, "CONSUMER.DURABLE.CREATE.S.near", {"stream_name": "S", "config": config})
             office.subscribe("near")
             office.publish("$JS.API.CONSUMER.MSG.NEXT.S.near", b"20", reply=b"near")
             equal([len(office.next().data) for _ in range(20)], [SIZE] * 20)
             if reactors == 1:
-                check(link_of(hub)["pending_bytes"] < MAX_PENDING + 2 * SIZE)
+                check(link_of(hub)["pending_bytes"] < MAX_PENDING // 2 + 3 * SIZE)
             line.heal()
             expect_all(listener, ["pulled", "pushed"])
             equal(line.accepted, 1)

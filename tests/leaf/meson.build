@@ -29,7 +29,8 @@ endif
 if get_option('jetstream')
   test('default domain', python, args: [files('default_domain_test.py'), pipit], env: python_env, suite: 'genuine',
     protocol: 'tap', timeout: 120)
-  test('parts of leaf links', executable('leaf_tests', 'compressed_stream_test.cc', 'outbox_window_test.cc',
+  test('parts of leaf links', executable('leaf_tests', 'compressed_stream_test.cc', 'link_throttle_test.cc',
+      'outbox_window_test.cc',
       include_directories: build_root, dependencies: [server, test_main], override_options: light),
     suite: ['fast', 'unit'])
   test('full leaf link', python, args: [files('full_link_test.py'), pipit], env: python_env, protocol: 'tap',
@@ -43,6 +44,8 @@ if get_option('jetstream')
   test('outbox unordered', python, args: [files('outbox_unordered_test.py'), pipit], env: python_env,
     suite: 'genuine', protocol: 'tap', timeout: 400)
   if get_option('mqtt').allowed()
+    test('neighbours of a slow link', python, args: [files('link_neighbours_test.py'), pipit], env: python_env,
+      protocol: 'tap', timeout: 180)
     test('outbox mqtt', python, args: [files('outbox_mqtt_test.py'), pipit], env: python_env, protocol: 'tap',
       timeout: 120)
   endif

@@ -12,7 +12,7 @@ from tests.leaf.outbox_test import OUTBOX, READY, wait_empty
 from tests.mqtt.device import Device
 from tests.support.line import Line
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import ServerProcess, check, equal, tap
+from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
 
 MQTT = 'mqtt { listen: "127.0.0.1:-1" }\n'
 QUOTA_EXCEEDED = 0x97
@@ -70,6 +70,28 @@ def test_version_4_waits_for_room():
         device.publish("other", qos=1)
         wait_empty(here)
         equal([numbers(there, "telemetry"), list(here.kept)], [[*range(count + 1)], []])
+
+
+def test_a_full_outbox_leaves_room_and_the_queues_of_others():
+    with small_edge() as (near, here, there, line):
+        port = near.port("MQTT clients")
+        display, office = Device(port, "display", clean=False), Device(port, "office", version=5)
+        display.subscribe("orders", qos=1)
+        display.goodbye()
+        equal({office.publish("orders", b"%d" % number, qos=1) for number in range(100)}, {0})
+        count = fill(device_of(near, version=5), 7000)
+        held = api(here, "STREAM.INFO.OUTBOX")["state"]["bytes"]
+        check(0.7 < held / STORE_BYTES < 0.76, held)
+        equal({office.publish("orders", b"%d" % number, qos=1) for number in range(100, 200)}, {0})
+        # The server looks at the queues each second, and has done so twice when this session ends.
+        Device(port, "clock", 5, properties=[(0x11, 2)]).goodbye()
+        wait_until(lambda: near.json("/varz")["mqtt"]["absent_sessions"] == 2)
+        wait_until(lambda: near.json("/varz")["mqtt"]["absent_sessions"] == 1)
+        orders = Device(port, "display", clean=False).take(200)
+        equal([int(order.payload) for order in orders], [*range(200)])
+        line.heal()
+        wait_empty(here)
+        equal(numbers(there, "telemetry"), [*range(count)])
 
 
 def test_each_quality_is_stored_once():

@@ -11,6 +11,7 @@ foreach name, what : {
     'devices_outbox': 'an outbox',
     'jetstream': 'streams and consumers',
     'larger_machine': 'what a larger machine has stored',
+    'links': 'leaf links',
     'publishers': 'publishers',
     'store': 'the file store',
   }

@@ -134,7 +134,7 @@ def case_a_client_leaves_while_the_store_is_full():
     case_a_full_store_takes_new_subscriptions(leaves=True)
 
 
-def case_retries_of_a_session_leave_the_queues_of_others_alone():
+def case_a_small_queue_gives_up_nothing_for_a_large_stream():
     def refused():
         return sum(map(int, re.findall(r"\npipit_jetstream_refused_publishes\S* (\d+)", home.get("/metrics")[2])))
 
@@ -149,10 +149,25 @@ def case_retries_of_a_session_leave_the_queues_of_others_alone():
         lamp = home.keeper("lamp")
         lamp.subscribe("x", qos=1)
         lamp.goodbye()
-        wait_until(lambda: home.stored("$MQTT_msgs") <= 32)
+        equal(home.device(version=5).publish("q", "x", qos=1), 0x97)
         before = refused()
         wait_until(lambda: refused() >= before + 6)  # two for each retry
-        equal(home.stored("$MQTT_msgs"), 32)
+        equal(home.stored("$MQTT_msgs"), 64)
+
+
+def case_the_queue_with_most_bytes_gives_up_messages():
+    with Home(store=SMALL) as home:
+        hub = home.device(version=5)
+        for name in ("display", "archive"):
+            device = home.keeper(name)
+            device.subscribe(name, qos=1)
+            device.goodbye()
+        for _ in range(200):
+            hub.publish("display", "x", qos=1)
+        fill(hub, "archive")
+        home.wait_log('the oldest messages of client "archive"')
+        wait_until(lambda: hub.publish("other", "x", qos=1) == 0)
+        equal(len(home.keeper("display").take(200)), 200)
 
 
 def case_a_hanging_client_cannot_keep_the_store_full():

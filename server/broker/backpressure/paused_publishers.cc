@@ -1,5 +1,6 @@
 #include "server/broker/backpressure/paused_publishers.h"
 
+#include "jetstream/store/limit_sizes.h"
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/to_size.h"
 #include "server/broker/broker.h"
@@ -52,7 +53,8 @@ void PausedPublishers::resume_links(Reactor& reactor, const Origin& receiver) {
 // Far below max_pending, because many clients may read a backlog at once, and all of them have to fit into the limit.
 size_t consumer_pause_limit(Reactor& reactor) {
   if (!reactor.memory().has_limit()) return SIZE_MAX;
-  return to_size(reactor.settings().options.max_pending) / 16;
+  return js::store::sizes::kDeliveriesToClient.within(
+      reactor.broker().memory.limit(), to_size(reactor.settings().options.max_pending) / 16);
 }
 
 // Clients on sockets may not use such a reply subject.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "jetstream/store/limit_sizes.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/outbox_copy.h"
@@ -271,17 +272,16 @@ void Outbox::begin_reading() {
 
 // ---- Reading ahead.
 
-// Under `memory_limit` all outboxes share a sixteenth of it, and less while memory is short.
+// Under `memory_limit` all outboxes share a part of it, and have the smallest windows while memory is short.
 size_t Outbox::most_read_ahead() const {
-  constexpr size_t kLeast = 128u << 10;
+  using js::store::sizes::kOutboxWindows;
   if (broker_.memory.limit() == 0) return kMostBytes;
-  if (broker_.memory.pressure() != MemoryPressure::none) return kLeast;
+  if (broker_.memory.pressure() != MemoryPressure::none) return to_size(kOutboxWindows.least);
   const auto outboxes =
       std::ranges::count_if(home_.settings().options.leafnodes.remotes,
                             [](const LeafRemote& each) { return !each.outbox.subjects.empty(); });
-  const size_t share =
-      to_size(broker_.memory.limit() / 16) / std::max<size_t>(to_size(outboxes), 1);
-  return std::clamp(share, kLeast, kMostBytes);
+  return kOutboxWindows.within(broker_.memory.limit(), kMostBytes,
+                               std::max<size_t>(to_size(outboxes), 1));
 }
 
 void Outbox::pull() {

@@ -176,6 +176,7 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   std::vector<OutboxMessage> stored_;      // by the last answer
   size_t most_on_way_ = 4 * kLeastOnWay;   // bytes; rises while the hub answers quickly
   int64_t slower_ns_ = 0;                  // when that was last lowered
+  size_t allowed_on_way_ = 0;              // in this pump(): less if the link has little room
   int64_t latency_ns_ = kNsPerSecond / 2;  // of answers, on average
   int64_t pinged_ns_ = 0, ponged_ns_ = 0;  // see look_for_late(); 0: that has not happened
   int64_t paused_until_ns_ = 0;

@@ -100,9 +100,12 @@ void Outbox::pump() {
   constexpr size_t kProbed = 8;
   look_at_aside(kProbed);
   if (rewinds_) return;
+  // A little passes even a link that others keep full.
+  allowed_on_way_ = std::min(
+      most_on_way_, std::max(kLeastOnWay, window_.on_way_bytes() + link_->room_to_forward()));
   std::string behind;
   // One at first: there may be no stream, and others who listen.
-  while (link_ != nullptr && window_.on_way_bytes() < most_on_way_ &&
+  while (link_ != nullptr && window_.on_way_bytes() < allowed_on_way_ &&
          (answers_come_ || window_.on_way() == 0)) {
     Entry* const entry = window_.next(behind, now);
     if (entry == nullptr) break;
@@ -124,7 +127,7 @@ size_t Outbox::room_for(const std::string& subject) const {
 
 // Whether send() will send `message` right behind `before`.
 bool Outbox::can_follow(const OutboxMessage& message, const OutboxMessage& before) {
-  if (window_.on_way_bytes() + before.size() >= most_on_way_ || marks_.is_overtaken(message) ||
+  if (window_.on_way_bytes() + before.size() >= allowed_on_way_ || marks_.is_overtaken(message) ||
       message.size() + before.id.size() + kAddedBytes > room_for(message.subject))
     return false;
   return message.subject == before.subject ||

@@ -19,6 +19,7 @@
 #include "transport/loop.h"
 #if PIPIT_JETSTREAM
 #include "jetstream/jetstream.h"
+#include "server/mqtt/sessions/queue_sizes.h"
 #endif
 
 namespace pipit::mqtt {
@@ -177,11 +178,13 @@ void SessionMaintenance::look_at_queues([[maybe_unused]] bool full) {
                 (!has_changed && !has_long_queues_)))
     return;
   looks_ = true;
-  manager->survey_consumers([this, full, began_ns = reactor_->now_ns(), home = reactor_,
+  manager->survey_consumers([this, manager, stream, full, began_ns = reactor_->now_ns(),
+                             home = reactor_,
                              most = full ? 0 : static_cast<uint64_t>(options.max_queued_messages),
                              stuck_ns = broker_.wall_ns(reactor_->now_ns()) - options.ack_wait_ns](
                                 const js::Manager::ConsumerSurvey& survey) {
     std::vector<LongQueue> queues;
+    std::vector<const js::ConsumerState*> states;  // of the same
     if (const auto found = survey.find(std::string(kQueueStream)); found != survey.end())
       for (const js::ConsumerState& state : found->second) {
         const js::ConsumerReport& report = state.report;
@@ -189,15 +192,20 @@ void SessionMaintenance::look_at_queues([[maybe_unused]] bool full) {
         const bool is_stuck = (report.ack_pending > 0 || report.waiting == 0) &&
                               report.acked_ns < stuck_ns &&
                               (report.delivered_ns < stuck_ns || report.redelivered > 0);
-        if (state.pending + report.ack_pending > most)
-          queues.push_back({state.consumer->name(), state.pending + report.ack_pending, is_stuck});
+        if (state.pending + report.ack_pending <= most) continue;
+        queues.push_back({state.consumer->name(), state.pending + report.ack_pending, is_stuck});
+        states.push_back(&state);
       }
+    if (full && !has_larger_stream(*manager, *stream)) {
+      const std::vector<uint64_t> sizes = estimate_bytes(*stream, states);
+      for (size_t i = 0; i < queues.size(); ++i) queues[i].bytes = sizes[i];
+    }
     home->mailbox().post([this, queues, full, began_ns] { shorten_all(queues, full, began_ns); });
   });
 #endif
 }
 
-// A client that is connected and takes its messages loses none.
+// A client that is connected and takes its messages loses none. If its queue is the largest, the store will get room by that.
 void SessionMaintenance::shorten_all(const std::vector<LongQueue>& queues, bool full,
                                      int64_t began_ns) {
   looks_ = false;
@@ -208,26 +216,31 @@ void SessionMaintenance::shorten_all(const std::vector<LongQueue>& queues, bool 
   if (queues.empty()) return;
   const auto most = static_cast<uint64_t>(reactor_->settings().options.mqtt.max_queued_messages);
   const auto clients = realm_.sessions().clients();
-  const LongQueue* longest = nullptr;
+  const LongQueue* largest = nullptr;
+  uint64_t largest_in_use = 0;  // bytes
   std::string_view its_client;
   for (const LongQueue& queue : queues) {
     const auto client = clients.find(Queues::hash_in(queue.name));
-    if (client == clients.end() || (!client->second.is_absent && !queue.is_stuck)) continue;
+    if (client == clients.end()) continue;
+    if (!client->second.is_absent && !queue.is_stuck) {
+      largest_in_use = std::max(largest_in_use, queue.bytes);
+      continue;
+    }
     if (queue.messages > most) {
       tell_dropped(queue.name, client->second.id,
                    "it has more messages than max_queued_messages (" + std::to_string(most) + ")");
       to_shorten_.emplace_back(queue.name, queue.messages - most);
       full = false;
     }
-    if (longest != nullptr && queue.messages <= longest->messages) continue;
-    longest = &queue;
+    if (queue.bytes <= (largest == nullptr ? 0 : largest->bytes)) continue;
+    largest = &queue;
     its_client = client->second.id;
   }
-  if (full && longest != nullptr) {
-    tell_dropped(longest->name, its_client,
+  if (full && largest != nullptr && largest->bytes >= largest_in_use) {
+    tell_dropped(largest->name, its_client,
                  "the store is full (max_file_store, the limit of the account, or the disk), and "
-                 "its queue is the longest");
-    to_shorten_.emplace_back(longest->name, (longest->messages + 1) / 2);
+                 "its queue is the largest");
+    to_shorten_.emplace_back(largest->name, (largest->messages + 1) / 2);
   }
   shorten_next();
 }

@@ -42,6 +42,7 @@ class SessionMaintenance {
     std::string name;
     uint64_t messages = 0;
     bool is_stuck = false;  // nothing of it was acknowledged for ack_wait
+    uint64_t bytes = 0;     // estimated, and only if the queues have filled the store
   };
 
   void tend();

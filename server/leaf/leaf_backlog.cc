@@ -1,0 +1,149 @@
+// This part of LeafLink applies the verdicts of LinkThrottle, and keeps the backlog within max_pending and `memory_limit`.
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <utility>
+
+#include "jetstream/store/limit_sizes.h"
+#include "protocol/errors.h"
+#include "protocol/jetstream/ack_subject.h"
+#include "protocol/quote.h"
+#include "protocol/to_size.h"
+#include "server/broker/broker.h"
+#include "server/broker/link_id.h"
+#include "server/broker/mqtt_subjects.h"
+#include "server/broker/reactor.h"
+#include "server/leaf/leaf_link.h"
+
+namespace pipit {
+namespace {
+
+// Bytes beyond max_pending for the last message of each publisher that pauses, and for messages of the server itself.
+constexpr size_t kLeafReserve = size_t{128} << 20;
+// A link that is not read for long is closed by its other side, and holds up all its other clients meanwhile.
+constexpr int64_t kLongestLinkPauseNs = kNsPerSecond;
+constexpr size_t kAroundMessage = 16;  // about the bytes of the protocol
+
+}  // namespace
+
+// The first bytes are in transit, so a link works even while no memory is free. The others are charged to the link.
+void LeafLink::update_room() {
+  uint64_t room = to_size(reactor_.settings().options.max_pending);
+  if (const uint64_t limit = broker_.memory.limit(); limit != 0 && joined_) {
+    const uint64_t in_transit = js::store::sizes::kLinkInTransit.of(limit);
+    const uint64_t memory = outbound_.memory(), pending = outbound_.pending();
+    backlog_charge_.set(to_size(memory - std::min(memory, in_transit)));
+    uint64_t threshold = in_transit + backlog_charge_.bytes() + backlog_charge_.owner()->room();
+    // A few bytes may keep a whole slab alive.
+    constexpr uint64_t kScale = 256;
+    if (memory > pending && memory > in_transit / 2)
+      threshold = threshold * std::max<uint64_t>(pending * kScale / memory, 1) / kScale;
+    room = std::min(room, threshold);
+  }
+  throttle_.set_room(to_size(room));
+}
+
+Delivered LeafLink::check_backlog(const proto::Message& message, size_t size, uint64_t origin_cid) {
+  using Verdict = LinkThrottle::Verdict;
+  if (!blocked_) flush_written();
+  update_room();
+  const size_t pending = outbound_.pending();
+  if (pending + size <= throttle_.consumer_limit()) return Delivered::yes;
+
+  const Delivery& delivery = reactor_.delivery();
+  LinkThrottle::Message checked{
+      .publisher = delivery.publisher(),
+      .bytes = size + message.subject.size() + message.reply.size() + kAroundMessage,
+      .is_from_consumer = is_from_consumer(message, origin_cid),
+      // Neither do the consumers of other servers close a link.
+      .is_at_hub = !leads_to_hub() && !message.reply.starts_with(js::kAckPrefix)};
+  if (pending > 0 && pending + size > throttle_.publisher_limit()) {
+    if (reactor_.settings().options.no_fast_producer_stall && !checked.is_from_consumer)
+      return Delivered::no;
+    if (overflows(size, checked.publisher.is_client || checked.is_from_consumer))
+      return Delivered::no;
+  }
+  checked.reaches_others =
+      checked.is_at_hub &&
+      delivery.reaches_others(*this, message.subject.starts_with(kMqttSubjects));
+  switch (throttle_.check(checked, pending)) {
+    case Verdict::pass:
+      break;
+    case Verdict::stall:
+      ++stalls_;
+      return Delivered::behind;
+    case Verdict::pause_consumer:
+      if (paused_consumers_.pause(reactor_, origin(), checked.publisher)) ++stalls_;
+      break;
+    case Verdict::pause_publisher:
+      if (!paused_publishers_.pause(reactor_, origin(), checked.publisher)) break;
+      ++stalls_;
+      if ((origin_cid & kOfLink) != 0 && !long_pause_timer_.armed())
+        reactor_.timers().arm(long_pause_timer_, reactor_.after(kLongestLinkPauseNs));
+      break;
+    case Verdict::close:
+      // Not at once, because a link must not close inside a delivery.
+      if (!close_timer_.armed()) reactor_.timers().arm(close_timer_, reactor_.now_ns());
+      break;
+  }
+  return Delivered::yes;
+}
+
+// A publisher that can wait adds only one more message. So it loses that only if the server would else exceed its limit.
+bool LeafLink::overflows(size_t size, bool can_wait) {
+  const size_t pending = outbound_.pending();
+  const bool lacks_memory = backlog_charge_.bytes() > 0 &&
+                            !backlog_charge_.owner()->may_grow(size) &&
+                            (!can_wait || broker_.memory.excess() + static_cast<int64_t>(size) > 0);
+  if (!lacks_memory &&
+      pending + size <= to_size(reactor_.settings().options.max_pending) + kLeafReserve)
+    return false;
+  ++reactor_.counters().dropped_msgs;
+  if (!std::exchange(overflows_, true))
+    say(LogLevel::warning,
+        "messages for \"" + peer_.server_name + "\" are dropped: " +
+            (lacks_memory ? backlog_charge_.owner()->refuse(size)
+                          : std::to_string(pending) + " bytes wait for the line"));
+  return true;
+}
+
+void LeafLink::resume_if_room() {
+  update_room();
+  const size_t pending = outbound_.pending();
+  if (pending > throttle_.publisher_limit()) return;
+  // Consumers also get a turn with the publishers, or a long upload would stop them.
+  if (pending <= throttle_.consumer_limit() || !paused_publishers_.empty())
+    paused_consumers_.resume_all(reactor_, origin());
+  resume_publishers();
+}
+
+void LeafLink::resume_publishers() {
+  overflows_ = false;
+  reactor_.timers().cancel(long_pause_timer_);
+  paused_publishers_.resume_all(reactor_, origin());
+}
+
+// Their further messages go into the reserve of this link.
+void LeafLink::resume_links() { paused_publishers_.resume_links(reactor_, origin()); }
+
+void LeafLink::close_as_slow() {
+  const bool by_memory = throttle_.room() < to_size(reactor_.settings().options.max_pending);
+  slow_consumer(proto::CloseReason::slow_consumer_pending,
+                "the link to " + proto::quoted(peer_.server_name) + " is full with " +
+                    std::to_string(outbound_.pending()) + " bytes (" +
+                    (by_memory ? "memory_limit" : "max_pending") +
+                    "), and its publishers also send to others");
+}
+
+MessageCount LeafLink::pending_messages() const {
+  MessageCount count = outbound_.messages();
+  if (gathered_.is_waiting) count += count_of(gathered_.message);
+  return count;
+}
+
+// The write deadline closes a link to a hub that takes no bytes.
+ClientBacklog LeafLink::backlog() const {
+  return joined_ && leads_to_hub() ? ClientBacklog() : SocketEndpoint::backlog();
+}
+
+}  // namespace pipit
