@@ -13,6 +13,7 @@ constexpr size_t kLeastUpload = 4096;  // a paused client may keep as much of it
 // An upload has stalled if a whole period brings less than a step.
 constexpr int64_t kUploadPeriodNs = 500 * kNsPerMs;
 constexpr size_t kUploadStep = 8 * 1024;
+constexpr size_t kBesideUpload = 512 * 1024;  // that a reactor may read meanwhile
 constexpr int64_t kLookForRoomNs = 5 * kNsPerMs;
 // An upload may skip the queue if the first waiting one is larger by this factor.
 constexpr uint64_t kOvertakingRatio = 8;
@@ -75,6 +76,11 @@ uint64_t UploadQueue::active_bytes() {
 }
 
 bool UploadQueue::has_room(size_t size, bool overtakes) {
+  // A full link takes one more message of each publisher. If many have sent theirs, the next one has to wait for the line.
+  if (const MemoryLedger& ledger = reactor_.broker().memory;
+      ledger.bytes_of(MemoryKind::link_buffers) > 0 &&
+      ledger.excess() + static_cast<int64_t>((size + kBesideUpload) * reactors_) > 0)
+    return false;
   const uint64_t taken = active_bytes();
   const uint64_t room = reactor_.broker().memory.upload_room() / reactors_;
   if (taken + size <= room + (overtakes ? room / kOvertakingRatio : 0)) return true;

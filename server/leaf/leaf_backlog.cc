@@ -32,7 +32,11 @@ void LeafLink::update_room() {
   if (const uint64_t limit = broker_.memory.limit(); limit != 0 && joined_) {
     const uint64_t in_transit = js::store::sizes::kLinkInTransit.of(limit);
     const uint64_t memory = outbound_.memory(), pending = outbound_.pending();
-    backlog_charge_.set(to_size(memory - std::min(memory, in_transit)));
+    if (memory > in_transit)
+      backlog_charge_.set(to_size(memory - in_transit));
+    else if (backlog_charge_.bytes() >
+             0)  // set(0) would leave its rounding, for which uploads would wait
+      backlog_charge_ = {backlog_charge_.owner(), MemoryKind::link_buffers};
     uint64_t threshold = in_transit + backlog_charge_.bytes() + backlog_charge_.owner()->room();
     // A few bytes may keep a whole slab alive.
     constexpr uint64_t kScale = 256;
@@ -94,7 +98,7 @@ bool LeafLink::overflows(size_t size, bool can_wait) {
   const size_t pending = outbound_.pending();
   const bool lacks_memory = backlog_charge_.bytes() > 0 &&
                             !backlog_charge_.owner()->may_grow(size) &&
-                            (!can_wait || broker_.memory.excess() + static_cast<int64_t>(size) > 0);
+                            (!can_wait || broker_.memory.excess() > 0);
   if (!lacks_memory &&
       pending + size <= to_size(reactor_.settings().options.max_pending) + kLeafReserve)
     return false;
@@ -141,9 +145,12 @@ MessageCount LeafLink::pending_messages() const {
   return count;
 }
 
-// The write deadline closes a link to a hub that takes no bytes.
+// A link to a hub is not closed for memory; the write deadline closes it if it takes no bytes. But overflows() bounds only
+// messages, so a hub that asks for PONGs and does not read them must not break the limit.
 ClientBacklog LeafLink::backlog() const {
-  return joined_ && leads_to_hub() ? ClientBacklog() : SocketEndpoint::backlog();
+  const bool is_spared =
+      joined_ && leads_to_hub() && outbound_.pending() < broker_.memory.limit() / 8 * 7;
+  return is_spared ? ClientBacklog() : SocketEndpoint::backlog();
 }
 
 }  // namespace pipit

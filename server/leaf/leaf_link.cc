@@ -454,7 +454,7 @@ void LeafLink::before_close() {
   joined_ = false;
   resume_publishers();
   paused_consumers_.resume_all(reactor_, origin());
-  backlog_charge_.set(0);
+  backlog_charge_ = {};
   reactor_.timers().cancel(announce_timer_);
   reactor_.timers().cancel(ping_timer_);
   if (why_.empty()) why_ = proto::reason_text(reason_);

@@ -73,10 +73,6 @@ def numbers_of(listener, subject, count):
     return numbers
 
 
-def await_pause(server):
-    wait_until(lambda: link_of(server)["pending_bytes"] > 0 and server.json("/varz")["stalled_clients"] > 0)
-
-
 def overload_link(hub, subject, most=4000):
     """Publishes on a subject that a client of the hub gets, too, until the hub has closed a slow consumer."""
     with NatsClient(hub.port()) as feed, NatsClient(hub.port()) as reader:
@@ -101,7 +97,7 @@ def test_a_feed_closes_the_slow_edge_which_comes_back():
             reason = next(each for each in hub.json("/overviewz")["reasons"] if each["kind"] == "cut_off")
             check(re.search(f"link was too slow.* {lost} messages are lost", reason["more"]), reason)
             line.heal()
-            await_links(edge, 1)
+            await_links(edge)
             meet(shop, office)
             equal(line.accepted, 2)
 
@@ -137,12 +133,12 @@ def test_a_publisher_with_a_subject_for_each_edge_goes_on():
 def test_an_upload_and_a_fetch_survive_a_small_feed():
     for reactors in (1, 3):
         with (
-            frozen_line(SMALL + JETSTREAM.replace("DOMAIN", "hub"), reactors=reactors) as (hub, _, line, office, shop),
+            frozen_line(SMALL + JETSTREAM.replace("DOMAIN", "hub"), reactors=reactors) as (hub, edge, line, office, shop),
             ThreadPoolExecutor() as pool,
         ):
             # A second subscription of the same edge is no other receiver.
             line.heal()
-            watcher = NatsClient(shop.socket.getpeername()[1])
+            watcher = NatsClient(edge.port())
             watcher.subscribe("*.upload")
             meet(watcher, office)
             line.freeze()
@@ -152,7 +148,7 @@ def test_an_upload_and_a_fetch_survive_a_small_feed():
             config = {"durable_name": "far", "ack_policy": "none", "deliver_subject": "down.fetch"}
             api(office, "CONSUMER.DURABLE.CREATE.S.far", {"stream_name": "S", "config": config})
             uploading = pool.submit(upload, hub, "down.upload")
-            await_pause(hub)
+            wait_until(lambda hub=hub: link_of(hub)["pending_bytes"] > MAX_PENDING // 4 * 3)
             office.subscribe("down.clock", 3)
             feed = NatsClient(hub.port())
             for number in range(100):
@@ -167,11 +163,24 @@ def test_an_upload_and_a_fetch_survive_a_small_feed():
             equal([uploading.result(), line.accepted], [None, 1])
 
 
+def test_a_device_that_sends_only_to_the_edge_waits():
+    def send_all(sensor):
+        for number in range(COUNT):
+            sensor.publish("down/firmware", numbered(number), qos=1)
+
+    with frozen_line(SMALL + MQTT + JETSTREAM.replace("DOMAIN", "hub")) as (hub, _, line, _, shop), ThreadPoolExecutor() as pool:
+        sending = pool.submit(send_all, Device(hub.ready().port("MQTT clients")))
+        wait_until(lambda: link_of(hub)["pending_bytes"] > MAX_PENDING // 4 * 3)
+        line.heal()
+        equal(numbers_of(shop, "down.firmware", COUNT), [*range(COUNT)])
+        equal([sending.result(), line.accepted], [None, 1])
+
+
 def test_a_till_goes_on_beside_a_camera():
     for reactors in (1, 3):
         with frozen_line(at_edge=SMALL + MQTT, reactors=reactors) as (_, edge, line, office, shop), ThreadPoolExecutor() as pool:
             uploading = pool.submit(upload, edge, "up.video", 20, 1_000_000)
-            await_pause(edge)
+            wait_until(lambda edge=edge: link_of(edge)["pending_bytes"] > MAX_PENDING // 4 * 3)
             till, switch = NatsClient(edge.port()), Device(edge.port("MQTT clients"))
             for number in range(20):
                 till.publish("up.sales", b"%d" % number)
