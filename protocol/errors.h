@@ -24,11 +24,9 @@ inline constexpr std::string_view kMaxFailedLogins =
 inline constexpr std::string_view kMaxAccountConnections =
     "maximum account active connections exceeded";
 inline constexpr std::string_view kMaxSubscriptions = "maximum subscriptions exceeded";
-// They begin like the errors that clients know.
-inline constexpr std::string_view kNoMemoryForConnection =
-    "maximum connections exceeded: the server has reached its memory_limit";
-inline constexpr std::string_view kNoMemoryForSubscription =
-    "maximum subscriptions exceeded: the server has reached its memory_limit";
+// They begin like the errors that clients know. The cause follows.
+inline constexpr std::string_view kNoMemoryForConnection = "maximum connections exceeded: ";
+inline constexpr std::string_view kNoMemoryForSubscription = "maximum subscriptions exceeded: ";
 inline constexpr std::string_view kInvalidSubject = "Invalid Subject";
 inline constexpr std::string_view kInvalidPublishSubject = "Invalid Publish Subject";
 inline constexpr std::string_view kInvalidClientProtocol = "invalid client protocol";

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "jetstream/store/limit_sizes.h"
 #include "pipit_config.h"
 #include "protocol/to_size.h"
 #include "server/broker/broker.h"
@@ -154,9 +155,10 @@ void ReactorLoop::adopt_here(Arrival&& arrival) {
   }
   auto stream = std::make_unique<net::TcpStream>(loop_, arrival.fd, std::move(arrival.peer),
                                                  std::move(arrival.read_already));
-  constexpr uint64_t kLeastUnsent = 16 * 1024, kAnyUnsent = 1024 * 1024;
-  if (const uint64_t unsent = broker_.memory.shares().part(2048, kAnyUnsent); unsent < kAnyUnsent)
-    stream->limit_kernel_buffers(to_size(std::max(unsent, kLeastUnsent)));
+  constexpr size_t kAnyUnsent = 1024 * 1024;
+  if (const size_t unsent = sizes::kSocketBuffers.within(broker_.memory.limit(), kAnyUnsent);
+      unsent < kAnyUnsent)
+    stream->limit_kernel_buffers(unsent);
   ingress_.accept(reactor_, std::move(stream), arrival.way);
 }
 

@@ -50,7 +50,6 @@ Result<std::unique_ptr<Server>> Server::Impl::create(Options options, int64_t he
   const net::SignalsBlocked blocked;
   const uint64_t limit = memory_limit_of(options, inherited_memory_limit);
   const std::string misfit = memory_misfit(options, limit);
-  follow_memory_limit(options, limit);
   auto impl = std::make_unique<Impl>(std::move(options), health_minute_ns, inherited_memory_limit);
   impl->warn_of(misfit);
   PIPIT_TRY(impl->bind());

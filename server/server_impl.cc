@@ -295,7 +295,6 @@ Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
   }
   PIPIT_TRY(listeners_.load_certificates(options));
   warn_of(memory_misfit(options, broker_.memory.limit()));
-  follow_memory_limit(options, broker_.memory.limit());
   const int64_t limit = std::max<int64_t>(options.max_connections, 0);
   const bool lowered = limit < broker_.settings()->options.max_connections;
   if (logins_.claims != nullptr) logins_.claims->preload(options.operators.preload);

@@ -27,6 +27,16 @@ namespace sizes {
 inline constexpr LimitSize kInTransit{8};  // that owners leave to messages
 
 // ---- The broker and its connections.
+inline constexpr LimitSize kReactors{16 << 20};  // their number
+inline constexpr LimitSize kMatchCaches{32}, kMatchCachesWhenShort{256};
+inline constexpr LimitSize kSpareSlabs{16};
+inline constexpr LimitSize kFreeHeap{256, 128 << 10};  // that malloc keeps
+inline constexpr LimitSize kClosedConnections{64};
+inline constexpr LimitSize kSocketBuffers{2048, 16 << 10};  // of one connection, in the kernel
+inline constexpr LimitSize kReadsOfPaused{64, 4096};  // what paused clients keep of their reads
+inline constexpr LimitSize kMail{32};                 // between reactors
+inline constexpr LimitSize kUnreadPages{16};          // of monitoring; further requests wait
+inline constexpr LimitSize kGuardStep{64};  // of growth, after which memory is weighed again
 
 // ---- Links and outboxes.
 
@@ -38,3 +48,7 @@ inline constexpr LimitSize kInTransit{8};  // that owners leave to messages
 
 }  // namespace sizes
 }  // namespace pipit::js::store
+
+namespace pipit {
+namespace sizes = js::store::sizes;
+}  // namespace pipit

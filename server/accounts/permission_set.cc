@@ -8,6 +8,7 @@
 #include "protocol/quote.h"
 #include "protocol/subject.h"
 #include "server/crypto/identity.h"
+#include "server/memory/estimates.h"
 
 namespace pipit {
 namespace {
@@ -28,6 +29,12 @@ bool queue_matches(std::string_view rule, std::string_view queue) {
 bool has_empty_token(std::string_view subject) {
   return subject.empty() || subject.front() == '.' || subject.back() == '.' ||
          subject.find("..") != subject.npos;
+}
+
+size_t bytes_of_list(const std::vector<std::string>& texts) {
+  size_t sum = heap_bytes(texts.capacity() * sizeof(std::string));
+  for (const std::string& text : texts) sum += string_bytes(text.size());
+  return sum;
 }
 
 uint64_t random_number() {
@@ -54,6 +61,20 @@ SubjectRules::SubjectRules(const std::vector<std::string>& patterns, bool as_mqt
     PIPIT_ASSERT(is_valid_rule(pattern, true));
     insert(pattern);
   }
+  nodes_.shrink_to_fit();
+  for (Node& node : nodes_) node.children.shrink_to_fit();
+}
+
+size_t SubjectRules::bytes() const {
+  size_t sum = heap_bytes(nodes_.capacity() * sizeof(Node));
+  for (const Node& node : nodes_) {
+    sum += heap_bytes(node.children.capacity() * sizeof(decltype(node.children)::value_type));
+    for (const auto& [token, child] : node.children) sum += string_bytes(token.size());
+    for (const End* const end : {&node.here, &node.rest})
+      if (end->queues != nullptr)
+        sum += heap_bytes(sizeof *end->queues) + bytes_of_list(*end->queues);
+  }
+  return sum;
 }
 
 void SubjectRules::insert(std::string_view pattern) {
@@ -187,6 +208,21 @@ PermissionSet::PermissionSet(const Permissions& permissions, bool filters)
       for (const std::string& pattern : *list) has_templates_ |= pattern.find("{{") != pattern.npos;
   for (const std::string& pattern : permissions.subscribe.deny)
     subscribe_denied_.emplace_back(split_rule(pattern).first);
+}
+
+void PermissionSet::charge_to(std::shared_ptr<js::store::MemoryOwner> keeper, size_t more) {
+  size_t bytes = more + heap_bytes(sizeof *this) + bytes_of_list(subscribe_denied_);
+  for (const SubjectRules* const rules :
+       {&publish_allow_, &publish_deny_, &subscribe_allow_, &subscribe_deny_})
+    bytes += rules->bytes();
+  if (replies_ != nullptr) bytes += heap_bytes(sizeof *replies_) + replies_->bytes();
+  charge_ = js::store::MemoryCharge(std::move(keeper), js::store::MemoryKind::connections, 0);
+  charge_.set(bytes);
+  unowned_bytes_.store(bytes, std::memory_order_relaxed);
+}
+
+void PermissionSet::offer_owner(const std::shared_ptr<js::store::MemoryOwner>& owner) const {
+  if (unowned_bytes_.exchange(0, std::memory_order_relaxed) != 0) charge_.set_owner(owner);
 }
 
 Permissions PermissionSet::permissions() const {

@@ -1,6 +1,8 @@
 // PermissionSet: Permissions made ready to be asked for every message. Immutable, so all connections
 // of all users with the same rights share one, on whatever reactor.
 #pragma once
+#include <atomic>
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -8,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "jetstream/store/memory_owner.h"
 #include "pipit/options.h"
 
 namespace pipit {
@@ -32,6 +35,8 @@ class SubjectRules {
   Found find(std::string_view subject, std::string_view queue, bool loose) const;
   // All of them, sorted.
   std::vector<std::string> patterns() const;
+  // On the heap.
+  size_t bytes() const;
 
  private:
   static constexpr uint32_t kNone = 0;  // the root is nobody's child
@@ -93,6 +98,13 @@ class PermissionSet {
   int64_t max_responses() const { return max_responses_; }
   int64_t responses_expire_ns() const { return responses_expire_ns_; }
 
+  // Before it is shared: counts its memory, and `more` bytes, for `keeper` until a login takes them over.
+  void charge_to(std::shared_ptr<js::store::MemoryOwner> keeper, size_t more);
+  // [any thread] What offer_owner() would move now.
+  size_t unowned_bytes() const { return unowned_bytes_.load(std::memory_order_relaxed); }
+  // [any thread] The first owner that is offered pays for it, and all others share it for free.
+  void offer_owner(const std::shared_ptr<js::store::MemoryOwner>& owner) const;
+
  private:
   bool denied(std::string_view subject, std::string_view queue) const;
 
@@ -102,6 +114,8 @@ class PermissionSet {
   std::unique_ptr<const SubjectRules> replies_;  // null: all are allowed
   int64_t max_responses_, responses_expire_ns_, max_consumers_;
   bool filters_, has_templates_ = false;
+  mutable js::store::MemoryCharge charge_;  // changed only by whoever empties unowned_bytes_
+  mutable std::atomic<size_t> unowned_bytes_{0};
 };
 
 // Whether this can stand in SubjectPermissions; `with_queue`: "subject queue", too.

@@ -2,6 +2,8 @@
 
 #include <vector>
 
+#include "server/memory/estimates.h"
+
 namespace pipit {
 namespace {
 
@@ -25,10 +27,16 @@ std::string key_of(const Permissions& permissions) {
 std::shared_ptr<const PermissionSet> PermissionSets::get(const Permissions& permissions,
                                                          bool filters) {
   if (permissions == Permissions()) return nullptr;
+  const std::string key = key_of(permissions) + (filters ? "f" : "");
   const std::lock_guard lock(mutex_);
-  std::weak_ptr<const PermissionSet>& known = sets_[key_of(permissions) + (filters ? "f" : "")];
+  std::weak_ptr<const PermissionSet>& known = sets_[key];
   std::shared_ptr<const PermissionSet> set = known.lock();
-  if (set == nullptr) known = set = std::make_shared<PermissionSet>(permissions, filters);
+  if (set == nullptr) {
+    constexpr size_t kEntryBytes = 112;
+    const auto made = std::make_shared<PermissionSet>(permissions, filters);
+    if (keeper_ != nullptr) made->charge_to(keeper_, kEntryBytes + string_bytes(key.size()));
+    known = set = made;
+  }
   if (sets_.size() > 2 * swept_ + 64) {
     std::erase_if(sets_, [](const auto& entry) { return entry.second.expired(); });
     swept_ = sets_.size();

@@ -4,6 +4,7 @@
 #include <mutex>
 #include <string>
 #include <unordered_map>
+#include <utility>
 
 #include "pipit/options.h"
 #include "server/accounts/permission_set.h"
@@ -13,6 +14,10 @@ namespace pipit {
 
 class PermissionSets {
  public:
+  // `keeper`: see PermissionSet::charge_to(); null: their memory is not counted.
+  explicit PermissionSets(std::shared_ptr<js::store::MemoryOwner> keeper = nullptr)
+      : keeper_(std::move(keeper)) {}
+
   // [any thread] Null for permissions that limit nothing. PermissionSet says which ones are valid.
   std::shared_ptr<const PermissionSet> get(const Permissions& permissions, bool filters = false);
   // [any thread] What `rights` are for one client. With `names`, their templates are expanded; null is for rights that
@@ -21,6 +26,7 @@ class PermissionSets {
                                                   const ClientNames* names, bool filters = false);
 
  private:
+  const std::shared_ptr<js::store::MemoryOwner> keeper_;
   std::mutex mutex_;
   std::unordered_map<std::string, std::weak_ptr<const PermissionSet>> sets_;
   size_t swept_ = 0;  // size after the last removal of those that nobody has

@@ -6,6 +6,7 @@
 #include "protocol/json_reader.h"
 #include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
+#include "server/memory/estimates.h"
 
 namespace pipit {
 namespace {
@@ -72,6 +73,20 @@ void BanTable::drop_expired(int64_t now_ns) {
 const BanTable::Times& BanTable::times_of(const ByAccount& all, std::string_view account) const {
   const auto found = all.find(account);
   return found == all.end() ? none_ : found->second;
+}
+
+size_t BanTable::entry_bytes(std::string_view identity) {
+  return heap_bytes(4 * sizeof(void*) + sizeof(Times::value_type)) + string_bytes(identity.size());
+}
+
+std::map<std::string, size_t> BanTable::bytes_by_account() const {
+  std::map<std::string, size_t> sums;
+  for (const ByAccount* const all : {&bans_, &logouts_})
+    for (const auto& [account, times] : *all) {
+      size_t& sum = sums[account];
+      for (const auto& [identity, time_ns] : times) sum += entry_bytes(identity);
+    }
+  return sums;
 }
 
 const BanTable::Times& BanTable::bans_of(std::string_view account) const {

@@ -27,6 +27,10 @@ class BanTable {
   void log_out(const std::string& account, const std::string& identity, int64_t at_ns);
   void drop_expired(int64_t now_ns);
 
+  // The memory of one entry, and of the entries of each account.
+  static size_t entry_bytes(std::string_view identity);
+  std::map<std::string, size_t> bytes_by_account() const;
+
   // When each ban ends. Some may have ended already.
   const Times& bans_of(std::string_view account) const;
   // See BanService::login_refusal().

@@ -30,6 +30,9 @@ namespace {
 
 using BanClock = net::WorkerPool::Clock;
 
+// A write makes a new table and its text, which doubles as it grows.
+constexpr size_t kCopiesOfTable = 3;
+
 enum class BanVerb : uint8_t { ban, unban, logout, list };
 struct BanVerbNames {
   std::string_view subject, response;
@@ -95,6 +98,11 @@ struct Bans::Change {
   BanClock::time_point due;
   js::ApiError error;  // without a code: it has succeeded
 
+  // While it waits. That is more than its entry in the table.
+  size_t bytes() const {
+    return 2 * sizeof(Change) + moderator.size() + reply.size() + account.size() +
+           BanTable::entry_bytes(identity);
+  }
   bool ends_connections() const { return error.code == 0 && verb != BanVerb::unban; }
   std::string_view cause() const {
     return verb == BanVerb::ban ? "the user was banned" : "the user was logged out";
@@ -161,6 +169,7 @@ Result<void> Bans::open() {
     return failed(text.error().text);
   }
   table_ = table;
+  count_memory(table->bytes_by_account());
   broker_.bans = this;
   return {};
 }
@@ -213,7 +222,6 @@ BanService::Taken Bans::take_request(Endpoint& client, const proto::Message& mes
       change.due += std::chrono::nanoseconds(change.time_ns - now_ns);
     }
     if (enqueue(change)) return Taken::yes;
-    change.error = {429, 0, "too many requests wait for the disk"};
   }
   client.send_answer(message.reply, change.response());
   return Taken::yes;
@@ -243,10 +251,36 @@ std::string Bans::list(std::string_view account, uint64_t offset) const {
   return text;
 }
 
-bool Bans::enqueue(const Change& change) {
+MemoryCharge& Bans::charge_of(const std::string& account) {
+  MemoryCharge& charge = charges_[account];
+  if (charge.owner() == nullptr)
+    charge = MemoryCharge(broker_.memory.new_owner(account, "the list of bans"),
+                          MemoryKind::connections, 0);
+  return charge;
+}
+
+void Bans::count_memory(const std::map<std::string, size_t>& of_table) {
+  table_bytes_ = 0;
+  for (auto& [account, charge] : charges_)
+    if (!of_table.contains(account)) charge.set(0);
+  for (const auto& [account, bytes] : of_table) {
+    charge_of(account).set(bytes);
+    table_bytes_ += bytes;
+  }
+  for (const Change& change : waiting_) charge_of(change.account).add(change.bytes());
+}
+
+bool Bans::enqueue(Change& change) {
   {
     const std::lock_guard lock(mutex_);
-    if (waiting_.size() >= kMaxWaiting) return false;
+    MemoryCharge& charge = charge_of(change.account);
+    const size_t needed = change.bytes() + kCopiesOfTable * table_bytes_;
+    if (waiting_.size() >= kMaxWaiting)
+      change.error = {429, 0, "too many requests wait for the disk"};
+    else if (change.verb != BanVerb::unban && !charge.owner()->may_grow(needed))
+      change.error = {503, 0, charge.owner()->refuse(needed)};
+    if (change.error.code != 0) return false;
+    charge.add(change.bytes());
     waiting_.push_back(change);
   }
   worker_.post_at(change.due, [this] { commit_due(); });
@@ -256,6 +290,7 @@ bool Bans::enqueue(const Change& change) {
 // All changes that are due share one write.
 void Bans::commit_due() {
   std::vector<Change> changes;
+  MemoryCharge copies(broker_.memory, MemoryKind::store_writes, 0);
   {
     const BanClock::time_point now = BanClock::now();
     const std::lock_guard lock(mutex_);
@@ -263,6 +298,7 @@ void Bans::commit_due() {
     for (const Change& change : waiting_)
       if (is_due(change)) changes.push_back(change);
     std::erase_if(waiting_, is_due);
+    if (!changes.empty()) copies.set(kCopiesOfTable * table_bytes_);
   }
   if (changes.empty()) return;
   const auto next = std::make_shared<BanTable>(*table());
@@ -277,6 +313,11 @@ void Bans::commit_due() {
     for (Change& change : changes)
       change.error = {500, 0,
                       "nothing was changed, because the server cannot write its file of bans"};
+  }
+  {
+    const std::map<std::string, size_t> bytes = table()->bytes_by_account();
+    const std::lock_guard lock(mutex_);
+    count_memory(bytes);
   }
   end_connections(changes);
   for (const Change& change : changes) {

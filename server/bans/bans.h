@@ -12,6 +12,7 @@
 #pragma once
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -22,6 +23,7 @@
 #include "pipit/result.h"
 #include "server/bans/ban_table.h"
 #include "server/broker/extensions.h"
+#include "server/memory/ledger.h"
 #include "transport/worker_pool.h"
 
 namespace pipit {
@@ -52,7 +54,11 @@ class Bans final : public BanService {
 
   std::shared_ptr<const BanTable> table() const;
   std::string list(std::string_view account, uint64_t offset) const;
-  bool enqueue(const Change& change);
+  // False: it is refused, and has the error.
+  bool enqueue(Change& change);
+  // These two need mutex_.
+  MemoryCharge& charge_of(const std::string& account);
+  void count_memory(const std::map<std::string, size_t>& of_table);
   // [worker_]
   void commit_due();
   void end_connections(const std::vector<Change>& changes);
@@ -60,9 +66,12 @@ class Bans final : public BanService {
 
   Broker& broker_;
   std::string path_;
-  mutable std::mutex mutex_;  // of table_ and waiting_
+  mutable std::mutex mutex_;  // of table_, waiting_, and the next two
   std::shared_ptr<const BanTable> table_;
   std::vector<Change> waiting_;
+  std::map<std::string, MemoryCharge>
+      charges_;  // of the entries and waiting changes of each account
+  size_t table_bytes_ = 0;
   net::WorkerPool worker_;
 };
 

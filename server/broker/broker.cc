@@ -34,9 +34,12 @@ Broker::Broker(Options given, int64_t minute_ns, uint64_t inherited_memory_limit
       log(options),
       start_wall_ns(net::Loop::unix_ns()),
       wall_offset_ns(start_wall_ns - net::Loop::now_ns()),
-      memory(memory_limit_of(options, inherited_memory_limit)),
+      memory(
+          memory_limit_of(options, inherited_memory_limit),
+          [this](const std::string& line) { log.line(LogLevel::warning, line); }, wall_offset_ns),
       accounts(epoch),
-      permission_sets(std::make_shared<PermissionSets>()),
+      permission_sets(std::make_shared<PermissionSets>(
+          memory.new_owner({}, "the group of shared permissions"))),
       health_minute_ns(minute_ns),
       settings_(std::make_shared<Settings>(std::move(given), start_wall_ns, permission_sets)) {
   accounts.on_streams_changed([this](const Account& account) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "jetstream/store/limit_sizes.h"
 #include "server/broker/broker.h"
 #include "server/broker/endpoint.h"
 #include "server/broker/reactor.h"
@@ -30,7 +31,7 @@ bool is_of_link(const router::SubRef& ref) { return ref.import >= router::kByLin
 
 Delivery::Delivery(Reactor& reactor)
     : reactor_(reactor),
-      match_memory_(reactor.broker().memory.shares().part(32, kMaxMatchMemory) /
+      match_memory_(sizes::kMatchCaches.within(reactor.broker().memory.limit(), kMaxMatchMemory) /
                     std::max(reactor.broker().options.reactors, 1U)),
       domain_(domain_of(reactor.broker().options.jetstream)),
       answers_(reactor.index(), reactor.random()),

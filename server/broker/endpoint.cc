@@ -60,6 +60,7 @@ Endpoint::Endpoint(Reactor& reactor, uint32_t slot, uint64_t cid, WayIn way)
 Endpoint::~Endpoint() {
   reactor_.timers().cancel(stall_timer_);
   if (holds_ != 0) reactor_.memory().count_paused(false);
+  reactor_.memory().clients().forget(*this);
   // The last client of an account has left, and so have its subscriptions.
   if (is_client() && account_->connections.load(std::memory_order_relaxed) == 0)
     account_->interest.forget_changes();
@@ -153,8 +154,12 @@ std::string Endpoint::subscribe(std::string_view subject, std::string_view group
     return std::string(proto::err::kInvalidSubject);
   // A client that was let in can always make requests.
   constexpr size_t kGrantedSubscriptions = 2;
-  if (by_wire && subscriptions_.size() >= kGrantedSubscriptions && !reactor_.memory().admits())
-    return std::string(proto::err::kNoMemoryForSubscription);
+  ClientMemory& memory = reactor_.memory().clients();
+  if (subscriptions_.size() >= kGrantedSubscriptions)
+    if (const std::string lack =
+            memory.check_subscription(*this, subject.size() + group.size() + sid.size());
+        !lack.empty())
+      return std::string(proto::err::kNoMemoryForSubscription).append(lack);
   SubscriptionRecord& sub = subscriptions_.add(subject, group, sid, reactor_.next_generation());
   const ServedSubject served = served_by(sub);
   if (served) [[unlikely]] {
@@ -163,7 +168,7 @@ std::string Endpoint::subscribe(std::string_view subject, std::string_view group
       return error;
     }
   }
-  reactor_.memory().count_subscription(sub, true);
+  memory.add_subscription(*this, sub, static_cast<bool>(served));
   if (has_presence()) [[unlikely]]
     count_in_presence(sub, true);
   if (served) return {};
@@ -187,10 +192,13 @@ void Endpoint::listen(Account& account, std::string_view subject, const Subscrip
   const bool by_import = import != 0;
   if (is_leaf() && !by_import) import = router::by_link(sub.members);
   const router::SubRef ref{slot_, sub.slot, sub.generation, reactor_.index(), import};
-  if (on)
-    account.interest.insert(subject, sub.group(), ref);
-  else
+  if (on) {
+    size_t grown = 0;
+    account.interest.insert(subject, sub.group(), ref, &grown);
+    reactor_.memory().clients().add_to_trie(*this, sub, grown);
+  } else {
     account.interest.remove(subject, sub.group(), ref);
+  }
   if (InterestObserver* const observer = reactor_.observer_of(account)) [[unlikely]]
     observer->changed(account, change_of(subject, sub, on, by_import));
 }
@@ -319,7 +327,8 @@ void Endpoint::unsubscribe(SubscriptionRecord& sub, bool has_max, uint64_t max) 
 void Endpoint::remove_subscription(SubscriptionRecord& sub) {
   if (in_presence_) [[unlikely]]
     count_in_presence(sub, false);
-  if (const ServedSubject served = served_by(sub)) [[unlikely]]
+  const ServedSubject served = served_by(sub);
+  if (served) [[unlikely]]
     reactor_.service_of(served)->end(*this, sub);
   else
     listen(*account_, sub.subject(), sub, false, 0);
@@ -327,7 +336,7 @@ void Endpoint::remove_subscription(SubscriptionRecord& sub) {
     for (const StreamRoute& route : imports->routes()) listen_abroad(route, sub, false);
   reactor_.delivery().stopped_listening(*account_, sub.subject());
   on_removed(sub);
-  reactor_.memory().count_subscription(sub, false);
+  reactor_.memory().clients().remove_subscription(*this, sub, static_cast<bool>(served));
   subscriptions_.remove(sub);
 }
 
@@ -340,14 +349,15 @@ bool Endpoint::drop_subscriptions(size_t count) {
 
 Delivered Endpoint::judge(size_t pending) {
   const auto max = to_size(reactor_.settings().options.max_pending);
-  if (pending <= max / 4 * 3) [[likely]]
+  if (pending <= std::min(max / 4 * 3, reactor_.memory().stall_size())) [[likely]]
     return Delivered::yes;
   if (pending > max) {
     slow_consumer(proto::CloseReason::slow_consumer_pending);
     return Delivered::no;
   }
   // Dropped for this one, where that was asked for; a queue group tries another.
-  if (reactor_.settings().options.no_fast_producer_stall) return Delivered::no;
+  if (reactor_.settings().options.no_fast_producer_stall)
+    return pending > max / 4 * 3 ? Delivered::no : Delivered::yes;
   ++stalls_;
   return Delivered::behind;
 }

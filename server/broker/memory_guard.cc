@@ -2,14 +2,12 @@
 
 #include <algorithm>
 #include <atomic>
-#include <string>
 #include <utility>
 
-#include "protocol/subject.h"
+#include "jetstream/store/limit_sizes.h"
 #include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
-#include "server/memory/shares.h"
 
 namespace pipit {
 namespace {
@@ -31,16 +29,14 @@ struct MemoryGuard::Round {
 
 MemoryGuard::MemoryGuard(Reactor& reactor, MemoryLedger& ledger, uint32_t reactors)
     : has_limit_(ledger.limit() != 0),
+      step_(static_cast<int64_t>(sizes::kGuardStep.of(ledger.limit()))),
       reactor_(reactor),
       ledger_(ledger),
       reactors_(reactors),
-      slabs_(to_size(ledger.shares().part(uint64_t{16} * reactors, net::SlabPool::kMaxSpare)),
+      slabs_(sizes::kSpareSlabs.within(ledger.limit(), net::SlabPool::kMaxSpare, reactors),
              &alarm_),
       buffers_(ledger, MemoryKind::buffers),
-      connections_(ledger, MemoryKind::connections),
-      streams_(ledger, MemoryKind::connections),
-      subscriptions_(ledger, MemoryKind::subscriptions),
-      matches_(ledger, MemoryKind::subscriptions) {
+      matches_(ledger, MemoryKind::match_caches) {
   ledger.add_slabs(slabs_);
 }
 
@@ -59,53 +55,19 @@ void MemoryGuard::charge(Endpoint& endpoint, size_t bytes) {
     alarm_ = true;
 }
 
-// The trie's part is that of a subject that shares its first two tokens with others.
-void MemoryGuard::count_subscription(const SubscriptionRecord& sub, bool added) {
-  constexpr size_t kTables = 96, kTrieNode = 96;
-  const size_t nodes = std::max<size_t>(proto::count_tokens(sub.subject()), 3) - 2;
-  const size_t bytes = sizeof sub + kTables + sub.sid_size + nodes * kTrieNode +
-                       2 * (size_t{sub.subject_size} + sub.queue_size);
-  if (added)
-    subscriptions_.add(bytes);
-  else
-    subscriptions_.remove(bytes);
-}
-
 void MemoryGuard::count_paused(bool paused) {
-  constexpr uint64_t kLeastRead = 4096, kAnyRead = 1 << 30;
+  constexpr size_t kAnyRead = 1 << 30;
   paused_ = paused ? paused_ + 1 : paused_ - 1;
-  const uint64_t parts = uint64_t{64} * reactors_ * (paused_ + 1);
-  read_size_ = to_size(std::max(ledger_.shares().part(parts, kAnyRead), kLeastRead));
+  read_size_ =
+      sizes::kReadsOfPaused.within(ledger_.limit(), kAnyRead, uint64_t{reactors_} * (paused_ + 1));
 }
 
 void MemoryGuard::report() {
   matches_.set(to_size(reactor_.delivery().match_memory().bytes()));
   if (!has_limit_) return;
-  if (ledger_.update_pressure() == MemoryPressure::at_limit) note_limit_reached();
-}
-
-bool MemoryGuard::has_room_for_clients() {
-  if (!has_limit_) return true;
-  report();
-  return ledger_.admits_clients();
-}
-
-bool MemoryGuard::admits() {
-  if (has_room_for_clients()) return true;
-  ledger_.count_refusal();
-  note_limit_reached();
-  return false;
-}
-
-void MemoryGuard::note_limit_reached() {
-  Broker& broker = reactor_.broker();
-  if (!ledger_.note_reached(broker.wall_ns(reactor_.now_ns()))) return;
-  const MemorySnapshot now = ledger_.snapshot();
-  broker.log.line(LogLevel::warning, "The memory_limit of " + megabytes_text(now.limit) +
-                                         " is reached; the largest holder is " +
-                                         std::string(name_of(now.largest)) + " with " +
-                                         megabytes_text(now.largest_bytes) + ", of " +
-                                         megabytes_text(now.total) + " in all");
+  // Messages may pin twice their size in slabs.
+  stall_size_ = to_size(std::min<uint64_t>(ledger_.buffer_room() / 2, INT32_MAX));
+  if (ledger_.update_pressure() == MemoryPressure::at_limit) ledger_.note_reached();
 }
 
 // ---- Returning memory.
@@ -123,7 +85,7 @@ void MemoryGuard::on_turn() {
   router::MatchMemory& matches = reactor_.delivery().match_memory();
   const bool is_short = ledger_.pressure() != MemoryPressure::none;
   if (is_short) {
-    matches.shrink_to(ledger_.limit() / 256 / reactors_);
+    matches.shrink_to(sizes::kMatchCachesWhenShort.of(ledger_.limit() / reactors_));
     reactor_.chunks().free_kept();
     slabs_.free_spares();
   }
@@ -152,15 +114,14 @@ void MemoryGuard::on_alarm(Endpoint* publisher) {
   busy_ = true;
   next_report_ns_ = 0;
   if (has_limit_) weigh_after_growth();
-  const auto step = static_cast<int64_t>(ledger_.limit() / 64);
   if (in_round_) {
     if (has_grown_since(round_growth_)) {
       make_room();
-      close_for_growth(std::exchange(round_growth_, growth()), 2 * step);
+      close_for_growth(std::exchange(round_growth_, growth()), 2 * step_);
     }
   } else if (has_limit_ && ledger_.excess() > 0 && make_room() > 0) {
     if (reactors_ == 1)
-      close_heaviest(0, -step);
+      close_heaviest(0, -step_);
     else
       begin_round();
   }
@@ -178,9 +139,8 @@ void MemoryGuard::weigh_after_growth() {
 }
 
 void MemoryGuard::close_for_growth(uint64_t earlier_growth, int64_t tolerated) {
-  const auto step = static_cast<int64_t>(ledger_.limit() / 64);
   if (ledger_.excess() > tolerated)
-    close_heaviest(0, tolerated - step, static_cast<int64_t>(growth() - earlier_growth));
+    close_heaviest(0, tolerated - step_, static_cast<int64_t>(growth() - earlier_growth));
 }
 
 int64_t MemoryGuard::make_room() {
@@ -189,7 +149,7 @@ int64_t MemoryGuard::make_room() {
   reactor_.flush_clients_early([&] {
     if (!has_grown_since(before)) return;
     weigh_after_growth();
-    close_for_growth(std::exchange(before, growth()), static_cast<int64_t>(ledger_.limit() / 64));
+    close_for_growth(std::exchange(before, growth()), step_);
   });
   reactor_.chunks().free_kept();
   slabs_.free_spares();
@@ -229,7 +189,7 @@ bool MemoryGuard::close_heaviest(uint64_t least_weight, int64_t allowed, int64_t
        found.heap.pop_back()) {
     std::ranges::pop_heap(found.heap, {}, &Candidate::weight);
     Endpoint& endpoint = *found.heap.back().endpoint;
-    if (!std::exchange(has_closed, true)) note_limit_reached();
+    if (!std::exchange(has_closed, true)) ledger_.note_reached();
     ledger_.count_closed_client();
     endpoint.close_for_memory();
     found.freed_soon += static_cast<int64_t>(endpoint.backlog().bytes);
@@ -275,8 +235,7 @@ void MemoryGuard::run_step(const std::shared_ptr<Round>& round) {
     const uint64_t own = found.heap.empty() ? 0 : found.heap.front().weight;
     for (uint64_t known = 0; known < own && !round->heaviest.compare_exchange_weak(known, own);) {
     }
-  } else if (is_over_limit && round->heaviest > 0 &&
-             close_heaviest(round->heaviest / 2, -static_cast<int64_t>(ledger_.limit() / 64))) {
+  } else if (is_over_limit && round->heaviest > 0 && close_heaviest(round->heaviest / 2, -step_)) {
     round->has_closed = true;
   }
   busy_ = false;

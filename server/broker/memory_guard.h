@@ -14,6 +14,7 @@
 #include <memory>
 #include <vector>
 
+#include "server/broker/client_memory.h"
 #include "server/broker/endpoint.h"
 #include "server/broker/upload_queue.h"
 #include "server/memory/ledger.h"
@@ -29,6 +30,7 @@ class MemoryGuard {
 
   net::SlabPool& slabs() { return slabs_; }
   UploadQueue& uploads() { return uploads_; }
+  ClientMemory& clients() { return clients_; }
   bool has_limit() const { return has_limit_; }
 
   // Call it wherever buffers may have grown, and other clients may be flushed and closed; also between the subscribers of
@@ -44,6 +46,8 @@ class MemoryGuard {
   bool pauses_publishers() const { return in_round_; }
   // The most that a connection should read at once. A client that is paused keeps the rest of its read.
   size_t read_size() const { return read_size_; }
+  // Publishers slow down for a client with so many pending bytes, also if max_pending is far away.
+  size_t stall_size() const { return stall_size_; }
   // An endpoint is paused from now on, or no longer.
   void count_paused(bool paused);
 
@@ -51,14 +55,6 @@ class MemoryGuard {
   void charge(Endpoint& endpoint, size_t bytes);
   // Calls Endpoint::count_buffers() at the end of the turn, when the streams have given their scratch memory back.
   void count_again(const Endpoint& endpoint) { to_count_.push_back(endpoint.slot()); }
-  void count_subscription(const SubscriptionRecord& sub, bool added);
-  void count_connections(size_t count) { connections_.set(count * size_t{kMemoryOfConnection}); }
-  // The state of TLS, and incomplete request heads.
-  void count_streams(size_t bytes) { streams_.set(bytes); }
-  // False: the limit leaves no room for another connection or subscription. The refusal is counted.
-  bool admits();
-  // The same, and nothing is counted.
-  bool has_room_for_clients();
 
  private:
   struct Round;
@@ -82,12 +78,11 @@ class MemoryGuard {
   // Closes clients of at least `least_weight` until the excess is down to `allowed` bytes, or this reactor has freed `enough`
   // bytes. True: it closed some.
   bool close_heaviest(uint64_t least_weight, int64_t allowed, int64_t enough = INT64_MAX);
-  void note_limit_reached();
   // The bytes of all buffers that this reactor has ever made. Freed ones are not subtracted: malloc keeps small blocks, and
   // neither large blocks nor other reactors can use them. So each new buffer may make the process grow.
   uint64_t growth() const { return slabs_.made_bytes() + charged_growth_; }
   bool has_grown_since(uint64_t earlier_growth) const {
-    return growth() - earlier_growth > ledger_.limit() / 64 / reactors_;
+    return growth() - earlier_growth > static_cast<uint64_t>(step_) / reactors_;
   }
   // Closes this reactor's heaviest clients if the excess is above `tolerated` bytes. They pay only for its own growth.
   void close_for_growth(uint64_t earlier_growth, int64_t tolerated);
@@ -101,7 +96,8 @@ class MemoryGuard {
   bool alarm_ = false;  // buffers have grown, or a round is under way
   bool in_round_ = false, busy_ = false;
   const bool has_limit_;
-  size_t read_size_ = SIZE_MAX, paused_ = 0;
+  const int64_t step_;  // sizes::kGuardStep
+  size_t read_size_ = SIZE_MAX, stall_size_ = SIZE_MAX, paused_ = 0;
   int64_t next_report_ns_ = 0;
   uint64_t charged_growth_ = 0;  // the sum of all rises of buffers_
   uint64_t weighed_growth_ = 0;  // growth() at the last weighing
@@ -112,7 +108,8 @@ class MemoryGuard {
   const uint32_t reactors_;
   net::SlabPool slabs_;
   UploadQueue uploads_{reactor_, reactors_};
-  MemoryCharge buffers_, connections_, streams_, subscriptions_, matches_;
+  ClientMemory clients_{ledger_};
+  MemoryCharge buffers_, matches_;
   std::vector<uint32_t> to_count_;  // slots
   MemberTimer<MemoryGuard> timer_{*this, &MemoryGuard::on_timer};
 };

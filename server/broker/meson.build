@@ -1,4 +1,4 @@
-sources = files('conflation_queue.cc', 'delivery.cc', 'delivery_borders.cc', 'domain_prefix.cc', 'endpoint.cc',
+sources = files('client_memory.cc', 'conflation_queue.cc', 'delivery.cc', 'delivery_borders.cc', 'domain_prefix.cc', 'endpoint.cc',
   'endpoint_sender.cc', 'event_queue.cc', 'memory_guard.cc', 'paused_publishers.cc', 'reactor.cc', 'reply_map.cc',
   'subscriptions.cc', 'upload_queue.cc')
 server_cold += files('broker.cc', 'client_lookup.cc', 'endpoint_served.cc', 'incidents.cc', 'log.cc',

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "jetstream/store/limit_sizes.h"
 #include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/broker/link_id.h"
@@ -33,8 +34,8 @@ Reactor::Reactor(Broker& broker, uint16_t index, uint32_t reactors, std::functio
       events_(broker.options.on_event),
       lame_duck_timer_(*this, &Reactor::on_lame_duck_timer) {
   // A stream on another reactor pauses a publisher only when the mail has arrived.
-  mailbox_.limit_bytes(
-      to_size(std::min<uint64_t>(broker.memory.limit() / 32 / reactors, INT32_MAX)));
+  if (memory_.has_limit())
+    mailbox_.limit_bytes(sizes::kMail.within(broker.memory.limit(), INT32_MAX, reactors));
 }
 
 Reactor::~Reactor() { timers_.cancel(lame_duck_timer_); }
@@ -93,7 +94,7 @@ void Reactor::add(std::unique_ptr<Endpoint> endpoint) {
   cids_.resize(slots_.size());
   cids_[endpoint->slot()] = endpoint->cid();
   slots_[endpoint->slot()] = std::move(endpoint);
-  memory_.count_connections(++open_);
+  memory_.clients().count_endpoints(++open_);
 }
 
 void Reactor::turn() {
@@ -138,7 +139,7 @@ void Reactor::clear_graveyard() {
       if (!endpoint.is_client()) --own_;
       slots_[slot].reset();
       free_slots_.push_back(slot);
-      memory_.count_connections(--open_);
+      memory_.clients().count_endpoints(--open_);
     } else {
       waiting.push_back(slot);
     }
@@ -263,7 +264,8 @@ void Reactor::remember_closed(const Endpoint& endpoint) {
   closed_.push_back(endpoint.snapshot(endpoint.subscription_count() <= 256));
   closed_bytes_ += closed_.back().bytes();
   const uint64_t reactors = std::max(broker_.options.reactors, 1U);
-  const uint64_t max_bytes = broker_.memory.shares().part(64, kClosedBytes * reactors) / reactors;
+  const uint64_t max_bytes =
+      sizes::kClosedConnections.within(broker_.memory.limit(), kClosedBytes, reactors);
   while (closed_.size() > max || closed_bytes_ > max_bytes) {
     closed_bytes_ -= closed_.front().bytes();
     closed_.pop_front();

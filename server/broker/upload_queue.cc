@@ -55,7 +55,7 @@ void UploadQueue::end(Endpoint& client) {
 bool UploadQueue::keeps_room_for(const Endpoint& client) {
   if (client.upload.size == 0) return false;
   const MemoryLedger& ledger = reactor_.broker().memory;
-  const uint64_t room = std::max(ledger.upload_room(), ledger.shares().least_buffers());
+  const uint64_t room = std::max(ledger.upload_room(), ledger.least_buffer_room());
   return active_bytes() <= room / reactors_ && period_ - client.upload.period <= 1;
 }
 

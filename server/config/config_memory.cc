@@ -2,16 +2,17 @@
 
 #include <algorithm>
 
+#include "jetstream/store/limit_sizes.h"
 #include "protocol/limits.h"
 #include "server/config/config_origins.h"
+#include "server/memory/estimates.h"
 #include "server/memory/ledger.h"
-#include "server/memory/shares.h"
 
 namespace pipit {
 namespace {
 
-// The defaults in Options.
-constexpr int64_t kDefaultMaxPending = 64 * 1024 * 1024, kDefaultMaxConnections = 65536;
+// The default in Options.
+constexpr int64_t kDefaultMaxConnections = 65536;
 
 bool is_configured(const Options& options, const int64_t& field, int64_t standard) {
   return field != standard || position_of(options, field) != nullptr;
@@ -42,8 +43,6 @@ std::string memory_misfit(const Options& options, uint64_t limit) {
   const uint32_t reactors = std::max(options.reactors, 1U);
   add(kMemoryAtRest + reactors * kMemoryOfReactor,
       "the server with reactors: " + std::to_string(reactors));
-  if (is_configured(options, options.max_pending, kDefaultMaxPending) && options.max_pending > 0)
-    add(static_cast<uint64_t>(options.max_pending), "max_pending");
   add(2 * largest_payload(options), "two messages of max_payload");
   if (is_configured(options, options.max_connections, kDefaultMaxConnections) &&
       options.max_connections > 0)
@@ -52,17 +51,11 @@ std::string memory_misfit(const Options& options, uint64_t limit) {
         "max_connections");
   if (options.jetstream.enabled && options.jetstream.max_memory_store > 0)
     add(static_cast<uint64_t>(options.jetstream.max_memory_store), "max_memory_store");
-  const uint64_t usable = MemoryShares{limit}.refuse_growth_at();
+  const uint64_t usable = limit - sizes::kInTransit.of(limit);
   if (sum <= usable) return {};
   return too_little + ": " + megabytes_text(usable) +
          " of it can be planned, and the configuration needs " + megabytes_text(sum) + " (" +
          parts + ")";
-}
-
-void follow_memory_limit(Options& options, uint64_t limit) {
-  if (limit == 0 || is_configured(options, options.max_pending, kDefaultMaxPending)) return;
-  const uint64_t share = std::max(limit / 8, 2 * largest_payload(options));
-  options.max_pending = static_cast<int64_t>(std::min<uint64_t>(share, kDefaultMaxPending));
 }
 
 }  // namespace pipit

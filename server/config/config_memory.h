@@ -1,4 +1,4 @@
-// What `memory_limit` means for the other options: whether they fit it, and the defaults that follow from it.
+// Which `memory_limit` applies, and whether the other options fit it.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -11,7 +11,5 @@ namespace pipit {
 uint64_t memory_limit_of(const Options& options, uint64_t inherited);
 // Why `options` cannot fit a limit of `limit` bytes, with the numbers. Empty: they fit, or `limit` is 0.
 std::string memory_misfit(const Options& options, uint64_t limit);
-// Lowers the sizes that were left at their defaults to their share of `limit`.
-void follow_memory_limit(Options& options, uint64_t limit);
 
 }  // namespace pipit

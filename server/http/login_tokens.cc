@@ -1,24 +1,44 @@
 #include "server/http/login_tokens.h"
 
+#include <chrono>
+
 #include "server/crypto/identity.h"
+#include "transport/loop.h"
 
 namespace pipit::http_api {
 
 size_t PresentedCredentials::size() const {
-  size_t size = sizeof(PresentedCredentials) + credentials.user.size() +
+  constexpr size_t kEntryBytes = 384;  // with its key and a visitor's owner
+  size_t size = kEntryBytes + sizeof(PresentedCredentials) + credentials.user.size() +
                 credentials.password.size() + credentials.token.size();
-  for (const auto& [name, value] : headers) size += name.size() + value.size();
+  for (const auto& [name, value] : headers) size += 2 * sizeof name + name.size() + value.size();
   return size;
 }
 
-std::string LoginTokens::issue(PresentedCredentials shown, int64_t now_ns) {
+std::string LoginTokens::issue(PresentedCredentials shown, int64_t now_ns,
+                               std::shared_ptr<MemoryOwner> owner) {
   const std::lock_guard lock(mutex_);
   drop_expired(now_ns);
   if (entries_.size() >= kMaxTokens || bytes_ + shown.size() > kMaxBytes) return {};
   bytes_ += shown.size();
   std::string token = make_unique_id();
-  entries_.emplace(token, Entry{std::move(shown), now_ns + kLifeNs, 0});
+  MemoryCharge charge;
+  if (owner != nullptr) {
+    charge = MemoryCharge(std::move(owner), MemoryKind::connections, 0);
+    charge.set(shown.size());
+    if (!std::exchange(sweeps_, true)) sweep_later();
+  }
+  entries_.emplace(token, Entry{std::move(shown), now_ns + kLifeNs, 0, std::move(charge)});
   return token;
+}
+
+void LoginTokens::sweep_later() {
+  sweeper_.post_at(net::WorkerPool::Clock::now() + std::chrono::nanoseconds(kLifeNs / 12), [this] {
+    const std::lock_guard lock(mutex_);
+    drop_expired(net::Loop::now_ns());
+    sweeps_ = !entries_.empty();
+    if (sweeps_) sweep_later();
+  });
 }
 
 std::optional<PresentedCredentials> LoginTokens::use(const std::string& token, int64_t now_ns) {

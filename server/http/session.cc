@@ -14,6 +14,7 @@
 #include "server/http/answer.h"
 #include "server/http/event_texts.h"
 #include "server/http/lingering_close.h"
+#include "server/memory/estimates.h"
 #include "transport/free_text.h"
 #include "transport/handover_stream.h"
 #include "transport/http/response_writer.h"
@@ -365,7 +366,11 @@ void Session::wait_for_turn() {
 void Session::carry_out() {
   if (request_.kind == Kind::token) {
     shown_.issued_ns = net::unix_clock_ns();
-    const std::string token = shared_.tokens->issue(std::exchange(shown_, {}), reactor_.now_ns());
+    const std::shared_ptr<MemoryOwner> owner = reactor_.memory().clients().owner_of(*client_);
+    if (owner != nullptr && !owner->may_grow(shown_.size()))
+      return refuse(503, owner->refuse(shown_.size()));
+    const std::string token =
+        shared_.tokens->issue(std::exchange(shown_, {}), reactor_.now_ns(), owner);
     if (token.empty()) return refuse(503, "too many tokens are valid: try again later");
     return answer(token_answer(token, LoginTokens::kLifeNs / kNsPerSecond, cors_, !keeps_alive_));
   }

@@ -12,6 +12,7 @@
 #include "server/broker/broker.h"
 #include "server/ingress/handshake.h"
 #include "server/ingress/remote_endpoint.h"
+#include "server/memory/estimates.h"
 #include "transport/http/head.h"
 #include "transport/loop.h"
 
@@ -24,6 +25,17 @@ namespace {
 constexpr std::string_view kProxyNotTrusted = "proxy is not trusted";
 // Each HTTP request that waits for its turn holds a connection.
 constexpr int64_t kLongestTurnNs = 10 * kNsPerSecond;
+
+// While the authenticators decide about it.
+size_t bytes_of_request(const LoginRequest& request) {
+  const proto::Connect& connect = request.connect;
+  size_t sum = sizeof request + connect.user.size() + connect.password.size() +
+               connect.auth_token.size() + connect.jwt.size() + connect.name.size() +
+               request.certificate.size();
+  for (const auto& [name, value] : request.headers) sum += name.size() + value.size();
+  for (const std::string& certificate : request.chain) sum += certificate.size();
+  return sum;
+}
 
 }  // namespace
 
@@ -69,21 +81,44 @@ void Admission::open() {
   apply_rates();
   if (!has_room)
     client_.close_as_surplus();
-  else if (client_.is_client() && !fits_memory_limit())
-    client_.reject(CloseReason::max_connections, proto::err::kNoMemoryForConnection);
-  else
+  else if (!client_.is_client() || !rejects_for_memory(reactor().memory().clients().open(
+                                       client_, [this] { return reserve_connection(); })))
     refuse_full_address();
 }
 
 // Only NATS clients on this machine get a reserved connection. Devices and pages that reconnect would take them all.
-bool Admission::fits_memory_limit() {
-  MemoryGuard& memory = reactor().memory();
-  if (memory.has_room_for_clients()) return true;
+bool Admission::reserve_connection() {
   const std::string& host = client_.peer().host;
-  is_reserved_ =
-      client_.way_.protocol == Protocol::nats && client_.way_.transport == Transport::tcp &&
-      (is_loopback(host) || host == kUnixPeer) && client_.broker_.memory.take_reserved_connection();
-  return is_reserved_ || memory.admits();
+  is_reserved_ = is_reserved_ || (client_.way_.protocol == Protocol::nats &&
+                                  client_.way_.transport == Transport::tcp &&
+                                  (is_loopback(host) || host == kUnixPeer) &&
+                                  client_.broker_.memory.take_reserved_connection());
+  return is_reserved_;
+}
+
+bool Admission::rejects_for_memory(const std::string& lack) {
+  if (lack.empty()) return false;
+  client_.reject(CloseReason::max_connections,
+                 std::string(proto::err::kNoMemoryForConnection).append(lack));
+  return true;
+}
+
+bool Admission::charge_login() {
+  if (!reactor().memory().has_limit()) return true;
+  const auto& details = client_.details();
+  ClientMemory::Login login;
+  if (!unnamed_) login.identity = details.identity;
+  if (!client_.of_peer(&PeerInfo::tls_version).empty()) login.stream_bytes += kMemoryOfTls;
+  if (client_.way_.protocol == Protocol::http) login.stream_bytes += kMemoryOfHttpSession;
+  for (const std::string* const text :
+       {&details.name, &details.lang, &details.version, &details.user, &details.identity})
+    login.text_bytes += string_bytes(text->size());
+  login.text_bytes += string_bytes(client_.of_peer(&PeerInfo::certificate).size());
+  if (const auto& given = details.given)
+    login.text_bytes +=
+        sizeof *given + given->user.size() + given->password.size() + given->token.size();
+  return !rejects_for_memory(
+      reactor().memory().clients().log_in(client_, login, [this] { return reserve_connection(); }));
 }
 
 void Admission::stop() {
@@ -229,6 +264,9 @@ void Admission::log_in(proto::Connect&& connect, bool connected) {
     log_limit(AbuseGuard::Limit::logins);
     return client_.reject(CloseReason::auth_violation, proto::err::kMaxFailedLogins);
   }
+  if (rejects_for_memory(reactor().memory().clients().await_login(
+          client_, bytes_of_request(*request), [this] { return reserve_connection(); })))
+    return;
   authenticate(request);
 }
 
@@ -363,6 +401,7 @@ bool Admission::enter() {
       return false;
     }
   }
+  if (!charge_login()) return false;
   awaits_login_ = false;
   client_.accepted_ = true;
   if (limits_ != nullptr) limits_->bucket = nullptr;  // it may be that of another user

@@ -53,7 +53,8 @@ class Admission final : private net::Timer {
   // Logs the refusal of a login, and rejects the client. `why` is for the log only.
   void deny(std::string_view why = {},
             proto::CloseReason reason = proto::CloseReason::auth_violation);
-  // Counts the client in its account, and starts its rate and expiry. False: the account is full, and it was rejected.
+  // Counts the client in its account, and starts its rate and expiry. False: it was rejected, as the account is full or
+  // memory_limit leaves no room for it.
   bool enter();
   // See LoginGrant::by_settings.
   bool by_settings() const { return by_settings_; }
@@ -108,7 +109,10 @@ class Admission final : private net::Timer {
   void log_limit(AbuseGuard::Limit limit);
   void log_denial(std::string_view why) const;
 
-  bool fits_memory_limit();
+  bool reserve_connection();
+  // True if `lack`, a result of ClientMemory, is a refusal. Then the client was rejected.
+  bool rejects_for_memory(const std::string& lack);
+  bool charge_login();
   void count_address();
   void refuse_full_address();
   void authenticate(const RequestRef& request);

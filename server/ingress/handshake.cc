@@ -99,7 +99,8 @@ void Handshake::start_websocket(const net::WsHandshakeRules& rules) {
 bool Handshake::refuse_flood() {
   constexpr size_t kHandshakesAtLimit = 8;
   ingress_.count_memory(reactor_);
-  if (ingress_.handshakes() > kHandshakesAtLimit && !reactor_.memory().admits()) {
+  if (ingress_.handshakes() > kHandshakesAtLimit &&
+      !reactor_.memory().clients().admits_handshake()) {
     fail(proto::CloseReason::max_connections);
     return true;
   }

@@ -8,7 +8,7 @@
 #include "server/broker/broker.h"
 #include "server/config/config.h"
 #include "server/ingress/handshake.h"
-#include "server/memory/shares.h"
+#include "transport/http/head.h"
 
 namespace pipit {
 
@@ -53,8 +53,7 @@ std::unique_ptr<net::ByteStream> Ingress::add_websocket(Reactor& reactor,
                                                         net::WsStream::OnOpen on_open) {
   const Settings& now = reactor.settings();
   follow_max_payload(now);
-  const Broker& broker = reactor.broker();
-  ws_scratch_.limit_heads(broker.memory.shares().request_heads(broker.reactors.size()));
+  count_memory(reactor);
   return std::make_unique<net::WsStream>(
       std::move(below),
       net::WsStream::Settings{.rules = &rules,
@@ -93,11 +92,16 @@ void Ingress::follow_max_payload(const Settings& now) {
   ws_max_message_ = to_size(max < 0 ? proto::kMaxSize : max);
 }
 
-void Ingress::count_memory(Reactor& reactor) const {
-  const size_t streams = tls_scratch_.streams();
-  reactor.memory().count_streams(
-      to_size(streams * kMemoryOfTls + std::min(handshakes_, streams) * kMemoryOfTlsHandshake) +
-      ws_scratch_.head_bytes());
+void Ingress::count_memory(Reactor& reactor) {
+  ClientMemory& memory = reactor.memory().clients();
+  memory.count_tls(tls_scratch_.streams(), handshakes_);
+  memory.count_request_heads(ws_scratch_.head_bytes());
+  if (!reactor.memory().has_limit()) return;
+  const Broker& broker = reactor.broker();
+  const uint64_t room = broker.memory.request_heads()->room() / broker.reactors.size();
+  // The largest head always fits, twice.
+  ws_scratch_.limit_heads(to_size(
+      std::clamp<uint64_t>(ws_scratch_.head_bytes() + room, 2 * net::kMaxHttpHead, INT32_MAX)));
 }
 
 void Ingress::end_turn(const Settings& now) {

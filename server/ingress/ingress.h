@@ -44,7 +44,7 @@ class Ingress {
   // Call it after each turn of the reactor.
   void end_turn(const Settings& now);
   // Reports the memory of TLS and of incomplete request heads to the reactor.
-  void count_memory(Reactor& reactor) const;
+  void count_memory(Reactor& reactor);
   size_t handshakes() const { return handshakes_; }  // under way
   net::TlsScratch& tls_scratch() { return tls_scratch_; }
   const net::WsScratch& websocket_scratch() const { return ws_scratch_; }

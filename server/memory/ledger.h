@@ -1,15 +1,18 @@
-// MemoryLedger: what holds the memory of one server, by kind, and how near that is to `memory_limit`.
+// MemoryLedger: the server's view of its budget (js::store::MemoryUse): what holds its memory, how near that is to
+// `memory_limit`, and the owners that no single part has. It tells the log and health when somebody has paid for the limit.
 //
-// Any thread may use it, without a lock. It counts with and without a limit. Sizes are bytes as the allocator hands them
-// out. A holder reports through a MemoryCharge, so that a message costs no atomic operation.
+// Any thread may use it. It counts with and without a limit. Sizes are bytes as the allocator hands them out.
 #pragma once
 #include <array>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <vector>
 
 #include "jetstream/store/memory_owner.h"
@@ -34,14 +37,19 @@ struct MemorySnapshot {
   uint64_t limit = 0;                          // 0: none
   std::array<uint64_t, kMemoryKinds> bytes{};  // by MemoryKind
   uint64_t total = 0;
+  uint64_t free = 0;                            // MemoryUse::free_bytes(); 0 without a limit
+  std::vector<MemoryHolding> owners, accounts;  // the largest, in falling order
   MemoryPressure pressure = MemoryPressure::none;
   // When the limit last made the server close a client or refuse to grow, as Unix time; 0: never. While `pressure` is
   // at_limit, the limit is reached whatever this time is.
   int64_t reached_ns = 0;
   MemoryKind largest = MemoryKind::other;  // the largest holder at that time
   uint64_t largest_bytes = 0;
-  uint64_t closed_clients = 0,
-           refusals = 0;  // since the start; refusals of connections and subscriptions
+  std::string refusal;  // the text of the latest; empty: none since the limit was last reached anew
+  uint64_t closed_clients = 0, refusals = 0;  // since the start
+
+  // `stream "A" with 20.0 MB, client 7 with 1.5 MB, and account "B" with 21.5 MB in all`; empty: no owner is large.
+  std::string owners_text() const;
 };
 
 // The bytes in the call queues of all clients in the process. Those may outlive the server, so they share it.
@@ -52,13 +60,14 @@ struct CallBudget {
 
 class MemoryLedger {
  public:
-  // `limit` 0: none.
-  explicit MemoryLedger(uint64_t limit);
+  // `limit` 0: none. `log` gets warnings, on any thread. `wall_offset_ns`: Unix time minus the monotonic clock.
+  MemoryLedger(uint64_t limit, std::function<void(const std::string&)> log, int64_t wall_offset_ns);
+  ~MemoryLedger();
+  MemoryLedger(const MemoryLedger&) = delete;
 
   // Options::memory_limit, or what the binary has inherited from its control group; 0: none. It never changes.
   uint64_t limit() const { return use_->limit; }
-  // near_limit: caches shrink. at_limit: also, what would make memory grow is refused. Buffers alone never cause
-  // at_limit, because the server closes the clients that hold them. Cheap enough for each message.
+  // Cheap enough for each message.
   MemoryPressure pressure() const { return use_->pressure.load(std::memory_order_relaxed); }
   // For js::Settings::memory.
   const std::shared_ptr<js::store::MemoryUse>& jetstream() const { return use_; }
@@ -66,6 +75,11 @@ class MemoryLedger {
   operator js::store::MemoryUse&() const { return *use_; }  // NOLINT(google-explicit-constructor)
   // See the constructor of MemoryOwner.
   std::shared_ptr<MemoryOwner> new_owner(std::string_view account, std::string name) const;
+  // The same one for all connections of a user, while any of them keeps it.
+  std::shared_ptr<MemoryOwner> owner_of_user(std::string_view account, std::string_view identity);
+  // Connections before their login, and the incomplete heads of HTTP requests, belong to nobody yet.
+  const std::shared_ptr<MemoryOwner>& arrivals() const { return arrivals_; }
+  const std::shared_ptr<MemoryOwner>& request_heads() const { return request_heads_; }
   // Null without a limit.
   const std::shared_ptr<CallBudget>& call_budget() const { return call_budget_; }
 
@@ -91,31 +105,36 @@ class MemoryLedger {
     if (const Weigh weigh = weigh_.load(std::memory_order_relaxed)) weigh(*this);
   }
   MemoryPressure update_pressure();
-  // With a limit: by how many bytes buffers exceed what it leaves them. Negative: they have room.
+  // With a limit: clients are closed when all memory exceeds this.
+  uint64_t ceiling() const;
+  // With a limit: what it leaves to buffers, and by how many bytes they exceed that. Negative: they have room.
+  uint64_t buffer_room() const;
   int64_t excess() const;
+  // With a limit: the room of buffers if nothing is free.
+  uint64_t least_buffer_room() const;
   // With a limit: the bytes that messages may take while they arrive. They and the writes that wait for the disk share
   // less than half of the free memory, because a message may take twice its size as a write.
   uint64_t upload_room() const;
-  // With a limit: whether there is room for more connections and subscriptions.
-  bool admits_clients() const;
-  // A few connections may be opened without that room, so that an operator can delete. False: all of them are in use.
+  // A few connections may be opened without room, so that an operator can delete. False: all of them are in use.
   bool take_reserved_connection();
   void return_reserved_connection() {
     reserved_connections_.fetch_sub(1, std::memory_order_relaxed);
   }
-  // For MemorySnapshot. True: the limit was not reached in the minute before.
-  bool note_reached(int64_t unix_ns);
+  // For the log and MemorySnapshot: somebody has paid for the limit, or nothing is free. MemoryOwner::refuse() calls it.
+  void note_reached();
+  bool note_reached(int64_t) { return note_reached(), true; }
   void count_closed_client() { closed_clients_.fetch_add(1, std::memory_order_relaxed); }
-  void count_refusal() { refusals_.fetch_add(1, std::memory_order_relaxed); }
 
  private:
   std::atomic<int64_t>& gauge(MemoryKind kind) const { return use_->gauge(kind); }
   // Of the kinds from `first` to `last`.
   uint64_t sum_of(MemoryKind first, MemoryKind last) const;
-  // Of all kinds except buffers.
-  uint64_t firm_bytes() const;
+  void on_refusal(const std::string& text);
 
   const std::shared_ptr<js::store::MemoryUse> use_;
+  const std::function<void(const std::string&)> log_;
+  const int64_t wall_offset_ns_;
+  std::shared_ptr<MemoryOwner> arrivals_, request_heads_;
   std::shared_ptr<CallBudget> call_budget_;
   std::vector<net::SlabSource> slabs_;
   std::atomic<Weigh> weigh_{nullptr};
@@ -123,6 +142,12 @@ class MemoryLedger {
   std::atomic<uint64_t> largest_{0};  // its bytes, times kMemoryKinds, plus its kind
   std::atomic<uint64_t> closed_clients_{0}, refusals_{0};
   std::atomic<uint32_t> reserved_connections_{0};  // in use
+
+  mutable std::mutex mutex_;  // of what follows
+  std::unordered_map<std::string, std::weak_ptr<MemoryOwner>> users_;
+  size_t swept_users_ = 0;  // the size after the last removal of those that nobody keeps
+  std::string refusal_;
+  int64_t next_refusal_line_ns_ = 0;
 };
 
 }  // namespace pipit

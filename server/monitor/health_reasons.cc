@@ -172,6 +172,9 @@ void judge_memory(const MemorySnapshot& memory, const HealthFigures& now,
            ? "The server exceeds it with " + size_text(memory.total) +
                  ", because it does not drop what is stored."
            : "Clients were closed, or something was dropped or refused; the log says what.");
+  if (const std::string owners = memory.owners_text(); !owners.empty())
+    reason.more += " The largest owners are " + owners + ".";
+  if (!memory.refusal.empty()) reason.more += " The latest refusal: " + memory.refusal + ".";
   reason.todo = std::string("Raise memory_limit, or ") + holder.advice + ".";
   reasons.push_back(std::move(reason));
 }

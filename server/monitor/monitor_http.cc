@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "jetstream/store/limit_sizes.h"
 #include "pipit_config.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
@@ -199,9 +200,10 @@ struct MonitorHttp::Impl {
       const size_t more = std::min(filled_, net::kMaxHttpHead - filled_);
       // kMaxPeers bounds the first buffers. If they counted here, idle peers would leave no room for a browser's cookies.
       const uint64_t grown = owner_.heads.bytes() - owner_.peers.size() * kFirstBuffer;
-      if (grown + more <= owner_.broker.memory.shares().request_heads(1)) return grow_buffer(more);
+      const MemoryOwner& payer = *owner_.heads.owner();
+      if (grown + more <= 2 * net::kMaxHttpHead || payer.may_grow(more)) return grow_buffer(more);
       stream_->pause_reading();
-      answer(response(503, kText, "memory_limit leaves no room for this request\n", "", false));
+      answer(response(503, kText, payer.refuse(more) + '\n', "", false));
     }
     std::span<std::byte> on_alloc() override {
       return {reinterpret_cast<std::byte*>(buffer_.data()) + filled_, buffer_.size() - filled_};
@@ -350,7 +352,7 @@ struct MonitorHttp::Impl {
   StatusSources& status;
   Broker& broker;
   MemoryCharge answers{broker.memory, MemoryKind::monitoring};  // that readers have not taken yet
-  MemoryCharge heads{broker.memory, MemoryKind::connections,
+  MemoryCharge heads{broker.memory.request_heads(), MemoryKind::connections,
                      kFirstBuffer};  // the buffers of the peers
   ServePage serve_page;
   net::TcpListener listener;
@@ -471,7 +473,7 @@ void MonitorHttp::Impl::gather(Gatherings::iterator entry) {
               [this, target](const Body& text) { on_gathered(*target, text); });
 }
 
-// Under `memory_limit`, a page with lists waits while two others are gathered, or while readers hold a sixteenth of the limit.
+// Under `memory_limit`, a page with lists waits while two others are gathered, or while readers hold sizes::kUnreadPages.
 // Readers that have stopped then make room.
 bool MonitorHttp::Impl::has_room_for(MonitorPage page) {
   const uint64_t limit = broker.memory.limit();
@@ -480,7 +482,7 @@ bool MonitorHttp::Impl::has_room_for(MonitorPage page) {
     return each.second.page != MonitorPage::varz && !each.second.work.expired();
   };
   if (std::ranges::count_if(gatherings, is_gathered) >= 2) return false;
-  if (answers.bytes() <= limit / 16) return true;
+  if (answers.bytes() <= sizes::kUnreadPages.of(limit)) return true;
   for (const auto& [id, peer] : peers)
     if (peer->is_reading() && peer->is_idle(now_ns())) peer->end();
   return false;

@@ -277,7 +277,19 @@ void write_memory(DocumentWriter& w, const Broker& broker) {
   w.key("held_by").begin_object();
   for (size_t i = 0; i < kMemoryKinds; ++i)
     w.field(name_of(static_cast<MemoryKind>(i)), now.bytes[i]);
-  w.end_object().end_object();
+  w.end_object();
+  if (now.limit != 0) w.field("free", now.free);
+  w.key("owners").begin_array();
+  for (const MemoryHolding& each : now.owners)
+    w.begin_object()
+        .field("owner", each.owner)
+        .field("account", each.account)
+        .field("bytes", each.bytes)
+        .end_object();
+  w.end_array().key("accounts").begin_array();
+  for (const MemoryHolding& each : now.accounts)
+    w.begin_object().field("account", each.account).field("bytes", each.bytes).end_object();
+  w.end_array().end_object();
 }
 
 void write_varz(DocumentWriter& w, const MonitorInput& in) {

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "jetstream/store/limit_sizes.h"
 #include "protocol/json_writer.h"
 #include "protocol/quote.h"
 #include "protocol/subject.h"
@@ -150,14 +151,13 @@ std::string fault_of_query(const Broker& broker, MonitorPage page, const Monitor
   return {};
 }
 
-// A copy of a subscription takes about half of its memory, and two pages may be gathered at once.
+// A copy of a subscription takes about as much as the subscription, and two pages may be gathered at once.
 std::string lack_of_memory(const Broker& broker, MonitorPage page, const MonitorQuery& query) {
   if (broker.memory.limit() == 0 || !snapshots_for(page, query).subscriptions) return {};
   const MemorySnapshot now = broker.memory.snapshot();
-  const uint64_t needed = now.bytes[static_cast<size_t>(MemoryKind::subscriptions)];
-  if (now.total + needed <= now.limit || needed <= broker.memory.shares().least_clients())
-    return {};
-  return "memory_limit leaves no room to list subscriptions: they take " + megabytes_text(needed) +
+  const uint64_t needed = 2 * broker.memory.jetstream()->bytes_of(MemoryKind::subscriptions);
+  if (now.total + needed <= now.limit || needed <= sizes::kGuardStep.of(now.limit)) return {};
+  return "memory_limit leaves no room to list subscriptions: that takes " + megabytes_text(needed) +
          ", and the server holds " + megabytes_text(now.total) + " of " + megabytes_text(now.limit);
 }
 

@@ -14,9 +14,9 @@ namespace pipit {
 uint64_t memory_limit_bytes(const std::string& root, std::string_view membership) {
   auto least = static_cast<int64_t>(net::physical_memory_bytes());
   for (const ControlGroup& group : control_groups(root, membership, "memory"))
-    for (const int64_t bytes :
-         numbers_in(group.folder + (group.version_2 ? "/memory.max" : "/memory.limit_in_bytes")))
-      least = std::min(least, bytes);
+    // Beyond memory.high the kernel slows the process down until it hardly runs.
+    for (const char* const file : {"/memory.max", "/memory.high", "/memory.limit_in_bytes"})
+      for (const int64_t bytes : numbers_in(group.folder + file)) least = std::min(least, bytes);
   return static_cast<uint64_t>(std::max<int64_t>(least, 0));
 }
 

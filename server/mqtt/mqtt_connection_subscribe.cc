@@ -228,8 +228,8 @@ MqttConnection::Reason MqttConnection::listen_to(std::string_view pattern, std::
         ++refusals_;
         say(LogLevel::error, "Subscription Violation - " + why);
       }
-      return why == proto::err::kNoMemoryForSubscription ? Reason::quota_exceeded
-                                                         : Reason::not_authorized;
+      return why.starts_with(proto::err::kNoMemoryForSubscription) ? Reason::quota_exceeded
+                                                                   : Reason::not_authorized;
     }
     sub = subscriptions_.find(sid);
   }

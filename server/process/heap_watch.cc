@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "jetstream/store/limit_sizes.h"
 #include "server/monitor/control_groups.h"
 #include "server/monitor/process_usage.h"
 #include "server/process/platform/own_process.h"
@@ -25,7 +26,7 @@ void weigh_near_limit(MemoryLedger& ledger) {
   // At worst no page of a buffer has been written to yet.
   const uint64_t most =
       static_cast<uint64_t>(anonymous_bytes()) + ledger.bytes_of(MemoryKind::buffers);
-  if (most < ledger.shares().close_clients_at()) return;
+  if (most < ledger.ceiling()) return;
   return_free_memory();
   ledger.set_unreported(unreported(ledger));
 }
@@ -55,7 +56,7 @@ void HeapWatch::run() {
   using Clock = std::chrono::steady_clock;
   constexpr int64_t kWorthReturning = 4 << 20;
   const uint64_t limit = ledger_.limit();
-  const auto step = static_cast<int64_t>(limit / 64);
+  const auto step = static_cast<int64_t>(sizes::kGuardStep.of(limit));
   int64_t least = INT64_MAX;  // ever
   int64_t least_since_return = 0;
   Clock::time_point next_return;

@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "jetstream/store/limit_sizes.h"
 #include "pipit/server.h"
 #include "pipit_config.h"
 #include "server/accounts/password_hash.h"
@@ -481,11 +482,9 @@ int run_program(int argc, char** argv, int64_t health_minute_ns) {
     faults.errors.push_back("--test_reload can only be used together with -t");
   for (const auto& apply : flags.overrides) apply(options, process);
   const uint64_t inherited_limit = inherited_memory_limit();
-  if (!process.reactors_given) {
-    const MemoryShares shares{memory_limit_of(options, inherited_limit)};
-    options.reactors =
-        static_cast<uint32_t>(std::max<uint64_t>(shares.part(kLeastMemoryLimit, usable_cpus()), 1));
-  }
+  if (!process.reactors_given)
+    options.reactors = static_cast<uint32_t>(sizes::kReactors.within(
+        memory_limit_of(options, inherited_limit), std::max<size_t>(usable_cpus(), 1)));
   if (faults.errors.empty()) validate(options, faults);
   faults.notices.insert(faults.notices.end(), flags.notices.begin(), flags.notices.end());
   // A start tells them in its log.

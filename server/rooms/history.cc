@@ -12,6 +12,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/extensions.h"
 #include "server/broker/reactor.h"
+#include "server/memory/estimates.h"
 #include "server/memory/ledger.h"
 #include "server/rooms/history_source.h"
 #include "server/rooms/older_messages.h"
@@ -22,9 +23,6 @@ namespace {
 
 constexpr uint64_t kMaxLast = 10'000;
 constexpr std::ptrdiff_t kMaxReadersOfClient = 1000;
-// An estimate for a reader with a feed of its own, without the subject.
-constexpr size_t kMemoryOfReader = 512;
-
 struct HistorySubscription : HistoryReader {
   const SubscriptionRecord* record = nullptr;
   uint64_t stream_id = 0;  // of the stream that `position` belongs to; 0: not known

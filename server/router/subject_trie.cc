@@ -151,11 +151,14 @@ struct SubjectTrie::Impl {
 SubjectTrie::SubjectTrie(Epoch& epoch) : impl_(new Impl(epoch)) {}
 SubjectTrie::~SubjectTrie() { delete impl_; }
 
-bool SubjectTrie::insert(std::string_view subject, std::string_view queue, SubRef ref) {
+bool SubjectTrie::insert(std::string_view subject, std::string_view queue, SubRef ref,
+                         size_t* grown) {
   TokenPath pattern;
   if (!pattern.split_pattern(subject, impl_->seed)) return false;
   const std::lock_guard lock(impl_->mutex);
+  const size_t before = impl_->writer.heap_bytes();
   impl_->writer.insert(pattern, queue, ref);
+  if (grown != nullptr) *grown = std::max(impl_->writer.heap_bytes(), before) - before;
   impl_->stamps.bump(subject);
   impl_->inserts.fetch_add(1, std::memory_order_relaxed);
   return true;

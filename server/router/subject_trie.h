@@ -33,8 +33,10 @@ class SubjectTrie {
   SubjectTrie(const SubjectTrie&) = delete;
 
   // [any thread] Visible to every match that starts after it returns. False: not a valid subject.
-  // An empty `queue` is an ordinary subscription. The same ref twice is delivered to twice.
-  bool insert(std::string_view subject, std::string_view queue, SubRef ref);
+  // An empty `queue` is an ordinary subscription. The same ref twice is delivered to twice. `grown` gets the bytes by which
+  // the heap has grown.
+  bool insert(std::string_view subject, std::string_view queue, SubRef ref,
+              size_t* grown = nullptr);
   // [any thread] False if it was not there.
   bool remove(std::string_view subject, std::string_view queue, SubRef ref);
 

@@ -25,6 +25,7 @@ class TrieWriter {
 
   const Node* root() const { return root_; }          // [reader]
   uint64_t bytes() const { return memory_.bytes(); }  // [any thread]
+  size_t heap_bytes() const { return memory_.heap_bytes(); }
 
  private:
   enum class Left { kNotThere, kOthersStay, kEmpty };

@@ -233,15 +233,17 @@ void SystemServices::page(const Question& question) {
   // A server without data about the account leaves the answer to others.
   const bool is_of_account = page == MonitorPage::accstatz || page == MonitorPage::account_conns;
   if (is_of_account && !has_account_stats(broker_, query)) return;
-  const uint64_t limit = broker_.memory.limit();
-  if (limit == 0) return gather(question, nullptr);
+  if (broker_.memory.limit() == 0) return gather(question, nullptr);
   const bool is_list = page != MonitorPage::varz && page != MonitorPage::statsz &&
                        page != MonitorPage::account_conns;
   PageQueue& queue = page_queues_[question.responder != system_ ? 2 : is_list ? 1 : 0];
-  if (queue.bytes + question.bytes > limit / 64) {
-    refuse(question, 503, "too many requests wait for an answer under memory_limit");
+  if (queue.charge.owner() == nullptr)
+    queue.charge = MemoryCharge(broker_.memory.new_owner({}, "a queue of $SYS requests"),
+                                MemoryKind::monitoring, 0);
+  if (const MemoryOwner& owner = *queue.charge.owner(); !owner.may_grow(question.bytes)) {
+    refuse(question, 503, owner.refuse(question.bytes));
   } else {
-    queue.bytes += question.bytes;
+    queue.charge.add(question.bytes);
     queue.waiting.push_back(question);
   }
   gather_next(queue);
@@ -251,7 +253,7 @@ void SystemServices::gather_next(PageQueue& queue) {
   while (!queue.waiting.empty() && queue.work.expired()) {
     Question next = std::move(queue.waiting.front());
     queue.waiting.pop_front();
-    queue.bytes -= next.bytes;
+    queue.charge.remove(next.bytes);
     if (const std::string lack = lack_of_memory(broker_, next.service->page, next.options.query);
         !lack.empty())
       refuse(next, 503, lack);
@@ -274,12 +276,13 @@ void SystemServices::gather(Question question, PageQueue* queue) {
               });
 }
 
-// The answer is one message, and is in memory twice while it is published.
+// The answer is one message, and is in memory three times while it is published.
 void SystemServices::reply_with_page(const Question& question, PageText& text) {
-  if (const uint64_t most = broker_.memory.shares().part(16, UINT64_MAX); text.size() > most)
+  if (const uint64_t most = broker_.memory.buffer_room() / 4;
+      broker_.memory.limit() != 0 && text.size() > most)
     return refuse(question, 503,
-                  "the answer has " + megabytes_text(text.size()) + ", and memory_limit allows " +
-                      megabytes_text(most) +
+                  "the answer has " + megabytes_text(text.size()) +
+                      ", and memory_limit leaves room for " + megabytes_text(most) +
                       ": ask for a shorter list, or use the monitoring port");
   const MonitorPage page = question.service->page;
   if (page == MonitorPage::account_conns)

@@ -14,6 +14,7 @@
 #include <thread>
 #include <vector>
 
+#include "server/memory/ledger.h"
 #include "server/monitor/monitor_query.h"
 #include "server/monitor/page_text.h"
 #include "server/system/account_service.h"
@@ -54,7 +55,7 @@ class SystemServices {
   // Under `memory_limit`, the questions of one queue have their pages gathered one by one.
   struct PageQueue {
     std::list<Question> waiting;
-    size_t bytes = 0;                    // of `waiting`
+    MemoryCharge charge;                 // of `waiting`; it gets its owner with the first question
     std::weak_ptr<const Question> work;  // expired: it is answered, or its callback was dropped
   };
 

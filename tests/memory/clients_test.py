@@ -4,6 +4,7 @@
 clients_test.py PIPIT [--full] [PATTERN]
 """
 
+import itertools
 import re
 import selectors
 import signal
@@ -22,7 +23,6 @@ from tests.support.server_process import PATIENCE_S, Client, ServerProcess, Skip
 
 PIPIT = str(Path(sys.argv[1]).resolve())
 FULL = "--full" in sys.argv
-REACHED = "the server has reached its memory_limit"
 
 
 def start(config="", **more):
@@ -86,7 +86,7 @@ def incomplete_heads_are_bounded(kind):
         peak = stack.enter_context(Peak(server.ready().pid))
         stack.enter_context(clients.healthy_client(server.port()))
         port = server.monitor_port() if kind == "monitoring" else server.port("websocket clients")
-        lines = [stack.enter_context(clients.narrow_socket(port)) for _ in range(40 if kind == "monitoring" else 300)]
+        lines = [stack.enter_context(clients.narrow_socket(port)) for _ in range({"monitoring": 250, "short": 2000}.get(kind, 300))]
         if kind == "second":
             for line in lines:
                 line.sendall(b"OPTIONS /nowhere HTTP/1.1\r\nHost: localhost\r\n\r\n")
@@ -120,37 +120,41 @@ def subscriptions_and_connections_are_refused():
             greedy.send("\r\n".join(f"SUB many.{n}.{'x' * 200} {n}" for n in range(first, first + 500)))
             if errors := [line for line in greedy.flush() if line.startswith("-ERR")]:
                 break
-        equal(errors[:1], [f"-ERR 'maximum subscriptions exceeded: {REACHED}'"])
-        server.wait_log(r"The memory_limit of 16.0 MB is reached; the largest holder is subscriptions with")
+        check(re.fullmatch(r"-ERR 'maximum subscriptions exceeded: memory_limit leaves no room for 0.\d KB more for "
+                           r"client \d+: it holds \d.\d MB, and \d.\d MB are free'", errors[0]), errors[0])
+        server.wait_log(r"The memory_limit of 16.0 MB is reached; the largest holder is subscriptions with .*"
+                        r"; the largest owners are client \d+ with \d.\d MB")
+        server.wait_log(r"Refusal 1 since the start: memory_limit leaves no room")
+        wait_until(lambda: re.search(r"largest owners are client \d+ with .* latest refusal", server.get("/overviewz")[2]))
 
         def answer_to_a_new_client():
-            client = stack.enter_context(closing(Client(server.port())))
+            client = stack.enter_context(closing(Client(server.port(), name="n" * 3000)))
             client.send("PING")
             return client.line()
 
-        wait_until(lambda: answer_to_a_new_client() == f"-ERR 'maximum connections exceeded: {REACHED}'")
+        answers = list(itertools.takewhile("PONG".__eq__, (answer_to_a_new_client() for _ in range(3000))))
+        check(100 < len(answers) < 3000, len(answers))
+        check(answer_to_a_new_client().startswith("-ERR 'maximum connections exceeded: memory_limit leaves no room"))
         peak.check_below(16 * MB)
         greedy.close()
         wait_until(lambda: answer_to_a_new_client() == "PONG")
 
 
-def sizes_follow_unless_they_are_configured():
-    with start(args=["--memory_limit", "64MB"]) as server:
-        equal(server.ready().json("/varz")["max_pending"], 8 * MB)
-        for count, (line, expected) in enumerate([("max_pending: 20MB", 20 * MB), ("", 8 * MB)], 1):
-            server.config.write_text(clients.LISTENERS + line)
-            server.send(signal.SIGHUP)
-            server.wait_log("Reloaded server configuration", count)
-            equal(server.json("/varz")["max_pending"], expected)
-        server.config.write_text(clients.LISTENERS + "max_pending: 64MB")
-        server.send(signal.SIGHUP)
-        server.wait_log("Failed to reload.* 64.0 MB for max_pending")
+def a_reader_may_fall_behind_while_memory_is_free():
+    with start("memory_limit: 128MB\nwrite_deadline: 60") as server, NatsClient(server.ready().port()) as worker, \
+            NatsClient(server.port()) as publisher:
+        equal(server.json("/varz")["max_pending"], 64 * MB)
+        worker.subscribe("jobs")
+        worker.flush()
+        publisher.send(publisher.frame("jobs", b"x" * 65536) * 500)
+        publisher.flush()
+        equal(sum(len(worker.next().data) for _ in range(500)), 500 * 65536)
 
 
 def what_cannot_fit_is_refused():
     for config, flags, text in [
         ("memory_limit: 64", [], "server.conf:4:1: a memory_limit of 0.0 MB is too little: the server needs 16.0 MB"),
-        ("memory_limit: 32MB\nmax_payload: 16MB", [], "26.0 MB of it can be planned"),
+        ("memory_limit: 32MB\nmax_payload: 16MB", [], "28.0 MB of it can be planned"),
         ("memory_limit: 64MB\nmax_connections: 50000", [], "122.1 MB for max_connections"),
         ("jetstream { max_memory_store: 1GB }", ["--memory_limit=1GB"], "1024.0 MB for max_memory_store"),
         ("", ["--memory_limit", "much"], "needs a size such as 64MB"),
@@ -169,9 +173,9 @@ def the_control_group_sets_the_default():
         for name in ("memory.max", "memory/memory.limit_in_bytes"):
             Path(folder, name).write_text(f"{64 * MB}\n", encoding="utf-8")
         args = ["--mount", "sh", "-c", 'mount --bind "$0" /sys/fs/cgroup && exec "$@"', folder, PIPIT]
-        for config, pending_mb, warns in [("", 6, False), ("max_pending: 64MB", 64, True), ("memory_limit: -1", 64, False)]:
+        for config, limit_mb, warns in [("", 48, False), ("max_connections: 50000", 48, True), ("memory_limit: -1", 0, False)]:
             with ServerProcess("unshare", config=clients.LISTENERS + config, args=args) as server:
-                equal(server.ready().json("/varz")["max_pending"], pending_mb * MB)
+                equal(server.ready().json("/varz")["memory"]["limit"], limit_mb * MB)
                 log = server.stop()[1]
                 equal("at most 48.0 MB, by the control group" in log, "-1" not in config)
                 equal("a memory_limit of 48.0 MB is too little" in log, warns)
@@ -210,7 +214,7 @@ CASES = [
         a_publisher_outlasts_stalled_readers,
         idle_connections_leave_room_for_cookies,
         subscriptions_and_connections_are_refused,
-        sizes_follow_unless_they_are_configured,
+        a_reader_may_fall_behind_while_memory_is_free,
         what_cannot_fit_is_refused,
         the_control_group_sets_the_default,
         the_small_device_of_the_manual,

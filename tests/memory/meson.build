@@ -11,6 +11,8 @@ foreach name, what : {
     'devices_outbox': 'an outbox',
     'jetstream': 'streams and consumers',
     'larger_machine': 'what a larger machine has stored',
+    'logins': 'logins, tokens and bans',
+    'neighbours': 'each overload beside each victim',
     'publishers': 'publishers',
     'store': 'the file store',
   }

@@ -126,6 +126,8 @@ TEST_CASE("the limit of memory is the smallest of the control groups and the mac
   CHECK(memory_limit_bytes(root.path(), "3:cpu:/\n4:memory:/c\n") == 1048576);
   CHECK(memory_limit_bytes(root.path(), "4:memory:/\n") == machine);
   CHECK(memory_limit_bytes(root.path(), "") == machine);
+  root.write("a/b/memory.high", "524288\n");
+  CHECK(memory_limit_bytes(root.path(), "0::/a/b\n") == 524288);
 }
 
 TEST_CASE("open files are counted in steps where the kernel does not tell") {

@@ -63,7 +63,7 @@ TEST_CASE("the newest messages that wait for slow clients count towards memory_l
   }
   const auto busy = world.client();
   Tally done;
-  // No other callback runs meanwhile. Each client may keep an eighth of the limit.
+  // No other callback runs meanwhile. Together the clients would keep more than the limit.
   const Subscription start = subscribed(*busy, "start", [&](const MessageView&) {
     for (size_t n = 0; n < 300; ++n)
       (void)busy->publish("price." + std::to_string(n), std::string(10'000, ' '));

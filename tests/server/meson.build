@@ -8,7 +8,7 @@ if not only_threads
     'handed_over_test.cc', 'identity_test.cc', 'inbound_test.cc', 'conflation_queue_test.cc', 'monitor_query_test.cc', 'nkey_test.cc',
     'outbound_test.cc', 'permission_set_test.cc', 'read_file_test.cc', 'shared_frames_test.cc', 'shared_text_test.cc', 'subscriptions_test.cc',
     'read_receipts_test.cc', 'system_time_zone_test.cc',
-    'message_run_test.cc', 'message_trace_test.cc', 'trace_request_test.cc', 'trace_test.cc',
+    'memory_owner_test.cc', 'message_run_test.cc', 'message_trace_test.cc', 'trace_request_test.cc', 'trace_test.cc',
     '../monitor/figures_test.cc')
   if sodium.found()
     server_test_files += files('jwt_claims_test.cc', 'jwt_test.cc')

@@ -21,6 +21,8 @@ from pathlib import Path
 
 # nats-server takes 20 s to notice some things, such as a stream that was made anew.
 PATIENCE_S = int(os.environ.get("PATIENCE_S", "60"))
+# A size such as 256MB: each Pipit with a configuration runs under this memory_limit, unless its test sets one.
+MEMORY_LIMIT = os.environ.get("TEST_MEMORY_LIMIT")
 
 
 class Missing(AssertionError):
@@ -136,6 +138,9 @@ class ServerProcess:
                 self.config = self.folder / "server.conf"
                 self.config.write_text(config.replace("@DIR@", str(self.folder)))
                 command += ["-c", str(self.config)]
+                is_pipit = Path(binary).name.startswith("pipit") and command[1].startswith("-")
+                if MEMORY_LIMIT and is_pipit and not any("memory_limit" in text for text in (config, *command[1:-1])):
+                    command += ["--memory_limit", MEMORY_LIMIT]
             self._command, self._popen = command, popen
             self._launch()
         except BaseException:

@@ -72,7 +72,12 @@ const kHolders = { buffers: "Messages that wait for clients", connections: "Conn
 function memoryHolders() {
   const m = data.server.memory, rows = Object.entries(m.held_by).filter(([, size]) => size >= MB / 10).map(([kind, size]) => ({ name: kHolders[kind], size }));
   return rows.length ? section("Memory", m.limit ? `memory_limit is ${bytes(m.limit)}` : "", table("memory", "What holds the memory", [column("Held by", r => r.name), column("Size", r => r.size, r => bytes(r.size, "MB"), "n"),
-    ...(m.limit ? [column("Of the limit", r => r.size, r => share(r.size, m.limit), "n")] : [])], rows, { column: 1, way: -1 })) : "";
+    ...(m.limit ? [column("Of the limit", r => r.size, r => share(r.size, m.limit), "n")] : [])], rows, { column: 1, way: -1 })) + memoryOwners(m) : "";
+}
+function memoryOwners(m) {
+  const rows = [...m.owners, ...m.accounts.map(r => ({ ...r, owner: "All of the account" }))];
+  return m.limit && rows.length ? section("Largest owners of memory", `${bytes(m.free)} are free`, table("owners", "Who holds the memory",
+    [column("Owner", r => r.owner), column("Account", r => r.account), column("Size", r => r.bytes, r => bytes(r.bytes, "MB"), "n")], rows, { column: 2, way: -1 }, r => JSON.stringify([r.account, r.owner]))) : "";
 }
 
 function happened() {

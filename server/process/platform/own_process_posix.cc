@@ -13,6 +13,7 @@
 #include <cerrno>
 #include <cstdlib>
 
+#include "jetstream/store/limit_sizes.h"
 #include "server/process/platform/own_process.h"
 #include "transport/platform/file.h"
 
@@ -42,9 +43,8 @@ void ignore_broken_pipes() { signal(SIGPIPE, SIG_IGN); }
 // By default glibc keeps up to 64 MB at the end of each thread's heap, which malloc_trim() does not return.
 void tune_allocator([[maybe_unused]] uint64_t memory_limit) {
 #ifdef __GLIBC__
-  constexpr uint64_t kLeastKept = 128 * 1024, kMostKept = 4 * 1024 * 1024;
-  const auto kept = static_cast<int>(
-      memory_limit == 0 ? kMostKept : std::clamp(memory_limit / 256, kLeastKept, kMostKept));
+  constexpr size_t kMostKept = 4 * 1024 * 1024;
+  const auto kept = static_cast<int>(sizes::kFreeHeap.within(memory_limit, kMostKept));
   mallopt(M_TRIM_THRESHOLD, kept);
   // The buffers of a client that is closed for the limit have to leave the process at once.
   mallopt(M_MMAP_THRESHOLD, memory_limit == 0 ? kept : kept / 4);

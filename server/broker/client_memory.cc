@@ -1,0 +1,204 @@
+#include "server/broker/client_memory.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "protocol/subject.h"
+#include "protocol/to_size.h"
+#include "server/accounts/permission_set.h"
+#include "server/broker/endpoint.h"
+#include "server/memory/estimates.h"
+
+namespace pipit {
+namespace {
+
+// A subscription's part of the tables of its connection and of the trie.
+constexpr size_t kSubscriptionTables = 56;
+constexpr size_t kTrieNode = 64;
+// A connection's owner, and its entry here.
+constexpr size_t kMemoryOfOwner = 256;
+
+size_t record_bytes(size_t text_bytes) {
+  return heap_bytes(sizeof(SubscriptionRecord) + text_bytes) + kSubscriptionTables;
+}
+
+size_t record_bytes(const SubscriptionRecord& sub) {
+  return record_bytes(size_t{sub.subject_size} + sub.queue_size + sub.sid_size);
+}
+
+// Where the trie's growth is not remembered, a subscription counts as one leaf.
+size_t usual_bytes(const SubscriptionRecord& sub) {
+  return record_bytes(sub) + kTrieNode + sub.subject_size + sub.queue_size;
+}
+
+// History and presence count their readers themselves.
+size_t reader_bytes(const SubscriptionRecord& sub, bool is_served) {
+  return is_served ? kMemoryOfReader + sub.subject_size : 0;
+}
+
+std::string refusal_of(const MemoryOwner& owner, bool has_room, size_t bytes,
+                       const ClientMemory::Exemption& is_exempt) {
+  return has_room || is_exempt() ? std::string() : owner.refuse(bytes);
+}
+
+}  // namespace
+
+struct ClientMemory::Client {
+  MemoryCharge charge;               // all of its bytes
+  std::vector<uint32_t> trie_bytes;  // by the slot of a subscription
+  size_t stream_bytes = 0, text_bytes = 0;
+  bool is_visitor = false;
+};
+
+ClientMemory::ClientMemory(MemoryLedger& ledger)
+    : ledger_(ledger),
+      endpoints_(ledger, MemoryKind::connections),
+      tls_(ledger, MemoryKind::connections),
+      texts_(ledger, MemoryKind::connections),
+      subscriptions_(ledger, MemoryKind::subscriptions),
+      handshakes_(ledger.arrivals(), MemoryKind::attributed, 0),
+      heads_(ledger.request_heads(), MemoryKind::connections) {}
+
+ClientMemory::~ClientMemory() = default;
+
+ClientMemory::Client* ClientMemory::find(const Endpoint& endpoint) const {
+  return endpoint.slot() < clients_.size() ? clients_[endpoint.slot()].get() : nullptr;
+}
+
+std::shared_ptr<MemoryOwner> ClientMemory::owner_of(const Endpoint& client) const {
+  const Client* const known = find(client);
+  return known == nullptr ? nullptr : known->charge.owner();
+}
+
+void ClientMemory::set_text_bytes(Client& client, size_t bytes) {
+  const size_t before = std::exchange(client.text_bytes, bytes);
+  for (MemoryCharge* const charge : {&texts_, &client.charge})
+    charge->set(to_size(charge->bytes()) - before + bytes);
+}
+
+// ---- Logins.
+
+std::string ClientMemory::open(const Endpoint& client, const Exemption& is_exempt) {
+  if (ledger_.limit() == 0) return {};
+  constexpr uint32_t kStep = 256;
+  const std::shared_ptr<MemoryOwner>& owner = ledger_.arrivals();
+  const bool has_room = owner->may_grow(kMemoryOfConnection);
+  if (client.slot() >= clients_.size()) clients_.resize(client.slot() + 1);
+  clients_[client.slot()] = std::make_unique<Client>();
+  Client& made = *clients_[client.slot()];
+  made.charge = MemoryCharge(owner, MemoryKind::attributed, kStep);
+  made.charge.add(kMemoryOfConnection);
+  set_text_bytes(made, kMemoryOfOwner);
+  return refusal_of(*owner, has_room, kMemoryOfConnection, is_exempt);
+}
+
+std::string ClientMemory::await_login(const Endpoint& client, size_t bytes,
+                                      const Exemption& is_exempt) {
+  Client* const known = find(client);
+  if (known == nullptr) return {};
+  // A connection of HTTP may still belong to the user of its last request.
+  const MemoryOwner& owner = *ledger_.arrivals();
+  std::string refusal = refusal_of(owner, owner.may_grow(bytes), bytes, is_exempt);
+  if (refusal.empty()) set_text_bytes(*known, kMemoryOfOwner + bytes);
+  return refusal;
+}
+
+std::string ClientMemory::log_in(const Endpoint& client, const Login& login,
+                                 const Exemption& is_exempt) {
+  Client* const known = find(client);
+  if (known == nullptr) return {};
+  const std::string& account = client.account().name;
+  std::shared_ptr<MemoryOwner> owner = known->charge.owner();
+  if (!login.identity.empty())
+    owner = ledger_.owner_of_user(account, login.identity);
+  else if (!known->is_visitor || owner->account() != account)
+    owner = ledger_.new_owner(account, "client " + std::to_string(client.number()));
+
+  const uint64_t before = owner == known->charge.owner() ? known->charge.bytes() : 0;
+  // A user's name is also in its owner, and in the table of owners.
+  set_text_bytes(*known, kMemoryOfOwner + login.text_bytes +
+                             (login.identity.empty() ? 0 : 128 + 2 * login.identity.size()));
+  known->charge.set(to_size(known->charge.bytes()) + login.stream_bytes -
+                    std::exchange(known->stream_bytes, login.stream_bytes));
+  const std::shared_ptr<const PermissionSet> rights = client.shared_rights();
+  const size_t bytes = to_size(known->charge.bytes() - std::min(before, known->charge.bytes())) +
+                       (rights == nullptr ? 0 : rights->unowned_bytes());
+  const bool has_room = owner->bytes() == 0 ? owner->may_start(bytes) : owner->may_grow(bytes);
+  if (std::string refusal = refusal_of(*owner, has_room, bytes, is_exempt); !refusal.empty())
+    return refusal;
+  if (rights != nullptr) rights->offer_owner(owner);
+  known->charge.set_owner(std::move(owner));
+  known->is_visitor = login.identity.empty();
+  return {};
+}
+
+void ClientMemory::forget(const Endpoint& endpoint) {
+  Client* const known = find(endpoint);
+  if (known == nullptr) return;
+  set_text_bytes(*known, 0);
+  clients_[endpoint.slot()].reset();
+}
+
+// ---- Subscriptions.
+
+std::string ClientMemory::check_subscription(const Endpoint& client, size_t text_bytes) {
+  const Client* const known = find(client);
+  if (known == nullptr) return {};
+  // Where no login is needed, a client may subscribe without a CONNECT.
+  if (known->charge.owner() == ledger_.arrivals()) (void)log_in(client, {}, [] { return true; });
+  const size_t bytes = record_bytes(text_bytes) + kTrieNode + text_bytes;
+  const MemoryOwner& owner = *known->charge.owner();
+  return owner.may_grow(bytes) ? std::string() : owner.refuse(bytes);
+}
+
+void ClientMemory::add_subscription(const Endpoint& endpoint, const SubscriptionRecord& sub,
+                                    bool is_served) {
+  Client* const known = find(endpoint);
+  if (known == nullptr) return subscriptions_.add(usual_bytes(sub));
+  if (sub.slot >= known->trie_bytes.size()) known->trie_bytes.resize(sub.slot + 1);
+  subscriptions_.add(record_bytes(sub));
+  known->charge.add(record_bytes(sub) + reader_bytes(sub, is_served));
+}
+
+void ClientMemory::add_to_trie(const Endpoint& endpoint, const SubscriptionRecord& sub,
+                               size_t bytes) {
+  Client* const known = find(endpoint);
+  if (known == nullptr) return;
+  // A table that doubles serves many subscriptions, and each has paid for its part.
+  bytes = std::min(bytes, (proto::count_tokens(sub.subject()) + 3) * kTrieNode +
+                              2 * (size_t{sub.subject_size} + sub.queue_size));
+  known->trie_bytes[sub.slot] += static_cast<uint32_t>(bytes);
+  subscriptions_.add(bytes);
+  known->charge.add(bytes);
+}
+
+void ClientMemory::remove_subscription(const Endpoint& endpoint, const SubscriptionRecord& sub,
+                                       bool is_served) {
+  Client* const known = find(endpoint);
+  if (known == nullptr) return subscriptions_.remove(usual_bytes(sub));
+  const size_t bytes = record_bytes(sub) + std::exchange(known->trie_bytes[sub.slot], 0);
+  subscriptions_.remove(bytes);
+  known->charge.remove(bytes + reader_bytes(sub, is_served));
+  if (endpoint.subscription_count() == 1) known->trie_bytes = std::vector<uint32_t>();
+}
+
+// ---- Streams.
+
+void ClientMemory::count_endpoints(size_t count) {
+  endpoints_.set(count * size_t{kMemoryOfConnection});
+}
+
+void ClientMemory::count_tls(size_t streams, size_t handshakes) {
+  handshakes = std::min(handshakes, streams);
+  tls_.set(to_size(streams * kMemoryOfTls + handshakes * kMemoryOfTlsHandshake));
+  handshakes_.set(to_size(handshakes * (kMemoryOfTls + kMemoryOfTlsHandshake)));
+}
+
+bool ClientMemory::admits_handshake() const {
+  constexpr uint64_t kBytes = kMemoryOfTls + kMemoryOfTlsHandshake;
+  if (ledger_.arrivals()->may_grow(kBytes)) return true;
+  (void)ledger_.arrivals()->refuse(kBytes);
+  return false;
+}
+
+}  // namespace pipit
