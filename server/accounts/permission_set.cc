@@ -216,6 +216,7 @@ void PermissionSet::charge_to(std::shared_ptr<js::store::MemoryOwner> keeper, si
        {&publish_allow_, &publish_deny_, &subscribe_allow_, &subscribe_deny_})
     bytes += rules->bytes();
   if (replies_ != nullptr) bytes += heap_bytes(sizeof *replies_) + replies_->bytes();
+  bytes += bytes / 8;  // the holes that building it leaves in the heap
   charge_ = js::store::MemoryCharge(std::move(keeper), js::store::MemoryKind::connections, 0);
   charge_.set(bytes);
   unowned_bytes_.store(bytes, std::memory_order_relaxed);

@@ -13,7 +13,7 @@ namespace pipit {
 namespace {
 
 // A subscription's part of the tables of its connection and of the trie.
-constexpr size_t kSubscriptionTables = 56;
+constexpr size_t kSubscriptionTables = 72;
 constexpr size_t kTrieNode = 64;
 // A connection's owner, and its entry here.
 constexpr size_t kMemoryOfOwner = 256;

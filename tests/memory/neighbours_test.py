@@ -162,7 +162,7 @@ def subscriptions(world):
     errors = []
     for first in range(0, 1_000_000, 100):
         greedy.send("\r\n".join(f"SUB many.{n}.{'x' * 500} {n}" for n in range(first, first + 100)))
-        if errors := greedy.flush():
+        if errors := [line for line in greedy.flush() if line.startswith("-ERR")]:
             break
     check(re.search(r'memory_limit .* user "greedy" in account "SAME": it holds \S+ MB, and \S+ MB are free', errors[0]), errors[0])
     check_is_largest(world, "greedy")
@@ -173,8 +173,8 @@ def logins(world):
     """Each visitor is small. They take the reserved connections, too."""
     for visitor in range(10_000):
         token = hs256_token(sub=f"visitor{visitor}", rooms=[f"room-{visitor}-{room}" for room in range(400)])
-        client = world.enter_context(closing(Client(world.server.port(), auth_token=token)))
-        client.send("PING")
+        client = world.enter_context(closing(Client(world.server.port())))
+        client.send("CONNECT " + json.dumps({"verbose": False, "auth_token": token}) + "\r\nPING")
         if (answer := client.line()) != "PONG":
             break
     check(re.search(r'memory_limit .*#visitor\d+" in account "SAME": its account holds', answer), answer)

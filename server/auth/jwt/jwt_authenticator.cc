@@ -202,7 +202,7 @@ std::string JwtAuthenticator::admit(const AccountRef& account, jwt::UserClaims u
   grant.user = user.claims.subject;
   grant.identity = identity_of({}, user.claims.subject);
   grant.account = account->claims.subject;
-  if (permissions) grant.rights = sets_.get(*permissions);
+  if (permissions) grant.rights = broker_.permission_sets->get(*permissions);
   grant.proof = std::make_shared<JwtProof>(*claims_of(broker_), account, user, grant.expires_ns);
   grant.expires_ns = jwt::earlier_end(grant.expires_ns, jwt::end_ns(account->claims.expires));
   return {};

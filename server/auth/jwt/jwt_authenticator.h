@@ -11,7 +11,6 @@
 #include <memory>
 #include <string>
 
-#include "server/accounts/permission_sets.h"
 #include "server/auth/callout/callout.h"
 #include "server/auth/login.h"
 #include "server/tokens/account_claims.h"
@@ -45,7 +44,6 @@ class JwtAuthenticator final : public Authenticator {
              const RequestRef& request, const LoginDecision& decision);
 
   Broker& broker_;
-  PermissionSets sets_;
   Callout callout_;
   net::WorkerPool thread_;
 };

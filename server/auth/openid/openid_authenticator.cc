@@ -232,8 +232,7 @@ AuthResult OpenIdAuthenticator::weigh(const Login& login, const openid::OpenIdTo
     verdict.grant.identity = identity_of(provider.issuer, subject.front());
   verdict.grant.issued_ns = openid::issued_at_ns(claims);
   verdict.grant.sender.is_named = provider.sender_header;
-  if (!(permissions.value() == Permissions()))
-    verdict.grant.rights = std::make_shared<const PermissionSet>(permissions.value());
+  verdict.grant.rights = broker_.permission_sets->get(permissions.value());
   verdict.grant.expires_ns = openid::end_of_login_ns(claims, provider);
   verdict.grant.proof = std::make_shared<const OpenIdProof>(
       shared({verdict.grant.account, provider, templates}), verdict.grant.expires_ns);
