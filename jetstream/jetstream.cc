@@ -9,14 +9,6 @@ namespace pipit::js {
 Result<std::unique_ptr<JetStream>> JetStream::open(Settings settings) {
   auto storage = Storage::open(std::move(settings));
   if (!storage) return storage.take_error();
-  const Settings& opened = storage.value()->settings();
-  opened.memory_share->use = opened.memory;
-  opened.memory_share->on_early_removal = [log = opened.log](std::string_view name) {
-    log(Settings::Say::warning, "Stream " + std::string(read_stored_name(name).stream) +
-                                    " removes its oldest messages before it reaches its own "
-                                    "limits: memory_limit leaves no more room for memory streams");
-  };
-  storage.value()->stores().memory.set_share(opened.memory_share);
   return std::unique_ptr<JetStream>(new JetStream(std::move(storage).value()));
 }
 

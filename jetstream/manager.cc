@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "jetstream/api/requester.h"
-#include "jetstream/config/memory_sizes.h"
 #include "jetstream/stream/stream.h"
 #include "protocol/to_size.h"
 
@@ -126,8 +125,7 @@ void Manager::assemble() {
   api_->set_pause([this] { worker_->let_others(); });
   worker_ = std::make_unique<Worker>(
       to_size(settings_.request_queue_limit),
-      [this](const ApiRequest& request) { execute(request); },
-      size_within(*settings_.memory, SIZE_MAX, 16));
+      [this](const ApiRequest& request) { execute(request); }, settings_.memory.get());
   quick_info_ = std::make_unique<QuickInfo>(
       *api_, *catalogue_, *worker_, [this](const ApiRequest& request, std::string response) {
         answer(request, std::move(response), {});

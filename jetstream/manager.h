@@ -110,7 +110,7 @@ class Manager final : public StorageUser {
   std::atomic<bool> started_{false};
   std::atomic<bool> expects_{false};  // the storage knows that it waits
   std::vector<std::unique_ptr<Shard>> shards_;
-  DirectReader reader_{homes_, *settings_.memory};
+  DirectReader reader_{homes_, settings_.memory};
   Homes homes_;
   std::unique_ptr<Catalogue> catalogue_;
   std::unique_ptr<Followers> followers_;

@@ -18,8 +18,7 @@ Storage::~Storage() { end_thread(); }
 
 Result<void> Storage::open_vfs() {
   if (settings_.folder == store::kNoDisk) {
-    vfs_ = std::make_unique<store::MemoryVfs>(capacity_in_memory(settings_.memory->limit),
-                                              settings_.memory);
+    vfs_ = std::make_unique<store::MemoryVfs>(settings_.memory);
     return {};
   }
   auto vfs = store::DiskVfs::open_directory(store_folder(settings_.folder));
@@ -47,6 +46,7 @@ Result<void> Storage::open_store() {
   start_clock();
   if (settings_.disk) find_limit();
   memory_ = std::make_unique<store::MemoryStore>(clock_);
+  memory_->set_memory(settings_.memory, settings_.pages);
   stores_ = std::make_unique<Stores>(*file_, *memory_);
   size_t streams = 0;
   for (const auto& [id, name] : file_->streams())

@@ -61,10 +61,6 @@ class Storage final : public store::StoreListener {
 
   // The folder of the store's files, by Settings::folder.
   static std::string store_folder(const std::string& folder) { return folder + "/pipit"; }
-  // The size of the store's files together if Settings::folder is store::kNoDisk. `memory_limit` 0: none.
-  static uint64_t capacity_in_memory(uint64_t memory_limit) {
-    return memory_limit == 0 ? uint64_t{1} << 40 : memory_limit / 4;
-  }
   // `settings` without an account. On failure nothing is left behind but what the store has recovered.
   static Result<std::unique_ptr<Storage>> open(Settings settings);
   ~Storage() override;

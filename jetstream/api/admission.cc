@@ -17,6 +17,12 @@ CheckContext context_of(const Settings& settings, const StandingStreams& streams
   return context;
 }
 
+ApiOutcome check_memory(const Catalogue& catalogue, std::string_view stream) {
+  const auto owner = catalogue.new_owner(stream);
+  if (owner->may_start(kMemoryOfStream)) return {};
+  return insufficient_memory(owner->refuse(kMemoryOfStream));
+}
+
 }  // namespace
 
 ApiOutcome Api::create_checked(std::string_view name, StreamConfigRequest& request, SetupRef& out) {
@@ -30,8 +36,7 @@ ApiOutcome Api::create_checked(std::string_view name, StreamConfigRequest& reque
     out = catalogue_.find(config.name);
     return {};
   }
-  if (is_at_limit(*settings_.memory))
-    return insufficient_memory("memory_limit leaves no room for another stream");
+  if (ApiOutcome refused = check_memory(catalogue_, config.name)) return refused;
   return catalogue_.create(std::move(config), clock_.wall_ns(), out);
 }
 
@@ -58,6 +63,7 @@ ApiOutcome Api::restore_checked(std::string_view name, StreamConfig config, Setu
   if (context.streams.find(name) != nullptr || catalogue_.find_set_aside(name) != nullptr)
     return api_error(JsErr::name_exists_restore_failed);
   if (ApiOutcome taken = check_overlap(context.streams, config.subjects, name)) return taken;
+  if (ApiOutcome refused = check_memory(catalogue_, config.name)) return refused;
   return catalogue_.begin_restore(std::move(config), clock_.wall_ns(), out);
 }
 

@@ -108,21 +108,19 @@ ApiOutcome Api::stream_info(ApiCall& call) {
   details.deleted = request.deleted_details;
   uint64_t total = 0, offset = 0, limit = 0;
   if (!request.subjects_filter.empty()) {
-    SubjectPage subjects(pause_, size_within(*settings_.memory, SIZE_MAX, 8));
-    const auto listed = stream->store->subjects(
-        stream->id, filter_of(request.subjects_filter),
-        [&](std::string_view subject, uint64_t count) { subjects.add(subject, count); });
-    if (!listed) return stream_error(JsErr::stream_general, listed.error());
-    if (subjects.has_overflowed())
-      return insufficient_memory(
-          "memory_limit leaves no room to sort so many subjects; use a narrower subjects_filter");
-    total = subjects.total();
+    const auto list = [&](const SubjectPage::Visit& visit) {
+      return stream->store->subjects(stream->id, filter_of(request.subjects_filter), visit);
+    };
+    const auto asked = static_cast<uint64_t>(std::max<int64_t>(request.offset, 0));
+    auto page =
+        find_subject_page(list, asked, kSubjectsLimit, room_in_transit(*settings_.memory), pause_);
+    if (!page) return stream_error(JsErr::stream_general, page.error());
+    total = page.value().total;
+    details.subjects = std::move(page.value().subjects);
     if (total > 0) {
-      const Page page(request.offset, total, kSubjectsLimit);
-      // As it was asked for, also behind the end.
-      offset = static_cast<uint64_t>(std::max<int64_t>(request.offset, 0));
-      limit = kSubjectsLimit;
-      details.subjects = subjects.take(page.offset, page.end);
+      offset = asked;  // also behind the end
+      // Some clients add the limit to the offset to get the next page.
+      limit = page.value().is_short ? details.subjects.size() : kSubjectsLimit;
     }
     // Other requests may have changed it meanwhile.
     if (ApiOutcome missing = find(call, stream)) return missing;

@@ -45,12 +45,17 @@ AckWhen Catalogue::ack_when(const StreamConfig& config) const {
   return written ? AckWhen::written : AckWhen::durable;
 }
 
+std::shared_ptr<store::MemoryOwner> Catalogue::new_owner(std::string_view stream) const {
+  return std::make_shared<store::MemoryOwner>(settings_.memory, settings_.account,
+                                              "stream " + proto::quoted(stream));
+}
+
 void Catalogue::derive(StreamSetup& setup) {
   setup.ack_when = ack_when(setup.config);
   const bool memory = setup.config.storage == StorageKind::memory;
   setup.store_limit = memory ? &settings_.max->memory : &settings_.max->file;
   setup.memory_store = memory ? &stores_.memory : nullptr;
-  setup.memory = settings_.memory;
+  if (setup.owner->name().empty()) setup.owner = new_owner(setup.name());
   setup.account = memory ? memory_room_ : file_room_;
   setup.internal = memory ? &stores_.memory_internal : &stores_.file_internal;
   // They were checked when they were asked for. An empty destination leaves subjects as they are.
@@ -199,18 +204,16 @@ void Catalogue::unlist(std::string_view name) {
   streams_.erase(found);
 }
 
-void Catalogue::count(const StreamSetup& stream, bool evicts) {
+void Catalogue::count(const StreamSetup& stream) {
   AccountRoom* const room =
       stream.config.storage == StorageKind::memory ? memory_room_ : file_room_;
   (void)stream.store->count_bytes(stream.id, room == nullptr ? nullptr : &room->held);
-  if (stream.memory_store != nullptr) stream.memory_store->bound(stream.id, evicts);
+  if (stream.memory_store != nullptr) stream.memory_store->set_owner(stream.id, stream.owner);
 }
 
 void Catalogue::keep(SetupRef setup) {
-  // A work queue or an interest stream holds only messages that a consumer still needs, so it never evicts.
   const StreamConfig& config = setup->config;
-  count(*setup, config.retention == Retention::limits && config.discard != Discard::newest &&
-                    (config.max_msgs > 0 || config.max_bytes > 0));
+  count(*setup);
   standing_.put({setup, &setup->config});
   setup->consumers->count_in(consumers_);
   {

@@ -41,6 +41,7 @@ class Catalogue {
   const Followers& followers() const { return *followers_; }
   // [worker] Those of a stream that was made or changed, when that has been told.
   void start_followers(const StreamSetup& stream) { followers_->begin(stream); }
+  std::shared_ptr<store::MemoryOwner> new_owner(std::string_view stream) const;
   // [start] The streams of the account that the store on disk has; those in memory have ended with
   // their process. One that cannot be opened is set aside: it stays in the store, untouched, and is
   // said in the log. What expired meanwhile goes.
@@ -116,7 +117,7 @@ class Catalogue {
   void tell_recovered(const StreamSetup& stream, int64_t took_ns) const;
   bool is_restoring(const StreamSetup& stream) const;
   bool drop_if_unfinished(store::StreamId id, const std::string& name);
-  void count(const StreamSetup& stream, bool evicts);  // as in MemoryStore::bound()
+  void count(const StreamSetup& stream);
 
   const Settings& settings_;
   Stores& stores_;

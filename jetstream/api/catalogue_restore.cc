@@ -64,7 +64,7 @@ std::optional<ApiError> Catalogue::begin_restore(StreamConfig config, int64_t no
   settings.config = kUnfinished;
   const auto made = setup->store->create_stream(store_name(setup->name()), settings, 1, setup->id);
   if (!made) return restore_error(made.error());
-  count(*setup, false);
+  count(*setup);
   if (const auto opened = Schedules::open(*setup); !opened) {
     (void)setup->store->delete_stream(setup->id);
     return restore_error(opened.error());

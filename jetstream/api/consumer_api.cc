@@ -6,6 +6,7 @@
 
 #include "jetstream/config/memory_sizes.h"
 #include "jetstream/consumer/consumer_log.h"
+#include "jetstream/consumer/consumer_memory.h"
 #include "jetstream/consumer/message_search.h"
 #include "jetstream/stream/stream.h"
 #include "protocol/subject.h"
@@ -108,13 +109,14 @@ std::optional<ApiError> ConsumerApi::create(const SetupRef& stream, ConsumerConf
   if (request.action == ConsumerAction::update) return api_error(JsErr::consumer_does_not_exist);
   // MQTT reads its sessions with such a consumer. Without them no device could connect and acknowledge.
   const bool is_own_reader = by_server && !config.is_durable();
-  if (!is_own_reader && is_at_limit(*settings_.memory))
-    return insufficient_memory("memory_limit leaves no room for another consumer");
   if (auto full = check_room(context, *stream, config)) return full;
   if (auto fault = check_workqueue(*stream, config)) return fault;
   if (config.durable_name.size() > kNameBytesMax || config.name.size() > kNameBytesMax)
     return api_error(JsErr::consumer_name_too_long, std::to_string(kNameBytesMax));
   if (config.name.empty()) config.name = new_name(*stream);
+  if (const auto owner = new_consumer_owner(settings_, stream->name(), config.name);
+      !is_own_reader && !owner->may_start(kMemoryOfConsumer))
+    return insufficient_memory(owner->refuse(kMemoryOfConsumer));
   return add(stream, std::move(config), out);
 }
 

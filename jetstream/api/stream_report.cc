@@ -1,13 +1,19 @@
 #include "jetstream/api/stream_report.h"
 
+#include <algorithm>
+
 #include "jetstream/config/memory_sizes.h"
 #include "jetstream/config/stream_config_json.h"
+#include "protocol/to_size.h"
 
 namespace pipit::js {
 namespace {
 
 // What one answer lists of deleted sequences; more of them make no difference to anybody.
-size_t max_listed(const StreamSetup& stream) { return size_within(*stream.memory, 1'000'000, 512); }
+size_t max_listed(const StreamSetup& stream) {
+  constexpr uint64_t kBytesOfEach = 64;  // as a range, as text, and in the copies of both
+  return to_size(std::min<uint64_t>(1'000'000, room_in_transit(stream.memory()) / kBytesOfEach));
+}
 
 void write_deleted(proto::JsonWriter& json, const StreamSetup& stream) {
   const auto ranges = stream.store->deleted(stream.id, max_listed(stream));

@@ -1,5 +1,4 @@
-// SubjectPage: one page of the subjects of a stream, in order, where there may be millions. Sorts them in
-// runs as they come, so that whoever asks for it can do something else in between.
+// One page of the sorted subjects of a stream, which may have millions, found within a given amount of memory.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -8,30 +7,26 @@
 #include <utility>
 #include <vector>
 
+#include "pipit/result.h"
+
 namespace pipit::js {
 
-class SubjectPage {
- public:
+struct SubjectPage {
   using Subject = std::pair<std::string, uint64_t>;  // and how many messages it has
+  using Visit = std::function<void(std::string_view subject, uint64_t messages)>;
+  // Visits each subject once, in any order.
+  using List = std::function<Result<void>(const Visit&)>;
 
-  // `pause` is called after each piece of work. It keeps at most `max_bytes` of subjects.
-  SubjectPage(std::function<void()> pause, size_t max_bytes)
-      : pause_(std::move(pause)), max_bytes_(max_bytes) {}
-
-  // No subject comes twice.
-  void add(std::string_view subject, uint64_t messages);
-  uint64_t total() const { return total_; }
-  // True if there were too many subjects to keep. take() returns nothing then.
-  bool has_overflowed() const { return bytes_ > max_bytes_; }
-  // Those from the place `from` up to `end`, as they rise. Once, after the last add().
-  std::vector<Subject> take(uint64_t from, uint64_t end);
-
- private:
-  std::function<void()> pause_;
-  const size_t max_bytes_;
-  uint64_t bytes_ = 0;
-  std::vector<std::vector<Subject>> runs_;
-  uint64_t total_ = 0;
+  std::vector<Subject> subjects;
+  uint64_t total = 0;     // of all pages
+  bool is_short = false;  // more were asked for and exist, but did not fit
 };
+
+// Returns up to `count` subjects, without the first `offset`. They and their text in an answer take about `max_bytes` at
+// most, but a page before the end has at least one subject. `list` is called again each time that the subjects before the
+// page fill that memory; its error is returned. `pause` is called after each piece of work.
+Result<SubjectPage> find_subject_page(const SubjectPage::List& list, uint64_t offset,
+                                      uint64_t count, uint64_t max_bytes,
+                                      const std::function<void()>& pause);
 
 }  // namespace pipit::js

@@ -2,12 +2,14 @@
 
 #include <utility>
 
+#include "jetstream/config/memory_sizes.h"
 #include "pipit/result.h"
 
 namespace pipit::js {
 
-Worker::Worker(size_t limit, std::function<void(const ApiRequest&)> execute, size_t max_bytes)
-    : limit_(limit), max_bytes_(max_bytes), execute_(std::move(execute)) {}
+Worker::Worker(size_t limit, std::function<void(const ApiRequest&)> execute,
+               const store::MemoryUse* memory)
+    : limit_(limit), memory_(memory), execute_(std::move(execute)) {}
 
 void Worker::start(WorkerPool& pool) {
   job_.begin(pool);
@@ -23,7 +25,8 @@ size_t Worker::push(ApiRequest request) {
   {
     const std::lock_guard lock(mutex_);
     if (stop_) return 0;
-    if (queue_.size() >= limit_ || queued_bytes_ > max_bytes_) {
+    if (queue_.size() >= limit_ ||
+        (memory_ != nullptr && queued_bytes_ > room_in_transit(*memory_))) {
       const size_t dropped = queue_.size() + 1;
       queue_.clear();
       queued_bytes_ = 0;

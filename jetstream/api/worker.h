@@ -11,6 +11,7 @@
 #include <string>
 
 #include "jetstream/runtime/worker_pool.h"
+#include "jetstream/store/memory_use.h"
 
 namespace pipit::js {
 
@@ -24,8 +25,10 @@ struct ApiRequest {
 
 class Worker {
  public:
-  // At most `limit` requests wait, with bodies of `max_bytes` together; a single request may be larger.
-  Worker(size_t limit, std::function<void(const ApiRequest&)> execute, size_t max_bytes = SIZE_MAX);
+  // At most `limit` requests wait, and only as many bytes as `memory` has room for in transit; a single request may be larger.
+  // `memory` outlives this; null: no limit.
+  Worker(size_t limit, std::function<void(const ApiRequest&)> execute,
+         const store::MemoryUse* memory = nullptr);
   ~Worker() { stop(); }
 
   // [any thread] How many were dropped, this one included; 0: it waits its turn.
@@ -59,7 +62,8 @@ class Worker {
   // With the lock, which it gives back meanwhile. Requires: there is something to do.
   void run_one(std::unique_lock<std::mutex>& lock);
 
-  const size_t limit_, max_bytes_;
+  const size_t limit_;
+  const store::MemoryUse* const memory_;
   const std::function<void(const ApiRequest&)> execute_;
   std::mutex mutex_;
   std::condition_variable idle_;

@@ -1,25 +1,23 @@
-// The sizes in JetStream that follow from the server's memory_limit, and the error of a request that it refuses.
+// What JetStream's requests may take under the server's memory_limit, and the error of one that is refused.
 #pragma once
-#include <algorithm>
-#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
 
+#include "jetstream/store/limit_sizes.h"
 #include "jetstream/store/memory_use.h"
 #include "protocol/jetstream/api_errors.h"
-#include "protocol/to_size.h"
 
 namespace pipit::js {
 
-// `usual` without a limit. With one, at most the limit divided by `divisor`, and at least 1.
-inline size_t size_within(const store::MemoryUse& memory, size_t usual, uint64_t divisor) {
-  if (memory.limit == 0) return usual;
-  return to_size(std::clamp<uint64_t>(memory.limit / divisor, 1, usual));
-}
+// Estimates for one that is idle, apart from what the store holds for it.
+inline constexpr uint32_t kMemoryOfStream = 4096, kMemoryOfConsumer = 1024;
 
-inline bool is_at_limit(const store::MemoryUse& memory) {
-  return memory.pressure.load(std::memory_order_relaxed) == store::MemoryPressure::at_limit;
+// The bytes that an answer, or a queue of requests, may take now for a short time: half of what is free, and a quarter of
+// what is kept for messages in transit. UINT64_MAX without a limit.
+inline uint64_t room_in_transit(const store::MemoryUse& memory) {
+  if (memory.limit == 0) return UINT64_MAX;
+  return (memory.free_bytes() + store::sizes::kInTransit.of(memory.limit) / 2) / 2;
 }
 
 inline ApiError insufficient_memory(std::string_view why) {

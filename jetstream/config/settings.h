@@ -11,7 +11,7 @@
 
 #include "jetstream/config/account_limits.h"
 #include "jetstream/config/file_limit.h"
-#include "jetstream/store/memory_share.h"
+#include "jetstream/store/memory_pool.h"
 #include "jetstream/store/memory_use.h"
 #include "protocol/time_zone.h"
 
@@ -57,9 +57,7 @@ struct Settings {
   bool strict = true;
   std::shared_ptr<StoreLimits> max = std::make_shared<StoreLimits>();  // of all accounts
   std::shared_ptr<store::MemoryUse> memory = std::make_shared<store::MemoryUse>();
-  std::shared_ptr<store::MemoryShare> memory_share = std::make_shared<store::MemoryShare>();
-  // The number of unacknowledged messages of all consumers.
-  std::shared_ptr<std::atomic<int64_t>> unacknowledged = std::make_shared<std::atomic<int64_t>>(0);
+  store::PageSource pages;  // for memory streams
   // Where `max->file` was left to the server: it is found when it is known what the streams hold.
   std::optional<DiskSpace> disk;
   // [any thread] Of streams that are created or updated now; a reload changes it. 0: no limit.
@@ -68,8 +66,6 @@ struct Settings {
   std::function<ConsumerServerLimits()> consumer_limits = [] { return ConsumerServerLimits{}; };
   int64_t request_queue_limit = 0;
   int64_t max_buffered_msgs = 0, max_buffered_bytes = 0;  // under way, of one stream
-  int64_t max_held_bytes =
-      INT64_MAX;  // lowers max_buffered_bytes for atomic batches and deferred requests
   // [any thread] A name that nobody else has: 22 letters and digits.
   std::function<std::string()> new_id;
   // [any thread] A line for the log.

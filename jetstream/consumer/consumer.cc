@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "jetstream/config/memory_sizes.h"
 #include "jetstream/consumer/consumer_memory.h"
 #include "jetstream/consumer/later.h"
 
@@ -26,7 +27,10 @@ Consumer::Consumer(World& world, ConsumerRef setup, DeliveryState state, Message
       setup_(std::move(setup)),
       rules_(&setup_->rules()),
       state_(std::move(state)),
-      feed_(std::move(feed)) {
+      feed_(std::move(feed)),
+      memory_(new_consumer_owner(world.settings(), world.stream().name(), name()),
+              store::MemoryKind::consumers, 384) {
+  count_memory();
   waiting_.is_active(world.now_ns());
   if (config().flow_control) extras_.make().window.emplace();
   set_pace();
@@ -180,7 +184,11 @@ void Consumer::plan(int64_t at_ns) {
 
 Consumer::Then Consumer::run() {
   next_ns_ = 0;
-  ack_window_ = ack_window(world_.settings());
+  count_memory();
+  // One message is always allowed, so that a consumer that acknowledges goes on.
+  ack_window_ = static_cast<uint32_t>(std::clamp<uint64_t>(
+      state_.pending().size() + memory_.owner()->room() / DeliveryState::kBytesOfPending, 1,
+      UINT32_MAX));
   accept_all();
   const int64_t now = world_.now_ns();
   if (expire_ns_ != 0 && expire_ns_ <= now) {
@@ -212,6 +220,7 @@ Consumer::Then Consumer::run() {
   }
   plan(expire_ns_);
   if (transient_) tell();
+  count_memory();
   if (is_unused()) return Then::expire;
   if (stop == Stop::budget) return Then::go_on;
   // A request with no_wait ends when the messages before it are committed, whatever their subjects are.
@@ -338,12 +347,10 @@ ConsumerReport Consumer::report() {
   return report;
 }
 
-Consumer::Holding Consumer::holding() const {
-  constexpr size_t kSetupBytes = 384, kRequestBytes = 192;
-  const uint64_t bytes = uint64_t{sizeof(Consumer) + kSetupBytes} + state_.memory_bytes() +
-                         feed_.memory_bytes() + kRequestBytes * waiting_.size();
-  return {static_cast<uint32_t>(std::min<uint64_t>(bytes, UINT32_MAX)),
-          static_cast<uint32_t>(state_.pending().size())};
+void Consumer::count_memory() {
+  constexpr size_t kRequestBytes = 192;
+  memory_.set(kMemoryOfConsumer + state_.memory_bytes() + feed_.memory_bytes() +
+              kRequestBytes * waiting_.size());
 }
 
 ConsumerStats Consumer::stats() const {

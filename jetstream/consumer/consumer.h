@@ -147,13 +147,6 @@ class Consumer final : private PullQueue::Wire {
   bool& is_awake() { return awake_; }
   // True if it remembers single messages, so it has to be informed when they are deleted from the stream.
   bool remembers_messages() const { return !state_.pending().empty() || state_.redelivered() > 0; }
-  struct Holding {
-    uint32_t bytes = 0, unacknowledged = 0;
-  };
-  // The memory that it takes now, roughly.
-  Holding holding() const;
-  // [Consumers] What holding() said when it was last counted.
-  Holding& counted() { return counted_; }
   // [Consumers] Its place in the list of those that wait for a match, counted from 1; 0: it is not in the list.
   uint32_t& selective_at() { return selective_at_; }
 
@@ -236,6 +229,7 @@ class Consumer final : private PullQueue::Wire {
   SequencePair place() const;
   void plan(int64_t at_ns);
   bool is_unused();
+  void count_memory();
 
   World& world_;
   ConsumerRef setup_;
@@ -246,16 +240,18 @@ class Consumer final : private PullQueue::Wire {
   Lazy<Extras> extras_;
   Lazy<Transient> transient_;
 
-  Holding counted_;
-  uint32_t ack_window_ = UINT32_MAX;  // ack_window() when run() began
+  store::MemoryCharge memory_;
+  uint32_t ack_window_ =
+      UINT32_MAX;  // the unacknowledged messages that memory had room for when run() began
   uint32_t selective_at_ = 0;
   uint8_t counted_again_ = 0;  // recounts since the last message was sent
   bool awake_ = false;
   bool searching_ = false;  // `transient_` exists meanwhile
   bool heard_ = false;      // of push consumers
   bool was_paused_ = false;
-  bool has_skipped_ = false;  // a client that is backed up, since this was last reset
-  bool refiltered_ = false;   // it may have messages that its filters do not take any more
+  bool lacks_memory_ = false;  // the log has been told
+  bool has_skipped_ = false;   // a client that is backed up, since this was last reset
+  bool refiltered_ = false;    // it may have messages that its filters do not take any more
   int64_t next_ns_ = 0, due_ns_ = 0;
   int64_t turn_ns_ = 0;     // the time of what is delivered together, which was read at once
   int64_t recount_ns_ = 0;  // when it may count again

@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "jetstream/consumer/consumer.h"
-#include "jetstream/consumer/consumer_memory.h"
 #include "jetstream/consumer/later.h"
 #include "protocol/header_edit.h"
 #include "protocol/jetstream/ack_subject.h"
@@ -169,9 +168,15 @@ Consumer::Stop Consumer::next_new(size_t wanted) {
   if (is_full()) {
     // Nothing wakes this consumer when others release memory.
     constexpr int64_t kLookAgainNs = 1'000'000'000;
-    if (ack_window_ != kNoAckWindow) plan(turn_ns_ + kLookAgainNs);
+    const int64_t most = config().max_ack_pending;
+    if (most > 0 && state_.pending().size() >= static_cast<uint64_t>(most)) return Stop::stalled;
+    plan(turn_ns_ + kLookAgainNs);
+    count_memory();
+    if (!std::exchange(lacks_memory_, true))
+      (void)memory_.owner()->refuse(DeliveryState::kBytesOfPending);
     return Stop::stalled;
   }
+  if (state_.pending().size() < ack_window_ / 2) lacks_memory_ = false;
   if (searching_) return Stop::searching;
   if (feed_.is_empty()) turn_ns_ = world_.now_ns();
   // In work queues what goes was consumed.

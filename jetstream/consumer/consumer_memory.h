@@ -1,37 +1,29 @@
-// The memory of all consumers of a server, which together take at most an eighth of memory_limit.
-//
-// The more messages all consumers leave unacknowledged, the fewer each one may have. A consumer may always have some, so
-// consumers that never acknowledge do not stop the others. Any thread.
+// The memory of consumers. Each one is a MemoryOwner, and delivers no new message while it may not grow. Any thread.
 #pragma once
 #include <atomic>
-#include <cstdint>
+#include <memory>
+#include <string_view>
 
 #include "jetstream/config/settings.h"
+#include "jetstream/store/limit_sizes.h"
+#include "jetstream/store/memory_owner.h"
+#include "protocol/quote.h"
 
 namespace pipit::js {
 
-inline constexpr uint64_t kConsumersDivisor = 8;  // of memory_limit
-inline constexpr uint32_t kNoAckWindow = UINT32_MAX;
-
-// How many unacknowledged messages a consumer may have now, whatever its max_ack_pending is.
-inline uint32_t ack_window(const Settings& settings) {
-  constexpr uint64_t kBytesOfMessage = 160;  // while it waits for a redelivery
-  const uint64_t limit = settings.memory->limit;
-  if (limit == 0) return kNoAckWindow;
-  const uint64_t share = limit / kConsumersDivisor;
-  const uint64_t taken =
-      static_cast<uint64_t>(settings.unacknowledged->load(std::memory_order_relaxed)) *
-      kBytesOfMessage;
-  if (taken < share / 2) return kNoAckWindow;
-  if (taken < share / 4 * 3) return 256;
-  return taken < share ? 16 : 1;
+inline std::shared_ptr<store::MemoryOwner> new_consumer_owner(const Settings& settings,
+                                                              std::string_view stream,
+                                                              std::string_view consumer) {
+  return std::make_shared<store::MemoryOwner>(
+      settings.memory, settings.account,
+      "consumer " + proto::quoted(consumer) + " of stream " + proto::quoted(stream));
 }
 
 // True if consumers should not keep messages in memory that they cannot deliver now.
 inline bool lacks_room_to_read_ahead(const store::MemoryUse& memory) {
   return memory.limit != 0 &&
-         (static_cast<uint64_t>(memory.consumers.load(std::memory_order_relaxed)) >
-              memory.limit / kConsumersDivisor / 2 ||
+         (memory.bytes_of(store::MemoryKind::consumers) >
+              store::sizes::kReadAhead.of(memory.limit) ||
           memory.pressure.load(std::memory_order_relaxed) != store::MemoryPressure::none);
 }
 

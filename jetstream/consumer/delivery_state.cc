@@ -364,7 +364,8 @@ size_t DeliveryState::memory_bytes() const {
   const size_t others =
       repeats_ ? repeats_->queue.size() + repeats_->counts.runs().size() + repeats_->unseen.size()
                : 0;
-  return kPendingNode * pending().size() + kOtherNode * others;
+  return std::max(kBytesOfPending * pending().size(),
+                  kPendingNode * pending().size() + kOtherNode * others);
 }
 
 size_t DeliveryState::encoded_bytes() const {

@@ -134,6 +134,8 @@ class DeliveryState {
 
   // What it takes on the heap.
   size_t memory_bytes() const;
+  // What an unacknowledged message counts for. It includes a redelivery, which cannot be refused.
+  static constexpr size_t kBytesOfPending = 144;
 
   bool has_changed() const { return has_told_ || (open_ && !open_->changes.empty()); }
   std::string take_changes();

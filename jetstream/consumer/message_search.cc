@@ -6,6 +6,7 @@
 
 #include "jetstream/config/memory_sizes.h"
 #include "jetstream/consumer/consumer_memory.h"
+#include "protocol/to_size.h"
 
 namespace pipit::js {
 namespace {
@@ -71,7 +72,9 @@ Result<ConsumerStart> find_start(const StreamSetup& stream, const ConsumerConfig
     case DeliverPolicy::last_per_subject: {
       // Where a subject has one message anyway, those are the messages.
       if (stream.config.max_msgs_per_subject == 1) break;
-      const size_t most = size_within(*stream.memory, kSubjectsMost, 128);
+      constexpr uint64_t kBytesOfSubject = 48;  // in a vector and a hash table that double
+      const size_t most = to_size(
+          std::min<uint64_t>(kSubjectsMost, room_in_transit(stream.memory()) / kBytesOfSubject));
       auto lasts = stream.store->last_each(stream.id, wanted, state.committed_seq, most);
       if (!lasts && lasts.error().code == Errc::exhausted && most < kSubjectsMost)
         return Error{Errc::exhausted, 0, "consumer",
@@ -138,7 +141,7 @@ FoundMessages find_messages(const StreamSetup& stream, const MessageSearch& sear
     sequences = std::move(listed).value();
   }
   const size_t max_bytes =
-      lacks_room_to_read_ahead(*stream.memory) ? kShortSearchBytes : kSearchBytes;
+      lacks_room_to_read_ahead(stream.memory()) ? kShortSearchBytes : kSearchBytes;
   size_t looked = 0;
   for (; looked < sequences.size() && found.bytes < max_bytes; ++looked) {
     auto message = stream.store->read(stream.id, sequences[looked]);

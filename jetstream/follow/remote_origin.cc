@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "jetstream/config/consumer_config_json.h"
-#include "jetstream/config/memory_sizes.h"
 #include "jetstream/follow/follower.h"
 #include "jetstream/formats/stream_identity.h"
+#include "jetstream/store/limit_sizes.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
 #include "protocol/json_reader.h"
@@ -77,8 +77,9 @@ RemoteOrigin::RemoteOrigin(FollowerWorld& world, const StreamSetup& stream,
       id_(proto::short_hash(world.settings.account + ' ' + stream.name() + ' ' +
                             std::to_string(stream.created_ns) + ' ' + source_key(source))),
       is_mirror_(stream.config.mirror.has_value()),
-      wire_(std::make_shared<RemoteWire>(world.homes, world.homes.of(stream.name()), world.wake,
-                                         size_within(*stream.memory, RemoteWire::kMostBytes, 8))) {}
+      wire_(std::make_shared<RemoteWire>(
+          world.homes, world.homes.of(stream.name()), world.wake,
+          store::sizes::kRemoteArrivals.within(stream.memory().limit, RemoteWire::kMostBytes))) {}
 
 std::string RemoteOrigin::subject_of(const api::Request& request) const {
   if (!source_.external) return request.subject();

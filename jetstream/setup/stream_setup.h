@@ -12,7 +12,7 @@
 #include "jetstream/config/stream_config.h"
 #include "jetstream/setup/consumer_list.h"
 #include "jetstream/setup/refused_publishes.h"
-#include "jetstream/store/memory_use.h"
+#include "jetstream/store/memory_owner.h"
 #include "jetstream/store/store.h"
 #include "protocol/subject_transform.h"
 
@@ -39,8 +39,9 @@ struct StreamSetup {
   const std::atomic<int64_t>* store_limit = nullptr;  // bytes of all streams there; null: no limit
   const AccountRoom* account = nullptr;               // of its account there; null: no limit
   store::MemoryStore* memory_store = nullptr;         // `store` of a memory stream; else null
-  std::shared_ptr<const store::MemoryUse> memory =
-      std::make_shared<store::MemoryUse>();  // of the server
+  // Of all that the stream holds in memory, without its consumers. The same one over all updates.
+  std::shared_ptr<store::MemoryOwner> owner =
+      std::make_shared<store::MemoryOwner>(std::make_shared<store::MemoryUse>(), "", "");
   AckWhen ack_when = AckWhen::durable;
   // The same one over all updates.
   std::shared_ptr<ConsumerList> consumers = std::make_shared<ConsumerList>();
@@ -54,6 +55,7 @@ struct StreamSetup {
       std::make_shared<std::atomic<bool>>(false);
 
   const std::string& name() const { return config.name; }
+  const store::MemoryUse& memory() const { return owner->use(); }  // of the server
 };
 
 using SetupRef = std::shared_ptr<const StreamSetup>;

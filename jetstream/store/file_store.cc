@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "jetstream/store/limit_sizes.h"
 #include "jetstream/store/packing.h"
 #include "jetstream/store/refusals.h"
 #include "protocol/to_size.h"
@@ -44,7 +45,7 @@ Result<void> FileStore::admit(size_t bytes) {
   uint64_t most = options_.pending_bytes;
   // Below the limit, the server keeps it by pausing publishers.
   if (options_.memory->pressure.load(std::memory_order_relaxed) == MemoryPressure::at_limit)
-    most = std::min(most, options_.memory->limit / 16);
+    most = std::min(most, sizes::kWritesWithoutRoom.of(options_.memory->limit));
   if (pending_bytes_ + bytes <= most) return {};
   // A large message is not refused for the few that are usually under way.
   if (pending_bytes_ > std::min<uint64_t>(options_.pending_bytes / 16, most / 4) ||

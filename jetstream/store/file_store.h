@@ -428,8 +428,9 @@ class FileStore final : public Store {
   int64_t idle_at_ns_ = 0;     // then these are given back
   size_t pending_bytes_ = 0;
   size_t behind_bytes_ = options_.behind_bytes;  // less under a small disk limit
-  MemoryTally caches_tally_{options_.memory->caches}, indexes_tally_{options_.memory->indexes},
-      writes_tally_{options_.memory->writes};
+  MemoryTally caches_tally_{options_.memory->gauge(MemoryKind::store_caches)},
+      indexes_tally_{options_.memory->gauge(MemoryKind::store_indexes)},
+      writes_tally_{options_.memory->gauge(MemoryKind::store_writes)};
   uint64_t dead_bytes_ =
       0;  // of segments that the next checkpoint releases, as weigh_folder() found them
   bool cannot_rewrite_ =

@@ -30,11 +30,32 @@ inline constexpr LimitSize kInTransit{8};  // that owners leave to messages
 
 // ---- Links and outboxes.
 
-// ---- The store.
+// ---- The store. Filters, caches and the indexes of two segments take a quarter of the limit together.
+inline constexpr LimitSize kBloomFilters{7};
+inline constexpr LimitSize kBlockCache{48};
+inline constexpr LimitSize kMessageCache{256};
+inline constexpr LimitSize kWriteBatch{128};
+// Publishers pause at this size. Buffers that double and the undo steps make records take up to four times as much.
+inline constexpr LimitSize kWritesBehind{64};
+inline constexpr LimitSize kWritesWithoutRoom{16};  // while nothing is free; publishers have paused
+inline constexpr LimitSize kSegmentIndex{28};
+inline constexpr LimitSize kIndexSort{24};
+inline constexpr LimitSize kSegmentRecords{1024};  // a number, not bytes
+inline constexpr LimitSize kDisklessReuse{16};  // of freed files, that new ones get without a test
 
 // ---- Streams and consumers.
+inline constexpr LimitSize kCounterCache{128};     // of each stream
+inline constexpr LimitSize kReadAhead{16};         // of all consumers
+inline constexpr LimitSize kDeliveriesInMail{64};  // on their way to another reactor
+inline constexpr LimitSize kDeferredPublishes{32};
+inline constexpr LimitSize kDirectAnswers{32};  // on their way to a reactor
+inline constexpr LimitSize kRemoteArrivals{8};  // of each remote source; the rest is fetched again
+inline constexpr LimitSize kBackupWindow{64};
 
 // ---- MQTT.
+inline constexpr LimitSize kMqttUnstored{32, 256 << 10};  // of one publisher
+inline constexpr LimitSize kMqttSlabs{8};                 // of a reactor; then publishers pause
+inline constexpr LimitSize kMqttSentAhead{16, 2048};      // of all queues
 
 }  // namespace sizes
 }  // namespace pipit::js::store

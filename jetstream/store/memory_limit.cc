@@ -1,4 +1,4 @@
-// How a FileStore keeps to its share of the server's memory limit, and reports what it holds.
+// How a FileStore follows the server's memory limit, and reports what it holds.
 #include <algorithm>
 #include <bit>
 #include <cstddef>
@@ -6,7 +6,7 @@
 #include <mutex>
 
 #include "jetstream/store/file_store.h"
-#include "protocol/to_size.h"
+#include "jetstream/store/limit_sizes.h"
 
 namespace pipit::js::store {
 namespace {
@@ -17,24 +17,20 @@ constexpr size_t kAroundObject = 32;  // the allocator's header, and the counter
 
 }  // namespace
 
-// Filters, caches and the indexes of two segments take a quarter of the limit together. Publishers pause at a 64th, because
-// buffers that double and the undo steps make the records take up to four times their size.
 FileStoreOptions FileStore::within_memory_limit(FileStoreOptions options) {
   const uint64_t limit = options.memory->limit;
   if (limit == 0) return options;
-  const auto lower = [](size_t& size, uint64_t most) {
-    size = to_size(std::min<uint64_t>(size, most));
-  };
-  lower(options.filter_bytes, limit / 64 * 9);
-  lower(options.cache_bytes, limit / 48);
-  lower(options.message_cache_bytes, limit / 256);
-  lower(options.batch_bytes, limit / 128);
-  lower(options.behind_bytes, limit / 64);
-  options.index_bytes = std::min(options.index_bytes, limit / 28);
-  lower(options.build_bytes, limit / 24);
+  const auto lower = [limit](size_t& size, LimitSize most) { size = most.within(limit, size); };
+  lower(options.filter_bytes, sizes::kBloomFilters);
+  lower(options.cache_bytes, sizes::kBlockCache);
+  lower(options.message_cache_bytes, sizes::kMessageCache);
+  lower(options.batch_bytes, sizes::kWriteBatch);
+  lower(options.behind_bytes, sizes::kWritesBehind);
+  options.index_bytes = std::min(options.index_bytes, sizes::kSegmentIndex.of(limit));
+  lower(options.build_bytes, sizes::kIndexSort);
   // A power of two fills the vectors of the index.
-  options.segment_records = static_cast<uint32_t>(
-      std::min<uint64_t>(options.segment_records, std::bit_floor(limit / 1024 + 1)));
+  options.segment_records = static_cast<uint32_t>(std::min<uint64_t>(
+      options.segment_records, std::bit_floor(sizes::kSegmentRecords.of(limit) + 1)));
   options.unindexed_segments = 1;
   return options;
 }

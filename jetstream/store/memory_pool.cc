@@ -33,6 +33,8 @@ size_t size_on_heap(size_t bytes) { return std::max<size_t>((bytes + 8 + 15) / 1
 
 }  // namespace
 
+size_t MemoryPool::block_size(size_t bytes) { return size_class_of(bytes).bytes; }
+
 void* MemoryPool::allocate(size_t bytes) {
   const SizeClass size = size_class_of(bytes);
   Chunk* chunk = size.index < with_room_.size() ? with_room_[size.index] : nullptr;

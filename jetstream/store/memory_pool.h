@@ -26,6 +26,8 @@ class MemoryPool {
   void* allocate(size_t bytes);
   void release(void* block, size_t bytes);
 
+  // What a block of this size takes in a chunk.
+  static size_t block_size(size_t bytes);
   // The bytes of all blocks in use.
   size_t used() const { return heap_bytes_ + block_bytes_; }
   // The same with the free blocks between them.

@@ -58,10 +58,8 @@ Result<MemoryStore::Hold> MemoryStore::hold(StreamId id) {
   return Hold(std::move(found).value());
 }
 
-void MemoryStore::bound(StreamId id, bool evicts) {
-  using WhenFull = MemoryStream::WhenFull;
-  if (auto stream = hold(id))
-    stream.value()->when_full = evicts ? WhenFull::evicts : WhenFull::refuses;
+void MemoryStore::set_owner(StreamId id, std::shared_ptr<MemoryOwner> owner) {
+  if (auto stream = hold(id)) stream.value()->charge.set_owner(std::move(owner));
 }
 
 int64_t MemoryStore::forget_ids(StreamId id) {
@@ -80,7 +78,7 @@ Result<Receipt> MemoryStore::create_stream(std::string_view name, const StreamSe
   const std::lock_guard lock(mutex_);
   if (!names_.emplace(name).second)
     return Error{Errc::invalid_argument, 0, "store", "there is a stream of that name"};
-  auto guarded = std::make_shared<GuardedStream>(counted_, share_);
+  auto guarded = std::make_shared<GuardedStream>(counted_, memory_, pages_);
   guarded->stream.name = name;
   guarded->stream.settings = settings;
   guarded->stream.last_seq = first_seq == 0 ? 0 : first_seq - 1;

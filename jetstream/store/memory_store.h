@@ -2,8 +2,8 @@
 // effect at once, so every ticket is 0, which is safe from the start, and there is no listener.
 //
 // Each stream has a lock of its own; a call waits for calls on its stream only. A message takes about 90 bytes
-// more than its headers and payload, and a subject about 75 more than its text. The limits of the streams and the
-// MemoryShare bound that.
+// more than its headers and payload, and a subject about 75 more than its text. The limits of the streams and their
+// MemoryOwner bound that.
 #pragma once
 #include <atomic>
 #include <map>
@@ -12,7 +12,8 @@
 #include <unordered_set>
 #include <utility>
 
-#include "jetstream/store/memory_share.h"
+#include "jetstream/store/memory_owner.h"
+#include "jetstream/store/memory_pool.h"
 #include "jetstream/store/store.h"
 #include "jetstream/store/vfs.h"
 
@@ -79,11 +80,13 @@ class MemoryStore final : public Store {
   Result<std::vector<SequenceRange>> deleted(StreamId id, size_t limit) override;
 
   // Before the first stream is created.
-  void set_share(std::shared_ptr<MemoryShare> share) { share_ = std::move(share); }
-  // True if streams that would grow are refused.
-  bool is_full() const { return share_->level() != MemoryShare::Level::free; }
-  // From now on the share bounds this stream. `evicts`: it removes its oldest messages instead of refusing new ones.
-  void bound(StreamId id, bool evicts);
+  void set_memory(std::shared_ptr<MemoryUse> memory, PageSource pages) {
+    memory_ = std::move(memory);
+    pages_ = pages;
+  }
+  // From now on the stream's memory counts for `owner`. While that may not grow, the stream takes only messages that fit
+  // into the place of removed ones.
+  void set_owner(StreamId id, std::shared_ptr<MemoryOwner> owner);
   // Frees the ids of removed messages whose duplicate window is over. Returns when to call it again; 0: after the next
   // message with an id.
   int64_t forget_ids(StreamId id);
@@ -103,7 +106,8 @@ class MemoryStore final : public Store {
 
   Clock& clock_;
   CountedBytes& counted_;
-  std::shared_ptr<MemoryShare> share_ = std::make_shared<MemoryShare>();
+  std::shared_ptr<MemoryUse> memory_ = std::make_shared<MemoryUse>();
+  PageSource pages_;
   std::atomic<uint64_t> counted_bytes_{0};  // of streams, which it outlives
   std::mutex mutex_;                        // of what is below
   std::map<StreamId, std::shared_ptr<GuardedStream>> streams_;

@@ -31,8 +31,12 @@ size_t MemoryStream::Message::body_size() const {
   return size_t{headers_size} + payload_size + (has_extras != 0 ? sizeof(Extras) : 0);
 }
 
-MemoryStream::MemoryStream(CountedBytes& counted, std::shared_ptr<MemoryShare> share)
-    : share_(std::move(share)), pool_(share_->pages), counted_as(counted) {}
+MemoryStream::MemoryStream(CountedBytes& counted, std::shared_ptr<MemoryUse> memory,
+                           PageSource pages)
+    : memory_(std::move(memory)),
+      pool_(pages),
+      counted_as(counted),
+      charge(*memory_, MemoryKind::memory_streams, 0) {}
 
 MemoryStream::~MemoryStream() {
   for (const auto& [seq, message] : messages) pool_.release(message.body, message.body_size());
@@ -47,64 +51,6 @@ char* MemoryStream::copy_of(std::initializer_list<std::string_view> parts) {
   char* end = block;
   for (const std::string_view part : parts) end = std::copy(part.begin(), part.end(), end);
   return block;
-}
-
-void MemoryStream::report_memory() {
-  constexpr uint64_t kLargestStep = uint64_t{32} << 10;
-  const uint64_t used = pool_.used() + removed_bytes;
-  if (std::exchange(last_used_, used) == used) return;
-  // Near the limit every deletion has to make room at once.
-  const uint64_t step =
-      share_->level() == MemoryShare::Level::free ? std::min(used / 32, kLargestStep) : 0;
-  used_.set(used, step);
-  resident_.set(pool_.resident() + removed_bytes, step);
-}
-
-Result<void> MemoryStream::admit(std::span<const NewMessage> group) {
-  PIPIT_TRY(check_limits(group));
-  const MemoryShare::Level level = share_->level();
-  if (level == MemoryShare::Level::free || when_full == WhenFull::grows) return {};
-  return make_room(group, level);
-}
-
-// True if the message takes the place of an older one of its subject.
-bool MemoryStream::replaces(const NewMessage& message, bool may_be_larger) const {
-  const Subject* const chain = find(message.subject);
-  const int64_t most = settings.max_msgs_per_subject;
-  if (chain == nullptr) return false;
-  if (!message.rollup && (most <= 0 || chain->count < static_cast<uint64_t>(most))) return false;
-  const Message& oldest = messages.at(chain->first);
-  return may_be_larger || message.headers.size() + message.payload.size() <=
-                              size_t{oldest.headers_size} + oldest.payload_size;
-}
-
-Result<void> MemoryStream::make_room(std::span<const NewMessage> group, MemoryShare::Level level) {
-  const bool in_reserve = level == MemoryShare::Level::reserve;
-  size_t count = 0;  // of the messages that would make the stream grow
-  uint64_t size = 0;
-  for (const NewMessage& message : group) {
-    if (message.absent || message.beyond_limits) continue;
-    if (level == MemoryShare::Level::exceeded) return no_room_in_memory();
-    if (replaces(message, in_reserve)) continue;
-    if (when_full != WhenFull::evicts) return no_room_in_memory();
-    ++count;
-    size += counted_as(message.subject.size(), message.headers.size(), message.payload.size());
-  }
-  if (in_reserve) return {};
-  if (count > messages.size() || size > bytes) return no_room_in_memory();
-  const bool is_early = count > 0 && !too_many(settings, messages.size() + count) &&
-                        !too_large(settings, bytes + size);
-  // What others hold is no reason to remove acknowledged messages.
-  if (is_early && level == MemoryShare::Level::paused) return no_room_in_memory();
-  if (is_early && !std::exchange(has_evicted_, true) && share_->on_early_removal)
-    share_->on_early_removal(name);
-  const size_t messages_left = messages.size() - count;
-  const uint64_t bytes_left = bytes - size;
-  while (messages.size() > messages_left || bytes > bytes_left) remove(messages.begin());
-  // The ids of removed messages must not grow either.
-  for (const NewMessage& message : group)
-    if (!message.id.empty() && !outlived_.empty()) forget_oldest_id();
-  return {};
 }
 
 Result<void> MemoryStream::check_limits(std::span<const NewMessage> group) const {

@@ -15,9 +15,8 @@
 
 #include "jetstream/store/byte_count.h"
 #include "jetstream/store/fair_mutex.h"
+#include "jetstream/store/memory_owner.h"
 #include "jetstream/store/memory_pool.h"
-#include "jetstream/store/memory_share.h"
-#include "jetstream/store/memory_tally.h"
 #include "jetstream/store/recent_removals.h"
 #include "jetstream/store/record.h"
 #include "jetstream/store/store.h"
@@ -51,26 +50,20 @@ class MemoryStream {
     size_t body_size() const;
   };
   using Messages = PoolMap<uint64_t, Message>;
-  // What the MemoryShare does to a stream that it has no room for.
-  enum class WhenFull : uint8_t {
-    grows,    // nothing: the stream holds notes of JetStream, or has no clients yet
-    refuses,  // it refuses messages that replace no other one
-    evicts,   // it removes its oldest messages before its own limits are reached
-  };
 
-  MemoryStream(CountedBytes& counted, std::shared_ptr<MemoryShare> share);
+  MemoryStream(CountedBytes& counted, std::shared_ptr<MemoryUse> memory, PageSource pages);
   ~MemoryStream();
   MemoryStream(const MemoryStream&) = delete;
   MemoryStream& operator=(const MemoryStream&) = delete;
 
  private:
-  // These outlive the containers below.
-  const std::shared_ptr<MemoryShare> share_;
-  MemoryPool pool_;
+  const std::shared_ptr<MemoryUse> memory_;
+  MemoryPool pool_;  // outlives the containers below
 
  public:
   CountedBytes& counted_as;
-  WhenFull when_full = WhenFull::grows;
+  // Without an owner nothing is refused: the stream holds notes of JetStream, or has no clients yet.
+  MemoryCharge charge;
   std::string name;
   StreamSettings settings;
   uint64_t last_seq = 0, bytes = 0;
@@ -93,9 +86,9 @@ class MemoryStream {
   uint64_t counted(const Message& message) const {
     return counted_as(message.subject->first.size(), message.headers_size, message.payload_size);
   }
-  // Makes room for messages that are appended next. An error names the limit that refuses them; no message is removed then.
+  // For messages that are appended next. An error names the limit that refuses them.
   Result<void> admit(std::span<const NewMessage> group);
-  // Updates this stream's bytes in the MemoryShare.
+  // Updates `charge`.
   void report_memory();
   void append(const NewMessage& message, int64_t now_ns);
   void enforce_limits();  // after an update
@@ -153,8 +146,10 @@ class MemoryStream {
     int64_t ts_ns = 0;
   };
   Result<void> check_limits(std::span<const NewMessage> group) const;
-  Result<void> make_room(std::span<const NewMessage> group, MemoryShare::Level level);
-  bool replaces(const NewMessage& message, bool may_be_larger) const;
+  // The memory that messages take in the pool, without their ids.
+  uint64_t memory_for(std::span<const NewMessage> group) const;
+  uint64_t memory_replaced_by(std::span<const NewMessage> group) const;
+  bool can_reuse(uint64_t added, uint64_t freed) const;
   char* copy_of(std::initializer_list<std::string_view> parts);
   Messages::const_iterator first_aging();
   Messages::const_iterator next_of(const Subjects::value_type& subject, uint64_t seq) const;
@@ -171,15 +166,14 @@ class MemoryStream {
   std::list<Id, PoolAllocator<Id>> outlived_{PoolAllocator<Id>(pool_)};  // ids of what was removed
   std::set<Expiring, std::less<>, PoolAllocator<Expiring>> expiring_{
       PoolAllocator<Expiring>(pool_)};
-  MemoryTally used_{share_->used}, resident_{share_->use->memory_streams};
-  uint64_t last_used_ = 0;  // at the last report_memory()
-  bool has_evicted_ = false;
+  uint64_t reusable_ = 0;  // so much of the pool may be in use although the owner may not grow
+  uint64_t granted_ = 0;   // the pool's resident bytes when the owner was last allowed to grow
   uint64_t age_from_ = 0;  // max_age can remove nothing in front of it
 };
 
 struct GuardedStream {
-  GuardedStream(CountedBytes& counted, std::shared_ptr<MemoryShare> share)
-      : stream(counted, std::move(share)) {}
+  GuardedStream(CountedBytes& counted, std::shared_ptr<MemoryUse> memory, PageSource pages)
+      : stream(counted, std::move(memory), pages) {}
   FairMutex mutex;
   MemoryStream stream;
   ByteCount bytes;  // of the stream, between two calls

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <atomic>
 #include <cerrno>
 #include <cstddef>
 #include <cstring>
@@ -10,6 +9,8 @@
 #include <utility>
 
 #include "jetstream/store/disk_vfs.h"
+#include "jetstream/store/limit_sizes.h"
+#include "jetstream/store/memory_owner.h"
 #include "protocol/to_size.h"
 
 namespace pipit::js::store {
@@ -25,9 +26,48 @@ Error no_file_in_memory(const char* where, std::string_view name) {
 
 }  // namespace
 
-struct MemoryVfs::Space {
-  std::atomic<uint64_t> free{0};
-  std::shared_ptr<MemoryUse> use;
+// The memory of all files. Parts of a file that are not written yet take none, but have to fit when the file grows.
+class MemoryVfs::Space {
+ public:
+  explicit Space(std::shared_ptr<MemoryUse> use)
+      : charge_(std::make_shared<MemoryOwner>(std::move(use), "", "the store in memory"),
+                MemoryKind::store_indexes) {}
+
+  uint64_t free_bytes() {
+    const std::lock_guard lock(mutex_);
+    return room();
+  }
+  Result<void> grow(uint64_t bytes) {
+    const std::lock_guard lock(mutex_);
+    if (bytes > room())
+      return Error{Errc::io, ENOSPC, "write", charge_.owner()->refuse(bytes + unwritten())};
+    sizes_ += bytes;
+    reusable_ -= std::min(reusable_, bytes);
+    return {};
+  }
+  void shrink(uint64_t bytes, size_t chunks) {
+    const std::lock_guard lock(mutex_);
+    sizes_ -= bytes;
+    reusable_ = std::min(reusable_ + bytes, sizes::kDisklessReuse.of(charge_.owner()->use().limit));
+    charge_.remove(chunks * kFileChunkBytes);
+  }
+  void add_chunk() {
+    const std::lock_guard lock(mutex_);
+    charge_.add(kFileChunkBytes);
+  }
+
+ private:
+  uint64_t unwritten() const { return sizes_ - std::min(sizes_, charge_.bytes()); }
+  uint64_t room() const {
+    const uint64_t allowed = std::min(charge_.owner()->room(), uint64_t{1} << 40);
+    return std::max(allowed - std::min(allowed, unwritten()), reusable_);
+  }
+
+  std::mutex mutex_;  // of what follows
+  MemoryCharge charge_;
+  uint64_t sizes_ = 0;
+  // To delete messages, the store frees its reserve and writes a new file. That works even if others have taken all memory.
+  uint64_t reusable_ = 0;
 };
 
 // As on a disk, a call reads or writes less than asked: up to the end of a chunk.
@@ -59,7 +99,7 @@ class MemoryVfs::SparseFile final : public File {
       if (std::memcmp(bytes.data(), kEmptyChunk.data(), count) == 0) return count;
       if (index >= chunks_.size()) chunks_.resize(index + 1);
       chunks_[index] = std::make_unique<FileChunk>();
-      count_chunks(1);
+      space_->add_chunk();
     }
     std::memcpy(chunks_[index]->data() + at, bytes.data(), count);
     return count;
@@ -86,27 +126,20 @@ class MemoryVfs::SparseFile final : public File {
  private:
   bool has(size_t index) const { return index < chunks_.size() && chunks_[index] != nullptr; }
 
-  void count_chunks(int64_t change) {
-    space_->use->indexes.fetch_add(change * int64_t{kFileChunkBytes}, std::memory_order_relaxed);
-  }
-
   Result<void> grow(uint64_t size) {
     if (size <= size_) return {};
-    const uint64_t more = size - size_;
-    uint64_t free = space_->free.load();
-    do {
-      if (free < more) return Error{Errc::io, ENOSPC, "write", "the store in memory is full"};
-    } while (!space_->free.compare_exchange_weak(free, free - more));
+    PIPIT_TRY(space_->grow(size - size_));
     size_ = size;
     return {};
   }
 
   void shrink(uint64_t size) {
     const size_t index = to_size(size / kFileChunkBytes), at = to_size(size % kFileChunkBytes);
+    size_t freed = 0;
     for (const size_t kept = at == 0 ? index : index + 1; chunks_.size() > kept; chunks_.pop_back())
-      if (chunks_.back() != nullptr) count_chunks(-1);
+      if (chunks_.back() != nullptr) ++freed;
     if (has(index)) std::memset(chunks_[index]->data() + at, 0, kFileChunkBytes - at);
-    space_->free += std::exchange(size_, size) - size;
+    space_->shrink(std::exchange(size_, size) - size, freed);
   }
 
   const std::shared_ptr<Space> space_;
@@ -115,11 +148,8 @@ class MemoryVfs::SparseFile final : public File {
   std::vector<std::unique_ptr<FileChunk>> chunks_;  // null or missing: zeros
 };
 
-MemoryVfs::MemoryVfs(uint64_t capacity, std::shared_ptr<MemoryUse> use)
-    : space_(std::make_shared<Space>()) {
-  space_->free = capacity;
-  space_->use = std::move(use);
-}
+MemoryVfs::MemoryVfs(std::shared_ptr<MemoryUse> use)
+    : space_(std::make_shared<Space>(std::move(use))) {}
 
 Result<std::shared_ptr<File>> MemoryVfs::open(std::string_view name, Mode mode) {
   const std::lock_guard lock(mutex_);
@@ -154,7 +184,7 @@ Result<std::vector<std::string>> MemoryVfs::list() {
   return names;
 }
 
-Result<uint64_t> MemoryVfs::free_bytes() { return space_->free.load(); }
+Result<uint64_t> MemoryVfs::free_bytes() { return space_->free_bytes(); }
 
 uint64_t MemoryVfs::random() { return system_random(); }
 

@@ -1,6 +1,6 @@
 // MemoryVfs: a directory in the memory of the process, for a FileStore without a disk. Its files end with it.
 //
-// It behaves as a disk of a fixed size, but only the parts of a file that were written take memory. Any thread.
+// It behaves as a disk that is as large as its MemoryOwner may grow, but only the parts of a file that were written take memory. Any thread.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -21,8 +21,7 @@ inline constexpr std::string_view kNoDisk = ":memory:";
 
 class MemoryVfs final : public Vfs {
  public:
-  // `capacity`: the most that the sizes of all files add up to. Their memory counts as MemoryUse::indexes.
-  MemoryVfs(uint64_t capacity, std::shared_ptr<MemoryUse> use);
+  explicit MemoryVfs(std::shared_ptr<MemoryUse> use);
 
   Result<std::shared_ptr<File>> open(std::string_view name, Mode mode) override;
   Result<void> rename(std::string_view from, std::string_view to) override;
@@ -34,7 +33,7 @@ class MemoryVfs final : public Vfs {
   uint64_t boot() override { return 1; }
 
  private:
-  struct Space;
+  class Space;
   class SparseFile;
 
   const std::shared_ptr<Space> space_;  // shared with the files, which may stay open longer

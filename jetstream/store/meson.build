@@ -5,7 +5,7 @@ store_sources = files('bloom_filter.cc', 'commit.cc', 'count.cc', 'due.cc', 'fil
   'index_file.cc', 'lookup.cc', 'mark.cc', 'memory_pool.cc', 'memory_store.cc', 'memory_stream.cc', 'message_cache.cc',
   'packing.cc', 'part_filters.cc', 'part_scan.cc', 'quick_read.cc', 'reads.cc', 'record.cc', 'removal.cc',
   'segment_files.cc', 'segment_scan.cc', 'sequence_set.cc', 'state.cc', 'subject_merge.cc', 'trim.cc', 'vfs.cc',
-  'file_window.cc', 'memory_limit.cc', 'memory_vfs.cc', 'external_sort.cc', 'index_builder.cc', 'index_sort.cc',
+  'file_window.cc', 'memory_limit.cc', 'memory_room.cc', 'memory_vfs.cc', 'external_sort.cc', 'index_builder.cc', 'index_sort.cc',
   'index_writer.cc')
 subdir('platform')
 # These run at the start, in the background or on request. store_thread.cc needs exceptions.

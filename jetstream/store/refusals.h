@@ -2,6 +2,10 @@
 #pragma once
 #include "jetstream/store/store.h"
 
+#include <cerrno>
+#include <string>
+#include <utility>
+
 namespace pipit::js::store {
 
 inline Error refused(const char* why) { return {Errc::exhausted, 0, "store", why}; }
@@ -45,6 +49,14 @@ inline Result<void> check_name(std::string_view name) {
   if (name.empty() || name.size() > 0xffff)
     return Error{Errc::invalid_argument, 0, "store", "a stream's name has 1 to 65535 bytes"};
   return {};
+}
+
+// `why`: what MemoryOwner::refuse() has returned.
+inline Error no_room_in_memory(std::string why) {
+  return {Errc::exhausted, ENOMEM, "store", std::move(why)};
+}
+inline bool is_no_room_in_memory(const Error& error) {
+  return error.code == Errc::exhausted && error.sys_errno == ENOMEM;
 }
 
 }  // namespace pipit::js::store

@@ -449,7 +449,7 @@ Result<void> FileStore::copy(Rewrite& rewrite) {
   }
   PIPIT_TRY(file.value()->sync());
   PIPIT_TRY(vfs_.sync_names());
-  MemoryTally tally(options_.memory->indexes);
+  MemoryTally tally(options_.memory->gauge(MemoryKind::store_indexes));
   tally.set(std::min<uint64_t>(options_.build_bytes, segment.end), 0);
   rewrite.index = std::make_unique<IndexBuilder>(vfs_, segment, options_.build_bytes);
   PIPIT_TRY(rewrite.index->build(

@@ -1,11 +1,13 @@
 #include "jetstream/stream/atomic_batches.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "jetstream/config/memory_sizes.h"
 #include "jetstream/formats/required_level.h"
 #include "protocol/header_edit.h"
 #include "protocol/sender_headers.h"
+#include "protocol/to_size.h"
 
 namespace pipit::js {
 namespace {
@@ -27,10 +29,18 @@ ApiError too_large() {
 
 // Beside its texts.
 constexpr uint64_t kMessageCost = sizeof(AtomicBatches::Message);
+constexpr uint64_t kSmallBatches = uint64_t{32} << 10;  // of one stream together
 
 }  // namespace
 
+AtomicBatches::AtomicBatches(BatchRoom& room, OpenBatches& server,
+                             std::shared_ptr<store::MemoryOwner> owner)
+    : room_(room),
+      server_(server),
+      charge_(std::move(owner), store::MemoryKind::attributed, 4096) {}
+
 void AtomicBatches::erase(Batches::iterator batch) {
+  charge_.remove(to_size(batch->second.bytes));
   room_.bytes -= batch->second.bytes;
   server_.remove();
   batches_.erase(batch);
@@ -86,9 +96,11 @@ AtomicBatches::Step AtomicBatches::take(const StreamConfig& config, std::string_
     const uint64_t bytes = kMessageCost + subject.size() + message.headers.size() + payload.size();
     if (bytes > room_.bytes_max - std::min(room_.bytes, room_.bytes_max))
       return drop(found, api_error(JsErr::atomic_too_many), kBatchLarge);
-    if (room_.memory != nullptr && is_at_limit(*room_.memory))
-      return drop(found, insufficient_memory("memory_limit leaves no room for a batch"),
-                  kBatchLarge);
+    // The store copies the batch into a buffer that doubles. A small one is in transit, so a full stream can roll over.
+    const uint64_t needed = 2 * (charge_.bytes() + bytes);
+    if (needed > kSmallBatches && !charge_.owner()->may_grow(needed))
+      return drop(found, insufficient_memory(charge_.owner()->refuse(needed)), kBatchLarge);
+    charge_.add(to_size(bytes));
     room_.bytes += bytes;
     batch.bytes += bytes;
     batch.messages.push_back(std::move(message));

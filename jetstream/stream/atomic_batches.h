@@ -3,17 +3,18 @@
 // nobody was promised anything yet.
 //
 // Bounded: kOpenMax batches a stream, OpenBatches for the server, kMessagesMax messages a batch,
-// BatchRoom for all streams of the reactor, and kIdleNs between two messages.
+// BatchRoom for all streams of the reactor, the memory of the stream's owner, and kIdleNs between two messages.
 #pragma once
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "jetstream/config/stream_config.h"
 #include "jetstream/formats/publish_headers.h"
-#include "jetstream/store/memory_use.h"
+#include "jetstream/store/memory_owner.h"
 #include "jetstream/stream/open_batches.h"
 #include "protocol/jetstream/api_errors.h"
 
@@ -23,7 +24,6 @@ namespace pipit::js {
 struct BatchRoom {
   uint64_t bytes_max = uint64_t{128} << 20;
   uint64_t bytes = 0;
-  const store::MemoryUse* memory = nullptr;  // at its limit no batch grows; null: no limit
 };
 
 // Why a batch came to nothing, as advisories name it.
@@ -59,7 +59,7 @@ class AtomicBatches {
     std::string_view reason;
   };
 
-  AtomicBatches(BatchRoom& room, OpenBatches& server) : room_(room), server_(server) {}
+  AtomicBatches(BatchRoom& room, OpenBatches& server, std::shared_ptr<store::MemoryOwner> owner);
   ~AtomicBatches() { clear(); }
   AtomicBatches(const AtomicBatches&) = delete;
   AtomicBatches& operator=(const AtomicBatches&) = delete;
@@ -89,6 +89,7 @@ class AtomicBatches {
 
   BatchRoom& room_;
   OpenBatches& server_;
+  store::MemoryCharge charge_;  // the Shard reports these bytes among the writes
   Batches batches_;
 };
 

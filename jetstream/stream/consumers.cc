@@ -25,12 +25,14 @@ constexpr int64_t kSearchRestNs = 10'000'000;
 // The result of a search, whose memory counts while it waits for the reactor.
 struct CountedSearch {
   CountedSearch(FoundMessages found, std::shared_ptr<store::MemoryUse> use)
-      : messages(std::move(found)), memory(std::move(use)), tally(memory->consumers) {
-    tally.set(messages.bytes, 0);
+      : messages(std::move(found)),
+        memory(std::move(use)),
+        charge(*memory, store::MemoryKind::consumers, 0) {
+    charge.set(messages.bytes);
   }
   FoundMessages messages;
   std::shared_ptr<store::MemoryUse> memory;
-  store::MemoryTally tally;
+  store::MemoryCharge charge;
 };
 
 // The last token but `behind`.
@@ -57,9 +59,7 @@ Consumers::Consumers(Shard& shard, Stream& stream)
       interest_([this](uint64_t seq, std::string_view subject) { return need(seq, subject); },
                 [this](std::string_view subject) {
                   return shard_.is_wanted(this->stream().name(), subject);
-                }),
-      bytes_tally_(shard.settings().memory->consumers),
-      unacknowledged_tally_(*shard.settings().unacknowledged) {}
+                }) {}
 
 Consumers::~Consumers() = default;
 
@@ -241,7 +241,6 @@ void Consumers::server_stops() {
 void Consumers::close() {
   for (const auto& [name, consumer] : all_) {
     consumer->end(kDeleted);
-    count(*consumer, {});
     advise(consumer_advisory({settings(), stream().name(), name}, now_ns(), "delete"));
     stream().consumers->remove(name);
   }
@@ -260,24 +259,10 @@ Consumer* Consumers::find(std::string_view name) const {
   return found == all_.end() ? nullptr : found->second.get();
 }
 
-void Consumers::count(Consumer& consumer, Consumer::Holding now) {
-  constexpr uint64_t kBytesStep = 4096, kMessagesStep = 8;
-  const Consumer::Holding before = std::exchange(consumer.counted(), now);
-  bytes_ = bytes_ - before.bytes + now.bytes;
-  unacknowledged_ = unacknowledged_ - before.unacknowledged + now.unacknowledged;
-  bytes_tally_.set(bytes_, kBytesStep);
-  // An atomic operation for every message would follow if each return to 0 were reported.
-  unacknowledged_tally_.set(unacknowledged_ / kMessagesStep * kMessagesStep, kMessagesStep);
-}
-
 void Consumers::insert(Shared consumer) {
   Consumer& one = *consumer;
   stream().consumers->put(one.setup_ref());
-  if (Consumer* const former = find(one.name())) {
-    remove_filters(*former);
-    count(*former, {});
-  }
-  count(one, one.holding());
+  if (Consumer* const former = find(one.name())) remove_filters(*former);
   all_.erase(one.name());
   all_.emplace(one.name(), std::move(consumer));
   listen();
@@ -347,7 +332,6 @@ std::optional<Result<store::Ticket>> Consumers::remove(std::string_view name) {
   if (found == all_.end()) return {};
   const Shared gone = std::move(found->second);
   gone->end(kDeleted);
-  count(*gone, {});
   advise(consumer_advisory({settings(), stream().name(), gone->name()}, now_ns(), "delete"));
   stream().consumers->remove(name);
   std::erase(awake_, gone.get());
@@ -614,7 +598,6 @@ bool Consumers::run() {
     if (then == Consumer::Then::go_on) more.push_back(each);
     if (then == Consumer::Then::expire) unused.push_back(each->name());
     timers_.set(*each, each->next_ns());
-    count(*each, each->holding());
     if (!lost) (void)save(*each, Consumer::Save::changes);
   }
   if (lost)

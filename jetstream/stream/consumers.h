@@ -23,7 +23,6 @@
 #include "jetstream/runtime/host.h"
 #include "jetstream/runtime/timer_queue.h"
 #include "jetstream/setup/stream_setup.h"
-#include "jetstream/store/memory_tally.h"
 #include "protocol/jetstream/api_errors.h"
 
 namespace pipit::js {
@@ -134,7 +133,6 @@ class Consumers final : public Receiver, public Consumer::World {
   Consumer* find(std::string_view name) const;
   void insert(Shared consumer);
   Result<store::Ticket> save(Consumer& consumer, Consumer::Save what);
-  void count(Consumer& consumer, Consumer::Holding now);
   void look_for_gone();
   void want_gaps();
   void look_for_gaps();
@@ -167,9 +165,7 @@ class Consumers final : public Receiver, public Consumer::World {
   Interest interest_;
   std::vector<Host::Subscription> subscriptions_;
   bool lost_ = false;
-  uint8_t far_reads_ = 0;                    // of clean_up(), on another thread
-  uint64_t bytes_ = 0, unacknowledged_ = 0;  // Consumer::counted() of all
-  store::MemoryTally bytes_tally_, unacknowledged_tally_;
+  uint8_t far_reads_ = 0;  // of clean_up(), on another thread
 };
 
 }  // namespace pipit::js

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "jetstream/config/memory_sizes.h"
 #include "jetstream/read/direct_request.h"
 #include "jetstream/read/message_lookup.h"
 #include "jetstream/stream/direct_reader.h"
@@ -101,10 +102,10 @@ bool DirectGet::answer(const HostMessage& message, bool any_under_way) {
     }
   }
   const size_t weight = message.reply.size() + message.payload.size();
-  // A batch cannot pause for its client, so under a memory limit it has to stay well below max_pending.
-  const int64_t max_pending = shard_.settings().max->batch;
-  auto read = direct_read(setup_, std::move(request), max_pending,
-                          shard_.settings().memory->limit == 0 ? INT64_MAX : max_pending / 4);
+  // A batch cannot pause for its client, so it has to fit into memory as a whole.
+  const uint64_t room = std::min<uint64_t>(room_in_transit(setup_->memory()), INT64_MAX);
+  auto read = direct_read(setup_, std::move(request), shard_.settings().max->batch,
+                          static_cast<int64_t>(room));
   if (!shard_.reader().push(shard_.home(), message.reply, std::move(read), weight))
     refuse(message.reply, kTooManyWait);
   return true;

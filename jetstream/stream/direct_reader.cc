@@ -1,14 +1,16 @@
 #include "jetstream/stream/direct_reader.h"
 
+#include <algorithm>
+
 #include "jetstream/config/memory_sizes.h"
 
 namespace pipit::js {
 
-DirectReader::DirectReader(Homes& homes, const store::MemoryUse& memory)
+DirectReader::DirectReader(Homes& homes, std::shared_ptr<const store::MemoryUse> memory)
     : homes_(homes),
-      weight_max_(size_within(memory, size_t{8} << 20, 32)),
-      deferred_max_(size_within(memory, size_t{16} << 20, 32)),
-      posted_max_(size_within(memory, SIZE_MAX, 32)) {}
+      memory_(std::move(memory)),
+      deferred_max_(store::sizes::kDeferredPublishes.within(memory_->limit, size_t{16} << 20)),
+      posted_max_(store::sizes::kDirectAnswers.within(memory_->limit, SIZE_MAX)) {}
 
 bool DirectReader::push(size_t home, std::string_view reply, std::unique_ptr<DirectRead> read,
                         size_t weight) {
@@ -23,7 +25,8 @@ bool DirectReader::push(size_t home, std::string_view reply, std::unique_ptr<Dir
 
 bool DirectReader::admit(size_t weight) {
   const std::lock_guard lock(mutex_);
-  if (gets_ >= kGetsMax || (weight_ > 0 && weight_ + weight > weight_max_)) return false;
+  const uint64_t weight_max = std::min(uint64_t{8} << 20, room_in_transit(*memory_));
+  if (gets_ >= kGetsMax || (weight_ > 0 && weight_ + weight > weight_max)) return false;
   ++gets_;
   weight_ += weight;
   return true;

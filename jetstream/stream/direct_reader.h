@@ -19,7 +19,8 @@ namespace pipit::js {
 
 class DirectReader {
  public:
-  explicit DirectReader(Homes& homes, const store::MemoryUse& memory = {});
+  explicit DirectReader(Homes& homes, std::shared_ptr<const store::MemoryUse> memory =
+                                          std::make_shared<store::MemoryUse>());
   ~DirectReader() { stop(); }
 
   // [home reactor] Answers to `reply`, on the reactor of this index. `weight`: bytes of the
@@ -74,7 +75,8 @@ class DirectReader {
   void finish(const Delivery& delivery, bool all);
 
   Homes& homes_;
-  const size_t weight_max_, deferred_max_, posted_max_;
+  const std::shared_ptr<const store::MemoryUse> memory_;
+  const size_t deferred_max_, posted_max_;
   std::mutex mutex_;
   Gets queue_;
   std::deque<std::pair<size_t, Reading>> readings_;

@@ -3,15 +3,16 @@
 // store, changes nothing there.
 #pragma once
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 
-#include "jetstream/config/memory_sizes.h"
 #include "jetstream/formats/counter.h"
 #include "jetstream/formats/publish_headers.h"
 #include "jetstream/schedule/schedule_check.h"
 #include "jetstream/schedule/time_zones.h"
 #include "jetstream/setup/stream_setup.h"
+#include "jetstream/store/limit_sizes.h"
 #include "jetstream/stream/js_clock.h"
 #include "jetstream/stream/skipped_ids.h"
 #include "jetstream/stream/stream_counters.h"
@@ -58,12 +59,13 @@ struct Verdict {
 
 class Ingest {
  public:
-  // All three outlive this.
-  Ingest(JsClock& clock, TimeZones& zones, store::MemoryUse& memory)
+  // `clock` and `zones` outlive this.
+  Ingest(JsClock& clock, TimeZones& zones, const std::shared_ptr<store::MemoryOwner>& owner)
       : clock_(clock),
         zones_(zones),
-        counters_(size_within(memory, StreamCounters::kBytesMax, 128)),
-        skipped_(memory) {}
+        counters_(
+            store::sizes::kCounterCache.within(owner->use().limit, StreamCounters::kBytesMax)),
+        skipped_(owner) {}
 
   // `publish` may be changed by it: a transformed subject, headers that are not kept.
   // `failures`: Progress::failures(). What is remembered of uncommitted messages is valid as long as this

@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <utility>
 
-#include "jetstream/store/memory_store.h"
 #include "jetstream/store/refusals.h"
 
 namespace pipit::js {
 namespace {
+
+constexpr uint64_t kBesideMessage =
+    512;  // a memory stream takes less for a message, besides its rounded size
 
 bool server_has_room(const StreamSetup& stream, uint64_t more) {
   if (stream.store_limit == nullptr) return true;
@@ -47,7 +49,8 @@ std::optional<JsErr> find_limit_reached(const StreamSetup& stream,
 
 bool exceeds_a_limit(const StreamSetup& stream, uint64_t messages, uint64_t bytes) {
   if (!has_room(stream) || !account_has_room(stream, bytes)) return true;
-  if (stream.memory_store != nullptr && stream.memory_store->is_full()) return true;
+  if (stream.memory_store != nullptr && !stream.owner->may_grow(2 * bytes + kBesideMessage))
+    return true;
   if (stream.config.discard != Discard::newest) return false;
   store::StreamSettings limits;
   limits.max_msgs = stream.config.max_msgs;

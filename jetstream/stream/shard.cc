@@ -22,10 +22,8 @@ Shard::Shard(const Settings& settings, JsClock& clock, DirectReader& reader, Ser
       reader_(reader),
       home_(home),
       batches_(batches),
-      waiting_memory_(settings.memory->writes) {
-  batch_room_.memory = settings.memory.get();
-  batch_room_.bytes_max =
-      static_cast<uint64_t>(std::min(settings.max_buffered_bytes, settings.max_held_bytes));
+      waiting_memory_(settings.memory->gauge(store::MemoryKind::store_writes)) {
+  batch_room_.bytes_max = static_cast<uint64_t>(settings.max_buffered_bytes);
 }
 
 Shard::~Shard() = default;

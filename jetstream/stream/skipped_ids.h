@@ -3,38 +3,40 @@
 #pragma once
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
 
-#include "jetstream/config/memory_sizes.h"
-#include "jetstream/store/memory_tally.h"
+#include "jetstream/store/memory_owner.h"
 #include "jetstream/store/record.h"
 
 namespace pipit::js {
 
 class SkippedIds {
  public:
-  // `memory` outlives this.
-  explicit SkippedIds(store::MemoryUse& memory) : memory_(memory), tally_(memory.indexes) {}
+  // While `owner` may not grow, each new id replaces the oldest.
+  explicit SkippedIds(std::shared_ptr<store::MemoryOwner> owner)
+      : charge_(std::move(owner), store::MemoryKind::store_indexes, 16 * kBytesOfId) {}
 
   // The sequence of an id not older than that; 0: none.
   uint64_t find(std::string_view id, int64_t since_ns) {
     while (!order_.empty() && order_.front().ts_ns < since_ns) forget_oldest();
+    charge_.set(order_.size() * kBytesOfId);
     const auto found = seqs_.find(store::hash_id(id));
     return found == seqs_.end() ? 0 : found->second;
   }
   void add(std::string_view id, uint64_t seq, int64_t ts_ns) {
-    if (order_.size() >= size_within(memory_, kMost, 32 * kBytesOfId) ||
-        (!order_.empty() && is_at_limit(memory_)))
+    if (order_.size() >= kMost || (!order_.empty() && !charge_.owner()->may_grow(kBytesOfId)))
       forget_oldest();
     const store::MessageId hash = store::hash_id(id);
     if (seqs_.insert_or_assign(hash, seq).second) order_.push_back({hash, ts_ns});
-    tally_.set(order_.size() * kBytesOfId, 64 * kBytesOfId);
+    charge_.set(order_.size() * kBytesOfId);
   }
 
  private:
   static constexpr size_t kMost = 100'000;
-  static constexpr uint64_t kBytesOfId = 88;
+  static constexpr uint32_t kBytesOfId = 88;
 
   struct Each {
     store::MessageId id;
@@ -50,8 +52,7 @@ class SkippedIds {
     order_.pop_front();
   }
 
-  const store::MemoryUse& memory_;
-  store::MemoryTally tally_;
+  store::MemoryCharge charge_;
   std::deque<Each> order_;
   std::unordered_map<store::MessageId, uint64_t, Hash> seqs_;
 };

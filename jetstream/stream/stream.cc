@@ -7,6 +7,7 @@
 #include "jetstream/config/memory_sizes.h"
 #include "jetstream/setup/pattern_set.h"
 #include "jetstream/store/memory_store.h"
+#include "jetstream/store/refusals.h"
 #include "jetstream/stream/room.h"
 #include "jetstream/stream/shard.h"
 #include "protocol/headers.h"
@@ -26,13 +27,16 @@ int64_t earlier(int64_t a, int64_t b) { return a == 0 || (b != 0 && b < a) ? b :
 Stream::Stream(Shard& shard, SetupRef setup)
     : shard_(shard),
       setup_(std::move(setup)),
+      memory_(setup_->owner, store::MemoryKind::store_indexes, 0),
       acks_(setup_->name(), shard.settings().domain),
-      ingest_(shard.clock(), shard.zones(), *shard.settings().memory),
+      ingest_(shard.clock(), shard.zones(), setup_->owner),
       schedules_(shard.zones()),
-      batches_(shard.batch_room(), shard.batches().atomic),
+      batches_(shard.batch_room(), shard.batches().atomic, setup_->owner),
       fast_(shard.batches().fast),
       direct_(shard, *this),
-      consumers_(shard, *this) {}
+      consumers_(shard, *this) {
+  memory_.set(kMemoryOfStream);
+}
 
 // If the server ends or the account loses JetStream, close() is not called.
 Stream::~Stream() {

@@ -198,6 +198,7 @@ class Stream final : public Receiver, private Schedules::Sink {
 
   Shard& shard_;
   SetupRef setup_;
+  store::MemoryCharge memory_;  // of itself
   PubAckWriter acks_;
   Ingest ingest_;
   Expiry expiry_;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <memory>
 
+#include "jetstream/config/memory_sizes.h"
 #include "jetstream/setup/pattern_set.h"
 #include "jetstream/stream/direct_reader.h"
 #include "jetstream/stream/kept_message.h"
@@ -84,8 +85,8 @@ bool Stream::search_first(std::vector<std::string> patterns, std::function<void(
 void Stream::defer(const HostMessage& message, std::function<void(const HostMessage&)> take) {
   const Settings& settings = shard_.settings();
   const bool many = deferred_.size() >= static_cast<uint64_t>(settings.max_buffered_msgs) ||
-                    deferred_bytes_ >= static_cast<uint64_t>(std::min(settings.max_buffered_bytes,
-                                                                      settings.max_held_bytes));
+                    deferred_bytes_ >= std::min(static_cast<uint64_t>(settings.max_buffered_bytes),
+                                                room_in_transit(*settings.memory));
   if (many && !message.reply.empty() && !setup_->config.no_ack) return too_many(message.reply);
   KeptMessage kept(message);
   const size_t bytes = kept.size() + sizeof(kept);

@@ -21,7 +21,8 @@ bool ChunkReceiver::receive(const HostMessage& message) {
   if (closed_) return false;
   if (message.reply.empty()) without_reply_ = true;
   if (!waiting_.empty() &&
-      waiting_bytes_ + message.payload.size() > size_within(transfers_.memory(), kWaitingMost, 8))
+      waiting_bytes_ + message.payload.size() >
+          std::min<uint64_t>(kWaitingMost, room_in_transit(transfers_.memory())))
     too_many_ = true;
   arrived_.notify_one();
   if (without_reply_ || too_many_) return true;

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "jetstream/config/memory_sizes.h"
+#include "jetstream/store/limit_sizes.h"
 #include "jetstream/stream/shard.h"
 
 namespace pipit::js {
@@ -27,7 +27,8 @@ ChunkSender::ChunkSender(Transfers& transfers, const Wish& wish, std::string ans
       answers_(std::move(answers)),
       chunk_size_(size_or(wish.chunk_size, 128 << 10, 1 << 20)),
       room_(std::max<size_t>(
-          size_within(transfers.memory(), size_or(wish.window_size, 8 << 20, 32 << 20), 64) /
+          store::sizes::kBackupWindow.within(transfers.memory().limit,
+                                             size_or(wish.window_size, 8 << 20, 32 << 20)) /
               chunk_size_,
           1)) {}
 

@@ -19,8 +19,9 @@ bool Transfers::is_full() {
     each = next;
   }
   for (Running& each : ended) each.thread.join();  // they have let go of the lock for the last time
-  constexpr uint64_t kLimitForEach = uint64_t{32} << 20;  // one takes about 4 MB, and its window
-  return running_.size() >= size_within(memory_, 64, kLimitForEach);
+  constexpr uint64_t kMost = 64, kBytesOfEach = uint64_t{4} << 20;  // without its window
+  const uint64_t each = kBytesOfEach + store::sizes::kBackupWindow.of(memory_.limit);
+  return running_.size() >= std::clamp<uint64_t>(room_in_transit(memory_) / each, 1, kMost);
 }
 
 bool Transfers::start(std::function<void()> work) {

@@ -8,9 +8,11 @@
 #include <utility>
 #include <vector>
 
+#include "jetstream/store/limit_sizes.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/jetstream/outbox_copy.h"
+#include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/broker/client_lookup.h"
 #include "server/broker/link_id.h"
@@ -279,7 +281,8 @@ bool JsHost::are_readers_full(std::span<const Delivery::Destination> destination
 }
 
 uint64_t JsHost::mail_window() const {
-  return static_cast<uint64_t>(reactor_.settings().options.max_pending) / 8;
+  return js::store::sizes::kDeliveriesInMail.within(
+      broker_.memory.limit(), to_size(reactor_.settings().options.max_pending / 8));
 }
 
 bool JsHost::lags(size_t reactor) const {

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "protocol/to_size.h"
 #include "server/mqtt/own_copy.h"
 #include "transport/loop.h"
 
@@ -12,6 +11,9 @@ namespace {
 
 // What a message takes in each queue that has it, with the deque's own tables.
 constexpr size_t kPlaceBytes = sizeof(void*) + 1;
+// More than one message is dropped at a time, because it takes a look at each queue.
+constexpr uint64_t kCutAtOnce = 32;  // parts of all
+constexpr size_t kBytesInTransit = size_t{64} << 10;
 
 }  // namespace
 
@@ -21,18 +23,45 @@ size_t MemoryQueues::Queue::weight() const {
   return bytes + messages.size() * (sizeof(Stored) + kSlabOverhead);
 }
 
+MemoryQueues::MemoryQueues(const QueuePatterns& patterns, std::shared_ptr<MemoryOwner> connected,
+                           std::shared_ptr<MemoryOwner> absent)
+    : patterns_(patterns),
+      connected_(std::move(connected), MemoryKind::mqtt),
+      absent_(std::move(absent), MemoryKind::mqtt) {}
+
 MemoryQueues::~MemoryQueues() {
   for (auto& [name, queue] : queues_) clear(queue);
+}
+
+void MemoryQueues::count(const Queue& queue, Stored& message) {
+  if (message.queues++ > 0) charge_of(message.absent > 0).remove(message.weight());
+  if (!queue.reader) ++message.absent;
+  charge_of(message.absent > 0).add(message.weight());
+  charge_of(!queue.reader).add(kPlaceBytes);
+}
+
+void MemoryQueues::uncount(const Queue& queue, Stored& message) {
+  charge_of(!queue.reader).remove(kPlaceBytes);
+  charge_of(message.absent > 0).remove(message.weight());
+  if (!queue.reader) --message.absent;
+  if (--message.queues > 0) charge_of(message.absent > 0).add(message.weight());
+}
+
+void MemoryQueues::set_reader(Queue& queue, const std::optional<Origin>& reader) {
+  const bool moves = queue.reader.has_value() != reader.has_value();
+  if (moves)
+    for (Stored* const message : queue.messages) uncount(queue, *message);
+  queue.reader = reader;
+  if (moves)
+    for (Stored* const message : queue.messages) count(queue, *message);
 }
 
 void MemoryQueues::erase(Queue& queue, const std::deque<Stored*>::iterator& message) {
   Stored* const stored = *message;
   queue.bytes -= stored->held.slab.capacity();
   queue.messages.erase(message);
-  charge_.add(-static_cast<int64_t>(kPlaceBytes));
-  if (--stored->queues > 0) return;
-  charge_.add(-static_cast<int64_t>(stored->weight()));
-  delete stored;
+  uncount(queue, *stored);
+  if (stored->queues == 0) delete stored;
 }
 
 void MemoryQueues::clear(Queue& queue) {
@@ -91,13 +120,11 @@ MemoryQueues::Overflowing MemoryQueues::add(std::string_view subject, std::strin
     if (message == nullptr) {
       message =
           new Stored{last_seq_, own_copy(subject, {}, headers, payload), net::Loop::unix_ns()};
-      charge_.add(static_cast<int64_t>(message->weight()));
       mailbox.publish();
     }
-    ++message->queues;
+    count(queue, *message);
     queue.messages.push_back(message);
     queue.bytes += message->held.slab.capacity();
-    charge_.add(kPlaceBytes);
     while (queue.messages.size() > 1 &&
            (queue.messages.size() > limits.messages || queue.bytes > limits.bytes))
       drop_oldest(*found, overflowing);
@@ -106,47 +133,62 @@ MemoryQueues::Overflowing MemoryQueues::add(std::string_view subject, std::strin
   return overflowing;
 }
 
-int64_t MemoryQueues::bytes() const {
+uint64_t MemoryQueues::bytes_of_absent() const {
   const std::lock_guard lock(mutex_);
-  return charge_.bytes();
+  return absent_.bytes();
+}
+
+MemoryQueues::Shortage MemoryQueues::keep_memory_limit() {
+  Shortage shortage;
+  if (absent_.owner()->use().limit == 0) return shortage;
+  const std::lock_guard lock(mutex_);
+  if (!connected_.owner()->may_grow(1)) {
+    Queue* longest = nullptr;
+    for (auto& [name, queue] : queues_)
+      if (queue.reader && (longest == nullptr || queue.weight() > longest->weight()))
+        longest = &queue;
+    // A message or two are in transit, whoever has taken the memory.
+    if (longest != nullptr && longest->messages.size() > 2 && longest->weight() > kBytesInTransit) {
+      shortage.slowest = longest->reader;
+      shortage.why_closed = connected_.owner()->refuse(longest->messages.back()->weight());
+      set_reader(*longest, {});
+    }
+  }
+  const uint64_t held = absent_.bytes();
+  granted_ = absent_.owner()->may_grow(1) ? held : std::min(granted_, held + held / kCutAtOnce);
+  if (held <= granted_) return shortage;
+  shortage.why_dropped = absent_.owner()->refuse(held - granted_);
+  shorten(shortage.overflowing);
+  return shortage;
 }
 
 // Queues share messages, so what a drop frees is not known before. Each round cuts all queues to a lower length.
-MemoryQueues::Overflowing MemoryQueues::shorten(int64_t wanted) {
+void MemoryQueues::shorten(Overflowing& overflowing) {
   constexpr size_t kCutOfARound = 16;
-  Overflowing overflowing;
-  const std::lock_guard lock(mutex_);
-  const int64_t most = std::max<int64_t>(charge_.bytes() - wanted, 0);
-  // A client that reads must not lose one large message because thousands of absent clients have a few small ones each.
-  size_t allowance = to_size(charge_.share().most() / 4);
-  const auto length_of = [&allowance](const Queue& queue) {
-    return queue.weight() - std::min(queue.weight(), queue.is_read ? allowance : 0);
+  const auto is_enough = [this] {
+    const uint64_t held = absent_.bytes(), step = held / kCutAtOnce;
+    return held + step <= granted_ || absent_.owner()->may_grow(step + 1);
   };
-  while (charge_.bytes() > most) {
+  const auto length_of = [](const Queue& queue) { return queue.reader ? 0 : queue.weight(); };
+  while (!is_enough()) {
     size_t longest = 0;
     for (const auto& [name, queue] : queues_) longest = std::max(longest, length_of(queue));
-    if (longest == 0 && allowance == 0) break;
-    if (longest == 0) {
-      allowance = 0;
-      continue;
-    }
     const size_t cut = longest - longest / kCutOfARound - 1;
     for (NamedQueue& queue : queues_)
-      while (length_of(queue.second) > cut && charge_.bytes() > most)
-        drop_oldest(queue, overflowing);
+      while (length_of(queue.second) > cut && !is_enough()) drop_oldest(queue, overflowing);
   }
-  return overflowing;
 }
 
 std::vector<MemoryQueues::Queued> MemoryQueues::take(const std::string& name, uint64_t after_seq,
                                                      size_t most, size_t bytes,
+                                                     const Origin& reader,
                                                      std::function<void()> wake) {
   std::vector<Queued> taken;
   const std::lock_guard lock(mutex_);
   const auto found = queues_.find(name);
   if (found == queues_.end()) return taken;
   Queue& queue = found->second;
-  queue.is_read = true;
+  set_reader(queue, reader);
   auto at = std::ranges::upper_bound(queue.messages, after_seq, {}, seq_of);
   for (; at != queue.messages.end() && taken.size() < most && bytes > 0; ++at) {
     const Stored& message = **at;
@@ -165,7 +207,7 @@ void MemoryQueues::leave(const std::string& name) {
   const std::lock_guard lock(mutex_);
   const auto found = queues_.find(name);
   if (found == queues_.end()) return;
-  found->second.is_read = false;
+  set_reader(found->second, {});
   found->second.wake = nullptr;
 }
 

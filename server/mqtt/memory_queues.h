@@ -5,7 +5,9 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -13,7 +15,7 @@
 #include <vector>
 
 #include "server/buffers/held_message.h"
-#include "server/mqtt/memory_share.h"
+#include "server/memory/ledger.h"
 #include "server/mqtt/queue_patterns.h"
 #include "server/mqtt/stream_queries.h"
 #include "server/threads/mailbox.h"
@@ -35,8 +37,9 @@ class MemoryQueues {
   // The names of the queues that have dropped a message for the first time.
   using Overflowing = std::vector<std::string>;
 
-  MemoryQueues(const QueuePatterns& patterns, MemoryShare& share)
-      : patterns_(patterns), charge_(share) {}
+  // A message counts for `absent` if the queue of an absent client has it, and else for `connected`.
+  MemoryQueues(const QueuePatterns& patterns, std::shared_ptr<MemoryOwner> connected,
+               std::shared_ptr<MemoryOwner> absent);
   ~MemoryQueues();
 
   // Does nothing if the queue exists.
@@ -49,16 +52,21 @@ class MemoryQueues {
                   const Limits& limits, Mailbox& mailbox);
   // The next messages behind `after_seq`. The last one may exceed `bytes`. If none is left, add() calls `wake` once, with a lock held.
   std::vector<Queued> take(const std::string& name, uint64_t after_seq, size_t most, size_t bytes,
-                           std::function<void()> wake);
+                           const Origin& reader, std::function<void()> wake);
   // The client that has called take() is gone.
   void leave(const std::string& name);
   bool has_after(const std::string& name, uint64_t seq) const;
   void acknowledge(const std::string& name, uint64_t seq);
 
-  // The memory of all its messages.
-  int64_t bytes() const;
-  // Drops the oldest messages of the longest queues, until `wanted` bytes are free or all queues are empty.
-  Overflowing shorten(int64_t wanted);
+  uint64_t bytes_of_absent() const;
+  struct Shortage {
+    std::optional<Origin> slowest;  // the reader of the longest queue, which has to be closed
+    Overflowing overflowing;
+    std::string why_closed, why_dropped;  // as MemoryOwner::refuse() says it
+  };
+  // After add(), if an owner may not grow. The longest queues of absent clients drop their oldest messages for the new ones.
+  // Those of connected clients drop nothing.
+  Shortage keep_memory_limit();
   uint64_t dropped() const { return dropped_.load(std::memory_order_relaxed); }
 
  private:
@@ -67,7 +75,7 @@ class MemoryQueues {
     uint64_t seq;
     HeldMessage held;
     int64_t stored_ns;
-    size_t queues = 0;
+    uint32_t queues = 0, absent = 0;  // that have it; those of them without a reader
     size_t weight() const;
   };
   struct Queue {
@@ -75,11 +83,17 @@ class MemoryQueues {
     size_t bytes = 0;  // of their slabs
     uint64_t taken_seq = 0;
     std::function<void()> wake;
-    bool is_read = false, has_dropped = false;
+    std::optional<Origin> reader;
+    bool has_dropped = false;
     size_t weight() const;
   };
   using NamedQueue = std::pair<const std::string, Queue>;
   static uint64_t seq_of(const Stored* message) { return message->seq; }
+  MemoryCharge& charge_of(bool is_absent) { return is_absent ? absent_ : connected_; }
+  void count(const Queue& queue, Stored& message);
+  void uncount(const Queue& queue, Stored& message);
+  void set_reader(Queue& queue, const std::optional<Origin>& reader);
+  void shorten(Overflowing& overflowing);
   void erase(Queue& queue, const std::deque<Stored*>::iterator& message);
   void clear(Queue& queue);
   void drop_oldest(NamedQueue& queue, Overflowing& overflowing);
@@ -87,7 +101,8 @@ class MemoryQueues {
   const QueuePatterns& patterns_;
   mutable std::mutex mutex_;  // of what follows
   std::unordered_map<std::string, Queue> queues_;
-  MemoryShare::Charge charge_;
+  MemoryCharge connected_, absent_;
+  uint64_t granted_ = 0;  // the bytes of `absent_` that stay although its owner may not grow
   uint64_t last_seq_ = 0;
   std::atomic<uint64_t> dropped_{0};
 };

@@ -6,6 +6,7 @@
 //   mqtt_connection.cc            the connection: bytes, packets, keep-alive, close
 //   mqtt_connection_login.cc      CONNECT, login, the session
 //   mqtt_connection_publish.cc    what it publishes, its will
+//   mqtt_connection_retained.cc   what it publishes to be retained
 //   mqtt_connection_subscribe.cc  filters, retained messages
 //   mqtt_connection_deliver.cc    what it is sent
 //   mqtt_connection_queue.cc      the queue of its session
@@ -50,6 +51,8 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
   void collect_session();
   // [MqttAccount] Writes the session again after a deleted stream was recreated.
   void save_anew();
+  // [MqttAccount] Its queue in memory is the longest, and `memory_limit` leaves no room.
+  void close_as_slow(std::string_view why);
   // [OpenSession] PUBREL may be sent for these packet ids, and others may be free again.
   void on_releases(const std::vector<uint16_t>& saved);
 
@@ -191,6 +194,12 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
   proto::mqtt::PropertyWriter connack_properties();
   void refuse(Reason why, std::string_view what, proto::CloseReason reason);
 
+  // mqtt_connection_retained.cc
+  // True: `memory_limit` leaves no room to retain the message, and the client has been told.
+  bool refuse_retained(const proto::mqtt::PublishPacket& packet, const proto::Message& message,
+                       const net::SlabRef& slab);
+  void keep_retained(std::string_view subject);
+
   // mqtt_connection_publish.cc
   void on_publish(uint8_t flags, std::string_view body);
   bool resolve_topic(proto::mqtt::PublishPacket& packet);
@@ -199,8 +208,8 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
   void publish_packet(const proto::mqtt::PublishPacket& packet);
   ReceivedPublishes& received();
   bool has_room_to_receive(const ReceivedPublish& publish);
-  // Counts its memory. False: `memory_limit` leaves no room for it.
-  bool take_memory_for(ReceivedPublish& publish);
+  // Of its session, and of its messages that wait for their PUBREL.
+  const std::shared_ptr<MemoryOwner>& session_owner();
   void receive(uint16_t packet_id, ReceivedPublish&& publish);
   void save_received(uint16_t packet_id);
   bool publish_unreleased();
@@ -213,7 +222,6 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
   // The subject of the message under way, if a mapping has changed it; else empty.
   std::string_view mapped_subject() const { return mapped_ ? *mapped_ : std::string_view(); }
   void set_mapped(std::string_view subject);
-  void keep_retained(std::string_view subject);
   void publish_will();
   // For a message that publish_one() has routed. Null: nothing of it is to be stored, and no PUBACK is due before its own.
   std::shared_ptr<StoredPublish> to_store(const proto::Message& message, const net::SlabRef& slab,
@@ -336,6 +344,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
   std::unique_ptr<Kept> kept_;            // null: its session began and ends with the connection
   std::vector<InflightMessage> flights_;  // the oldest first
   std::unique_ptr<Waiting> waiting_;      // null: nothing waits
+  std::shared_ptr<MemoryOwner> session_owner_;  // null: not needed yet
   std::unique_ptr<WillMessage> will_;
   std::unique_ptr<ReceivedPublishes> received_;  // if there is no `kept_`
   // Packet ids of the messages with QoS 2 of this connection that are not published yet, the oldest first. May be null.
@@ -368,6 +377,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
   bool sends_will_ : 1 = false;       // it closes, and the will is due
   bool awaits_end_ : 1 = false;       // it has left, and closes the connection itself
   bool awaits_received_ : 1 = false;  // kHoldSession is held for publish_unreleased()
+  bool publishes_will_ : 1 = false;   // the message under way is its will
   bool refused_ : 1 = false;          // the message under way
   bool is_retained_ : 1 = false;      // the message under way has changed Retained
 };

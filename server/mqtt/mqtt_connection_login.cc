@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "protocol/mqtt/topics.h"
+#include "protocol/quote.h"
 #include "protocol/to_size.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
@@ -169,18 +170,24 @@ void MqttConnection::collect_session() {
   if (!closing_) take_session(realm_->sessions().collect(details().name, origin()), false);
 }
 
+const std::shared_ptr<MemoryOwner>& MqttConnection::session_owner() {
+  if (session_owner_ == nullptr)
+    session_owner_ =
+        broker_.memory.new_owner(account().name, "MQTT session " + proto::quoted(details().name));
+  return session_owner_;
+}
+
 // Before it sends CONNACK, the device deletes a delayed will from the disk, and also a session that is not resumed.
 void MqttConnection::take_session(const std::shared_ptr<Session>& former, bool is_over) {
   if (former == nullptr && session_expiry_s_ == 0) return begin(false);
-  // The last room is for the subscriptions of the sessions that exist.
-  constexpr int64_t kRoomForASession = 64 * 1024;
-  if (former == nullptr && !realm_->sessions().may_grow(kRoomForASession))
-    return refuse(Reason::quota_exceeded, "memory_limit leaves no room for another session",
-                  CloseReason::kicked);
+  if (former == nullptr)
+    if (const std::string why = realm_->refusal_of_session(*session_owner()); !why.empty())
+      return refuse(Reason::quota_exceeded, why, CloseReason::kicked);
   kept_ = std::make_unique<Kept>();
   kept_->open = std::make_shared<OpenSession>(*realm_, reactor_, origin(),
                                               former ? former : std::make_shared<Session>());
   if (former == nullptr) session().client_id = details().name;
+  realm_->sessions().set_owner(session(), session_owner());
   if (former == nullptr) return begin(false);
   const bool resumes = !clean_start_ && !is_over;
   const WillMessage* const will = former->will();

@@ -1,11 +1,11 @@
-// What a device publishes: each PUBLISH becomes a message of the account, with the header Nmqtt-Pub. A retained one is
-// remembered before subscribers get it, so that a new subscriber finds it in one place or the other.
+// What a device publishes: each PUBLISH becomes a message of the account, with the header Nmqtt-Pub.
 #include <algorithm>
 #include <cstring>
 #include <optional>
 #include <utility>
 #include <vector>
 
+#include "jetstream/store/limit_sizes.h"
 #include "protocol/mqtt/topics.h"
 #include "protocol/quote.h"
 #include "protocol/to_size.h"
@@ -163,6 +163,7 @@ void MqttConnection::publish_packet(const PublishPacket& packet) {
       refuse_as_sender(message))
     return send(
         acknowledgement(Packet::pubrec, version_, packet.packet_id, Reason::not_authorized));
+  if (packet.retain && packet.qos > 0 && refuse_retained(packet, message, own)) return;
   if (packet.qos == 2) return receive(packet.packet_id, {{message, std::move(own)}, packet.retain});
   std::vector<Share> shares;
   publish_one(message, own, packet.qos, packet.retain, shares);
@@ -254,14 +255,16 @@ void MqttConnection::send_held_answer(std::string& answer) {
 
 // The JsApiClient that writes for all devices is never paused, so each of them pauses itself.
 uint32_t MqttConnection::count_unstored(const proto::Message& message) {
-  const uint32_t unit = bytes_in_transit(broker_.memory) / kMaxUnstored;
+  const size_t unit =
+      js::store::sizes::kMqttUnstored.within(broker_.memory.limit(), 16 << 20) / kMaxUnstored;
   const auto units = static_cast<uint32_t>(1 + message.payload.size() / unit);
   unstored_ += units;
   if (unstored_ >= kMaxUnstored) hold(kHoldStore);
   if (reactor_.disk_is_behind()) wait_for_disk();
   // A full store is never behind, and its refusals free the messages only after this turn.
   if (MemoryGuard& memory = reactor_.memory();
-      memory.has_limit() && memory.slabs().bytes() > broker_.memory.limit() / 8 && !closing_)
+      memory.has_limit() &&
+      memory.slabs().bytes() > js::store::sizes::kMqttSlabs.of(broker_.memory.limit()) && !closing_)
     reactor_.hold_congested(*this);
   return units;
 }
@@ -300,33 +303,21 @@ bool MqttConnection::has_room_to_receive(const ReceivedPublish& publish) {
   return room >= 0 || received().empty();
 }
 
-// A quarter of the share is kept for devices with a few small messages, so that those who hoard do not stop them.
-bool MqttConnection::take_memory_for(ReceivedPublish& publish) {
-  constexpr size_t kFewMessages = 32, kSmallBytes = 4096;
-  MemoryShare& share = service_.shares().received;
-  const size_t size = publish.held.message.payload.size();
-  const bool is_modest = received().size() < kFewMessages && size <= kSmallBytes;
-  if (share.room() <= (is_modest ? 0 : share.most() / 4)) {
-    share.note_reached();
-    return false;
-  }
-  if (reactor_.memory().has_limit() && may_pin_much(publish.held.message))
-    publish.held = own_copy(publish.held.message);
-  publish.count_in(share);
-  return true;
-}
-
 // A message with QoS 2 is published once, however often the PUBLISH comes.
 void MqttConnection::receive(uint16_t packet_id, ReceivedPublish&& publish) {
   if (!received().contains(packet_id) && !has_room_to_receive(publish))
     return fail(Reason::quota_exceeded,
                 "messages with QoS 2 that wait for their PUBREL have more bytes than max_pending",
                 CloseReason::kicked);
-  if (!received().contains(packet_id) && !take_memory_for(publish))
-    return fail(
-        Reason::quota_exceeded,
-        "memory_limit leaves no room for more messages with QoS 2 that wait for their PUBREL",
-        CloseReason::kicked);
+  if (!received().contains(packet_id)) {
+    if (!session_owner()->may_grow(publish.weight()))
+      return fail(Reason::quota_exceeded,
+                  "a message with QoS 2 is refused: " + session_owner()->refuse(publish.weight()),
+                  CloseReason::kicked);
+    if (broker_.memory.limit() != 0 && may_pin_much(publish.held.message))
+      publish.held = own_copy(publish.held.message);
+    publish.count_for(session_owner());
+  }
   const auto [known, is_new] = received().try_emplace(packet_id, std::move(publish));
   if (is_new && unreleased_ == nullptr) unreleased_ = std::make_unique<std::vector<uint16_t>>();
   if (is_new) unreleased_->push_back(packet_id);
@@ -496,33 +487,6 @@ void MqttConnection::set_mapped(std::string_view subject) {
     mapped_ = std::make_unique<std::string>(subject);
 }
 
-void MqttConnection::accept_publish() {
-  if (publishing_ != nullptr && publishing_->retain)
-    keep_retained(mapped_subject().empty() ? publishing_->message.subject : mapped_subject());
-}
-
-void MqttConnection::keep_retained(std::string_view subject) {
-  const proto::Message& message = publishing_->message;
-  const MqttOptions& options = reactor_.settings().options.mqtt;
-  if (message.body().empty()) {
-    // Whoever gets an acknowledgement waits for the disk, also if another client has just removed the message.
-    is_retained_ = realm_->retained().remove(subject) || publishing_->qos > 0;
-    return;
-  }
-  const Retained::Kept kept = realm_->retained().set(
-      subject, message.reply, message.headers(), message.body(), publishing_->qos,
-      {options.max_retained_messages, options.max_retained_bytes});
-  is_retained_ = kept == Retained::Kept::yes;
-  if (is_retained_) return;
-  if (refusals_ < kRefusalsLogged) {
-    ++refusals_;
-    say(LogLevel::warning, "a retained message on " + proto::quoted(subject) + " is not kept: " +
-                               (kept == Retained::Kept::refused
-                                    ? "max_retained_messages or max_retained_bytes is reached"
-                                    : "memory_limit leaves no room for it"));
-  }
-}
-
 void MqttConnection::refuse_publish(const proto::Message& message, bool by_rights) {
   refused_ = true;
   if (refusals_ == kRefusalsLogged) return;
@@ -562,7 +526,9 @@ void MqttConnection::publish_will() {
     return;
   }
   std::vector<Share> shares;
+  publishes_will_ = true;
   publish_one(held.message, held.slab, will->qos, will->retain, shares);
+  publishes_will_ = false;
   if (const auto publish = to_store(held.message, held.slab, will->qos, std::move(shares)))
     realm_->records().store(api(), publish);
   reactor_.mailbox().publish();

@@ -4,6 +4,7 @@
 #include <functional>
 #include <utility>
 
+#include "jetstream/store/limit_sizes.h"
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/short_hash.h"
 #include "protocol/subject.h"
@@ -211,12 +212,10 @@ void MqttConnection::close_queue() {
 // A long queue of large messages must not make a slow consumer of the client. Under `memory_limit`, all clients may come
 // back at once, each to a long queue.
 size_t MqttConnection::bytes_ahead() const {
-  constexpr uint64_t kParts = 16, kLeast = 2048;
   const auto clients = static_cast<uint64_t>(
       std::max<int64_t>(broker_.connections.load(std::memory_order_relaxed), 1));
   const auto most = static_cast<uint64_t>(reactor_.settings().options.max_pending / 8);
-  return to_size(
-      std::max(broker_.memory.shares().part(kParts * clients, most), std::min(kLeast, most)));
+  return js::store::sizes::kMqttSentAhead.within(broker_.memory.limit(), to_size(most), clients);
 }
 
 // Outside of deliveries.
@@ -245,12 +244,18 @@ void MqttConnection::ask_for_more() {
   Queues::ask(api(), session().consumer, kept_->asked, kept_->asked_bytes, inbox());
 }
 
+void MqttConnection::close_as_slow(std::string_view why) {
+  fail(Reason::quota_exceeded, "its queue is the longest: " + std::string(why),
+       proto::CloseReason::slow_consumer_pending);
+}
+
 void MqttConnection::take_from_memory(size_t count, size_t bytes) {
   const auto wake = [home = &reactor_, again = on_me([](MqttConnection& me) {
                                          me.ask_for_more();
                                        })] { home->mailbox().post(again); };
-  const auto taken = std::make_shared<const std::vector<MemoryQueues::Queued>>(
-      realm_->queues().memory().take(session().consumer, kept_->last_seq, count, bytes, wake));
+  const auto taken =
+      std::make_shared<const std::vector<MemoryQueues::Queued>>(realm_->queues().memory().take(
+          session().consumer, kept_->last_seq, count, bytes, origin(), wake));
   if (taken->empty()) return;
   kept_->asked = 1;
   // The live copies may still be in the mailbox. A posted task runs after them.

@@ -100,14 +100,14 @@ void MqttConnection::note_change(std::string_view filter, FilterChanges& changes
 }
 
 bool MqttConnection::has_room_for(const RequestedFilter& requested) {
-  if (kept_ == nullptr || session().subscriptions.contains(requested.filter) ||
-      realm_->sessions().may_grow(weight_of(SessionSubscription{
-          .filter = std::string(requested.filter), .by_queue = requested.qos > 0})))
-    return true;
+  if (kept_ == nullptr || session().subscriptions.contains(requested.filter)) return true;
+  const auto bytes = static_cast<uint64_t>(weight_of(
+      SessionSubscription{.filter = std::string(requested.filter), .by_queue = requested.qos > 0}));
+  if (session_owner()->may_grow(bytes)) return true;
+  const std::string why = session_owner()->refuse(bytes);
   if (refusals_ < kRefusalsLogged) {
     ++refusals_;
-    say(LogLevel::error, "the filter " + proto::quoted(requested.filter) +
-                             " is refused: memory_limit leaves no room for it");
+    say(LogLevel::error, "the filter " + proto::quoted(requested.filter) + " is refused: " + why);
   }
   return false;
 }

@@ -15,6 +15,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "server/js_client/js_api_client.h"
@@ -28,7 +29,9 @@ class Queues {
  public:
   using Done = JsApiClient::Done;
 
-  explicit Queues(MemoryShare& share) : memory_(*patterns_, share) {}
+  // The owners of the queues in memory.
+  Queues(std::shared_ptr<MemoryOwner> connected, std::shared_ptr<MemoryOwner> absent)
+      : memory_(*patterns_, std::move(connected), std::move(absent)) {}
 
   // [any thread] Whether the account's sessions are in JetStream.
   bool is_kept() const { return kept_.load(std::memory_order_acquire); }

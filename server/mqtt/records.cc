@@ -55,11 +55,12 @@ void answer_in_turn(std::shared_ptr<StoredPublish> publish) {
 
 }  // namespace
 
-Records::Records(const Broker& broker, Retained& retained, Queues& queues, MemoryShare& retried,
+Records::Records(const Broker& broker, Retained& retained, Queues& queues,
+                 std::shared_ptr<MemoryOwner> retried,
                  std::function<void(MemoryQueues::Overflowing)> queued)
     : retained_(retained),
       queues_(queues),
-      retried_(retried),
+      retried_(std::move(retried)),
       queued_(std::move(queued)),
       origin_(proto::short_hash(broker.options.server_name.empty() ? broker.server_id
                                                                    : broker.options.server_name)) {}
@@ -370,12 +371,14 @@ void Records::mark_published(JsApiClient& api, const std::shared_ptr<StoredPubli
 // paused instead, because a full store gets room only if clients can acknowledge.
 bool Records::may_keep(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
   if (publish->attempts > 1 || !publish->held.slab) return true;
-  if (retried_.room() <= 0) {
-    retried_.note_reached();
+  const size_t bytes =
+      sizeof(StoredPublish) + publish->subject.size() + weight_of(publish->held.message);
+  if (!retried_->may_grow(bytes)) {
+    (void)retried_->refuse(bytes);
     return false;
   }
-  publish->lease = {retried_, static_cast<int64_t>(sizeof(StoredPublish) + publish->subject.size() +
-                                                   weight_of(publish->held.message))};
+  publish->charge = {retried_, MemoryKind::mqtt, 0};
+  publish->charge.set(bytes);
   if (may_pin_much(publish->held.message))
     api.later([publish] { publish->held = own_copy(publish->held.message); });
   return true;

@@ -23,8 +23,8 @@
 #include "pipit/options.h"
 #include "server/broker/mqtt_subjects.h"
 #include "server/js_client/js_api_client.h"
+#include "server/memory/ledger.h"
 #include "server/mqtt/handovers.h"
-#include "server/mqtt/memory_share.h"
 #include "server/mqtt/queues.h"
 #include "server/mqtt/retained.h"
 #include "server/mqtt/retained_writes.h"
@@ -65,7 +65,7 @@ struct StoredPublish {
   int left = 0, attempts = 0;
   uint64_t handover = 0;
   std::string error;
-  MemoryShare::Lease lease;  // of `held`, from the first failed attempt on
+  MemoryCharge charge;  // of `held`, from the first failed attempt on
 };
 
 class Records {
@@ -81,7 +81,8 @@ class Records {
                                     kOutboxCopy = "#", kAllCopies = "*";
 
   // `queued` is called after each message for the queues in memory, with those that have begun to drop messages.
-  Records(const Broker& broker, Retained& retained, Queues& queues, MemoryShare& retried,
+  Records(const Broker& broker, Retained& retained, Queues& queues,
+          std::shared_ptr<MemoryOwner> retried,
           std::function<void(MemoryQueues::Overflowing)> queued);
 
   void save_session(JsApiClient& api, const Session& session, Done done);
@@ -151,7 +152,7 @@ class Records {
   RetainedWrites retained_writes_;
   Handovers handovers_;
   Queues& queues_;
-  MemoryShare& retried_;
+  const std::shared_ptr<MemoryOwner> retried_;  // of the messages that wait for room in the store
   const std::function<void(MemoryQueues::Overflowing)> queued_;
   const std::string origin_;
   std::atomic<bool> was_full_{false};

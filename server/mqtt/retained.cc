@@ -27,6 +27,41 @@ int64_t Retained::weight(const RetainedMessage& message) {
   return static_cast<int64_t>(message.held.slab.capacity()) + kRetainedOverhead;
 }
 
+Retained::Growth Retained::check(std::string_view subject, size_t slab_bytes,
+                                 const Limits& limits) const {
+  const auto found = by_subject_.find(subject);
+  const bool known = found != by_subject_.end();
+  const int64_t more =
+      static_cast<int64_t>(slab_bytes) + kRetainedOverhead - (known ? weight(*found->second) : 0);
+  if (bytes_ + more > limits.bytes && more > 0) return {Kept::refused};
+  if (!known && static_cast<int64_t>(by_subject_.size()) >= limits.messages) return {Kept::refused};
+  Growth growth{Kept::yes, more, more + (known ? 0 : entry_bytes(subject))};
+  const MemoryOwner& owner = *charge_.owner();
+  if (growth.memory <= 0 || limits.memory == Memory::granted || owner.use().limit == 0)
+    return growth;
+  const auto wanted = static_cast<uint64_t>(growth.memory);
+  // New topics leave some room, so that the known ones are not refused for a few bytes more.
+  growth.asked = wanted + (known ? 0 : charge_.bytes() / 64);
+  const bool fits = limits.memory == Memory::stored
+                        ? owner.use().free_bytes() > wanted + charge_.bytes() / 5
+                        : owner.may_grow(growth.asked);
+  if (!fits) growth.kept = Kept::no_memory;
+  return growth;
+}
+
+std::string Retained::refusal(std::string_view subject, const proto::Message& message,
+                              const Limits& limits) const {
+  if (charge_.owner()->use().limit == 0 || message.body().empty()) return {};
+  const Outgoing copy{.subject = subject,
+                      .reply = message.reply,
+                      .headers = message.headers(),
+                      .bytes = message.body()};
+  const std::shared_lock lock(mutex_);
+  const Growth growth = check(subject, copy.room(), limits);
+  if (growth.kept != Kept::no_memory) return {};
+  return charge_.owner()->refuse(growth.asked);
+}
+
 Retained::Kept Retained::set(std::string_view subject, std::string_view reply,
                              std::string_view headers, std::string_view payload, uint8_t qos,
                              const Limits& limits) {
@@ -35,23 +70,13 @@ Retained::Kept Retained::set(std::string_view subject, std::string_view reply,
   made->qos = qos;
   made->expires_ms = expiry_in(headers).value_or(0);
   const std::unique_lock lock(mutex_);
+  const Growth growth = check(subject, made->held.slab.capacity(), limits);
+  if (growth.kept == Kept::no_memory) (void)charge_.owner()->refuse(growth.asked);
+  if (growth.kept != Kept::yes) return growth.kept;
+  bytes_ += growth.counted;
+  charge_.set(static_cast<size_t>(static_cast<int64_t>(charge_.bytes()) + growth.memory));
   auto found = by_subject_.find(subject);
-  const bool known = found != by_subject_.end();
-  const int64_t more = weight(*made) - (known ? weight(*found->second) : 0);
-  if (bytes_ + more > limits.bytes && more > 0) return Kept::refused;
-  if (!known && static_cast<int64_t>(by_subject_.size()) >= limits.messages) return Kept::refused;
-  const MemoryShare& share = charge_.share();
-  const int64_t growth = more + (known ? 0 : entry_bytes(subject));
-  // New topics leave some room, so that the known ones do not keep an old value for a few bytes more.
-  const int64_t room =
-      known ? share.most() - std::max<int64_t>(share.used(), 0) : share.room() - share.most() / 16;
-  if (growth > std::max<int64_t>(room, 0) && !limits.is_own) {
-    share.note_reached();
-    return Kept::no_memory;
-  }
-  bytes_ += more;
-  charge_.add(growth);
-  if (known)
+  if (found != by_subject_.end())
     by_expiry_.erase({found->second->expires_ms, subject});
   else
     found = by_subject_.emplace(subject, nullptr).first;
@@ -70,7 +95,7 @@ bool Retained::remove(std::string_view subject) {
 
 void Retained::erase(BySubject::iterator entry) {
   bytes_ -= weight(*entry->second);
-  charge_.add(-weight(*entry->second) - entry_bytes(entry->first));
+  charge_.remove(static_cast<size_t>(weight(*entry->second) + entry_bytes(entry->first)));
   by_expiry_.erase({entry->second->expires_ms, entry->first});
   by_subject_.erase(entry);
 }

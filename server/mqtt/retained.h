@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "server/buffers/held_message.h"
-#include "server/mqtt/memory_share.h"
+#include "server/memory/ledger.h"
 #include "transport/platform/shared_mutex.h"
 
 namespace pipit::mqtt {
@@ -28,21 +28,30 @@ using RetainedRef = std::shared_ptr<const RetainedMessage>;
 
 class Retained {
  public:
+  // Which test of `memory_limit` a message has to pass.
+  enum class Memory : uint8_t {
+    usual,
+    stored,  // a looser one, so that a restart under the same limit loads all that was acknowledged
+    granted,  // none: it has passed refusal(), or is one of the few messages of the server itself
+  };
   struct Limits {
     int64_t messages = 0, bytes = 0;
-    bool is_own =
-        false;  // one of the few messages of the server itself, for which there is always room
+    Memory memory = Memory::usual;
   };
   enum class Kept : uint8_t {
     yes,
     refused,    // one of the Limits is reached
-    no_memory,  // its share of `memory_limit` is
+    no_memory,  // `memory_limit` leaves no room
   };
-  explicit Retained(MemoryShare& share) : charge_(share) {}
+  explicit Retained(std::shared_ptr<MemoryOwner> owner)
+      : charge_(std::move(owner), MemoryKind::mqtt, 4096) {}
 
   // In place of the former message of its subject, which stays if this one is not kept.
   Kept set(std::string_view subject, std::string_view reply, std::string_view headers,
            std::string_view payload, uint8_t qos, const Limits& limits);
+  // Why set() would return no_memory now, as MemoryOwner::refuse() says it; empty: it would not.
+  std::string refusal(std::string_view subject, const proto::Message& message,
+                      const Limits& limits) const;
   // False: there was none.
   bool remove(std::string_view subject);
   // Removes up to `most` messages that have expired by this Unix time, and returns their subjects.
@@ -57,6 +66,12 @@ class Retained {
   using BySubject = std::map<std::string, RetainedRef, std::less<>>;
 
   static int64_t weight(const RetainedMessage& message);
+  struct Growth {
+    Kept kept = Kept::yes;
+    int64_t counted = 0, memory = 0;  // for Limits::bytes, and in the budget; may be negative
+    uint64_t asked = 0;               // of the owner
+  };
+  Growth check(std::string_view subject, size_t slab_bytes, const Limits& limits) const;
   void erase(BySubject::iterator entry);
 
   mutable net::SharedMutex mutex_;
@@ -64,7 +79,7 @@ class Retained {
   std::set<std::pair<int64_t, std::string_view>>
       by_expiry_;      // the views are of keys of by_subject_
   int64_t bytes_ = 0;  // as Limits counts them
-  MemoryShare::Charge charge_;
+  MemoryCharge charge_;
 };
 
 }  // namespace pipit::mqtt

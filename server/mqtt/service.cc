@@ -1,6 +1,5 @@
 #include "server/mqtt/service.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "protocol/short_hash.h"
@@ -29,7 +28,7 @@ MqttAccount::MqttAccount(Broker& broker, const Account& account, Service& servic
     : broker_(broker),
       account_(account),
       senders_(service.senders()),
-      shares_(service.shares()),
+      absent_owner_(broker.memory.new_owner(account.name, "the absent MQTT sessions")),
       locals_(broker.reactors.size()),
       sessions_(
           {[&broker](const Origin& holder) {
@@ -41,20 +40,39 @@ MqttAccount::MqttAccount(Broker& broker, const Account& account, Service& servic
            [&broker](const Origin& waiting) {
              tell_device(broker, waiting, [](MqttConnection& device) { device.yield_session(); });
            }},
-          service.shares().sessions),
-      retained_(service.shares().retained),
-      queues_(service.shares().queues),
-      records_(
-          broker, retained_, queues_, shares_.retried,
-          [this, &service](MemoryQueues::Overflowing queues) {
-            upkeep_.overflows(
-                std::move(queues),
-                "it has more messages than max_queued_messages, or more bytes than max_pending");
-            service.limit_queues();
-          }),
+          absent_owner_),
+      retained_(broker.memory.new_owner(account.name, "the retained MQTT messages")),
+      queues_(broker.memory.new_owner(account.name, "the queues of connected MQTT sessions"),
+              absent_owner_),
+      records_(broker, retained_, queues_,
+               broker.memory.new_owner(account.name, "the MQTT messages that wait for the store"),
+               [this](MemoryQueues::Overflowing queues) { after_queuing(std::move(queues)); }),
       upkeep_(broker, account, *this) {
   Reactor& first = *broker.reactors[0];
   first.mailbox().post([this, &first] { upkeep_.begin(first); });
+}
+
+void MqttAccount::after_queuing(MemoryQueues::Overflowing overflowing) {
+  upkeep_.overflows(
+      std::move(overflowing),
+      "it has more messages than max_queued_messages, or more bytes than max_pending");
+  MemoryQueues::Shortage shortage = queues_.memory().keep_memory_limit();
+  upkeep_.overflows(std::move(shortage.overflowing), shortage.why_dropped);
+  if (shortage.slowest)
+    tell_device(broker_, *shortage.slowest,
+                [why = std::move(shortage.why_closed)](MqttConnection& device) {
+                  device.close_as_slow(why);
+                });
+}
+
+// A session will count for the absent ones later, and cannot be refused then. Their queues limit themselves.
+std::string MqttAccount::refusal_of_session(const MemoryOwner& owner) {
+  constexpr uint64_t kBytesOfSession = uint64_t{16} << 10;  // with its first filters
+  if (!owner.may_start(kBytesOfSession)) return owner.refuse(kBytesOfSession);
+  if (absent_owner_->may_grow(kBytesOfSession) ||
+      queues_.memory().bytes_of_absent() > absent_owner_->bytes() / 2)
+    return {};
+  return absent_owner_->refuse(kBytesOfSession);
 }
 
 // On the first reactor, so that SessionMaintenance has begun by then.
@@ -142,7 +160,7 @@ void MqttAccount::publish_will(JsApiClient& api, Session& session) {
 }
 
 Service::Service(Broker& broker, int port)
-    : broker_(broker), port_(port), shares_(broker.memory), senders_(broker.reactors.size()) {
+    : broker_(broker), port_(port), senders_(broker.reactors.size()) {
   Reactor& first = *broker.reactors[0];
   first.mailbox().post([this, &first] { RetainedListener::open(first, *this); });
   for (const Account* const account : broker.accounts.all())
@@ -164,26 +182,6 @@ std::vector<MqttAccount*> Service::realms() const {
   all.reserve(realms_.size());
   for (const auto& [account, realm] : realms_) all.push_back(realm.get());
   return all;
-}
-
-void Service::limit_queues() const {
-  const MemoryShare& share = shares_.queues;
-  const int64_t excess = -share.room();
-  if (excess <= 0) return;
-  share.note_reached();
-  MqttAccount* largest = nullptr;
-  int64_t its_bytes = -1;
-  for (MqttAccount* const realm : realms())
-    if (const int64_t bytes = realm->queues().memory().bytes(); bytes > its_bytes) {
-      largest = realm;
-      its_bytes = bytes;
-    }
-  // Somewhat more than the excess, because it takes a look at each queue. While the whole server is at its limit, the queues
-  // become shorter step by step, until that is over.
-  const int64_t step = share.most() / 32;
-  const int64_t wanted = std::max(std::min(excess, step), share.used() - share.most()) + step;
-  largest->upkeep().overflows(largest->queues().memory().shorten(wanted),
-                              "memory_limit leaves no room, and its queue is among the longest");
 }
 
 Figures Service::figures() const {

@@ -7,11 +7,12 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <string>
 #include <utility>
 #include <vector>
 
 #include "server/accounts/account.h"
-#include "server/mqtt/memory_share.h"
+#include "server/memory/ledger.h"
 #include "server/mqtt/mqtt.h"
 #include "server/mqtt/queues.h"
 #include "server/mqtt/records.h"
@@ -43,7 +44,10 @@ class MqttAccount {
 
   const Account& account() const { return account_; }
   Senders& senders() { return senders_; }
-  MemoryShares& shares() { return shares_; }
+  // Of the absent sessions together, with their queues.
+  const std::shared_ptr<MemoryOwner>& absent_owner() const { return absent_owner_; }
+  // Why `memory_limit` refuses a new session of this owner; empty: it does not.
+  std::string refusal_of_session(const MemoryOwner& owner);
   Sessions& sessions() { return sessions_; }
   Retained& retained() { return retained_; }
   Queues& queues() { return queues_; }
@@ -67,11 +71,12 @@ class MqttAccount {
     StreamSubjects streams;
   };
   void finish_load(Loaded loaded);
+  void after_queuing(MemoryQueues::Overflowing overflowing);
 
   Broker& broker_;
   const Account& account_;
   Senders& senders_;
-  MemoryShares& shares_;
+  const std::shared_ptr<MemoryOwner> absent_owner_;
   std::vector<Local> locals_;
   Sessions sessions_;
   Retained retained_;
@@ -93,14 +98,10 @@ class Service {
   std::vector<MqttAccount*> realms() const;  // those that were made so far
   Figures figures() const;
   Senders& senders() { return senders_; }
-  MemoryShares& shares() { return shares_; }
-  // If the queues in memory exceed their share, those of the account that has most lose messages.
-  void limit_queues() const;
 
  private:
   Broker& broker_;
   const int port_;
-  MemoryShares shares_;
   Senders senders_;
   mutable std::mutex mutex_;
   std::map<uint32_t, std::unique_ptr<MqttAccount>> realms_;  // by Account::index

@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "jetstream/config/memory_sizes.h"
 #include "protocol/short_hash.h"
 #include "server/broker/broker.h"
 #include "server/broker/mqtt_subjects.h"
@@ -157,7 +158,9 @@ void SessionCopier::flush() {
       copy->to_queues = each.share.hash.empty();
       if (!copy->to_queues) copy->shares.push_back(std::move(each.share));
       copy->qos = each.qos;
-      copy->insists = copying_bytes_.bytes() < bytes_in_transit(broker_.memory);
+      copy->insists =
+          copying_bytes_.bytes() <
+          std::min(uint64_t{16} << 20, js::room_in_transit(*broker_.memory.jetstream()));
       copy->held = std::move(each.held);
     }
     copy->from = each.sender;

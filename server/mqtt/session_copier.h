@@ -80,7 +80,7 @@ class SessionCopier final : public InternalEndpoint {
   // Of the reactor:
   std::vector<Collected> collected_;
   size_t copying_ = 0;
-  // While the store is full, copies wait in memory for another attempt. Beyond bytes_in_transit() they get only one.
+  // While the store is full, copies wait in memory for another attempt. Beyond 16 MiB, or without room, they get only one.
   MemoryCharge copying_bytes_;
   bool loses_copies_ = false;  // the last one could not be stored
   bool has_copied_ = false;

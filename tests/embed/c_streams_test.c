@@ -549,7 +549,7 @@ static void full_store_without_disk(void) {
   create_stream(w.client, 0);
   unsigned stored = 0;
   while (stored < 1000 && store(w.client, large_value(stored), &err) == 0) ++stored;
-  CHECK(stored > 80 && stored < 170);
+  CHECK(stored > 200 && stored < 400);
   pipit_stream_info info;
   OK(pipit_stream_get(w.client, text("S"), kLongMs, &info, &err));
   CHECK(info.messages == stored);

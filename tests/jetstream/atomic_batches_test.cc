@@ -15,7 +15,9 @@ using Step = AtomicBatches::Step;
 struct Gathering {
   BatchRoom room;
   OpenBatches server{1000};
-  AtomicBatches batches{room, server};
+  AtomicBatches batches{
+      room, server,
+      std::make_shared<store::MemoryOwner>(std::make_shared<store::MemoryUse>(), "", "")};
   StreamConfig config;
   int64_t now_ns = 1;
 

@@ -45,7 +45,7 @@ if not only_threads
     'followers_test.cc',
     'interest_test.cc',
     'internal_streams_test.cc',
-    'memory_share_test.cc',
+    'memory_stream_room_test.cc',
     'message_search_test.cc',
     'js_clock_test.cc',
     'message_ttl_test.cc',

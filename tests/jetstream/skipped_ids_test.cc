@@ -7,9 +7,21 @@ namespace skipped_ids_test {
 
 using namespace pipit::js;
 
+std::shared_ptr<store::MemoryOwner> owner_under(uint64_t limit) {
+  const auto memory = std::make_shared<store::MemoryUse>();
+  memory->limit = limit;
+  return std::make_shared<store::MemoryOwner>(memory, "", "stream");
+}
+
+TEST_CASE("the ids take the memory that their owner may have") {
+  SkippedIds ids(owner_under(1 << 20));
+  for (uint64_t i = 1; i <= 20'000; ++i) ids.add(std::to_string(i), i, 1);
+  CHECK(ids.find("10000", 0) == 0);
+  CHECK(ids.find("14000", 0) == 14'000);
+}
+
 TEST_CASE("an id is found until it is too old") {
-  store::MemoryUse memory;
-  SkippedIds ids(memory);
+  SkippedIds ids(owner_under(0));
   ids.add("a", 1, 100);
   ids.add("b", 2, 200);
   CHECK(ids.find("a", 100) == 1);
@@ -20,8 +32,7 @@ TEST_CASE("an id is found until it is too old") {
 }
 
 TEST_CASE("only so many are remembered, the latest") {
-  store::MemoryUse memory;
-  SkippedIds ids(memory);
+  SkippedIds ids(owner_under(0));
   for (uint64_t i = 1; i <= 100'001; ++i) ids.add(std::to_string(i), i, 1);
   CHECK(ids.find("1", 0) == 0);
   CHECK(ids.find("2", 0) == 2);

@@ -78,21 +78,33 @@ TEST_CASE("a request that is answered in place of the worker keeps its place in 
   CHECK(!worker.claim());
 }
 
-TEST_CASE("a page of many subjects is in order, and gathered in pieces") {
+TEST_CASE("a page of many subjects is in order, gathered in pieces, and shorter with less memory") {
+  constexpr uint64_t kSubjects = 20'000;
   int pauses = 0;
-  SubjectPage all([&] { ++pauses; }, SIZE_MAX);
-  constexpr uint64_t kSubjects = 50'000;
-  for (uint64_t i = 0; i < kSubjects; ++i) {
-    const uint64_t mixed = i * 7'919 % kSubjects;
-    all.add(std::to_string(100'000 + mixed), mixed);
-  }
-  CHECK(all.total() == kSubjects);
-  const auto page = all.take(30'000, 30'003);
-  REQUIRE(page.size() == 3);
-  for (uint64_t i = 0; i < 3; ++i)
-    CHECK(page[i] == SubjectPage::Subject(std::to_string(130'000 + i), 30'000 + i));
-  CHECK(pauses >= 9);
-  CHECK(SubjectPage([] {}, SIZE_MAX).take(0, 10).empty());
+  const auto page_of = [&pauses](uint64_t offset, uint64_t count, uint64_t max_bytes) {
+    const auto list = [](const SubjectPage::Visit& visit) -> pipit::Result<void> {
+      for (uint64_t i = 0; i < kSubjects; ++i) {
+        const uint64_t mixed = i * 7'919 % kSubjects;
+        visit(std::to_string(100'000 + mixed), mixed);
+      }
+      return {};
+    };
+    SubjectPage page = find_subject_page(list, offset, count, max_bytes, [&] { ++pauses; }).value();
+    CHECK(page.total == kSubjects);
+    for (const SubjectPage::Subject& subject : page.subjects) {
+      REQUIRE(subject == SubjectPage::Subject(std::to_string(100'000 + offset), offset));
+      ++offset;
+    }
+    return page;
+  };
+  CHECK(page_of(12'000, 3, UINT64_MAX).subjects.size() == 3);
+  CHECK(pauses >= 3);
+  CHECK(page_of(kSubjects + 1, 10, UINT64_MAX).subjects.empty());
+  const SubjectPage cut = page_of(7'000, 10'000, 300'000);
+  CHECK((cut.is_short && cut.subjects.size() > 2'000 && cut.subjects.size() < 6'000));
+  const SubjectPage last = page_of(19'000, 10'000, 1'000'000);
+  CHECK((!last.is_short && last.subjects.size() == 1'000));
+  CHECK(page_of(2, 10, 0).subjects.size() == 1);
 }
 
 }  // namespace

@@ -83,11 +83,11 @@ def await_reason(home):
         return [each for each in home.json("/overviewz")["reasons"] if each["kind"] == "memory_limit"]
 
     wait_until(reasons)
-    check("mostly by MQTT" in reasons()[0]["what"], reasons())
+    check("MQTT" in str(reasons()[0]), reasons())
 
 
 def case_absent_devices_without_jetstream():
-    devices, messages, size = (2000, 10_000, 1000) if FULL else (500, 2500, 1000)
+    devices, messages, size = (2000, 6000, 10_000) if FULL else (200, 1500, 20_000)
     for limit in LIMITS:
         with limited(limit, MEMORY) as home:
             got = broadcasts_to_absent_devices(home, devices, messages, size)
@@ -130,25 +130,69 @@ def case_the_queues_of_all_absent_devices_are_too_long():
             equal(home.json("/varz")["mqtt"]["dropped_messages"], 10 * devices)
 
 
-def case_the_longest_queue_loses_its_messages_whatever_the_account():
+def case_the_longest_queues_of_the_largest_account_lose_their_messages():
     accounts = "accounts { A { users: [{user: a, password: a}] }, B { users: [{user: b, password: b}] } }"
-    with Home(top=f"memory_limit: 32MB\nmax_pending: 8MB\n{accounts}", store=MEMORY) as home:
+    with Home(top=f"memory_limit: 32MB\n{accounts}", store=MEMORY) as home:
         for user, name in (("a", "flooded"), ("a", "flooded, too"), ("a", "quiet"), ("b", "other")):
             lamp = keeper(home, name, user=user, password=user)
             lamp.subscribe(name, qos=1)
             lamp.goodbye()
         hub, other_hub = (device(home, user=user, password=user) for user in "ab")
         publish_all(hub, "quiet", range(3), 1000)
-        publish_all(hub, "flooded", range(70), 100_000)
-        publish_all(hub, "flooded, too", range(70), 100_000)
+        publish_all(hub, "flooded", range(150), 100_000)
+        publish_all(hub, "flooded, too", range(150), 100_000)
+        publish_all(hub, "quiet", range(3, 6), 1000)
         publish_all(other_hub, "other", range(20), 100_000)
-        check(held(home, "mqtt") < 9 * MB)
-        for user, name, count in (("a", "quiet", 3), ("b", "other", 20)):
+        check(16 * MB < held(home, "mqtt") < 22 * MB, held(home, "mqtt"))
+        equal(keeper(home, "newcomer", user="a", password="a").subscribe("x", qos=1), [1])
+        for user, name, count in (("a", "quiet", 6), ("b", "other", 20)):
             lamp = keeper(home, name, user=user, password=user)
             equal([int(each) for each in payloads(lamp.take(count))], list(range(count)))
         for name in ("flooded", "flooded, too"):
             device(home, name, user="a", password="a")
         wait_until(lambda: held(home, "mqtt") < MB // 4)
+
+
+def case_the_connected_device_with_the_longest_queue_is_closed():
+    with limited(32 * MB, MEMORY) as home:
+        stalled = device(home, "stalled", 5, clean=False, properties=[(0x11, 3600), (0x21, 1)])
+        healthy, hub = keeper(home, "healthy"), device(home)
+        for lamp in (stalled, healthy):
+            lamp.subscribe("fleet/all", qos=1)
+        for first in range(0, 300, 5):
+            publish_all(hub, "fleet/all", range(first, first + 5), 100_000)
+            equal([int(each) for each in payloads(healthy.take(5))], list(range(first, first + 5)))
+        home.wait_log("stalled.* its queue is the longest: memory_limit")
+
+
+def case_retained_messages_without_room_are_refused():
+    large = bytes(100_000)
+    for store in (MEMORY, FILES):
+        with limited(32 * MB, store) as home:
+            hub, watcher = device(home, "hub", 5), device(home)
+            watcher.subscribe("late/#")
+            kept = next(n for n in range(1000) if hub.publish(f"state/{n}", large, qos=1, retain=True) != 0)
+            check(kept > 150, kept)
+            home.wait_log("is refused: memory_limit leaves no room .* the retained MQTT messages: it holds")
+            large_too = large * 9  # is refused also if a little memory has become free
+            for qos in (1, 2):
+                equal(hub.publish("late/refused", large_too, qos=qos, retain=True), QUOTA_EXCEEDED)
+                old = device(home)
+                old.publish("late/refused", large_too, qos=qos, retain=True, wait=False)
+                equal(old.read(), None)
+            hub.publish("late/live", large_too, retain=True)
+            equal(watcher.next().topic, "late/live")
+            equal(hub.publish("state/0", b"1" * len(large), qos=2, retain=True), 0)
+            equal(hub.publish("state/1", large + b"more", qos=1, retain=True), 0)
+            if store == FILES:
+                home.restart()
+                hub = device(home, "hub", 5)
+                check(home.json("/varz")["mqtt"]["retained_messages"] >= kept)
+            for number in range(2, 42):
+                equal(hub.publish(f"state/{number}", b"", qos=1, retain=True), 0)
+            equal(hub.publish("late/kept", large_too, qos=1, retain=True), 0)
+            hub.subscribe("late/#")
+            equal(hub.next().topic, "late/kept")
 
 
 def case_retained_messages_of_a_larger_machine_stay_on_the_disk():
@@ -160,46 +204,50 @@ def case_retained_messages_of_a_larger_machine_stay_on_the_disk():
         with Peak(home.pid) as peak:
             hub = device(home)
             home.wait_log(r"\d+ retained messages of account \$G stay on the disk")
-            hub.publish("state/new", numbered(0, 500_000), qos=1, retain=True)
+            hub.publish("state/new", numbered(0, 500_000), retain=True)
             home.wait_log('a retained message on "state.new" is not kept: memory_limit')
-            hub.publish("state/0", numbered(7, 101_000), qos=1, retain=True)
+            hub.publish("state/0", numbered(7, 99_000), qos=1, retain=True)
             hub.subscribe("state/0")
             equal(int(hub.next().payload), 7)
             peak.check_below(32 * MB)
         equal(home.stored("$MQTT_rmsgs"), 400)
 
 
-def case_sessions_and_filters_are_refused_until_there_is_room():
+def case_a_session_is_refused_filters_and_absent_ones_refuse_new_sessions():
     with limited(32 * MB, MEMORY) as home:
         lamp, first = keeper(home, "lamp"), 0
         while QUOTA_EXCEEDED not in lamp.subscribe(*(f"{n}/{'x' * 2000}" for n in range(first, first + 50)), qos=1):
             first += 50
-        home.wait_log("is refused: memory_limit leaves no room")
-        keeper(home, "one more", expect=QUOTA_EXCEEDED)
-        await_reason(home)
+        home.wait_log("memory_limit leaves no room")
+        equal(keeper(home, "one more").subscribe("x", qos=1), [1])
         device(home).publish(f"0/{'x' * 2000}", "still served", qos=1)
         equal(lamp.next().payload, b"still served")
-        lamp.unsubscribe(*(f"{n}/{'x' * 2000}" for n in range(50)))
-        equal(keeper(home, "one more").subscribe("x", qos=1), [1])
+        lamp.goodbye()
+        for number in range(1000):
+            lamp = keeper(home, f"lamp {number}", expect=None)
+            if (answer := lamp.read())[1][1] != 0:
+                break
+            lamp.subscribe(*(f"{n}/{'x' * 2000}" for n in range(50)), qos=1)
+            lamp.goodbye()
+        equal(answer[1][1], QUOTA_EXCEEDED)
+        await_reason(home)
+        device(home, "lamp")
+        equal(keeper(home, "another").subscribe("x", qos=1), [1])
 
 
-def case_devices_that_never_release_their_messages():
+def case_a_device_that_never_releases_its_messages():
     with limited(32 * MB, MEMORY) as home:
-        for number in range(16):
-            hoarder = keeper(home, f"hoarder {number}")
-            for _ in range(30):
-                hoarder.publish("hoard", bytes(100_000), qos=2, wait=False)
-                if (answer := hoarder.read())[0] >> 4 != PUBREC:
-                    equal(answer[1][0], QUOTA_EXCEEDED)
-                    break
-            hoarder.close()
-        home.wait_log("memory_limit leaves no room for more messages with QoS 2")
-        check(5 * MB < held(home, "mqtt") < 8 * MB)
-        equal(device(home).publish("small", "still served", qos=2), 0)
-        for number in range(16):
-            device(home, f"hoarder {number}")
+        hoarder, modest = keeper(home, "hoarder"), keeper(home, "modest")
+        for _ in range(1000):
+            hoarder.publish("hoard", bytes(100_000), qos=2, wait=False)
+            if (answer := hoarder.read())[0] >> 4 != PUBREC:
+                break
+        equal(answer[1][0], QUOTA_EXCEEDED)
+        home.wait_log('a message with QoS 2 is refused: memory_limit .* MQTT session "hoarder"')
+        check(15 * MB < held(home, "mqtt") < 20 * MB, held(home, "mqtt"))
+        equal(modest.publish("large", bytes(1_000_000), qos=2), 0)
+        device(home, "hoarder")
         wait_until(lambda: held(home, "mqtt") < MB // 4)
-        equal(device(home).publish("large", bytes(1_000_000), qos=2), 0)
 
 
 def case_messages_that_wait_for_a_full_store_close_nobody():

@@ -92,14 +92,15 @@ def memory_stream(port: int, full: bool) -> None:
 
 
 def silent_consumers(port: int, full: bool) -> None:
-    """100 consumers without max_ack_pending take all they can get, and acknowledge nothing. Another one gets everything."""
+    """Consumers without max_ack_pending take all they can get, and acknowledge nothing. Another one gets everything."""
     messages = 100_000 if full else 8000
     with NatsClient(port) as client, NatsClient(port) as silent:
         create_stream(client, "ACKS")
         equal(publish_many(client, lambda _: "ACKS.x", messages, b"a" * 100), None)
-        for number in range(100):
-            name = f"silent{number}"
+        names = [f"silent{number}" for number in range(100 if full else 30)]
+        for name in ("healthy", *names):
             create_consumer(client, "ACKS", name, max_ack_pending=-1, ack_wait=3600 * 10**9)
+        for name in names:
             # In pieces, so that its connection is never a slow one. A piece that is cut short ends with a status.
             taken = 0
             while taken < messages:
@@ -109,9 +110,9 @@ def silent_consumers(port: int, full: bool) -> None:
                 taken += piece
                 if piece == 0 and taken > 0:
                     break
-        pending = [each["num_ack_pending"] for each in api(client, "CONSUMER.LIST.ACKS")["consumers"]]
-        check(min(pending) > 0 and sum(pending) < 100 * messages // 4, pending)
-        create_consumer(client, "ACKS", "healthy", max_ack_pending=-1)
+        listed = api(client, "CONSUMER.LIST.ACKS")["consumers"]
+        pending = [each["num_ack_pending"] for each in listed if each["name"] in names]
+        check(0 < min(pending) < messages, pending)
         consume(client, "ACKS", "healthy", messages if full else 2000)
         check(api(client, "STREAM.DELETE.ACKS")["success"])
 

@@ -5,6 +5,7 @@
 """
 
 import json
+import re
 import sys
 from contextlib import ExitStack
 from functools import partial
@@ -65,19 +66,26 @@ def memory_returns():
 
 def full_memory_keeps_working():
     with server_with(32) as server, NatsClient(server.port()) as client, Peak(server.pid) as peak:
-        equal(server.json("/jsz")["config"]["max_memory"], 8 * MB)
-        create_stream(client, "RING", storage="memory", max_msgs=1_000_000)
+        equal(server.json("/jsz")["config"]["max_memory"], 24 * MB)
         create_stream(client, "KEYS", storage="memory", max_msgs_per_subject=2, discard="new", allow_rollup_hdrs=True)
         create_stream(client, "JOBS", storage="memory", retention="workqueue", max_msgs=1_000_000)
         create_consumer(client, "JOBS", "worker")
         equal(publish_many(client, lambda each: f"KEYS.{each % 2}", 3, b"old"), None)
-        check_names_the_limit(publish_many(client, lambda _: "JOBS.x", 1_000_000, b"j" * 2000))
+        refusal = publish_many(client, lambda _: "JOBS.x", 1_000_000, b"j" * 2000)
+        check_names_the_limit(refusal)
+        check(re.search(r'stream "JOBS": it holds 1[6-9]\.\d MB, and \d\.\d MB are free', refusal["description"]), refusal)
         jobs = state_of(client, "JOBS")["messages"]
 
         equal(publish_many(client, lambda _: "KEYS.0", 1, b"a longer value"), None)
-        check_names_the_limit(publish_many(client, lambda _: "KEYS.2", 1, b"new"))
+        equal(publish_many(client, lambda _: "KEYS.2", 1, b"new"), None)
+        create_stream(client, "RING", storage="memory", max_msgs=1_000_000)
+        check_names_the_limit(publish_many(client, lambda _: "RING.x", 10_000, b"r" * 2000))
+        kept = state_of(client, "RING")
+        check(kept["first_seq"] == 1 and kept["bytes"] > MB, kept)
+        config = api(client, "STREAM.INFO.RING")["config"]
+        check("error" not in api(client, "STREAM.UPDATE.RING", {**config, "max_msgs": kept["messages"]}))
         equal(publish_many(client, lambda _: "RING.x", 3000, b"r" * 2000), None)
-        server.wait_log("Stream RING removes its oldest messages before it reaches its own limits: memory_limit")
+        equal(state_of(client, "RING")["first_seq"], 3001)
         deleted = client.request("KEYS.1", headers=header_block([(b"KV-Operation", b"DEL")]))
         check("error" not in json.loads(deleted.data), deleted)
 
@@ -87,23 +95,57 @@ def full_memory_keeps_working():
         peak.check_below(32 * MB)
 
 
-def configured_store_counts_its_overhead():
-    with server_with(64, ", max_memory_store: 16MB") as server, NatsClient(server.port()) as client:
+def memory_stream_counts_its_overhead():
+    with server_with(32) as server, NatsClient(server.port()) as client, Peak(server.pid) as peak:
         create_stream(client, "M", storage="memory")
-        with Peak(server.pid) as peak:
-            check_names_the_limit(publish_many(client, lambda each: f"M.{each}", 1_000_000, b"m" * 16))
-            peak.check_below(48 * MB)
+        check_names_the_limit(publish_many(client, lambda each: f"M.{each}", 1_000_000, b"m" * 16))
+        peak.check_below(28 * MB)
 
 
-def too_many_subjects_are_not_sorted():
+def store_without_disk_is_an_owner():
+    config = 'memory_limit: 32MB, listen: "127.0.0.1:-1", jetstream { store_dir: ":memory:", max_file_store: 1GB }'
+    with ServerProcess(PIPIT, config) as server, NatsClient(server.port()) as client, Peak(server.pid) as peak:
+        create_stream(client, "F")
+        check(publish_many(client, lambda _: "F.x", 1000, b"f" * 50_000))
+        check(state_of(client, "F")["bytes"] > 12 * MB, state_of(client, "F"))
+        create_stream(client, "M", storage="memory")
+        check_names_the_limit(publish_many(client, lambda _: "M.x", 1000, b"m" * 50_000))
+        check(api(client, "STREAM.PURGE.F")["success"])
+        wait_until(lambda: publish_many(client, lambda _: "F.x", 100, b"f" * 50_000) is None)
+        peak.check_below(32 * MB)
+
+
+def open_batches_count_for_their_stream():
+    def add(stream, number):
+        headers = header_block([(b"Nats-Batch-Id", b"b"), (b"Nats-Batch-Sequence", b"%d" % number)])
+        return client.request(f"{stream}.x", bytes(100_000), headers=headers).data
+
+    with server_with(32) as server, NatsClient(server.port()) as client, Peak(server.pid) as peak:
+        create_stream(client, "A", allow_atomic=True)
+        number, answer = next((number, answer) for number in range(1, 1000) if (answer := add("A", number)))
+        check_names_the_limit(json.loads(answer)["error"])
+        check(number > 50, number)
+        equal(add("A", 1), b"")
+        peak.check_below(32 * MB)
+
+
+def subjects_come_in_pages_that_fit():
     with server_with(32) as server, NatsClient(server.port()) as client:
         create_stream(client, "S")
         equal(publish_many(client, lambda each: f"S.{each % 10}.{each:01000}", 5000, b""), None)
-        check_names_the_limit(api(client, "STREAM.INFO.S", {"subjects_filter": ">"}).get("error"))
-        equal(api(client, "STREAM.INFO.S", {"subjects_filter": "S.1.*"})["total"], 500)
+        listed = []
+        with Peak(server.pid) as peak:
+            while len(listed) < 5000:
+                page = api(client, "STREAM.INFO.S", {"subjects_filter": ">", "offset": len(listed)})
+                listed += page["state"]["subjects"]
+                equal(page["total"], 5000)
+                check(len(listed) == 5000 or page["offset"] + page["limit"] == len(listed))
+                check(len(page["state"]["subjects"]) < 5000)
+            peak.check_below(32 * MB)
+        equal(listed, sorted(f"S.{each % 10}.{each:01000}" for each in range(5000)))
 
 
-BACKLOG, LARGE = 200, b"b" * 100_000  # five times the max_pending of a limit of 32 MB
+BACKLOG, LARGE = 200, b"b" * 100_000  # more than a reader may hold under a limit of 32 MB
 PATIENT = 'write_deadline: "600s"'
 
 
@@ -273,7 +315,7 @@ def direct_batch_fits_its_client():
         count = 0
         while not (last := client.next()).status:
             count += 1
-        check(0 < count * len(LARGE) < 2 * MB and b"Nats-Num-Pending: %d\r" % (BACKLOG - count) in last.headers, last)
+        check(8 * MB < count * len(LARGE) < 16 * MB and b"Nats-Num-Pending: %d\r" % (BACKLOG - count) in last.headers, last)
 
 
 tap([(f"{scenario.__name__} at {limit} MB", partial(stays_within, scenario, limit))
@@ -281,7 +323,8 @@ tap([(f"{scenario.__name__} at {limit} MB", partial(stays_within, scenario, limi
     + [(f"{case.__name__} on {count} reactors", partial(case, count))
        for case in (consumers_wait_for_their_client, full_member_does_not_stop_its_group) for count in (1, 2)]
     + [(case.__name__, case) for case in (memory_returns, full_memory_keeps_working,
-                                          configured_store_counts_its_overhead, too_many_subjects_are_not_sorted,
+                                          memory_stream_counts_its_overhead, subjects_come_in_pages_that_fit,
+                                          store_without_disk_is_an_owner, open_batches_count_for_their_stream,
                                           full_worker_does_not_stop_others, many_consumers_share_one_client,
                                           write_deadline_ends_the_pause, direct_batch_fits_its_client,
                                           watcher_neither_stops_nor_hurries_a_consumer,

@@ -25,7 +25,7 @@ def reasons(home):
 
 
 def case_unacknowledged_messages_and_large_sessions():
-    messages, consumers = 20_000, 12
+    messages, consumers = 12_000, 12
     # The reader reads nothing, and must stay connected until all is delivered.
     with Home(top='memory_limit: -1, write_deadline: "600s"', store=FILES) as home:
         leave(home, ["lamp"])
@@ -42,7 +42,7 @@ def case_unacknowledged_messages_and_large_sessions():
             for number in range(consumers):
                 create_consumer(client, "S", f"c{number}", deliver_subject=f"to.{number}", ack_policy="all",
                                 max_ack_pending=-1, ack_wait=3600 * 10**9)
-            wait_until(lambda: held(home, "consumers") > 80 * messages * consumers)
+            wait_until(lambda: held(home, "consumers") > 144 * messages * consumers)
             create_consumer(client, "S", "last")  # its answer waits for all earlier writes
         shrink(home)
         home.wait_log(r"memory_limit of 16.0 MB is reached; the largest holder is consumers with 1[89]\.\d MB, of 2")
@@ -75,7 +75,7 @@ def case_unacknowledged_messages_and_large_sessions():
 
 
 def case_sessions():
-    names = [f"lamp {number}" for number in range(7)]
+    names = [f"lamp {number}" for number in range(14)]
     with Home(top="memory_limit: -1", store=FILES) as home:
         for name in names:
             lamp = keeper(home, name)
@@ -85,7 +85,7 @@ def case_sessions():
         device(home).publish("fleet/all", "kept", qos=1)
         shrink(home)
         lamp = keeper(home, names[0])
-        home.wait_log(r"the 7 stored sessions of account \$G, sessions take 5.\d MB, and memory_limit leaves them 4.0")
+        home.wait_log("14 stored sessions are loaded, and new ones are refused: memory_limit .* the absent MQTT sessions")
         await_reason(home)
         equal(lamp.next().payload, b"kept")
         keeper(home, "one more", expect=QUOTA_EXCEEDED)

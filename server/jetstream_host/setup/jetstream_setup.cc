@@ -1,6 +1,5 @@
 #include "server/jetstream_host/setup/jetstream_setup.h"
 
-#include "jetstream/config/memory_sizes.h"
 #include "jetstream/jetstream.h"
 #include "jetstream/store/disk_vfs.h"
 #include "jetstream/store/memory_vfs.h"
@@ -15,7 +14,6 @@
 #include <vector>
 
 #include "protocol/go_duration.h"
-#include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/config/config_origins.h"
@@ -40,19 +38,11 @@ int64_t default_memory(uint64_t memory_limit) {
   const uint64_t bytes = net::physical_memory_bytes();
   const int64_t usual =
       bytes == 0 ? int64_t{256} << 20 : std::min(three_quarters(bytes), int64_t{SIZE_MAX / 4 + 1});
-  return memory_limit == 0 ? usual : std::min(usual, static_cast<int64_t>(memory_limit / 4));
+  return memory_limit == 0 ? usual : std::min(usual, three_quarters(memory_limit));
 }
 
 // For file streams. Their files take more than their messages count for, and memory streams need room, too.
 int64_t default_without_disk(uint64_t memory_limit) { return default_memory(memory_limit) / 2; }
-
-// What memory streams may take with their overhead; 0: no limit. A configured max_memory_store does not count the overhead.
-int64_t memory_streams_share(uint64_t memory_limit, int64_t max_memory_store) {
-  const auto configured = static_cast<uint64_t>(std::max<int64_t>(max_memory_store, 0));
-  return std::min(
-      static_cast<int64_t>(std::max(memory_limit / 4, 2 * std::min(configured, memory_limit / 2))),
-      three_quarters(memory_limit));
-}
 
 js::DiskSpace disk_space(const std::string& folder) {
   js::DiskSpace disk;
@@ -84,8 +74,7 @@ js::Settings jetstream_settings(const Broker& broker) {
   s.sync_interval_ns = o.sync_interval_ns;
   s.strict = o.strict;
   s.max->memory = o.max_memory_store >= 0 ? o.max_memory_store : default_memory(s.memory->limit);
-  s.memory_share->bytes = memory_streams_share(s.memory->limit, o.max_memory_store);
-  s.memory_share->pages = {&net::map_pages, &net::unmap_pages};
+  s.pages = {&net::map_pages, &net::unmap_pages};
   s.max->file = o.max_file_store;
   s.duplicate_window_max_ns = [&broker] {
     return broker.settings()->options.jetstream.duplicate_window_max_ns;
@@ -99,9 +88,6 @@ js::Settings jetstream_settings(const Broker& broker) {
   s.request_queue_limit = o.request_queue_limit;
   s.max_buffered_msgs = o.max_buffered_msgs;
   s.max_buffered_bytes = o.max_buffered_size;
-  if (o.max_buffered_size == JetStreamOptions().max_buffered_size)
-    s.max_held_bytes =
-        static_cast<int64_t>(js::size_within(*s.memory, to_size(o.max_buffered_size), 8));
   s.max->batch = broker.settings()->options.max_pending;
   s.new_id = &make_unique_id;
   s.log = [&broker](js::Settings::Say say, const std::string& line) {
@@ -181,8 +167,6 @@ void take_jetstream_options(Broker& broker, js::JetStream& jetstream) {
   js::StoreLimits& max = *jetstream.settings().max;
   max.batch = settings->options.max_pending;
   if (now.max_memory_store >= 0) max.memory = now.max_memory_store;
-  jetstream.settings().memory_share->bytes =
-      memory_streams_share(jetstream.settings().memory->limit, now.max_memory_store);
   if (now.max_file_store >= 0) max.file = now.max_file_store;
   jetstream.take_limits();
   change_jetstream_accounts(broker, jetstream);

@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "jetstream/store/limit_sizes.h"
 #include "protocol/headers.h"
 #include "protocol/short_hash.h"
 #include "protocol/subject.h"
@@ -14,7 +15,6 @@
 #include "server/broker/reactor.h"
 #include "server/buffers/content_hash.h"
 #include "server/js_client/stream_reader.h"
-#include "server/mqtt/memory_share.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/own_copy.h"
 #include "server/mqtt/sessions/filters.h"
@@ -116,7 +116,8 @@ void read_next(const CatchingUpRef& work) {
   work->streams.pop_back();
   // Under a limit, copies cannot wait in memory until it is known which are the latest. SessionMaintenance drops the others.
   if (const MemoryLedger& memory = work->api.reactor().broker().memory; memory.limit() != 0)
-    read.pause = [work, most = bytes_in_transit(memory)](const std::function<void()>& go_on) {
+    read.pause = [work, most = js::store::sizes::kMqttUnstored.within(memory.limit(), 16 << 20)](
+                     const std::function<void()>& go_on) {
       if (work->missed_bytes < most) return go_on();
       store_missed(work, go_on);
     };

@@ -125,8 +125,9 @@ class Loader : public std::enable_shared_from_this<Loader> {
   void take(size_t which, const JsApiClient::Answer& message) {
     if (which == kSessions) return take_session(message);
     if (which == kReceivedMessages) return take_received(message);
-    const Retained::Kept kept = realm_.records().take_retained(
-        message.subject, message.headers, message.body, {INT64_MAX, INT64_MAX});
+    const Retained::Kept kept =
+        realm_.records().take_retained(message.subject, message.headers, message.body,
+                                       {INT64_MAX, INT64_MAX, Retained::Memory::stored});
     if (kept == Retained::Kept::refused) markers_.push_back(message.place().stream_seq);
     if (kept == Retained::Kept::no_memory) ++unloaded_;
   }
@@ -155,7 +156,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
       // Of a nats-server with a domain. The record is written under the hash alone from now on.
       if (name != hash) aliens_.push_back(message.place().stream_seq);
       if (name != hash) session->record_hash = 0;
-      charge_.add(weight_of(*session));
+      charge_.add(static_cast<size_t>(weight_of(*session)));
       if (name == hash || !sessions_.contains(hash))
         sessions_[hash] = std::make_shared<Session>(std::move(*session));
     } else {
@@ -185,7 +186,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
     received.held = own_copy(*subject, reply, headers, message.body);
     received.retain = is_marked_retained(headers);
     received.stored_seq = seq;
-    received.count_in(realm_.shares().received);
+    received.count_for(realm_.absent_owner());
     session->second->make_unfinished().received.insert_or_assign(packet_id, std::move(received));
     session->second->has_side_records = true;
     unreleased_[&session->second->make_unfinished().received[packet_id]] = {
@@ -337,7 +338,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
     catch_up(api_, realm_.records(), std::move(what),
              [self = shared_from_this(), now_ns = net::Loop::unix_ns()](bool is_complete) {
                if (is_complete) Records::save_progress(self->api_, now_ns);
-               self->charge_.add(-self->charge_.bytes());
+               self->charge_ = {};
                for (const auto& [hash, session] : std::exchange(self->sessions_, {}))
                  self->realm_.sessions().park(session, self->reactor_.now_ns());
                self->warn_of_excess();
@@ -347,16 +348,13 @@ class Loader : public std::enable_shared_from_this<Loader> {
 
   // A session that is not loaded would miss its messages, so all are loaded, also those of a larger machine.
   void warn_of_excess() {
-    const MemoryShare& share = realm_.shares().sessions;
-    if (share.used() <= share.most()) return;
-    share.note_reached();
-    broker_.log.line(LogLevel::warning,
-                     "MQTT: with the " + std::to_string(realm_.sessions().counts().absent) +
-                         " stored sessions of account " + api_.account().name + ", sessions take " +
-                         megabytes_text(static_cast<uint64_t>(share.used())) +
-                         ", and memory_limit leaves them " +
-                         megabytes_text(static_cast<uint64_t>(share.most())) +
-                         ". New sessions and filters are refused");
+    const MemoryOwner& absent = *realm_.absent_owner();
+    const size_t sessions = realm_.sessions().counts().absent;
+    if (sessions == 0 || absent.may_grow(1)) return;
+    broker_.log.line(
+        LogLevel::warning,
+        "MQTT: " + std::to_string(sessions) +
+            " stored sessions are loaded, and new ones are refused: " + absent.refuse(1));
   }
 
   MqttAccount& realm_;
@@ -365,7 +363,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
   JsApiClient& api_;
   const std::function<void(Loaded)> done_;
   const bool had_streams_;
-  MemoryShare::Charge charge_{realm_.shares().sessions};                   // of `sessions_`
+  MemoryCharge charge_{realm_.absent_owner(), MemoryKind::mqtt};           // of `sessions_`
   std::map<std::string, std::shared_ptr<Session>, std::less<>> sessions_;  // by hash
   std::map<std::string, std::string> releases_;            // by hash, as Records writes them
   std::set<std::string> changed_;                          // the hashes that changes name

@@ -1,5 +1,7 @@
 #include "server/mqtt/sessions/session.h"
 
+#include <utility>
+
 #include "server/mqtt/own_copy.h"
 
 namespace pipit::mqtt {
@@ -9,8 +11,13 @@ constexpr size_t kNodeBytes = 48;  // of a map
 
 }  // namespace
 
-void ReceivedPublish::count_in(MemoryShare& share) {
-  lease = {share, static_cast<int64_t>(sizeof(*this) + kNodeBytes + weight_of(held.message))};
+size_t ReceivedPublish::weight() const {
+  return sizeof(*this) + kNodeBytes + weight_of(held.message);
+}
+
+void ReceivedPublish::count_for(std::shared_ptr<MemoryOwner> owner) {
+  charge = {std::move(owner), MemoryKind::mqtt, 0};
+  charge.set(weight());
 }
 
 int64_t weight_of(const SessionSubscription& sub) {

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "server/buffers/held_message.h"
-#include "server/mqtt/memory_share.h"
+#include "server/memory/ledger.h"
 #include "server/mqtt/senders.h"
 #include "server/mqtt/sessions/wills.h"
 
@@ -119,10 +119,11 @@ struct ReceivedPublish {
   std::string mapped = {};   // its subject then, if a mapping has changed it
   uint32_t answers_due = 0;  // PUBCOMP packets that wait for the disk
   uint64_t stored_seq = 0;   // in $MQTT_qos2in; 0: it is in memory only
-  MemoryShare::Lease lease = {};
+  MemoryCharge charge = {};
 
-  // Counts its memory in `share` from now on.
-  void count_in(MemoryShare& share);
+  size_t weight() const;
+  // Counts its memory for `owner` from now on.
+  void count_for(std::shared_ptr<MemoryOwner> owner);
 };
 using ReceivedPublishes = std::map<uint16_t, ReceivedPublish>;  // by packet id
 

@@ -71,7 +71,7 @@ class SessionMaintenance {
   JsApiClient* api_ = nullptr;          // null: the reactor closes
   std::mutex mutex_;                    // of what follows
   SessionCopier* collector_ = nullptr;  // null: the reactor closes, or has not begun
-  std::vector<std::pair<std::string, std::string_view>>
+  std::vector<std::pair<std::string, std::string>>
       overflowing_;  // queues that the log is to name, and why
   // Of the reactor:
   int64_t look_ns_ = 0;                                   // when the queues are looked at next

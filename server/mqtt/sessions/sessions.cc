@@ -69,7 +69,8 @@ void Sessions::release(const std::string& client_id, const Origin& device,
   else
     entry.parked_ns = now_ns;
   if (entry.parked != nullptr) session = std::move(entry.parked);
-  weigh(entry, session == nullptr ? 0 : weight_of(*session));
+  entry.charge = {};
+  if (session != nullptr) count(entry, *session, absent_owner_);
   entry.holder.reset();
   if (const std::unique_ptr<Origin> next = std::move(entry.waiting)) {
     entry.holder = *next;
@@ -89,33 +90,37 @@ void Sessions::park(std::shared_ptr<Session> session, int64_t now_ns) {
   const std::lock_guard lock(mutex_);
   Entry& entry = entries_[session->client_id];
   if (entry.holder || entry.parked != nullptr) return;
-  weigh(entry, weight_of(*session));
+  count(entry, *session, absent_owner_);
   entry.parked = std::move(session);
   entry.parked_ns = now_ns;
   ++absent_;
   plan(entry);
 }
 
-void Sessions::weigh(Entry& entry, int64_t bytes) {
-  charge_.add(bytes - std::exchange(entry.weight, bytes));
+void Sessions::count(Entry& entry, Session& session, const std::shared_ptr<MemoryOwner>& owner) {
+  entry.charge = {owner, MemoryKind::mqtt, 0};
+  entry.charge.set(static_cast<size_t>(weight_of(session)));
+  if (session.unfinished == nullptr) return;
+  for (auto& [packet_id, publish] : session.unfinished->received) publish.count_for(owner);
 }
 
 void Sessions::set_weight(const std::string& client_id, int64_t bytes) {
   const std::lock_guard lock(mutex_);
   if (const auto found = entries_.find(client_id); found != entries_.end())
-    weigh(found->second, bytes);
+    found->second.charge.set(static_cast<size_t>(bytes));
 }
 
 void Sessions::add_weight(const std::string& client_id, int64_t bytes) {
   const std::lock_guard lock(mutex_);
   if (const auto found = entries_.find(client_id); found != entries_.end())
-    weigh(found->second, found->second.weight + bytes);
+    found->second.charge.set(static_cast<size_t>(
+        std::max<int64_t>(static_cast<int64_t>(found->second.charge.bytes()) + bytes, 0)));
 }
 
-bool Sessions::may_grow(int64_t bytes) const {
-  if (bytes <= charge_.share().room()) return true;
-  charge_.share().note_reached();
-  return false;
+void Sessions::set_owner(Session& session, const std::shared_ptr<MemoryOwner>& owner) {
+  const std::lock_guard lock(mutex_);
+  if (const auto found = entries_.find(session.client_id); found != entries_.end())
+    count(found->second, session, owner);
 }
 
 Sessions::Due Sessions::take_due(int64_t now_ns, int64_t max_ns, size_t most) {

@@ -15,7 +15,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "server/mqtt/memory_share.h"
+#include "server/memory/ledger.h"
 #include "server/mqtt/sessions/session.h"
 #include "server/threads/mailbox.h"
 
@@ -34,7 +34,9 @@ class Sessions {
     // A newer connection waits in its place.
     std::function<void(const Origin& waiting)> turn_away;
   };
-  Sessions(Notify notify, MemoryShare& share) : notify_(std::move(notify)), charge_(share) {}
+  // `absent` is the owner of all sessions that no device holds.
+  Sessions(Notify notify, std::shared_ptr<MemoryOwner> absent)
+      : notify_(std::move(notify)), absent_owner_(std::move(absent)) {}
 
   struct Claimed {
     std::shared_ptr<Session> session;  // null: there was none
@@ -52,8 +54,8 @@ class Sessions {
   // These set or increase the memory that is counted for a held session; see weight_of().
   void set_weight(const std::string& client_id, int64_t bytes);
   void add_weight(const std::string& client_id, int64_t bytes);
-  // False: `memory_limit` leaves no room for sessions to grow by `bytes`, and the caller refuses that.
-  bool may_grow(int64_t bytes) const;
+  // The held session counts for `owner` until it is released.
+  void set_owner(Session& session, const std::shared_ptr<MemoryOwner>& owner);
   struct Due {
     // Sessions that have expired, followed by `surplus` ones: those absent longest, if there are more than `most`.
     std::vector<std::shared_ptr<Session>> to_drop;
@@ -92,22 +94,22 @@ class Sessions {
     std::unique_ptr<Origin> waiting;  // null: nobody waits, as is usual
     std::shared_ptr<Session> parked;  // null: the holder has it; with a holder: not collected yet
     int64_t parked_ns = 0;
-    int64_t weight = 0;
+    MemoryCharge charge;
     bool is_outdated = false;
   };
   // Of an entry whose session is parked.
   static int64_t end_of(const Entry& entry, int64_t max_ns);
   void plan(const Entry& entry);
-  void weigh(Entry& entry, int64_t bytes);
+  static void count(Entry& entry, Session& session, const std::shared_ptr<MemoryOwner>& owner);
 
   const Notify notify_;
+  const std::shared_ptr<MemoryOwner> absent_owner_;
   mutable std::mutex mutex_;
   std::unordered_map<std::string, Entry> entries_;
   size_t absent_ = 0, with_server_ = 0;
   int64_t next_due_ns_ = 0;  // take_due() finds nothing before
   int64_t max_ns_ = 0;       // of its latest call
   uint8_t remakes_ = 0;
-  MemoryShare::Charge charge_;
 };
 
 }  // namespace pipit::mqtt

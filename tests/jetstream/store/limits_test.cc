@@ -162,6 +162,9 @@ TEST_CASE_FIXTURE(
   options.memory = std::make_shared<MemoryUse>();
   MemoryUse& memory = *options.memory;
   memory.limit = kLimit;
+  const auto &cached = memory.gauge(MemoryKind::store_caches),
+             &indexes = memory.gauge(MemoryKind::store_indexes),
+             &writes = memory.gauge(MemoryKind::store_writes);
   options.segment_bytes = kMegabyte;
   REQUIRE(restart().ok());
   make({});
@@ -171,15 +174,15 @@ TEST_CASE_FIXTURE(
     REQUIRE(append(key(i) + padding).ok());
     if (!store->is_behind()) continue;
     store->watch_memory();
-    most_writes = std::max(most_writes, memory.writes.load());
+    most_writes = std::max(most_writes, writes.load());
     settle();
-    most_indexes = std::max(most_indexes, memory.indexes.load());
+    most_indexes = std::max(most_indexes, indexes.load());
   }
   settle();
   tidy();
   for (uint64_t seq = 1; seq <= 20'000; seq += 20) REQUIRE(store->read_now(id, seq).ok());
   store->watch_memory();
-  const int64_t caches = memory.caches;
+  const int64_t caches = cached;
   CHECK(most_writes > kLimit / 64);
   CHECK(most_writes <= kLimit / 16);
   CHECK(most_indexes > kLimit / 32);
@@ -188,11 +191,11 @@ TEST_CASE_FIXTURE(
 
   memory.pressure = MemoryPressure::near_limit;
   store->watch_memory();
-  CHECK(memory.caches < caches * 2 / 3);
-  CHECK(memory.writes == 0);
+  CHECK(cached < caches * 2 / 3);
+  CHECK(writes == 0);
   CHECK(store->read_now(id, 1).ok());
   store.reset();
-  CHECK(memory.caches + memory.indexes + memory.writes == 0);
+  CHECK(cached + indexes + writes == 0);
 }
 
 TEST_CASE_FIXTURE(Limited, "keys that are overwritten at random keep the folder within its limit") {

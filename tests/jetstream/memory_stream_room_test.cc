@@ -1,4 +1,4 @@
-// Proves that memory streams stay within their share of memory_limit, and that they give their pages back.
+// Proves that memory streams grow as far as their owner may, delete nothing for lack of memory, and that they give their pages back.
 #include <doctest/doctest.h>
 
 #include <cstdlib>
@@ -9,11 +9,12 @@
 #include <vector>
 
 #include "jetstream/store/memory_store.h"
+#include "jetstream/store/refusals.h"
 
-namespace pipit::js::store::memory_share_test {
+namespace pipit::js::store::memory_stream_room_test {
 namespace {
 
-constexpr int64_t kShare = int64_t{1} << 20;
+constexpr uint64_t kLimit = uint64_t{2} << 20;
 size_t mapped_bytes = 0;
 
 void* map_counted(size_t bytes) {
@@ -33,15 +34,13 @@ struct SetClock final : Clock {
 
 struct Streams {
   Streams() {
-    share->bytes = kShare;
-    share->pages = {&map_counted, &unmap_counted};
-    share->on_early_removal = [this](std::string_view name) { warned.emplace_back(name); };
-    store.set_share(share);
+    memory->limit = kLimit;
+    store.set_memory(memory, {&map_counted, &unmap_counted});
   }
-  StreamId create(std::string_view name, const StreamSettings& settings, bool evicts) {
+  StreamId create(std::string_view name, const StreamSettings& settings) {
     StreamId id = 0;
     REQUIRE(store.create_stream(name, settings, 1, id).ok());
-    store.bound(id, evicts);
+    store.set_owner(id, std::make_shared<MemoryOwner>(memory, name, std::string(name)));
     return id;
   }
   // Each message has a subject and an id of its own. Returns how many were stored before the first refusal.
@@ -57,12 +56,13 @@ struct Streams {
     }
     return count;
   }
-  int64_t resident() const { return share->use->memory_streams.load(); }
+  uint64_t resident() const { return memory->bytes_of(MemoryKind::memory_streams); }
+  void let_others_take_all() { others.set(kLimit); }
 
   SetClock clock;
-  std::shared_ptr<MemoryShare> share = std::make_shared<MemoryShare>();
+  std::shared_ptr<MemoryUse> memory = std::make_shared<MemoryUse>();
+  MemoryCharge others{*memory, MemoryKind::connections};
   MemoryStore store{clock};
-  std::vector<std::string> warned;
   int serial = 0;
 };
 
@@ -90,13 +90,13 @@ TEST_CASE("blocks of a pool keep their bytes, and an empty pool has no pages") {
   CHECK(pool.resident() == 0);
 }
 
-TEST_CASE("a memory stream without limits is refused at the share, until something is deleted") {
+TEST_CASE("a memory stream without limits is refused at two thirds, until something is deleted") {
   Streams streams;
-  const StreamId id = streams.create("S", {}, false);
+  const StreamId id = streams.create("S", {});
   const int stored = streams.fill(id, 100'000);
   CHECK(stored > 2000);
-  CHECK(streams.resident() <= kShare);
-  CHECK(streams.store.is_full());
+  CHECK(streams.resident() > kLimit / 16 * 10);
+  CHECK(streams.resident() < kLimit / 16 * 11);
   CHECK(streams.store.append(id, {.subject = "s.1", .beyond_limits = true}).ok());
   for (uint64_t seq = 1; seq < 400; seq += 2)
     REQUIRE(streams.store.remove(id, {seq, seq}, false).ok());
@@ -110,45 +110,61 @@ TEST_CASE("a memory stream without limits is refused at the share, until somethi
   CHECK(streams.resident() == 0);
 }
 
-TEST_CASE("a stream that removes old messages for new ones goes on at the share") {
+TEST_CASE("a large stream is refused and deletes nothing, and a small one still grows") {
   Streams streams;
-  const StreamId ring =
-      streams.create("R", {.max_msgs = 1'000'000, .duplicate_window_ns = 1000}, true);
-  CHECK(streams.fill(ring, 20'000) == 20'000);
-  CHECK(streams.fill(ring, 2000, 1000) == 2000);
-  CHECK(streams.resident() <= kShare * 3 / 2);
-  CHECK(streams.warned == std::vector<std::string>{"R"});
-  CHECK(streams.store.find_id(ring, "s.22000", 0).value() == 22'000);
+  const StreamId large = streams.create("L", {.max_msgs = 1'000'000});
+  CHECK(streams.fill(large, 20'000) < 20'000);
+  CHECK(streams.store.state(large).value().first_seq == 1);
+  CHECK(streams.fill(streams.create("S", {}), 500) == 500);
 }
 
-TEST_CASE("at the share a key gets a new value, and no new key is stored") {
-  Streams streams;
-  const StreamId keys =
-      streams.create("K", {.max_msgs_per_subject = 1, .discard_new = true}, false);
-  const int stored = streams.fill(keys, 100'000);
-  const std::string larger(200, 'y');
-  CHECK(streams.store.append(keys, {.subject = "s.1", .payload = larger}).ok());
-  streams.share->use->pressure = MemoryPressure::at_limit;
-  CHECK_FALSE(streams.store.append(keys, {.subject = "s.2", .payload = larger}).ok());
-  CHECK(streams.store.append(keys, {.subject = "s.2", .payload = "smaller"}).ok());
-  CHECK(streams.store.state(keys).value().messages == static_cast<uint64_t>(stored));
+TEST_CASE("without memory a stream rolls over at its own limits, with messages of any size") {
+  for (const StreamSettings& settings :
+       {StreamSettings{.max_msgs = 1000, .duplicate_window_ns = 1000},
+        StreamSettings{.max_bytes = 150'000, .duplicate_window_ns = 1000}}) {
+    Streams streams;
+    const StreamId ring = streams.create("R", settings);
+    const auto fill = [&](int count) {
+      for (int i = 0; i < count; ++i)
+        if (streams.fill(ring, 1, static_cast<size_t>(100 + i % 7 * 20)) == 0) return false;
+      return true;
+    };
+    REQUIRE(fill(2100));
+    const uint64_t before = streams.resident();
+    streams.let_others_take_all();
+    CHECK(fill(7000));
+    CHECK(streams.resident() < before + before / 8);
+    CHECK(streams.store.find_id(ring, "s.9100", 0).value() == 9100);
+  }
 }
 
-TEST_CASE("a stream loses no message early because others hold the server's memory") {
+TEST_CASE("without memory a stream below its limits is refused, and so is a larger message") {
   Streams streams;
-  const StreamId roomy = streams.create("A", {.max_msgs = 100}, true);
-  const StreamId ring = streams.create("B", {.max_msgs = 10}, true);
+  const StreamId roomy = streams.create("A", {.max_msgs = 100});
+  const StreamId ring = streams.create("B", {.max_msgs = 10});
   CHECK(streams.fill(roomy, 10) + streams.fill(ring, 10) == 20);
-  streams.share->use->pressure = MemoryPressure::at_limit;
+  streams.let_others_take_all();
   CHECK(streams.fill(roomy, 5) == 0);
   CHECK(streams.store.state(roomy).value().first_seq == 1);
+  CHECK(streams.fill(ring, 1, 1000) == 0);
   CHECK(streams.fill(ring, 5) == 5);
-  CHECK(streams.warned.empty());
+}
+
+TEST_CASE("without memory a key gets a value that is no larger, and no new key is stored") {
+  Streams streams;
+  const StreamId keys = streams.create("K", {.max_msgs_per_subject = 1, .discard_new = true});
+  const int stored = streams.fill(keys, 100'000);
+  streams.let_others_take_all();
+  const std::string larger(1000, 'y');
+  CHECK_FALSE(streams.store.append(keys, {.subject = "s.2", .payload = larger}).ok());
+  CHECK(streams.store.append(keys, {.subject = "s.2", .payload = "smaller"}).ok());
+  CHECK(streams.fill(keys, 1) == 0);
+  CHECK(streams.store.state(keys).value().messages == static_cast<uint64_t>(stored));
 }
 
 TEST_CASE("the ids of purged messages are freed after the duplicate window") {
   Streams streams;
-  const StreamId id = streams.create("S", {.duplicate_window_ns = 1000}, false);
+  const StreamId id = streams.create("S", {.duplicate_window_ns = 1000});
   REQUIRE(streams.fill(id, 2000) == 2000);
   REQUIRE(streams.store.purge(id, {}, 0, 0).ok());
   CHECK(streams.store.find_id(id, "s.7", 0).value() == 7);
@@ -158,4 +174,4 @@ TEST_CASE("the ids of purged messages are freed after the duplicate window") {
 }
 
 }  // namespace
-}  // namespace pipit::js::store::memory_share_test
+}  // namespace pipit::js::store::memory_stream_room_test
