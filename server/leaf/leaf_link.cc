@@ -9,6 +9,7 @@
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
 #include "protocol/leaf/leaf_writer.h"
+#include "protocol/quote.h"
 #include "protocol/sender_headers.h"
 #include "protocol/short_hash.h"
 #include "protocol/to_size.h"
@@ -75,6 +76,7 @@ LeafLink::~LeafLink() {
   reactor_.timers().cancel(ping_timer_);
   reactor_.timers().cancel(announce_timer_);
   reactor_.timers().cancel(long_pause_timer_);
+  reactor_.timers().cancel(close_timer_);
   directory_.leave_cluster(cluster_of(cid_));
 }
 
@@ -105,6 +107,10 @@ void LeafLink::join(Peer peer, LeafRules rules, bool alone) {
   joined_ = accepted_ = true;
   if (compressed_ != nullptr) compressed_->trust();
   details().name = peer_.server_name;
+  backlog_charge_ = {
+      broker_.memory.new_owner(account_->name, "link to " + proto::quoted(peer_.server_name)),
+      MemoryKind::link_buffers};
+  update_room();
   account_->leaf_links.fetch_add(1, std::memory_order_relaxed);
   tell_account();
   note(ConnectionEvent::Kind::connected);
@@ -113,7 +119,7 @@ void LeafLink::join(Peer peer, LeafRules rules, bool alone) {
   fixed_ = fixed_interest(*account_, broker_, reactor_.settings().options);
   for (const std::string& subject : fixed_) announce(subject, {}, 1);
   reactor_.timers().arm(ping_timer_, reactor_.after(kFirstPingNs));
-  hold(kHoldInterest);
+  pauses().pause(Pause::leaf_interest);
   if (interest_->complete()) interest_complete();
 }
 
@@ -125,7 +131,7 @@ void LeafLink::announce_more() {
   if (interest_->tell_more(*this, kAnnouncedPerTurn))
     return reactor_.timers().arm(announce_timer_, reactor_.now_ns());
   on_announced();
-  release(kHoldInterest);
+  pauses().resume(Pause::leaf_interest);
 }
 
 void LeafLink::on_settings(const Settings& before) {
@@ -425,7 +431,7 @@ void LeafLink::on_ping_timer() {
   // A chunk of a megabyte is read only when it is complete.
   if (compressed_ != nullptr && compressed_->has_received()) silent_pings_ = 0;
   // The PONG of a link that is read slowly waits unread.
-  if (progress_ns_ > last_ping_ns_ || held_for_long()) silent_pings_ = 0;
+  if (progress_ns_ > last_ping_ns_ || pauses().may_last_long()) silent_pings_ = 0;
   if (silent_pings_ >= std::max(options.ping_max, 1U)) {
     ++reactor_.counters().stale_connections;
     return fail(proto::err::kStale, proto::CloseReason::stale_connection);
@@ -447,6 +453,8 @@ void LeafLink::before_close() {
   }
   joined_ = false;
   resume_publishers();
+  paused_consumers_.resume_all(reactor_, origin());
+  backlog_charge_.set(0);
   reactor_.timers().cancel(announce_timer_);
   reactor_.timers().cancel(ping_timer_);
   if (why_.empty()) why_ = proto::reason_text(reason_);
