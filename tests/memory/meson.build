@@ -12,6 +12,8 @@ foreach name, what : {
     'jetstream': 'streams and consumers',
     'larger_machine': 'what a larger machine has stored',
     'links': 'leaf links',
+    'logins': 'logins, tokens and bans',
+    'neighbours': 'each overload beside each victim',
     'publishers': 'publishers',
     'store': 'the file store',
   }
