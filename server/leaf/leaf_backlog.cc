@@ -32,10 +32,10 @@ void LeafLink::update_room() {
   if (const uint64_t limit = broker_.memory.limit(); limit != 0 && joined_) {
     const uint64_t in_transit = js::store::sizes::kLinkInTransit.of(limit);
     const uint64_t memory = outbound_.memory(), pending = outbound_.pending();
+    // A charge that is set to 0 keeps its rounding, and UploadQueue would wait for that.
     if (memory > in_transit)
       backlog_charge_.set(to_size(memory - in_transit));
-    else if (backlog_charge_.bytes() >
-             0)  // set(0) would leave its rounding, for which uploads would wait
+    else if (backlog_charge_.bytes() > 0)
       backlog_charge_ = {backlog_charge_.owner(), MemoryKind::link_buffers};
     uint64_t threshold = in_transit + backlog_charge_.bytes() + backlog_charge_.owner()->room();
     // A few bytes may keep a whole slab alive.

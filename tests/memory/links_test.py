@@ -13,7 +13,7 @@ from tests.support.nats_client import NatsClient
 from tests.support.server_process import equal, tap, wait_until
 
 LIMIT = 32 * MB
-LIMITED = f"memory_limit: {LIMIT}\nmax_pending: 20MB\n"
+LIMITED = f"memory_limit: {LIMIT}\n"
 
 
 def upload_beside_a_client(server, line, receiver, subject, count, size):
