@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <utility>
 
-#include "jetstream/store/memory_store.h"
 #include "jetstream/store/refusals.h"
 
 namespace pipit::js {
 namespace {
+
+constexpr uint64_t kBesideMessage =
+    512;  // a memory stream takes less for a message, besides its rounded size
 
 bool server_has_room(const StreamSetup& stream, uint64_t more) {
   if (stream.store_limit == nullptr) return true;
@@ -28,6 +30,17 @@ uint64_t growth_of(const StreamSetup& stream, uint64_t bytes) {
   return std::min(bytes, most - std::min(most, state.value().bytes));
 }
 
+// The bytes that a stream leaves free for others. An outbox without max_bytes fills whenever its line is down, and never
+// deletes. So it may grow only while it holds less than three times what is free.
+uint64_t kept_free_by(const StreamSetup& stream) {
+  const StreamConfig& config = stream.config;
+  if (config.retention != Retention::workqueue || config.max_bytes > 0 ||
+      !config.metadata.contains(kOutboxKey))
+    return 0;
+  const auto state = stream.store->state(stream.id);
+  return state ? state.value().bytes / 3 : 0;
+}
+
 }  // namespace
 
 bool has_room(const StreamSetup& stream) { return server_has_room(stream, 0); }
@@ -39,7 +52,7 @@ std::optional<JsErr> find_limit_reached(const StreamSetup& stream,
     if (!each.absent)
       earlier +=
           std::exchange(last, counted_size(stream, each.subject, each.headers, each.payload));
-  earlier = growth_of(stream, earlier);
+  earlier = growth_of(stream, earlier) + kept_free_by(stream);
   if (!server_has_room(stream, earlier)) return JsErr::insufficient_resources;
   if (!account_has_room(stream, earlier + last)) return JsErr::account_resources_exceeded;
   return {};
@@ -47,7 +60,8 @@ std::optional<JsErr> find_limit_reached(const StreamSetup& stream,
 
 bool exceeds_a_limit(const StreamSetup& stream, uint64_t messages, uint64_t bytes) {
   if (!has_room(stream) || !account_has_room(stream, bytes)) return true;
-  if (stream.memory_store != nullptr && stream.memory_store->is_full()) return true;
+  if (stream.memory_store != nullptr && !stream.owner->may_grow(2 * bytes + kBesideMessage))
+    return true;
   if (stream.config.discard != Discard::newest) return false;
   store::StreamSettings limits;
   limits.max_msgs = stream.config.max_msgs;

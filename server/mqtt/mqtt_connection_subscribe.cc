@@ -81,12 +81,12 @@ void MqttConnection::on_subscribe(std::string_view body) {
         {std::string(requested.filter), reason, retained && !is_error(reason)});
   }
   if (kept_ == nullptr) return finish_subscribe(subscribing);
-  hold(kHoldSession);
+  pauses().pause(Pause::mqtt_session);
   save_session(
       [subscribing](MqttConnection& device, const std::string& error) mutable {
         device.end_moves(subscribing, error);
         device.finish_subscribe(subscribing);
-        device.release(kHoldSession);
+        device.pauses().resume(Pause::mqtt_session);
       },
       &changes);
 }
@@ -100,14 +100,14 @@ void MqttConnection::note_change(std::string_view filter, FilterChanges& changes
 }
 
 bool MqttConnection::has_room_for(const RequestedFilter& requested) {
-  if (kept_ == nullptr || session().subscriptions.contains(requested.filter) ||
-      realm_->sessions().may_grow(weight_of(SessionSubscription{
-          .filter = std::string(requested.filter), .by_queue = requested.qos > 0})))
-    return true;
+  if (kept_ == nullptr || session().subscriptions.contains(requested.filter)) return true;
+  const auto bytes = static_cast<uint64_t>(weight_of(
+      SessionSubscription{.filter = std::string(requested.filter), .by_queue = requested.qos > 0}));
+  if (session_owner()->may_grow(bytes)) return true;
+  const std::string why = session_owner()->refuse(bytes);
   if (refusals_ < kRefusalsLogged) {
     ++refusals_;
-    say(LogLevel::error, "the filter " + proto::quoted(requested.filter) +
-                             " is refused: memory_limit leaves no room for it");
+    say(LogLevel::error, "the filter " + proto::quoted(requested.filter) + " is refused: " + why);
   }
   return false;
 }
@@ -228,8 +228,8 @@ MqttConnection::Reason MqttConnection::listen_to(std::string_view pattern, std::
         ++refusals_;
         say(LogLevel::error, "Subscription Violation - " + why);
       }
-      return why == proto::err::kNoMemoryForSubscription ? Reason::quota_exceeded
-                                                         : Reason::not_authorized;
+      return why.starts_with(proto::err::kNoMemoryForSubscription) ? Reason::quota_exceeded
+                                                                   : Reason::not_authorized;
     }
     sub = subscriptions_.find(sid);
   }
@@ -286,10 +286,10 @@ void MqttConnection::on_unsubscribe(std::string_view body) {
   }
   const std::string answer = suback(Packet::unsuback, version_, packet.packet_id, reasons);
   if (kept_ == nullptr) return void(send_after_pubacks(answer));
-  hold(kHoldSession);
+  pauses().pause(Pause::mqtt_session);
   save_session(
       [answer](MqttConnection& device, const std::string&) {
-        if (device.send_after_pubacks(answer)) device.release(kHoldSession);
+        if (device.send_after_pubacks(answer)) device.pauses().resume(Pause::mqtt_session);
       },
       &changes);
 }

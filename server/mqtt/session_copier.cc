@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "jetstream/config/memory_sizes.h"
 #include "protocol/short_hash.h"
 #include "server/broker/broker.h"
 #include "server/broker/mqtt_subjects.h"
@@ -38,7 +39,7 @@ SessionCopier::SessionCopier(Reactor& reactor, uint32_t slot, uint64_t cid, Mqtt
       heard_since_(reactor.next_generation()),
       copying_bytes_(broker_.memory, MemoryKind::mqtt, 1024) {
   wants_.headers = wants_.echo = true;
-  never_stall();
+  pauses().never_stall();
   enter(realm.account().name);
   seats_.begin(account(), {slot_, 0, heard_since_, reactor_.index()});
 }
@@ -157,7 +158,9 @@ void SessionCopier::flush() {
       copy->to_queues = each.share.hash.empty();
       if (!copy->to_queues) copy->shares.push_back(std::move(each.share));
       copy->qos = each.qos;
-      copy->insists = copying_bytes_.bytes() < bytes_in_transit(broker_.memory);
+      copy->insists =
+          copying_bytes_.bytes() <
+          std::min(uint64_t{16} << 20, js::room_in_transit(*broker_.memory.jetstream()));
       copy->held = std::move(each.held);
     }
     copy->from = each.sender;

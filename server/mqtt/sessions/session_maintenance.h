@@ -42,6 +42,7 @@ class SessionMaintenance {
     std::string name;
     uint64_t messages = 0;
     bool is_stuck = false;  // nothing of it was acknowledged for ack_wait
+    uint64_t bytes = 0;     // estimated, and only if the queues have filled the store
   };
 
   void tend();
@@ -71,7 +72,7 @@ class SessionMaintenance {
   JsApiClient* api_ = nullptr;          // null: the reactor closes
   std::mutex mutex_;                    // of what follows
   SessionCopier* collector_ = nullptr;  // null: the reactor closes, or has not begun
-  std::vector<std::pair<std::string, std::string_view>>
+  std::vector<std::pair<std::string, std::string>>
       overflowing_;  // queues that the log is to name, and why
   // Of the reactor:
   int64_t look_ns_ = 0;                                   // when the queues are looked at next
