@@ -14,6 +14,8 @@ namespace {
 constexpr std::string_view kTemplateOpen = "{{", kTemplateClose = "}}";
 // The only subject of a `reply` list that allows nothing. No message reaches a subscriber there.
 constexpr std::string_view kNoReply = "$PIPIT.NONE";
+// The value in `deny` of a name that fits no token.
+constexpr std::string_view kAnyValue = ">";
 
 std::string as_text(std::string_view call) {
   return std::string(kTemplateOpen).append(call).append(kTemplateClose);
@@ -36,12 +38,12 @@ Result<std::vector<std::string>> expand_rule(const std::string& rule, bool in_de
     if (part.call.empty()) continue;
     auto values = call(part.call, in_deny);
     if (!values.ok()) return values.take_error();
-    if (values.value().empty() && in_deny) {
+    if (in_deny && values.value().size() == 1 && values.value().front() == kAnyValue) {
       for (std::string& each : rules) each = all_from_last_token(each);
       return rules;
     }
     // A rule with a queue also closes the other queues of its subject, so it has to stay.
-    if (values.value().empty() && !rules.empty() &&
+    if (values.value().empty() && !in_deny && !rules.empty() &&
         rules.front().find_first_of(proto::kWhitespace) != std::string::npos)
       values.value().push_back(as_text(part.call));
     if (rules.size() * values.value().size() > kMaxTemplateSubjects)
@@ -52,6 +54,8 @@ Result<std::vector<std::string>> expand_rule(const std::string& rule, bool in_de
       for (const std::string& each : rules) longer.push_back(each + value);
     rules = std::move(longer);
   }
+  if (!in_deny)
+    std::erase_if(rules, [&rule](const std::string& each) { return becomes_reserved(rule, each); });
   return rules;
 }
 
@@ -84,17 +88,28 @@ bool fits_token(std::string_view value) {
          });
 }
 
+bool becomes_reserved(std::string_view rule, std::string_view filled) {
+  const std::string_view given = rule.substr(0, rule.find(kTemplateOpen));
+  if (given.size() == rule.size() || given.find_first_of(". \t") != given.npos) return false;
+  const std::string_view token = filled.substr(0, filled.find_first_of(". \t"));
+  if (token.starts_with('$')) return given.size() <= 1;
+  // Clients also have inboxes such as "_INBOX_ann". The other two carry replies between accounts and servers.
+  return (token.starts_with("_INBOX") && !given.starts_with("_INBOX")) || token == "_R_" ||
+         token == "_GR_";
+}
+
 // Slash and '%' are the escapes of tokens: with them, one name could be written like another.
 std::optional<std::vector<std::string>> ClientNames::values(std::string_view call,
                                                             bool in_deny) const {
   if (call != "name()" && call != "client_id()") return std::nullopt;
   const std::string_view name = call == "name()" ? user : client_id;
-  std::vector<std::string> found;
+  std::vector<std::string> unfit(in_deny ? 1 : 0, std::string(kAnyValue));
   if (!proto::mqtt::is_valid_topic(name) || name.front() == '$' ||
       name.find_first_of("/%\t\n\f\r") != name.npos)
-    return found;
+    return unfit;
   std::string token = proto::mqtt::subject_of_topic(name);
-  if (!fits_token(token)) return found;
+  if (!fits_token(token)) return unfit;
+  std::vector<std::string> found;
   // A NATS client may write the dots of a name as they are.
   if (in_deny && token != name && proto::is_valid_literal(name)) found.emplace_back(name);
   found.push_back(std::move(token));

@@ -1,7 +1,8 @@
 // Templates in permissions: "home.{{name()}}.>" becomes "home.lamp.>" for the user lamp. Pure.
 //
 // A client may choose the value, so it stands for a part of one token and never for more. A rule that lacks a value
-// restricts the client: it is left out of `allow`, and in `deny` it covers everything from the token of the template on.
+// restricts the client: it is left out of `allow`, and in `deny` it covers everything from the token of the template on. A rule
+// that its values would turn into one for the server's own subjects or for inboxes allows nothing.
 #pragma once
 #include <cstddef>
 #include <functional>
@@ -25,20 +26,23 @@ std::string split_template(std::string_view text, std::vector<TemplatePart>& par
 // Whether the value is a part of one token, and no wildcard.
 bool fits_token(std::string_view value);
 
+// Whether the values in `filled` have made the first token of `rule` one of the server's own ("$JS") or of inboxes.
+bool becomes_reserved(std::string_view rule, std::string_view filled);
+
 // What {{name()}} and {{client_id()}} stand for.
 struct ClientNames {
   std::string_view user;
   std::string_view client_id;  // of MQTT; other clients have none
 
   // Nothing if `call` is neither. Else the name as MQTT writes it in a token, or no value if it is empty, begins with '$',
-  // or has a wildcard, a slash, a '%' or a control character.
+  // or has a wildcard, a slash, a '%' or a control character. In `deny` such a name is ">", which stands for all values.
   std::optional<std::vector<std::string>> values(std::string_view call, bool in_deny = false) const;
 };
 
 // Subjects that one rule may become.
 inline constexpr size_t kMaxTemplateSubjects = 1000;
 
-// The values of a call. Each gives a rule of its own.
+// The values of a call. Each gives a rule of its own, so without a value there is no rule.
 using TemplateCall =
     std::function<Result<std::vector<std::string>>(std::string_view call, bool in_deny)>;
 // If nothing is left of an `allow` or `reply` list, nothing is allowed. Errors: those of `values`, and Errc::invalid_argument for too

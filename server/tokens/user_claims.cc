@@ -13,6 +13,7 @@
 #include "protocol/time_zone.h"
 #include "server/accounts/abuse_address.h"
 #include "server/accounts/permission_set.h"
+#include "server/accounts/permission_template.h"
 #include "server/files/system_time_zone.h"
 
 namespace pipit::jwt {
@@ -127,8 +128,11 @@ struct TemplatePart {
 
 // The values of a function in a template; nothing: there is no such function.
 std::optional<std::vector<std::string>> call(std::string_view function,
-                                             const TemplateValues& values) {
+                                             const TemplateValues& values, bool deny) {
   const std::string name = proto::lowered(function);
+  // With a wildcard for its name, a user would be allowed the subjects of all others.
+  if (name == "name()" && !deny && proto::has_wildcard(values.name))
+    return std::vector<std::string>();
   if (name == "name()") return {{values.name}};
   if (name == "subject()") return {{values.subject}};
   if (name == "account-name()") return {{values.account_name}};
@@ -164,7 +168,7 @@ std::string fill_in(const std::string& pattern, const TemplateValues& values, bo
     std::string text = pattern.substr(at, end + 2 - at);
     at = end + 2;
     auto found =
-        call(without_outer_blanks(std::string_view(text).substr(2, text.size() - 4)), values);
+        call(without_outer_blanks(std::string_view(text).substr(2, text.size() - 4)), values, deny);
     if (!found) return "the template " + proto::quoted(text) + " has no meaning";
     if (found->empty() && deny) return "no tag gives " + proto::quoted(text) + " a value";
     if (found->empty()) return {};
@@ -182,6 +186,7 @@ std::string fill_in(const std::string& pattern, const TemplateValues& values, bo
       replace_all(subject, part->text, part->values[rest % part->values.size()]);
       rest /= part->values.size();
     }
+    if (!deny && becomes_reserved(pattern, subject)) continue;
     if (parts.empty() || proto::is_valid_subject(subject))
       out.push_back(std::move(subject));
     else if (deny)

@@ -57,6 +57,12 @@ def case_an_odd_name_allows_nothing():
             equal((name, lamp.subscribe("#", "+/#", "a/#", "a/b/#", "$SYS/broker/#")), (name, [REFUSED] * 5))
 
 
+def case_no_name_reaches_inboxes():
+    with Home(top=users('subscribe: ["{{name()}}.>", "{{client_id()}}.>"]', "lamp", "_INBOX"), store=MEMORY) as home:
+        equal(login(home, "_INBOX", "a").subscribe("_INBOX/x", "a/x"), [REFUSED, 0])
+        equal(login(home, "lamp", "_INBOX").subscribe("_INBOX/x", "lamp/x"), [REFUSED, 0])
+
+
 def case_a_deny_without_a_value_covers_every_name():
     rules = 'publish { deny: ["own.{{client_id()}}.secret"] }'
     with Home(top=users(rules, "lamp"), store=MEMORY) as home:

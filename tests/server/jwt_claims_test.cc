@@ -254,6 +254,12 @@ TEST_CASE("templates become the subjects of each user") {
   odd.name = "a b";
   terms.publish = {{}, {"x.{{name()}}"}};
   CHECK_FALSE(jwt::filled_in(terms, odd));
+  // No name reaches the server's subjects, or those of all others.
+  for (const char* name : {"$JS", "$JS.API", "_INBOX", "*"}) {
+    odd.name = name;
+    terms.publish = {{"{{name()}}.>", "plain"}, {}};
+    CHECK(jwt::filled_in(terms, odd).value().publish.allow == std::vector<std::string>{"plain"});
+  }
   odd.tags.assign(100, "team:x");
   terms.publish = {{"{{tag(team)}}.{{tag(team)}}.{{tag(team)}}"}, {}};
   CHECK_FALSE(jwt::filled_in(terms, odd));

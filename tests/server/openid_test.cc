@@ -153,18 +153,18 @@ TEST_CASE("a claim stands for a part of a subject, and never for more") {
             .value()
             .publish.allow == Subjects{"x-7", "y-7"});
   for (const char* claims :
-       {R"({"sub":"*"})", R"({"sub":">"})", R"({"sub":"a.b"})", R"({"sub":"a b"})", R"({"sub":""})",
-        R"({"sub":"a\n"})", R"({"sub":"a\u0000"})", R"({"sub":"x*"})", R"({"sub":"\ud800"})",
-        R"({"sub":1.5})"}) {
+       {R"({"sub":"*"})", R"({"sub":">"})", R"({"sub":"a//b"})", R"({"sub":"a b"})",
+        R"({"sub":""})", R"({"sub":"a\n"})", R"({"sub":"a\u0000"})", R"({"sub":"x*"})",
+        R"({"sub":"\ud800"})", R"({"sub":"a.*"})"}) {
     CHECK_FALSE(rights(own, {}, claims).ok());
     CHECK_FALSE(rights({}, own, claims).ok());
   }
   // Of a list only what fits counts, for what is allowed.
-  const char* const groups = R"({"sub":["ann","Domain Users","*","a.b","bob"]})";
+  const char* const groups = R"({"sub":["ann","Domain Users","*","a//b","bob"]})";
   CHECK(rights(own, {}, groups).value().publish.allow == Subjects{"chat.ann.>", "chat.bob.>"});
   CHECK_FALSE(rights({}, own, groups).ok());
   // An empty list would allow everything.
-  for (const char* claims : {"{}", R"({"sub":[]})", R"({"sub":null})", R"({"sub":{"a":"b"}})",
+  for (const char* claims : {"{}", R"({"sub":[{}]})", R"({"sub":null})", R"({"sub":{"a":"b"}})",
                              R"({"sub":["Domain Users"]})"}) {
     const Permissions nothing = rights(own, {}, claims).value();
     CHECK(nothing.publish.deny == Subjects{">"});
@@ -174,6 +174,32 @@ TEST_CASE("a claim stands for a part of a subject, and never for more") {
   std::string many = R"({"a":[0)";
   for (int i = 1; i < 40; ++i) many += "," + std::to_string(i);
   CHECK_FALSE(rights({"{{claim(a)}}.{{claim(a)}}"}, {}, many + "]}").ok());
+}
+
+TEST_CASE("an empty list allows nothing and denies nothing") {
+  const Subjects own = {"chat.{{claim(a.b)}}.>"};
+  CHECK(rights(own, {}, R"({"a":{"b":[]}})").value().publish.deny == Subjects{">"});
+  CHECK(rights({"x"}, own, R"({"a":{"b":[]}})").value().publish.deny.empty());
+  CHECK_FALSE(rights({}, {"{{claim(a)}}.{{claim(missing)}}"}, R"({"a":[]})").ok());
+}
+
+TEST_CASE("claims with dots get tokens of their own") {
+  const Subjects own = {"in.{{claim(sub)}}"};
+  CHECK(rights(own, {}, R"({"sub":["a.b","a/.b","a./b","a.%2Fb","a/b"]})").value().publish.allow ==
+        Subjects{"in.a//b", "in.a%2F//b", "in.a//%2Fb", "in.a//%252Fb", "in.a/b"});
+  CHECK(rights({}, own, R"({"sub":"a.b"})").value().publish.deny == Subjects{"in.a.b", "in.a//b"});
+}
+
+TEST_CASE("no claim makes a rule for the server's subjects or for inboxes") {
+  const char* const teams =
+      R"({"t":["$JS","$KV","_INBOX","_INBOX_ann","_R_","_red"],"a":"_IN","b":"BOX","c":"JS"})";
+  CHECK(rights({"{{claim(t)}}.>"}, {}, teams).value().publish.allow == Subjects{"_red.>"});
+  CHECK(rights({"{{claim(a)}}{{claim(b)}}.>", "_IN{{claim(b)}}.>", "${{claim(c)}}.>"}, {}, teams)
+            .value()
+            .publish.deny == Subjects{">"});
+  CHECK(rights({"_INBOX_{{claim(c)}}.>", "$KV.{{claim(c)}}.>"}, {}, teams).value().publish.allow ==
+        Subjects{"_INBOX_JS.>", "$KV.JS.>"});
+  CHECK(rights({}, {"{{claim(t)}}.>"}, teams).value().publish.deny.size() == 6);
 }
 
 TEST_CASE("a template is refused where it is written") {

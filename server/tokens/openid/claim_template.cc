@@ -1,9 +1,9 @@
 #include "server/tokens/openid/claim_template.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "protocol/quote.h"
+#include "protocol/subject.h"
 
 namespace pipit::openid {
 namespace {
@@ -17,6 +17,23 @@ std::string_view claim_in(std::string_view call) {
   constexpr std::string_view kClaim = "claim(";
   if (!call.starts_with(kClaim) || !call.ends_with(')')) return {};
   return call.substr(kClaim.size(), call.size() - kClaim.size() - 1);
+}
+
+// A dot becomes "//", as in a name. No two values may give the same token. So a value with a dot also has its slashes and
+// '%' escaped, and other values must not contain "//". Empty: it fits no token.
+std::string token_of_claim(std::string_view value) {
+  const bool has_dot = value.find('.') != std::string_view::npos;
+  if (!has_dot && value.find("//") != std::string_view::npos) return {};
+  std::string token;
+  for (const char c : value) {
+    if (c == '.')
+      token += "//";
+    else if (has_dot && (c == '/' || c == '%'))
+      token += c == '/' ? "%2F" : "%25";
+    else
+      token += c;
+  }
+  return fits_token(token) ? token : std::string();
 }
 
 }  // namespace
@@ -52,15 +69,23 @@ Result<Permissions> expand_permissions(const Permissions& templates, const Token
                              bool in_deny) -> Result<std::vector<std::string>> {
     if (auto name = names.values(call, in_deny)) return std::move(*name);
     const std::string_view claim = claim_in(call);
-    auto [values, is_list] = claim.empty() ? TokenClaims::Values() : claims.find(claim);
-    if (is_list && !in_deny &&
-        std::erase_if(values, [](const std::string& value) { return !fits_token(value); }) > 0)
+    const TokenClaims::Values found = claim.empty() ? TokenClaims::Values() : claims.find(claim);
+    if (in_deny && found.texts.empty() && !found.is_empty_list)
+      return refused("a claim is missing that says what is denied");
+    std::vector<std::string> values;
+    for (const std::string& text : found.texts) {
+      std::string token = token_of_claim(text);
+      if (token.empty() && (in_deny || !found.is_list))
+        return refused("its claim " + proto::quoted(claim) + " cannot stand in a subject");
+      if (token.empty()) continue;
+      // A client may write the dots as they are.
+      if (in_deny && token != text && proto::is_valid_literal(text)) values.push_back(text);
+      values.push_back(std::move(token));
+    }
+    if (values.size() < found.texts.size())
       left_out.push_back("a value of its claim " + proto::quoted(claim) +
                          " cannot stand in a subject, and is left out");
-    if (values.empty() && in_deny) return refused("a claim is missing that says what is denied");
-    if (!std::ranges::all_of(values, fits_token))
-      return refused("its claim " + proto::quoted(claim) + " cannot stand in a subject");
-    return std::move(values);
+    return values;
   };
   Result<Permissions> out = expand_templates(templates, values_of);
   if (!out.ok()) return out;

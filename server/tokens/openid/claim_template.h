@@ -2,8 +2,8 @@
 // token say.
 //
 // Whoever may choose a claim of his token, his name perhaps, shall gain nothing by it. In a subject a claim
-// stands for a part of one token: a value with a point, a wildcard, a blank or nothing in it makes the login
-// fail. A claim with a list of values gives a subject for each. In `allow`, values of a list that
+// stands for a part of one token: a dot is written as "//", and a value with a wildcard, a blank or nothing in it makes the login
+// fail. A claim with a list of values gives a subject for each, so an empty list gives none. In `allow`, values of a list that
 // cannot be part of a subject are left out.
 #pragma once
 #include <string>

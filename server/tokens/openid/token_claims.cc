@@ -57,7 +57,9 @@ TokenClaims::Values TokenClaims::find(std::string_view name) const {
       if (outer == members_.end()) continue;
       const std::optional<TokenClaims> inner = parse(outer->second.text);
       if (!inner) continue;
-      if (Values values = inner->find(name.substr(dot + 1)); !values.texts.empty()) return values;
+      if (Values values = inner->find(name.substr(dot + 1));
+          !values.texts.empty() || values.is_empty_list)
+        return values;
     }
     return {};
   }
@@ -70,6 +72,7 @@ TokenClaims::Values TokenClaims::find(std::string_view name) const {
   values.is_list = true;
   std::vector<JsonText> items;
   JsonReader(value, false).read(items);
+  values.is_empty_list = items.empty();
   for (const JsonText& item : items)
     if (std::optional<std::string> one = as_text(item.text))
       values.texts.push_back(std::move(*one));

@@ -21,6 +21,7 @@ class TokenClaims {
   struct Values {
     std::vector<std::string> texts;
     bool is_list = false;
+    bool is_empty_list = false;  // not so for a list of objects, which has no texts either
   };
   // Text, a number or a boolean as text; of a list each. "a.b" is `b` inside `a`, unless a claim has that
   // very name. Names may contain points: "kubernetes.io.namespace" is `namespace` inside
