@@ -153,8 +153,8 @@ ApiOutcome Api::consumer_create(ApiCall& call) {
   if (request.config.num_replicas > 1) return api_error(JsErr::replicas_not_supported);
   SetupRef stream;
   if (ApiOutcome missing = find(call, stream)) return missing;
-  if (ApiOutcome fault =
-          bound_consumer(call.headers, catalogue_, consumers_, *stream, request.config))
+  if (ApiOutcome fault = bound_consumer(call.headers, settings_.server_id, catalogue_, consumers_,
+                                        *stream, request.config))
     return fault;
   // A server that copies the stream compares its identity.
   const bool copies = !request.config.is_counted();

@@ -6,6 +6,8 @@
 #include <utility>
 
 #include "protocol/go_duration.h"
+#include "protocol/headers.h"
+#include "protocol/permit.h"
 #include "protocol/quote.h"
 #include "protocol/sender_headers.h"
 
@@ -57,14 +59,24 @@ std::optional<ApiError> make_room_for_consumer(const proto::BoundedUser& user,
   return error;
 }
 
+void keep_permit(std::string_view headers, std::string_view server_id, ConsumerConfig& config) {
+  config.metadata.erase(std::string(kPermitKey));
+  auto permit =
+      proto::Permit::parse(proto::header_value(headers, proto::kPermitHeader).value_or(""));
+  if (!permit) return;                                   // the user's server is an older one
+  if (permit->server == server_id) permit->server = {};  // a restart changes the id
+  permit->destination = config.deliver_subject;
+  config.metadata.emplace(kPermitKey, permit->text());
+}
+
 // Another server would deliver to these subjects, and this one would send requests there.
 bool names_subjects(const StreamSource& source) { return source.external || source.consumer; }
 
 }  // namespace
 
-std::optional<ApiError> bound_consumer(std::string_view headers, const Catalogue& catalogue,
-                                       ConsumerApi& consumers, const StreamSetup& stream,
-                                       ConsumerConfig& config) {
+std::optional<ApiError> bound_consumer(std::string_view headers, std::string_view server_id,
+                                       const Catalogue& catalogue, ConsumerApi& consumers,
+                                       const StreamSetup& stream, ConsumerConfig& config) {
   const std::optional<proto::BoundedUser> user = proto::BoundedUser::of(headers);
   if (!user) return std::nullopt;
   if (user->identity.empty()) return not_permitted("a user without an identity has no consumers");
@@ -80,6 +92,7 @@ std::optional<ApiError> bound_consumer(std::string_view headers, const Catalogue
                                   : make_room_for_consumer(*user, catalogue, consumers))
     return fault;
   config.metadata.insert_or_assign(std::string(kOwnerKey), std::string(user->identity));
+  keep_permit(headers, server_id, config);
   // 0 would take the limit of the stream.
   const int64_t wanted_ns = config.inactive_threshold_ns != 0
                                 ? config.inactive_threshold_ns

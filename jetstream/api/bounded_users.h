@@ -15,11 +15,11 @@
 
 namespace pipit::js {
 
-// [worker] For a consumer that is to be created or updated. Writes the owner into `config`, and lowers the time for which it
-// lives without use. If the user has too many, it deletes one that the user has abandoned.
-std::optional<ApiError> bound_consumer(std::string_view headers, const Catalogue& catalogue,
-                                       ConsumerApi& consumers, const StreamSetup& stream,
-                                       ConsumerConfig& config);
+// [worker] For a consumer that is to be created or updated. Writes the owner and its permit into `config`, and lowers the
+// time for which it lives without use. If the user has too many, it deletes one that the user has abandoned.
+std::optional<ApiError> bound_consumer(std::string_view headers, std::string_view server_id,
+                                       const Catalogue& catalogue, ConsumerApi& consumers,
+                                       const StreamSetup& stream, ConsumerConfig& config);
 std::optional<ApiError> check_owner(std::string_view headers, const ConsumerSetup& consumer);
 std::optional<ApiError> check_destination(std::string_view headers, std::string_view subject);
 // Checks where a stream republishes, and where its mirror and sources are delivered.

@@ -13,6 +13,7 @@
 #include "jetstream/config/file_limit.h"
 #include "jetstream/store/memory_share.h"
 #include "jetstream/store/memory_use.h"
+#include "protocol/permit.h"
 #include "protocol/time_zone.h"
 
 namespace pipit::js {
@@ -83,6 +84,11 @@ struct Settings {
   std::function<std::string(const std::string& account, std::string_view stream,
                             std::string_view consumer)>
       consumer_guard;
+  // [any reactor] For a permit of this server: whether its user lacks the right now. Null: all permits hold.
+  std::function<bool(const proto::Permit& permit)> is_revoked;
+  // [any reactor] Counts a redelivery of `bytes` against the rate of the permit's user, and returns the nanoseconds that the
+  // next one has to wait. Null: none waits.
+  std::function<int64_t(const proto::Permit& permit, size_t bytes)> charge_redelivery;
 };
 
 }  // namespace pipit::js

@@ -5,6 +5,7 @@
 
 #include "jetstream/consumer/consumer_memory.h"
 #include "jetstream/consumer/later.h"
+#include "protocol/permit.h"
 
 namespace pipit::js {
 namespace {
@@ -30,6 +31,7 @@ Consumer::Consumer(World& world, ConsumerRef setup, DeliveryState state, Message
   waiting_.is_active(world.now_ns());
   if (config().flow_control) extras_.make().window.emplace();
   set_pace();
+  has_permit_ = !setup_->permit().empty();
   refiltered_ = !state_.pending().empty();
   if (refiltered_) expire_ns_ = 1;
 }
@@ -40,6 +42,7 @@ void Consumer::update(ConsumerRef setup) {
   const bool target = setup->rules().deliver_subject != config().deliver_subject;
   setup_ = std::move(setup);
   rules_ = &setup_->rules();
+  has_permit_ = !setup_->permit().empty();
   // Messages that the new filters take were skipped when the feed read ahead with the old ones.
   refiltered_ = refiltered_ || filters;
   if (filters) {
@@ -65,6 +68,13 @@ bool Consumer::is_backed_up(std::string_view subject) {
   if (!world_.is_backed_up(subject)) return false;
   has_skipped_ = true;
   return true;
+}
+
+bool Consumer::is_revoked(std::string_view permit) {
+  const Settings& settings = world_.settings();
+  const std::optional<proto::Permit> parsed = proto::Permit::parse(permit);
+  return parsed && parsed->is_of_server(settings.server_id) && settings.is_revoked &&
+         settings.is_revoked(*parsed);
 }
 
 void Consumer::refuse(std::string_view reply, std::string_view status) {
@@ -181,6 +191,9 @@ void Consumer::plan(int64_t at_ns) {
 Consumer::Then Consumer::run() {
   next_ns_ = 0;
   ack_window_ = ack_window(world_.settings());
+  // Without its owner's right it is unused, and so expires.
+  const bool lacks_right = has_permit_ && is_revoked(setup_->permit());
+  if (lacks_right) end(PullQueue::kRevoked);
   accept_all();
   const int64_t now = world_.now_ns();
   if (expire_ns_ != 0 && expire_ns_ <= now) {
@@ -190,7 +203,7 @@ Consumer::Then Consumer::run() {
   }
   if (pin() && pin()->until_ns <= now) unpin(pin()->group, "timeout");
   if (config().is_push()) {
-    heard_ = world_.is_bound(config());
+    heard_ = !lacks_right && world_.is_bound(config());
     if (heard_) waiting_.is_active(now);
     if (!heard_)
       plan(now + std::clamp((now - waiting_.active_ns()) / 8, kFirstLookNs, kLastLookNs));

@@ -86,7 +86,7 @@ class Consumer final : private PullQueue::Wire {
   void update(ConsumerRef setup);
 
   // As they arrive, inside a delivery; run() does the rest.
-  void pull(std::string_view reply, std::string_view body);
+  void pull(std::string_view reply, std::string_view body, std::string_view headers = {});
   void ack(const HostMessage& message);
   void flow(const HostMessage& message);
 
@@ -161,7 +161,7 @@ class Consumer final : private PullQueue::Wire {
   friend class TimerQueue<Consumer>;
 
   struct Arrived {
-    std::string reply, body;
+    std::string reply, body, permit;
     uint64_t stream_end = UINT64_MAX;  // the stream's last sequence when accept_all() first saw it
   };
   enum class Stop : uint8_t { nobody, at_end, stalled, backed_up, searching, budget };
@@ -175,7 +175,8 @@ class Consumer final : private PullQueue::Wire {
     std::optional<Pace> pace;
     std::optional<Pin> pin;
     GivenUp given_up;
-    int64_t beats_ns = 0;  // the next heartbeat of a push consumer
+    int64_t beats_ns = 0;       // the next heartbeat of a push consumer
+    int64_t redelivers_ns = 0;  // its owner's rate allows no redelivery before
   };
   // What a consumer needs for a short time. save() frees it when nothing of it is in use.
   struct Transient {
@@ -193,6 +194,7 @@ class Consumer final : private PullQueue::Wire {
   void send_status(std::string_view subject, std::string_view headers) override;
   bool is_heard(std::string_view subject) override;
   bool is_backed_up(std::string_view subject) override;
+  bool is_revoked(std::string_view permit) override;
 
   const ConsumerRules& config() const { return *rules_; }
   const ConsumerFilter& filter() const { return setup_->filter(); }
@@ -228,6 +230,8 @@ class Consumer final : private PullQueue::Wire {
   Stop next_again(uint64_t seq, MessageRef& message);
   Stop next_new(size_t wanted);
   bool send(const store::MessageView& message, bool again);
+  bool is_of_other_server(std::string_view permit) const;
+  void charge_redelivery(size_t bytes);
   void ask_for_flow();
   // `again`: the message that it looks for is to be delivered again; 0: none is.
   void search(MessageSearch search, uint64_t again = 0);
@@ -251,8 +255,9 @@ class Consumer final : private PullQueue::Wire {
   uint32_t selective_at_ = 0;
   uint8_t counted_again_ = 0;  // recounts since the last message was sent
   bool awake_ = false;
-  bool searching_ = false;  // `transient_` exists meanwhile
-  bool heard_ = false;      // of push consumers
+  bool searching_ = false;   // `transient_` exists meanwhile
+  bool heard_ = false;       // of push consumers
+  bool has_permit_ = false;  // saves a search of the metadata for each message
   bool was_paused_ = false;
   bool has_skipped_ = false;  // a client that is backed up, since this was last reset
   bool refiltered_ = false;   // it may have messages that its filters do not take any more

@@ -7,6 +7,7 @@
 #include "jetstream/consumer/later.h"
 #include "protocol/header_edit.h"
 #include "protocol/jetstream/ack_subject.h"
+#include "protocol/permit.h"
 #include "protocol/to_size.h"
 
 namespace pipit::js {
@@ -85,6 +86,10 @@ Consumer::Stop Consumer::deliver() {
         tell();  // before the next message
         continue;
       }
+    if (again && extras_ && extras_->redelivers_ns > turn_ns_) {
+      plan(extras_->redelivers_ns);
+      return Stop::stalled;
+    }
     const Stop stop = again ? next_again(*again, held) : next_new(most);
     if (stop != Stop::budget) return stop;
     if (again && !held) continue;
@@ -287,8 +292,17 @@ bool Consumer::send(const store::MessageView& message, bool again) {
       out.headers = headers;
     }
   }
+  const std::string_view permit = has_permit_ ? setup_->permit()
+                                  : taker     ? taker->permit
+                                              : std::string_view();
+  if (!permit.empty() && is_of_other_server(permit)) [[unlikely]] {
+    if (headers.empty()) headers = out.headers;
+    proto::replace_headers(headers, proto::kPermitHeader, permit);
+    out.headers = headers;
+  }
   if (again) {
     state_.deliver_again(message.seq, now);
+    if (has_permit_) charge_redelivery(size);
   } else {
     state_.deliver(message.seq, now);
   }
@@ -320,6 +334,17 @@ bool Consumer::send(const store::MessageView& message, bool again) {
   if (!again) feed_.pop();
   counted_again_ = 0;
   return true;
+}
+
+bool Consumer::is_of_other_server(std::string_view permit) const {
+  const std::optional<proto::Permit> parsed = proto::Permit::parse(permit);
+  return parsed && !parsed->is_of_server(world_.settings().server_id);
+}
+
+void Consumer::charge_redelivery(size_t bytes) {
+  const auto& charge = world_.settings().charge_redelivery;
+  if (const auto permit = proto::Permit::parse(setup_->permit()); permit && charge)
+    extras_.make().redelivers_ns = later(turn_ns_, charge(*permit, bytes));
 }
 
 void Consumer::ask_for_flow() {

@@ -11,14 +11,17 @@
 #include "protocol/go_duration.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/ack_subject.h"
+#include "protocol/permit.h"
 #include "protocol/to_size.h"
 
 namespace pipit::js {
 
 // Only queued here: inside a delivery the router cannot say whether anybody listens to `reply`.
-void Consumer::pull(std::string_view reply, std::string_view body) {
+void Consumer::pull(std::string_view reply, std::string_view body, std::string_view headers) {
   if (reply.empty()) return;
-  transient_.make().arrived.push_back({.reply = std::string(reply), .body = std::string(body)});
+  const std::string_view permit = proto::header_value(headers, proto::kPermitHeader).value_or("");
+  transient_.make().arrived.push_back(
+      {.reply = std::string(reply), .body = std::string(body), .permit = std::string(permit)});
   world_.wake(*this);
 }
 
@@ -84,6 +87,10 @@ bool Consumer::accept(const Arrived& arrived, bool may_search) {
   if (exceeds(request.max_bytes, config().max_bytes))
     return refuse("409 Exceeded MaxRequestMaxBytes of " + std::to_string(config().max_bytes));
   if (const std::string_view fault = check_group(request); !fault.empty()) return refuse(fault);
+  // A visitor could make the server send heartbeats without a pause. Push consumers have the same minimum.
+  constexpr int64_t kLeastHeartbeatNs = 100'000'000;
+  if (!arrived.permit.empty() && request.heartbeat_ns > 0)
+    request.heartbeat_ns = std::max(request.heartbeat_ns, kLeastHeartbeatNs);
   const int64_t now = world_.now_ns();
   const size_t most = to_size(config().max_waiting);
   if (waiting_.size() >= most) waiting_.sweep(false, now, place(), *this);
@@ -118,7 +125,7 @@ bool Consumer::accept(const Arrived& arrived, bool may_search) {
     if (request.heartbeat_ns == 0) refuse("409 Exceeded MaxWaiting");
     return true;
   }
-  waiting_.add(arrived.reply, request, now, arrived.stream_end);
+  waiting_.add(arrived.reply, request, now, arrived.stream_end, arrived.permit);
   return true;
 }
 
@@ -167,7 +174,7 @@ void Consumer::ack(const HostMessage& message) {
       break;
   }
   if (word.kind == AckKind::next)
-    pull(message.reply, word.rest);
+    pull(message.reply, word.rest, message.headers);
   else if (!message.reply.empty() && !ahead)
     transient_.make().answers.emplace_back(message.reply);
   world_.wake(*this);

@@ -35,7 +35,7 @@ bool PullQueue::is_due(int64_t now_ns) const {
 }
 
 void PullQueue::add(std::string_view reply, const PullRequest& request, int64_t now_ns,
-                    uint64_t stream_end) {
+                    uint64_t stream_end, std::string_view permit) {
   Waiting& waiting = waiting_.emplace_back();
   waiting.reply = std::string(reply);  // assigning the view would reserve more
   waiting.messages_left = request.batch;
@@ -47,6 +47,7 @@ void PullQueue::add(std::string_view reply, const PullRequest& request, int64_t 
   if (request.heartbeat_ns > 0) waiting.beats_at_ns = now_ns + request.heartbeat_ns;
   waiting.no_wait = request.no_wait;
   waiting.stream_end = stream_end;
+  if (!permit.empty()) waiting.permit.make() = permit;
   if (!request.group.empty() || !request.pin_id.empty() || request.min_pending != 0 ||
       request.min_ack_pending != 0)
     waiting.member.make() = {request.group, request.pin_id, request.min_pending,
@@ -101,6 +102,8 @@ std::optional<PullQueue::Taker> PullQueue::take(uint64_t bytes, int64_t now_ns, 
     if (waits && (first->expires_ns == 0 || now_ns < first->expires_ns)) continue;
     if (first->expires_ns != 0 && now_ns >= first->expires_ns) {
       time_out(*first, wire);
+    } else if (first->permit && wire.is_revoked(first->permit.make())) {
+      wire.send_status(first->reply, status_headers(kRevoked));
     } else if (claim == Claim::mistaken) {
       wire.send_status(first->reply, status_headers("423 Nats-Wrong-Pin-Id", first->messages_left,
                                                     first->bytes_left));
@@ -117,6 +120,7 @@ std::optional<PullQueue::Taker> PullQueue::take(uint64_t bytes, int64_t now_ns, 
       if (first->heartbeat_ns > 0) first->beats_at_ns = now_ns + first->heartbeat_ns;
       active_ns_ = now_ns;
       Taker taker{first->reply, first->messages_left, first->bytes_left, {}, false};
+      if (first->permit) taker.permit = first->permit.make();
       if (first->member) taker.group = first->member->group;
       if (turn.policy == PriorityPolicy::pinned_client && turn.pinned.empty() &&
           !taker.group.empty()) {

@@ -20,6 +20,9 @@ namespace pipit::js {
 
 class PullQueue {
  public:
+  // The status for a request whose user has lost the right to it.
+  static constexpr std::string_view kRevoked = "403 Permissions Violation";
+
   class Wire {
    public:
     virtual ~Wire() = default;
@@ -27,13 +30,16 @@ class PullQueue {
     virtual bool is_heard(std::string_view subject) = 0;
     // True: a request with this reply subject gets no message now, and keeps its place.
     virtual bool is_backed_up(std::string_view) { return false; }
+    // True: a request with this permit gets no more messages.
+    virtual bool is_revoked(std::string_view) { return false; }
   };
   // The request that gets a message. Views are valid until the next call.
   struct Taker {
     std::string_view reply;
     int64_t messages_left = 0, bytes_left = 0;
-    std::string_view group;      // as the request named it
-    bool is_pinned_now = false;  // as Turn::new_pin says
+    std::string_view group;        // as the request named it
+    bool is_pinned_now = false;    // as Turn::new_pin says
+    std::string_view permit = {};  // as in add()
     // The request has ended with this message, though it would have taken more bytes.
     bool ends_early() const { return messages_left <= 0 && bytes_left > 0; }
   };
@@ -67,9 +73,9 @@ class PullQueue {
   void is_active(int64_t now_ns) { active_ns_ = now_ns; }
 
   // `stream_end`: the stream's last sequence when the request came. A request with no_wait gets the messages up to
-  // there, also those that were not committed yet.
+  // there, also those that were not committed yet. `permit`: the text of its proto::Permit; empty: it has none.
   void add(std::string_view reply, const PullRequest& request, int64_t now_ns,
-           uint64_t stream_end = 0);
+           uint64_t stream_end = 0, std::string_view permit = {});
   // The request whose turn it is, for a message that weighs `bytes`. Nothing: nobody takes it.
   std::optional<Taker> take(uint64_t bytes, int64_t now_ns, Wire& wire, const Turn& turn);
   std::optional<Taker> take(uint64_t bytes, int64_t now_ns, Wire& wire);
@@ -96,6 +102,7 @@ class PullQueue {
     int64_t heartbeat_ns = 0, beats_at_ns = 0;
     uint64_t stream_end = 0;  // as in add()
     Lazy<Member> member;
+    Lazy<std::string> permit;
     int32_t priority = 0;  // as in PullRequest
     bool no_wait = false, got_some = false;
   };

@@ -13,51 +13,76 @@ namespace {
 constexpr size_t kHistoryListed = 512;  // sequences for one batch
 constexpr uint64_t kShortRange = 4096;  // sequences
 
+constexpr int64_t kStepNs = 5'000'000;
+
 using Sequences = std::vector<uint64_t>;
+using Want = RangeSearch::Want;
 
-class HistoryRead {
+store::SubjectFilter filter_for(const HistoryQuery& query) {
+  store::SubjectFilter filter = filter_of(query.subject);
+  if (!query.is_visible || !filter.literal.empty()) return filter;
+  filter.matches = [&query](std::string_view subject) {
+    return proto::matches(query.subject, subject) && query.is_visible(subject);
+  };
+  filter.prefix_is_all = false;
+  filter.name = {};
+  return filter;
+}
+
+}  // namespace
+
+class HistoryRead::Work {
  public:
-  HistoryRead(const StreamSetup& stream, const HistoryQuery& query, store::Snapshot& snapshot)
-      : stream_(stream), query_(query), snapshot_(snapshot), filter_(filter_of(query.subject)) {
-    if (!query.is_visible || !filter_.literal.empty()) return;
-    filter_.matches = [&query](std::string_view subject) {
-      return proto::matches(query.subject, subject) && query.is_visible(subject);
-    };
-    filter_.prefix_is_all = false;
-    filter_.name = {};
-  }
+  Work(const StreamSetup& stream, const HistoryQuery& query,
+       std::unique_ptr<store::Snapshot> snapshot)
+      : stream_(stream),
+        query_(query),
+        snapshot_(std::move(snapshot)),
+        filter_(filter_for(query)),
+        older_(*snapshot_, filter_, {1, query.position}, Want::last,
+               query.count > 0 || query.wants_previous ? query.count + 1 : 0),
+        newer_(*snapshot_, filter_,
+               {std::min(query.position, snapshot_->through()) + 1, UINT64_MAX}, Want::first,
+               kHistoryListed) {}
 
+  // True: batch() is complete. A search that is complete costs nothing when it is run again.
+  Result<bool> run(RangeSearch::Now now) {
+    const int64_t deadline_ns = now() + kStepNs;
+    if (!before_gap_) {
+      if (auto done = older_.run(now, deadline_ns); !done || !done.value()) return done;
+      if (!query_.backwards && older_.found().size() <= kHistoryListed)
+        if (auto done = newer_.run(now, deadline_ns); !done || !done.value()) return done;
+      PIPIT_TRY(read(batch_));
+      if (!before_gap_) return true;
+    }
+    auto done = before_gap_->run(now, deadline_ns);
+    batch_.has_gap = before_gap_->found().empty();
+    return done;
+  }
+  HistoryBatch& batch() { return batch_; }
+
+ private:
   Result<void> read(HistoryBatch& batch) {
-    uint64_t after = query_.position;
-    Sequences listed;
-    if (query_.count > 0 || query_.wants_previous) {
-      PIPIT_TRY(list_last(after, query_.count + 1, listed));
-      if (listed.size() > query_.count) {
-        batch.previous = listed.front();
-        listed.erase(listed.begin());
-      }
-      if (query_.count > 0) after = batch.previous;
+    Sequences listed = older_.found();
+    const bool is_all = query_.position >= snapshot_->through() ||
+                        (listed.size() <= kHistoryListed && newer_.found().size() < kHistoryListed);
+    if (listed.size() > query_.count) {
+      batch.previous = listed.front();
+      listed.erase(listed.begin());
     }
     if (query_.backwards) return read_backwards(listed, batch);
-    bool is_all = query_.position >= snapshot_.through();
-    if (!is_all && listed.size() < kHistoryListed) {
-      auto newer = snapshot_.list(filter_, query_.position + 1, kHistoryListed);
-      if (!newer) return newer.take_error();
-      is_all = newer.value().size() < kHistoryListed;
-      listed.insert(listed.end(), newer.value().begin(), newer.value().end());
-    }
+    listed.insert(listed.end(), newer_.found().begin(), newer_.found().end());
     size_t done = 0;
     for (; done < listed.size() && bytes_ < query_.max_bytes; ++done)
       PIPIT_TRY(add(listed[done], batch));
     batch.is_at_end = is_all && done == listed.size();
     batch.through =
-        batch.is_at_end ? std::max(snapshot_.through(), query_.position) : listed[done - 1];
-    return find_gap(after, batch);
+        batch.is_at_end ? std::max(snapshot_->through(), query_.position) : listed[done - 1];
+    return find_gap(query_.count > 0 ? batch.previous : query_.position, batch);
   }
 
- private:
   Result<void> add(uint64_t seq, HistoryBatch& batch) {
-    auto found = snapshot_.read(seq);
+    auto found = snapshot_->read(seq);
     // After a failed read the store counts a damaged message as lost.
     if (!found) found = stream_.store->read(stream_.id, seq);
     if (!found && found.error().code == Errc::invalid_argument) return {};
@@ -75,42 +100,18 @@ class HistoryRead {
     return {};
   }
 
-  // The last `count` matching messages up to `last`. The store lists only forwards. So the start moves back in growing
-  // steps until there are enough, and then by bisection while there are too many for one listing.
-  Result<void> list_last(uint64_t last, size_t count, Sequences& listed) {
-    const size_t most = 2 * count + 16;
-    const uint64_t end = std::min(last, snapshot_.through()) + 1;
-    uint64_t too_many = 0, too_few = end;
-    for (uint64_t span = 8 * uint64_t{most};; span = std::min(span, UINT64_MAX / 4) * 4) {
-      const uint64_t from =
-          too_many != 0 ? too_many + (too_few - too_many) / 2 : end - std::min(span, end - 1);
-      auto found = snapshot_.list(filter_, from, most);
-      if (!found) return found.take_error();
-      listed = std::move(found).value();
-      listed.erase(std::ranges::lower_bound(listed, end), listed.end());
-      if (listed.size() == most)
-        too_many = from;
-      else if (listed.size() < count && from > std::max<uint64_t>(too_many, 1))
-        too_few = from;
-      else
-        break;
-    }
-    if (listed.size() > count)
-      listed.erase(listed.begin(), listed.end() - static_cast<std::ptrdiff_t>(count));
-    return {};
-  }
-
   // Whether the stream has every sequence after `after`, up to `last`. A count may walk a whole segment, or a whole
   // stream in memory, so short ranges are listed.
   Result<bool> has_all_between(uint64_t after, uint64_t last) {
     if (last <= after) return true;
     const uint64_t wanted = last - after;
     if (wanted <= kShortRange) {
-      const auto all = snapshot_.list({}, after + 1, static_cast<size_t>(wanted));
+      const auto all = snapshot_->list({}, after + 1, static_cast<size_t>(wanted));
       if (!all) return all.error();
       return all.value().size() == wanted && all.value().back() == last;
     }
-    const auto from_first = snapshot_.count({}, after + 1), behind = snapshot_.count({}, last + 1);
+    const auto from_first = snapshot_->count({}, after + 1),
+               behind = snapshot_->count({}, last + 1);
     if (!from_first) return from_first.error();
     if (!behind) return behind.error();
     return from_first.value() - behind.value() == wanted;
@@ -144,27 +145,39 @@ class HistoryRead {
     const auto is_complete = has_all_between(after, last);
     if (!is_complete) return is_complete.error();
     if (is_complete.value()) return {};
-    Sequences older;
-    if (!in_any_order && !query_.wants_previous) PIPIT_TRY(list_last(after, 1, older));
-    batch.has_gap = older.empty();
+    if (!in_any_order && !query_.wants_previous)
+      before_gap_.emplace(*snapshot_, filter_, store::SequenceRange{1, after}, Want::last, 1);
+    else
+      batch.has_gap = true;
     return {};
   }
 
   const StreamSetup& stream_;
   const HistoryQuery& query_;
-  store::Snapshot& snapshot_;
-  store::SubjectFilter filter_;
+  const std::unique_ptr<store::Snapshot> snapshot_;
+  const store::SubjectFilter filter_;
+  RangeSearch older_, newer_;              // up to the position, and after it
+  std::optional<RangeSearch> before_gap_;  // for a match that shows that the gap had none
+  HistoryBatch batch_;
   size_t bytes_ = 0;
 };
 
-}  // namespace
+HistoryRead::HistoryRead(SetupRef stream, HistoryQuery query)
+    : stream_(std::move(stream)), query_(std::move(query)) {}
 
-Result<HistoryBatch> read_history(const StreamSetup& stream, const HistoryQuery& query) {
-  auto snapshot = stream.store->snapshot(stream.id);
-  if (!snapshot) return snapshot.take_error();
-  HistoryBatch batch;
-  PIPIT_TRY(HistoryRead(stream, query, *snapshot.value()).read(batch));
-  return batch;
+HistoryRead::~HistoryRead() = default;
+
+std::optional<Result<HistoryBatch>> HistoryRead::step(RangeSearch::Now now) {
+  if (work_ == nullptr) {
+    auto snapshot = stream_->store->snapshot(stream_->id);
+    if (!snapshot) return Result<HistoryBatch>(snapshot.take_error());
+    work_ = std::make_unique<Work>(*stream_, query_, std::move(snapshot).value());
+  }
+  Result<bool> done = work_->run(now);
+  if (done && !done.value()) return std::nullopt;
+  const std::unique_ptr<Work> work = std::move(work_);
+  if (!done) return Result<HistoryBatch>(done.take_error());
+  return Result<HistoryBatch>(std::move(work->batch()));
 }
 
 }  // namespace pipit::js

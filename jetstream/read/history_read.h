@@ -4,10 +4,13 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "jetstream/read/range_search.h"
 #include "jetstream/setup/stream_setup.h"
 #include "jetstream/store/store.h"
 #include "pipit/result.h"
@@ -39,7 +42,24 @@ struct HistoryBatch {
   uint64_t last_gap = 0;
 };
 
-// Errc::invalid_argument: the stream was deleted.
-Result<HistoryBatch> read_history(const StreamSetup& stream, const HistoryQuery& query);
+// One query, answered from one snapshot of the stream. One thread at a time.
+class HistoryRead {
+ public:
+  // Does not touch the store.
+  HistoryRead(SetupRef stream, HistoryQuery query);
+  ~HistoryRead();
+  HistoryRead(const HistoryRead&) = delete;
+
+  // Works for a few milliseconds. Nothing: the search is long, so call it again. Errc::invalid_argument: the stream was
+  // deleted.
+  std::optional<Result<HistoryBatch>> step(RangeSearch::Now now);
+
+ private:
+  class Work;
+
+  const SetupRef stream_;
+  const HistoryQuery query_;
+  std::unique_ptr<Work> work_;  // from the first step to the last
+};
 
 }  // namespace pipit::js

@@ -95,6 +95,11 @@ std::string_view ConsumerSetup::owner() const {
   return found == rules_->metadata.end() ? std::string_view() : std::string_view(found->second);
 }
 
+std::string_view ConsumerSetup::permit() const {
+  const auto found = rules_->metadata.find(kPermitKey);
+  return found == rules_->metadata.end() ? std::string_view() : std::string_view(found->second);
+}
+
 bool ConsumerSetup::may_be_used_by(std::string_view headers) const {
   const auto user = proto::BoundedUser::of(headers);
   return !user || (!user->identity.empty() && user->identity == owner());

@@ -61,6 +61,8 @@ class ConsumerFilter {
 
 // The key in a consumer's metadata that holds its creator's identity, if that is a proto::BoundedUser.
 inline constexpr std::string_view kOwnerKey = "_pipit.owner";
+// The key that holds the text of that user's proto::Permit.
+inline constexpr std::string_view kPermitKey = "_pipit.permit";
 
 class ConsumerSetup {
  public:
@@ -76,6 +78,8 @@ class ConsumerSetup {
   const ConsumerFilter& filter() const { return filter_; }
   // Empty: it has none.
   std::string_view owner() const;
+  // Of its owner; empty: it has none.
+  std::string_view permit() const;
   // False if `headers` name a proto::BoundedUser other than the consumer's owner.
   bool may_be_used_by(std::string_view headers) const;
   // A copy of the configuration that it was made from.

@@ -269,24 +269,26 @@ Result<StoredMessage> FileSnapshot::read(uint64_t seq) {
   return store_.read(id_, seq);
 }
 
-Result<std::vector<uint64_t>> FileSnapshot::list(const SubjectFilter& filter, uint64_t seq,
-                                                 size_t most) {
+Result<std::vector<uint64_t>> FileSnapshot::list_range(const SubjectFilter& filter,
+                                                       SequenceRange range, size_t most) {
   std::vector<IndexEntry> found;
-  uint64_t from = seq;
-  for (auto held = part_at(seq); held != parts_.end() && found.size() < most; ++held) {
+  uint64_t from = range.first;
+  const uint64_t last = std::min(range.last, through_);
+  for (auto held = part_at(from); held != parts_.end() && found.size() < most; ++held) {
     const Part& part = held->part;
+    if (part.first_seq > last) break;
     auto index = this->index(part);
     if (!index) return index.take_error();
     // All texts of a segment that is written are looked through for a prefix, so it has to be worth
     // that.
     for (uint32_t along = part.live_index ? kNone : kSealedLookAlong;
-         from <= part.last_seq && from <= through_ && found.size() < most; along = 0) {
+         from <= part.last_seq && from <= last && found.size() < most; along = 0) {
       std::unique_lock lock(store_.mutex_, std::defer_lock);
       if (part.live_index) lock.lock();
       const uint32_t look_most = part.live_index ? kStepsAtOnce : kNone;
       auto resume =
           State::search(part, *index.value(),
-                        {filter, from, through_, most, look_most, View::committed, along}, found);
+                        {filter, from, last, most, look_most, View::committed, along}, found);
       if (!resume) return resume.take_error();
       from = resume.value();
       if (part.live_index) store_.mutex_.give_way();

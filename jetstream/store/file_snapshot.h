@@ -24,8 +24,8 @@ class FileSnapshot final : public Snapshot {
 
   uint64_t through() const override { return through_; }
   Result<StoredMessage> read(uint64_t seq) override;
-  Result<std::vector<uint64_t>> list(const SubjectFilter& filter, uint64_t seq,
-                                     size_t most) override;
+  Result<std::vector<uint64_t>> list_range(const SubjectFilter& filter, SequenceRange range,
+                                           size_t most) override;
   Result<uint64_t> count(const SubjectFilter& filter, uint64_t from) override;
   // How many messages of a short range the filter takes, without those that one of `replaced` names as the new message
   // and that replaced a message which the filter takes as well. So this is how much a count of the messages before

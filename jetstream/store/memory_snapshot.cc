@@ -84,18 +84,20 @@ Result<StoredMessage> MemorySnapshot::read(uint64_t seq) {
   return removed.front()->message;
 }
 
-Result<std::vector<uint64_t>> MemorySnapshot::list(const SubjectFilter& filter, uint64_t seq,
-                                                   size_t most) {
+Result<std::vector<uint64_t>> MemorySnapshot::list_range(const SubjectFilter& filter,
+                                                         SequenceRange range, size_t most) {
   std::vector<uint64_t> found;
-  for (bool more = most > 0 && seq <= through_; more;) {
-    MemoryStream::Listing piece{seq, through_, most - found.size()};
+  uint64_t seq = range.first;
+  const uint64_t end = std::min(range.last, through_);
+  for (bool more = most > 0 && seq <= end; more;) {
+    MemoryStream::Listing piece{seq, end, most - found.size()};
     {
       const std::lock_guard lock(guarded_->mutex);
       more = guarded_->stream.list_more(filter, piece);
       if (more) guarded_->mutex.give_way();
     }
     const bool is_full = piece.found.size() == piece.most;
-    const uint64_t last = more || is_full ? piece.from - 1 : through_;
+    const uint64_t last = more || is_full ? piece.from - 1 : end;
     for (const Gone each : removed(filter, {seq, last})) piece.found.push_back(each->message.seq);
     // Messages that were removed between the two lookups are in both lists.
     std::sort(piece.found.begin(), piece.found.end());

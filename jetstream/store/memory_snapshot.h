@@ -20,8 +20,8 @@ class MemorySnapshot final : public Snapshot {
   uint64_t through() const override { return through_; }
   uint64_t removals() const { return removals_; }  // that the stream had had before
   Result<StoredMessage> read(uint64_t seq) override;
-  Result<std::vector<uint64_t>> list(const SubjectFilter& filter, uint64_t seq,
-                                     size_t most) override;
+  Result<std::vector<uint64_t>> list_range(const SubjectFilter& filter, SequenceRange range,
+                                           size_t most) override;
   Result<uint64_t> count(const SubjectFilter& filter, uint64_t from) override;
   Result<std::vector<uint64_t>> last_each(const SubjectFilter& filter, uint64_t through,
                                           size_t limit) override;

@@ -163,8 +163,12 @@ class Snapshot {
   virtual uint64_t through() const = 0;
   // These answer as those of Store.
   virtual Result<StoredMessage> read(uint64_t seq) = 0;
-  virtual Result<std::vector<uint64_t>> list(const SubjectFilter& filter, uint64_t seq,
-                                             size_t most) = 0;
+  Result<std::vector<uint64_t>> list(const SubjectFilter& filter, uint64_t seq, size_t most) {
+    return list_range(filter, {seq, through()}, most);
+  }
+  // Like list(), and does not look beyond the range.
+  virtual Result<std::vector<uint64_t>> list_range(const SubjectFilter& filter, SequenceRange range,
+                                                   size_t most) = 0;
   virtual Result<uint64_t> count(const SubjectFilter& filter, uint64_t from) = 0;
   virtual Result<std::vector<uint64_t>> last_each(const SubjectFilter& filter, uint64_t through,
                                                   size_t limit) = 0;

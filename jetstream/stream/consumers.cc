@@ -488,7 +488,7 @@ bool Consumers::receive(const HostMessage& message) {
     Consumer* const one = find(token_before_end(message.subject, 0));
     if (one == nullptr) return false;
     if (!is_foreign(*one, message))
-      one->pull(message.reply, message.payload);
+      one->pull(message.reply, message.payload, message.headers);
     else if (!message.reply.empty())
       publish({message.reply, {}, kForeignStatus, {}});
     return true;

@@ -56,11 +56,26 @@ void DirectReader::start(WorkerPool& pool) {
 bool DirectReader::turn() {
   std::unique_lock lock(mutex_);
   const Gets gets = std::exchange(queue_, {});
-  const auto readings = std::exchange(readings_, {});
+  auto readings = std::exchange(readings_, {});
+  if (!unfinished_.empty()) {
+    readings.push_back(std::move(unfinished_.front()));
+    unfinished_.pop_front();
+  }
   lock.unlock();
   read(gets);
-  for (const auto& [home, reading] : readings)
-    if (!stop_) (void)homes_.post(home, reading());
+  for (auto& [home, reading] : readings) {
+    if (stop_) break;
+    if (std::function<void()> then = reading()) {
+      (void)homes_.post(home, std::move(then));
+      continue;
+    }
+    const std::lock_guard again(mutex_);
+    if (!stop_) unfinished_.emplace_back(home, std::move(reading));
+  }
+  lock.lock();
+  const bool goes_on = !unfinished_.empty();
+  lock.unlock();
+  if (goes_on) job_.wake();
   return !gets.empty() || !readings.empty();
 }
 
@@ -133,6 +148,7 @@ void DirectReader::stop() {
     stop_ = true;
     queue_.clear();
     readings_.clear();
+    unfinished_.clear();
   }
   job_.end();
 }

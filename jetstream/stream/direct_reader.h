@@ -31,6 +31,7 @@ class DirectReader {
   void leave(size_t weight);
   // [home reactor] For others whose reading may have to wait: runs `reading` there, and what
   // it returns on the reactor of this index, unless it has closed. Who asks has few at once.
+  // A long reading returns null after each piece, and is called again later. Each turn continues one of these.
   using Reading = std::function<std::function<void()>()>;
   void read(size_t home, Reading reading);
   // [home reactor] Publishes wait for what it reads, and weigh that much. True: whoever publishes more
@@ -77,7 +78,7 @@ class DirectReader {
   const size_t weight_max_, deferred_max_, posted_max_;
   std::mutex mutex_;
   Gets queue_;
-  std::deque<std::pair<size_t, Reading>> readings_;
+  std::deque<std::pair<size_t, Reading>> readings_, unfinished_;
   size_t gets_ = 0, weight_ = 0;         // of all that were admitted
   std::atomic<size_t> posted_bytes_{0};  // answers that a reactor has still to publish
   std::atomic<size_t> deferred_bytes_{0};

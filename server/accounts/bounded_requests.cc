@@ -69,4 +69,11 @@ std::string requester_of(std::string_view subject, std::string_view permitted,
   return proto::BoundedUser::header_value_of(identity, 0, {});
 }
 
+bool needs_permit(std::string_view subject) {
+  // An acknowledgement may be a pull request, too.
+  return subject.starts_with("$JS.ACK.") ||
+         (subject.starts_with("$JS.") &&
+          starts_with_any(api_endpoint_of(subject), {"CONSUMER.CREATE.", "CONSUMER.MSG.NEXT."}));
+}
+
 }  // namespace pipit

@@ -15,5 +15,7 @@ namespace pipit {
 // Requires: rights.bounds_replies().
 std::string requester_of(std::string_view subject, std::string_view permitted,
                          std::string_view identity, const PermissionSet& rights);
+// Whether a message on `subject` can start deliveries that last, so that it needs the header Pipit-Permit.
+bool needs_permit(std::string_view subject);
 
 }  // namespace pipit

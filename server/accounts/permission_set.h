@@ -56,7 +56,7 @@ class SubjectRules {
   bool as_mqtt_;
 };
 
-class PermissionSet {
+class PermissionSet : public std::enable_shared_from_this<PermissionSet> {
  public:
   // `filters`: every subscription without a queue is granted, and gets only the messages that the rules allow.
   // The `allow` lists match as the filters of MQTT do: see SubjectRules.

@@ -49,6 +49,12 @@ int64_t RateBucket::debt_ns(int64_t now_ns) const {
   return full_at - now_ns - kNsPerSecond;
 }
 
+AbuseGuard::AbuseGuard(MemoryLedger& ledger)
+    : max_idle_bytes_(ledger.limit() == 0 ? kMaxIdleRateBytes
+                                          : static_cast<size_t>(std::min<uint64_t>(
+                                                ledger.limit() / 128, kMaxIdleRateBytes))),
+      users_memory_(ledger, MemoryKind::connections, 1024) {}
+
 size_t AbuseGuard::Hash::operator()(const IpAddress& address) const {
   // Peers choose the lower half of an IPv6 address, but not what is left of it here; the multiplier
   // spreads IPv4, which lies in the last bytes.
@@ -114,27 +120,64 @@ void AbuseGuard::login_failed(const IpAddress& network, int64_t max_per_minute, 
   forget(now_ns);
 }
 
+size_t AbuseGuard::bytes_of(const Users::value_type& user) {
+  constexpr size_t kOverhead =
+      128;  // the bucket, the links of the table, and what the allocator adds
+  return kOverhead + sizeof user + user.first.size() + user.second.history.heap_bytes();
+}
+
+AbuseGuard::UserRate& AbuseGuard::rate_of(const std::string& user, int64_t now_ns) {
+  if (users_memory_.bytes() >= sweep_at_bytes_) forget_rates(now_ns);
+  const auto [entry, is_new] = users_.try_emplace(user);
+  if (is_new) users_memory_.add(bytes_of(*entry));
+  return entry->second;
+}
+
+// Forgets those without a client that owe nothing, or for which there is no room.
+void AbuseGuard::forget_rates(int64_t now_ns) {
+  size_t idle_bytes = 0;
+  std::erase_if(users_, [&](const Users::value_type& entry) {
+    const UserRate& rate = entry.second;
+    if (rate.bucket.use_count() > 1) return false;
+    const bool matters =
+        rate.bucket->debt_ns(now_ns) > -kNsPerSecond || rate.history.is_in_use(now_ns);
+    if (matters && (idle_bytes += bytes_of(entry)) <= max_idle_bytes_ / 2) return false;
+    users_memory_.remove(bytes_of(entry));
+    return true;
+  });
+  // The other half of the room is for those that are added until the next sweep.
+  constexpr uint64_t kLeastGrowth = 64 * 1024;
+  sweep_at_bytes_ =
+      users_memory_.bytes() +
+      std::min<uint64_t>(std::max(users_memory_.bytes(), kLeastGrowth), max_idle_bytes_ / 2);
+}
+
 std::shared_ptr<RateBucket> AbuseGuard::bucket_of(const std::string& user, int64_t now_ns) {
   const std::lock_guard lock(users_mutex_);
-  if (users_.size() >= users_before_sweep_) forget_buckets(now_ns);
-  std::shared_ptr<RateBucket>& bucket = users_[user];
-  if (bucket == nullptr) bucket = std::make_shared<RateBucket>();
-  return bucket;
+  return rate_of(user, now_ns).bucket;
 }
 
-std::shared_ptr<RateBucket> AbuseGuard::bucket_of(const IpAddress& network, int64_t now_ns) {
-  // No name of an account begins with a line end.
-  return bucket_of("\n" + std::string(network.bytes.begin(), network.bytes.end()), now_ns);
+int64_t AbuseGuard::charge_redelivery(std::string_view user, const RateLimits& limits, size_t bytes,
+                                      int64_t now_ns) {
+  if (!limits.any()) return 0;
+  return bucket_of(std::string("\nredelivery ").append(user), now_ns)->take(limits, bytes, now_ns);
 }
 
-// Those without a client that are full, or for which there is no room.
-void AbuseGuard::forget_buckets(int64_t now_ns) {
-  size_t idle = 0;
-  std::erase_if(users_, [&](const auto& entry) {
-    return entry.second.use_count() == 1 &&
-           (entry.second->debt_ns(now_ns) <= -kNsPerSecond || ++idle > kMaxIdle);
-  });
-  users_before_sweep_ = std::max<size_t>(1024, 2 * users_.size());
+int64_t AbuseGuard::history_wait_ns(const std::string& user, const RateLimits& limits,
+                                    const HistoryRange& range, int64_t now_ns) {
+  const std::lock_guard lock(users_mutex_);
+  const auto found = users_.find(user);
+  return found == users_.end() ? 0 : found->second.history.wait_ns(limits, range, now_ns);
+}
+
+void AbuseGuard::count_history(const std::string& user, const HistoryRange& range, size_t messages,
+                               size_t bytes, int64_t now_ns) {
+  const std::lock_guard lock(users_mutex_);
+  HistoryAllowance& history = rate_of(user, now_ns).history;
+  const size_t before = history.heap_bytes();
+  history.count(range, messages, bytes, now_ns);
+  users_memory_.add(history.heap_bytes());
+  users_memory_.remove(before);
 }
 
 uint64_t AbuseGuard::count(Limit limit, int64_t now_ns) {

@@ -12,12 +12,15 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <string_view>
 #include <unordered_map>
 
 #include "pipit/options.h"
 #include "server/accounts/abuse_address.h"
 #include "server/accounts/way_in.h"
+#include "server/auth/history_allowance.h"
 #include "server/config/config_abuse.h"
+#include "server/memory/ledger.h"
 
 namespace pipit {
 
@@ -56,6 +59,11 @@ class AbuseGuard {
   // Addresses without a connection whose failures are remembered; beyond that the oldest are forgotten.
   static constexpr size_t kMaxIdle = 65536;
   enum class Limit : uint8_t { connections, logins, rate };
+  // The memory for the rates of users without a client. Under a memory limit it is a 128th of that, if this is less.
+  static constexpr size_t kMaxIdleRateBytes = size_t{8} << 20;
+
+  // `ledger` outlives it.
+  explicit AbuseGuard(MemoryLedger& ledger);
 
   // Counts a connection. Returns how many there are now. leave() follows.
   int64_t enter(const IpAddress& network);
@@ -64,11 +72,17 @@ class AbuseGuard {
   bool blocked(const IpAddress& network, int64_t max_per_minute, int64_t now_ns);
   void login_failed(const IpAddress& network, int64_t max_per_minute, int64_t now_ns);
 
-  // The bucket that all clients of `user` (an account and a name) share. After its last client has left, the guard
-  // keeps it until it is full again, and keeps at most twice kMaxIdle such buckets.
+  // The bucket that all clients of `user` share, which is any text. After its last client has left, the guard keeps it
+  // until it is full again, or there is no room.
   std::shared_ptr<RateBucket> bucket_of(const std::string& user, int64_t now_ns);
-  // The bucket that clients from `network` share if they have no user of their own.
-  std::shared_ptr<RateBucket> bucket_of(const IpAddress& network, int64_t now_ns);
+  // RateBucket::take() for one redelivery. These have a bucket of their own, so that they delay no acknowledgement.
+  int64_t charge_redelivery(std::string_view user, const RateLimits& limits, size_t bytes,
+                            int64_t now_ns);
+  // These two are those of the user's HistoryAllowance.
+  int64_t history_wait_ns(const std::string& user, const RateLimits& limits,
+                          const HistoryRange& range, int64_t now_ns);
+  void count_history(const std::string& user, const HistoryRange& range, size_t messages,
+                     size_t bytes, int64_t now_ns);
 
   // A limit was met. Returns what to log: how often since the last line, or 0: nothing, as there was
   // one a moment ago.
@@ -96,18 +110,28 @@ class AbuseGuard {
     std::atomic<uint64_t> total{0}, told{0};
     std::atomic<int64_t> next_line_ns{0};
   };
+  struct UserRate {
+    std::shared_ptr<RateBucket> bucket = std::make_shared<RateBucket>();
+    HistoryAllowance history;
+  };
+  using Users = std::unordered_map<std::string, UserRate>;
   using Entries = std::unordered_map<IpAddress, Entry, Hash>;
   const Met& met(Limit limit) const { return met_[static_cast<size_t>(limit)]; }
   void settle(Entries::iterator entry);
   void forget(int64_t now_ns);
-  void forget_buckets(int64_t now_ns);
+  // Call these two with users_mutex_ locked.
+  UserRate& rate_of(const std::string& user, int64_t now_ns);
+  void forget_rates(int64_t now_ns);
+  static size_t bytes_of(const Users::value_type& user);
 
   mutable std::mutex addresses_mutex_;  // of the next two
   Entries addresses_;
   std::list<IpAddress> idle_;  // without a connection, the oldest first
-  std::mutex users_mutex_;
-  std::unordered_map<std::string, std::shared_ptr<RateBucket>> users_;
-  size_t users_before_sweep_ = 1024;
+  const size_t max_idle_bytes_;
+  std::mutex users_mutex_;  // of the next three
+  Users users_;
+  MemoryCharge users_memory_;
+  uint64_t sweep_at_bytes_ = 0;
   std::array<Met, 3> met_;
 };
 

@@ -49,7 +49,7 @@ class Logins final : public LoginService {
 
  public:
   AuthWorker worker;
-  AbuseGuard abuse;
+  AbuseGuard abuse{broker_.memory};
   const std::shared_ptr<LoginAnswers> answers = std::make_shared<LoginAnswers>();
   std::shared_ptr<jwt::ClaimAccounts> claims;  // the accounts of operator mode; null without it
 

@@ -14,6 +14,7 @@
 #include "pipit/options.h"
 #include "server/accounts/account.h"
 #include "server/accounts/permission_sets.h"
+#include "server/accounts/permits.h"
 #include "server/broker/client_limits.h"
 #include "server/broker/extensions.h"
 #include "server/broker/incidents.h"
@@ -77,10 +78,13 @@ struct Broker {
       nullptr;  // set before the reactors run; null: the options have no place for bans
   // Rights of users who are not in the options. It outlives this, as the program may still answer logins.
   const std::shared_ptr<PermissionSets> permission_sets;
+  Permits permits{server_id};
   std::vector<Reactor*> reactors;
   js::JetStream* jetstream = nullptr;  // null: not enabled
-  BrokerOwner* owner = nullptr;        // null: there is none to notify
-  SystemEvents* system = nullptr;      // null: nobody is told of clients by messages
+  std::string
+      store_folder;  // js::Settings::folder, set before the reactors run; empty: no JetStream
+  BrokerOwner* owner = nullptr;    // null: there is none to notify
+  SystemEvents* system = nullptr;  // null: nobody is told of clients by messages
   // The minute in which the rules of health count, such as "has not read for five minutes". Tests shorten it.
   const int64_t health_minute_ns;
   Incidents incidents{health_minute_ns};

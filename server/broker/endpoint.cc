@@ -306,6 +306,7 @@ std::vector<std::string> Endpoint::set_rights(std::shared_ptr<const PermissionSe
     say(LogLevel::info, line);
     remove_subscription(*sub);
   }
+  renew_presence();
   return errors;
 }
 
@@ -390,6 +391,7 @@ void Endpoint::close(proto::CloseReason reason) {
   closing_ = true;
   reason_ = reason;
   stop_ns_ = reactor_.now_ns();
+  if (has_sender_rules_ != 0) broker_.permits.remove(this);
   reactor_.timers().cancel(stall_timer_);
   if ((holds_ & kHoldDisk) != 0) reactor_.counters().disk_waits.end(cid_, stop_ns_);
   if (opened_) {

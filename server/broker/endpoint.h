@@ -214,7 +214,7 @@ class Endpoint {
   // Whether it may publish there by its own right, not only once as an answer.
   bool has_lasting_right(std::string_view subject);
   // If its permissions have a `reply` list, and JetStream has to know that for `subject`, this writes the header
-  // Pipit-Requester and returns true. `permitted`: see requester_of().
+  // Pipit-Requester, Pipit-Permit or both, and returns true. `permitted`: see requester_of().
   bool add_requester(std::string& headers, std::string_view subject,
                      std::string_view permitted) const;
   // Calls `visit` for its subscriptions that listen in `account`, by an import too. Looks at `count` slots of

@@ -4,10 +4,13 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "protocol/ascii.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
+#include "protocol/permit.h"
+#include "protocol/rfc3339.h"
 #include "protocol/sender_headers.h"
 #include "server/accounts/bounded_requests.h"
 #include "server/accounts/sender_settings.h"
@@ -15,6 +18,7 @@
 #include "server/broker/endpoint.h"
 #include "server/broker/publishing.h"
 #include "server/broker/reactor.h"
+#include "transport/loop.h"
 
 namespace pipit {
 namespace {
@@ -22,7 +26,7 @@ namespace {
 // Their value is a subject to which the server, or a client library that receives the message, sends.
 constexpr std::string_view kDestinationHeaders[] = {
     TraceRequest::kDestination, "Nats-Schedule-Target", "Nmqtt-Response", "Nats-Consumer-Stalled"};
-constexpr std::string_view kRollupHeader = "Nats-Rollup";
+constexpr std::string_view kRollupHeader = "Nats-Rollup", kScheduleHeader = "Nats-Schedule";
 // A stream deletes the messages on the subject of the first, and copies the last message on that of the second.
 constexpr std::string_view kSchedulerHeader = "Nats-Scheduler",
                            kScheduleSourceHeader = "Nats-Schedule-Source";
@@ -39,12 +43,29 @@ bool may_read_subject(const PermissionSet& rights, std::string_view subject) {
   return rights.may_subscribe(subject, {}) && rights.may_receive(subject, {});
 }
 
+// A schedule runs while its user is away, so no permit can end it. True: the schedule repeats, or copies a message that is
+// stored later.
+bool outlasts_rights(std::string_view pattern, bool has_source) {
+  constexpr std::string_view kAt = "@at ";
+  if (!pattern.starts_with(kAt)) return true;
+  if (!has_source) return false;
+  std::string fault;
+  const std::optional<proto::Timestamp> time =
+      proto::parse_rfc3339(pattern.substr(kAt.size()), fault);
+  return time && time->unix_ns() > net::Loop::unix_ns();
+}
+
 }  // namespace
 
 void Endpoint::update_sender_rules() {
   const Options& options = reactor_.settings().options;
   const SenderSettings own = details_ == nullptr ? SenderSettings() : details_->sender;
   const bool is_bounded = bounded_rights() != nullptr;
+  if (is_bounded && !closing_)
+    broker_.permits.set_rights(this, account_->name, identity(),
+                               bounded_rights()->shared_from_this());
+  else if (has_sender_rules_ != 0)
+    broker_.permits.remove(this);
   const bool is_named = own.is_named || port_names_senders(options, way_);
   has_sender_rules_ = is_named || is_bounded ? 1 : 0;
   is_named_ = is_named;
@@ -80,7 +101,8 @@ std::optional<std::string> Endpoint::sender_headers(std::string_view headers) co
   while (lines.next()) {
     if (!has_valid_name(lines.line())) continue;
     const bool is_sender = lines.is(proto::kSenderHeader);
-    if (is_sender ? drops_sender : drops_requester && lines.is(proto::kRequesterHeader)) continue;
+    const bool is_requester = lines.is(proto::kRequesterHeader) || lines.is(proto::kPermitHeader);
+    if (is_sender ? drops_sender : drops_requester && is_requester) continue;
     has_sender |= is_sender;
     block.append(lines.line()).append(proto::kHeaderEnd);
   }
@@ -94,6 +116,8 @@ std::optional<std::string> Endpoint::sender_headers(std::string_view headers) co
 
 std::string_view Endpoint::forbidden_header(std::string_view headers) const {
   const PermissionSet* const rights = publisher_rights();
+  std::string_view schedule;
+  bool has_source = false;
   for (proto::LenientHeaders lines(headers); lines.next();) {
     const std::string_view value = lines.value();
     if (value.empty()) continue;
@@ -107,7 +131,12 @@ std::string_view Endpoint::forbidden_header(std::string_view headers) const {
     if (lines.is(kExpectedSubjectHeader) && !rights->may_publish(value) &&
         !may_read_subject(*rights, value))
       return kExpectedSubjectHeader;
+    has_source |= lines.is(kScheduleSourceHeader);
+    if (lines.is(kScheduleHeader) && rights->bounds_replies() &&
+        !std::exchange(schedule, value).empty())
+      return kScheduleHeader;  // a second one would hide the first
   }
+  if (!schedule.empty() && outlasts_rights(schedule, has_source)) return kScheduleHeader;
   return {};
 }
 
@@ -137,7 +166,12 @@ bool Endpoint::add_requester(std::string& headers, std::string_view subject,
   if (rights == nullptr) return false;
   const std::string value = requester_of(subject, permitted, identity(), *rights);
   if (!value.empty()) proto::replace_headers(headers, proto::kRequesterHeader, value);
-  return !value.empty();
+  if (!needs_permit(subject)) return !value.empty();
+  const DomainPrefix& domain = reactor_.delivery().domain();
+  const std::string judged =
+      domain.covers(permitted) ? domain.resolved(permitted) : std::string(permitted);
+  proto::replace_headers(headers, proto::kPermitHeader, broker_.permits.issue(this, judged));
+  return true;
 }
 
 HeldMessage Endpoint::with_requester(const proto::Message& message, const net::SlabRef& slab) {

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <system_error>
 #include <utility>
+#include <vector>
 
 #include "server/http/answer.h"
 #include "server/http/request.h"
@@ -32,6 +33,9 @@ std::string_view media_type_of(std::string_view name) {
       "application/json|.json.map.",
       "application/manifest+json|.webmanifest.",
       "application/xml|.xml.",
+      "application/xhtml+xml|.xhtml.",
+      "application/rss+xml|.rss.",
+      "application/atom+xml|.atom.",
       "application/wasm|.wasm.",
       "application/pdf|.pdf.",
       "application/zip|.zip.",
@@ -97,20 +101,39 @@ std::optional<ByteRange> range_in(std::string_view header, uint64_t size) {
   return ByteRange{std::min(*first, size), last && *last < size ? *last + 1 : size};
 }
 
+// A browser would read a Location that begins with two slashes as another site.
+std::string with_single_slashes(std::string_view path) {
+  std::string single;
+  for (const char c : path)
+    if (c != '/' || !single.ends_with('/')) single += c;
+  return single;
+}
+
+// Whether the value of If-Match allows a file with this ETag. A weak tag matches none (RFC 9110, 13.1.1).
+bool is_matched(std::string_view list, std::string_view tag) {
+  if (list.empty() || list == "*") return true;
+  for (size_t at = list.find(tag); at != std::string_view::npos; at = list.find(tag, at + 1))
+    if (!list.substr(0, at).ends_with("W/")) return true;
+  return false;
+}
+
 bool is_older(const net::FileStatus& a, const net::FileStatus& b) {
   return a.modified_s < b.modified_s;
 }
 
 }  // namespace
 
-FileAnswer::FileAnswer(std::string folder, const net::HttpHead& head, std::string extra, bool close)
+FileAnswer::FileAnswer(std::string folder, std::vector<std::string> hidden,
+                       const net::HttpHead& head, std::string extra, bool close)
     : folder_(std::move(folder)),
-      path_(head.path()),
+      path_(with_single_slashes(head.path())),
       query_(head.query()),
       range_(head.field("Range").value_or("")),
       if_range_(head.field("If-Range").value_or("")),
+      if_match_(head.field("If-Match").value_or("")),
       if_none_match_(head.field("If-None-Match").value_or("")),
       extra_(std::move(extra)),
+      hidden_(std::move(hidden)),
       head_only_(head.method == "HEAD"),
       accepts_gzip_(accepts_gzip(head)),
       close_(close) {}
@@ -130,13 +153,15 @@ std::string FileAnswer::begin() {
   using Found = net::PublicFile::Kind;
   const std::optional<std::string> name = decode_path(path_);
   if (!name) return refusal(400, "the path has a '%' without two hexadecimal digits");
-  // With a backslash or two slashes at its beginning, a browser would read the Location below as another site.
+  const std::vector<std::string> hidden = std::move(hidden_);
+  // With a backslash at its beginning, a browser would read the Location below as another site.
   if (!name->starts_with('/') ||
       name->find_first_of(std::string_view("\0\\", 2)) != std::string::npos ||
-      name->find("/.") != std::string::npos || name->find("//") != std::string::npos)
+      name->find("/.", (*name + '/').starts_with("/.well-known/") ? 1 : 0) != std::string::npos ||
+      name->find("//") != std::string::npos)
     return refusal(404, "there is no such file");
   name_ = name->ends_with('/') ? *name + "index.html" : *name;
-  const net::PublicFile file(folder_, name_);
+  const net::PublicFile file(folder_, name_, hidden);
   if (file.kind() == Found::folder && name_ == *name)
     return refusal(301, "the address of a folder ends with '/'",
                    "Location: " + path_ + (query_.empty() ? "/" : "/?") + query_ + "\r\n");
@@ -144,7 +169,7 @@ std::string FileAnswer::begin() {
   if (file.kind() != Found::file) return refusal(404, "there is no such file");
   if (accepts_gzip_) {
     // An older one was left behind when the file was changed.
-    const net::PublicFile packed(folder_, name_ + ".gz");
+    const net::PublicFile packed(folder_, name_ + ".gz", hidden);
     if (packed.kind() == Found::file && !is_older(packed.status(), file.status()))
       return head_for(packed.status(), true);
   }
@@ -158,6 +183,7 @@ std::string FileAnswer::head_for(const net::FileStatus& status, bool gzip) {
                           std::to_string(status.modified_ns) + (gzip ? "-gzip\"" : "\"");
   std::string headers =
       extra_ + "ETag: " + tag + "\r\nCache-Control: no-cache\r\nVary: Accept-Encoding\r\n";
+  if (!is_matched(if_match_, tag)) return refusal(412, "the file has none of the tags of If-Match");
   if (if_none_match_ == "*" || if_none_match_.find(tag) != std::string::npos)
     return text_answer(304, "", headers, close_);
   std::optional<ByteRange> range;

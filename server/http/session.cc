@@ -353,9 +353,11 @@ void Session::release_token() {
 // A request waits before it takes effect, because its client need not wait for the answer to send the next one.
 void Session::wait_for_turn() {
   if (up_ == nullptr) return;
+  size_t bytes = to_size(body_.left()) + request_.headers.size() + request_.queue.size();
+  for (const std::string& subject : request_.subjects) bytes += subject.size();
+  if (request_.kind == Kind::request) bytes += request_.inbox.size();
   const std::optional<int64_t> wait_ns =
-      client_->admission().book(std::max<size_t>(request_.subjects.size(), 1),
-                                to_size(body_.left()) + request_.headers.size());
+      client_->admission().book(std::max<size_t>(request_.subjects.size(), 1), bytes);
   if (!wait_ns) return refuse(429, "faster than max_msgs_per_second or max_bytes_per_second allow");
   if (*wait_ns == 0) return carry_out();
   step_ = Step::paced;

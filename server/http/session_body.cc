@@ -99,7 +99,7 @@ void Session::judge_collected() {
                                                    : refuse(400, plain.error().text);
     collected_ = std::move(plain.value());
   }
-  client_->admission().book_bytes(collected_.size());
+  client_->admission().charge(0, collected_.size());
   begin_publish(collected_.size());
   tell(std::exchange(collected_, {}));
   if (step_ == Step::body) after_body();

@@ -8,9 +8,11 @@
 #include <utility>
 
 #include "pipit/options.h"
+#include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/http/answer.h"
 #include "server/http/file_answer.h"
+#include "server/http/private_files.h"
 #include "server/http/request.h"
 #include "server/http/session.h"
 #include "transport/http/head.h"
@@ -50,8 +52,10 @@ void Session::serve_public(const net::HttpHead& head) {
   std::string headers = cors_;
   for (const auto& [name, value] : options.headers)
     headers.append(name).append(": ").append(value).append("\r\n");
-  download_ = std::make_shared<Download>(
-      Download{this, FileAnswer(options.files, head, std::move(headers), !keeps_alive_)});
+  download_ = std::make_shared<Download>(Download{
+      this, FileAnswer(options.files,
+                       private_files(reactor_.settings().options, reactor_.broker().store_folder),
+                       head, std::move(headers), !keeps_alive_)});
   step_ = Step::file;
   set_deadline(kStalledDownloadNs);
   read_piece();

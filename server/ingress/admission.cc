@@ -10,6 +10,7 @@
 #include "server/accounts/lower_limit.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
+#include "server/ingress/admission_limits.h"
 #include "server/ingress/handshake.h"
 #include "server/ingress/remote_endpoint.h"
 #include "transport/http/head.h"
@@ -22,24 +23,8 @@ using proto::CloseReason;
 namespace {
 
 constexpr std::string_view kProxyNotTrusted = "proxy is not trusted";
-// Each HTTP request that waits for its turn holds a connection.
-constexpr int64_t kLongestTurnNs = 10 * kNsPerSecond;
 
 }  // namespace
-
-struct Admission::Limits {
-  Limits(Admission& owner, AddressSlot slot)
-      : address(std::move(slot)), pace_timer(owner, &Admission::on_pace_timer) {}
-
-  AddressSlot address;
-  RateLimits granted;                  // LoginGrant::rates
-  RateLimits rates{0, 0};              // those that apply now
-  std::shared_ptr<RateBucket> bucket;  // null: not looked up since the login
-  MemberTimer<Admission> pace_timer;
-  std::unique_ptr<Credentials> presented;  // see expect_login()
-  int64_t presented_issued_ns = 0;
-  std::vector<SlowConsumerRule> chosen_slow_rules;
-};
 
 Admission::Admission(RemoteEndpoint& client, AddressSlot address) : client_(client) {
   if (address.counted()) limits_ = std::make_unique<Limits>(*this, std::move(address));
@@ -302,6 +287,7 @@ void Admission::finish_login(const LoginRequest& request, AuthResult result) {
 void Admission::apply_grant(const LoginRequest& request, LoginGrant grant) {
   has_account_ = true;
   by_settings_ = grant.by_settings;
+  anonymous_ = is_anonymous(request);
   auto& details = client_.details();
   details.user = std::move(grant.user);
   details.identity = std::move(grant.identity);
@@ -467,65 +453,6 @@ std::vector<SlowConsumerRule> Admission::slow_consumer_rules() const {
   const auto account = client_.broker_.accounts.options(client_.account().name);
   if (account != nullptr && !account->slow_consumer.empty()) return account->slow_consumer;
   return settings().options.slow_consumer;
-}
-
-// ---- The rate.
-
-void Admission::apply_rates() {
-  RateLimits own;
-  if (const User* const user = configured_user())
-    own = RateLimits::of(*user);
-  else if (client_.accepted_ && limits_ != nullptr)
-    own = limits_->granted;
-  const RateLimits rates = RateLimits::merged(own, settings().options, client_.way_);
-  if (limits_ != nullptr || rates.any()) limits().rates = rates;
-  paces_ = rates.any() && client_.way_.protocol != Protocol::http;  // see book()
-}
-
-RateBucket& Admission::bucket() {
-  std::shared_ptr<RateBucket>& own = limits_->bucket;
-  if (own != nullptr) return *own;
-  AbuseGuard& guard = Logins::of(client_.broker_).abuse;
-  if (client_.accepted_ && !unnamed_ && !client_.details().user.empty()) {
-    // Configured users, leaf users and those of tokens do not share a bucket by having the same name.
-    const char kind = has_leaf_users(settings().options, client_.way_) ? '\t'
-                      : by_settings_                                   ? '/'
-                                                                       : '\n';
-    own =
-        guard.bucket_of(client_.account().name + kind + client_.details().user, reactor().now_ns());
-  } else if (client_.way_.protocol == Protocol::http) {
-    // Such a client may open a connection for each request.
-    const IpAddress address = IpAddress::parse(client_host()).value_or(IpAddress());
-    own = guard.bucket_of(address.network(), reactor().now_ns());
-  } else {
-    own = std::make_shared<RateBucket>();
-  }
-  return *own;
-}
-
-void Admission::charge(size_t size) {
-  const int64_t wait_ns = bucket().take(limits_->rates, size, reactor().now_ns());
-  if (wait_ns == 0 || client_.closing_) return;
-  if (!limits_->pace_timer.armed()) log_limit(AbuseGuard::Limit::rate);
-  client_.hold(RemoteEndpoint::kHoldPace);
-  reactor().timers().arm(limits_->pace_timer, reactor().after(wait_ns));
-}
-
-void Admission::on_pace_timer() { client_.release(RemoteEndpoint::kHoldPace); }
-
-std::optional<int64_t> Admission::book(size_t messages, size_t bytes) {
-  if (limits_ == nullptr || !limits_->rates.any()) return 0;
-  const int64_t now_ns = reactor().now_ns();
-  std::optional<int64_t> wait_ns;
-  if (bucket().debt_ns(now_ns) <= kLongestTurnNs)
-    wait_ns = bucket().take(limits_->rates, bytes, now_ns, messages);
-  if (wait_ns != 0) log_limit(AbuseGuard::Limit::rate);
-  return wait_ns;
-}
-
-void Admission::book_bytes(size_t bytes) {
-  if (limits_ != nullptr && limits_->rates.any())
-    bucket().take(limits_->rates, bytes, reactor().now_ns(), 0);
 }
 
 // ---- Changes.

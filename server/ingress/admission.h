@@ -61,11 +61,20 @@ class Admission final : private net::Timer {
   std::vector<SlowConsumerRule> slow_consumer_rules() const;
 
   // ---- The rate.
-  // Charges one operation of `size` bytes. Beyond the rate, reading pauses: the client's socket fills, and nothing is lost.
-  void pace(size_t size) {
-    if (paces_) [[unlikely]]
-      charge(size);
-  }
+  // True if a rate applies, so that each publish and each subscription needs pace().
+  bool paces() const { return paces_; }
+  // Charges the next operation, of `size` bytes with its subjects. Beyond the rate, reading pauses: the client's socket
+  // fills, and nothing is lost. False: the user is in debt, perhaps by another connection, so leave the operation unread.
+  // Call it as soon as the size is known, so that no payload waits in memory, and again until it returns true for the
+  // complete operation. Only the first call charges.
+  [[nodiscard]] bool pace(size_t size, bool is_complete);
+  // Charges what pace() or book() could not know. The next operation waits for it.
+  void charge(size_t messages, size_t bytes);
+  // True if an operation would have to wait for more than ten seconds.
+  bool is_far_in_debt();
+  // Those of the HistoryAllowance of its user. Without a rate nothing waits.
+  int64_t history_wait_ns(const HistoryRange& range);
+  void count_history(const HistoryRange& range, size_t messages, size_t bytes);
 
   // ---- Changes.
   void on_reload(const Settings& before);
@@ -91,8 +100,6 @@ class Admission final : private net::Timer {
   // Charges a request in place of the operations that it becomes. Returns the nanoseconds that it has to wait.
   // Nothing: too many requests wait already, and this one was not charged.
   std::optional<int64_t> book(size_t messages, size_t bytes);
-  // Charges a body whose size was not known to book(). The next request waits for it.
-  void book_bytes(size_t bytes);
   void choose_slow_consumer_rules(std::vector<SlowConsumerRule> rules);
   // The socket goes to a new connection. Frees the slot of the address, and returns the TLS facts; null: there are none.
   std::unique_ptr<PeerInfo> release_socket();
@@ -126,8 +133,12 @@ class Admission final : private net::Timer {
   void enforce_account_limits();
   const User* configured_user() const;
   void apply_rates();
+  bool has_rate() const;
+  bool is_anonymous(const LoginRequest& request) const;
+  std::string shared_rate_key() const;
+  std::string history_key() const;
   RateBucket& bucket();
-  void charge(size_t size);
+  void pause_for(int64_t wait_ns);
   void on_pace_timer();
 
   void check_login_again(const Settings& before);
@@ -141,6 +152,7 @@ class Admission final : private net::Timer {
   bool has_account_ : 1 = false;  // a login has named one, so its limits apply
   bool unnamed_ : 1 = false;      // it gave no credentials, whatever name it has now
   bool by_settings_ : 1 = true;
+  bool anonymous_ : 1 = false;  // its identity is that of all who show nothing
   bool paces_ : 1 = false;
   bool is_reserved_ : 1 = false;  // see MemoryLedger::take_reserved_connection()
 };

@@ -1,4 +1,4 @@
-sources = files('address_slot.cc', 'admission.cc', 'handshake.cc', 'ingress.cc', 'listener.cc',
+sources = files('address_slot.cc', 'admission.cc', 'admission_rate.cc', 'handshake.cc', 'ingress.cc', 'listener.cc',
   'remote_endpoint.cc')
 server_libs += static_library('pipit_ingress', sources, kwargs: for_size,
   dependencies: server_needs)

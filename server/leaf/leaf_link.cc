@@ -217,6 +217,8 @@ size_t LeafLink::parse(std::string_view& bytes) {
       fail(proto::err::kAuthorization, proto::CloseReason::auth_violation);
       return 0;
     }
+    if (admission_.paces() && !has_turn(bytes)) [[unlikely]]
+      return 0;
     const proto::LeafEvent event = parser_.next(bytes);
     if (event == proto::LeafEvent::need_more) return 0;
     if (event == proto::LeafEvent::payload_pending)
@@ -224,6 +226,21 @@ size_t LeafLink::parse(std::string_view& bytes) {
     handle(event);
   }
   return 0;
+}
+
+// As Connection::has_turn().
+bool LeafLink::has_turn(std::string_view bytes) {
+  proto::LeafParser parser = parser_;
+  const proto::LeafEvent event = parser.next(bytes);
+  const proto::LeafArgs& args = parser.args();
+  if (event == proto::LeafEvent::interest)
+    return admission_.pace(args.subject.size() + args.queue.size(), true);
+  const bool is_complete = event == proto::LeafEvent::message;
+  if (!is_complete && event != proto::LeafEvent::payload_pending) return true;
+  const int64_t max = max_taken();
+  if (max >= 0 && args.size - max > int64_t{proto::kMaxSenderBytes}) return true;  // it is refused
+  return admission_.pace(args.message.subject.size() + args.message.reply.size() + args.size,
+                         is_complete);
 }
 
 void LeafLink::handle(proto::LeafEvent event) {
@@ -285,10 +302,10 @@ void LeafLink::on_message() {
   if (!check_size(true)) return;
   const proto::LeafArgs& args = parser_.args();
   count_in(args.size, account_traffic());
-  admission_.pace(args.size);
   proto::Message message = args.message;
   std::string_view to = message.subject;
   if (!joined_) return;
+  if (message.header_size > 0 && broker_.permits.withholds(message)) return;
   const net::SlabRef* slab = &inbound_.slab();
   const auto use = [&](const HeldMessage& changed) {
     message = changed.message;
@@ -369,7 +386,6 @@ size_t LeafLink::most_subscriptions() {
 void LeafLink::on_interest(bool begins) {
   const proto::LeafArgs& args = parser_.args();
   last_activity_ns_ = last_read_ns_;
-  if (begins) admission_.pace(0);
   if (begins && is_loop_subject(args.subject) && args.subject == loop_subject(broker_, *account_))
     return on_loop();
   if (begins && joined_ && !is_loop_subject(args.subject) && rules_->ignores(args.subject)) return;

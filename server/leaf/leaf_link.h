@@ -155,6 +155,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   void refuse_publish(const proto::Message& message, bool by_rights) override;
   void on_interest(bool begins);
   // `is_complete`: the payload of the message has arrived.
+  bool has_turn(std::string_view bytes);
   bool check_size(bool is_complete);
   bool may_send_special(const SubscriptionRecord& sub, std::string_view to,
                         const proto::Message& message, uint64_t origin_cid);

@@ -70,9 +70,14 @@ size_t MqttConnection::parse(std::string_view& bytes) {
       return 0;
     }
     if (!fits(frame)) return 0;
-    if (bytes.size() < frame.size()) return frame.size();
-    if (frame.type == Packet::publish && (frame.flags & kQos2Flag) == 0 && !publish_unreleased())
+    const bool is_complete = bytes.size() >= frame.size();
+    if (is_complete && frame.type == Packet::publish && (frame.flags & kQos2Flag) == 0 &&
+        !publish_unreleased())
       return 0;
+    if (admission_.paces() && (frame.type == Packet::publish || frame.type == Packet::subscribe) &&
+        !admission_.pace(frame.body_size, is_complete))
+      return 0;
+    if (!is_complete) return frame.size();
     const std::string_view body = bytes.substr(frame.header_size, frame.body_size);
     bytes.remove_prefix(frame.size());
     handle(frame, body);

@@ -140,7 +140,11 @@ void MqttConnection::on_logged_in(bool) {
                   "a will of " + std::to_string(will_->payload.size()) + " bytes: max_payload is " +
                       std::to_string(max_payload_),
                   CloseReason::max_payload);
-  if (admission_.enter()) join();
+  if (!admission_.enter()) return;
+  // A will cannot wait for its turn, so a loop of connections could publish wills beyond any rate.
+  if (will_ != nullptr && admission_.is_far_in_debt())
+    return refuse(Reason::server_busy, {}, CloseReason::kicked);
+  join();
 }
 
 // It gets the session of its client id, from another connection if need be.

@@ -63,8 +63,7 @@ void MqttConnection::on_publish(uint8_t flags, std::string_view body) {
     return fail(why,
                 "a PUBLISH that is not valid, for example by a control character in its topic or "
                 "properties");
-  // Payload and properties, without the topic and the packet id.
-  const size_t charged = body.size() - packet.topic.size() - (packet.qos > 0 ? 4 : 2);
+  const bool has_only_alias = packet.topic.empty();
   if (!resolve_topic(packet)) return;
   if (max_payload_ >= 0 && packet.payload.size() > to_size(max_payload_))
     return fail(Reason::packet_too_large,
@@ -75,7 +74,7 @@ void MqttConnection::on_publish(uint8_t flags, std::string_view body) {
   if (packet.qos == 2 && reactor_.settings().options.mqtt.reject_qos2_publish)
     return fail(Reason::unsupported_qos, "a PUBLISH with QoS 2, which reject_qos2_publish forbids");
   count_in(packet.payload.size(), account_traffic());
-  admission_.pace(charged);
+  if (has_only_alias) admission_.charge(0, packet.topic.size());
   publish_packet(packet);
 }
 
@@ -537,6 +536,7 @@ void MqttConnection::refuse_publish(const proto::Message& message, bool by_right
 
 void MqttConnection::publish_will() {
   std::unique_ptr<WillMessage> will = std::move(will_);
+  admission_.charge(1, will->subject.size() + will->headers.size() + will->payload.size());
   // Their PUBREL would come on the next connection, after the will. A stopping server cannot store that they are published.
   if (kept_ != nullptr && session_expiry_s_ > 0 && reason_ != CloseReason::server_shutdown)
     (void)publish_unreleased();

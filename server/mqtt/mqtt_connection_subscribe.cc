@@ -63,10 +63,10 @@ void MqttConnection::on_subscribe(std::string_view body) {
     requested.retain_as_published = true;
   }
   last_activity_ns_ = last_read_ns_;
+  admission_.charge(packet.filters.size() - 1, 0);  // parse() has charged the first one
   Subscribing subscribing{packet.packet_id, {}};
   FilterChanges changes;
   for (const RequestedFilter& requested : packet.filters) {
-    admission_.pace(0);
     note_change(requested.filter, changes);
     const SubscriptionRecord* const known = subscriptions_.find(requested.filter);
     const Way before = known == nullptr ? Way::live : granted_[known->slot].way;

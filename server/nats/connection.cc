@@ -61,6 +61,8 @@ size_t Connection::parse(std::string_view& bytes) {
       }
       if (!may_parse()) break;
     }
+    if (admission_.paces() && !has_turn(bytes)) [[unlikely]]
+      break;
     const std::string_view operation = bytes;
     const proto::Event event = parser_.next(bytes);
     if (event == proto::Event::pub) [[likely]] {

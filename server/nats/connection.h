@@ -59,6 +59,7 @@ class Connection final : public SocketEndpoint<Connection> {
 
   // connection_verbs.cc
   void handle(proto::Event event);
+  bool has_turn(std::string_view bytes);
   bool check_publish();
   // After it said no, to what has come of an `operation`.
   void trace_surplus(std::string_view operation);

@@ -55,6 +55,21 @@ void Connection::handle(proto::Event event) {
   }
 }
 
+// Charges the operation at the front of `bytes` to the rate. False: it has to wait. A copy of the parser reads it, so that
+// nothing is used up.
+bool Connection::has_turn(std::string_view bytes) {
+  proto::Parser parser = parser_;
+  const proto::Event event = parser.next(bytes);
+  const proto::Args& args = parser.args();
+  if (event == proto::Event::sub)
+    return admission_.pace(args.subject.size() + args.queue.size(), true);
+  const bool is_complete = event == proto::Event::pub || event == proto::Event::hpub;
+  if (!is_complete && event != proto::Event::payload_pending) return true;
+  const bool is_refused = max_payload_ >= 0 && args.size > max_payload_;
+  return is_refused ||
+         admission_.pace(args.subject.size() + args.reply.size() + args.size, is_complete);
+}
+
 void Connection::on_fault() {
   // A payload that is too large is refused for that, wherever its end was looked for.
   if (parser_.args().size > 0 && !check_publish()) return;
@@ -154,7 +169,6 @@ void Connection::on_publish(bool with_headers) {
     trace_payload("<<-", args.headers(), args.body());
   }
   count_in(args.size, account_traffic());
-  admission_.pace(args.size);
   if (late_ != nullptr) [[unlikely]]
     late_->messages.expect_reply(args.reply);
   if (pedantic_ && !proto::is_valid_literal(args.subject))
@@ -185,7 +199,6 @@ void Connection::on_subscribe() {
   const proto::Args& args = parser_.args();
   if (reactor_.tracing()) [[unlikely]]
     trace("<<-", {"SUB", args.subject, args.queue, args.sid});
-  admission_.pace(0);
   if (const std::string why = subscribe(args.subject, args.queue, args.sid); !why.empty()) {
     std::string line = "Subscription Violation - Subject " + proto::quoted(args.subject);
     if (!args.queue.empty()) line += ", Queue: " + proto::quoted(args.queue);

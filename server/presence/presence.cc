@@ -29,6 +29,13 @@ bool is_room(const Account& account, std::string_view subject) {
          });
 }
 
+// With `filter_subscriptions`, a device is also granted subscriptions that get nothing.
+bool may_receive_in(const Endpoint& client, const SubscriptionRecord& sub, std::string_view room) {
+  const PermissionSet* const rights = client.login_info().rights;
+  return rights == nullptr ||
+         (rights->may_subscribe(room, sub.queue()) && rights->may_receive(room, sub.queue()));
+}
+
 // The room in which the subscription counts; empty: none.
 std::string_view room_of(const Endpoint& client, const SubscriptionRecord& sub) {
   const ServedSubject served = ServedSubject::of_subscription(sub.subject());
@@ -37,8 +44,8 @@ std::string_view room_of(const Endpoint& client, const SubscriptionRecord& sub) 
   if (client.way().protocol == Protocol::mqtt && sub.sid().find('#') != std::string_view::npos)
     return {};
   const std::string_view subject = served ? served.inner : sub.subject();
-  return !proto::has_wildcard(subject) && is_room(client.account(), subject) ? subject
-                                                                             : std::string_view();
+  if (proto::has_wildcard(subject) || !is_room(client.account(), subject)) return {};
+  return may_receive_in(client, sub, subject) ? subject : std::string_view();
 }
 
 // The generation is no key: it wraps around, and a subscription may last longer than that takes.
@@ -77,11 +84,11 @@ class PresenceService final : public SubscriptionService {
       if (room.empty()) return;
       users_[key_of(client, sub)] = join(client, room);
     } else if (room.empty()) {
-      leave(client, former->second);
+      leave(client, sub, former->second);
       users_.erase(former);
     } else {
       // It joins first, so that nothing changes if its identity is the same.
-      leave(client, std::exchange(former->second, join(client, room)));
+      leave(client, sub, std::exchange(former->second, join(client, room)));
     }
     set_timer();
   }
@@ -104,9 +111,10 @@ class PresenceService final : public SubscriptionService {
                         client.display_name());
   }
 
-  void leave(const Endpoint& client, const RoomTable::Seat& seat) {
+  void leave(const Endpoint& client, const SubscriptionRecord& sub, const RoomTable::Seat& seat) {
     const RoomOptions* const rooms = client.account().rooms();
-    const bool has_grace = rooms != nullptr && !client.identity().empty();
+    const bool has_grace = rooms != nullptr && !client.identity().empty() &&
+                           may_receive_in(client, sub, seat.subject());
     table_->leave(seat, has_grace ? reactor_.after(rooms->presence_grace_ns) : 0);
   }
 

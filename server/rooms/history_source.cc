@@ -6,6 +6,7 @@
 
 #include "protocol/subject.h"
 #include "server/buffers/shared_text.h"
+#include "server/rooms/history_meter.h"
 #include "server/rooms/stream_choice.h"
 
 namespace pipit::rooms {
@@ -56,6 +57,12 @@ const HeldMessage& advance(HistoryReader& reader, HistoryMessage& message) {
 
 }  // namespace
 
+HistoryReader::~HistoryReader() {
+  if (armed()) feed->source->reactor_.timers().cancel(*this);
+}
+
+void HistoryReader::on_timer(int64_t) { feed->source->queue(*this); }
+
 HistorySource::HistorySource(Reactor& reactor, const Account& account, std::string name,
                              js::SetupRef stream, std::function<void()> changed,
                              std::function<void()> destroyed)
@@ -89,6 +96,7 @@ void HistorySource::add(HistoryReader& reader, std::string_view subject, bool fo
 
 void HistorySource::remove(HistoryReader& reader) {
   if (reader.step == Step::waiting) reader.feed->source->waiting_.erase(reader.turn);
+  if (reader.step == Step::paced) reader.feed->source->reactor_.timers().cancel(reader);
   if (reader.step == Step::live) {
     const HistorySource& source = *reader.feed->source;
     if (reader.position >= source.last_missed())
@@ -190,7 +198,7 @@ WaitingReaders::iterator HistorySource::next_to_read() {
   for (size_t left = waiting_.size(); left > 0; --left) {
     if (at == waiting_.end()) at = waiting_.begin();
     HistoryReader& reader = *at->second;
-    if (std::ranges::find(reading_for_, reader.client->cid()) != reading_for_.end()) {
+    if (reads_.contains(reader.client->cid())) {
       ++at;
     } else if (reader.client->has_room(0)) {
       return at;
@@ -203,11 +211,16 @@ WaitingReaders::iterator HistorySource::next_to_read() {
 }
 
 void HistorySource::start_reads() {
-  const size_t max_reads = reactor_.memory().has_limit() ? 2 : 16;
-  while (reading_for_.size() < max_reads) {
+  const std::ptrdiff_t max_reads = reactor_.memory().has_limit() ? 2 : 16;
+  for (auto running =
+           std::ranges::count_if(reads_, [](const auto& each) { return !each.second->is_long; });
+       running < max_reads; ++running) {
     auto at = next_to_read();
     if (at == waiting_.end()) return;
-    const uint64_t cid = reading_for_.emplace_back(at->second->client->cid());
+    const auto read = std::make_shared<Read>();
+    read->cid = at->second->client->cid();
+    read->number = ++last_read_;
+    reads_.emplace(read->cid, read);
     last_started_ = at->first;
     at = waiting_.lower_bound(last_started_);
     const HistoryFeed& feed = *at->second->feed;
@@ -216,34 +229,44 @@ void HistorySource::start_reads() {
     query.count = at->second->count;
     query.wants_previous = false;
     query.max_bytes = batch_bytes();
-    Readers readers;
-    ++last_read_;
     for (; at != waiting_.end() && at->first == last_started_; at = waiting_.erase(at)) {
       HistoryReader& reader = *at->second;
       query.position = std::min(query.position, reader.position);
       query.wants_previous |= !reader.knows_previous && !feed.for_events;
       reader.step = Step::reading;
       reader.place = last_read_;
-      readers.push_back(reader.weak_from_this());
+      read->readers.push_back(reader.weak_from_this());
     }
-    const uint64_t asked = query.position;
-    read_on_worker(reactor_, account_, stream(), std::move(query), weak_from_this(),
-                   [this, cid, number = last_read_, asked,
-                    readers = std::move(readers)](Result<js::HistoryBatch>& batch) {
-                     std::erase(reading_for_, cid);
-                     on_read(number, asked, readers, batch);
-                   });
+    read->asked_position = query.position;
+    read_on_worker(
+        reactor_, account_, stream(), std::move(query), read,
+        [this, &own = *read](Result<js::HistoryBatch>& batch) { on_read(own, batch); },
+        [this, &own = *read] { on_long_read(own); });
   }
 }
 
-void HistorySource::on_read(uint32_t number, uint64_t asked_position, const Readers& readers,
-                            Result<js::HistoryBatch>& batch) {
+std::shared_ptr<HistoryReader> HistorySource::reader_of(
+    const Read& read, const std::weak_ptr<HistoryReader>& weak) const {
+  std::shared_ptr<HistoryReader> reader = weak.lock();
+  const bool stays = reader != nullptr && of(*reader) == this && reader->step == Step::reading &&
+                     reader->place == read.number;
+  return stays ? reader : nullptr;
+}
+
+void HistorySource::on_long_read(Read& read) {
+  const bool is_wanted = std::ranges::any_of(
+      read.readers, [&](const auto& weak) { return reader_of(read, weak) != nullptr; });
+  if (!is_wanted) reads_.erase(read.cid);
+  if (!std::exchange(read.is_long, true) || !is_wanted) start_reads();
+}
+
+void HistorySource::on_read(const Read& read, Result<js::HistoryBatch>& batch) {
+  const auto self = shared_from_this();  // sending may end its last reader
+  reads_.erase(read.cid);
   std::vector<HistoryMessage> messages;
-  for (const auto& weak : readers) {
-    const std::shared_ptr<HistoryReader> reader = weak.lock();
-    if (reader == nullptr || of(*reader) != this || reader->step != Step::reading ||
-        reader->place != number)
-      continue;
+  for (const auto& weak : read.readers) {
+    const std::shared_ptr<HistoryReader> reader = reader_of(read, weak);
+    if (reader == nullptr) continue;
     if (!batch) {
       // The readers of a deleted stream stay until on_changed().
       if (batch.error().code != Errc::invalid_argument)
@@ -254,7 +277,7 @@ void HistorySource::on_read(uint32_t number, uint64_t asked_position, const Read
       for (const js::store::StoredMessage& stored : batch.value().messages)
         messages.emplace_back(stored, identity_of_stream(*stream()), reader->feed->for_events,
                               reactor_.compose_area());
-    if (reader->position > asked_position && reader->position > batch.value().through) {
+    if (reader->position > read.asked_position && reader->position > batch.value().through) {
       queue(*reader);
       continue;
     }
@@ -287,6 +310,13 @@ void HistorySource::send_batch(HistoryReader& reader, const js::HistoryBatch& ba
     client.send_to(reader.ref, {.subject = feed->subject, .headers = block});
   };
   if (std::exchange(reader.wants_start, false)) tell(reader.position, Gap::none);
+  const HistoryMeter meter(client, *stream(), feed->subject);
+  const bool is_history = !reader.was_live;
+  const int64_t wait_ns =
+      is_history && next != messages.end() ? meter.wait_ns(next->seq(), messages.back().seq()) : 0;
+  const auto first_sent = next;
+  const uint64_t first_seq = reader.position + 1;
+  size_t bytes = 0;
   for (; reader.step == Step::reading; ++next) {
     const uint64_t before_next = next == messages.end() ? batch.through : next->seq() - 1;
     if (before_next == batch.last_gap && reader.position < before_next && reader.gap == Gap::none)
@@ -294,18 +324,23 @@ void HistorySource::send_batch(HistoryReader& reader, const js::HistoryBatch& ba
     if (feed->for_events && reader.gap != Gap::none)
       tell(before_next, std::exchange(reader.gap, Gap::none));
     if (next == messages.end() || reader.step != Step::reading) break;
-    if (!client.has_room(next->size())) {
+    if (wait_ns > 0 || !client.has_room(next->size())) {
       reader.position = next->seq() - 1;
-      reader.step = Step::blocked;
-      return;
+      reader.step = wait_ns > 0 ? Step::paced : Step::blocked;
+      if (wait_ns > 0) reactor_.timers().arm(reader, reactor_.after(wait_ns));
+      break;
     }
+    bytes += next->size();
     const HeldMessage& held = advance(reader, *next);
     client.deliver(reader.ref, held.message, held.slab, 0);
   }
+  if (is_history && next != first_sent)
+    meter.count(first_seq, std::prev(next)->seq(), static_cast<size_t>(next - first_sent), bytes);
   if (reader.step != Step::reading) return;
   reader.position = std::max(reader.position, batch.through);
   if (!batch.is_at_end || reader.position < feed->last_match) return queue(reader);
   reader.step = Step::live;
+  reader.was_live = true;
   reader.place = static_cast<uint32_t>(feed->live.size());
   feed->live.push_back(&reader);
 }

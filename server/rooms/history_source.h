@@ -31,8 +31,12 @@ using WaitingReaders =
     std::multimap<std::tuple<uintptr_t, uint32_t, uint64_t>, HistoryReader*, std::greater<>>;
 
 // One subscription. Owned by a shared_ptr; the owner calls HistorySource::remove() before it lets go.
-struct HistoryReader : std::enable_shared_from_this<HistoryReader> {
-  enum class Step : uint8_t { detached, waiting, reading, blocked, live };
+struct HistoryReader : std::enable_shared_from_this<HistoryReader>, net::Timer {
+  // blocked: its client has no room. paced: its timer waits for the client's HistoryAllowance.
+  enum class Step : uint8_t { detached, waiting, reading, blocked, paced, live };
+
+  ~HistoryReader() override;
+  void on_timer(int64_t now_ns) override;
 
   Endpoint* client = nullptr;
   router::SubRef ref;
@@ -44,8 +48,9 @@ struct HistoryReader : std::enable_shared_from_this<HistoryReader> {
 
   // Of the HistorySource.
   Step step = Step::detached;
-  uint32_t count = 0;  // as in js::HistoryQuery
-  uint32_t place = 0;  // live: its index in the feed; reading: the number of the read
+  bool was_live = false;  // so what it reads from the store is new, and no history
+  uint32_t count = 0;     // as in js::HistoryQuery
+  uint32_t place = 0;     // live: its index in the feed; reading: the number of the read
   WaitingReaders::iterator turn;
   std::shared_ptr<HistoryFeed> feed;  // null while it is detached
 };
@@ -69,7 +74,15 @@ class HistorySource final : public StreamTail {
 
  private:
   friend struct HistoryFeed;
-  using Readers = std::vector<std::weak_ptr<HistoryReader>>;
+  friend struct HistoryReader;
+  // A read that runs. It ends early when it is removed from reads_.
+  struct Read {
+    uint64_t cid = 0;  // of the client that has started it
+    uint32_t number = 0;
+    uint64_t asked_position = 0;
+    std::vector<std::weak_ptr<HistoryReader>> readers;
+    bool is_long = false;  // it does not count among the reads that may run at once
+  };
 
   // StreamTail
   void on_message(const js::store::StoredMessage& message) override;
@@ -82,8 +95,11 @@ class HistorySource final : public StreamTail {
   // The reader whose read starts next; waiting_.end(): none. It blocks those whose clients have no room.
   WaitingReaders::iterator next_to_read();
   void start_reads();
-  void on_read(uint32_t number, uint64_t asked_position, const Readers& readers,
-               Result<js::HistoryBatch>& batch);
+  // Null: the reader has left the read.
+  std::shared_ptr<HistoryReader> reader_of(const Read& read,
+                                           const std::weak_ptr<HistoryReader>& weak) const;
+  void on_long_read(Read& read);
+  void on_read(const Read& read, Result<js::HistoryBatch>& batch);
   void send_batch(HistoryReader& reader, const js::HistoryBatch& batch,
                   std::vector<HistoryMessage>& messages);
 
@@ -91,9 +107,8 @@ class HistorySource final : public StreamTail {
   std::multimap<std::string_view, HistoryFeed*> feeds_;  // by the literal prefix of the subject
   WaitingReaders waiting_;
   WaitingReaders::key_type last_started_;
-  std::vector<uint64_t>
-      reading_for_;         // for each running read, the cid of the client that has started it
-  uint32_t last_read_ = 0;  // the number of the last read
+  std::map<uint64_t, std::shared_ptr<Read>> reads_;  // by Read::cid
+  uint32_t last_read_ = 0;                           // the number of the last read
   bool starts_soon_ = false;
 };
 

@@ -1,5 +1,5 @@
-sources = files('history.cc', 'history_message.cc', 'history_source.cc', 'older_messages.cc', 'stream_choice.cc',
-  'stream_tail.cc')
+sources = files('history.cc', 'history_message.cc', 'history_meter.cc', 'history_source.cc', 'older_messages.cc',
+  'stream_choice.cc', 'stream_tail.cc')
 if not get_option('jetstream')
   sources = files('history_absent.cc')
 endif

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <set>
 #include <utility>
 
 #include "jetstream/jetstream.h"
@@ -9,6 +10,7 @@
 #include "protocol/rfc3339.h"
 #include "protocol/to_size.h"
 #include "server/rooms/history_message.h"
+#include "server/rooms/history_meter.h"
 #include "server/rooms/message_json.h"
 #include "server/rooms/stream_choice.h"
 #include "server/rooms/stream_tail.h"
@@ -49,6 +51,20 @@ std::string older_json(const js::StreamSetup& stream, const js::HistoryBatch& ba
   return text;
 }
 
+void send_older(Endpoint& client, std::string_view reply, const js::StreamSetup& stream,
+                std::string_view subject, const js::HistoryBatch& batch) {
+  if (batch.messages.empty()) return reply_to_requester(client, reply, older_json(stream, batch));
+  const HistoryMeter meter(client, stream, subject);
+  const uint64_t first = batch.messages.front().seq, last = batch.messages.back().seq;
+  if (const int64_t wait_ns = meter.wait_ns(first, last); wait_ns > 0)
+    return refuse_requester(client, reply, 429,
+                            "this user has asked too often for the same messages: ask again in " +
+                                std::to_string(wait_ns / kNsPerSecond + 1) + " s");
+  const std::string json = older_json(stream, batch);
+  meter.count(first, last, batch.messages.size(), json.size());
+  reply_to_requester(client, reply, json);
+}
+
 }  // namespace
 
 void OlderMessages::request(Endpoint& client, const ServedSubject& asked, std::string_view reply) {
@@ -78,6 +94,7 @@ void OlderMessages::request(Endpoint& client, const ServedSubject& asked, std::s
 }
 
 void OlderMessages::start_reads() {
+  std::set<uint64_t> searching;  // the clients with a long search, whose other requests wait for it
   auto at = requests_.begin();
   for (size_t running = 0; at != requests_.end() && running < kMaxRunning;) {
     // A read never ends if the account has lost JetStream.
@@ -89,15 +106,24 @@ void OlderMessages::start_reads() {
       at = requests_.erase(at);
       continue;
     }
-    if (at->reading == nullptr) {
+    if (at->is_long) searching.insert(at->client.cid);
+    if (at->reading == nullptr && !searching.contains(at->client.cid)) {
       at->reading = std::make_shared<char>();
       read_on_worker(
-          reactor_, *at->account, at->stream, std::move(at->query), at->reading,
-          [this, number = at->number](Result<js::HistoryBatch>& batch) { on_read(number, batch); });
+          reactor_, *at->account, at->stream, at->query, at->reading,
+          [this, number = at->number](Result<js::HistoryBatch>& batch) { on_read(number, batch); },
+          [this, number = at->number] { on_long_read(number); });
     }
-    ++running;
+    if (at->reading != nullptr && !at->is_long) ++running;
     ++at;
   }
+}
+
+void OlderMessages::on_long_read(uint64_t number) {
+  const auto found = std::ranges::find(requests_, number, &Request::number);
+  if (found == requests_.end()) return;
+  if (!std::exchange(found->is_long, true) || reactor_.find(found->client) == nullptr)
+    start_reads();
 }
 
 void OlderMessages::on_read(uint64_t number, const Result<js::HistoryBatch>& batch) {
@@ -110,7 +136,7 @@ void OlderMessages::on_read(uint64_t number, const Result<js::HistoryBatch>& bat
       refuse_requester(*client, found->reply, 500,
                        "the stream cannot be read: " + batch.error().text);
     else
-      reply_to_requester(*client, found->reply, older_json(*found->stream, batch.value()));
+      send_older(*client, found->reply, *found->stream, found->query.subject, batch.value());
     reactor_.memory().check();
   }
   requests_.erase(found);

@@ -39,13 +39,15 @@ class OlderMessages {
     js::SetupRef stream;
     js::HistoryQuery query;
     std::shared_ptr<const void> reading = nullptr;  // set while it runs; owns the read
+    bool is_long = false;  // it takes turns with other reads, and does not count for kMaxRunning
   };
 
   void start_reads();
+  void on_long_read(uint64_t number);
   void on_read(uint64_t number, const Result<js::HistoryBatch>& batch);
 
   Reactor& reactor_;
-  std::list<Request> requests_;  // the running ones are first
+  std::list<Request> requests_;
   uint64_t last_number_ = 0;
 };
 

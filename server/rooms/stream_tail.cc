@@ -1,9 +1,11 @@
 #include "server/rooms/stream_tail.h"
 
+#include <optional>
 #include <utility>
 
 #include "jetstream/jetstream.h"
 #include "server/broker/broker.h"
+#include "transport/loop.h"
 
 namespace pipit::rooms {
 namespace {
@@ -16,15 +18,25 @@ js::Manager* manager_of(Reactor& reactor, const Account& account) {
 
 void read_on_worker(Reactor& reactor, const Account& account, js::SetupRef stream,
                     js::HistoryQuery query, std::weak_ptr<const void> owner,
-                    std::function<void(Result<js::HistoryBatch>&)> done) {
+                    std::function<void(Result<js::HistoryBatch>&)> done,
+                    std::function<void()> is_long) {
   js::Manager* const manager = manager_of(reactor, account);
   if (manager == nullptr) return;
   manager->reader().read(
       reactor.index(),
-      [stream = std::move(stream), query = std::move(query), owner = std::move(owner),
-       done = std::move(done)]() -> std::function<void()> {
+      [&reactor, read = std::make_shared<js::HistoryRead>(std::move(stream), std::move(query)),
+       owner = std::move(owner), done = std::move(done),
+       is_long = std::move(is_long)]() -> std::function<void()> {
         if (owner.expired()) return [] {};
-        auto batch = std::make_shared<Result<js::HistoryBatch>>(js::read_history(*stream, query));
+        std::optional<Result<js::HistoryBatch>> result = read->step(&net::Loop::now_ns);
+        if (!result) {
+          if (is_long)
+            reactor.mailbox().post([owner, is_long] {
+              if (const auto alive = owner.lock()) is_long();
+            });
+          return nullptr;
+        }
+        auto batch = std::make_shared<Result<js::HistoryBatch>>(std::move(*result));
         return [owner, done, batch] {
           if (const auto alive = owner.lock()) done(*batch);
         };

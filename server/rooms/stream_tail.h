@@ -20,9 +20,11 @@ namespace pipit::rooms {
 
 // Runs the query on a thread of JetStream, and then `done` on `reactor`. Neither runs if `owner` has expired before, or
 // the account has lost JetStream. `owner` lives while `done` runs.
+// A long search takes turns with other reads. `is_long`, which may be null, runs like `done` after each of its turns.
 void read_on_worker(Reactor& reactor, const Account& account, js::SetupRef stream,
                     js::HistoryQuery query, std::weak_ptr<const void> owner,
-                    std::function<void(Result<js::HistoryBatch>&)> done);
+                    std::function<void(Result<js::HistoryBatch>&)> done,
+                    std::function<void()> is_long = nullptr);
 
 class StreamTail : public std::enable_shared_from_this<StreamTail> {
  public:

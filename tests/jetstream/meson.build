@@ -56,6 +56,7 @@ if not only_threads
     'pub_ack_test.cc',
     'pull_queue_test.cc',
     'publish_headers_test.cc',
+    'range_search_test.cc',
     'republish_test.cc',
     'schedule_check_test.cc',
     'schedule_test.cc',

@@ -12,11 +12,12 @@ import os
 import random
 import signal
 import socket
+import subprocess
 import tempfile
 from pathlib import Path
 
-from tests.support.server_process import PATIENCE_S, Skipped, check, equal
-from tests.websocket.http_clients import Events, Web, basic, paused_reader, read_until, run, started, web_port
+from tests.support.server_process import PATIENCE_S, ServerProcess, Skipped, check, equal
+from tests.websocket.http_clients import PIPIT, Events, Web, basic, paused_reader, read_until, run, started, web_port
 
 USERS = "authorization { users: [ { user: ann, password: secret } ], timeout: 0.3 }\n"
 LARGE = random.Random(1).randbytes(300_000)
@@ -29,7 +30,9 @@ def site(more="", sockets=""):
         folder = Path(parent) / "public"
         for name, content in {"index.html": b"<p>home", "app.js": b"plain", "docs/index.html": b"<p>docs", "empty": b"",
                               "a b+ä.PNG": b"picture", "large.bin": LARGE, ".env": b"secret", ".git/config": b"secret",
-                              "../secret": b"secret", "../public2/secret": b"secret"}.items():
+                              "../secret": b"secret", "../public2/secret": b"secret", ".well-known/a": b"known",
+                              ".well-known/.env": b"secret", ".well-known2/a": b"secret", "docs/.well-known/a": b"secret",
+                              "a.rss": b"", "a.atom": b"", "a.xhtml": b""}.items():
             (folder / name).parent.mkdir(exist_ok=True, parents=True)
             (folder / name).write_bytes(content)
         with started(more, f'files: "{folder}"\n{sockets}') as server:
@@ -50,13 +53,18 @@ def files_have_their_types():
                                     ("/docs/?v=2", "text/html; charset=utf-8", b"<p>docs"),
                                     ("/app.js", "text/javascript; charset=utf-8", b"plain"),
                                     ("/a%20b+%C3%A4.PNG", "image/png", b"picture"),
+                                    ("//docs///index.html", "text/html; charset=utf-8", b"<p>docs"),
+                                    ("/.well-known/a", "application/octet-stream", b"known"),
+                                    ("/a.rss", "application/rss+xml", b""), ("/a.atom", "application/atom+xml", b""),
+                                    ("/a.xhtml", "application/xhtml+xml", b""),
                                     ("/empty", "application/octet-stream", b""),
                                     ("/large.bin", "application/octet-stream", LARGE)]:
             status, headers, body = web.ask("GET", path, None, {"Origin": "https://other.example"})
             equal((status, headers["Content-Type"], headers["X-Frame-Options"], body), (200, kind, "DENY", content))
             check("Access-Control-Allow-Origin" not in headers)
-        status, headers, _ = web.ask("GET", "/docs?v=2")
-        equal((status, headers["Location"]), (301, "/docs/?v=2"))
+        for path in ("/docs?v=2", "//docs?v=2"):
+            status, headers, _ = web.ask("GET", path)
+            equal((status, headers["Location"]), (301, "/docs/?v=2"))
         equal([web.status("GET", "/nothing"), web.status("POST", "/app.js", "x"), web.status("GET", "/%zz")], [404, 405, 400])
         equal(web.status("POST", "/pub/a", "x"), 204)
 
@@ -70,10 +78,48 @@ def nothing_outside_and_no_dot_file():
         web = Web(server)
         for path in ["/../secret", "/%2e%2e/secret", "/docs/..%2f..%2fsecret", "/.env", "/%2eenv", "/.git/config", "/out",
                      "/up/secret", "/up", "/twin/secret", "/env", "/git/config", "/git", "/loop", "/pipe", "/app.js%00.png",
-                     "//docs", "/\\docs", "/" + "x" * 10_000, f"/{folder.parent}/secret", "/app.js/"]:
+                     "/docs/.well-known/a", "/.well-known/.env", "/.well-known/../.env", "/.well-known2/a",
+                     "/\\docs", "/" + "x" * 10_000, f"/{folder.parent}/secret", "/app.js/"]:
             equal((path, web.status("GET", path)), (path, 404))
         equal(web.ask("GET", "/app.js", None, {"Accept-Encoding": "gzip"})[2], b"plain")
         equal(web.ask("GET", "/home.html")[2], b"<p>home")
+
+
+def no_file_of_the_server_itself():
+    config = """listen: "127.0.0.1:-1"
+      websocket { listen: "127.0.0.1:-1", no_tls: true, files: "@DIR@" }
+      jetstream { store_dir: "@DIR@", streams: [ { name: ORDERS, subjects: ["orders"] } ] }
+      authorization { users: [ { user: ann, password: secret } ] }\n"""
+    with ServerProcess(PIPIT, config) as server:
+        folder = server.ready().folder
+        for name, text in {"page.js": "page", "more.conf": "max_payload: 1000", "page.js.gz": "max_pending: 1MB",
+                           "bans.json": "[]"}.items():
+            (folder / name).write_text(text)
+        os.link(server.config, folder / "hard")
+        (folder / "soft").symlink_to("jetstream")
+        web = Web(server)
+        equal(web.status("GET", "/more.conf"), 200)
+        server.config.write_text(server.config.read_text() + 'include "more.conf"\ninclude "page.js.gz"\n')
+        server.send(signal.SIGHUP)
+        server.wait_log("Reloaded server configuration")
+        stored = [str(path.relative_to(folder / "jetstream")) for path in (folder / "jetstream").rglob("*")]
+        check(any(name.endswith(".seg") for name in stored), stored)
+        for name in ["server.conf", "more.conf", "hard", "bans.json", "jetstream",
+                     *(f"{top}/{name}" for top in ("jetstream", "soft") for name in stored)]:
+            equal((name, web.status("GET", "/" + name)), (name, 404))
+        equal(web.ask("GET", "/page.js", None, {"Accept-Encoding": "gzip"})[::2], (200, b"page"))
+
+
+def no_private_key():
+    with tempfile.TemporaryDirectory() as folder:
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj",
+                        "/CN=localhost", "-keyout", "key.pem", "-out", "cert.pem"], cwd=folder, check=True, capture_output=True)
+        config = f"""listen: "127.0.0.1:-1", tls {{ cert_file: "{folder}/cert.pem", key_file: "{folder}/key.pem" }}
+          websocket {{ listen: "127.0.0.1:-1", no_tls: true, files: "{folder}" }}"""
+        with ServerProcess(PIPIT, config) as server:
+            if reason := server.wait_log(r"Server is ready|(\S+ is left out of this build)")[1]:
+                raise Skipped(reason)
+            equal([Web(server).status("GET", path) for path in ("/cert.pem", "/key.pem")], [200, 404])
 
 
 def tags_and_ranges():
@@ -90,7 +136,10 @@ def tags_and_ranges():
             equal((status, headers["Content-Range"]), (416, "bytes */300000"))
         for wanted in ["bytes=5-4", "bytes=0-1,5-6", "lines=1-2", "bytes=-"]:
             equal(web.ask("GET", "/large.bin", None, {"Range": wanted})[::2], (200, LARGE))
+        for wanted, status in [(tag, 206), (f'"other", {tag}', 206), ("*", 206), (f"W/{tag}", 412), ('"other"', 412)]:
+            equal(web.status("GET", "/large.bin", None, {"If-Match": wanted, "Range": "bytes=1-"}), status)
         (folder / "large.bin").write_bytes(b"new")
+        equal(web.status("GET", "/large.bin", None, {"If-Match": tag, "Range": "bytes=1-"}), 412)
         for header in ["If-None-Match", "If-Range"]:
             equal(web.ask("GET", "/large.bin", None, {header: tag, "Range": "bytes=0-" * (header == "If-Range")})[::2],
                   (200, b"new"))
@@ -200,7 +249,8 @@ def a_gzip_body_is_inflated_or_refused():
         equal(events.texts(3), ["onetwo", "x" * 102_400, "last"])
 
 
-run([files_have_their_types, nothing_outside_and_no_dot_file, tags_and_ranges, a_gz_beside_a_file,
+run([files_have_their_types, nothing_outside_and_no_dot_file, no_file_of_the_server_itself, no_private_key,
+     tags_and_ranges, a_gz_beside_a_file,
      a_download_needs_no_login_and_outlasts_a_reload, a_file_that_changes_ends_its_download,
      a_reload_switches_files_and_health, head_has_no_body_and_answers_have_a_date,
      a_refusal_of_a_stream_is_an_error_status, a_gzip_body_is_inflated_or_refused])

@@ -440,8 +440,33 @@ def faults_of_the_configuration():
             check(code != 0 and fault in log, log)
 
 
+def a_long_search_takes_turns():
+    with started(OPEN) as server:
+        ann, ben = log_in(server), log_in(server)
+        create(ann)
+        store(ann, "chat.old.pinned", "oldest")
+        ann.send(b"".join(b"PUB chat.room.%d 0\r\n\r\n" % number for number in range(60_000)))
+        store(ann, "chat.lobby.1", "newest")
+        ann.subscribe("$PIPIT.AFTER.1.chat.*.1", 2)
+        equal([each.text for each in take(ann, 2)], ["", "newest"])
+
+        # Both answers come over one connection, which shows their order.
+        def is_overtaken(sid):
+            ann.send(ann.frame("$PIPIT.BEFORE.99999.50.chat.*.pinned", reply=ann.new_inbox())
+                     + b"SUB $PIPIT.LAST.1.chat.lobby.1 %d\r\n" % sid)
+            answers = [ann.next(), ann.next()]
+            found = [json.loads(each.data)["messages"] for each in answers if each.subject.startswith(b"_INBOX")]
+            equal([each["data"] for each in found[0]], ["oldest"])
+            return answers[0].data == b"newest"
+
+        check(any(is_overtaken(sid) for sid in range(3, 13)), "the short read waits for the long one")
+        ben.subscribe("$PIPIT.LAST.5.chat.*.pinned")
+        equal(take(ben), [Stored("oldest", 1, 0)])
+
+
 if __name__ == "__main__":
-    run([stored_messages_then_new_ones, a_publisher_cannot_forge, permissions, accounts, reloads, removed_messages,
+    run([a_long_search_takes_turns,
+         stored_messages_then_new_ones, a_publisher_cannot_forge, permissions, accounts, reloads, removed_messages,
          a_stream_comes_and_goes, a_restart, copies, a_maximum_ends_it, scrolling_back, readers_join_while_messages_come,
          other_rooms_are_no_gap, a_gap_between_messages, many_readers_of_one_client,
          the_limit_of_tokens_is_for_the_inner_subject,

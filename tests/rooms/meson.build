@@ -8,6 +8,10 @@ test('files and plain answers of the websocket port', python, args: [files('file
 if get_option('mqtt').allowed() and sodium.found()
   test('rooms, senders', python, args: [files('senders_test.py'), pipit], env: python_env, suite: 'rooms',
     protocol: 'tap', timeout: 200)
+  foreach name : ['permits', 'rates']
+    test('rooms, ' + name, python, args: [files(name + '_test.py'), pipit], env: python_env, suite: ['rooms', 'threads'],
+      protocol: 'tap', timeout: 120)
+  endforeach
 endif
 if find_program('node', required: false).found()
   test('rooms, senders with the official client', find_program('node'),

@@ -345,7 +345,25 @@ def a_silent_websocket_is_absent_until_it_answers():
         wait_until(lambda: ann.send("PONG") or watcher.client.flush())
 
 
-CASES = [tabs_count_once, tokens_count_by_their_subject, only_the_room_itself_counts, refusals_name_the_cause,
+def only_those_who_may_receive_are_listed():
+    mqtt = 'mqtt { listen: "127.0.0.1:-1", filter_subscriptions: true }'
+    grace = '{ subjects: ["chat.*"], grace: "1h" }'
+    with ServerProcess(PIPIT, config(grace, eve='"chat.garden"', more=mqtt)) as server:
+        skip_if_left_out(server)
+        eve = Device(server.port("MQTT clients"), "eve", user="eve", password="p")
+        equal(list(eve.subscribe("chat/lobby")), [0])
+        ann = user(server, "ann", "chat.lobby")
+        watcher = Watcher(user(server, "ben"))
+        equal(watcher.next(), {"present": entries("ann")})
+        reload(server, config(grace, more=mqtt), 1)
+        equal(watcher.next(), joined("eve"))
+        reload(server, config(grace, eve='"chat.garden"', more=mqtt), 2)
+        equal(watcher.next(), left("eve"))
+        ann.close()
+
+
+CASES = [only_those_who_may_receive_are_listed,
+         tabs_count_once, tokens_count_by_their_subject, only_the_room_itself_counts, refusals_name_the_cause,
          a_reconnect_within_the_grace_shows_nothing, a_second_login_changes_the_user, reloads_change_rooms_and_rights,
          devices_count_while_they_are_connected, event_streams_count_and_watch, readers_of_history_count,
          a_silent_websocket_is_absent_until_it_answers,

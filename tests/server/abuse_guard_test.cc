@@ -4,6 +4,10 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
+#include <memory>
+#include <string>
+
 #include "server/accounts/abuse_address.h"
 
 namespace abuse_guard_test {
@@ -52,7 +56,8 @@ TEST_CASE(
 }
 
 TEST_CASE("an address that fails to log in has to wait, and is forgotten then") {
-  AbuseGuard guard;
+  MemoryLedger ledger(0);
+  AbuseGuard guard(ledger);
   const IpAddress one = network("2001:db8::1"), same = network("2001:db8::ffff:1"),
                   other = network("2001:db8:0:1::1");
   int64_t now = 100 * kNsPerSecond;
@@ -80,7 +85,8 @@ TEST_CASE("an address that fails to log in has to wait, and is forgotten then") 
 }
 
 TEST_CASE("more addresses than there is room for push out the oldest") {
-  AbuseGuard guard;
+  MemoryLedger ledger(0);
+  AbuseGuard guard(ledger);
   IpAddress address = IpAddress::parse("10.0.0.0").value();
   for (size_t i = 0; i < AbuseGuard::kMaxIdle + 10; ++i) {
     address.bytes[13] = static_cast<uint8_t>(i >> 16U);
@@ -94,7 +100,8 @@ TEST_CASE("more addresses than there is room for push out the oldest") {
 }
 
 TEST_CASE("limits that are met are told once a second") {
-  AbuseGuard guard;
+  MemoryLedger ledger(0);
+  AbuseGuard guard(ledger);
   constexpr auto kRate = AbuseGuard::Limit::rate;
   CHECK(guard.count(kRate, 1) == 1);
   CHECK(guard.count(kRate, 2) == 0);
@@ -130,6 +137,49 @@ TEST_CASE("of X-Forwarded-For only what trusted proxies have added counts") {
   for (const char* text :
        {"", "10.1.1.1", "192.0.2.1, unknown", "192.0.2.1,", "nonsense", "[", "[]:1", ":1"})
     CHECK(proxies.client_of(text).empty());
+}
+
+TEST_CASE("rates of users without a client are charged to the ledger, and bounded") {
+  constexpr uint64_t kLimit = 32 << 20, kRounding = 4096;
+  MemoryLedger ledger(kLimit);
+  AbuseGuard guard(ledger);
+  const auto charged = [&ledger] { return ledger.bytes_of(MemoryKind::connections); };
+  const std::shared_ptr<RateBucket> connected = guard.bucket_of("ann", 0);
+  uint64_t most = 0;
+  for (int i = 0; i < 5000; ++i) {
+    guard.bucket_of(std::to_string(i), 0)->take({1, 0}, 0, 0);
+    guard.count_history(std::to_string(i), {1, 1, 50}, 50, 5000, 0);
+    most = std::max(most, charged());
+  }
+  CHECK(most >= kLimit / 256);
+  CHECK(most <= kLimit / 128 + kRounding);
+  // Those that owe nothing are forgotten first.
+  for (int64_t i = 60; i < 5000; ++i)
+    guard.bucket_of("later" + std::to_string(i), i * kNsPerSecond)
+        ->take({1, 0}, 0, i * kNsPerSecond);
+  CHECK(charged() < kLimit / 256);
+  CHECK(guard.bucket_of("ann", 5000 * kNsPerSecond) == connected);
+}
+
+TEST_CASE("only history that is read again counts, and waits for the next period") {
+  constexpr size_t kMany = HistoryAllowance::kLeastMessages;
+  const RateLimits limits{10, 0};
+  HistoryAllowance allowance;
+  allowance.count({1, 1000, 99'999}, 99'000, 0, 0);
+  CHECK(allowance.wait_ns(limits, {1, 2000, 2050}, 1) == 0);
+  allowance.count({1, 2000, 7999}, kMany, 0, 1);
+  CHECK(allowance.wait_ns(limits, {1, 2000, 2050}, 2) == HistoryAllowance::kPeriodNs - 2);
+  CHECK(allowance.wait_ns({1000, 0}, {1, 2000, 2050}, 2) == 0);
+  for (const HistoryRange& fresh :
+       {HistoryRange{1, 950, 999}, {1, 100'000, 100'050}, {2, 2000, 2050}})
+    CHECK(allowance.wait_ns(limits, fresh, 2) == 0);
+  // Ever new subjects are no way around it.
+  for (uint64_t subject = 2; subject <= HistoryAllowance::kMaxRanges; ++subject)
+    allowance.count({subject, 1, 1}, 1, 0, 2);
+  CHECK(allowance.wait_ns(limits, {0, 1, 1}, 2) > 0);
+  CHECK(allowance.wait_ns(limits, {1, 2000, 2050}, HistoryAllowance::kPeriodNs) == 0);
+  allowance.count({1, 2000, 2050}, 51, 0, HistoryAllowance::kPeriodNs);
+  CHECK(allowance.wait_ns(limits, {1, 2000, 2050}, HistoryAllowance::kPeriodNs + 1) == 0);
 }
 
 }  // namespace abuse_guard_test

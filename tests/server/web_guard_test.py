@@ -194,7 +194,8 @@ def test_publishers_are_held_back():
 def test_limits_of_the_page_alone():
     """The README's limit for pages, and a back end that answers all of them."""
     users = """authorization { users: [ { user: backend, password: x },
-        { user: page, password: x, %s }, { user: free, password: x, max_msgs_per_second: 0 } ] }
+        { user: page, password: x, %s },
+        { user: free, password: x, max_msgs_per_second: 0, max_bytes_per_second: 0 } ] }
         websocket { listen: "127.0.0.1:-1", no_tls: true, no_auth_user: page, %s }"""
     for of_page, of_websocket in (("max_msgs_per_second: 50", ""), ("", "max_msgs_per_second: 50"),
                                   ("", "max_bytes_per_second: 50")):

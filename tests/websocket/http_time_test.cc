@@ -169,10 +169,10 @@ TEST_CASE("the rate of a user outlasts its connections, whatever their addresses
   options.authorization.users[0].password = "x";
   HttpWorld world(options);
   const std::string ann = "Authorization: Basic YW5uOng=\r\nConnection: close\r\n";
-  const std::string body(500, 'x');
+  const std::string body(499, 'x');  // the subject counts, too
   CHECK(world.connect(post("/pub/a", body, ann), "192.0.2.1")->has(" 204 "));
   const std::string chunked = "POST /pub/a HTTP/1.1\r\n" + ann +
-                              "Transfer-Encoding: chunked\r\n\r\n1f4\r\n" + body + "\r\n0\r\n\r\n";
+                              "Transfer-Encoding: chunked\r\n\r\n1f3\r\n" + body + "\r\n0\r\n\r\n";
   CHECK(world.connect(chunked, "192.0.2.2")->has(" 204 "));
   const auto third = world.connect(post("/pub/a", body, ann), "192.0.2.3");
   CHECK_FALSE(third->has(" 204 "));
@@ -193,26 +193,6 @@ TEST_CASE("a poll is answered also before the first message after a sequence") {
     CHECK(feed.take(none, events).empty());
     CHECK(feed.take_found().has_value() == polls);
   }
-}
-
-TEST_CASE("buckets of addresses without a client are forgotten") {
-  AbuseGuard guard;
-  const auto used = [&guard](size_t number, int64_t now_ns) {
-    const std::shared_ptr<RateBucket> bucket = guard.bucket_of(std::to_string(number), now_ns);
-    bucket->take({1, 0}, 0, now_ns);
-    return std::weak_ptr(bucket);
-  };
-  std::vector<std::weak_ptr<RateBucket>> all;
-  const auto remembered = [&all] {
-    return static_cast<size_t>(
-        std::ranges::count_if(all, [](const auto& one) { return !one.expired(); }));
-  };
-  for (size_t i = 0; i < 5000; ++i) all.push_back(used(i, static_cast<int64_t>(i) * kNsPerSecond));
-  CHECK(remembered() <= 1024);
-  for (size_t i = 0; i < 2 * AbuseGuard::kMaxIdle + 5000; ++i)
-    all.push_back(used(5000 + i, 5000 * kNsPerSecond));
-  CHECK(remembered() >= AbuseGuard::kMaxIdle);
-  CHECK(remembered() <= 2 * AbuseGuard::kMaxIdle);
 }
 
 }  // namespace http_time_test

@@ -22,6 +22,7 @@ std::string_view status_text(int status) {
       "404 Not Found",
       "405 Method Not Allowed",
       "408 Request Timeout",
+      "412 Precondition Failed",
       "413 Content Too Large",
       "414 URI Too Long",
       "415 Unsupported Media Type",

@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
+#include <vector>
 
 #include "transport/platform/error.h"
 
@@ -82,6 +83,21 @@ uint64_t type_of_file(const std::string& path) {
       uv_fs_lstat(nullptr, &request, path.c_str(), nullptr) == 0 ? request.statbuf.st_mode : 0;
   uv_fs_req_cleanup(&request);
   return mode & S_IFMT;
+}
+
+// Whether one of `hidden` is `path`, which ends with '/', or a folder of it from the first `root_size` bytes on. It compares
+// inodes, because hard links, mounts and the case of letters give a file many names.
+bool is_hidden(const std::string& path, size_t root_size, std::span<const std::string> hidden) {
+  std::vector<FileStatus> secrets;
+  for (const std::string& each : hidden)
+    if (const std::optional<FileStatus> status = file_status(each)) secrets.push_back(*status);
+  if (secrets.empty()) return false;
+  for (size_t end = root_size - 1; end != std::string::npos; end = path.find('/', end + 1))
+    if (const std::optional<FileStatus> part =
+            file_status(path.substr(0, std::max(end, root_size))))
+      for (const FileStatus& secret : secrets)
+        if (part->is_same_file(secret)) return true;
+  return false;
 }
 
 // Makes a new name survive a power cut. Some file systems cannot do that, and the file is in place anyway.
@@ -161,14 +177,18 @@ Result<void> check_folder_access(const std::string& path) {
 
 bool is_terminal(int descriptor) { return uv_guess_handle(descriptor) == UV_TTY; }
 
-PublicFile::PublicFile(const std::string& folder, const std::string& name) {
+PublicFile::PublicFile(const std::string& folder, const std::string& name,
+                       std::span<const std::string> hidden) {
   // These would name a file in another way than its URL does, or a hidden stream of one.
   if (kOnWindows && name.find_first_of(":\\") != std::string::npos) return;
   std::string root = real_path(folder);
   if (root.empty()) return;
   if (!root.ends_with('/')) root += '/';
   const std::string path = real_path(root + name);
-  if (!(path + '/').starts_with(root) || path.find("/.", root.size() - 1) != std::string::npos)
+  const bool is_well_known = (path + '/').starts_with(root + ".well-known/");  // RFC 8615
+  if (!(path + '/').starts_with(root) ||
+      path.find("/.", root.size() - (is_well_known ? 0 : 1)) != std::string::npos ||
+      is_hidden(path + '/', root.size(), hidden))
     return;
   const uint64_t type = type_of_file(path);
   if (type == S_IFDIR) kind_ = Kind::folder;

@@ -13,7 +13,7 @@ export async function connect(name, password) {
   const nats = await wsconnect({
     servers: location.origin.replace("http", "ws"),
     authenticator: tokenAuthenticator(() => login.token),
-    inboxPrefix: `_INBOX.${name}`,                  // no other visitor can read these replies
+    inboxPrefix: `_INBOX.${name.replaceAll(".", "//")}`,  // no other visitor can read these replies
     maxReconnectAttempts: -1, ignoreAuthErrorAbort: true, reconnectTimeWait: 1000,
   });
   const timer = setInterval(() => {

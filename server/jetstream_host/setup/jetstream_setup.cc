@@ -16,6 +16,7 @@
 
 #include "protocol/go_duration.h"
 #include "protocol/to_size.h"
+#include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/config/config_origins.h"
@@ -26,6 +27,7 @@
 #include "server/jetstream_host/setup/jetstream_accounts.h"
 #include "server/jetstream_host/setup/start_watch.h"
 #include "server/jetstream_host/setup/store_folder.h"
+#include "transport/loop.h"
 #include "transport/platform/file.h"
 #include "transport/platform/pages.h"
 #include "transport/platform/process.h"
@@ -114,6 +116,12 @@ js::Settings jetstream_settings(const Broker& broker) {
   s.read_time_zone = system_time_zone;
   s.consumer_guard = [&broker](const auto&... request) {
     return broker.owner == nullptr ? std::string() : broker.owner->guard_consumer(request...);
+  };
+  s.is_revoked = [&broker](const proto::Permit& permit) { return !broker.permits.holds(permit); };
+  s.charge_redelivery = [&broker](const proto::Permit& permit, size_t bytes) {
+    const proto::Permit::Rate rate = broker.permits.rate_of(permit);
+    return Logins::of(broker).abuse.charge_redelivery(permit.user, {rate.msgs, rate.bytes}, bytes,
+                                                      net::Loop::now_ns());
   };
   return s;
 }
@@ -207,6 +215,7 @@ Result<JetStreamOwner> open_jetstream(Broker& broker) {
     settings.max->file = js::default_file_limit(*settings.disk, 0);
   }
   tell(broker, settings);
+  broker.store_folder = settings.folder;
   const std::string folder = settings.folder;
   const auto say = [&broker](const std::string& line) { broker.log.line(LogLevel::info, line); };
   const StartWatch watch(settings.recovery, say);

@@ -1,0 +1,41 @@
+#include "protocol/permit.h"
+
+#include <array>
+#include <charconv>
+#include <cstddef>
+#include <system_error>
+
+namespace pipit::proto {
+namespace {
+
+constexpr std::string_view kEmptyWord = ".";  // it is no subject, and no id
+
+bool read_rate(std::string_view word, int64_t& number) {
+  const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), number);
+  return error == std::errc() && end == word.data() + word.size();
+}
+
+}  // namespace
+
+std::optional<Permit> Permit::parse(std::string_view text) {
+  std::array<std::string_view, 5> words;
+  for (std::string_view& word : words) {
+    const size_t blank = text.find(' ');
+    if (blank == std::string_view::npos) return std::nullopt;
+    if (text.substr(0, blank) != kEmptyWord) word = text.substr(0, blank);
+    text.remove_prefix(blank + 1);
+  }
+  Rate rate;
+  if (!read_rate(words[3], rate.msgs) || !read_rate(words[4], rate.bytes)) return std::nullopt;
+  return Permit{words[0], words[1], words[2], rate, text};
+}
+
+std::string Permit::text() const {
+  std::string words;
+  for (const std::string_view word : {server, subject, destination})
+    words.append(word.empty() ? kEmptyWord : word) += ' ';
+  for (const int64_t number : {rate.msgs, rate.bytes}) words.append(std::to_string(number)) += ' ';
+  return words.append(user);
+}
+
+}  // namespace pipit::proto

@@ -1,0 +1,65 @@
+// Permits: the present rights of all connected clients whose permissions have a `reply` list, by user. It issues their
+// permits (protocol/permit.h), and checks them for JetStream.
+//
+// A permit holds while one connection of its user has the right. So it ends with a logout, a ban, the expiry of a token or
+// a reload, and holds again when the user returns with that right.
+//
+// One for each server. Any thread; each call takes a lock.
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <utility>
+
+#include "protocol/message.h"
+#include "protocol/permit.h"
+
+namespace pipit {
+
+class PermissionSet;
+
+class Permits {
+ public:
+  // Any address that identifies a client until remove(). It is never read.
+  using Client = const void*;
+
+  explicit Permits(std::string server_id) : server_id_(std::move(server_id)) {}
+
+  // Adds the client, or replaces its user and rights. Requires: rights->bounds_replies().
+  void set_rights(Client client, std::string_view account, std::string_view identity,
+                  std::shared_ptr<const PermissionSet> rights);
+  // These two do nothing for a client that was not added.
+  void set_rate(Client client, proto::Permit::Rate rate);
+  void remove(Client client);
+
+  // The text of the permit for a request on `subject`. For a client that was not added, it never holds.
+  std::string issue(Client client, std::string_view subject) const;
+  bool holds(const proto::Permit& permit) const { return check(permit) == Verdict::holds; }
+  // For a message from a leaf link. True: a consumer delivers it by a permit whose user is connected here without the right.
+  // An absent user may be a client of a further server.
+  bool withholds(const proto::Message& message) const;
+  // The present rate of the user, or that of the permit if the user is absent.
+  proto::Permit::Rate rate_of(const proto::Permit& permit) const;
+
+ private:
+  enum class Verdict : uint8_t { holds, denied, absent };
+  struct Login {
+    std::shared_ptr<const PermissionSet> rights;
+    proto::Permit::Rate rate;
+  };
+  using Logins = std::multimap<std::string, Login, std::less<>>;  // by Permit::user
+
+  Verdict check(const proto::Permit& permit) const;
+
+  const std::string server_id_;
+  mutable std::mutex mutex_;  // of what follows
+  Logins logins_;
+  std::unordered_map<Client, Logins::iterator> clients_;
+};
+
+}  // namespace pipit

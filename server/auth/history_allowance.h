@@ -1,0 +1,48 @@
+// HistoryAllowance: bounds how much history one limited user gets again.
+//
+// It remembers which sequences of which subjects the user was sent in the present period. Other messages are free, so a
+// first read, scrolling back and catching up are never slowed. Repeated ones count, and beyond the allowance they wait for
+// the next period. It knows no threads and no clock.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "pipit/options.h"
+
+namespace pipit {
+
+struct RateLimits;
+
+// The messages of a subject from the sequence `first` to `last`.
+struct HistoryRange {
+  uint64_t subject = 0;  // a hash of stream and subject
+  uint64_t first = 0, last = 0;
+};
+
+class HistoryAllowance {
+ public:
+  static constexpr int64_t kPeriodNs = 30 * kNsPerSecond;
+  // The allowance is the user's rate for a period, but at least this: a page with 30 rooms of 50 messages, four times.
+  static constexpr uint64_t kLeastMessages = 6000, kLeastBytes = 6 << 20;
+  // Beyond it, all further ranges count as repeated.
+  static constexpr size_t kMaxRanges = 256;
+
+  // The nanoseconds until `range` may be sent; 0: now.
+  int64_t wait_ns(const RateLimits& limits, const HistoryRange& range, int64_t now_ns) const;
+  // `range` was sent, and had this many messages and bytes.
+  void count(const HistoryRange& range, size_t messages, size_t bytes, int64_t now_ns);
+
+  // False: it remembers nothing that matters any more.
+  bool is_in_use(int64_t now_ns) const { return now_ns < ends_ns_; }
+  size_t heap_bytes() const { return sent_.capacity() * sizeof(HistoryRange); }
+
+ private:
+  bool is_repeated(const HistoryRange& range) const;
+
+  std::vector<HistoryRange> sent_;
+  uint64_t messages_ = 0, bytes_ = 0;  // that were repeated
+  int64_t ends_ns_ = 0;                // of the period
+};
+
+}  // namespace pipit

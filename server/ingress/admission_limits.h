@@ -1,0 +1,29 @@
+// The state that an Admission needs only where a limit applies, or for HTTP. For the files of Admission only.
+#pragma once
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "server/broker/endpoint.h"
+#include "server/ingress/admission.h"
+
+namespace pipit {
+
+struct Admission::Limits {
+  Limits(Admission& owner, AddressSlot slot)
+      : address(std::move(slot)), pace_timer(owner, &Admission::on_pace_timer) {}
+
+  AddressSlot address;
+  RateLimits granted;                  // LoginGrant::rates
+  RateLimits rates{0, 0};              // those that apply now
+  std::shared_ptr<RateBucket> bucket;  // null: not looked up since the login
+  MemberTimer<Admission> pace_timer;
+  std::optional<int64_t> paid_until_ns;  // the next operation is charged, and its cost is over then
+  std::unique_ptr<Credentials> presented;  // see expect_login()
+  int64_t presented_issued_ns = 0;
+  std::vector<SlowConsumerRule> chosen_slow_rules;
+};
+
+}  // namespace pipit

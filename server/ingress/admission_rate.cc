@@ -1,0 +1,134 @@
+// The part of Admission that keeps a client to the rate of its user.
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "server/accounts/abuse_address.h"
+#include "server/auth/logins.h"
+#include "server/broker/broker.h"
+#include "server/ingress/admission.h"
+#include "server/ingress/admission_limits.h"
+#include "server/ingress/remote_endpoint.h"
+
+namespace pipit {
+namespace {
+
+// Each HTTP request that waits for its turn holds a connection.
+constexpr int64_t kLongestTurnNs = 10 * kNsPerSecond;
+
+}  // namespace
+
+void Admission::apply_rates() {
+  RateLimits own;
+  if (const User* const user = configured_user())
+    own = RateLimits::of(*user);
+  else if (client_.accepted_ && limits_ != nullptr)
+    own = limits_->granted;
+  const RateLimits rates = RateLimits::merged(own, settings().options, client_.way_);
+  if (limits_ != nullptr || rates.any()) limits().rates = rates;
+  paces_ = rates.any() && client_.way_.protocol != Protocol::http;  // see book()
+  if (client_.has_sender_rules_ != 0)
+    client_.broker_.permits.set_rate(static_cast<const Endpoint*>(&client_),
+                                     {rates.msgs, rates.bytes});
+}
+
+bool Admission::has_rate() const { return limits_ != nullptr && limits_->rates.any(); }
+
+// Without credentials, a certificate or a header of its request may still have named the client.
+bool Admission::is_anonymous(const LoginRequest& request) const {
+  if (!unnamed_) return false;
+  if (by_settings_) return request.certificate.empty() || !settings().mapped(request.way);
+  return has_default_user() || (request.certificate.empty() && request.headers.empty());
+}
+
+// Empty: the connection has a rate of its own.
+std::string Admission::shared_rate_key() const {
+  if (client_.accepted_ && !anonymous_) {
+    const std::string account = client_.account().name + '\n';
+    if (!client_.identity().empty()) return account + std::string(client_.identity());
+    // A token without `sub` has only a name. No identity has a tab.
+    if (!unnamed_ && !client_.details().user.empty())
+      return account + '\t' + client_.details().user;
+  }
+  if (client_.way_.protocol != Protocol::http) return {};
+  // Such a client may open a connection for each request. No name of an account begins with a line end.
+  const IpAddress network = IpAddress::parse(client_host()).value_or(IpAddress()).network();
+  return "\naddress " + std::string(network.bytes.begin(), network.bytes.end());
+}
+
+std::string Admission::history_key() const {
+  const std::string key = shared_rate_key();
+  return key.empty() ? "\nconnection " + std::to_string(client_.number()) : key;
+}
+
+RateBucket& Admission::bucket() {
+  std::shared_ptr<RateBucket>& own = limits_->bucket;
+  if (own != nullptr) return *own;
+  const std::string key = shared_rate_key();
+  own = key.empty() ? std::make_shared<RateBucket>()
+                    : Logins::of(client_.broker_).abuse.bucket_of(key, reactor().now_ns());
+  return *own;
+}
+
+// An operation is charged before it waits. So the connections of a user take turns, and none of them starves.
+bool Admission::pace(size_t size, bool is_complete) {
+  const int64_t now_ns = reactor().now_ns();
+  std::optional<int64_t>& paid_until_ns = limits_->paid_until_ns;
+  if (!paid_until_ns) {
+    const int64_t debt_ns = bucket().debt_ns(now_ns);
+    paid_until_ns = now_ns + bucket().take(limits_->rates, size, now_ns);
+    if (*paid_until_ns > now_ns || debt_ns > 0) log_limit(AbuseGuard::Limit::rate);
+    if (debt_ns > 0) {
+      pause_for(debt_ns);
+      return false;
+    }
+  }
+  if (!is_complete) return true;
+  if (*paid_until_ns > now_ns) pause_for(*paid_until_ns - now_ns);
+  paid_until_ns.reset();
+  return true;
+}
+
+void Admission::pause_for(int64_t wait_ns) {
+  client_.hold(RemoteEndpoint::kHoldPace);
+  reactor().timers().arm(limits_->pace_timer, reactor().after(wait_ns));
+}
+
+void Admission::on_pace_timer() { client_.release(RemoteEndpoint::kHoldPace); }
+
+void Admission::charge(size_t messages, size_t bytes) {
+  if (has_rate()) bucket().take(limits_->rates, bytes, reactor().now_ns(), messages);
+}
+
+bool Admission::is_far_in_debt() {
+  if (!has_rate() || bucket().debt_ns(reactor().now_ns()) <= kLongestTurnNs) return false;
+  log_limit(AbuseGuard::Limit::rate);
+  return true;
+}
+
+std::optional<int64_t> Admission::book(size_t messages, size_t bytes) {
+  if (!has_rate()) return 0;
+  if (is_far_in_debt()) return std::nullopt;
+  const int64_t wait_ns = bucket().take(limits_->rates, bytes, reactor().now_ns(), messages);
+  if (wait_ns != 0) log_limit(AbuseGuard::Limit::rate);
+  return wait_ns;
+}
+
+int64_t Admission::history_wait_ns(const HistoryRange& range) {
+  if (!has_rate()) return 0;
+  const int64_t wait_ns =
+      Logins::of(client_.broker_)
+          .abuse.history_wait_ns(history_key(), limits_->rates, range, reactor().now_ns());
+  if (wait_ns != 0) log_limit(AbuseGuard::Limit::rate);
+  return wait_ns;
+}
+
+void Admission::count_history(const HistoryRange& range, size_t messages, size_t bytes) {
+  if (has_rate())
+    Logins::of(client_.broker_)
+        .abuse.count_history(history_key(), range, messages, bytes, reactor().now_ns());
+}
+
+}  // namespace pipit

@@ -1,0 +1,176 @@
+#!/usr/bin/env python3
+"""Proves that what a user with `reply` has started delivers only while that user could still start it.
+
+    permits_test.py PIPIT [WORD...]
+"""
+
+import contextlib
+import json
+import signal
+import socket
+
+from tests.admission.cases import PROGRAM, case, run_cases
+from tests.rooms.shared_secret import ISSUER, SECRET, hs256_token
+from tests.support.nats_client import NatsClient, header_block
+from tests.support.server_process import ServerProcess, check, equal, wait_until
+
+
+def rights(room):
+    return f"""permissions {{ subscribe: ["_INBOX.>"], reply: ["_INBOX.>", "room.later"]
+      publish: ["$JS.API.CONSUMER.CREATE.ROOM.*.room.{room}", "$JS.hub.API.CONSUMER.CREATE.ROOM.*.room.{room}",
+                "$JS.API.CONSUMER.MSG.NEXT.ROOM.{room}", "$JS.hub.API.CONSUMER.MSG.NEXT.ROOM.{room}",
+                "$JS.API.CONSUMER.MSG.NEXT.ROOM.own", "room.timer"] }}"""
+
+
+def logins(room):
+    return f"""authorization {{ timeout: 60
+      users: [{{ user: backend, password: pw }}, {{ user: ben, password: pw, {rights(room)} }}]
+      openid {{ issuer: "{ISSUER}", audience: chat, secret: "{SECRET}", {rights("{{claim(room)}}")} }} }}\n"""
+
+
+STORE = """jetstream { store_dir: "@DIR@", domain: hub
+  streams: [{ name: ROOM, subjects: ["room.>"], allow_msg_schedules: true, allow_rollup_hdrs: true }] }\n"""
+
+
+@contextlib.contextmanager
+def running(config):
+    with ServerProcess(PROGRAM, 'listen: "127.0.0.1:-1"\nreactors: 2\n' + config) as server:
+        yield server.ready()
+
+
+def enter(server, user=None, room=None):
+    """With a room it logs in by a token of ann. All clients get what is sent to _INBOX.page."""
+    login = {"user": user, "pass": "pw"} if user else {"auth_token": hs256_token(room=room)}
+    client = NatsClient(server.port(), **login)
+    if user != "backend":
+        client.subscribe("_INBOX.page")
+    client.flush()
+    return client
+
+
+def leave(client):
+    """Returns when the server has closed the connection."""
+    client.socket.shutdown(socket.SHUT_WR)
+    while client.socket.recv(4096):
+        pass
+    client.close()
+
+
+def create(client, name, room, api="$JS.API", **config):
+    config = {"filter_subject": f"room.{room}", "ack_policy": "none", "inactive_threshold": 30 * 10**9, **config}
+    body = json.dumps({"stream_name": "ROOM", "config": config})
+    answer = json.loads(client.request(f"{api}.CONSUMER.CREATE.ROOM.{name}.room.{room}", body).data)
+    check("error" not in answer, answer)
+
+
+def start(kind, backend, visitor, api="$JS.API"):
+    """From now on the visitor gets the messages of the garden."""
+    if kind == "push":
+        return create(visitor, "own", "garden", api, deliver_subject="_INBOX.page")
+    if kind == "pull":
+        create(visitor, "own", "garden", api)
+    else:
+        create(backend, "garden", "garden", durable_name="garden")
+    name = "own" if kind == "pull" else "garden"
+    return visitor.publish(f"{api}.CONSUMER.MSG.NEXT.ROOM.{name}", "100", reply="_INBOX.page")
+
+
+def gets(backend, visitor, text):
+    backend.request("room.garden", text)
+    equal(visitor.next().data.decode(), text)
+
+
+def gets_nothing(backend, visitor, kind):
+    backend.request("room.garden", "secret")
+    backend.request("$JS.API.CONSUMER.INFO.ROOM." + ("garden" if kind == "durable" else "own"))  # it has run by now
+    backend.publish("_INBOX.page", "end")
+    while (message := visitor.next()).data != b"end":
+        equal((message.data, message.status[:3]), (b"", b"403"))
+
+
+def reload(server, old, new):
+    server.config.write_text(server.config.read_text().replace(old, new))
+    server.send(signal.SIGHUP)
+    server.wait_log("Reloaded server configuration")
+
+
+@case("push", "pull", "durable")
+def a_reload_ends_it(kind):
+    with running(logins("garden") + STORE) as server:
+        backend, ben = enter(server, "backend"), enter(server, "ben")
+        start(kind, backend, ben)
+        gets(backend, ben, "before")
+        reload(server, "garden", "lobby")
+        gets_nothing(backend, ben, kind)
+
+
+@case()
+def it_follows_the_tokens_of_its_user():
+    with running(logins("garden") + STORE) as server:
+        backend, first = enter(server, "backend"), enter(server, room="garden")
+        start("push", backend, first)
+        other_tab = enter(server, room="lobby")
+        gets(backend, first, "one connection has the right")
+        other_tab.next()
+        leave(first)
+        gets_nothing(backend, other_tab, "push")
+        equal(enter(server, room="garden").next().data, b"secret")
+
+
+@case()
+def it_is_checked_after_a_restart():
+    with running(logins("garden") + STORE) as server:
+        backend, ann = enter(server, "backend"), enter(server, room="garden")
+        start("push", backend, ann)
+        server.stop()
+        server.launch()
+        gets_nothing(enter(server.ready(), "backend"), enter(server, room="lobby"), "push")
+        equal(enter(server, room="garden").next().data, b"secret")
+
+
+@case()
+def a_visitor_cannot_write_its_own_permit():
+    with running(logins("garden") + STORE) as server:
+        backend, ben = enter(server, "backend"), enter(server, "ben")
+        forged = "ELSEWHERE a . 0 0 nobody"
+        config = {"filter_subject": "room.garden", "deliver_subject": "_INBOX.page", "metadata": {"_pipit.permit": forged}}
+        ben.request("$JS.API.CONSUMER.CREATE.ROOM.own.room.garden", json.dumps({"stream_name": "ROOM", "config": config}),
+                    header_block([(b"Pipit-Permit", forged.encode())]))
+        gets(backend, ben, "before")
+        reload(server, "garden", "lobby")
+        gets_nothing(backend, ben, "push")
+
+
+@case("push", "durable")
+def an_edge_checks_what_its_hub_delivers(kind):
+    leafnodes = 'leafnodes { listen: "127.0.0.1:-1", authorization { user: edge, password: pw } }'
+    with running(logins("none") + STORE + leafnodes) as hub:
+        url = f'nats://edge:pw@127.0.0.1:{hub.port("leafnode connections")}'
+        with running(logins("garden") + f'leafnodes {{ remotes: [{{ url: "{url}" }}] }}') as edge:
+            backend, probe = enter(hub, "backend"), enter(edge, "backend")
+            wait_until(lambda: not probe.request("$JS.hub.API.INFO").status)
+            ben = enter(edge, "ben")
+            start(kind, backend, ben, "$JS.hub.API")
+            gets(backend, ben, "before")
+            reload(edge, "garden", "lobby")
+            gets_nothing(backend, ben, kind)
+
+
+@case()
+def a_schedule_neither_repeats_nor_copies_later_messages():
+    def schedule(*patterns, source=b""):
+        fields = [(b"Nats-Schedule", pattern) for pattern in patterns] + [(b"Nats-Schedule-Target", b"room.later")]
+        fields += [(b"Nats-Schedule-Source", source)] if source else []
+        try:
+            return json.loads(enter(server, "ben").request("room.timer", "", header_block(fields)).data)
+        except AssertionError as error:
+            return str(error)
+
+    with running(logins("garden") + STORE) as server:
+        later = b"@at 2200-01-01T00:00:00Z"
+        equal(schedule(later)["seq"], 1)
+        for refusal in (schedule(b"@every 1s"), schedule(b"@every 1s", later), schedule(later, source=b"_INBOX.a")):
+            check(refusal.endswith("with the header Nats-Schedule'"), refusal)
+
+
+run_cases()

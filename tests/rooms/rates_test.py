@@ -1,0 +1,185 @@
+#!/usr/bin/env python3
+"""Proves that a rate belongs to an identity on every port, and that it bounds what a visitor makes the server repeat.
+
+A user in debt waits for half a minute, so no case has to measure a short time.
+
+    rates_test.py PIPIT [WORD...]
+"""
+
+import contextlib
+import json
+import time
+
+from tests.admission.cases import PROGRAM, case, run_cases
+from tests.mqtt.device import Device, Message
+from tests.rooms.shared_secret import ISSUER, SECRET, hs256_token
+from tests.support.nats_client import NatsClient
+from tests.support.server_process import Client, ServerProcess, check, equal, wait_until
+from tests.websocket.http_clients import Web
+
+DEBT = "x" * 3100  # 30 s at 100 bytes a second
+SERVER_BUSY = 0x89
+
+
+@contextlib.contextmanager
+def running(rate, more=""):
+    config = f"""listen: "127.0.0.1:-1", http: "127.0.0.1:-1", reactors: 2, {rate}
+      websocket {{ listen: "127.0.0.1:-1", no_tls: true, http_api: true }}
+      mqtt {{ listen: "127.0.0.1:-1" }}
+      leafnodes {{ listen: "127.0.0.1:-1" }}
+      jetstream {{ store_dir: "@DIR@", streams: [{{ name: CHAT, subjects: ["chat.>"] }}] }}
+      history: [CHAT]
+      authorization {{ timeout: 60
+        users: [{{ user: backend, password: pw, max_msgs_per_second: 0, max_bytes_per_second: 0 }}, {{ user: guest }}]
+        openid {{ issuer: "{ISSUER}", audience: chat, secret: "{SECRET}", user: "{{{{claim(name)}}}}"
+          permissions {{ reply: ["_INBOX.>"] }} }} }}
+      {more}"""
+    with ServerProcess(PROGRAM, config) as server:
+        yield server.ready()
+
+
+def token(sub="ann", name="Ann"):
+    return hs256_token(sub=sub, name=name)
+
+
+def visitor(server, **claims):
+    return NatsClient(server.port(), auth_token=token(**claims))
+
+
+def backend_of(server):
+    backend = NatsClient(server.port(), user="backend", **{"pass": "pw"})
+    backend.subscribe("say.>")
+    backend.flush()
+    return backend
+
+
+def times_met(server):
+    return server.json("/varz")["limits_met"]["publish_rate"]
+
+
+def publish_by(way, server, subject, text, **claims):
+    """Opens a connection, publishes, and returns the connection."""
+    if way == "mqtt":
+        client = Device(server.port("MQTT clients"), user="any", password=token(**claims))
+        client.publish(subject.replace(".", "/"), text)
+    elif way == "leaf":
+        client = Client(server.port("leafnode connections"), name=f"edge{time.monotonic_ns()}", auth_token=token(**claims))
+        client.send(f"LMSG {subject} {len(text)}\r\n{text}")
+    else:
+        client = visitor(server, **claims)
+        client.publish(subject, text)
+    return client
+
+
+@case("nats", "mqtt", "leaf")
+def a_new_connection_waits_for_the_debt_of_its_identity(way):
+    with running("max_bytes_per_second: 100") as server:
+        backend = backend_of(server)
+        clients = [publish_by(way, server, "say." + DEBT, "")]  # only the subject is large
+        backend.next()
+        wait_until(lambda: times_met(server) == 1)
+        clients.append(publish_by(way, server, "say.again", "", name="Renamed"))
+        wait_until(lambda: times_met(server) == 2)
+        equal(Web(server).status("POST", "/pub/say.http", "", {"Authorization": "Bearer " + token()}), 429)
+        clients.append(publish_by(way, server, "say.namesake", "", sub="other"))
+        equal(backend.next().subject, b"say.namesake")
+
+
+@case()
+def http_counts_the_subject():
+    with running("max_bytes_per_second: 100") as server:
+        Web(server).connection.request("POST", "/pub/" + DEBT, "", {"Authorization": "Bearer " + token()})
+        wait_until(lambda: times_met(server) == 1)
+
+
+@case()
+def what_has_waited_arrives_whole_and_in_order():
+    with running("max_msgs_per_second: 20") as server:
+        backend, clients = backend_of(server), [visitor(server) for _ in range(3)]
+        payloads = [str(number).encode() * (30_000 if number % 2 else 1) for number in range(10)]
+        for number, client in enumerate(clients):
+            client.send(b"".join(client.frame(f"say.{number}", payload) for payload in payloads))
+        got = [backend.next() for _ in range(30)]
+        for number in range(3):
+            equal([each.data for each in got if each.subject == b"say.%d" % number], payloads)
+
+
+@case()
+def visitors_without_a_login_have_a_rate_each():
+    with running("max_bytes_per_second: 100", "no_auth_user: guest") as server:
+        backend, first, second = backend_of(server), NatsClient(server.port()), NatsClient(server.port())
+        for client in (first, second):
+            client.publish("say.much", DEBT)
+            backend.next()
+
+
+@case()
+def wills_count():
+    with running("max_bytes_per_second: 100") as server:
+        backend, port = backend_of(server), server.port("MQTT clients")
+        login = {"version": 5, "user": "any", "password": token()}
+        Device(port, will=Message("say/bye", DEBT.encode()), **login).vanish()
+        backend.next()
+        Device(port, will=Message("say/bye", b""), expect=SERVER_BUSY, **login)
+        Device(port, **login)
+
+
+@case()
+def redeliveries_of_all_consumers_keep_to_the_rate():
+    with running("max_bytes_per_second: 2000") as server:
+        backend, ann = backend_of(server), visitor(server)
+        backend.request("chat.large", "x" * 100_000)
+        ann.subscribe("_INBOX.watch")
+        for name in ("a", "b"):
+            config = {"deliver_subject": "_INBOX.watch", "ack_policy": "explicit", "ack_wait": 30_000}
+            ann.request(f"$JS.API.CONSUMER.CREATE.CHAT.{name}", json.dumps({"stream_name": "CHAT", "config": config}))
+        # Each consumer learns of the debt by its first redelivery.
+        for _ in range(4):
+            ann.next()
+        for name in "ab" * 10:
+            equal(json.loads(backend.request(f"$JS.API.CONSUMER.INFO.CHAT.{name}").data)["delivered"]["consumer_seq"], 2)
+
+
+@case()
+def heartbeats_of_a_pull_request_are_bounded():
+    with running("max_msgs_per_second: 20") as server:
+        ann, inbox = visitor(server), b"_INBOX.pull"
+        ann.subscribe(inbox)
+        ann.request("$JS.API.CONSUMER.CREATE.CHAT.a", json.dumps({"stream_name": "CHAT", "config": {}}))
+        ann.publish("$JS.API.CONSUMER.MSG.NEXT.CHAT.a", json.dumps({"expires": 300_000_000, "idle_heartbeat": 1}),
+                    reply=inbox)
+        heartbeats = 0
+        while (status := ann.answer(inbox).status[:3]) == b"100":
+            heartbeats += 1
+        equal(status, b"408")
+        check(heartbeats <= 3, heartbeats)
+
+
+@case()
+def a_page_with_30_rooms_does_not_notice_and_a_loop_does():
+    def open_page():
+        page = visitor(server)
+        for room in range(30):
+            page.subscribe(f"$PIPIT.LAST.50.chat.{room}", 2 + room)
+        for _ in range(30 * 50):
+            page.next()
+        return page
+
+    with running("max_msgs_per_second: 200") as server:
+        backend = backend_of(server)
+        backend.send(b"".join(backend.frame(f"chat.{room}", "hello") for room in range(30) for _ in range(50)))
+        backend.request("chat.other", "hello")
+        for _ in range(5):
+            page = open_page()
+        equal(times_met(server), 0)
+        equal(json.loads(page.request("$PIPIT.BEFORE.9999.50.chat.0").data)["error"]["code"], 429)
+        page.subscribe("$PIPIT.LAST.50.chat.0", 40)
+        wait_until(lambda: times_met(server) == 2)
+        page.subscribe("$PIPIT.LAST.50.chat.other", 41)
+        equal(page.next().subject, b"chat.other")
+        backend.request("chat.1", "live")
+        equal(page.next().data, b"live")
+        check("messages" in json.loads(visitor(server, sub="ben").request("$PIPIT.BEFORE.9999.50.chat.0").data))
+
+
+run_cases()
