@@ -252,6 +252,7 @@ std::vector<std::string> Endpoint::set_rights(std::shared_ptr<const PermissionSe
     say(LogLevel::info, line);
     remove_subscription(*sub);
   }
+  renew_presence();
   return errors;
 }
 
@@ -341,6 +342,7 @@ void Endpoint::close(proto::CloseReason reason) {
   closing_ = true;
   reason_ = reason;
   stop_ns_ = reactor_.now_ns();
+  if (has_sender_rules_ != 0) broker_.permits.remove(this);
   pauses_.close();
   if (opened_) {
     reactor_.remember_closed(*this);
