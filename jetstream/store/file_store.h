@@ -368,7 +368,7 @@ class FileStore final : public Store {
   uint64_t room_bytes() const;
   void shorten_to(const std::string& name, uint64_t size);
   void shorten_reserves();
-  void keep_reserve();
+  void keep_reserve(bool at_start);
   bool free_file(const std::string& name);
   bool use_reserve();
   void restore_reserve();

@@ -382,7 +382,7 @@ void FileStore::settle_files(const std::vector<std::string>& names) {
          name.ends_with(IndexBuilder::kScratchSuffix) || name.starts_with(kPlacePrefix)) &&
         !known.contains(name))
       (void)vfs_.remove(name);
-  keep_reserve();
+  keep_reserve(true);
 }
 
 }  // namespace pipit::js::store

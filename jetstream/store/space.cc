@@ -51,15 +51,19 @@ void FileStore::shorten_reserves() {
   shorten_to(kRoomName, segment_bytes());
 }
 
-void FileStore::keep_reserve() {
+void FileStore::keep_reserve(bool at_start) {
   const auto free = vfs_.free_bytes();
   if (!free) return;
+  // Allocating changes a file's times even if it has all its blocks. At the start it may be a copy that has none.
+  const auto grow = [&](const char* name, uint64_t size) {
+    if (at_start || file_size(name) < size) keep(name, size);
+  };
   if (free.value() > 8 * kReserveLeast)
-    keep(kReserveName, std::clamp(free.value() / 8, kReserveLeast, reserve_bytes()));
+    grow(kReserveName, std::clamp(free.value() / 8, kReserveLeast, reserve_bytes()));
   // A little larger than the segments that are begun from now on; see next_capacity().
   const uint64_t room = std::min(segment_bytes(), free.value() / 12);
   if (free.value() < kRoomSegments * options_.segment_bytes && room >= kReserveLeast)
-    keep(kRoomName, room);
+    grow(kRoomName, room);
 }
 
 // XFS frees the space of a removed file later than that of one that is made shorter.

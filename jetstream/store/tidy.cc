@@ -110,7 +110,7 @@ bool FileStore::tidy() {
   }
   const bool has_worked = roll_for_space() || write_an_index() || find_missing() ||
                           rewrite_some() || make_filters() || try_again();
-  if (!has_worked) keep_reserve();
+  if (!has_worked) keep_reserve(false);
   const std::lock_guard lock(mutex_);
   weigh_folder();
   report_indexes();

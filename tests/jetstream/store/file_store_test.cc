@@ -4,6 +4,8 @@
 #include "jetstream/store/file_store.h"
 
 #include <cerrno>
+#include <chrono>
+#include <filesystem>
 #include <functional>
 #include <random>
 #include <set>
@@ -707,6 +709,32 @@ TEST_CASE("many threads append to a real directory, and all of it is there after
   for (const StreamId id : ids)
     for (uint64_t seq = 1; seq <= 2000; ++seq)
       REQUIRE(store.value()->read(id, seq).value().payload == std::to_string(seq));
+}
+
+TEST_CASE("an idle store changes no file, but restores its reserve") {
+  namespace fs = std::filesystem;
+  test::TempDir dir;
+  SimClock clock;
+  ListenerThatKeeps listener;
+  auto vfs = DiskVfs::open_directory(dir.path().string());
+  REQUIRE(vfs.ok());
+  auto store = FileStore::open(*vfs.value(), clock, listener, FileStoreOptions());
+  REQUIRE(store.ok());
+  const auto idle = [&] {
+    while (store.value()->turn() || store.value()->tidy()) {
+    }
+  };
+  REQUIRE(vfs.value()->remove("reserve").ok());
+  idle();
+  CHECK(fs::file_size(dir.path() / "reserve") > 0);
+  const auto past = fs::last_write_time(dir.path()) - std::chrono::hours(1);
+  for (const auto& file : fs::directory_iterator(dir.path())) fs::last_write_time(file, past);
+  idle();
+  for (const auto& file : fs::directory_iterator(dir.path())) {
+    // It grows with the free space of a disk that is nearly full.
+    if (file.path().filename() == "room") continue;
+    CHECK_MESSAGE(fs::last_write_time(file) < past + std::chrono::minutes(1), file.path().string());
+  }
 }
 
 }  // namespace
