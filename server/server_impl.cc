@@ -14,6 +14,7 @@
 #include "server/jetstream_host/setup/outbox_stream.h"
 #include "server/leaf/leaf_address.h"
 #include "server/mqtt/mqtt.h"
+#include "server/takeover.h"
 #include "server/threads/callback_scope.h"
 #include "transport/platform/handover.h"
 #include "transport/platform/socket.h"
@@ -29,6 +30,8 @@ Result<void> Server::Impl::bind() {
   PIPIT_TRY(listeners_.bind(options));
   leaves_.port = port(kLeafTcp);
   if (leaves_.port != 0) leaves_.urls = leaf_urls(options.leafnodes, leaves_.port);
+  // A nats-server that still runs on the same ports has ended this start by now. The import needs the monitoring port.
+  if (options.jetstream.enabled) PIPIT_TRY(take_over_nats_store(broker_));
   if (options.monitor_port() != 0)
     PIPIT_TRY(with_place_of_address(monitor_.bind(options.monitor_host(), options.monitor_port()),
                                     options, options.monitor_host(), options.monitor_port()));

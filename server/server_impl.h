@@ -38,6 +38,7 @@ class Server::Impl final : private BrokerOwner {
   static Result<std::unique_ptr<Server>> create(Options options, int64_t health_minute_ns,
                                                 uint64_t inherited_memory_limit = 0);
   static MemoryLedger& memory_of(Server& server) { return server.impl_->broker_.memory; }
+  static Broker& broker_of(Server& server) { return server.impl_->broker_; }
   Impl(Options options, int64_t health_minute_ns, uint64_t inherited_memory_limit)
       : broker_(std::move(options), health_minute_ns, inherited_memory_limit) {}
   ~Impl() override;

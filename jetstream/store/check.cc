@@ -242,9 +242,9 @@ class Checker {
   }
 
   void note_other_files() {
-    std::set<std::string> known{"checkpoint.a", "checkpoint.b", "checkpoint.new",
-                                "spare",        "reserve",      SyncMark::kName,
-                                "scrub",        "room",         "probe"};
+    std::set<std::string> known{"checkpoint.a", "checkpoint.b",  "checkpoint.new", "spare",
+                                "reserve",      SyncMark::kName, "scrub",          "room",
+                                "probe",        "imported"};
     for (const auto& segment : state_.segments) {
       known.insert(SegmentFiles::data_name(segment->id));
       known.insert(SegmentFiles::index_name(segment->id));

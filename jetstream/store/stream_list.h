@@ -7,8 +7,13 @@
 
 namespace pipit::js::store {
 
-// The settings of each stream. Empty: the directory has no store, or the store has no stream. Changes nothing
-// on the disk. Errors: a file cannot be read, or the checkpoint is damaged or has a later version.
-Result<std::map<StreamId, StreamSettings>> read_stream_list(Vfs& vfs);
+struct StreamList {
+  std::map<StreamId, StreamSettings> streams;
+  bool was_used = false;  // a stream was created in the store at some time
+};
+
+// Empty if the directory has no store. Changes nothing on the disk. Errors: a file cannot be read, or the checkpoint is
+// damaged or has a later version.
+Result<StreamList> read_stream_list(Vfs& vfs);
 
 }  // namespace pipit::js::store

@@ -67,6 +67,19 @@ void Incidents::reloaded(std::string error) {
   reload_error_ = std::move(error);
 }
 
+void Incidents::set_unapplied_streams(std::string_view account,
+                                      const std::vector<UnappliedStream>& streams) {
+  const std::lock_guard lock(mutex_);
+  std::erase_if(unapplied_streams_,
+                [account](const UnappliedStream& each) { return each.account == account; });
+  unapplied_streams_.insert(unapplied_streams_.end(), streams.begin(), streams.end());
+}
+
+void Incidents::set_outdated_import(OutdatedImport outdated) {
+  const std::lock_guard lock(mutex_);
+  outdated_import_ = std::move(outdated);
+}
+
 std::vector<Incidents::CutOff> Incidents::cut_off_since(uint64_t number) const {
   const std::lock_guard lock(mutex_);
   std::vector<CutOff> some;
@@ -99,6 +112,16 @@ Incidents::Refusal Incidents::last_refusal() const {
 std::string Incidents::reload_error() const {
   const std::lock_guard lock(mutex_);
   return reload_error_;
+}
+
+std::vector<Incidents::UnappliedStream> Incidents::unapplied_streams() const {
+  const std::lock_guard lock(mutex_);
+  return unapplied_streams_;
+}
+
+Incidents::OutdatedImport Incidents::outdated_import() const {
+  const std::lock_guard lock(mutex_);
+  return outdated_import_;
 }
 
 }  // namespace pipit

@@ -1,5 +1,5 @@
 // Incidents: what went wrong lately and no counter tells: which clients were cut off, from which addresses logins
-// failed, whether connections were refused, and why a new configuration was not taken. Monitoring shows it.
+// failed, whether connections were refused, and what a start or a reload could not apply. Monitoring shows it.
 //
 // Any thread. Its lock is taken only to record an incident, and when monitoring reads them.
 #pragma once
@@ -43,7 +43,16 @@ class Incidents {
     std::vector<std::string> users;  // the first names that were tried
   };
 
-  // The most memory that the two lists take.
+  // A stream of the configuration that JetStream has refused to create or update.
+  struct UnappliedStream {
+    std::string account, stream, why;
+  };
+  // nats-server has written to its store since Pipit imported it.
+  struct OutdatedImport {
+    std::string changes, advice;  // sentences; empty: it has not
+  };
+
+  // The most memory that the lists of clients and addresses take.
   static constexpr size_t kept_bytes() {
     return kCutOff * sizeof(KeptCutOff) + kAddresses * sizeof(KeptGuesser);
   }
@@ -56,6 +65,9 @@ class Incidents {
   void accept_failed(int sys_errno, int64_t now_ns);
   // Empty: the last one was taken.
   void reloaded(std::string error);
+  // Replaces those of `account`.
+  void set_unapplied_streams(std::string_view account, const std::vector<UnappliedStream>& streams);
+  void set_outdated_import(OutdatedImport outdated);
 
   // What happened after the one with this number; 0: all that is remembered.
   std::vector<CutOff> cut_off_since(uint64_t number) const;
@@ -66,6 +78,8 @@ class Incidents {
   };
   Refusal last_refusal() const;
   std::string reload_error() const;
+  std::vector<UnappliedStream> unapplied_streams() const;
+  OutdatedImport outdated_import() const;
 
  private:
   // A shortened() text without an allocation of its own.
@@ -101,6 +115,8 @@ class Incidents {
   std::vector<KeptGuesser> guessers_;
   Refusal refusal_;
   std::string reload_error_;
+  std::vector<UnappliedStream> unapplied_streams_;
+  OutdatedImport outdated_import_;
 };
 
 }  // namespace pipit

@@ -201,6 +201,7 @@ void JetStreamReader::block(const ConfigValue& v) {
       {"limits", [this](const ConfigValue& value) { limits(value); }},
       {"streams", [this](const ConfigValue& value) { stream_list(value, o_.streams); }},
       {"buckets", [this](const ConfigValue& value) { stream_list(value, o_.buckets); }},
+      {"import_nats_store", boolean(o_.import_nats_store)},
       {"max_buffered_msgs", queue_limit(o_.max_buffered_msgs)},
       {"max_buffered_size", queue_limit(o_.max_buffered_size)},
       {"request_queue_limit", queue_limit(o_.request_queue_limit)},

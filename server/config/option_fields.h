@@ -171,7 +171,8 @@ inline constexpr auto kTableFor<JetStreamOptions> = all<JetStreamOptions>(
     refused("max_buffered_msgs", &JetStreamOptions::max_buffered_msgs),
     refused("max_buffered_size", &JetStreamOptions::max_buffered_size),
     taken("account", &JetStreamOptions::account), taken("streams", &JetStreamOptions::streams),
-    taken("buckets", &JetStreamOptions::buckets));
+    taken("buckets", &JetStreamOptions::buckets),
+    refused("import_nats_store", &JetStreamOptions::import_nats_store));
 
 template <>
 inline constexpr auto kTableFor<AuthCalloutOptions> =
@@ -226,8 +227,7 @@ inline constexpr auto kTableFor<TraceOptions> = all<TraceOptions>(
 template <>
 inline constexpr auto kTableFor<RoomOptions> = all<RoomOptions>(
     taken("history", &RoomOptions::history), taken("presence", &RoomOptions::presence),
-    taken("grace", &RoomOptions::presence_grace_ns),
-    taken("moderators", &RoomOptions::moderators));
+    taken("grace", &RoomOptions::presence_grace_ns), taken("moderators", &RoomOptions::moderators));
 
 template <>
 inline constexpr auto kTableFor<AccountOptions> = all<AccountOptions>(

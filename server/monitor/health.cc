@@ -89,6 +89,8 @@ Health health_of(const StatusSources& sources, const MonitorQuery& query) {
         500, {"CONNECTION", std::string("failed to be ready for connections after 1ms: server") +
                                 (websocket ? ", websocket" : "")});
   }
+  if (broker.imports_store && !query.enabled_only)
+    return answer(503, {"JETSTREAM", "JetStream is importing the store of a nats-server"});
   if (query.leaf_remotes && sources.lost_remotes) {
     std::vector<HealthzError> troubles;
     for (const std::string& lost : sources.lost_remotes())

@@ -1,6 +1,7 @@
 // Health: the answers of /healthz, with nats-server's texts, statuses and order of checks. The answer is an error
 //
 // - in lame duck mode, because new clients should connect to another server;
+// - while the store of a nats-server is imported, except for a liveness probe;
 // - if a leaf remote has no connection, and the request asks for that;
 // - if the requested stream or consumer does not exist;
 // - for each reason of health_reasons.h, unless the request is about the server alone.

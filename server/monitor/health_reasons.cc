@@ -21,17 +21,13 @@ using HealthKind = HealthReason::Kind;
 using Show = HealthReason::Show;
 
 // Both kinds of a certificate have one name, so that an alert on it does not end when the certificate does.
-constexpr auto kKindNames = std::to_array<std::string_view>({"store",           "stream_not_opened",
-                                                             "disk_full_soon",  "storage_limit",
-                                                             "memory_limit",    "stream_full",
-                                                             "damaged",         "no_connections",
-                                                             "certificate",     "link_lost",
-                                                             "stopped",         "will_miss",
-                                                             "disk_full_later", "link_lost",
-                                                             "outbox_stalled",  "unread",
-                                                             "slower",          "gave_up",
-                                                             "cut_off",         "failed_logins",
-                                                             "certificate",     "reload"});
+constexpr auto kKindNames = std::to_array<std::string_view>(
+    {"store",           "stream_not_opened", "disk_full_soon",  "storage_limit",
+     "memory_limit",    "stream_full",       "damaged",         "no_connections",
+     "certificate",     "link_lost",         "stopped",         "will_miss",
+     "disk_full_later", "link_lost",         "outbox_stalled",  "unread",
+     "slower",          "gave_up",           "cut_off",         "failed_logins",
+     "certificate",     "import_outdated",   "declared_stream", "reload"});
 static_assert(kKindNames.size() == static_cast<size_t>(HealthKind::reload) + 1);
 
 constexpr uint64_t kFailedLogins = 30;  // from one address in ten minutes
@@ -436,6 +432,28 @@ void judge_clients(const Broker& broker, const HealthFigures& now,
   }
 }
 
+void check_start(const Incidents& incidents, std::vector<HealthReason>& reasons) {
+  if (auto [changes, advice] = incidents.outdated_import(); !changes.empty()) {
+    HealthReason reason{
+        HealthKind::import_outdated, "nats-server has written since the import", {}, {}};
+    reason.what = reason.text;
+    reason.more = std::move(changes);
+    reason.todo = std::move(advice);
+    reasons.push_back(std::move(reason));
+  }
+  for (const auto& [account, stream, why] : incidents.unapplied_streams()) {
+    HealthReason reason{HealthKind::declared_stream,
+                        "The configuration of " + name_text(stream) + " is not applied", account,
+                        stream};
+    reason.what = reason.text;
+    reason.more = why + ". What is stored stays as it is.";
+    reason.todo =
+        "Correct the configuration, or change or delete the stream that is in its way. Then reload "
+        "the broker.";
+    reasons.push_back(std::move(reason));
+  }
+}
+
 void judge_configuration(const Listeners& listeners, const HealthFigures& now,
                          std::vector<HealthReason>& reasons) {
   constexpr int64_t kDayNs = 86400 * kNsPerSecond;
@@ -527,6 +545,7 @@ std::vector<HealthReason> judge_health(const Broker& broker, const Listeners& li
   for (const ConsumerFigures& each : figures.store.behind) judge_consumer(each, figures, reasons);
   judge_links(figures, reasons);
   judge_clients(broker, figures, reasons);
+  check_start(broker.incidents, reasons);
   judge_configuration(listeners, figures, reasons);
   std::ranges::stable_sort(reasons, {}, &HealthReason::kind);
   return reasons;

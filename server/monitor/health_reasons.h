@@ -42,6 +42,8 @@ struct HealthReason {
     cut_off,                // a client did not read fast enough
     failed_logins,          // from one address
     certificate,            // it ends soon
+    import_outdated,        // nats-server has written to its store since the import
+    declared_stream,        // JetStream refuses a stream of the configuration
     reload,                 // the new configuration was not taken
   };
   // What to show of it.

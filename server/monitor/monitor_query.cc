@@ -181,8 +181,9 @@ std::optional<MonitorQuery> parse_monitor_query(MonitorPage page, std::string_vi
       q.account = read.text("account");
       q.stream = read.text("stream");
       q.consumer = read.text("consumer");
-      for (std::string_view name : {"js-enabled", "js-enabled-only", "js-server-only"})
-        if (read.boolean(name)) q.server_only = true;
+      for (std::string_view name : {"js-enabled", "js-enabled-only"})
+        if (read.boolean(name)) q.enabled_only = true;
+      q.server_only = read.boolean("js-server-only") || q.enabled_only;
       read.boolean("js-meta-only");  // there is no such thing
       q.leaf_remotes = read.boolean("leaf-remotes-connected");
       q.details = read.boolean("details");

@@ -44,6 +44,7 @@ struct MonitorQuery {
   bool unused = false;                     // of accstatz: accounts without clients, too
   std::vector<std::string> only_accounts;  // of accstatz; none: all
   bool server_only = false;                // not what single accounts have
+  bool enabled_only = false;               // nor whether clients are served yet: a liveness probe
   std::string prefix;        // of metrics: replaces "gnatsd" in their names, if not empty
   bool connections = false;  // of metrics: those of single connections, too
   // Of connz: only open connections with a subscription that may get a message on a subject that matches

@@ -253,6 +253,13 @@ const std::vector<Flag>& all_flags() {
        [](Parsed& p) {
          p.apply([v = p.value](Options& o, ProcessOptions&) { o.jetstream.store_dir = v; });
        }},
+      {{"import_nats_store"},
+       true,
+       [](Parsed& p) {
+         p.apply([v = p.value != "false"](Options& o, ProcessOptions&) {
+           o.jetstream.import_nats_store = v;
+         });
+       }},
       {{"s", "syslog"}, true, yes_or_no(&P::syslog)},
       {{"r", "remote_syslog"}, false, text(&P::remote_syslog)},
       {{"no_advertise"}, true, &alone_in_cluster},
@@ -280,6 +287,12 @@ bool is_boolean_text(std::string_view text) {
 }
 
 }  // namespace
+
+Options default_options() {
+  Options options;
+  options.jetstream.import_nats_store = true;
+  return options;
+}
 
 Flags parse_flags(const std::vector<std::string>& args) {
   Parsed p;
@@ -358,6 +371,7 @@ Server:
     -sl, --signal SIGNAL[=PID]    send to a running server: ldm, stop, quit, term, reopen, reload
     -js, --jetstream              keep streams (JetStream)
     -sd, --store_dir DIR          where they are kept
+        --import_nats_store=false do not copy the streams of a nats-server there at the first start
         --client_advertise H:P    address told to clients
         --ports_file_dir DIR      write the ports that are listened on to DIR
         --reactors N              threads that serve connections (default: one per usable CPU)

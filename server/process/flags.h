@@ -29,6 +29,8 @@ struct Flags {
   std::vector<std::function<void(Options&, ProcessOptions&)>> overrides;
 };
 
+// The options of the binary before the file and the flags apply.
+Options default_options();
 Flags parse_flags(const std::vector<std::string>& args);
 std::string usage_text(const std::string& program);
 

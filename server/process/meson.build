@@ -3,8 +3,7 @@ subdir('platform')
 sources = files('cpu_count.cc', 'flags.cc', 'heap_watch.cc', 'log_file.cc', 'log_output.cc', 'ports_file.cc',
   'reload.cc', 'run.cc')
 if get_option('jetstream')
-  sources += files('check_store.cc', 'earlier_copy.cc', 'encrypted_files.cc', 'import_accounts.cc',
-    'import_store.cc', 'nats_store.cc', 'store_secrets.cc')
+  sources += files('check_store.cc', 'import_store.cc')
 else
   sources += files('check_store_absent.cc', 'import_store_absent.cc')
 endif

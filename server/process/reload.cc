@@ -19,7 +19,7 @@ namespace {
 // What `path` says, with the flags over it, as at the start.
 Options read_anew(const std::string& path, const Flags& flags, const Options& running,
                   ProcessOptions& process, ConfigFaults& faults) {
-  Options fresh;
+  Options fresh = default_options();
   parse_config_file(path, fresh, process, faults);
   for (const auto& apply : flags.overrides) apply(fresh, process);
   if (!process.reactors_given) fresh.reactors = running.reactors;

@@ -470,7 +470,7 @@ int run_program(int argc, char** argv, int64_t health_minute_ns) {
   // Who changes the configuration of a server that starts gets a reload behind the start.
   if (!flags.test_config) hold_signals({Signal::reload});
 
-  Options options;
+  Options options = default_options();
   ProcessOptions process;
   ConfigFaults faults;
   if (!flags.config_file.empty())

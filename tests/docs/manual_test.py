@@ -114,7 +114,7 @@ def defaults_and_reloads_are_right():
     for key, where, default, reload in own_keys():
         kind, value = field_of(key, where)
         equal((key, where, reload), (key, where, {"taken": "yes", "refused": "no"}[kind]))
-        if key not in ("reactors", "protocol"):  # the binary asks the system; a file has to name it
+        if key not in ("reactors", "import_nats_store", "protocol"):  # the binary has its own; a file has to name it
             check(told_default(default, value), key, default, value)
 
 

@@ -556,6 +556,26 @@ static void full_store_without_disk(void) {
   close_world(w);
 }
 
+static void imports_only_when_asked(const char* folder) {
+  char line[512];
+  snprintf(
+      line, sizeof line,
+      "cd '%s' && mkdir -p 'old/jetstream/$G/streams/OLD' && "
+      "printf '{\"name\":\"OLD\",\"storage\":\"file\"}' >'old/jetstream/$G/streams/OLD/meta.inf'",
+      folder);
+  CHECK(system(line) == 0);
+  for (int asked = 0; asked < 2; ++asked) {
+    snprintf(line, sizeof line, "jetstream { store_dir: \"%s/old\"%s }\n", folder,
+             asked ? ", import_nats_store: true" : "");
+    const world w = open_world(line, 0);
+    pipit_error err;
+    pipit_stream_info info;
+    CHECK(pipit_stream_get(w.client, text("OLD"), kLongMs, &info, &err) ==
+          (asked ? 0 : PIPIT_NOT_FOUND));
+    close_world(w);
+  }
+}
+
 int main(void) {
   char folder[] = "/tmp/pipit-c-streams-XXXXXX";
   char config[256];
@@ -574,6 +594,7 @@ int main(void) {
   pulled_messages_wait();
   deleted_consumer();
   child_holds_nothing(folder);
+  imports_only_when_asked(folder);
   servers_without_disk();
   full_store_without_disk();
   snprintf(config, sizeof config, "rm -rf '%s'", folder);

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Proves that a start and a reload create and update the streams and buckets of the configuration, all or none of them.
+"""Proves that a start and a reload create and update the streams and buckets of the configuration; a reload all or none.
 
     configured_streams_test.py PIPIT
 """
@@ -100,11 +100,41 @@ def test_reload():
         wait_until(lambda: "duplicate" not in json.loads(client.request("C", headers=again).data))
         reload(server, config('{ name: C, max_age: "100ms" }'))
         server.wait_log('Stream "C" .* delete [34] messages')
+
+
+def test_conflicts_at_the_start():
+    def start(*streams):
         server.stop()
-        rewrite(server, config("{ name: NEW }", "{ name: A, subjects: [a], retention: workqueue }"))
+        rewrite(server, config(*streams) + monitor)
         server.launch()
+
+    def unapplied():
+        return sorted(reason["stream"] for reason in server.json("/overviewz")["reasons"]
+                      if reason["kind"] == "declared_stream" and reason["level"] == "attention")
+
+    monitor = '\nhttp: "127.0.0.1:-1"'
+    with ServerProcess(PIPIT, config=config("{ name: A }") + monitor) as server:
+        with NatsClient(server.ready().port()) as client:
+            api(client, "STREAM.CREATE.OWN", {"name": "OWN", "subjects": ["own"], "max_bytes": 600 << 20})
+            client.request("A")
+        changed, others = "{ name: A, retention: workqueue }", ("{ name: B, subjects: [own] }", "{ name: C, max_bytes: 600MB }")
+        start(changed, *others, "{ name: NEW }")
+        with NatsClient(server.ready().port()) as client:
+            for line, cause in enumerate(('"A": .*workqueue', '"B": .*overlap', '"C": .*insufficient storage'), 3):
+                server.wait_log(rf"\[ERR\] .*server.conf:{line}:\d+: stream {cause}.* not applied")
+            equal(api(client, "STREAM.NAMES")["streams"], ["A", "NEW", "OWN"])
+            kept = api(client, "STREAM.INFO.A")
+            equal((kept["config"]["retention"], kept["state"]["messages"]), ("limits", 1))
+            wait_until(lambda: unapplied() == ["A", "B", "C"])
+            equal(server.get("/healthz")[0], 200)
+            api(client, "STREAM.DELETE.OWN")
+            check("Nothing was changed" in reload(server, config(changed, *others) + monitor))
+            equal(api(client, "STREAM.NAMES")["streams"], ["A", "NEW"])
+            check(reload(server, config(*others) + monitor).startswith("Reloaded"))
+            wait_until(lambda: unapplied() == [])
+        start("{ name: NEWER }", changed, "{ name: D, subject: d }")
         code, log = server.end()
-        check(code != 0 and "server.conf:4:" in log and "workqueue" in log and "was created" not in log, log)
+        check(code != 0 and 'unknown field "subject"' in log and "was created" not in log, log)
 
 
 def accounts(of_a, of_b):
@@ -150,4 +180,5 @@ def test_check():
             check(not (server.folder / "store").exists())
 
 
-tap([("start", test_start), ("reload", test_reload), ("accounts", test_accounts), ("-t", test_check)])
+tap([("start", test_start), ("reload", test_reload), ("conflicts at the start", test_conflicts_at_the_start),
+     ("accounts", test_accounts), ("-t", test_check)])

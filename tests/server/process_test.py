@@ -218,7 +218,7 @@ def service_manager_is_told():
 
 
 def streams_of_a_nats_server():
-    config = 'listen: "127.0.0.1:-1"\njetstream { store_dir: "@DIR@/store" }\n'
+    config = 'listen: "127.0.0.1:-1"\njetstream { store_dir: "@DIR@/store", import_nats_store: false }\n'
     with ServerProcess(PIPIT, config=config) as server:
         server.wait_log("Server is ready")
         server.stop()

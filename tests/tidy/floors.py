@@ -79,7 +79,7 @@ FLOORS = (
 # For a folder, the rows of its subfolders, the highest first. "." stands for the files directly in the folder.
 # A subfolder may include only itself and the rows below it, so the subfolders of one row do not include each other.
 ROWS = {
-    "server/": ("process c_api", ".", "system", "monitor", "nats mqtt leaf http service object_store",
+    "server/": ("process c_api", ".", "system", "monitor", "nats mqtt leaf http service object_store import",
                 "client jetstream_host rooms", "js_client", "ingress bans", "auth presence", "broker", "config",
                 "tokens", "accounts https", "buffers memory threads crypto files", "router", "include"),
     "jetstream/": (".", "api", "follow transfer", "stream", "consumer schedule", "read", "formats setup",

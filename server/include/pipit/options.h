@@ -144,6 +144,10 @@ struct JetStreamOptions {
   // Each is a JSON object with the field names of the API: {"name":"CHAT","subjects":["chat.>"]},
   // {"bucket":"settings","history":5}. They belong to `account`, or to the global account.
   std::vector<std::string> streams = {}, buckets = {};
+  // If `store_dir` has streams of a nats-server, and Pipit's store there has never held a stream,
+  // Server::create() copies them first, or fails. That blocks, and runs threads of its own until it
+  // has ended. The binary's default is true.
+  bool import_nats_store = false;
   bool operator==(const JetStreamOptions&) const = default;
 };
 

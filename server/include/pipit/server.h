@@ -42,7 +42,7 @@ class PIPIT_API Server {
  public:
   // Checks the options and opens all ports, but accepts no connections yet. With JetStream it also
   // opens the store, which takes longer if the store has to be recovered, and starts the two
-  // threads of the store; it starts no other thread. After an error nothing is left open.
+  // threads of the store; it leaves no other thread running. After an error nothing is left open.
   static Result<std::unique_ptr<Server>> create(Options options) noexcept;
   // [owner] Allowed in any state.
   //   Own threads: calls stop() first. In a callback on one of these threads the destructor returns at

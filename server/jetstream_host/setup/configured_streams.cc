@@ -267,30 +267,34 @@ Result<void> check_configured_streams(const Options& options, const js::JetStrea
   return faults.result("jetstream");
 }
 
-Result<void> settle_configured_streams(Broker& broker, js::Manager& manager) {
+void settle_configured_streams(Broker& broker, js::Manager& manager) {
   settle_outbox_streams(broker, manager);
   const std::shared_ptr<const Settings> settings = broker.settings();
   const Options& options = settings->options;
   const std::string& account = manager.settings().account;
   std::vector<WantedStream> wanted =
       read_wanted(options, account, settings->options_of_account(account));
-  if (wanted.empty()) return {};
+  if (wanted.empty()) return broker.incidents.set_unapplied_streams(account, {});
   // The API checks the room of the server.
   js::ReservedBytes reserved;
   StreamPlan plan(options, account, manager.catalogue().all(), manager.settings().account_limits(),
                   {INT64_MAX, INT64_MAX, options.jetstream.duplicate_window_max_ns}, reserved);
-  ConfigFaults faults;
+  std::vector<Incidents::UnappliedStream> unapplied;
+  const auto report = [&](const WantedStream& stream, std::string_view why) {
+    const std::string fault = stream_fault(options, stream, why);
+    broker.log.line(LogLevel::error, fault + "; its configuration is not applied");
+    unapplied.push_back({account, stream.config.name, fault});
+  };
   for (const WantedStream& stream : plan.order(wanted)) {
     // The start has logged why it is set aside, and the other streams are served all the same.
     if (!manager.catalogue().why_unopened(stream.config.name).empty()) continue;
     if (const auto written = write_stream(broker, manager, stream.config); !written.ok())
-      faults.errors.push_back(stream_fault(options, stream, written.error().text));
+      report(stream, written.error().text);
   }
-  for (const WantedStream& stream : wanted)
-    faults.errors.push_back(stream_fault(options, stream, stream.fault));
+  for (const WantedStream& stream : wanted) report(stream, stream.fault);
+  broker.incidents.set_unapplied_streams(account, unapplied);
   // An outbox may have waited for subjects that were given up just now.
   settle_outbox_streams(broker, manager);
-  return faults.result("jetstream");
 }
 
 }  // namespace pipit

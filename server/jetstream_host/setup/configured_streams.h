@@ -19,8 +19,8 @@ bool configures_streams(const Options& options);
 Result<void> check_configured_streams(const Options& options, const js::JetStream* jetstream);
 
 // Gives the account of `manager` the streams of the current settings, including those of outboxes. A stream that is
-// configured as it is already is not written. After an error the other streams are still made.
+// configured as it is already is not written. One that JetStream refuses stays as it is, and goes to the log and to health.
 // [before the reactors run, so that no publish comes too early, or on the worker of `manager`]
-Result<void> settle_configured_streams(Broker& broker, js::Manager& manager);
+void settle_configured_streams(Broker& broker, js::Manager& manager);
 
 }  // namespace pipit

@@ -74,12 +74,6 @@ void on_reactors(Broker& broker, js::JetStream& jetstream, const std::function<v
     });
 }
 
-// [the worker of `manager`] The reload has checked the streams, so only the disk or a client's own change can fail it.
-void settle_or_log(Broker& broker, js::Manager& manager) {
-  if (const auto settled = settle_configured_streams(broker, manager); !settled.ok())
-    broker.log.line(LogLevel::error, settled.error().text);
-}
-
 void follow_options(Broker& broker, js::JetStream& jetstream);
 
 void begin(Broker& broker, js::JetStream& jetstream, const std::string& account) {
@@ -97,7 +91,7 @@ void begin(Broker& broker, js::JetStream& jetstream, const std::string& account)
         if (const auto back = manager.bring_back(true); !back)
           broker.log.line(LogLevel::error,
                           "JetStream of account " + account + ": " + back.error().text);
-        manager.run_on_worker([&broker, &manager] { settle_or_log(broker, manager); });
+        manager.run_on_worker([&broker, &manager] { settle_configured_streams(broker, manager); });
         // A reload that came meanwhile found nothing to end.
         follow_options(broker, jetstream);
       });
@@ -128,6 +122,7 @@ void end(Broker& broker, js::JetStream& jetstream, js::Manager& manager) {
       },
       [&broker, &jetstream, &manager] {
         jetstream.retire(manager);
+        broker.incidents.set_unapplied_streams(manager.settings().account, {});
         destroy_later(broker, jetstream, manager);
       });
 }
@@ -170,9 +165,11 @@ Result<void> open_jetstream_accounts(Broker& broker, js::JetStream& jetstream) {
 }
 
 Result<void> open_configured_streams(Broker& broker, js::JetStream& jetstream) {
-  PIPIT_TRY(check_configured_streams(broker.settings()->options, &jetstream));
-  for (js::Manager* const manager : jetstream.all())
-    PIPIT_TRY(settle_configured_streams(broker, *manager));
+  const auto settings = broker.settings();
+  // Only a running server can remove a stored stream that is in the way, so such a conflict does not stop the start.
+  if (!check_configured_streams(settings->options, &jetstream))
+    PIPIT_TRY(check_configured_streams(settings->options, nullptr));
+  for (js::Manager* const manager : jetstream.all()) settle_configured_streams(broker, *manager);
   warn_of_unreachable_streams(broker, jetstream);
   return {};
 }
@@ -199,7 +196,7 @@ void change_configured_streams(Broker& broker, const std::function<void()>& done
     };
     for (js::Manager* const manager : managers)
       manager->run_on_worker([&broker, manager, count_down] {
-        settle_or_log(broker, *manager);
+        settle_configured_streams(broker, *manager);
         count_down();
       });
     count_down();

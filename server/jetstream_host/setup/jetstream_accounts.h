@@ -17,7 +17,8 @@ js::AccountLimits jetstream_limits(const AccountJetStream& said);
 
 // Before the reactors run: each of them gets a host for every such account, and their streams come back.
 Result<void> open_jetstream_accounts(Broker& broker, js::JetStream& jetstream);
-// After that: creates and updates the streams of the options. If one of them is refused, none is changed.
+// After that: creates and updates the streams of the options. Fails, and changes none, only for a mistake that
+// shows without the store, too.
 Result<void> open_configured_streams(Broker& broker, js::JetStream& jetstream);
 // [any thread] Those that have it now get it soon; others lose it, and their streams stay on the disk.
 void change_jetstream_accounts(Broker& broker, js::JetStream& jetstream);

@@ -22,7 +22,6 @@
 #include "server/crypto/identity.h"
 #include "server/files/file_path.h"
 #include "server/files/system_time_zone.h"
-#include "server/jetstream_host/setup/foreign_streams.h"
 #include "server/jetstream_host/setup/jetstream_accounts.h"
 #include "server/jetstream_host/setup/start_watch.h"
 #include "server/jetstream_host/setup/store_folder.h"
@@ -78,8 +77,7 @@ js::Settings jetstream_settings(const Broker& broker) {
   s.server_name = broker.settings()->tcp_info.server_name;
   s.server_id = broker.server_id;
   s.server_version = broker.settings()->tcp_info.version;
-  s.folder = o.store_dir.empty() ? default_store_dir(o.domain) : o.store_dir;
-  if (s.folder != js::store::kNoDisk) s.folder = find_jetstream_folder(s.folder);
+  s.folder = jetstream_folder_of(o);
   s.sync_always = o.sync_always;
   s.sync_interval_ns = o.sync_interval_ns;
   s.strict = o.strict;
@@ -143,14 +141,6 @@ void tell(const Broker& broker, const js::Settings& settings) {
   if (!settings.domain.empty()) say("  Domain:          " + settings.domain);
   if (settings.folder == js::store::kNoDisk)
     return broker.log.line(LogLevel::warning, "No disk is used: all streams end with the server");
-  // Those of a nats-server are in `store_dir` itself if that was copied from its monitoring.
-  const std::string& given = broker.options.jetstream.store_dir;
-  const size_t foreign = count_nats_server_streams(settings.folder) +
-                         (given == settings.folder ? 0 : count_nats_server_streams(given));
-  if (foreign > 0)
-    broker.log.line(LogLevel::warning, "The store directory holds " + std::to_string(foreign) +
-                                           (foreign == 1 ? " stream" : " streams") +
-                                           " of a nats-server; `pipit import` copies them");
   say("  Sync:            " +
       (settings.sync_always
            ? std::string("always")

@@ -5,8 +5,10 @@
 
 #include "jetstream/storage.h"
 #include "jetstream/store/disk_vfs.h"
+#include "jetstream/store/memory_vfs.h"
 #include "jetstream/store/stream_list.h"
 #include "server/files/file_path.h"
+#include "transport/platform/file.h"
 
 namespace pipit {
 namespace {
@@ -20,11 +22,11 @@ bool may_have_streams(const std::string& folder) {
   namespace store = js::store;
   auto vfs = store::DiskVfs::open_unlocked(js::Storage::store_folder(folder));
   if (!vfs) return true;
-  const auto streams = store::read_stream_list(*vfs.value());
-  if (!streams) return true;
+  const auto list = store::read_stream_list(*vfs.value());
+  if (!list) return true;
   // The configuration of a client's stream is a JSON object; those of JetStream itself have other text.
-  return std::any_of(streams.value().begin(), streams.value().end(),
-                     [](const auto& each) { return each.second.config.starts_with('{'); });
+  return std::ranges::any_of(list.value().streams,
+                             [](const auto& each) { return each.second.config.starts_with('{'); });
 }
 
 }  // namespace
@@ -37,6 +39,20 @@ bool is_store_folder(const std::string& folder) {
   return names && std::ranges::any_of(names.value(), [](const std::string& name) {
            return name == "checkpoint.a" || name == "checkpoint.b";
          });
+}
+
+bool is_used_store(const std::string& folder) {
+  const auto vfs = js::store::DiskVfs::open_unlocked(folder);
+  if (!vfs) return net::file_status(folder).has_value();
+  if (!is_store_folder(folder)) {
+    // Files without a checkpoint may be what is left of a store.
+    const auto names = vfs.value()->list();
+    return !names || std::ranges::any_of(names.value(), [](const std::string& name) {
+      return name.ends_with(".seg");
+    });
+  }
+  const auto list = js::store::read_stream_list(*vfs.value());
+  return !list || list.value().was_used;
 }
 
 std::string find_jetstream_folder(const std::string& store_dir) {
@@ -60,6 +76,12 @@ std::string default_store_dir(const std::string& domain) {
   const std::string common = own_store_dir({});
   const std::string folder = find_jetstream_folder(common);
   return has_store(folder) && may_have_streams(folder) ? common : own;
+}
+
+std::string jetstream_folder_of(const JetStreamOptions& options) {
+  if (options.store_dir == js::store::kNoDisk) return options.store_dir;
+  return find_jetstream_folder(options.store_dir.empty() ? default_store_dir(options.domain)
+                                                         : options.store_dir);
 }
 
 }  // namespace pipit

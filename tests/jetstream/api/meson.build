@@ -14,6 +14,8 @@ test('Backups from and to the genuine server', python, args: [files('backup_test
   env: api_test_env, suite: 'genuine', protocol: 'tap', timeout: 60)
 test('Streams from the store of the genuine server', python, args: [files('import_test.py'), pipit],
   env: api_test_env, suite: 'genuine', protocol: 'tap', timeout: 60)
+test('Takeover of the store of the genuine server', python, args: [files('takeover_test.py'), pipit],
+  env: api_test_env, suite: 'genuine', protocol: 'tap', timeout: 60)
 test('JetStream monitoring', python, args: [files('monitoring_test.py'), pipit], env: api_test_env,
   suite: 'genuine', protocol: 'tap')
 test('JetStream tells of damage', python, args: [files('damage_test.py'), pipit], env: api_test_env,

@@ -1,4 +1,4 @@
-#include "server/process/import_accounts.h"
+#include "server/import/import_accounts.h"
 
 #include <algorithm>
 

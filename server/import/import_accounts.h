@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "pipit/options.h"
-#include "server/process/nats_store.h"
+#include "server/import/nats_store.h"
 
 namespace pipit {
 

@@ -1,4 +1,4 @@
-#include "server/process/earlier_copy.h"
+#include "server/import/earlier_copy.h"
 
 #include <simdjson.h>
 

@@ -1,4 +1,4 @@
-#include "server/process/store_secrets.h"
+#include "server/import/store_secrets.h"
 
 #include <algorithm>
 #include <array>

@@ -1,4 +1,4 @@
-#include "server/process/encrypted_files.h"
+#include "server/import/encrypted_files.h"
 
 #include <algorithm>
 #include <cerrno>

@@ -13,13 +13,19 @@ namespace pipit {
 
 struct NatsStream {
   std::string account, name;  // as their folders are called
-  std::string path;
+  std::string account_path, path;
   uint64_t bytes = 0;  // of its files
+  uint64_t stamp = 0;  // a hash of the names, sizes and times of its files
   bool encrypted = false;
-  bool defined = true;  // false: meta.inf, the definition of the stream, is missing
+  std::string fault;  // its definition is missing, or a folder cannot be read; empty: neither
+
+  // "ACCOUNT > NAME", or the name alone in the global account.
+  std::string full_name() const { return account == "$G" ? name : account + " > " + name; }
+  bool operator==(const NatsStream&) const = default;
 };
 
-// Those in `folder`, by account and name. Empty: there is no such store.
+// Those in `folder`/jetstream, or else in `folder`, by account and name. Empty: there is no such store. An account whose folder
+// cannot be read has one stream "*" with a fault.
 std::vector<NatsStream> find_nats_streams(const std::string& folder);
 
 // A process that has files of these streams open, or a nats-server that was started with `folder`, in words;

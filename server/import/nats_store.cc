@@ -1,4 +1,4 @@
-#include "server/process/nats_store.h"
+#include "server/import/nats_store.h"
 
 #include <algorithm>
 #include <cerrno>
@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <fstream>
 #include <iterator>
+#include <optional>
 #include <system_error>
 #include <utility>
 
@@ -14,6 +15,7 @@
 #include "server/config/config_parser.h"
 #include "server/config/config_value.h"
 #include "server/files/file_path.h"
+#include "transport/platform/file.h"
 #include "transport/platform/process.h"
 
 namespace pipit {
@@ -21,14 +23,59 @@ namespace {
 
 namespace fs = std::filesystem;
 
-std::vector<std::string> files_below(const fs::path& folder) {
+// Not by a range-based loop, which throws if the folder is deleted meanwhile.
+std::vector<fs::path> entries_of(const fs::path& folder, std::error_code& error) {
+  std::vector<fs::path> paths;
+  for (fs::directory_iterator at(folder, error), end; !error && at != end; at.increment(error))
+    paths.push_back(at->path());
+  return paths;
+}
+
+std::vector<std::string> files_below(const fs::path& folder, std::error_code& error) {
   std::vector<std::string> names;
-  std::error_code error;
   for (fs::recursive_directory_iterator at(folder, error), end; !error && at != end;
        at.increment(error))
-    if (at->is_regular_file(error))
-      names.push_back(fs::relative(at->path(), folder).generic_string());
+    if (std::error_code gone; at->is_regular_file(gone))
+      names.push_back(at->path().lexically_relative(folder).generic_string());
+  std::sort(names.begin(), names.end());
   return names;
+}
+
+// Empty if there is no error, or no such folder.
+std::string fault_of_folder(const fs::path& folder, const std::error_code& error) {
+  if (!error || error == std::errc::no_such_file_or_directory ||
+      error == std::errc::not_a_directory)
+    return {};
+  return folder.string() + " cannot be read: " + error.message();
+}
+
+// nullopt: `folder` has no stream.
+std::optional<NatsStream> read_stream_folder(const fs::path& account, const fs::path& folder) {
+  NatsStream stream;
+  stream.account = account.filename().string();
+  stream.account_path = account.string();
+  stream.name = folder.filename().string();
+  stream.path = folder.string();
+  // nats-server puts a dot in front of a stream that it deletes.
+  if (stream.name.starts_with('.')) return std::nullopt;
+  std::error_code error;
+  const std::vector<std::string> files = files_below(folder, error);
+  stream.fault = fault_of_folder(folder, error);
+  if (stream.fault.empty() && !std::ranges::binary_search(files, "meta.inf")) {
+    const auto has_messages = [](const std::string& file) { return file.starts_with("msgs/"); };
+    if (std::ranges::none_of(files, has_messages)) return std::nullopt;
+    stream.fault = "its definition is missing (" + stream.path + "/meta.inf)";
+  }
+  stream.encrypted = std::ranges::binary_search(files, "meta.key");
+  std::string listing;
+  for (const std::string& file : files) {
+    const auto status = net::file_status(stream.path + '/' + file).value_or(net::FileStatus());
+    stream.bytes += status.size;
+    listing += file + ' ' + std::to_string(status.size) + ' ' + std::to_string(status.modified_s) +
+               '.' + std::to_string(status.modified_ns) + '\n';
+  }
+  stream.stamp = std::hash<std::string>()(listing);
+  return stream;
 }
 
 // `store_dir` of a nats-server's configuration; empty: it cannot be read, or has none.
@@ -77,24 +124,24 @@ fs::path store_of(const fs::path& process) {
 std::vector<NatsStream> find_nats_streams(const std::string& folder) {
   std::vector<NatsStream> streams;
   std::error_code none;
-  for (const fs::path& root : {system_path(folder) / "jetstream", system_path(folder)})
-    for (const auto& account : fs::directory_iterator(root, none))
-      for (const auto& stream : fs::directory_iterator(account.path() / "streams", none)) {
-        const std::string name = stream.path().filename().string();
-        const bool defined = fs::exists(stream.path() / "meta.inf", none);
-        // nats-server puts a dot in front of a stream that it deletes.
-        if (!defined && (name.starts_with('.') || files_below(stream.path()).empty())) continue;
-        NatsStream& found = streams.emplace_back();
-        found.account = account.path().filename().string();
-        found.name = name;
-        found.defined = defined;
-        found.path = stream.path().string();
-        found.encrypted = fs::exists(stream.path() / "meta.key", none);
-        for (const std::string& file : files_below(stream.path())) {
-          const uint64_t size = fs::file_size(stream.path() / system_path(file), none);
-          if (!none) found.bytes += size;
-        }
-      }
+  for (const fs::path& root : {system_path(folder) / "jetstream", system_path(folder)}) {
+    if (!streams.empty()) break;
+    for (const fs::path& path : entries_of(root, none)) {
+      const std::string account = path.filename().string();
+      std::error_code error;
+      for (const fs::path& each : entries_of(path / "streams", error))
+        if (auto stream = read_stream_folder(path, each)) streams.push_back(std::move(*stream));
+      // A `store_dir` may have folders of other programs, and the root of a volume has lost+found.
+      const bool is_account =
+          account == "$G" || (root.filename() == "jetstream" && account != "lost+found");
+      if (std::string fault = fault_of_folder(path, error); is_account && !fault.empty())
+        streams.push_back({.account = account,
+                           .name = "*",
+                           .account_path = path.string(),
+                           .path = path.string(),
+                           .fault = std::move(fault)});
+    }
+  }
   std::sort(streams.begin(), streams.end(), [](const NatsStream& a, const NatsStream& b) {
     return std::pair(a.account, a.name) < std::pair(b.account, b.name);
   });
@@ -111,20 +158,21 @@ std::string find_user_of(const std::string& folder, const std::vector<NatsStream
     folders.push_back(fs::canonical(system_path(stream.path), none).string() + '/');
   std::sort(folders.begin(), folders.end());
   const fs::path store = fs::weakly_canonical(system_path(folder), none);
-  for (const auto& process : fs::directory_iterator("/proc", none)) {
-    const std::string pid = process.path().filename().string();
+  for (const fs::path& process : entries_of("/proc", none)) {
+    const std::string pid = process.filename().string();
     if (pid.find_first_not_of("0123456789") != pid.npos || pid == std::to_string(net::process_id()))
       continue;
     std::string name;
-    std::getline(std::ifstream(process.path() / "comm"), name);
+    std::getline(std::ifstream(process / "comm"), name);
     std::string told = name;
     told.append(" (process ").append(pid).append(")");
-    if (name.starts_with("nats-server"))
-      if (const fs::path its = store_of(process.path());
+    // The Helm chart runs nats-server-config-reloader beside the server, with the same configuration.
+    if (name.starts_with("nats-server") && !name.starts_with("nats-server-con"))
+      if (const fs::path its = store_of(process);
           !its.empty() && (its == store || its / "jetstream" == store))
         return told;
-    for (const auto& open : fs::directory_iterator(process.path() / "fd", none)) {
-      const std::string file = fs::read_symlink(open.path(), none).string();
+    for (const fs::path& open : entries_of(process / "fd", none)) {
+      const std::string file = fs::read_symlink(open, none).string();
       const auto behind = std::upper_bound(folders.begin(), folders.end(), file);
       if (behind == folders.begin() || !file.starts_with(*std::prev(behind))) continue;
       return told;
@@ -133,7 +181,10 @@ std::string find_user_of(const std::string& folder, const std::vector<NatsStream
   return {};
 }
 
-std::vector<std::string> NatsStreamFolder::names() { return files_below(system_path(path_)); }
+std::vector<std::string> NatsStreamFolder::names() {
+  std::error_code ignored;  // find_nats_streams() has reported it
+  return files_below(system_path(path_), ignored);
+}
 
 Result<std::string> NatsStreamFolder::read(const std::string& name) {
   std::ifstream file(path_ + '/' + name, std::ios::binary | std::ios::ate);
