@@ -200,20 +200,6 @@ def nats_clients_connect_through_haproxy():
         wait_until(lambda: re.search(r" 127\.0\.0\.5(/127\.0\.0\.1)?:", Path("pipit.log").read_text()))
 
 
-def a_container_stores_as_its_user():
-    """What the Dockerfile does after the package is installed."""
-    [dockerfile] = [block.text for block in OPERATING.blocks if block.language == "dockerfile"]
-    Path("/etc/pipit/pipit.conf").write_text(
-        "".join(block.text for block in OPERATING.blocks if block.path == "container.conf"))
-    run("rm -rf /var/lib/pipit")
-    run(re.search(r"^RUN (install .*)", dockerfile, re.MULTILINE)[1])
-    command = json.loads(re.search(r"^CMD (.*)", dockerfile, re.MULTILINE)[1])
-    with running(*AS_PIPIT, *command):
-        store_orders(4222, 1, **BACK_END)
-        equal(stored_orders(**BACK_END), 1)
-    run("rm -r /var/lib/pipit")
-
-
 def commands(heading):
     """The command lines that a section of OPERATING shows."""
     lines = [line for block in OPERATING.blocks if block.heading == heading and block.language == ""
@@ -354,9 +340,7 @@ def no_command_is_forgotten():
               for line in block.text.splitlines() if block.heading not in run_here]
     equal(others, [
         "./dev package", "apt install ./build/package/pipit_*.deb",
-        "docker build -t pipit .",
-        ("docker run -d --name pipit -p 4222:4222 -p 8080:8080 -v pipit:/var/lib/pipit -e BACKEND_PASSWORD "
-         "--stop-timeout 30 pipit"),
+        "./dev image x86_64", "docker load -i build/image/pipit-x86_64.tar",
         "apt install ./build/package/pipit_*.deb"])
 
 
@@ -378,7 +362,6 @@ CASES = [
     ("a leaf node joins its hub", a_leaf_node_joins_its_hub),
     ("an outbox bridges an outage", an_outbox_bridges_an_outage),
     ("NATS clients connect through HAProxy", nats_clients_connect_through_haproxy),
-    ("a container's server stores as its user", a_container_stores_as_its_user),
     ("certificates are renewed", certificates_are_renewed),
     ("the streams of a nats-server are imported", streams_are_imported),
     ("one stream moves while both servers run", one_stream_moves_while_both_run),

@@ -2,8 +2,8 @@
 """The commands of README, OPERATING and BROWSERS that build and install, as they stand there. They run in a fresh Debian 12
 under a systemd in namespaces of its own (booted.py), which is deleted at the end. `./dev manual` runs this, as root.
 
-Podman takes the place of Docker there, under the name `docker`, so this machine gets no image and no open port. The base
-image is made from the same fresh Debian, and registries are blocked.
+Podman takes the place of Docker there, under the name `docker`, so this machine gets no image and no open port.
+Registries are blocked.
 
     debian_test.py FOLDER       keeps the fresh Debian there for the next run, and leaves the package's binary as `pipit`
 """
@@ -37,7 +37,6 @@ cd "$1"
 mkdir root/ccache
 [ ! -d "$2" ] || mount --bind "$2" root/ccache
 """
-LOGIN = "--user backend --password secret"
 
 
 def run(*command, **more):
@@ -53,8 +52,9 @@ def lines(page, heading):
             for line in block.text.splitlines()]
 
 
-def shown(page, heading, language):
-    [text] = [block.text for block in page.blocks if (block.heading, block.language) == (heading, language)]
+def shown(page, heading, language, path=None):
+    [text] = [block.text for block in page.blocks
+              if (block.heading, block.language) == (heading, language) and path in (None, block.path)]
     return text
 
 
@@ -156,55 +156,32 @@ def removal_keeps_the_streams(debian):
     debian.run("apt purge pipit")
 
 
-def the_image_is_built(debian, fresh):
-    dockerfile = shown(OPERATING, "Containers", "dockerfile")
-    (debian.clone / "Dockerfile").write_text(dockerfile)
-    (debian.clone / "container.conf").write_text(shown(OPERATING, "Containers", "conf"))
-    debian.run("apt-get install -qy --no-install-recommends podman-docker buildah crun netavark iptables", online=True)
-    # Without these files Podman knows no registry for the name of the base image, so it uses the one that is made here.
+def the_image_is_built(debian):
+    debian.run("apt-get install -qy --no-install-recommends podman-docker crun netavark iptables", online=True)
+    # Without these files Podman knows no registry, so it uses the image that is made here.
     debian.run("rm -rf /etc/containers/registries.conf /etc/containers/registries.conf.d")
     (debian.root / "etc/containers/nodocker").touch()  # or each command says that it is Podman
-    run("tar", "-C", fresh, "-cf", debian.root / "root/base.tar", ".")
+    build, load = lines(OPERATING, "Containers")
+    debian.run(build, online=True)
     try:
-        debian.run(f"docker import /root/base.tar {re.match(r'FROM (.*)', dockerfile)[1]}")
+        debian.run("docker info")
     except AssertionError as refusal:
         raise Skipped(f"Podman does not work on this machine: {' '.join(str(refusal).split())}") from refusal
-    # Otherwise Podman would add a bridge to the network of this machine.
-    debian.run(f"export BUILDAH_ISOLATION=chroot; {lines(OPERATING, 'Containers')[0]}", online=True)
-
-
-def the_image_serves_as_its_user(debian):
-    """Its command, in the chroot in which the image was built. This needs fewer rights than a container."""
-    if not debian.says("pipit", "docker images --format '{{.Repository}}' 2>/dev/null"):
-        raise Skipped("there is no image")
-    command = shlex.join(json.loads(debian.run("docker inspect --format '{{json .Config.Cmd}}' pipit")))
-    start = f"buildah run --isolation chroot --env BACKEND_PASSWORD=secret $(buildah from --pull-never pipit) -- {command}"
-    with debian.serving(start):
-        debian.stores_a_message(LOGIN)
-        serves_pages_and_wants_a_login(debian)
-        check(debian.run("ps -o uid= -C pipit").strip() != "0")
-
-
-def serves_pages_and_wants_a_login(debian):
-    debian.run(f"nats --server ws://127.0.0.1:8080 {LOGIN} publish hello world")
-    check(debian.says("Authorization Violation", "nats publish hello world"))
+    debian.run(load)
 
 
 def the_container_serves_and_its_volume_keeps_streams(debian):
-    base = re.match(r"FROM (.*)", shown(OPERATING, "Containers", "dockerfile"))[1]
     # booted.py has made all of /proc/sys read-only. This part concerns only the system's own network, which Podman sets up.
     debian.run("mount --bind /proc/sys/net /proc/sys/net && mount -o remount,bind,rw /proc/sys/net")
     try:
-        debian.run(f"docker run --rm -p 4222:4222 {base} true")
+        debian.run("docker run --rm -p 4222:4222 pipit sh -c true")
     except AssertionError as refusal:
         raise Skipped(f"this machine starts no container: {' '.join(str(refusal).split())}") from refusal
-    [start] = lines(OPERATING, "Containers")[1:]
+    arguments = json.loads(re.search(r"command: (.*)", shown(OPERATING, "Containers", "yaml", "compose.yaml"))[1])
     for use in debian.stores_a_message, debian.has_the_message:
-        debian.run(start)
+        debian.run(f"docker run -d --name pipit -p 4222:4222 -v nats:/data pipit {shlex.join(arguments)}")
         wait_until(lambda: debian.says("Server is ready", "docker logs pipit"))
-        use(LOGIN)
-        serves_pages_and_wants_a_login(debian)
-        equal(debian.run("docker exec pipit id -un"), "pipit\n")
+        use()
         equal(debian.run("docker stop pipit && docker wait pipit && docker rm pipit").split()[1], "0")
 
 
@@ -255,8 +232,7 @@ def main():
                 ("an upgrade and the way back restart it, and keep streams", an_upgrade_and_the_way_back_restart_it),
                 ("the installed service passes service_test.py", the_installed_service_passes_its_tests),
                 ("the removal of the package keeps streams", removal_keeps_the_streams),
-                ("the image is built", the_image_is_built, fresh),
-                ("the image serves as its user", the_image_serves_as_its_user),
+                ("the image is built", the_image_is_built),
                 ("the container serves, and its volume keeps streams", the_container_serves_and_its_volume_keeps_streams),
             ]] + [("the newest client for pages is installed and bundled", the_newest_client_is_installed_and_bundled)])
     finally:

@@ -5,6 +5,10 @@ if get_option('b_sanitize') == 'none'  # a sanitizer may not do under the servic
   test('service', python, suite: 'install', protocol: 'tap', timeout: 120,
     args: [files('service_test.py'), pipit, meson.project_source_root() / 'server/package/debian'],
     env: {'PYTHONPATH': meson.project_source_root(), 'PYTHONDONTWRITEBYTECODE': '1'})
+  if host_machine.cpu_family() == 'x86_64'
+    test('image', python, suite: 'install', protocol: 'tap', timeout: 120, args: [files('image_test.py'), pipit],
+      env: {'PYTHONPATH': meson.project_source_root(), 'PYTHONDONTWRITEBYTECODE': '1'})
+  endif
 endif
 if get_option('default_library') == 'both'
   test('consumers', python, suite: 'install', protocol: 'tap', timeout: 600, priority: 1,

@@ -32,8 +32,8 @@ You may link the program with your own version of the libraries under the LGPL (
 MINGW_PACKAGES = ("mingw-w64-x86-64-dev", "g++-mingw-w64-x86-64-posix")
 
 
-def write_licenses(folder: Path, root: Path, versions: dict[str, str]) -> None:
-    """`versions` has the packages that are linked. Each is unpacked in `root`, or else installed."""
+def write_licenses(folder: Path, root: Path, versions: dict[str, str], readme: str = NOTICE) -> None:
+    """`versions` has the packages that are shipped. Each is unpacked in `root`, or else installed."""
     folder.mkdir()
     for package in versions:
         notice = Path("usr/share/doc", package, "copyright")
@@ -42,7 +42,7 @@ def write_licenses(folder: Path, root: Path, versions: dict[str, str]) -> None:
         # Debian's notices refer to the long licences by their path.
         for name in re.findall(rf"{COMMON_LICENSES}/([\w.-]*\w)", text):
             shutil.copyfile(COMMON_LICENSES / name, folder / name)
-    (folder / "README.txt").write_text(NOTICE.format(
+    (folder / "README.txt").write_text(readme.format(
         release=next(iter(debian_archive.mirrors())),
         packages="\n".join(f"    {package} {version}" for package, version in versions.items())))
 
