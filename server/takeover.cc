@@ -243,11 +243,15 @@ Result<void> Takeover::copy_streams(Server& server, const Options& options) {
 }
 
 std::string Takeover::room_text(Server& server) const {
-  const int64_t limit = Server::Impl::broker_of(server).jetstream->settings().max->file;
-  const auto disk = net::disk_size(store_);
-  return " (the copy needs about " + size_text(source_bytes()) + ", max_file_store is " +
-         size_text(static_cast<uint64_t>(limit)) +
-         (disk ? ", and the disk has " + size_text(disk->available) + " left)" : ")");
+  const js::JetStream& jetstream = *Server::Impl::broker_of(server).jetstream;
+  const int64_t limit = jetstream.settings().max->file;
+  std::string text = " (";
+  if (const auto fault = jetstream.storage().fault()) text += fault->text + "; ";
+  text += "the copy needs about " + size_text(source_bytes()) + ", max_file_store is " +
+          size_text(static_cast<uint64_t>(limit));
+  if (const auto disk = net::disk_size(store_))
+    text += ", and the disk has " + size_text(disk->available) + " left";
+  return text + ')';
 }
 
 // A kill between the renames leaves no store, so the next start imports again.

@@ -22,9 +22,9 @@ constexpr std::chrono::milliseconds kAnswerWithin(600'000);
 
 // Hands a backup to the server, which answers each piece. It begins with the first one: the server gives up whoever
 // sends nothing for 5 s, and files are read for longer than that before there is anything to send.
-class Upload final : public js::archive::ByteSink {
+class BackupUpload final : public js::archive::ByteSink {
  public:
-  Upload(Client& client, const js::StreamConfig& config, size_t piece)
+  BackupUpload(Client& client, const js::StreamConfig& config, size_t piece)
       : client_(client), config_(config), piece_(piece) {}
 
   Result<void> write(std::string_view bytes) override {
@@ -146,7 +146,7 @@ Result<StreamCopier::Copied> StreamCopier::copy(const NatsStream& stream) {
     }
     PIPIT_TRY(JetStream(client, kAnswerWithin).delete_stream(stream.name));
   }
-  Upload upload(client, stored->config, piece_);
+  BackupUpload upload(client, stored->config, piece_);
   PIPIT_TRY(js::write_files_as_backup(folder, stream.name, created_ns, survey.value(), upload));
   PIPIT_TRY(upload.end());
   std::string text = std::to_string(survey.value().messages) + " messages, " +
