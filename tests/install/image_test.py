@@ -24,8 +24,16 @@ from tests.jetstream.api.backup_test import api, fetch, fill, seen
 from tests.jetstream.api.import_test import digest, names, progress, saved_progress
 from tests.jetstream.api.usual_streams import make_streams
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import (PATIENCE_S, ServerProcess, Skipped, check, equal, genuine_server,
-                                          tap, wait_until)
+from tests.support.server_process import (
+    PATIENCE_S,
+    ServerProcess,
+    Skipped,
+    check,
+    equal,
+    genuine_server,
+    tap,
+    wait_until,
+)
 
 NAMESPACES = ("unshare", "--net", "--pid", "--mount-proc", "--fork", "--kill-child")
 CHART = """
@@ -48,7 +56,8 @@ class Image:
             [self.manifest] = json.load(saved.extractfile("manifest.json"))
             self.config = json.load(saved.extractfile(self.manifest["Config"]))["config"]
             for layer in self.manifest["Layers"]:
-                tarfile.open(fileobj=saved.extractfile(layer)).extractall(self.files)
+                with tarfile.open(fileobj=saved.extractfile(layer)) as files:
+                    files.extractall(self.files)
         libraries = [] if build.cpu_of_static_program(broker) else ["/lib", "/lib64", "/usr/lib"]
         self.mounts = {path: path for path in libraries if os.path.exists(path)}
         self.mounts["/etc/hosts"] = self.file("127.0.0.1 localhost\n")
