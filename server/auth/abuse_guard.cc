@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cstring>
 
+#include "jetstream/store/limit_sizes.h"
+
 namespace pipit {
 namespace {
 
@@ -50,9 +52,7 @@ int64_t RateBucket::debt_ns(int64_t now_ns) const {
 }
 
 AbuseGuard::AbuseGuard(MemoryLedger& ledger)
-    : max_idle_bytes_(ledger.limit() == 0 ? kMaxIdleRateBytes
-                                          : static_cast<size_t>(std::min<uint64_t>(
-                                                ledger.limit() / 128, kMaxIdleRateBytes))),
+    : max_idle_bytes_(sizes::kRememberedRates.within(ledger.limit(), kMaxIdleRateBytes)),
       users_memory_(ledger, MemoryKind::connections, 1024) {}
 
 size_t AbuseGuard::Hash::operator()(const IpAddress& address) const {

@@ -81,8 +81,9 @@ struct Broker {
   Permits permits{server_id};
   std::vector<Reactor*> reactors;
   js::JetStream* jetstream = nullptr;  // null: not enabled
-  std::string
-      store_folder;  // js::Settings::folder, set before the reactors run; empty: no JetStream
+  // These two are set before the reactors run.
+  std::string store_folder;        // js::Settings::folder; empty: no JetStream
+  bool imports_store = false;      // it only copies a nats-server's streams
   BrokerOwner* owner = nullptr;    // null: there is none to notify
   SystemEvents* system = nullptr;  // null: nobody is told of clients by messages
   // The minute in which the rules of health count, such as "has not read for five minutes". Tests shorten it.
