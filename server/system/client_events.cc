@@ -44,6 +44,7 @@ void write_client(proto::JsonWriter& json, const Broker& broker, const Connectio
   json.field("name_tag", broker.name_tag(client.account));
   json.field("kind", client.way.protocol == Protocol::leaf ? "Leafnode" : "Client");
   if (client.way.protocol != Protocol::leaf) json.field("client_type", client_type(client.way));
+  if (client.way.protocol == Protocol::mqtt) text("client_id", client.name);
   json.end_object();
 }
 

@@ -11,7 +11,16 @@ import sys
 
 from tests.mqtt.device import Device
 from tests.support.nats_client import NatsClient, header_block
-from tests.support.server_process import ServerProcess, attempts, check, equal, tap, wait_until
+from tests.support.server_process import (
+    ServerProcess,
+    attempts,
+    beside_genuine,
+    check,
+    equal,
+    tap,
+    told_alike,
+    wait_until,
+)
 
 CONFIG = """
 listen: 127.0.0.1:-1
@@ -164,6 +173,32 @@ def case_a_program_sets_a_retained_message(both):
         if got := device.waiting():
             break
     equal([(m.topic, m.payload, m.retain) for m in got], [("set/x", b"by nats", True)])
+
+
+def case_events_of_the_system_account_have_the_client_id(_both):
+    config = CONFIG + """server_name: one
+        accounts { SYS { users: [ { user: sys, password: x } ] }, HOME { jetstream: on, users: [ { user: lamp, password: x } ] } }
+        system_account: SYS"""
+
+    def ids_in_events(binary):
+        with ServerProcess(binary, config=config) as server, NatsClient(server.ready().port(), user="sys", **{"pass": "x"}) as watcher:
+            for sid, subject in enumerate(("ACCOUNT.HOME.CONNECT", "ACCOUNT.HOME.DISCONNECT", "SERVER.*.CLIENT.AUTH.ERR"), 2):
+                watcher.subscribe("$SYS." + subject, sid)
+            watcher.flush()
+
+            def next_id():
+                return json.loads(watcher.next().data)["client"].get("client_id")
+
+            device = Device(server.port("MQTT clients"), "hall", user="lamp", password="x")
+            ids = [next_id()]
+            device.goodbye()
+            ids.append(next_id())
+            Device(server.port("MQTT clients"), "porch", user="lamp", password="wrong", expect=5)
+            ids.append(next_id())
+            with NatsClient(server.port(), user="lamp", name="program", **{"pass": "x"}):
+                return [*ids, next_id()]
+
+    equal(told_alike(beside_genuine(sys.argv[1], 9), ids_in_events), ["hall", "hall", "porch", None])
 
 
 def case_over_a_leaf_node(both):
