@@ -7,8 +7,9 @@
 //   callout#NAME    the name in the JWT that an auth callout has issued
 //   program#NAME    the name that Options::on_login has accepted
 //   leafnode#NAME   a user of the `leafnodes` block
+//   certificate#NAME  the name that an `mqtt_login` has taken from a certificate
 //
-// It is empty for a client without a login, for the `token` of an `authorization` block, and where SUB or NAME is missing.
+// It is empty for a client without a login, for an unchecked name, for the `token` of an `authorization` block, and where SUB or NAME is missing.
 #pragma once
 #include <string>
 #include <string_view>
@@ -16,7 +17,7 @@
 namespace pipit {
 
 inline constexpr std::string_view kCalloutIssuer = "callout", kProgramIssuer = "program",
-                                  kLeafIssuer = "leafnode";
+                                  kLeafIssuer = "leafnode", kCertificateIssuer = "certificate";
 
 // `issuer` is empty for a configured user. Characters of `name` that the reader of a header would drop are written as %XX,
 // so that two names never look the same. After an issuer, '%' is written as %25.

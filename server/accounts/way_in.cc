@@ -138,4 +138,18 @@ bool maps_certificates(const Options& options, WayIn way) {
   return port.verify_and_map || (by_own_block && port.verify);
 }
 
+const MqttLogin& mqtt_login_of(const Options& options, WayIn way) {
+  static const MqttLogin kOff;
+  if (way.protocol != Protocol::mqtt) return kOff;
+  if (way.is_further_listener()) return options.listeners[way.listener].mqtt_login;
+  return way == kMqttTcp ? options.mqtt.mqtt_login : kOff;
+}
+
+bool takes_names_from_certificates(const Options& options) {
+  return takes_names_from_certificates(options.mqtt.mqtt_login) ||
+         std::ranges::any_of(options.listeners, [](const ListenerOptions& listener) {
+           return takes_names_from_certificates(listener.mqtt_login);
+         });
+}
+
 }  // namespace pipit

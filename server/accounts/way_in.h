@@ -37,7 +37,16 @@ inline constexpr WayIn kInProcess{Protocol::nats, Transport::in_process};
 inline constexpr WayIn kInternal{Protocol::internal, Transport::in_process};
 
 // One for each Authenticator.
-enum class AuthMethod : uint8_t { proxy, program, callout, jwt, nkey, openid, password };
+enum class AuthMethod : uint8_t {
+  proxy,
+  program,
+  mqtt_login,
+  callout,
+  jwt,
+  nkey,
+  openid,
+  password
+};
 
 // A block of the configuration; `server` is its top level.
 enum class ConfigBlock : uint8_t { server, websocket, mqtt, leafnodes };
@@ -81,5 +90,12 @@ bool is_user_of_a_listener(const Options& options, std::string_view name);
 const TlsOptions& tls_of(const Options& options, WayIn way);
 // True if the certificate of a client names its user.
 bool maps_certificates(const Options& options, WayIn way);
+// That of the listener, for an MQTT client. For all other ways its `name` is `off`.
+const MqttLogin& mqtt_login_of(const Options& options, WayIn way);
+inline bool takes_names_from_certificates(const MqttLogin& login) {
+  return login.name == MqttLogin::Name::common_name || login.name == MqttLogin::Name::subject;
+}
+// Whether any listener of `options` does.
+bool takes_names_from_certificates(const Options& options);
 
 }  // namespace pipit

@@ -9,6 +9,7 @@
 #include "protocol/quote.h"
 #include "server/accounts/certificate_names.h"
 #include "server/accounts/permission_sets.h"
+#include "server/accounts/topic_rules.h"
 #include "server/accounts/user_identity.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
@@ -22,6 +23,7 @@ struct LoginAnswerState {
   LoginDecision decision;
   std::shared_ptr<const Settings> settings;
   std::shared_ptr<PermissionSets> rights;
+  Protocol protocol;
 };
 
 LoginAnswer::LoginAnswer(std::shared_ptr<const LoginAnswerState> state) noexcept
@@ -40,7 +42,8 @@ Result<void> LoginAnswer::accept(const User& user, int64_t expires_ns) const noe
   if (std::string fault = fault_of(user.permissions); !fault.empty())
     return invalid(std::move(fault));
   if (expires_ns < 0) return invalid("the login would end before 1970");
-  LoginGrant grant{user.name, user.account, state_->rights->get(user.permissions), expires_ns};
+  const Permissions rules = with_topic_rules(user.permissions, state_->protocol);
+  LoginGrant grant{user.name, user.account, state_->rights->get(rules), expires_ns};
   grant.proxy_required = user.proxy_required;
   grant.rates = RateLimits::of(user);
   grant.identity = identity_of(kProgramIssuer, user.name);
@@ -88,8 +91,9 @@ bool ProgramAuthenticator::authenticate(const Settings&,
                                request->headers};
     const CallbackScope scope;
     broker_.options.on_login(
-        attempt, LoginAnswer(std::make_shared<const LoginAnswerState>(
-                     LoginAnswerState{decision, broker_.settings(), broker_.permission_sets})));
+        attempt,
+        LoginAnswer(std::make_shared<const LoginAnswerState>(LoginAnswerState{
+            decision, broker_.settings(), broker_.permission_sets, request->way.protocol})));
   });
   return true;
 }

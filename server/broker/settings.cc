@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "server/accounts/account.h"
+#include "server/accounts/topic_rules.h"
 #include "server/accounts/user_identity.h"
 
 namespace pipit {
@@ -90,17 +91,16 @@ Settings::Settings(Options now, int64_t since, std::shared_ptr<PermissionSets> p
       sets(std::move(permission_sets)),
       since_wall_ns(since) {}
 
-std::shared_ptr<const PermissionSet> Settings::rights_of(const User& user) const {
+std::shared_ptr<const PermissionSet> Settings::rights_of(const User& user,
+                                                         Protocol protocol) const {
+  Permissions rules = with_topic_rules(user.permissions, protocol);
   // The service that decides about logins is asked, and does not ask.
   const AuthCalloutOptions& callout = options.auth_callout;
   if (callout.enabled() &&
       std::ranges::find(callout.auth_users, user.name) != callout.auth_users.end() &&
-      (user.account.empty() ? Accounts::kGlobal : user.account) == callout.account) {
-    Permissions fewer = user.permissions;
-    fewer.publish.deny.emplace_back("$SYS.REQ.USER.AUTH");
-    return sets->get(fewer);
-  }
-  return sets->get(user.permissions);
+      (user.account.empty() ? Accounts::kGlobal : user.account) == callout.account)
+    rules.publish.deny.emplace_back("$SYS.REQ.USER.AUTH");
+  return sets->get(rules);
 }
 
 Login Settings::login(WayIn way, const Credentials& given) const {
@@ -142,7 +142,7 @@ Login Settings::login(WayIn way, const Credentials& given) const {
   else if (!by_key && !unnamed)
     login.secret = Secret{login.user, user->password, {}};
   if (login.user != kGlobalUser) login.account = user->account;
-  login.rights = rights_of(*user);
+  login.rights = rights_of(*user, way.protocol);
   login.proxy_required = user->proxy_required;
   login.identity = identity_of_user(options, way, *user);
   login.sender = {user->sender_header, user->trust_sender_header};
@@ -164,7 +164,7 @@ Login Settings::login(WayIn way, const Credentials& given, std::string_view cert
   if (!login.known) return login;
   login.secret = Secret{login.user, user->password, {}};
   login.account = user->account;
-  login.rights = rights_of(*user);
+  login.rights = rights_of(*user, way.protocol);
   login.proxy_required = user->proxy_required;
   login.identity = identity_of_user(options, way, *user);
   login.sender = {user->sender_header, user->trust_sender_header};
@@ -174,7 +174,8 @@ Login Settings::login(WayIn way, const Credentials& given, std::string_view cert
 bool Settings::same_logins(const Settings& other) const {
   const Options& theirs = other.options;
   const auto same_way = [&](WayIn way) {
-    return no_auth_user(way) == other.no_auth_user(way) && mapped(way) == other.mapped(way);
+    return no_auth_user(way) == other.no_auth_user(way) && mapped(way) == other.mapped(way) &&
+           mqtt_login_of(options, way) == mqtt_login_of(theirs, way);
   };
   std::vector<WayIn> ways = open_ways(options);
   ways.insert(ways.end(), {kNatsTcp, kNatsWebsocket});  // a program may hand such sockets over

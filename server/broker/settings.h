@@ -55,7 +55,8 @@ struct Settings {
   // Whether logins need the certificate of a client.
   bool wants_certificate(WayIn way) const {
     return mapped(way) || options.on_login != nullptr || options.auth_callout.enabled() ||
-           options.operators.enabled();
+           options.operators.enabled() ||
+           takes_names_from_certificates(mqtt_login_of(options, way));
   }
   // True if every login has the same result with `other`.
   bool same_logins(const Settings& other) const;
@@ -76,7 +77,7 @@ struct Settings {
     return options.proxy_protocol && (proxies.empty() || proxies.contain(host));
   }
   // Made when the first who has them logs in. Null: he may do everything.
-  std::shared_ptr<const PermissionSet> rights_of(const User& user) const;
+  std::shared_ptr<const PermissionSet> rights_of(const User& user, Protocol protocol) const;
   // With TLS the time for a CONNECT includes that for the handshake, and one second.
   int64_t auth_timeout_ns(WayIn way) const;
   // The INFO that a connection starts with, but for client_id and client_ip.

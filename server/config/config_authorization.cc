@@ -13,6 +13,7 @@
 #include "server/accounts/account.h"
 #include "server/accounts/permission_set.h"
 #include "server/accounts/permission_template.h"
+#include "server/accounts/topic_rules.h"
 #include "server/accounts/users.h"
 #include "server/config/config_callout.h"
 #include "server/config/config_openid.h"
@@ -55,7 +56,8 @@ class AuthorizationReader : private ConfigReader {
   void complete(std::vector<User>& users, size_t first, const Permissions& standard);
   void user(const ConfigValue& v, User& out);
   void subjects(const ConfigValue& v, SubjectPermissions& out, bool with_queue);
-  void rules(const ConfigValue& v, std::vector<std::string>& out, bool with_queue);
+  void rules(const ConfigValue& v, std::vector<std::string>& out, bool with_queue,
+             bool denies = false);
   void responses(const ConfigValue& v, Permissions& out);
   void connection_types(const ConfigValue& v, std::vector<std::string>& out);
 
@@ -213,15 +215,19 @@ void AuthorizationReader::permissions(const ConfigValue& v, Permissions& out) {
 void AuthorizationReader::subjects(const ConfigValue& v, SubjectPermissions& out, bool with_queue) {
   if (v.type != Type::map) return rules(v, out.allow, with_queue);
   const auto into = [&](std::vector<std::string>& list) {
-    return [this, &list, with_queue](const ConfigValue& value) { rules(value, list, with_queue); };
+    return [this, &list, &out, with_queue](const ConfigValue& value) {
+      rules(value, list, with_queue, &list == &out.deny);
+    };
   };
   walk(v, {{"allow", into(out.allow)}, {"deny", into(out.deny)}}, {}, "permissions");
 }
 
 void AuthorizationReader::rules(const ConfigValue& v, std::vector<std::string>& out,
-                                bool with_queue) {
+                                bool with_queue, bool denies) {
   strings(v, out);
   for (const std::string& pattern : out) {
+    if (const std::string text = topic_rule_warning(pattern, denies); !text.empty())
+      faults_.notices.push_back(v.at.error(text));
     if (const std::string fault = fault_of_rule(pattern, with_queue); !fault.empty())
       error(v.at, fault);
     std::vector<TemplatePart> parts;
@@ -268,7 +274,10 @@ void AuthorizationReader::connection_types(const ConfigValue& v, std::vector<std
     std::ranges::transform(name, name.begin(), [](char c) {
       return c >= 'a' && c <= 'z' ? static_cast<char>(c - 32) : c;
     });
-    if (!is_connection_type(name)) error(v.at, proto::quoted(name) + " is no connection type");
+    if (!is_connection_type(name))
+      error(v.at, proto::quoted(name) +
+                      " is no connection type; they are STANDARD, WEBSOCKET, MQTT, MQTT_WS, "
+                      "LEAFNODE, LEAFNODE_WS and IN_PROCESS");
   }
 }
 

@@ -42,7 +42,8 @@ std::string fault_of_identity(const Options& options, std::string_view account,
                               std::string_view identity) {
   if (identity.empty()) return "an identity cannot be empty";
   if (options.operators.enabled()) return {};
-  for (const std::string_view issuer : {kCalloutIssuer, kProgramIssuer, kLeafIssuer})
+  for (const std::string_view issuer :
+       {kCalloutIssuer, kProgramIssuer, kLeafIssuer, kCertificateIssuer})
     if (is_issued_by(identity, issuer)) return {};
   for (const Authorization* block :
        {&options.authorization, &options.websocket.authorization, &options.mqtt.authorization})

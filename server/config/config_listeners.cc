@@ -15,6 +15,7 @@
 #include "protocol/ascii.h"
 #include "protocol/quote.h"
 #include "server/config/config.h"
+#include "server/config/config_mqtt_login.h"
 #include "server/config/config_origins.h"
 #include "server/config/config_reader.h"
 #include "server/config/config_tls.h"
@@ -56,6 +57,10 @@ class ListenersReader : private ConfigReader {
           {"mode", [this, &out](const ConfigValue& value) { mode(value, out.mode); }},
           {"tls", [&tls](const ConfigValue& value) { tls = &value; }},
           {"sender_header", boolean(out.sender_header)},
+          {"mqtt_login",
+           [this, &out](const ConfigValue& value) {
+             read_mqtt_login(value, out.mqtt_login, origins_, faults_);
+           }},
           {"no_auth_user", text(out.no_auth_user)}},
          {}, "listeners");
     if (out.host.empty()) out.host = ListenerOptions().host;

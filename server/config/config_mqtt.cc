@@ -5,6 +5,7 @@
 #include "protocol/quote.h"
 #include "server/config/config_authorization.h"
 #include "server/config/config_listeners.h"
+#include "server/config/config_mqtt_login.h"
 #include "server/config/config_reader.h"
 #include "server/config/config_tls.h"
 
@@ -53,6 +54,9 @@ class MqttReader : private ConfigReader {
                    {"allow_system_topics", boolean(o_.allow_system_topics)},
                    {"sender_header", boolean(o_.sender_header)},
                    {"filter_subscriptions", boolean(o_.filter_subscriptions)}};
+    table["mqtt_login"] = [this](const ConfigValue& value) {
+      read_mqtt_login(value, o_.mqtt_login, origins_, faults_);
+    };
     for (const char* key : {"ack_wait", "ackwait"}) table[key] = quoted_duration(o_.ack_wait_ns);
     for (const char* key : {"max_ack_pending", "max_pending", "max_inflight"})
       table[key] = integer(o_.max_ack_pending, 0, kMaxPacketIds);
@@ -80,6 +84,7 @@ void read_mqtt(const ConfigValue& v, ConfigOrigins& origins, ConfigFaults& fault
 
 void validate_mqtt(const Options& options, ConfigFaults& faults) {
   const MqttOptions& mqtt = options.mqtt;
+  validate_mqtt_logins(options, faults);
   if (!serves(options, ListenerOptions::Protocol::mqtt)) return;
   const auto fault = [&](const ConfigPosition* at, const std::string& text) {
     faults.errors.push_back(error_at(at, text));

@@ -8,6 +8,7 @@
 #include "protocol/quote.h"
 #include "server/accounts/permission_set.h"
 #include "server/accounts/user_identity.h"
+#include "server/accounts/way_in.h"
 
 namespace pipit {
 namespace {
@@ -18,6 +19,7 @@ std::vector<std::string_view> own_issuers(const Options& options) {
   if (options.auth_callout.enabled()) issuers.push_back(kCalloutIssuer);
   if (options.on_login != nullptr) issuers.push_back(kProgramIssuer);
   if (!options.leafnodes.users.empty()) issuers.push_back(kLeafIssuer);
+  if (takes_names_from_certificates(options)) issuers.push_back(kCertificateIssuer);
   return issuers;
 }
 

@@ -327,6 +327,13 @@ inline constexpr auto kTableFor<LeafnodeOptions> = all<LeafnodeOptions>(
     taken("trust_sender_header", &LeafnodeOptions::trust_sender_header));
 
 template <>
+inline constexpr auto kTableFor<MqttLogin> = all<MqttLogin>(refused("name", &MqttLogin::name),
+                                                            taken("account", &MqttLogin::account),
+                                                            taken("users", &MqttLogin::users),
+                                                            taken("default_permissions",
+                                                                  &MqttLogin::default_permissions));
+
+template <>
 inline constexpr auto kTableFor<MqttOptions> = all<MqttOptions>(
     refused("host", &MqttOptions::host), refused("port", &MqttOptions::port),
     switched("tls", &MqttOptions::tls), refused("authorization", &MqttOptions::authorization),
@@ -345,7 +352,8 @@ inline constexpr auto kTableFor<MqttOptions> = all<MqttOptions>(
     taken("allow_system_topics", &MqttOptions::allow_system_topics),
     taken("max_absent_sessions", &MqttOptions::max_absent_sessions),
     taken("filter_subscriptions", &MqttOptions::filter_subscriptions),
-    taken("sender_header", &MqttOptions::sender_header));
+    taken("sender_header", &MqttOptions::sender_header),
+    refused("mqtt_login", &MqttOptions::mqtt_login));
 
 template <>
 inline constexpr auto kTableFor<ListenerOptions> = all<ListenerOptions>(
@@ -353,7 +361,8 @@ inline constexpr auto kTableFor<ListenerOptions> = all<ListenerOptions>(
     refused("port", &ListenerOptions::port), refused("unix", &ListenerOptions::unix_path),
     refused("mode", &ListenerOptions::mode), switched("tls", &ListenerOptions::tls),
     taken("no_auth_user", &ListenerOptions::no_auth_user),
-    taken("sender_header", &ListenerOptions::sender_header));
+    taken("sender_header", &ListenerOptions::sender_header),
+    refused("mqtt_login", &ListenerOptions::mqtt_login));
 
 template <>
 inline constexpr auto kTableFor<Options> = all<Options>(

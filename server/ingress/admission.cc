@@ -486,7 +486,9 @@ RateBucket& Admission::bucket() {
   std::shared_ptr<RateBucket>& own = limits_->bucket;
   if (own != nullptr) return *own;
   AbuseGuard& guard = Logins::of(client_.broker_).abuse;
-  if (client_.accepted_ && !unnamed_ && !client_.details().user.empty()) {
+  const bool is_unchecked =
+      mqtt_login_of(settings().options, client_.way_).name == MqttLogin::Name::unchecked;
+  if (client_.accepted_ && !unnamed_ && !is_unchecked && !client_.details().user.empty()) {
     // Configured users, leaf users and those of tokens do not share a bucket by having the same name.
     const char kind = has_leaf_users(settings().options, client_.way_) ? '\t'
                       : by_settings_                                   ? '/'

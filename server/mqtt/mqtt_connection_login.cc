@@ -127,9 +127,12 @@ void MqttConnection::log_in(const ConnectPacket& packet) {
   (rules.authorization(way_).token.empty() ? connect.password : connect.auth_token) =
       packet.password;
   if (rules.options.operators.enabled()) connect.jwt = packet.password;
-  // Some clients send facts about themselves as the user name, and no password.
-  const bool is_nobody = !packet.has_password && rules.users.find_login(connect.user) == nullptr;
-  if (is_nobody && admission_.has_default_user()) connect.user.clear();
+  if (mqtt_login_of(rules.options, way_).name != MqttLogin::Name::off) {
+    if (connect.user.empty()) connect.password = connect.auth_token = "";
+  } else if (!packet.has_password && rules.users.find_login(connect.user) == nullptr &&
+             admission_.has_default_user()) {
+    connect.user.clear();  // some clients send facts about themselves as the user name
+  }
   state_ = State::logs_in;
   admission_.log_in(std::move(connect));
 }

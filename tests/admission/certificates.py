@@ -20,12 +20,14 @@ def _authority() -> Authority:
     return Authority(Path(FOLDER.name))
 
 
-def files(name: str) -> Path:
-    """The path without .pem and .key. verify_and_map takes the certificate for the user `name`."""
+def files(name: str, subject: str = "") -> Path:
+    """The path without .pem and .key. verify_and_map takes the certificate for the user `name`. The first call decides
+    about its `subject`.
+    """
     base = Path(FOLDER.name) / name
     with _LOCK:
         if not base.with_suffix(".pem").exists():
-            _authority().issue(name, f"DNS:{name},DNS:localhost")
+            _authority().issue(name, f"DNS:{name},DNS:localhost", subject=subject)
     return base
 
 

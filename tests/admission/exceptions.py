@@ -38,6 +38,8 @@ EXEMPTIONS = [
               "nkey *jwt sentinel_callout"),
     Exemption(IMPOSSIBLE, "a client in the process without credentials is trusted", "in_process", "no_auth_user"),
     Exemption(IMPOSSIBLE, "on_login decides about clients on a socket", "in_process", "on_login"),
+    Exemption(NO_ENTRY, "`mqtt_login` of the `mqtt` block is for its port", "tcp websocket http events page mqtt_ws leaf* in_process",
+              "mqtt_login"),
     Exemption(NO_ENTRY, "a callout decides about clients on a socket", "in_process", "callout"),
     Exemption(NO_ENTRY, "HTTP and MQTT have no nonce to sign", "http events mqtt*", "nkey jwt proxy_signature"),
     Exemption(NO_ENTRY, "a client in the process has no proxy and no certificate", "in_process",
@@ -51,7 +53,7 @@ EXEMPTIONS = [
     Exemption(IMPOSSIBLE, "the monitoring port and the process have no client certificates", "page in_process",
               rules="*pinned_certs *verify_and_map"),
     Exemption(IMPOSSIBLE, "certificates are mapped to `users` with a name, and only if no other login decides",
-              logins="token nkey certificate blocks on_login openid *callout *jwt", rules="reload_verify_and_map"),
+              logins="token nkey certificate mqtt_login blocks on_login openid *callout *jwt", rules="reload_verify_and_map"),
     # Senders.
     Exemption(IMPOSSIBLE, "the permissions in a JWT have no `reply`", logins="*callout *jwt", rules="*reply_*"),
     Exemption(EXEMPT, "the token of an `authorization` block names nobody", logins="token", rules="port_sender_header"),
@@ -69,12 +71,14 @@ EXEMPTIONS = [
     # Templates.
     Exemption(EXEMPT, "whoever issues permissions for one user writes its name itself", logins="on_login *callout *jwt",
               rules="*_template"),
+    Exemption(EXEMPT, "a rule that is a topic filter holds for MQTT clients", "tcp websocket http page leaf* in_process",
+              rules="topic_filter_permissions"),
     # Addresses and connections.
     Exemption(EXEMPT, "a client in the process has no address", "in_process",
               rules="max_connections_per_address max_failed_logins_per_minute"),
     Exemption(EXEMPT, "a proxy's connection counts for a visitor only until the request is answered", "http",
               rules="max_connections_per_address", routes="proxied"),
-    Exemption(EXEMPT, "a client without a name or secret cannot be guessing", logins="no_auth_user certificate",
+    Exemption(EXEMPT, "a client without a name or secret cannot be guessing", logins="no_auth_user certificate mqtt_login",
               rules="max_failed_logins_per_minute"),
     Exemption(EXEMPT, "max_leafnodes counts leaf nodes, and max_connections does not", "leaf*",
               rules="server_max_connections account_max_connections"),

@@ -158,6 +158,29 @@ class Certificate(Login):
         return {"user": "ann"}
 
 
+class MqttCertificate(Certificate):
+    """`mqtt_login` takes the common name of any certificate."""
+
+    name, authenticator = "mqtt_login", "MqttLoginAuthenticator"
+    settable = changeable = ACCOUNT_TERMS | {"user.permissions"}
+    watcher = Login.watcher
+
+    def wrong_credentials(self, way: Way) -> Credentials:
+        certificates.files("nameless", "/O=Home")
+        return Credentials(certificate="nameless")
+
+    def users(self) -> list[Config]:
+        return []
+
+    def identity(self, way: Way) -> str:
+        return "certificate#ann"
+
+    def own_config(self) -> Config:
+        login = {"name": "common_name", "account": "APP", "default_permissions": self.terms.get("user.permissions", {})}
+        return merged(Login.own_config(self), with_tls({**certificates.server_tls(), "verify": True}, "mqtt"),
+                      {"mqtt": {"mqtt_login": login}})
+
+
 class NoAuthUser(Login):
     name = "no_auth_user"
 
@@ -374,5 +397,5 @@ class SentinelCallout(Callout, Jwt):
                       {"default_sentinel": self.sentinel, "resolver_preload": {AUTH.public: self.auth_account}})
 
 
-LOGINS = (Login, Bcrypt, Token, Nkey, Certificate, NoAuthUser, ProxySignature, Blocks, LeafUsers, OnLogin, OpenId,
-          Callout, Jwt, BearerJwt, SentinelCallout)
+LOGINS = (Login, Bcrypt, Token, Nkey, Certificate, MqttCertificate, NoAuthUser, ProxySignature, Blocks, LeafUsers,
+          OnLogin, OpenId, Callout, Jwt, BearerJwt, SentinelCallout)

@@ -173,6 +173,7 @@ SECRET = {"deny": ["cell.*.secret"]}
 
 
 @rule("publish_permissions", {"user.permissions": {"publish": SECRET}}, needs="publish")
+@rule("topic_filter_permissions", {"user.permissions": {"publish": {"deny": ["cell/+/secret"]}}}, needs="publish")
 @rule("reload_publish_permissions", {}, {"user.permissions": {"publish": SECRET}}, needs="publish")
 def denies_publishing(cell: Cell) -> Steps:
     visitor = cell.enter()

@@ -70,7 +70,7 @@ def documented_keys_are_those_of_the_code():
     code = {}
     for file in (ROOT / "server/config").glob("*.cc"):
         code[file.stem] = set(re.findall(r'\{"([a-z][a-z0-9_]*)",', file.read_text()))
-    known = set().union(*code.values()) - {"nats"}  # the first word of the list of protocols
+    known = set().union(*code.values()) - {"nats", "off"}  # the first words of two lists of values
     equal(sorted(known - KEYS_OF_NATS_SERVER - told), [])
     equal(sorted(told - known - {"openid"}), [])
     provider = {key for key, where, _, _ in own_keys() if where == "openid"}

@@ -4,99 +4,16 @@
 import_test.py PIPIT [CASE]
 """
 
-import base64
-import hashlib
 import json
-import re
-import subprocess
 import sys
-import tempfile
-from contextlib import contextmanager
-from pathlib import Path
 
-from tests.admission import certificates
-from tests.mosquitto.mosquitto import Mosquitto, unix_socket
+from tests.mosquitto.imported import Imported, passwords, tls_lines
 from tests.mqtt.device import Device
 from tests.mqtt.home import run_cases
-from tests.support.server_process import PATIENCE_S, ServerProcess, check, connected, equal
+from tests.support.server_process import check, connected, equal
 
 FILES = "password_file @/passwd\nacl_file @/acl\n"
 ADMIN = "user admin\ntopic #\ntopic $app/#\n"
-
-
-def passwords(*names):
-    """Each has the password "x"."""
-    salt = b"twelve bytes"
-    digest = hashlib.sha512(b"x" + salt).digest()
-    return "".join(f"{name}:$6${base64.b64encode(salt).decode()}${base64.b64encode(digest).decode()}\n" for name in names)
-
-
-class Imported:
-    """Imports `conf` and the other files. In them, @ is their folder."""
-
-    def __init__(self, conf, encode=str.encode, **files):
-        self._folder = tempfile.TemporaryDirectory(prefix="pipit-test-")
-        self.folder = Path(self._folder.name)
-        self.conf = conf.replace("@", str(self.folder))
-        for name, text in {"mosquitto.conf": conf, **files}.items():
-            (self.folder / name).parent.mkdir(exist_ok=True)
-            (self.folder / name).write_bytes(encode(text.replace("@/", f"{self.folder}/")))
-        done = subprocess.run([sys.argv[1], "import", self.folder / "mosquitto.conf"], capture_output=True, text=True,
-                              timeout=PATIENCE_S, check=False)  # fmt: skip
-        self.status = done.returncode
-        self.text, self.log = (each.replace(str(self.folder), "@") for each in (done.stdout, done.stderr))
-        self.named = sorted(set(re.findall(r"^@/(\S+:\d+): ", self.log, re.MULTILINE)))
-
-    @contextmanager
-    def pipit(self):
-        """With ports of the kernel's choice."""
-        text = re.sub(r'listen: "[^"]*"', 'listen: "127.0.0.1:-1"', self.text).replace('"@/', f'"{self.folder}/')
-        with ServerProcess(sys.argv[1], config=text) as server:
-            yield server.ready()
-
-    def login(self, socket, user, client_id="", password="x"):
-        """None if it is refused."""
-        if not (self.folder / socket).exists():
-            return None
-        device = Device(unix_socket(self.folder / socket), client_id, user=user, password=user and password, expect=None)
-        return device if device.connack()[1] == 0 else None
-
-    def rights(self, clients, topics):
-        """(client, "login" or "write" or "read", topic) for all that the running server allows. The admin judges."""
-        admin, found = self.login("a", "admin"), set()
-        admin.subscribe("#", "$app/#", qos=1)
-
-        def seen(device):
-            admin.publish("end", qos=1)
-            return set(iter(lambda: device.next().topic, "end"))
-
-        for client in clients:
-            if not (device := self.login(*client)):
-                continue
-            found.add((client, "login", ""))
-            for topic in topics:
-                device.publish(topic, qos=1)
-            found |= {(client, "write", topic) for topic in seen(admin)}
-            equal(device.subscribe("#", "$app/#", qos=1), [1, 1])
-            for topic in topics:
-                admin.publish(topic, qos=1)
-            seen(admin)
-            # The admin has its copies, so those of the device come before the answer to its PINGREQ.
-            found |= {(client, "read", message.topic) for message in device.waiting()} - {(client, "read", "end")}
-            device.goodbye()
-        return found
-
-    def lost_rights(self, clients, topics):
-        with Mosquitto("max_inflight_messages 0\n" + self.conf) as server:
-            server.running()
-            theirs = self.rights(clients, topics)
-            server.process.terminate()
-            server.end()
-        with self.pipit():
-            ours = self.rights(clients, topics)
-        check(ours <= theirs, "Pipit allows more:", ours - theirs)
-        check({kind for _, kind, _ in ours} == {"login", "read", "write"}, ours)
-        return theirs - ours
 
 
 def case_the_rights_are_those_of_mosquitto():
@@ -154,8 +71,8 @@ def case_each_listener_keeps_its_restrictions():
     users = (None, "lamp", "guest", "(anonymous)", "(anonymous 2)")
     sockets = ("a", "open", "guests", "others", "mounted", "closed")
     lost = imported.lost_rights([(socket, user) for socket in sockets for user in users], ["x", "y"])
-    equal({socket for (socket, user), _, _ in lost if user is None or socket != "open"}, {"others", "mounted"})
-    equal(imported.named, [f"mosquitto.conf:{number}" for number in (11, 13, 14, 16, 5)])
+    equal({socket for (socket, _), _, _ in lost}, {"others", "mounted"})
+    equal(imported.named, [f"mosquitto.conf:{number}" for number in (11, 13, 14, 16)])
 
 
 def case_users_without_a_valid_hash_are_left_out():
@@ -180,23 +97,21 @@ def case_the_users_are_no_nats_clients_and_a_plugin_lets_nobody_in():
                     equal(answers.readline(), b"-ERR 'Authorization Violation'\r\n")
 
 
-def case_certificates_name_their_users():
-    tls = certificates.server_tls()
-    conf = (f"listener 0 @/a\ncertfile {tls['cert_file']}\nkeyfile {tls['key_file']}\ncafile {tls['ca_file']}\n"
-            "require_certificate true\nuse_identity_as_username true\nlistener 0 @/plain\n" + FILES)  # fmt: skip
-    imported = Imported(conf, passwd=passwords("admin"), acl="user lamp\ntopic own\npattern user/%u\n")
-    with imported.pipit():
+def case_names_without_a_password_hold_on_their_listener_only():
+    conf = ("per_listener_settings true\nlistener 0 @/a\n" + FILES
+            + "listener 0 @/open\nallow_anonymous true\nacl_file @/open.acl\n"
+            + "listener 0 @/tls\nacl_file @/tls.acl\nuse_identity_as_username true\n" + tls_lines())  # fmt: skip
+    acls = {"acl": ADMIN, "open.acl": "user guest\ntopic x\n", "tls.acl": "user lamp\ntopic y\n"}
+    imported = Imported(conf, passwd=passwords("admin"), **acls)
+    clients = [(socket, user, "", password, "lamp" if socket == "tls" else None)
+               for socket in ("a", "open", "tls") for user in ("admin", "guest", "lamp") for password in ("x", None)]  # fmt: skip
+    equal(imported.lost_rights(clients, ["x", "y", "z"]), set())
+    equal((imported.status, imported.log), (0, ""))
 
-        def enter(name):
-            context = certificates.client_tls(name)
-            return Device(context.wrap_socket(unix_socket(imported.folder / "a"), server_hostname="localhost"),
-                          version=5, expect=None)  # fmt: skip
 
-        lamp = enter("lamp")
-        equal(lamp.connack()[1], 0)
-        equal([lamp.publish(topic, qos=1) for topic in ("own", "user/lamp", "user/CN=lamp")], [0, 0, 0x87])
-        equal(enter("stranger").connack()[1], 0x87)
-        equal(imported.login("plain", "CN=lamp", password=None), None)
+def case_a_client_without_a_name_cannot_have_it_as_its_id():
+    imported = Imported("listener 0 @/a\nallow_anonymous true\nuse_username_as_clientid true\n")
+    equal(imported.lost_rights([("a", None), ("a", "lamp")], ["x"]), set())
 
 
 def case_settings_and_included_files_also_as_windows_saves_them():
@@ -226,6 +141,7 @@ def case_without_a_listener_only_this_machine_is_served():
     check('listen: "127.0.0.1:1883"' in imported.text, imported.text)
     with imported.pipit() as server:
         Device(server.port("MQTT clients"))
+        Device(server.port("MQTT clients"), user="device", password="preset")
 
 
 def case_files_of_a_container_are_found_beside_the_configuration():

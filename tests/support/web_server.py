@@ -25,10 +25,11 @@ class Authority:
     def _new_key(base: Path) -> tuple[object, ...]:
         return ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", f"{base}.key")
 
-    def issue(self, name: str, subjects: str = "DNS:localhost,IP:127.0.0.1", days: int = 2) -> Path:
-        """`days` -1: it has expired."""
+    def issue(self, name: str, subjects: str = "DNS:localhost,IP:127.0.0.1", days: int = 2, subject: str = "") -> Path:
+        """`days` -1: it has expired. `subject`: as "/O=Home/CN=lamp"; by default `name` is the common name."""
         base = self.folder / name
-        _openssl("req", "-new", *self._new_key(base), "-out", f"{base}.csr", "-subj", f"/CN={name}")
+        _openssl("req", "-new", *self._new_key(base), "-out", f"{base}.csr", "-utf8", "-multivalue-rdn",
+                 "-subj", subject or f"/CN={name}")
         Path(f"{base}.ext").write_text(f"subjectAltName={subjects}\n")
         _openssl(
             *("x509", "-req", "-in", f"{base}.csr", "-out", f"{base}.pem", "-days", days, "-extfile", f"{base}.ext"),

@@ -7,6 +7,7 @@
 
 #include "protocol/quote.h"
 #include "server/accounts/account.h"
+#include "server/accounts/topic_rules.h"
 #include "server/accounts/user_identity.h"
 #include "server/auth/jwt/user_terms.h"
 #include "server/auth/logins.h"
@@ -97,6 +98,7 @@ Result<LoginGrant> CalloutAuthenticator::weigh(const Case& waiting,
   if (std::string fault = jwt::apply_user_terms(user, *waiting.request, grant); !fault.empty())
     return refusal(std::move(fault));
   Permissions permissions = user.terms.permissions().value_or(Permissions());
+  add_topic_rules(permissions.publish, permissions.subscribe, waiting.request->way.protocol);
   if (account == rules.account) Callout::keep_out(permissions, false);
   grant.user = !user.claims.name.empty()                ? user.claims.name
                : !waiting.request->shown_user().empty() ? waiting.request->shown_user()

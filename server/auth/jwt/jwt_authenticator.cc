@@ -8,6 +8,7 @@
 
 #include "pipit/options.h"
 #include "protocol/quote.h"
+#include "server/accounts/topic_rules.h"
 #include "server/accounts/user_identity.h"
 #include "server/auth/jwt/claim_accounts.h"
 #include "server/auth/jwt/nkey_authenticator.h"
@@ -181,11 +182,15 @@ std::string JwtAuthenticator::admit(const AccountRef& account, jwt::UserClaims u
   const std::optional<jwt::UserTerms>* scope = nullptr;
   if (!claims_of(broker_)->may_sign(*account, user.claims.issuer, &scope))
     return "the JWT of the user is signed by no key of the account";
-  if (scope != nullptr && *scope) {
-    if (user.terms != jwt::UserTerms()) return "a user of a scoped key has terms of his own";
-    Result<jwt::UserTerms> terms =
-        jwt::filled_in(**scope, {user.claims.name, user.claims.subject, account->claims.name,
-                                 account->claims.subject, user.claims.tags, account->claims.tags});
+  const bool is_scoped = scope != nullptr && *scope;
+  if (is_scoped && user.terms != jwt::UserTerms())
+    return "a user of a scoped key has terms of his own";
+  if (is_scoped) user.terms = **scope;
+  add_topic_rules(user.terms.publish, user.terms.subscribe, request.way.protocol);
+  if (is_scoped) {
+    Result<jwt::UserTerms> terms = jwt::filled_in(
+        user.terms, {user.claims.name, user.claims.subject, account->claims.name,
+                     account->claims.subject, user.claims.tags, account->claims.tags});
     if (!terms) return terms.error().text;
     user.terms = std::move(terms).value();
   }
@@ -194,7 +199,8 @@ std::string JwtAuthenticator::admit(const AccountRef& account, jwt::UserClaims u
     return "the user is revoked";
 
   std::optional<Permissions> permissions = user.terms.permissions();
-  if (!permissions) permissions = account->default_permissions;
+  if (!permissions && account->default_permissions)
+    permissions = with_topic_rules(*account->default_permissions, request.way.protocol);
   if (account->external.enabled()) {
     if (!permissions) permissions.emplace();
     Callout::keep_out(*permissions, !left_to_service(*account, user.claims.subject));

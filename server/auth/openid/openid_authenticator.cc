@@ -8,6 +8,7 @@
 
 #include "protocol/quote.h"
 #include "protocol/sha256.h"
+#include "server/accounts/topic_rules.h"
 #include "server/accounts/user_identity.h"
 #include "server/auth/authenticators.h"
 #include "server/broker/broker.h"
@@ -221,8 +222,11 @@ AuthResult OpenIdAuthenticator::weigh(const Login& login, const openid::OpenIdTo
     return turned_away("there is no account " + proto::quoted(account.value()) + " for the token");
   std::vector<std::string> left_out;
   const Permissions& templates = permissions_for(provider, account.value(), now);
+  // Only MQTT clients have an id.
+  const Permissions rules =
+      login.client_id.empty() ? templates : with_topic_rules(templates, Protocol::mqtt);
   auto permissions =
-      openid::expand_permissions(templates, claims, left_out, {user.value(), login.client_id});
+      openid::expand_permissions(rules, claims, left_out, {user.value(), login.client_id});
   if (!permissions.ok()) return turned_away(permissions.take_error().text);
   for (const std::string& what : left_out)
     warn_once("the token of " + proto::quoted(user.value()) + ": " + what);

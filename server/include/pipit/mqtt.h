@@ -7,9 +7,31 @@
 #include <pipit/tls.h>
 
 #include <cstdint>
+#include <map>
 #include <string>
 
 namespace pipit {
+
+// How MQTT clients log in on one listener, in the ways of Mosquitto. It holds on no other port, and
+// cannot be used with operators, an auth callout or Options::on_login.
+struct MqttLogin {
+  // Where the name of a client comes from.
+  enum class Name : uint8_t {
+    off,          // logins are as on other ports
+    password,     // CONNECT, with the password of that configured user
+    unchecked,    // CONNECT; every name and every password is accepted
+    common_name,  // the common name in its certificate; needs TlsOptions::verify
+    subject,      // the subject of its certificate, as `openssl x509 -nameopt RFC2253` prints it
+  };
+  // With `password` and `unchecked`, a client that sends no name has no credentials, whatever
+  // password it sends: see Authorization::no_auth_user.
+  Name name = Name::off;
+  // For the last three kinds of names. These names have nothing to do with Authorization::users.
+  std::string account = {};                       // one of Options::accounts; empty: the global one
+  std::map<std::string, Permissions> users = {};  // by name
+  Permissions default_permissions = {};           // for all other names
+  bool operator==(const MqttLogin&) const = default;
+};
 
 struct MqttOptions {
   std::string host = "0.0.0.0";
@@ -42,6 +64,7 @@ struct MqttOptions {
   // `allow` rule that begins with a wildcard does not cover topics that begin with '$'.
   bool filter_subscriptions = false;
   bool sender_header = false;  // for all clients of this port: see User
+  MqttLogin mqtt_login = {};   // for this port only, and not for WebSockets
 
   bool enabled() const { return port != 0; }
   bool operator==(const MqttOptions&) const = default;

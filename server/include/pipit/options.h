@@ -108,6 +108,7 @@ struct ListenerOptions {
   // refused if a login is required, whatever no_auth_user the usual port has.
   std::string no_auth_user = {};
   bool sender_header = false;  // for all clients of this listener: see User
+  MqttLogin mqtt_login = {};   // for the MQTT clients of an `mqtt` or `websocket` listener
   bool operator==(const ListenerOptions&) const = default;
 };
 

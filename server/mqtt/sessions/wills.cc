@@ -26,7 +26,7 @@ bool WillMessage::is_allowed(Reactor& reactor, const Account& account, std::stri
   if (author == nullptr || &reactor.broker().accounts.get(author->account) != &account)
     return false;
   const ClientNames names{user, client_id};
-  const auto rights = now.sets->for_client(now.rights_of(*author), &names);
+  const auto rights = now.sets->for_client(now.rights_of(*author, Protocol::mqtt), &names);
   return rights == nullptr || rights->may_publish(to);
 }
 

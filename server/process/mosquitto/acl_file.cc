@@ -9,6 +9,7 @@
 #include "protocol/quote.h"
 #include "protocol/subject.h"
 #include "server/accounts/permission_template.h"
+#include "server/accounts/topic_rules.h"
 
 namespace pipit::mosquitto {
 namespace {
@@ -87,7 +88,6 @@ void AclFile::take_rule(const SourceLine& line, std::string_view text, std::vect
   rules.push_back({line.place, std::string(topic), reads, writes});
 }
 
-// "a/#" matches "a", too, so it gives two subjects.
 std::vector<std::string> AclFile::subjects_of(const Rule& rule, std::string topic,
                                               bool is_pattern) const {
   if (const size_t at = first_ambiguity(topic, is_pattern); at != kNowhere) {
@@ -98,17 +98,12 @@ std::vector<std::string> AclFile::subjects_of(const Rule& rule, std::string topi
     topic = topic.substr(0, at) + "+/#";
   }
   if (is_pattern) topic = replaced(replaced(topic, "%u", "{{name()}}"), "%c", "{{client_id()}}");
-  std::vector<std::string> subjects;
-  if (topic.size() > 2 && topic.ends_with("/#"))
-    subjects.push_back(
-        proto::mqtt::pattern_of_filter(std::string_view(topic).substr(0, topic.size() - 2)));
-  subjects.push_back(proto::mqtt::pattern_of_filter(topic));
-  return subjects;
+  return subjects_of_filter(topic);
 }
 
 // Mosquitto asks the patterns only if none of the user's `own` lines has decided. In permissions, each `deny` wins.
-void AclFile::add_pattern(const Rule& rule, std::string_view user, bool is_renamed,
-                          const Permissions& own, Permissions& all) const {
+void AclFile::add_pattern(const Rule& rule, std::string_view user, const Permissions& own,
+                          Permissions& all) const {
   const bool has_name = rule.topic.find("%u") != kNowhere, allows = rule.reads || rule.writes;
   // Mosquitto gives a name with a wildcard nothing by patterns.
   if (user.empty() ? has_name : user.find_first_of("+#") != kNowhere) return;
@@ -119,9 +114,7 @@ void AclFile::add_pattern(const Rule& rule, std::string_view user, bool is_renam
                                 " cannot stand for %u, so this user may do less");
     if (allows) return;
   }
-  std::string topic = rule.topic;
-  if (has_name && is_renamed) topic = replaced(topic, "%u", fits ? user : "{{");
-  for (const std::string& subject : subjects_of(rule, topic, true)) {
+  for (const std::string& subject : subjects_of(rule, rule.topic, true)) {
     if (allows) {
       add_rule(rule, subject, all);
       continue;
@@ -144,21 +137,20 @@ void AclFile::add_pattern(const Rule& rule, std::string_view user, bool is_renam
   }
 }
 
-Permissions AclFile::permissions_of(std::string_view user, bool is_renamed) const {
+Permissions AclFile::permissions_of(std::string_view user) const {
   Permissions own;
   if (const auto section = sections_.find(user); section != sections_.end())
     for (const Rule& rule : section->second.rules)
       for (const std::string& subject : subjects_of(rule, rule.topic, false))
         add_rule(rule, subject, own);
-  return with_patterns(own, user, is_renamed);
+  return with_patterns(own, user);
 }
 
-Permissions AclFile::default_permissions() const { return with_patterns({}, "anybody", false); }
+Permissions AclFile::default_permissions() const { return with_patterns({}, "anybody"); }
 
-Permissions AclFile::with_patterns(const Permissions& own, std::string_view user,
-                                   bool is_renamed) const {
+Permissions AclFile::with_patterns(const Permissions& own, std::string_view user) const {
   Permissions all = own;
-  for (const Rule& rule : patterns_) add_pattern(rule, user, is_renamed, own, all);
+  for (const Rule& rule : patterns_) add_pattern(rule, user, own, all);
   for (SubjectPermissions* const side : {&all.publish, &all.subscribe}) {
     // An empty list would allow everything.
     if (side->allow.empty()) side->deny = {">"};

@@ -29,16 +29,16 @@ class AclFile {
   // By the name of the user; that of anonymous clients is empty.
   const std::map<std::string, Section, std::less<>>& sections() const { return sections_; }
 
-  // `user` is empty for anonymous clients. `is_renamed`: Pipit calls the user otherwise, so {{name()}} is of no use.
-  Permissions permissions_of(std::string_view user, bool is_renamed) const;
+  // `user` is empty for anonymous clients.
+  Permissions permissions_of(std::string_view user) const;
   // Of a user whom the file does not name.
   Permissions default_permissions() const;
 
  private:
-  Permissions with_patterns(const Permissions& own, std::string_view user, bool is_renamed) const;
+  Permissions with_patterns(const Permissions& own, std::string_view user) const;
   void take_rule(const SourceLine& line, std::string_view text, std::vector<Rule>& rules);
   std::vector<std::string> subjects_of(const Rule& rule, std::string topic, bool is_pattern) const;
-  void add_pattern(const Rule& rule, std::string_view user, bool is_renamed, const Permissions& own,
+  void add_pattern(const Rule& rule, std::string_view user, const Permissions& own,
                    Permissions& all) const;
 
   SourceFiles& files_;

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "server/config/config.h"
+#include "server/config/config_mqtt_login.h"
 #include "server/files/file_path.h"
 #include "server/https/host_port.h"
 #include "server/process/mosquitto/imported_logins.h"
@@ -40,6 +41,36 @@ std::string config_list(const std::vector<std::string>& texts) {
   return "[" + out + "]";
 }
 
+// A block, with `between` in front of each side.
+std::string permissions_text(const Permissions& permissions, const std::string& between) {
+  std::string out = "{";
+  for (const auto& [name, rules] : {std::pair("publish", &permissions.publish),
+                                    std::pair("subscribe", &permissions.subscribe)}) {
+    if (*rules == SubjectPermissions()) continue;
+    out += between + name + " {";
+    if (!rules->allow.empty())
+      out += " allow: " + config_list(rules->allow) + (rules->deny.empty() ? "" : ",");
+    if (!rules->deny.empty()) out += " deny: " + config_list(rules->deny);
+    out += " }";
+  }
+  return out + " }";
+}
+
+std::string login_text(const MqttLogin& login, const std::string& between) {
+  if (login.name == MqttLogin::Name::off) return {};
+  const std::string inner = between + "  ";
+  std::string out = between + "mqtt_login { name: " + std::string(word_of(login.name));
+  if (login.default_permissions != Permissions())
+    out +=
+        inner + "default_permissions " + permissions_text(login.default_permissions, inner + "  ");
+  if (login.users.empty()) return out + " }";
+  out += inner + "users: [";
+  for (const auto& [name, permissions] : login.users)
+    out += inner + "  { user: " + config_string(name) + ", permissions " +
+           permissions_text(permissions, inner + "    ") + " }";
+  return out + inner + "] }";
+}
+
 // Its address and its `tls` block, with `between` in front of each.
 std::string listener_text(const Listener& listener, const std::string& between) {
   std::string out = between;
@@ -53,8 +84,7 @@ std::string listener_text(const Listener& listener, const std::string& between) 
   out += between + "tls { cert_file: " + config_string(listener.cert_file) +
          ", key_file: " + config_string(listener.key_file);
   if (listener.require_certificate)
-    out += ", ca_file: " + config_string(listener.ca_file) +
-           (listener.maps_certificates() ? ", verify_and_map: true" : ", verify: true");
+    out += ", ca_file: " + config_string(listener.ca_file) + ", verify: true";
   if (!listener.min_tls_version.empty())
     out += ", min_version: " + config_string(listener.min_tls_version);
   return out + " }";
@@ -62,22 +92,21 @@ std::string listener_text(const Listener& listener, const std::string& between) 
 
 bool is_websocket(const ImportedListener& each) { return each.listener.websockets; }
 
-// The `mqtt` block needs a port, or WebSocket listeners take no MQTT. Its no_auth_user and verify_and_map would also
-// apply to other listeners, so it gets one that needs neither, or one that all listeners agree with.
+// The `mqtt` block needs a port, or WebSocket listeners take no MQTT. Its no_auth_user would also apply to other
+// listeners, so it gets one that needs none, or one that all listeners agree with.
 std::string listeners_text(const MosquittoConfig& config, std::vector<ImportedListener> all) {
   const auto first = std::ranges::find_if(all, [&all](const ImportedListener& one) {
     const auto agrees = [&one](const ImportedListener& other) {
       return other.no_auth_user == one.no_auth_user;
     };
     return one.listener.port != 0 && !one.listener.websockets &&
-           !one.listener.maps_certificates() &&
            (one.no_auth_user.empty() || std::ranges::all_of(all, agrees));
   });
   std::string out = "mqtt {";
   if (first != all.end()) {
     if (!first->no_auth_user.empty())
       out.insert(0, "no_auth_user: " + config_string(first->no_auth_user) + "\n");
-    out += listener_text(first->listener, "\n  ");
+    out += listener_text(first->listener, "\n  ") + login_text(first->login, "\n  ");
     all.erase(first);
   } else if (std::ranges::any_of(all, is_websocket)) {
     out +=
@@ -94,29 +123,14 @@ std::string listeners_text(const MosquittoConfig& config, std::vector<ImportedLi
   out += "}\n";
   if (all.empty()) return out;
   out += "listeners: [\n";
-  for (const auto& [listener, no_auth_user] : all) {
+  for (const auto& [listener, no_auth_user, login] : all) {
     out += listener.websockets ? "  { protocol: websocket  # clients connect to the path /mqtt"
                                : "  { protocol: mqtt";
-    out += listener_text(listener, "\n    ");
+    out += listener_text(listener, "\n    ") + login_text(login, "\n    ");
     if (!no_auth_user.empty()) out += "\n    no_auth_user: " + config_string(no_auth_user);
     out += " }\n";
   }
   return out + "]\n";
-}
-
-// A block, with `between` in front of each side.
-std::string permissions_text(const Permissions& permissions, const std::string& between) {
-  std::string out = "{";
-  for (const auto& [name, rules] : {std::pair("publish", &permissions.publish),
-                                    std::pair("subscribe", &permissions.subscribe)}) {
-    if (*rules == SubjectPermissions()) continue;
-    out += between + name + " {";
-    if (!rules->allow.empty())
-      out += " allow: " + config_list(rules->allow) + (rules->deny.empty() ? "" : ",");
-    if (!rules->deny.empty()) out += " deny: " + config_list(rules->deny);
-    out += " }";
-  }
-  return out + " }";
 }
 
 // As NATS clients, these users could also manage streams.

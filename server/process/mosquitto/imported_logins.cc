@@ -9,7 +9,6 @@
 
 #include "protocol/ascii.h"
 #include "protocol/quote.h"
-#include "server/accounts/certificate_names.h"
 #include "server/accounts/password_hash.h"
 #include "server/process/mosquitto/acl_file.h"
 
@@ -29,27 +28,28 @@ std::string obstacle_of(const Listener& listener) {
 }
 
 bool has_passwords(const Listener& listener) {
-  return !listener.maps_certificates() && !listener.security.password_file.empty();
+  return !listener.security.is_unknown && !listener.maps_certificates() &&
+         !listener.security.password_file.empty();
+}
+
+MqttLogin::Name name_source_of(const Listener& listener) {
+  using enum MqttLogin::Name;
+  if (listener.security.is_unknown) return off;
+  if (listener.maps_certificates()) return listener.identity_as_username ? common_name : subject;
+  if (listener.security.allow_anonymous != true) return off;
+  return has_passwords(listener) ? password : unchecked;
+}
+
+// Whether the names on this listener have nothing to do with the list of users.
+bool has_own_names(const ImportedListener& each) {
+  return each.login.name != MqttLogin::Name::off && each.login.name != MqttLogin::Name::password;
 }
 
 // Whether everybody who logs in on `model` has at least the same rights on `other`.
 bool admits_users_of(const Listener& other, const Listener& model) {
   const Security &theirs = other.security, &wanted = model.security;
-  if (theirs.is_unknown || !(theirs.acl_file.empty() || theirs.acl_file == wanted.acl_file))
-    return false;
-  if (model.maps_certificates()) return other.identity_as_username == model.identity_as_username;
-  return has_passwords(other) ? theirs.password_file == wanted.password_file
-                              : theirs.allow_anonymous == true;
-}
-
-// The subject of a certificate that has only this common name, as in RFC 4514.
-std::string subject_with(std::string_view common_name) {
-  std::string subject = "CN=";
-  for (const char c : common_name) {
-    if (std::string_view(",+\"\\<>;#").find(c) != std::string_view::npos) subject += '\\';
-    subject += c;
-  }
-  return subject;
+  return has_passwords(other) && theirs.password_file == wanted.password_file &&
+         (theirs.acl_file.empty() || theirs.acl_file == wanted.acl_file);
 }
 
 class LoginImport {
@@ -59,11 +59,12 @@ class LoginImport {
   ImportedLogins run() {
     for (const Listener& listener : config_.listeners) {
       if (const std::string why = obstacle_of(listener); why.empty())
-        out_.listeners.push_back({listener, {}});
+        out_.listeners.push_back({listener, {}, {name_source_of(listener)}});
       else
         files_.warn(listener.place, "this listener is left out: " + why);
     }
-    for (const bool by_certificate : {false, true}) add_named_users(by_certificate);
+    add_named_users();
+    for (ImportedListener& each : out_.listeners) add_own_names(each);
     for (ImportedListener& each : out_.listeners) add_anonymous_user(each);
     for (const auto& [path, acl] : acls_)
       for (const auto& [name, section] : acl.sections()) warn_if_unused(name, section);
@@ -87,38 +88,36 @@ class LoginImport {
     names_.insert(name);
     const AclFile* const acl = acl_of(listener);
     if (acl == nullptr) return;
-    user.permissions = acl->permissions_of(theirs, name != theirs);
+    user.permissions = acl->permissions_of(theirs);
     if (const auto found = acl->sections().find(theirs); found != acl->sections().end())
       used_.insert(&found->second);
   }
 
   // The users come from one listener, if possible one with an ACL file.
-  void add_named_users(bool by_certificate) {
+  void add_named_users() {
     const Listener* found = nullptr;
-    for (const auto& [listener, no_auth_user] : out_.listeners)
-      if (!listener.security.is_unknown &&
-          (by_certificate ? listener.maps_certificates() : has_passwords(listener)) &&
+    for (const ImportedListener& each : out_.listeners)
+      if (has_passwords(each.listener) &&
           (found == nullptr ||
-           (found->security.acl_file.empty() && !listener.security.acl_file.empty())))
-        found = &listener;
+           (found->security.acl_file.empty() && !each.listener.security.acl_file.empty())))
+        found = &each.listener;
     if (found == nullptr) return;
     const Listener model = *found;
     std::erase_if(out_.listeners, [&](const ImportedListener& each) {
       const Listener& other = each.listener;
-      if (other.maps_certificates() != by_certificate) return false;
+      if (has_own_names(each)) return false;
       if (!admits_users_of(other, model)) {
         files_.warn(other.place,
                     "this listener is left out: Pipit would let in the users of " + model.place);
         return true;
       }
-      if (other.security.acl_file != model.security.acl_file &&
-          (by_certificate || has_passwords(other)))
+      if (other.security.acl_file != model.security.acl_file)
         files_.warn(other.place, "users have the same permissions here as on " + model.place);
       return false;
     });
-    if (const AclFile* const acl = acl_of(model); acl != nullptr && out_.users.empty())
+    if (const AclFile* const acl = acl_of(model))
       out_.default_permissions = acl->default_permissions();
-    by_certificate ? add_certificate_users(model) : add_password_users(model);
+    add_password_users(model);
   }
 
   void add_password_users(const Listener& listener) {
@@ -143,17 +142,14 @@ class LoginImport {
     for (const auto& [name, hash] : hashes) add_user(listener, name, name, hash.text);
   }
 
-  void add_certificate_users(const Listener& listener) {
-    files_.warn(listener.place,
-                "a certificate has to name one of `users`, by its whole subject or an alternative "
-                "name. Check those "
-                "that come from the ACL file, and add the others");
-    const AclFile* const acl = acl_of(listener);
+  void add_own_names(ImportedListener& to) {
+    const AclFile* const acl = has_own_names(to) ? acl_of(to.listener) : nullptr;
     if (acl == nullptr) return;
-    for (const auto& [theirs, section] : acl->sections()) {
-      const std::string name = listener.identity_as_username ? subject_with(theirs) : theirs;
-      if (!theirs.empty() && DistinguishedName::parse(name) && !names_.contains(name))
-        add_user(listener, name, theirs, {});
+    to.login.default_permissions = acl->default_permissions();
+    for (const auto& [name, section] : acl->sections()) {
+      if (name.empty()) continue;
+      to.login.users[name] = acl->permissions_of(name);
+      used_.insert(&section);
     }
   }
 
@@ -169,10 +165,7 @@ class LoginImport {
             "nobody can log in here: there is no password_file, and no `allow_anonymous true`");
       return;
     }
-    if (security.password_file.empty())
-      files_.warn(
-          listener.place,
-          "Mosquitto ignores passwords here. Pipit refuses a client that sends a wrong one");
+    if (listener.username_as_client_id) return;
     std::string& name = anonymous_[security.acl_file];
     if (name.empty()) {
       name = "(anonymous)";

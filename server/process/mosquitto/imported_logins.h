@@ -1,7 +1,7 @@
 // The listeners and users that Pipit gets for a Mosquitto.
 //
-// Mosquitto can have other users and rights on each listener, and Pipit has one list of users. So a listener is left out
-// if one of these users could do more on it than Mosquitto allows.
+// Mosquitto can have other passwords on each listener, and Pipit has one list of users with passwords. So a listener is left
+// out if one of these users could do more on it than Mosquitto allows. Names without a password stay with their listener.
 #pragma once
 #include <string>
 #include <vector>
@@ -15,6 +15,7 @@ namespace pipit::mosquitto {
 struct ImportedListener {
   Listener listener;
   std::string no_auth_user;  // empty: clients have to log in
+  MqttLogin login;
 };
 
 struct ImportedLogins {

@@ -11,6 +11,7 @@
 #include "protocol/ascii.h"
 #include "protocol/quote.h"
 #include "server/files/file_path.h"
+#include "server/files/read_file.h"
 
 namespace pipit::mosquitto {
 namespace {
@@ -56,6 +57,13 @@ bool is_one_of(std::string_view key, std::string_view keys) {
       return true;
   }
   return false;
+}
+
+// Whether a line is written as in a configuration of nats-server: `key: value`, `key = value` or `key {`.
+bool has_separator(std::string_view line) {
+  const auto [key, value] = split_word(line);
+  return key.find_first_of(":={") != key.npos || key.starts_with("//") ||
+         is_one_of(split_word(value).first, ": = {*");
 }
 
 class MosquittoReader {
@@ -162,11 +170,17 @@ class MosquittoReader {
   }
 
   void take_option() {
-    if (take_listener() || take_tls() || take_security() || take_limit()) return;
+    const bool is_of_nats = has_separator(line_->text);
+    if (!(key_ == "port" && is_of_nats) &&
+        (take_listener() || take_tls() || take_security() || take_limit()))
+      return;
     for (const LeftOut& row : kLeftOut)
       if (is_one_of(key_, row.keys)) return warn(row.why);
     files_.fail(line_->place,
-                "the line begins with no option of Mosquitto 2.0; correct or remove it");
+                is_of_nats
+                    ? "this is not how Mosquitto writes an option. A configuration of nats-server "
+                      "needs no import: start Pipit with -c and that file"
+                    : "the line begins with no option of Mosquitto 2.0; correct or remove it");
   }
 
   bool take_listener() {
@@ -239,7 +253,7 @@ class MosquittoReader {
       warn("Pipit cannot tell whom it lets in, so it lets in nobody there");
     } else if (key_ == "use_username_as_clientid") {
       if (!boolean()) return true;
-      config_.username_as_client_id = true;
+      config_.username_as_client_id = current().username_as_client_id = true;
       warn("clients choose their ids. In the ACL file, %c becomes the name of the user");
     } else {
       return false;
@@ -296,6 +310,28 @@ MosquittoConfig read_mosquitto_config(const std::string& path, SourceFiles& file
   MosquittoReader reader(files);
   reader.read(path, true);
   return reader.finish(path);
+}
+
+bool is_mosquitto_config(const std::string& path) {
+  constexpr std::string_view kUsual =
+      "listener bind_address allow_anonymous password_file acl_file per_listener_settings "
+      "persistence persistence_location log_dest log_type include_dir";
+  constexpr size_t kMaxBytes = size_t{1} << 20;
+  // A pipe cannot be read again.
+  if (std::error_code ignored; !std::filesystem::is_regular_file(system_path(path), ignored))
+    return false;
+  const Result<std::string> file = read_text(path, kMaxBytes);
+  std::string_view rest = file.ok() ? std::string_view(file.value()) : "";
+  bool has_usual = false;
+  while (!rest.empty()) {
+    const size_t end = std::min(rest.find('\n'), rest.size() - 1) + 1;
+    const std::string_view line = proto::trimmed(rest.substr(0, end));
+    rest.remove_prefix(end);
+    if (line.starts_with('#')) continue;
+    if (has_separator(line)) return false;
+    has_usual |= is_one_of(split_word(line).first, kUsual);
+  }
+  return has_usual;
 }
 
 }  // namespace pipit::mosquitto

@@ -23,6 +23,7 @@ struct Listener {
   bool websockets = false;
   std::string cert_file, key_file, ca_file, min_tls_version;
   bool require_certificate = false, identity_as_username = false, subject_as_username = false;
+  bool username_as_client_id = false;  // then a client needs a name
   Security security;
   std::string obstacle;  // an option without which it would allow more; empty: there is none
 
@@ -40,5 +41,7 @@ struct MosquittoConfig {
 
 // Warns of each line that has no place in the result. An unknown option or a wrong value fails: it may be a restriction.
 MosquittoConfig read_mosquitto_config(const std::string& path, SourceFiles& files);
+// Whether the file has one of the usual options that only Mosquitto has, written as it does. Prints nothing.
+bool is_mosquitto_config(const std::string& path);
 
 }  // namespace pipit::mosquitto

@@ -1,0 +1,93 @@
+#include "server/auth/mqtt_login_authenticator.h"
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "pipit/mqtt.h"
+#include "server/accounts/permission_set.h"
+#include "server/accounts/permission_template.h"
+#include "server/accounts/subject_text.h"
+#include "server/accounts/topic_rules.h"
+#include "server/accounts/user_identity.h"
+#include "server/accounts/way_in.h"
+#include "server/auth/login.h"
+#include "server/broker/login_proof.h"
+#include "server/broker/settings.h"
+#include "transport/platform/clock.h"
+#include "transport/tls_certificate.h"
+
+namespace pipit {
+namespace {
+
+// With their templates. Null: everything is allowed.
+std::shared_ptr<const PermissionSet> rights_of_name(const Settings& now, const MqttLogin& login,
+                                                    const std::string& name) {
+  const auto listed = login.users.find(name);
+  Permissions rules = listed == login.users.end() ? login.default_permissions : listed->second;
+  // The default permissions stand for Mosquitto's patterns, which give a name with a wildcard nothing.
+  if (listed == login.users.end() && rules != Permissions() &&
+      name.find_first_of("+#") != std::string::npos)
+    rules.publish.deny = rules.subscribe.deny = {">"};
+  return now.sets->get(with_topic_rules(std::move(rules), Protocol::mqtt));
+}
+
+class MqttLoginProof final : public LoginProof {
+ public:
+  MqttLoginProof(WayIn way, const LoginGrant& grant)
+      : way_(way), name_(grant.user), account_(grant.account), rights_(grant.rights) {}
+
+  State now(int64_t /*unix_ns*/) const override { return {}; }
+  // Equal permissions are one PermissionSet as long as somebody holds it.
+  bool holds_with(const Settings& now) const override {
+    const MqttLogin& login = mqtt_login_of(now.options, way_);
+    return login.account == account_ && rights_of_name(now, login, name_) == rights_;
+  }
+
+ private:
+  WayIn way_;
+  std::string name_, account_;
+  std::shared_ptr<const PermissionSet> rights_;
+};
+
+std::string name_in_certificate(const std::string& der, MqttLogin::Name kind) {
+  const std::optional<net::CertificateFields> fields = net::parse_certificate_fields(der);
+  if (!fields) return {};
+  return kind == MqttLogin::Name::subject ? rfc2253_subject_of(*fields) : common_name_of(*fields);
+}
+
+}  // namespace
+
+bool MqttLoginAuthenticator::authenticate(const Settings& now,
+                                          const std::shared_ptr<const LoginRequest>& request,
+                                          const LoginDecision& decision) {
+  const MqttLogin& login = mqtt_login_of(now.options, request->way);
+  const bool by_certificate = takes_names_from_certificates(login);
+  if (login.name == MqttLogin::Name::off || (!by_certificate && request->unnamed())) return false;
+  if (login.name == MqttLogin::Name::password) {
+    if (!request->connect.password.empty() || !request->connect.auth_token.empty()) return false;
+    decision.deny("a name needs a password here");
+    return true;
+  }
+  LoginGrant grant;
+  grant.user = by_certificate ? name_in_certificate(request->certificate, login.name)
+                              : request->connect.user;
+  if (grant.user.empty()) {
+    decision.deny("its certificate has no such name");
+    return true;
+  }
+  grant.account = login.account;
+  grant.rights = rights_of_name(now, login, grant.user);
+  grant.proof = std::make_shared<const MqttLoginProof>(request->way, grant);
+  const ClientNames names{grant.user, request->connect.name};
+  grant.rights = now.sets->for_client(grant.rights, &names);
+  if (by_certificate) grant.identity = identity_of(kCertificateIssuer, grant.user);
+  // A logout refuses tokens that were issued before it. It must not refuse a certificate.
+  grant.issued_ns = net::unix_clock_ns();
+  decision.accept(std::move(grant));
+  return true;
+}
+
+}  // namespace pipit
