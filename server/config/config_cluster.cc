@@ -50,7 +50,7 @@ class ClusterReader : private ConfigReader {
     walk(v, table, {}, "cluster");
     if (const std::string other = foreign_route(routes, port); !other.empty())
       error(v.at, "\"cluster\" is not built in this version of pipit; the route " + other +
-                      " leads to another server");
+                      " leads to another server" + unsupported_key_advice("routes"));
     else
       faults_.notices.push_back(v.at.error(routes.empty() ? kAloneInCluster : kOnlyMember));
   }

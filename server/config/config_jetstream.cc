@@ -23,6 +23,18 @@ constexpr std::array<std::string_view, 6> kDurationFields = {
 constexpr std::array<std::string_view, 3> kSizeFields = {"max_bytes", "max_msg_size",
                                                          "max_value_size"};
 
+// The API refuses another word without naming the field or its words.
+struct StreamWords {
+  std::string_view key, words;
+};
+constexpr std::array<StreamWords, 5> kStreamWords = {{
+    {.key = "retention", .words = "limits, interest, workqueue"},
+    {.key = "storage", .words = "file, memory"},
+    {.key = "discard", .words = "old, new"},
+    {.key = "compression", .words = "none, s2"},
+    {.key = "persist_mode", .words = "default, async"},
+}};
+
 constexpr int64_t kMax = INT64_MAX;
 
 class JetStreamReader : private ConfigReader {
@@ -36,6 +48,7 @@ class JetStreamReader : private ConfigReader {
   void block(const ConfigValue& v);
   void limits(const ConfigValue& v);
   void sync(const ConfigValue& v);
+  void check_words(const ConfigValue& stream);
   void write_json(proto::JsonWriter& json, std::string_view key, const ConfigValue& v);
   int64_t nanoseconds(const ConfigValue& v);
   Handler bytes(int64_t& out, int64_t low);
@@ -145,6 +158,16 @@ void JetStreamReader::write_json(proto::JsonWriter& json, std::string_view key,
   }
 }
 
+void JetStreamReader::check_words(const ConfigValue& stream) {
+  for (const auto& [key, words] : kStreamWords) {
+    const ConfigEntry* const entry = stream.find(key);
+    if (entry == nullptr || (entry->value.type == Type::string && entry->value.text.empty()))
+      continue;
+    if ((", " + std::string(words) + ",").find(" " + entry->value.text + ",") == std::string::npos)
+      error(entry->value.at, std::string(key) + " is one of " + std::string(words));
+  }
+}
+
 void JetStreamReader::stream_list(const ConfigValue& v, std::vector<std::string>& out) {
   if (!expect(v, Type::array)) return;
   set(out, std::vector<std::string>(v.items.size()), v.at);
@@ -152,6 +175,7 @@ void JetStreamReader::stream_list(const ConfigValue& v, std::vector<std::string>
     note(&out[i], v.items[i].at);
     proto::JsonWriter json(out[i]);
     if (expect(v.items[i], Type::map)) write_json(json, {}, v.items[i]);
+    if (v.items[i].find("name") != nullptr) check_words(v.items[i]);  // a bucket has none
   }
 }
 

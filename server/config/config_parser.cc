@@ -136,8 +136,9 @@ class ConfigText {
     return take(out);
   }
   bool fail(std::string_view what) { return fail_at(where_, what); }
+  // Launchers look for "Parse error" in the output of nats-server.
   bool fail_at(const ConfigPosition& at, std::string_view what) {
-    parser_.errors_.push_back(at.error(what));
+    parser_.errors_.push_back(at.error("Parse error: " + std::string(what)));
     return false;
   }
   bool at_comment() const { return peek() == '#' || (peek() == '/' && peek(1) == '/'); }
@@ -234,8 +235,11 @@ class ConfigText {
       skip_blanks();
     else
       skip_blank_lines();
-    if (at_end() || is_line_end(peek()) || peek() == '}')
-      return fail_at(at, "expected a value for key \"" + e.key + "\"");
+    if (at_end() || is_line_end(peek()) || peek() == '}') {
+      const bool is_indented = is_line_end(peek()) && peek(1) == ' ';
+      return fail_at(at, "expected a value for key \"" + e.key + "\"" +
+                             (is_indented ? "; this is not YAML: a block needs { and }" : ""));
+    }
     if (!value(e.value)) return false;
     e.value.at = at;  // what is wrong with a value is said of its key
     if (map.entries.empty()) map.entries.reserve(2);  // a name and a password
@@ -250,7 +254,8 @@ class ConfigText {
     if (peek() == ',' || peek() == ';')
       advance();
     else if (!line_end)
-      return fail("expected the end of the entry, found '" + here() + "'");
+      return fail("expected the end of the entry, found '" + here() +
+                  "'; entries need a comma between them, and a text with blanks needs quotes");
     return true;
   }
 
@@ -390,7 +395,9 @@ class ConfigText {
         break;
       }
       default:
-        return fail_at(at, "invalid escape; only \\xHH, \\t, \\n, \\r, \\\" and \\\\ are known");
+        return fail_at(at,
+                       "invalid escape; only \\xHH, \\t, \\n, \\r, \\\" and \\\\ are known; put a "
+                       "path with backslashes in single quotes");
     }
     advance();
     return true;
@@ -472,7 +479,9 @@ class ConfigText {
     if (std::find(resolving.begin(), resolving.end(), name) != resolving.end())
       return fail_at(at, "variable reference cycle for '" + name + "'");
     if (!text)
-      return fail_at(at, "variable reference for '" + name + "' can not be found");
+      return fail_at(at, "variable reference for '" + name +
+                             "' can not be found; set it in the environment, or put a text that "
+                             "begins with $ in quotes");
     resolving.push_back(name);
     ConfigText inner(parser_, *text, *where_.file, folder_);
     inner.where_ = at;

@@ -53,7 +53,8 @@ bool asks_for_nothing(const ConfigValue& v) {
 
 bool ConfigReader::expect(const ConfigValue& v, Type type) {
   if (v.type == type) return true;
-  error(v.at, std::string("expected ") + type_name(type) + ", found " + type_name(v.type));
+  error(v.at, std::string("expected ") + type_name(type) + ", found " + type_name(v.type) +
+                  type_advice(v, type));
   return false;
 }
 
@@ -71,9 +72,13 @@ void ConfigReader::walk(const ConfigValue& map, const Table& table,
     } else if (contains(not_built, proto::lowered(entry.key))) {
       if (asks_for_nothing(entry.value)) return;
       error(entry.value.at, "\"" + entry.key + "\"" + (block.empty() ? "" : " in ") +
-                                std::string(block) + " is not built in this version of pipit");
+                                std::string(block) + " is not built in this version of pipit" +
+                                unsupported_key_advice(entry.key));
     } else if (!entry.used_as_variable) {
-      error(entry.value.at, "unknown field \"" + entry.key + "\"");
+      std::vector<std::string_view> known;
+      for (const auto& row : table) known.push_back(row.first);
+      error(entry.value.at,
+            "unknown field \"" + entry.key + "\"" + unknown_key_advice(entry.key, block, known));
     }
   });
 }

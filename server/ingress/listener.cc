@@ -46,6 +46,10 @@ Result<void> with_place_of_address(Result<void> bound, const Options& options,
   Error error = bound.take_error();
   const bool of_port = error.sys_errno == EADDRINUSE || error.sys_errno == EACCES;
   error.text = (of_port ? place_of(options, port) : place_of(options, host)) + error.text;
+  if (of_port)
+    error.text += error.sys_errno == EADDRINUSE
+                      ? "; stop the program that has this port, or choose another port"
+                      : "; choose a port that this user may open, such as one above 1023";
   return error;
 }
 

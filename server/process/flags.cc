@@ -8,6 +8,7 @@
 #include <type_traits>
 
 #include "protocol/ascii.h"
+#include "server/config/config_advice.h"
 #include "server/config/config_cluster.h"
 #include "server/config/own_routes.h"
 #include "server/threads/mailbox.h"
@@ -128,7 +129,7 @@ void judge_routes(Parsed& p) {
   if (const std::string other = foreign_route(p.routes, port); !other.empty())
     p.fail(
         "flag -routes asks for something that is not built in this version of pipit: the route " +
-        other + " leads to another server");
+        other + " leads to another server" + unsupported_key_advice("routes"));
   else
     p.flags.notices = {std::string("flag -routes: ") + kOnlyMember};
 }
@@ -279,6 +280,23 @@ bool is_boolean_text(std::string_view text) {
   return std::find(kAll.begin(), kAll.end(), text) != kAll.end();
 }
 
+std::string flag_advice(std::string_view name) {
+  std::vector<std::string_view> known;
+  for (const Flag& flag : all_flags())
+    known.insert(known.end(), flag.names.begin(), flag.names.end());
+  return spelling_advice(name, known, "--");
+}
+
+std::string command_advice(std::string_view word) {
+  if (is_boolean_text(word)) return "; a switch takes its value behind '=', as in -js=true";
+  if (word.find_first_of("./\\") != word.npos) return "; a configuration file is given with -c";
+  if (word == "start" || word == "run" || word == "serve" || word == "server")
+    return "; the server starts without a command";
+  if (word == "stop" || word == "reload")
+    return "; write --signal " + std::string(word == "stop" ? "term" : word);
+  return {};
+}
+
 }  // namespace
 
 Flags parse_flags(const std::vector<std::string>& args) {
@@ -298,7 +316,7 @@ Flags parse_flags(const std::vector<std::string>& args) {
       else if (arg == "help")
         p.flags.action = Flags::Action::help;
       else
-        p.fail("unrecognized command: \"" + std::string(arg) + "\"");
+        p.fail("unrecognized command: \"" + std::string(arg) + "\"" + command_advice(arg));
       break;
     }
     arg.remove_prefix(arg[1] == '-' ? 2 : 1);
@@ -310,7 +328,7 @@ Flags parse_flags(const std::vector<std::string>& args) {
     }
     const Flag* flag = find_flag(p.name);
     if (flag == nullptr) {
-      bad("flag provided but not defined: -" + p.name);
+      bad("flag provided but not defined: -" + p.name + flag_advice(p.name));
       break;
     }
     if (equals != std::string_view::npos) {

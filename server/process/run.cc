@@ -32,6 +32,7 @@
 #include "server/process/log_file.h"
 #include "server/process/log_output.h"
 #include "server/process/mosquitto/import_mosquitto.h"
+#include "server/process/mosquitto/mosquitto_config.h"
 #include "server/process/platform/own_process.h"
 #include "server/process/platform/reload_answer.h"
 #include "server/process/platform/service_notify.h"
@@ -92,7 +93,9 @@ int signal_servers(const std::string& program, const std::string& command) {
         std::pair{"reload", Signal::reload}, std::pair{"ldm", Signal::lame_duck}})
     if (name == known) signal = value;
   if (!signal) {
-    std::fprintf(stderr, "%s: unknown signal \"%s\"\n", program.c_str(), name.c_str());
+    std::fprintf(stderr,
+                 "%s: unknown signal \"%s\"; there are reload, reopen, ldm, term, quit and stop\n",
+                 program.c_str(), name.c_str());
     return kExitFailed;
   }
   const std::vector<int> targets = find_processes(program, which);
@@ -477,6 +480,9 @@ int run_program(int argc, char** argv, int64_t health_minute_ns) {
     parse_config_file(flags.config_file, options, process, faults);
   else if (flags.test_config)
     faults.errors.push_back("the -t option requires a configuration file, given with -c");
+  if (!faults.errors.empty() && mosquitto::is_mosquitto_config(flags.config_file))
+    faults.errors = {flags.config_file + " is a configuration of Mosquitto; translate it: " +
+                     program + " import " + flags.config_file + " > pipit.conf"};
   if (!flags.test_reload.empty() && !flags.test_config)
     faults.errors.push_back("--test_reload can only be used together with -t");
   for (const auto& apply : flags.overrides) apply(options, process);

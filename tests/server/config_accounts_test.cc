@@ -95,8 +95,8 @@ TEST_CASE("what is wrong with an account is said with its place") {
         "in $2: [2]");
   CHECK(fault_of("accounts { A { exports [\n { stream: s, response: stream } ] } }") ==
         "config:2:15: only services have responses and latency");
-  CHECK(fault_of("accounts { A { limits { max_cons: 1 } } }") ==
-        "config:1:25: unknown field \"max_cons\"");
+  CHECK(fault_of("accounts { A { limits { max_cons: 1 } } }")
+            .starts_with("config:1:25: unknown field \"max_cons\""));
   CHECK(fault_of("accounts { A { nkey: AB } }") ==
         "config:1:16: \"AB\" is no public key of an account");
   CHECK(fault_of(

@@ -113,15 +113,16 @@ TEST_CASE("a blank is no part of a word, whichever blank it is") {
                    "secret" + b + "\n}") == "secret");
     CHECK(error_of("server_name: one" + b + "two").starts_with("f:1:"));
   }
-  CHECK(error_of("server_name: one\xC2\xA0two") ==
-        "f:1:19: expected the end of the entry, found 't'");
-  CHECK(error_of("port: 1 \xC3\xBC") == "f:1:9: expected the end of the entry, found '\xC3\xBC'");
+  CHECK(error_of("server_name: one\xC2\xA0two")
+            .starts_with("f:1:19: Parse error: expected the end of the entry, found 't'"));
+  CHECK(error_of("port: 1 \xC3\xBC")
+            .starts_with("f:1:9: Parse error: expected the end of the entry, found '\xC3\xBC'"));
 }
 
 TEST_CASE("what cannot be seen is refused in a word, and told in a quoted text") {
   CHECK(error_of("server_name: a\xE2\x80\x8B") ==
-        "f:1:15: U+200B is in the way, which cannot be seen; remove it");
-  CHECK(error_of("\xE2\x80\x8Bport: 1").starts_with("f:1:1: U+200B"));
+        "f:1:15: Parse error: U+200B is in the way, which cannot be seen; remove it");
+  CHECK(error_of("\xE2\x80\x8Bport: 1").starts_with("f:1:1: Parse error: U+200B"));
   CHECK(notice_of("server_name: \"a\xC2\xA0\"").starts_with("f:1:16: U+00A0 is part of the text"));
   CHECK(
       notice_of("server_name: 'a\xE2\x80\x8B'").starts_with("f:1:16: U+200B is part of the text"));
@@ -129,12 +130,14 @@ TEST_CASE("what cannot be seen is refused in a word, and told in a quoted text")
 
 TEST_CASE("curly quotes do not quote") {
   const std::string said = " does not quote anything; write \" or ' instead";
-  CHECK(error_of("server_name: \xE2\x80\x9Cone\xE2\x80\x9D") == "f:1:14: \xE2\x80\x9C" + said);
-  CHECK(error_of("server_name: \xE2\x80\x98one\xE2\x80\x99") == "f:1:14: \xE2\x80\x98" + said);
-  CHECK(error_of("server_name: one\xE2\x80\x9D") == "f:1:17: \xE2\x80\x9D" + said);
-  CHECK(error_of("\xE2\x80\x9Cport\xE2\x80\x9D: 1") == "f:1:1: \xE2\x80\x9C" + said);
+  CHECK(error_of("server_name: \xE2\x80\x9Cone\xE2\x80\x9D") ==
+        "f:1:14: Parse error: \xE2\x80\x9C" + said);
+  CHECK(error_of("server_name: \xE2\x80\x98one\xE2\x80\x99") ==
+        "f:1:14: Parse error: \xE2\x80\x98" + said);
+  CHECK(error_of("server_name: one\xE2\x80\x9D") == "f:1:17: Parse error: \xE2\x80\x9D" + said);
+  CHECK(error_of("\xE2\x80\x9Cport\xE2\x80\x9D: 1") == "f:1:1: Parse error: \xE2\x80\x9C" + said);
   CHECK(error_of("server_name: \"one\xE2\x80\x9D\n") ==
-        "f:1:14: string without its closing quote; \xE2\x80\x9D does not end it");
+        "f:1:14: Parse error: string without its closing quote; \xE2\x80\x9D does not end it");
   CHECK(read("server_name: bob\xE2\x80\x99s").options.server_name == "bob\xE2\x80\x99s");
   CHECK(read("server_name: \"\xE2\x80\x9Cone\xE2\x80\x9D\"").options.server_name ==
         "\xE2\x80\x9Cone\xE2\x80\x9D");
@@ -146,15 +149,16 @@ TEST_CASE("what is no UTF-8 is refused where it would count, and harmless in a c
       "UTF-8";
   for (const char* text :
        {"server_name: \xFCn", "pid_file:    \xFCn", "log_file:  '\xFCn'", "log_file: \"g\xFC\""})
-    CHECK(error_of(text) == "f:1:" + std::string(text[0] == 'l' ? "13: " : "14: ") + said);
-  CHECK(error_of("gr\xFCn: 1") == "f:1:3: " + said);
-  CHECK(error_of("a (\n\xFC\n)\n") == "f:2:1: " + said);
+    CHECK(error_of(text) ==
+          "f:1:" + std::string(text[0] == 'l' ? "13: " : "14: ") + "Parse error: " + said);
+  CHECK(error_of("gr\xFCn: 1") == "f:1:3: Parse error: " + said);
+  CHECK(error_of("a (\n\xFC\n)\n") == "f:2:1: Parse error: " + said);
   CHECK(read("# gr\xFCn\nport: 1 // \xFC\n").options.port == 1);
 }
 
 TEST_CASE("what is no text is refused as what it is") {
   using namespace std::string_view_literals;
-  CHECK(error_of("server_name: a\0b"sv) == "f:1:15: a NUL is no text");
+  CHECK(error_of("server_name: a\0b"sv) == "f:1:15: Parse error: a NUL is no text");
   CHECK(error_of("\xFF\xFE\0\0p\0\0\0"sv) == "f:1:1: the file is UTF-32; save it as UTF-8");
   CHECK(error_of("\xFF\xFEp\0o"sv) ==
         "f:1:1: the file is UTF-16 and ends in the middle of a character");

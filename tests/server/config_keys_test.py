@@ -101,7 +101,7 @@ def flags_are_known():
     for flag in FLAGS.split():
         done = subprocess.run([PIPIT, f"--{flag}=0", "--no_such_flag"], capture_output=True, text=True,
                               timeout=30, check=False)
-        check(f"not defined: -{flag}\n" not in done.stderr, done.stderr.partition("\n")[0])
+        check(not re.search(rf"not defined: -{flag}\b", done.stderr), done.stderr.partition("\n")[0])
 
 
 def source():

@@ -76,10 +76,11 @@ TEST_CASE("listeners: ports and Unix sockets, each with its own TLS and no_auth_
 
 TEST_CASE("listeners: each mistake is an error with its place") {
   const std::string protocols = "a listener needs a protocol: nats, websocket, mqtt or leaf";
-  CHECK(errors_of("listeners: { protocol: nats }") == "f:1:1: expected an array, found a map");
+  CHECK(errors_of("listeners: { protocol: nats }")
+            .starts_with("f:1:1: expected an array, found a map"));
   CHECK(errors_of_entry("listen: 1") == "f:1:14: " + protocols);
   CHECK(errors_of_entry("protocol: amqp") == "f:2:1: unknown protocol \"amqp\"; " + protocols);
-  CHECK(errors_of_entry("protocol: nats\nport: 1") == "f:3:1: unknown field \"port\"");
+  CHECK(errors_of_entry("protocol: nats\nport: 1").starts_with("f:3:1: unknown field \"port\""));
   CHECK(errors_of_entry("protocol: nats") ==
         "f:2:1: a listener needs a port (`listen`) or the path of a socket (`unix`)");
   CHECK(errors_of_entry("protocol: nats\nlisten: 1\nunix: a") ==

@@ -77,7 +77,8 @@ TEST_CASE("a store directory that cannot be had is told at its key") {
   const test::TempDir dir;
   const std::string file = dir.write("file", "");
   const std::string text = std::string(kLocal) + "jetstream {\n store_dir: \"" + file + "\"\n}";
-  CHECK(refusal(parsed(text)).starts_with("config:3:2: cannot make the store directory " + file));
+  CHECK(
+      refusal(parsed(text)).starts_with("config:3:2: could not create storage directory " + file));
 }
 
 TEST_CASE("what a running server cannot change is told where the new configuration says it") {

@@ -39,12 +39,17 @@ ConfigValue parsed(std::string_view text, const std::string& folder = "") {
   return root;
 }
 
+// Without the words that all faults of the parser have.
 std::string fault(std::string_view text, const std::string& folder = "") {
   std::vector<std::string> errors, notices;
   ConfigValue root;
   CHECK_FALSE(
       ConfigParser(files, errors, notices).parse_text(std::string(text), "f", folder, root));
-  return errors.size() == 1 ? errors[0] : std::to_string(errors.size()) + " errors";
+  if (errors.size() != 1) return std::to_string(errors.size()) + " errors";
+  constexpr std::string_view kWords = "Parse error: ";
+  const size_t at = errors[0].find(kWords);
+  REQUIRE(at != std::string::npos);
+  return errors[0].erase(at, kWords.size());
 }
 
 const ConfigValue& at(const ConfigValue& map, std::string_view key) {
@@ -106,8 +111,8 @@ TEST_CASE("entries end with a line, a comma or a semicolon, and one of these is 
   CHECK(at(at(root, "f"), "g").integer == 8);
   CHECK(fault("a: 1,, b: 2") == "f:1:6: unexpected ',' where a key is due");
   CHECK(fault(";a: 1") == "f:1:1: unexpected ';' where a key is due");
-  CHECK(fault("a: 1 b: 2") == "f:1:6: expected the end of the entry, found 'b'");
-  CHECK(fault("m { a: 1 } b: 2") == "f:1:12: expected the end of the entry, found 'b'");
+  CHECK(fault("a: 1 b: 2").starts_with("f:1:6: expected the end of the entry, found 'b'"));
+  CHECK(fault("m { a: 1 } b: 2").starts_with("f:1:12: expected the end of the entry, found 'b'"));
 }
 
 TEST_CASE("JSON is a configuration, and so is JavaScript without its colons") {
@@ -179,8 +184,8 @@ TEST_CASE("double quotes know six escapes and no others") {
   CHECK(string_of("\"# no comment, { } [ ] ; $X\"") == "# no comment, { } [ ] ; $X");
   CHECK(string_of("\"two\nlines\"") == "two\nlines");
   CHECK(string_of("\"\"").empty());
-  CHECK(fault(R"(v: "a\q")") ==
-        R"(f:1:6: invalid escape; only \xHH, \t, \n, \r, \" and \\ are known)");
+  CHECK(fault(R"(v: "a\q")")
+            .starts_with(R"(f:1:6: invalid escape; only \xHH, \t, \n, \r, \" and \\ are known)"));
   CHECK(fault(R"(v: "\x4")") == R"(f:1:5: expected two hexadecimal digits after '\x')");
   CHECK(fault(R"(v: "\x-1")") == R"(f:1:5: expected two hexadecimal digits after '\x')");
   CHECK(fault("v: \"open\n") == "f:1:4: string without its closing quote");
@@ -198,8 +203,8 @@ TEST_CASE("a bare string ends where something else could begin") {
   CHECK(string_of("foo.*.>") == "foo.*.>");
   CHECK(string_of(R"(a\x41b)") == "aAb");
   CHECK(at(parsed("v: a, w: b; x: c"), "w").text == "b");
-  CHECK(fault("v: one two") == "f:1:8: expected the end of the entry, found 't'");
-  CHECK(fault("v: a'b'") == "f:1:5: expected the end of the entry, found '''");
+  CHECK(fault("v: one two").starts_with("f:1:8: expected the end of the entry, found 't'"));
+  CHECK(fault("v: a'b'").starts_with("f:1:5: expected the end of the entry, found '''"));
 }
 
 TEST_CASE("a block is raw and ends with a line that holds only its parenthesis") {
@@ -234,7 +239,8 @@ TEST_CASE("$2a$ without quotes is a bcrypt hash, $2b$ and $2y$ need quotes") {
   CHECK(string_of("$2a$11$abc.def/ghi") == "$2a$11$abc.def/ghi");
   CHECK(string_of("\"$2b$11$abc\"") == "$2b$11$abc");
   CHECK(string_of("'$2y$11$abc'") == "$2y$11$abc");
-  CHECK(fault("v: $2b$11$abc") == "f:1:4: variable reference for '2b$11$abc' can not be found");
+  CHECK(fault("v: $2b$11$abc")
+            .starts_with("f:1:4: variable reference for '2b$11$abc' can not be found"));
 }
 
 TEST_CASE(
@@ -249,9 +255,11 @@ TEST_CASE(
   CHECK(root.find("X")->used_as_variable);
   CHECK_FALSE(root.find("c")->used_as_variable);
   CHECK(string_of("\"$X\"") == "$X");
-  CHECK(fault("a: $LATER\nLATER: 1") == "f:1:4: variable reference for 'LATER' can not be found");
-  CHECK(fault("x: 1\na: $X") == "f:2:4: variable reference for 'X' can not be found");
-  CHECK(fault("m { X: 1 }\na: $X") == "f:2:4: variable reference for 'X' can not be found");
+  CHECK(fault("a: $LATER\nLATER: 1")
+            .starts_with("f:1:4: variable reference for 'LATER' can not be found"));
+  CHECK(fault("x: 1\na: $X").starts_with("f:2:4: variable reference for 'X' can not be found"));
+  CHECK(
+      fault("m { X: 1 }\na: $X").starts_with("f:2:4: variable reference for 'X' can not be found"));
   CHECK(fault("a: $ X") == "f:1:4: a variable needs a name");
 }
 

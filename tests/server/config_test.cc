@@ -154,12 +154,13 @@ TEST_CASE("times are durations; bare integers warn where nats-server takes them 
   }
   warning_of("write_deadline: 2");
   warning_of("websocket { ping_interval: 2 }");
-  CHECK(error_of("lame_duck_duration: 2m") == "f:1:1: expected a string, found an integer");
+  CHECK(
+      error_of("lame_duck_duration: 2m").starts_with("f:1:1: expected a string, found an integer"));
   CHECK(error_of("lame_duck_duration: 29s") == "f:1:1: must not be less than 30s");
   CHECK(error_of("lame_duck_grace_period: \"-1s\"") == "f:1:1: must not be less than 0s");
-  CHECK(error_of("ping_interval: \"2 days\"") == "f:1:1: \"2 days\" is no duration");
+  CHECK(error_of("ping_interval: \"2 days\"").starts_with("f:1:1: \"2 days\" is no duration"));
   CHECK(error_of("ping_interval: \"-1s\"") == "f:1:1: must not be less than 0s");
-  CHECK(error_of("ping_interval: 1.5") == "f:1:1: expected a string, found a float");
+  CHECK(error_of("ping_interval: 1.5").starts_with("f:1:1: expected a string, found a float"));
 }
 
 TEST_CASE("names, tags, metadata and switches") {
@@ -167,9 +168,11 @@ TEST_CASE("names, tags, metadata and switches") {
   CHECK(error_of("\nserver_name: \"x y\"") == "f:2:1: server name cannot contain spaces");
   CHECK(good("server_tags: a").options.server_tags == Strings{"a"});
   CHECK(good("server_tags: [a, b]").options.server_tags == Strings{"a", "b"});
-  CHECK(error_of("server_tags: [a, 1 ]") == "f:1:18: expected a string, found an integer");
+  CHECK(
+      error_of("server_tags: [a, 1 ]").starts_with("f:1:18: expected a string, found an integer"));
   CHECK(good("server_metadata { a: b, c: \"d\" }").options.server_metadata.at("c") == "d");
-  CHECK(error_of("server_metadata { a: 1 }") == "f:1:19: expected a string, found an integer");
+  CHECK(error_of("server_metadata { a: 1 }")
+            .starts_with("f:1:19: expected a string, found an integer"));
   const Options o =
       good("no_fast_producer_stall: on, no_header_support: on, no_sublist_cache: on").options;
   CHECK(o.no_fast_producer_stall);
@@ -185,7 +188,8 @@ TEST_CASE("names, tags, metadata and switches") {
 TEST_CASE("there is no system account to leave out, so that leaving it out is no fault") {
   for (const char* key : {"no_system_account", "no_system", "no_sys_acc"}) {
     good(std::string(key) + ": true");
-    CHECK(error_of(std::string(key) + ": 1") == "f:1:1: expected a boolean, found an integer");
+    CHECK(error_of(std::string(key) + ": 1")
+              .starts_with("f:1:1: expected a boolean, found an integer"));
   }
 }
 
@@ -233,9 +237,10 @@ TEST_CASE("authorization is a user and password or a token, for everybody or for
   CHECK(error_of("websocket {\n authorization { token: t, password: p }\n}") ==
         "f:2:2: a token and a user with password cannot both be used");
   CHECK(warning_of("authorization {\n token: t\n  timeout: 90\n}").starts_with("f:3:3: "));
-  CHECK(error_of("authorization { token: 12 }") == "f:1:17: expected a string, found an integer");
+  CHECK(error_of("authorization { token: 12 }")
+            .starts_with("f:1:17: expected a string, found an integer"));
   CHECK(error_of("authorization { timeout: -1 }") == "f:1:17: no sensible number of seconds");
-  CHECK(error_of("authorization { timeout: soon }") == "f:1:17: \"soon\" is no duration");
+  CHECK(error_of("authorization { timeout: soon }").starts_with("f:1:17: \"soon\" is no duration"));
 }
 
 TEST_CASE("the WebSocket block") {
@@ -277,7 +282,8 @@ TEST_CASE("origins and headers of the WebSocket block are checked") {
           "f:1:16: websocket: invalid header \"" + std::string(name) + "\" not allowed");
   CHECK(error_of("ws { headers { \"a b\": x } }").starts_with("f:1:16: "));
   CHECK(error_of("ws { headers { a: \"x\\r\\nb: c\" } }").starts_with("f:1:16: "));
-  CHECK(error_of("ws { headers { a: 1 } }") == "f:1:16: expected a string, found an integer");
+  CHECK(error_of("ws { headers { a: 1 } }")
+            .starts_with("f:1:16: expected a string, found an integer"));
   CHECK(error_of("ws { port: 8080 }").find("TLS") != std::string::npos);
 }
 
@@ -288,9 +294,10 @@ TEST_CASE("a block of the wrong kind is refused at its key") {
     CHECK(error_of(text).find("expected a map, found") != std::string::npos);
   CHECK(error_of("port { a: 1 }") == "f:1:1: expected an integer, found a map");
   CHECK(error_of("port: 1x") == "f:1:1: expected an integer, found a string");
-  CHECK(error_of("max_payload: \"1k\"") == "f:1:1: expected an integer, found a string");
-  CHECK(error_of("debug: \"true\"") == "f:1:1: expected a boolean, found a string");
-  CHECK(error_of("server_name: 2026-01-02T03:04:05Z") == "f:1:1: expected a string, found a date");
+  CHECK(error_of("max_payload: \"1k\"").starts_with("f:1:1: expected an integer, found a string"));
+  CHECK(error_of("debug: \"true\"").starts_with("f:1:1: expected a boolean, found a string"));
+  CHECK(error_of("server_name: 2026-01-02T03:04:05Z")
+            .starts_with("f:1:1: expected a string, found a date"));
   CHECK(error_of("log_file: [ a ]") == "f:1:1: expected a string, found an array");
 }
 
@@ -315,10 +322,11 @@ TEST_CASE("what is not built is refused by name and never ignored") {
       "write_timeout trace_headers");
   for (std::string key; keys >> key;)
     for (const char* value : {"{ a: b }", "[ a ]", "text", "7", "true"})
-      CHECK(error_of("\n" + key + ": " + value) ==
-            "f:2:1: \"" + key + "\" is not built in this version of pipit");
-  CHECK(error_of("authorization { auth_hook: [ a ] }") ==
-        "f:1:17: \"auth_hook\" in authorization is not built in this version of pipit");
+      CHECK(error_of("\n" + key + ": " + value)
+                .starts_with("f:2:1: \"" + key + "\" is not built in this version of pipit"));
+  CHECK(error_of("authorization { auth_hook: [ a ] }")
+            .starts_with(
+                "f:1:17: \"auth_hook\" in authorization is not built in this version of pipit"));
 }
 
 TEST_CASE("what has no meaning here is told and stops nothing") {
@@ -413,13 +421,14 @@ TEST_CASE("a cluster without routes is a single server, one with routes is refus
     REQUIRE(r.faults.notices.size() == 1);
     CHECK(r.faults.notices[0] == "f:2:1" + alone);
   }
-  CHECK(
-      error_of("cluster { port: 6222, routes: [ \"nats://a:6222\" ] }") ==
-      "f:1:1: \"cluster\" is not built in this version of pipit; the route a:6222 leads to another "
-      "server");
+  CHECK(error_of("cluster { port: 6222, routes: [ \"nats://a:6222\" ] }")
+            .starts_with("f:1:1: \"cluster\" is not built in this version of pipit; the route "
+                         "a:6222 leads to another "
+                         "server"));
   CHECK(error_of("cluster { name: \"a b\" }") == "f:1:11: cluster name cannot contain spaces");
-  CHECK(error_of("cluster { port: 6222, rutes: [ a ] }") == "f:1:23: unknown field \"rutes\"");
-  CHECK(error_of("cluster: yes") == "f:1:1: expected a map, found a boolean");
+  CHECK(error_of("cluster { port: 6222, rutes: [ a ] }")
+            .starts_with("f:1:23: unknown field \"rutes\""));
+  CHECK(error_of("cluster: yes").starts_with("f:1:1: expected a map, found a boolean"));
   CHECK(read("cluster {}").faults.notices.empty());
 }
 
@@ -503,9 +512,9 @@ TEST_CASE("a limit of 0 in a jetstream block is the default, what clusters need 
 
 TEST_CASE("what would encrypt streams is refused, never ignored") {
   for (const char* key : {"key", "ek", "prev_key", "cipher", "tpm"})
-    CHECK(error_of("jetstream { " + std::string(key) + ": x }") ==
-          "f:1:13: \"" + std::string(key) +
-              "\" in jetstream is not built in this version of pipit");
+    CHECK(error_of("jetstream { " + std::string(key) + ": x }")
+              .starts_with("f:1:13: \"" + std::string(key) +
+                           "\" in jetstream is not built in this version of pipit"));
   CHECK(error_of("jetstream: maybe") ==
         "f:1:1: expected \"enabled\" or \"disabled\", found \"maybe\"");
   CHECK(error_of("jetstream { domain: \"a.b\" }") ==
@@ -555,8 +564,9 @@ TEST_CASE("a fault in an included file names that file") {
   const std::string whole = dir.write("whole.conf", "debug: 1\ninclude part.conf\n");
   Read r;
   parse_config_file(whole, r.options, r.process, r.faults);
-  CHECK(r.faults.errors == Strings{whole + ":1:1: expected a boolean, found an integer",
-                                   part + ":2:2: expected an integer, found a string"});
+  CHECK(r.faults.errors ==
+        Strings{whole + ":1:1: expected a boolean, found an integer; write true or false",
+                part + ":2:2: expected an integer, found a string"});
 }
 
 TEST_CASE(

@@ -78,7 +78,7 @@ TEST_CASE("handshake_first is true, false, auto or a delay") {
   CHECK(block("handshake_first: auto").first_fallback_ns == 50 * kNsPerMs);
   CHECK(block("handshake_first: \"300ms\"").handshake_first == TlsFirst::automatic);
   CHECK(block("handshake_first: \"300ms\"").first_fallback_ns == 300 * kNsPerMs);
-  CHECK(error_of("handshake_first: banana") == "f:2:1: \"banana\" is no duration");
+  CHECK(error_of("handshake_first: banana").starts_with("f:2:1: \"banana\" is no duration"));
 }
 
 TEST_CASE("verify_and_map asks for certificates, too") {
@@ -92,8 +92,8 @@ TEST_CASE("a tls block is refused for what is wrong in it, at its place") {
     CHECK(error_of("verify: " + std::string(verify)) ==
           "f:2:1: expected 'verify' to be a boolean or 'optional'");
   CHECK(error_of("fish: 3") == "f:2:1: unknown field \"fish\"");
-  CHECK(error_of("ocsp_peer: true") ==
-        "f:2:1: \"ocsp_peer\" in tls is not built in this version of pipit");
+  CHECK(error_of("ocsp_peer: true")
+            .starts_with("f:2:1: \"ocsp_peer\" in tls is not built in this version of pipit"));
   CHECK(error_of("pinned_certs: [ zz ]").starts_with("f:2:17: \"zz\" does not look like"));
   CHECK(error_of("cipher_suites: [ ]") == "f:2:1: the list cannot be empty");
   for (const char* verify : {"verify: true", "verify: optional"})
@@ -109,7 +109,7 @@ TEST_CASE("a tls block is refused for what is wrong in it, at its place") {
   CHECK(whole("tls {}") == "f:1:1: missing 'cert_file' in TLS configuration");
   CHECK(whole("allow_non_tls: true\ntls { first: true }") ==
         "f:2:1: missing 'cert_file' in TLS configuration");
-  CHECK(whole("tls: 7") == "f:1:1: expected a map, found an integer");
+  CHECK(whole("tls: 7").starts_with("f:1:1: expected a map, found an integer"));
   CHECK(whole("ws { port: -1 }") == "f:1:6: websocket requires TLS configuration, or no_tls: true");
   CHECK(whole("ws { port: -1, tls { cert_file: a, key_file: b, first: true } }")
             .find("TLS comes first here anyway") != std::string::npos);

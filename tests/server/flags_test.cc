@@ -60,7 +60,7 @@ TEST_CASE("a flag without a value is true, with one what Go takes for it") {
     CHECK_FALSE_MESSAGE(applied({no}, on).options.debug, no);
   CHECK(refused({"-D=yes"}, Action::bad_usage) == "invalid boolean value \"yes\" for -D");
   // The next word is no value of it.
-  CHECK(refused({"-D", "false"}, Action::fail) == "unrecognized command: \"false\"");
+  CHECK(refused({"-D", "false"}, Action::fail).starts_with("unrecognized command: \"false\""));
 }
 
 TEST_CASE("each flag that says where and who") {
@@ -176,9 +176,10 @@ TEST_CASE("a flag for what is not built is refused by name, unless it says no") 
   for (const Args& args :
        {Args{"--routes", "nats://x:y@127.0.0.1:1"},
         Args{"--cluster", "nats://0.0.0.0:2", "--routes", "nats://127.0.0.1:2,127.0.0.1:1"}})
-    CHECK(refused(args, Action::fail) ==
-          "flag -routes asks for something that is not built in this version of pipit: the route "
-          "127.0.0.1:1 leads to another server");
+    CHECK(refused(args, Action::fail)
+              .starts_with("flag -routes asks for something that is not built in this version of "
+                           "pipit: the route "
+                           "127.0.0.1:1 leads to another server"));
   applied({"-js=false", "--tls=false", "--syslog=0", "--profile=0", "--connect_retries", "0"});
   applied({"--routes", "", "--cluster_name="});  // variables of a script that are not set
 }

@@ -84,6 +84,7 @@ foreach name, kind : {
     'advisories': ['advisories_test.py', 'genuine'],
     'limits for a public page': ['web_guard_test.py', 'genuine'],
     'config keys': ['config_keys_test.py', 'process'],
+    'refusal advice': ['refusal_advice_test.py', 'process'],
     'large values': ['large_values_test.py', 'process'],
     'slow consumers': ['slow_consumer_test.py', 'process'],
     'config samples': ['config_samples_test.py', 'genuine'],

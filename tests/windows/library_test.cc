@@ -98,7 +98,7 @@ TEST_CASE(
   const ThreadsHost first(local_options());
   Options options = local_options();
   options.port = first.server->client_port();
-  CHECK(refusal_of(options).ends_with("address already in use"));
+  CHECK(refusal_of(options).find("address already in use") != std::string::npos);
 
   options = local_options();
   options.listeners.emplace_back().unix_path = "pipit.sock";

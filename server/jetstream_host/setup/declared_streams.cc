@@ -64,20 +64,29 @@ constexpr JsonField<DeclaredBucket> kBucketFields[] = {
 };
 constexpr JsonShape<DeclaredBucket> kDeclaredBucket{"KeyValueConfig", kBucketFields};
 
+// Adds the usual `fields` to a fault about an unknown one.
+std::string with_fields(std::string fault, std::string_view fields) {
+  if (fault.starts_with("json: unknown field")) fault.append("; usual fields are ").append(fields);
+  return fault;
+}
+
 }  // namespace
 
 std::string read_declared_stream(std::string_view json, js::StreamConfig& out) {
   js::StreamConfigRequest request;
   std::string fault = js::read_stream_request(json, true, request);
   out = std::move(request.config);
-  return fault;
+  return with_fields(fault,
+                     "name, subjects, storage, retention, max_age, max_bytes, max_msgs, "
+                     "max_msgs_per_subject, discard and num_replicas");
 }
 
 std::string read_declared_bucket(std::string_view json, js::StreamConfig& out) {
   DeclaredBucket bucket;
   std::string fault = proto::read_json_request(json, true, bucket, kDeclaredBucket);
   out.name = stream_of_bucket(bucket.config.bucket);
-  if (!fault.empty()) return fault;
+  if (!fault.empty())
+    return with_fields(fault, "bucket, history, ttl, max_bytes, max_value_size and storage");
   if (const auto checked = check_bucket(bucket.config, "buckets"); !checked.ok())
     return checked.error().text;
   if (bucket.storage == "memory")

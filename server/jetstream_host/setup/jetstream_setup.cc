@@ -199,7 +199,7 @@ Result<JetStreamOwner> open_jetstream(Broker& broker) {
     if (settings.max->file < 0) settings.max->file = default_without_disk(settings.memory->limit);
   } else if (auto made = js::store::make_directories(settings.folder); !made) {
     Error why = made.take_error();
-    why.text = place + "cannot make the store directory " + settings.folder + ": " + why.text;
+    why.text = place + "could not create storage directory " + settings.folder + ": " + why.text;
     return why;
   }
   if (settings.max->file < 0) {

@@ -1,0 +1,24 @@
+// The way out of a mistake in a configuration or a command line. Each function returns the end of an error text, which begins
+// with "; ", or nothing if it has no advice. Pure.
+#pragma once
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "server/config/config_value.h"
+
+namespace pipit {
+
+// Names the one of `known` that `word` seems to be a misspelling of, with `prefix` in front of it.
+std::string spelling_advice(std::string_view word, std::span<const std::string_view> known,
+                            std::string_view prefix = {});
+// `known` are the keys of `block`, which is empty for the top level.
+std::string unknown_key_advice(std::string_view key, std::string_view block,
+                               std::span<const std::string_view> known);
+// For a key or flag of nats-server that Pipit refuses. Never empty.
+std::string unsupported_key_advice(std::string_view key);
+std::string type_advice(const ConfigValue& found, ConfigValue::Type expected);
+// For a text that is no duration. Never empty.
+std::string duration_advice(std::string_view text);
+
+}  // namespace pipit
