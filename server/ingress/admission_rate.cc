@@ -6,6 +6,7 @@
 #include <string>
 
 #include "server/accounts/abuse_address.h"
+#include "server/accounts/way_in.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/ingress/admission.h"
@@ -45,7 +46,9 @@ bool Admission::is_anonymous(const LoginRequest& request) const {
 
 // Empty: the connection has a rate of its own.
 std::string Admission::shared_rate_key() const {
-  if (client_.accepted_ && !anonymous_) {
+  const bool is_unchecked =
+      mqtt_login_of(settings().options, client_.way_).name == MqttLogin::Name::unchecked;
+  if (client_.accepted_ && !anonymous_ && !is_unchecked) {
     const std::string account = client_.account().name + '\n';
     if (!client_.identity().empty()) return account + std::string(client_.identity());
     // A token without `sub` has only a name. No identity has a tab.
