@@ -9,6 +9,7 @@ import sys
 
 from tests.mqtt.home import MEMORY, Home, run_cases
 from tests.support.nats_client import NatsClient
+from tests.support.nkeys import NO_LIMITS, account_jwt, jwt, key
 from tests.support.server_process import ServerProcess, check, equal
 
 REFUSED = 0x87
@@ -48,6 +49,22 @@ def case_the_value_of_a_template_makes_no_filter():
     # With the name filled in, the rule would read "+/_x".
     with Home(top=users({"publish": {"deny": "+{{name()}}"}}, " x"), store=MEMORY) as home:
         equal(home.device(version=5, user=" x", password="x").publish("a/_x", qos=1), 0)
+
+
+def case_the_scope_of_a_signing_key_denies_the_topic_of_each_name():
+    operator, account, signer, user = key("O", 1), key("A", 2), key("A", 3), key("U", 4)
+    deny = {"deny": ["a/{{name()}}/#", "{{name()}}"]}
+    scope = {"kind": "user_scope", "key": signer.public,
+             "template": {**NO_LIMITS, "bearer_token": True, "pub": deny, "sub": deny}}
+    top = f"""trusted_keys: [{operator.public}], resolver: MEMORY
+        resolver_preload {{ {account.public}: {account_jwt(operator, account, {"signing_keys": [scope]})} }}"""
+    with Home(top=top, store=MEMORY) as home:
+        for name in ("ann", "ann.b@example.org", "b/+"):
+            token = jwt("user", signer, user.public, {"issuer_account": account.public}, name=name)
+            guest = home.device(version=5, user="any", password=token)
+            own = "a/" + name.replace("+", "c")
+            equal([guest.publish(topic, qos=1) for topic in (own, own + "/x", "a/other", "b/c")], [REFUSED, REFUSED, 0, 0])
+            equal(guest.subscribe(own + "/x", "a/other"), [REFUSED, 0])
 
 
 def case_warnings_name_the_subject_that_was_meant():

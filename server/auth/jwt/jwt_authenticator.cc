@@ -1,8 +1,11 @@
 #include "server/auth/jwt/jwt_authenticator.h"
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
+#include <iterator>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -26,6 +29,31 @@ bool is_listed(const std::vector<std::string>& list, const std::string& text) {
 bool passes_pinned_accounts(const Settings& settings, const std::string& account) {
   const std::vector<std::string>& pinned = settings.options.operators.pinned_accounts;
   return pinned.empty() || account == settings.system_account() || is_listed(pinned, account);
+}
+
+bool is_topic_rule(const std::string& rule) {
+  Permissions alone;
+  alone.subscribe.deny = {rule};
+  return with_topic_rules(alone, Protocol::mqtt) != alone;
+}
+
+// The templates decide which `deny` rules are topic filters. These become subjects only when they are filled, because a
+// scope inserts its values without the escapes of topics.
+Result<jwt::UserTerms> terms_of_scope(const jwt::UserTerms& scope,
+                                      const jwt::TemplateValues& values, Protocol protocol) {
+  Result<jwt::UserTerms> terms = jwt::filled_in(scope, values);
+  if (!terms || protocol != Protocol::mqtt) return terms;
+  constexpr std::array kSides = {&jwt::UserTerms::publish, &jwt::UserTerms::subscribe};
+  jwt::UserTerms templates;
+  for (const auto side : kSides)
+    std::ranges::copy_if((scope.*side).deny, std::back_inserter((templates.*side).deny),
+                         is_topic_rule);
+  Result<jwt::UserTerms> filters = jwt::filled_in(std::move(templates), values);
+  if (!filters) return filters;
+  add_topic_rules(filters.value().publish, filters.value().subscribe, protocol);
+  for (const auto side : kSides)
+    std::ranges::copy((filters.value().*side).deny, std::back_inserter((terms.value().*side).deny));
+  return terms;
 }
 
 // Whether the service of the account has to be asked about a user; not about the service itself.
@@ -182,17 +210,17 @@ std::string JwtAuthenticator::admit(const AccountRef& account, jwt::UserClaims u
   const std::optional<jwt::UserTerms>* scope = nullptr;
   if (!claims_of(broker_)->may_sign(*account, user.claims.issuer, &scope))
     return "the JWT of the user is signed by no key of the account";
-  const bool is_scoped = scope != nullptr && *scope;
-  if (is_scoped && user.terms != jwt::UserTerms())
-    return "a user of a scoped key has terms of his own";
-  if (is_scoped) user.terms = **scope;
-  add_topic_rules(user.terms.publish, user.terms.subscribe, request.way.protocol);
-  if (is_scoped) {
-    Result<jwt::UserTerms> terms = jwt::filled_in(
-        user.terms, {user.claims.name, user.claims.subject, account->claims.name,
-                     account->claims.subject, user.claims.tags, account->claims.tags});
+  if (scope != nullptr && *scope) {
+    if (user.terms != jwt::UserTerms()) return "a user of a scoped key has terms of his own";
+    Result<jwt::UserTerms> terms =
+        terms_of_scope(**scope,
+                       {user.claims.name, user.claims.subject, account->claims.name,
+                        account->claims.subject, user.claims.tags, account->claims.tags},
+                       request.way.protocol);
     if (!terms) return terms.error().text;
     user.terms = std::move(terms).value();
+  } else {
+    add_topic_rules(user.terms.publish, user.terms.subscribe, request.way.protocol);
   }
   if (std::string fault = jwt::apply_user_terms(user, request, grant); !fault.empty()) return fault;
   if (jwt::is_revoked(account->revocations, user.claims.subject, user.claims.issued_at))
