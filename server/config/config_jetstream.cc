@@ -161,9 +161,12 @@ void JetStreamReader::write_json(proto::JsonWriter& json, std::string_view key,
 void JetStreamReader::check_words(const ConfigValue& stream) {
   for (const auto& [key, words] : kStreamWords) {
     const ConfigEntry* const entry = stream.find(key);
-    if (entry == nullptr || (entry->value.type == Type::string && entry->value.text.empty()))
-      continue;
-    if ((", " + std::string(words) + ",").find(" " + entry->value.text + ",") == std::string::npos)
+    if (entry == nullptr || entry->used_as_variable) continue;
+    const std::string& text = entry->value.text;
+    if (entry->value.type == Type::string && text.empty()) continue;
+    // The API takes `discard` in any case.
+    const std::string word = key == "discard" ? proto::lowered(text) : text;
+    if ((", " + std::string(words) + ",").find(" " + word + ",") == std::string::npos)
       error(entry->value.at, std::string(key) + " is one of " + std::string(words));
   }
 }

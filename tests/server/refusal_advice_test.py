@@ -68,6 +68,10 @@ def a_configuration_of_nats_server_needs_no_import():
             says("start Pipit with -c", ["import", written.config], status=2)
 
 
+def discard_is_taken_in_any_case():
+    says("is valid", ["-t"], STREAM % "discard: New", status=0)
+
+
 def a_failed_start_has_the_words_of_nats_server():
     with socket.create_server(("127.0.0.1", 0)) as taken:
         says("choose another port", ["-a", "127.0.0.1", "-p", taken.getsockname()[1]])
@@ -79,4 +83,5 @@ if __name__ == "__main__":
     tap([*((repr(text).replace("#", ""), partial(says, words, ["-t"], text)) for text, words in CONFIGURATIONS),
          *((" ".join(arguments), partial(says, words, arguments, status=None)) for arguments, words in COMMANDS),
          *((case.__name__.replace("_", " "), case) for case in (a_configuration_of_nats_server_needs_no_import,
+                                                                discard_is_taken_in_any_case,
                                                                 a_failed_start_has_the_words_of_nats_server))])  # fmt: skip
