@@ -467,6 +467,16 @@ rows(refused, {**BASE, "listeners": [{"protocol": "nats", "listen": ANY}]}, None
 rows(as_if_started, {**LISTENERS, **USERS}, lambda server: see.greet_nats(see.by_file(server)), "listeners.",
      "listeners.0.", no_auth_user="joe")
 rows(accepted, LISTENERS, None, "listeners.", "listeners.0.", sender_header=True)
+for at, under, base, port in (
+    ("mqtt.mqtt_login.", "mqtt.mqtt_login.", MQTT, "MQTT clients"),
+    ("listeners.mqtt_login.", "listeners.0.mqtt_login.", {**BASE, "listeners": [{"protocol": "mqtt", "listen": ANY}]},
+     "mqtt connections"),
+):
+    unchecked = changed({**base, **USERS}, {"accounts.A": {"mappings": {"a": "b"}}, under + "name": "unchecked"})
+    uses = see.mqtt_uses(port, user="lamp")
+    rows(refused, unchecked, None, at, under, name="password")
+    rows(as_if_started, unchecked, uses, at, under, account="A", users=[{"user": "lamp", "permissions": {"publish": "b"}}])
+    permission_rows(unchecked, uses, at + "default_permissions.", under + "default_permissions.")
 
 # Addresses of other servers. The test is that server, or keeps the port closed.
 RESERVED = socket.socket()

@@ -81,6 +81,16 @@ def mqtt_login(**login: Any) -> Observer:
     return observe
 
 
+def mqtt_uses(port: str, **login: Any) -> Observer:
+    """What a device gets for subscribing to a topic, and for publishing to it with a response topic."""
+
+    def observe(server: ServerProcess) -> object:
+        with closing(Device(server.port(port), version=5, **login)) as client:
+            return client.subscribe("a"), client.publish("a", qos=1, properties=[(0x08, "r")]), len(client.waiting())
+
+    return observe
+
+
 def info(name: str, port: str = "client connections") -> Observer:
     def observe(server: ServerProcess) -> object:
         with closing(Client(server.port(port))) as client:
