@@ -19,9 +19,8 @@ using SubjectAttribute = net::CertificateFields::Attribute;
 struct AttributeType {
   std::string_view numbers, name;
 };
-constexpr std::string_view kCommonNameOid = "2.5.4.3";
 constexpr std::array<AttributeType, 28> kOpensslNames = {{
-    {kCommonNameOid, "CN"},
+    {"2.5.4.3", "CN"},
     {"2.5.4.4", "SN"},
     {"2.5.4.5", "serialNumber"},
     {"2.5.4.6", "C"},
@@ -56,7 +55,10 @@ void append_hex_byte(std::string& out, size_t byte) {
   out += {kDigits[(byte >> 4U) & 15U], kDigits[byte & 15U]};
 }
 
-// The numbers have seven bits in each byte, and may be of any size. The first one stands for two.
+// Bytes. The time of dotted_numbers() grows with the square. An OID with a UUID has 20.
+constexpr size_t kLongestOid = 64;
+
+// The numbers have seven bits in each byte, and may exceed 64 bits. The first one stands for two.
 std::string dotted_numbers(std::string_view oid) {
   std::string out;
   std::string digits = "0";  // of the number at hand, the lowest first
@@ -133,9 +135,10 @@ void append_attribute(std::string& out, const SubjectAttribute& attribute) {
 }  // namespace
 
 std::string common_name_of(const net::CertificateFields& certificate) {
+  constexpr std::string_view kCommonNameOid = "\x55\x04\x03";
   for (const auto& part : certificate.subject)
     for (const SubjectAttribute& attribute : part)
-      if (dotted_numbers(attribute.oid) == kCommonNameOid)
+      if (attribute.oid == kCommonNameOid)
         return attribute.value.find('\0') == std::string::npos ? attribute.value : "";
   return {};
 }
@@ -145,6 +148,7 @@ std::string rfc2253_subject_of(const net::CertificateFields& certificate) {
   for (size_t i = certificate.subject.size(); i > 0; --i) {
     const auto& part = certificate.subject[i - 1];
     for (size_t k = part.size(); k > 0; --k) {
+      if (part[k - 1].oid.size() > kLongestOid) return {};
       if (!out.empty()) out += k == part.size() ? ',' : '+';
       append_attribute(out, part[k - 1]);
     }

@@ -12,6 +12,7 @@
 #include "server/accounts/subject_text.h"
 #include "server/accounts/topic_rules.h"
 #include "server/accounts/user_identity.h"
+#include "server/accounts/users.h"
 #include "server/accounts/way_in.h"
 #include "server/auth/login.h"
 #include "server/broker/login_proof.h"
@@ -34,6 +35,11 @@ std::shared_ptr<const PermissionSet> rights_of_name(const Settings& now, const M
   return now.sets->get(with_topic_rules(std::move(rules), Protocol::mqtt));
 }
 
+// Whether the other authenticators would give a client without credentials all rights, although no key says so.
+bool is_open_to_all(const Settings& now, WayIn way) {
+  return !now.login_required(way) || now.no_auth_user(way) == kGlobalUser;
+}
+
 class MqttLoginProof final : public LoginProof {
  public:
   MqttLoginProof(WayIn way, const LoginGrant& grant)
@@ -43,7 +49,8 @@ class MqttLoginProof final : public LoginProof {
   // Equal permissions are one PermissionSet as long as somebody holds it.
   bool holds_with(const Settings& now) const override {
     const MqttLogin& login = mqtt_login_of(now.options, way_);
-    return login.account == account_ && rights_of_name(now, login, name_) == rights_;
+    return login.account == account_ && rights_of_name(now, login, name_) == rights_ &&
+           (!name_.empty() || is_open_to_all(now, way_));
   }
 
  private:
@@ -65,16 +72,18 @@ bool MqttLoginAuthenticator::authenticate(const Settings& now,
                                           const LoginDecision& decision) {
   const MqttLogin& login = mqtt_login_of(now.options, request->way);
   const bool by_certificate = takes_names_from_certificates(login);
-  if (login.name == MqttLogin::Name::off || (!by_certificate && request->unnamed())) return false;
+  if (login.name == MqttLogin::Name::off) return false;
   if (login.name == MqttLogin::Name::password) {
-    if (!request->connect.password.empty() || !request->connect.auth_token.empty()) return false;
+    const proto::Connect& given = request->connect;
+    if (given.user.empty() || !given.password.empty() || !given.auth_token.empty()) return false;
     decision.deny("a name needs a password here");
     return true;
   }
+  if (!by_certificate && request->unnamed() && !is_open_to_all(now, request->way)) return false;
   LoginGrant grant;
   grant.user = by_certificate ? name_in_certificate(request->certificate, login.name)
                               : request->connect.user;
-  if (grant.user.empty()) {
+  if (by_certificate && grant.user.empty()) {
     decision.deny("its certificate has no such name");
     return true;
   }

@@ -1,5 +1,5 @@
 // MqttLoginAuthenticator: logins on a listener with an `mqtt_login`. It leaves two kinds of clients to the other
-// authenticators: those without a name, and those whose password has to be checked.
+// authenticators: those without a name where a login is required, and those whose password has to be checked.
 //
 // A reload that changes the account or the permissions of a name disconnects its clients.
 #pragma once

@@ -6,13 +6,22 @@ mqtt_login_test.py PIPIT [CASE]
 
 import json
 import signal
+import socket
+import subprocess
 import sys
 
 from tests.admission import certificates
 from tests.mqtt.device import Device, Message
 from tests.mqtt.home import MEMORY, Home, run_cases
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import Client, ServerProcess, WebSocket, check, equal
+from tests.support.server_process import (
+    PATIENCE_S,
+    Client,
+    ServerProcess,
+    WebSocket,
+    check,
+    equal,
+)
 
 REFUSED = 0x87
 USERS = "authorization { users: [ { user: backend, password: secret } ] }\n"
@@ -37,6 +46,17 @@ def case_unchecked_names_hold_on_their_port_only():
         for port in (home.port("mqtt connections"), websocket(home.port("websocket clients"))):
             Device(port, version=5, user="lamp", expect=REFUSED)
         equal(Client(home.port(), user="lamp").line(), "-ERR 'Authorization Violation'")
+
+
+def case_no_name_gives_no_more_rights_on_a_server_without_logins():
+    for top in ("#USERS", "accounts { $SYS { users: [ { user: sys, password: x } ] } }\n#USERS"):
+        with Home(UNCHECKED.replace('"own.{{name()}}"', '["own.{{name()}}", "other"]'), top, MEMORY) as home:
+            nameless = home.device(version=5)
+            equal(writable(nameless), ["other"])
+            home.reload("#USERS", USERS)
+            while nameless.read():
+                pass
+            home.device(version=5, expect=REFUSED)
 
 
 def case_an_unchecked_name_is_no_identity():
@@ -65,6 +85,19 @@ def case_certificates_name_the_clients_of_a_websocket_in_an_account():
         backend.flush()
         Device(websocket(home.port("websocket connections"), tls=certificates.client_tls("lamp"))).publish("x")
         check(b"Pipit-User: certificate#CN=lamp\r\n" in backend.next().headers)
+
+
+def case_a_subject_with_an_overlong_type_is_no_name():
+    for size, answer in ((64, 0), (65, REFUSED)):
+        # Only a configuration of openssl can name an unknown type; "0." is a counter. The certificate is its own authority.
+        base = certificates.files(f"type{size}")
+        settings = f"[req]\nprompt = no\ndistinguished_name = dn\n[dn]\nCN = lamp\n0.1.2{'.3' * (size - 1)} = x\n"
+        base.with_suffix(".cnf").write_text(settings)
+        subprocess.run(["openssl", "req", "-x509", "-config", f"{base}.cnf", "-key", f"{base}.key", "-out", f"{base}.pem"], check=True)
+        tls = json.dumps({**certificates.server_tls(), "ca_file": f"{base}.pem", "verify": True})
+        with Home(f"tls: {tls}, mqtt_login {{ name: subject }}", store=MEMORY) as home:
+            line = socket.create_connection(("127.0.0.1", home.ready().port("MQTT clients")), PATIENCE_S)
+            Device(certificates.client_tls(base.name).wrap_socket(line, server_hostname="localhost"), version=5, expect=answer)
 
 
 def case_a_reload_disconnects_the_names_whose_permissions_change():
