@@ -126,12 +126,10 @@ def case_system_requests_take_turns_and_large_answers_are_refused():
         app.send(app.frame("$SYS.REQ.ACCOUNT.PING.CONNZ", reply=inbox) * 3000)
         check("data" in json.loads(operator.request("$SYS.REQ.SERVER.PING.CONNZ").data))
         errors = [json.loads(app.answer(inbox).data).get("error") for _ in range(3100)]
-        check(errors.count(None) >= 100)
-        equal({each["description"] for each in errors if each},
-              {"too many requests wait for an answer under memory_limit"})
+        equal(errors, [None] * 3100)
         subscribe_to_many(app, 500, 2000, 1000)
         error = json.loads(operator.request("$SYS.REQ.SERVER.PING.CONNZ", '{"subscriptions":true}').data)["error"]
-        check(error["code"] == 503 and "memory_limit allows 2.0 MB" in error["description"], error)
+        check(error["code"] == 503 and "memory_limit leaves room for" in error["description"], error)
         peak.check_below(32 * MB)
 
 

@@ -12,10 +12,11 @@ from contextlib import ExitStack, closing, suppress
 
 from tests.memory.clients import LISTENERS
 from tests.memory.weighing import MB, Peak, anonymous_bytes
+from tests.mqtt.device import Device
 from tests.mqtt.home import run_cases
 from tests.rooms.shared_secret import ISSUER, SECRET, hs256_token
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import PATIENCE_S, Client, ServerProcess, check, equal, wait_until
+from tests.support.server_process import PATIENCE_S, Client, ServerProcess, WebClient, check, equal, wait_until
 
 LIMIT = 16 * MB
 CHAT = f"""max_connect_line: 16KB, moderators: [mod], bans_file: "@DIR@/bans.json"
@@ -36,7 +37,7 @@ def token_of(visitor, rooms=200, **claims):
 
 def held(server):
     kinds = server.json("/varz")["memory"]["held_by"]
-    return kinds["connections"] + kinds["subscriptions"]
+    return kinds["connections"] + kinds["subscriptions"] + kinds["mqtt"]
 
 
 def log_in(client, token):
@@ -137,6 +138,16 @@ def case_estimates_of_logins():
         for _ in numbers:
             stack.enter_context(NatsClient(server.port())).flush()
 
+    def pages(server, stack, numbers):
+        for _ in numbers:
+            stack.enter_context(closing(WebClient(server.port("websocket clients"), name="page"))).flush()
+
+    def devices(server, stack, numbers):
+        for number in numbers:
+            stack.enter_context(closing(Device(server.port("MQTT clients"), f"device {number}")))
+
+    check_estimate("", pages)
+    check_estimate('mqtt { listen: "127.0.0.1:-1" }', devices)
     check_estimate(CHAT, with_many_rooms)
     check_estimate("", without_a_login)
 

@@ -7,10 +7,11 @@ yields while it holds all that it can get, and then each victim does one round o
 neighbours_test.py PIPIT [--full] [PATTERN]
 """
 
+import itertools
 import json
 import re
 import sys
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, suppress
 from functools import partial
 
 from tests.memory.clients import narrow_socket
@@ -190,20 +191,27 @@ def retained_messages(world):
 
 
 def unacknowledged_messages(world):
-    """Consumers take messages until they get no more."""
-    greedy = world.client("greedy")
+    """More and more consumers take all messages, until their account is nearly full."""
+    greedy, sink, messages = world.client("greedy"), world.client("greedy"), 20_000
     create_stream(greedy, "ACKS")
-    messages = 20_000
     equal(publish_many(greedy, lambda _: "ACKS.x", messages, b""), None)
-    for number in range(200 if FULL else 4):
-        config = {"durable_name": f"c{number}", "ack_policy": "explicit", "max_ack_pending": -1, "ack_wait": 3600 * 10**9}
-        if error := api(greedy, f"CONSUMER.CREATE.ACKS.c{number}", {"stream_name": "ACKS", "config": config}).get("error"):
-            check_names_the_limit(error)
-            break
-        request = json.dumps({"batch": messages, "expires": 10**9})
-        greedy.publish(f"$JS.API.CONSUMER.MSG.NEXT.ACKS.c{number}", request, reply=greedy.new_inbox())
-        if any(greedy.next().status for _ in range(messages)) and FULL and world.memory()["free"] < world.limit // 8:
-            break
+    sink.subscribe("sink")
+    sink.flush()
+    sink.socket.setblocking(False)
+
+    def is_full():
+        return world.memory()["free"] < world.limit // 8
+
+    def has_all(name):
+        with suppress(BlockingIOError):
+            while sink.socket.recv(MB):
+                pass
+        return api(greedy, f"CONSUMER.INFO.ACKS.{name}")["num_ack_pending"] == messages or is_full()
+
+    for number in itertools.takewhile(lambda _: not is_full(), range(1000)):
+        create_consumer(greedy, "ACKS", f"c{number}", deliver_subject="sink", max_ack_pending=-1, ack_wait=3600 * 10**9)
+        wait_until(partial(has_all, f"c{number}"))
+    check(is_full(), "that was no overload")
     yield
 
 
