@@ -314,8 +314,8 @@ void MqttConnection::receive(uint16_t packet_id, ReceivedPublish&& publish) {
       return fail(Reason::quota_exceeded,
                   "a message with QoS 2 is refused: " + session_owner()->refuse(publish.weight()),
                   CloseReason::kicked);
-    if (broker_.memory.limit() != 0 && may_pin_much(publish.held.message))
-      publish.held = own_copy(publish.held.message);
+    // Its slab may hold much more, and counts among the buffers, which are meant to be in transit.
+    if (broker_.memory.limit() != 0) publish.held = own_copy(publish.held.message);
     publish.count_for(session_owner());
   }
   const auto [known, is_new] = received().try_emplace(packet_id, std::move(publish));

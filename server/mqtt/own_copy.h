@@ -32,9 +32,5 @@ inline size_t weight_of(const proto::Message& message) {
   return message.subject.size() + message.reply.size() + message.headers().size() +
          message.body().size() + kSlabOverhead;
 }
-// Whether a received message may keep a much larger slab alive.
-inline bool may_pin_much(const proto::Message& message) {
-  return message.body().size() < net::SlabPool::kStandard / 2;
-}
 
 }  // namespace pipit::mqtt

@@ -373,14 +373,14 @@ bool Records::may_keep(JsApiClient& api, const std::shared_ptr<StoredPublish>& p
   if (publish->attempts > 1 || !publish->held.slab) return true;
   const size_t bytes =
       sizeof(StoredPublish) + publish->subject.size() + weight_of(publish->held.message);
-  if (!retried_->may_grow(bytes)) {
-    (void)retried_->refuse(bytes);
+  // Each attempt copies all of them.
+  if (const uint64_t needed = 2 * bytes + retried_->bytes(); !retried_->may_grow(needed)) {
+    (void)retried_->refuse(needed);
     return false;
   }
   publish->charge = {retried_, MemoryKind::mqtt, 0};
   publish->charge.set(bytes);
-  if (may_pin_much(publish->held.message))
-    api.later([publish] { publish->held = own_copy(publish->held.message); });
+  api.later([publish] { publish->held = own_copy(publish->held.message); });
   return true;
 }
 
