@@ -39,6 +39,9 @@ inline constexpr LimitSize kUnreadPages{16};          // of monitoring; further 
 inline constexpr LimitSize kGuardStep{64};  // of growth, after which memory is weighed again
 
 // ---- Links and outboxes.
+inline constexpr LimitSize kLinkInTransit{16};  // waits for a link without being charged to it
+inline constexpr LimitSize kOutboxWindows{16, 128 << 10};
+inline constexpr LimitSize kDeliveriesToClient{128};  // that wait before consumers pause
 
 // ---- The store. Filters, caches and the indexes of two segments take a quarter of the limit together.
 inline constexpr LimitSize kBloomFilters{7};

@@ -57,9 +57,6 @@ struct MemoryHolding {
 };
 
 class MemoryUse {
-  // First, because the references below are bound to it.
-  std::array<std::atomic<int64_t>, static_cast<size_t>(MemoryKind::attributed) + 1> gauges_{};
-
  public:
   // ---- Set before other threads use it.
   uint64_t limit = 0;  // of the whole server; 0: none
@@ -80,18 +77,12 @@ class MemoryUse {
   std::vector<MemoryHolding> largest_owners(size_t count) const;
   std::vector<MemoryHolding> largest_accounts(size_t count) const;
 
-  // Gauges for a MemoryTally.
-  std::atomic<int64_t>& caches = gauge(MemoryKind::store_caches);
-  std::atomic<int64_t>& indexes = gauge(MemoryKind::store_indexes);
-  std::atomic<int64_t>& writes = gauge(MemoryKind::store_writes);
-  std::atomic<int64_t>& memory_streams = gauge(MemoryKind::memory_streams);
-  std::atomic<int64_t>& consumers = gauge(MemoryKind::consumers);
-
  private:
   friend class MemoryOwner;
   static constexpr uint32_t kLargeOwner = 64 << 10;
   using Accounts = std::map<std::string, std::atomic<int64_t>, std::less<>>;
 
+  std::array<std::atomic<int64_t>, static_cast<size_t>(MemoryKind::attributed) + 1> gauges_{};
   mutable std::mutex mutex_;  // of what follows; nothing is called with it
   Accounts accounts_;         // the bytes of their owners; an entry is never removed
   std::set<const MemoryOwner*> large_owners_;

@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "jetstream/store/memory_owner.h"
-#include "server/memory/shares.h"
+#include "server/memory/estimates.h"
 #include "transport/slab.h"
 
 namespace pipit {
@@ -83,15 +83,10 @@ class MemoryLedger {
   // Null without a limit.
   const std::shared_ptr<CallBudget>& call_budget() const { return call_budget_; }
 
-  // One atomic operation; `bytes` may be negative.
-  void add(MemoryKind kind, int64_t bytes) {
-    gauge(kind).fetch_add(bytes, std::memory_order_relaxed);
-  }
   uint64_t bytes_of(MemoryKind kind) const;
   MemorySnapshot snapshot() const;
 
   // The rest is for the parts that keep the limit.
-  MemoryShares shares() const { return {limit()}; }
   // Counts the slabs of a pool as buffers. Call it before other threads use the ledger.
   void add_slabs(const net::SlabSource& slabs) { slabs_.push_back(slabs); }
   // Of all kinds except MemoryKind::other.
@@ -122,7 +117,6 @@ class MemoryLedger {
   }
   // For the log and MemorySnapshot: somebody has paid for the limit, or nothing is free. MemoryOwner::refuse() calls it.
   void note_reached();
-  bool note_reached(int64_t) { return note_reached(), true; }
   void count_closed_client() { closed_clients_.fetch_add(1, std::memory_order_relaxed); }
 
  private:

@@ -11,6 +11,7 @@ foreach name, what : {
     'devices_outbox': 'an outbox',
     'jetstream': 'streams and consumers',
     'larger_machine': 'what a larger machine has stored',
+    'links': 'leaf links',
     'logins': 'logins, tokens and bans',
     'neighbours': 'each overload beside each victim',
     'publishers': 'publishers',
