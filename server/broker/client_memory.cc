@@ -17,6 +17,13 @@ constexpr size_t kSubscriptionTables = 72;
 constexpr size_t kTrieNode = 64;
 // A connection's owner, and its entry here.
 constexpr size_t kMemoryOfOwner = 256;
+constexpr size_t kMemoryOfEndpoint = 1792, kMemoryOfWebStream = 512;
+static_assert(kMemoryOfEndpoint + kMemoryOfWebStream + kMemoryOfOwner == kMemoryOfConnection);
+
+// What a client takes beside its endpoint, whatever its login is.
+size_t fixed_bytes(const Endpoint& client) {
+  return kMemoryOfOwner + (client.way().transport == Transport::websocket ? kMemoryOfWebStream : 0);
+}
 
 size_t record_bytes(size_t text_bytes) {
   return heap_bytes(sizeof(SubscriptionRecord) + text_bytes) + kSubscriptionTables;
@@ -87,8 +94,8 @@ std::string ClientMemory::open(const Endpoint& client, const Exemption& is_exemp
   clients_[client.slot()] = std::make_unique<Client>();
   Client& made = *clients_[client.slot()];
   made.charge = MemoryCharge(owner, MemoryKind::attributed, kStep);
-  made.charge.add(kMemoryOfConnection);
-  set_text_bytes(made, kMemoryOfOwner);
+  made.charge.add(kMemoryOfEndpoint);
+  set_text_bytes(made, fixed_bytes(client));
   return refusal_of(*owner, has_room, kMemoryOfConnection, is_exempt);
 }
 
@@ -99,7 +106,7 @@ std::string ClientMemory::await_login(const Endpoint& client, size_t bytes,
   // A connection of HTTP may still belong to the user of its last request.
   const MemoryOwner& owner = *ledger_.arrivals();
   std::string refusal = refusal_of(owner, owner.may_grow(bytes), bytes, is_exempt);
-  if (refusal.empty()) set_text_bytes(*known, kMemoryOfOwner + bytes);
+  if (refusal.empty()) set_text_bytes(*known, fixed_bytes(client) + bytes);
   return refusal;
 }
 
@@ -116,7 +123,7 @@ std::string ClientMemory::log_in(const Endpoint& client, const Login& login,
 
   const uint64_t before = owner == known->charge.owner() ? known->charge.bytes() : 0;
   // A user's name is also in its owner, and in the table of owners.
-  set_text_bytes(*known, kMemoryOfOwner + login.text_bytes +
+  set_text_bytes(*known, fixed_bytes(client) + login.text_bytes +
                              (login.identity.empty() ? 0 : 128 + 2 * login.identity.size()));
   known->charge.set(to_size(known->charge.bytes()) + login.stream_bytes -
                     std::exchange(known->stream_bytes, login.stream_bytes));
@@ -184,9 +191,7 @@ void ClientMemory::remove_subscription(const Endpoint& endpoint, const Subscript
 
 // ---- Streams.
 
-void ClientMemory::count_endpoints(size_t count) {
-  endpoints_.set(count * size_t{kMemoryOfConnection});
-}
+void ClientMemory::count_endpoints(size_t count) { endpoints_.set(count * kMemoryOfEndpoint); }
 
 void ClientMemory::count_tls(size_t streams, size_t handshakes) {
   handshakes = std::min(handshakes, streams);
