@@ -315,7 +315,7 @@ def long_lists_continue():
 def a_slow_reader_gets_all_or_an_error():
     """One client asks for more lists than its socket holds, and reads when the server has sent them."""
     for rule, is_ended in (('slow_consumer { "$PIPIT.>": keep_newest }', False),
-                           ("no_fast_producer_stall: true, max_pending: 256KB", True)):
+                           ("no_fast_producer_stall: true, max_pending: 400KB", True)):
         with ServerProcess(PIPIT, without_logins(f"max_payload: 4KB\n{rule}")) as server:
             clients, ids = crowd(server, 60)
             Watcher(user(server, None)).until(*ids)
