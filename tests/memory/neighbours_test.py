@@ -15,7 +15,14 @@ from contextlib import ExitStack, closing, suppress
 from functools import partial
 
 from tests.memory.clients import narrow_socket
-from tests.memory.jetstream_scenarios import api, check_names_the_limit, create_consumer, create_stream, publish_many, state_of
+from tests.memory.jetstream_scenarios import (
+    api,
+    check_names_the_limit,
+    create_consumer,
+    create_stream,
+    publish_many,
+    state_of,
+)
 from tests.memory.weighing import MB, Peak
 from tests.mqtt.device import PUBACK, Device, packet, text
 from tests.mqtt.home import Home, payloads
