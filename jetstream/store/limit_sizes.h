@@ -24,7 +24,8 @@ struct LimitSize {
 namespace sizes {
 
 // ---- The budget.
-inline constexpr LimitSize kInTransit{8};  // that owners leave to messages
+inline constexpr LimitSize kInTransit{8};      // that owners leave to messages
+inline constexpr LimitSize kLeastClients{64};  // that clients get although nothing is free
 
 // ---- The broker and its connections.
 inline constexpr LimitSize kReactors{16 << 20};  // their number

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "jetstream/store/limit_sizes.h"
 #include "protocol/subject.h"
 #include "protocol/to_size.h"
 #include "server/accounts/permission_set.h"
@@ -36,9 +37,17 @@ size_t reader_bytes(const SubscriptionRecord& sub, bool is_served) {
   return is_served ? kMemoryOfReader + sub.subject_size : 0;
 }
 
+// What is stored may leave nothing free after a start under a lower limit. Some devices have to get in, because only they can
+// acknowledge their messages and delete their sessions.
+bool is_within_floor(const js::store::MemoryUse& use, size_t bytes) {
+  return use.bytes_of(MemoryKind::connections) + use.bytes_of(MemoryKind::subscriptions) + bytes <
+         sizes::kLeastClients.of(use.limit);
+}
+
 std::string refusal_of(const MemoryOwner& owner, bool has_room, size_t bytes,
                        const ClientMemory::Exemption& is_exempt) {
-  return has_room || is_exempt() ? std::string() : owner.refuse(bytes);
+  return has_room || is_within_floor(owner.use(), bytes) || is_exempt() ? std::string()
+                                                                        : owner.refuse(bytes);
 }
 
 }  // namespace
@@ -148,7 +157,7 @@ std::string ClientMemory::check_subscription(const Endpoint& client, size_t text
   if (known->charge.owner() == ledger_.arrivals()) (void)log_in(client, {}, [] { return true; });
   const size_t bytes = record_bytes(text_bytes) + kTrieNode + text_bytes;
   const MemoryOwner& owner = *known->charge.owner();
-  return owner.may_grow(bytes) ? std::string() : owner.refuse(bytes);
+  return refusal_of(owner, owner.may_grow(bytes), bytes, [] { return false; });
 }
 
 void ClientMemory::add_subscription(const Endpoint& endpoint, const SubscriptionRecord& sub,

@@ -79,7 +79,7 @@ TEST_CASE("a request that is answered in place of the worker keeps its place in 
 }
 
 TEST_CASE("a page of many subjects is in order, gathered in pieces, and shorter with less memory") {
-  constexpr uint64_t kSubjects = 20'000;
+  static constexpr uint64_t kSubjects = 20'000;
   int pauses = 0;
   const auto page_of = [&pauses](uint64_t offset, uint64_t count, uint64_t max_bytes) {
     const auto list = [](const SubjectPage::Visit& visit) -> pipit::Result<void> {
