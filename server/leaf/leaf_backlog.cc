@@ -85,9 +85,11 @@ Delivered LeafLink::check_backlog(const proto::Message& message, size_t size, ui
       if ((origin_cid & kOfLink) != 0 && !long_pause_timer_.armed())
         reactor_.timers().arm(long_pause_timer_, reactor_.after(kLongestLinkPauseNs));
       break;
-    case Verdict::close:
-      // Not at once, because a link must not close inside a delivery.
-      if (!close_timer_.armed()) reactor_.timers().arm(close_timer_, reactor_.now_ns());
+    case Verdict::full:
+      if (paused_publishers_.pause(reactor_, origin(), checked.publisher)) ++stalls_;
+      if (!close_timer_.armed())
+        reactor_.timers().arm(close_timer_,
+                              reactor_.after(throttle_.begin_grace(reactor_.now_ns())));
       break;
   }
   return Delivered::yes;
@@ -123,6 +125,8 @@ void LeafLink::resume_if_room() {
 
 void LeafLink::resume_publishers() {
   overflows_ = false;
+  if (close_timer_.armed()) throttle_.end_grace(reactor_.now_ns());
+  reactor_.timers().cancel(close_timer_);
   reactor_.timers().cancel(long_pause_timer_);
   paused_publishers_.resume_all(reactor_, origin());
 }

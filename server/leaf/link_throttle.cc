@@ -1,6 +1,7 @@
 #include "server/leaf/link_throttle.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace pipit {
 namespace {
@@ -8,6 +9,8 @@ namespace {
 constexpr size_t kSmallPublisherParts = 64;
 // A link may be behind for hours, while clients come and go.
 constexpr size_t kMostPublishers = 16'384;
+// A grace period comes back in so many times its length.
+constexpr int64_t kGraceRefill = 4;
 
 }  // namespace
 
@@ -22,7 +25,7 @@ LinkThrottle::Verdict LinkThrottle::check(const Message& message, size_t pending
   const size_t quarter = room_ - publisher_limit();
   const size_t left = quarter - std::min(unpaused_, quarter);
   if (is_shared) {
-    if (left == 0) return Verdict::close;
+    if (left == 0) return Verdict::full;
     const bool is_growing = unpaused_ > quarter / 4;
     unpaused_ += message.bytes;
     return is_growing ? Verdict::stall : Verdict::pass;
@@ -58,6 +61,16 @@ void LinkThrottle::on_sent(size_t bytes, size_t pending) {
   ++period_;
   if (pending <= consumer_limit() && !publishers_.empty())
     decltype(publishers_)().swap(publishers_);
+}
+
+int64_t LinkThrottle::begin_grace(int64_t now_ns) {
+  const int64_t passed_ns = now_ns - std::exchange(grace_at_ns_, now_ns);
+  grace_ns_ = std::min(grace_ns_ + passed_ns / kGraceRefill, kLongestGraceNs);
+  return grace_ns_;
+}
+
+void LinkThrottle::end_grace(int64_t now_ns) {
+  grace_ns_ -= std::min(grace_ns_, now_ns - std::exchange(grace_at_ns_, now_ns));
 }
 
 }  // namespace pipit

@@ -4,7 +4,8 @@
 // from three quarters on. The last quarter is for two kinds of messages whose publishers go on:
 //
 //   - those of small publishers. Each may add a 64th of what is left of the quarter, so all wait before it is used up.
-//   - at a hub, those of publishers that also send to others. If they use up the quarter, the link is closed.
+//   - at a hub, those of publishers that also send to others. If they use up the quarter, they wait for a
+//     short grace period. A link that has not caught up by then is closed.
 //
 // The line's speed counts for these two first. So the messages of publishers that wait never close a link.
 // One thread. All sizes are bytes.
@@ -32,7 +33,7 @@ class LinkThrottle {
     stall,  // the publisher pauses for a moment, which is enough for an edge that is nearly as fast
     pause_consumer,
     pause_publisher,
-    close,
+    full,  // the publisher pauses, and the grace period begins
   };
 
   void set_room(size_t room) { room_ = room; }
@@ -45,7 +46,14 @@ class LinkThrottle {
   // The other side has taken `bytes`, and `pending` are left.
   void on_sent(size_t bytes, size_t pending);
 
+  // Returns the nanoseconds that the link has to get back to publisher_limit(); call end_grace() if it does. The time
+  // that it uses comes back slowly, so an edge that is always too slow cannot set the pace of others.
+  int64_t begin_grace(int64_t now_ns);
+  void end_grace(int64_t now_ns);
+
  private:
+  static constexpr int64_t kLongestGraceNs = 500'000'000;
+
   struct Publisher {
     // It counts as one that also sends to others until it has sent so much to this link alone.
     size_t shared_for = 0;
@@ -57,6 +65,8 @@ class LinkThrottle {
   // True if the publisher also sends to others.
   bool note_receivers(Publisher& publisher, bool is_new, const Message& message) const;
 
+  int64_t grace_ns_ = kLongestGraceNs;  // what was left at grace_at_ns_
+  int64_t grace_at_ns_ = 0;
   size_t room_ = 0;
   size_t unpaused_ = 0;  // what the last quarter holds of the two kinds
   uint32_t period_ = 0;  // rises whenever the link is back at publisher_limit()

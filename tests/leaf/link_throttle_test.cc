@@ -76,7 +76,7 @@ TEST_CASE("link throttle: small publishers wait, too, before they have filled th
 
 TEST_CASE("link throttle: only a hub closes a link, for a message that others get, too") {
   ThrottledLink at_hub(true), at_edge(false);
-  CHECK(at_hub.flood(1, kLinkKb, true) == LinkVerdict::close);
+  CHECK(at_hub.flood(1, kLinkKb, true) == LinkVerdict::full);
   CHECK(at_hub.pending >= kLinkRoom);
   CHECK(at_edge.flood(1, kLinkKb, true) == LinkVerdict::pause_publisher);
 }
@@ -88,7 +88,7 @@ TEST_CASE("link throttle: a publisher with a subject for each edge does not wait
     verdict = link.publish(1, 100 * kLinkKb);
     if (i % 10 == 0) link.publish_elsewhere(1);
   }
-  CHECK(verdict == LinkVerdict::close);
+  CHECK(verdict == LinkVerdict::full);
 }
 
 TEST_CASE("link throttle: one stray message does not end an upload") {
@@ -105,6 +105,18 @@ TEST_CASE("link throttle: a feed that the line can carry never closes a full lin
     REQUIRE(link.publish(1, 100 * kLinkKb, true) == LinkVerdict::pass);
     link.send(100 * kLinkKb);
   }
+}
+
+TEST_CASE("link throttle: the grace period is used up, and comes back slowly") {
+  constexpr int64_t kMs = 1'000'000;
+  LinkThrottle throttle;
+  CHECK(throttle.begin_grace(0) == 500 * kMs);
+  throttle.end_grace(400 * kMs);
+  CHECK(throttle.begin_grace(440 * kMs) == 110 * kMs);
+  throttle.end_grace(600 * kMs);
+  CHECK(throttle.begin_grace(600 * kMs) == 0);
+  throttle.end_grace(600 * kMs);
+  CHECK(throttle.begin_grace(60'000 * kMs) == 500 * kMs);
 }
 
 }  // namespace
