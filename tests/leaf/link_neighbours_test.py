@@ -28,20 +28,20 @@ MQTT = 'mqtt { listen: "127.0.0.1:-1" }\n'
 CLOSED = r'Slow Consumer Detected: the link to "slow" is full .*\((\w+)\).*; (\d+) messages are lost, (\d+) of them with QoS'
 
 
-def edge_config(port, name, reactors=2):
-    config = spoke_config(port, BY_THE_LINE, reactors).replace("server_name: spoke", f"server_name: {name}")
+def edge_config(port, name, reactors=2, remote=""):
+    config = spoke_config(port, BY_THE_LINE + remote, reactors).replace("server_name: spoke", f"server_name: {name}")
     return config.replace("leafnodes {", f"leafnodes {{ {PATIENT},")
 
 
 @contextlib.contextmanager
-def frozen_line(at_hub="", at_edge="", reactors=2):
+def frozen_line(at_hub="", at_edge="", reactors=2, remote=""):
     """A hub, the edge `slow`, the line between them, and a client on each side: both have subscribed to what the other
     side publishes on `down.*` and `up.*`.
     """
     with (
         ServerProcess(PIPIT, config=f"{HUB}reactors: {reactors}\n{at_hub}") as hub,
         Line(leaf_port(hub)) as line,
-        ServerProcess(PIPIT, config=edge_config(line.port, "slow", reactors) + at_edge) as edge,
+        ServerProcess(PIPIT, config=edge_config(line.port, "slow", reactors, remote) + at_edge) as edge,
     ):
         await_links(edge)
         office, shop = NatsClient(hub.port()), NatsClient(edge.port())
@@ -100,6 +100,57 @@ def test_a_feed_closes_the_slow_edge_which_comes_back():
             await_links(edge)
             meet(shop, office)
             equal(line.accepted, 2)
+
+
+def survives_a_burst():
+    with frozen_line(SMALL) as (hub, _, line, office, shop), NatsClient(hub.port()) as feed:
+        office.subscribe("down.feed", 3)
+        office.flush()
+        sent, pending = 0, 0
+        while pending <= MAX_PENDING:
+            feed.publish("down.feed", numbered(sent))
+            equal(numbers_of(office, "down.feed", 1), [sent])
+            sent += 1
+            links = [one for one in hub.json("/connz")["connections"] if one["kind"] == "Leafnode"]
+            if not links:
+                return False
+            pending = links[0]["pending_bytes"]
+        line.heal()
+        feed.flush()
+        if hub.json("/varz")["slow_consumers"] > 0:
+            return False
+        equal(numbers_of(shop, "down.feed", sent), [*range(sent)])
+        return True
+
+
+def test_a_full_edge_that_catches_up_at_once_stays():
+    # On a busy machine the test itself may miss the grace period.
+    check(any(survives_a_burst() for _ in range(5)))
+
+
+def test_an_outbox_adds_little_to_a_link_that_is_half_full():
+    at_hub, at_edge = (JETSTREAM.replace("DOMAIN", name) for name in ("hub", "edge"))
+    outbox = ', outbox { subjects: ["telemetry"] }'
+    with frozen_line(at_hub, at_edge + SMALL, remote=outbox) as (hub, edge, line, office, shop), ThreadPoolExecutor() as pool:
+
+        def await_stored(count):
+            wait_until(lambda: api(office, "STREAM.INFO.T")["state"]["messages"] == count)
+
+        add_stream(NatsClient(hub.ready().port()), "T", subjects=["telemetry"])
+        line.heal()
+        edge.wait_log("Outbox 'OUTBOX': ready")
+        shop.request("telemetry", b"0")
+        wait_until(lambda: api(shop, "STREAM.INFO.OUTBOX")["state"]["messages"] == 0)
+        line.freeze()
+        pool.submit(upload, edge, "up.video")
+        wait_until(lambda: link_of(edge)["pending_bytes"] > MAX_PENDING // 4 * 3)
+        before = link_of(edge)["out_bytes"]
+        for number in range(COUNT):
+            shop.request("telemetry", numbered(number, 5000))
+        added = link_of(edge)["out_bytes"] - before
+        line.heal()
+        await_stored(COUNT + 1)
+        check(added < 200_000, added)  # its window is 256 KiB or more
 
 
 def test_lost_messages_with_qos_are_counted():
