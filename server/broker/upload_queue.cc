@@ -77,9 +77,11 @@ uint64_t UploadQueue::active_bytes() {
 
 bool UploadQueue::has_room(size_t size, bool overtakes) {
   // A full link takes one more message of each publisher. If many have sent theirs, the next one has to wait for the line.
+  // An admitted upload counts at once, so the margin need not grow with the number of reactors.
+  const size_t at_once = std::min<size_t>(reactors_, 2);
   if (const MemoryLedger& ledger = reactor_.broker().memory;
       ledger.bytes_of(MemoryKind::link_buffers) > 0 &&
-      ledger.excess() + static_cast<int64_t>((size + kBesideUpload) * reactors_) > 0)
+      ledger.excess() + static_cast<int64_t>((size + kBesideUpload) * at_once) > 0)
     return false;
   const uint64_t taken = active_bytes();
   const uint64_t room = reactor_.broker().memory.upload_room() / reactors_;
