@@ -22,11 +22,14 @@ namespace {
 constexpr size_t kLeafReserve = size_t{128} << 20;
 // A link that is not read for long is closed by its other side, and holds up all its other clients meanwhile.
 constexpr int64_t kLongestLinkPauseNs = kNsPerSecond;
+// With so much memory left, UploadQueue still admits messages of the default max_payload.
+constexpr uint64_t kLeastLeftForOthers = uint64_t{4} << 20;
 constexpr size_t kAroundMessage = 16;  // about the bytes of the protocol
 
 }  // namespace
 
-// The first bytes are in transit, so a link works even while no memory is free. The others are charged to the link.
+// A small backlog is in transit, so a link works even while no memory is free. A larger one is charged whole, or other
+// owners would take the same bytes as free.
 void LeafLink::update_room() {
   uint64_t room = to_size(reactor_.settings().options.max_pending);
   if (const uint64_t limit = broker_.memory.limit(); limit != 0 && joined_) {
@@ -34,10 +37,11 @@ void LeafLink::update_room() {
     const uint64_t memory = outbound_.memory(), pending = outbound_.pending();
     // A charge that is set to 0 keeps its rounding, and UploadQueue would wait for that.
     if (memory > in_transit)
-      backlog_charge_.set(to_size(memory - in_transit));
+      backlog_charge_.set(to_size(memory));
     else if (backlog_charge_.bytes() > 0)
       backlog_charge_ = {backlog_charge_.owner(), MemoryKind::link_buffers};
-    uint64_t threshold = in_transit + backlog_charge_.bytes() + backlog_charge_.owner()->room();
+    uint64_t threshold =
+        std::max(in_transit, backlog_charge_.bytes() + backlog_charge_.owner()->room());
     // A few bytes may keep a whole slab alive.
     constexpr uint64_t kScale = 256;
     if (memory > pending && memory > in_transit / 2)
@@ -61,21 +65,19 @@ Delivered LeafLink::check_backlog(const proto::Message& message, size_t size, ui
       .is_from_consumer = is_from_consumer(message, origin_cid),
       // Neither do the consumers of other servers close a link.
       .is_at_hub = !leads_to_hub() && !message.reply.starts_with(js::kAckPrefix)};
-  if (pending > 0 && pending + size > throttle_.publisher_limit()) {
-    if (reactor_.settings().options.no_fast_producer_stall && !checked.is_from_consumer)
-      return Delivered::no;
-    if (overflows(size, checked.publisher.is_client || checked.is_from_consumer))
-      return Delivered::no;
-  }
+  const bool is_behind = pending > 0 && pending + size > throttle_.publisher_limit();
+  if (is_behind && reactor_.settings().options.no_fast_producer_stall && !checked.is_from_consumer)
+    return Delivered::no;
   checked.reaches_others =
       checked.is_at_hub &&
       delivery.reaches_others(*this, message.subject.starts_with(kMqttSubjects));
-  switch (throttle_.check(checked, pending)) {
+  const Verdict verdict = throttle_.check(checked, pending);
+  switch (verdict) {
     case Verdict::pass:
       break;
     case Verdict::stall:
       ++stalls_;
-      return Delivered::behind;
+      break;
     case Verdict::pause_consumer:
       if (paused_consumers_.pause(reactor_, origin(), checked.publisher)) ++stalls_;
       break;
@@ -92,15 +94,21 @@ Delivered LeafLink::check_backlog(const proto::Message& message, size_t size, ui
                               reactor_.after(throttle_.begin_grace(reactor_.now_ns())));
       break;
   }
-  return Delivered::yes;
+  // The server's own endpoints do not wait, and other links only until the timer ends.
+  const bool ignores_pause = verdict == Verdict::pause_publisher && !checked.publisher.is_client &&
+                             ((origin_cid & kOfLink) == 0 || !long_pause_timer_.armed());
+  if (is_behind && overflows(size, ignores_pause)) return Delivered::no;
+  return verdict == Verdict::stall ? Delivered::behind : Delivered::yes;
 }
 
-// A publisher that can wait adds only one more message. So it loses that only if the server would else exceed its limit.
-bool LeafLink::overflows(size_t size, bool can_wait) {
+// A message is dropped only if the server would else exceed its limit. Who ignores its pause leaves a reserve for all others.
+bool LeafLink::overflows(size_t size, bool ignores_pause) {
   const size_t pending = outbound_.pending();
+  const uint64_t in_transit = js::store::sizes::kLinkInTransit.of(broker_.memory.limit());
+  const uint64_t reserve = ignores_pause ? std::max(in_transit, kLeastLeftForOthers) : 0;
   const bool lacks_memory = backlog_charge_.bytes() > 0 &&
                             !backlog_charge_.owner()->may_grow(size) &&
-                            (!can_wait || broker_.memory.excess() > 0);
+                            broker_.memory.excess() + static_cast<int64_t>(reserve) > 0;
   if (!lacks_memory &&
       pending + size <= to_size(reactor_.settings().options.max_pending) + kLeafReserve)
     return false;

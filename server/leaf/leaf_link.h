@@ -187,7 +187,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   // For a message of `size` bytes that may take more than half of the room. `no`: it is dropped.
   Delivered check_backlog(const proto::Message& message, size_t size, uint64_t origin_cid);
   // True: the message is dropped, and was counted.
-  bool overflows(size_t size, bool can_wait);
+  bool overflows(size_t size, bool ignores_pause);
   void resume_if_room();
   void resume_publishers();
   void resume_links();

@@ -6,6 +6,7 @@ links_test.py PIPIT [CASE]
 
 from concurrent.futures import ThreadPoolExecutor
 
+from tests.leaf.external_test import JETSTREAM, add_stream
 from tests.leaf.joined import cases
 from tests.leaf.link_neighbours_test import CLOSED, frozen_line, numbers_of, overload_link, upload
 from tests.memory.weighing import MB, Peak
@@ -31,8 +32,8 @@ def upload_beside_a_client(server, line, receiver, subject, count, size):
 
 
 def test_an_upload_to_a_hub_arrives_whole():
-    for count, size in ((50, 1_000_000), (15_000, 3000)):
-        with frozen_line(at_edge=LIMITED) as (_, edge, line, office, _):
+    for count, size, reactors in ((50, 1_000_000, 2), (15_000, 3000, 8)):
+        with frozen_line(at_edge=LIMITED, reactors=reactors) as (_, edge, line, office, _):
             upload_beside_a_client(edge, line, office, "up.video", count, size)
 
 
@@ -43,8 +44,9 @@ def test_an_upload_to_an_edge_arrives_whole():
 
 def test_many_uploads_at_once_lose_nothing():
     cameras, pictures = 16, 3
-    for is_up in (True, False):
-        with frozen_line(**{"at_edge" if is_up else "at_hub": LIMITED}) as (hub, edge, line, office, shop):
+    for is_up, reactors in ((True, 2), (False, 6)):
+        limited = {"at_edge" if is_up else "at_hub": LIMITED}
+        with frozen_line(**limited, reactors=reactors) as (hub, edge, line, office, shop):
             server, receiver, subject = (edge, office, "up.video") if is_up else (hub, shop, "down.video")
             with Peak(server.pid) as peak, ThreadPoolExecutor(cameras) as pool:
                 uploads = [pool.submit(upload, server, subject, pictures, 1_000_000) for _ in range(cameras)]
@@ -53,6 +55,36 @@ def test_many_uploads_at_once_lose_nothing():
                 equal(sorted(numbers_of(receiver, subject, cameras * pictures)), sorted([*range(pictures)] * cameras))
                 equal([[each.result() for each in uploads], line.accepted], [[None] * cameras, 1])
                 peak.check_below(LIMIT)
+
+
+def test_small_messages_pass_a_full_link_when_a_stream_has_taken_the_rest():
+    config = LIMITED + JETSTREAM.replace("DOMAIN", "edge")
+    with frozen_line(at_edge=config) as (_, edge, line, office, shop), ThreadPoolExecutor() as pool:
+        add_stream(NatsClient(edge.ready().port()), "M", subjects=["large"], storage="memory")
+        add_stream(shop, "S", subjects=["sale"], republish={"src": "sale", "dest": "up.sale"})
+        uploading = pool.submit(upload, edge, "up.video", 600, 50_000)
+        wait_until(lambda: edge.json("/varz")["stalled_clients"] > 0)
+        while b"memory_limit" not in shop.request("large", b"x" * 50_000).data:
+            pass
+        for number in range(10):
+            shop.request("sale", b"%d" % number)
+        shop.publish("down.picture", b"1 " + b"x" * 100_000)
+        equal(numbers_of(shop, "down.picture", 1), [1])
+        line.heal()
+        equal(numbers_of(office, "up.sale", 10), [*range(10)])
+        equal([uploading.result(), line.accepted], [None, 1])
+
+
+def test_republished_messages_leave_room_for_clients():
+    config = LIMITED + JETSTREAM.replace("DOMAIN", "edge")
+    with frozen_line(at_edge=config, reactors=4) as (_, edge, _, _, shop), Peak(edge.pid) as peak:
+        add_stream(NatsClient(edge.ready().port()), "S", subjects=["s"], max_msgs=1, republish={"src": "s", "dest": "up.s"})
+        for _ in range(700):
+            shop.request("s", b"x" * 50_000)
+        edge.wait_log('messages for "hub" are dropped: memory_limit')
+        shop.publish("down.picture", b"1 " + b"x" * 900_000)
+        equal(numbers_of(shop, "down.picture", 1), [1])
+        peak.check_below(LIMIT)
 
 
 def test_a_feed_closes_an_edge_at_its_threshold():
