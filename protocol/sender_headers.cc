@@ -5,6 +5,7 @@
 
 #include "protocol/ascii.h"
 #include "protocol/headers.h"
+#include "protocol/permit.h"
 #include "protocol/subject.h"
 
 namespace pipit::proto {
@@ -86,10 +87,12 @@ bool may_name_sender(std::string_view block) {
 }
 
 bool exceeds_without_sender(std::string_view headers, uint64_t size, uint64_t limit) {
-  const std::optional<std::string_view> sender = header_value(headers, kSenderHeader);
-  size_t added = sender ? kSenderHeader.size() + sender->size() + sizeof ": \r\n" - 1 : 0;
-  // Without it the message would have no block.
-  if (sender && added + kHeaderBegin.size() == headers.size()) added = headers.size();
+  size_t added = 0;
+  for (const std::string_view name : {kSenderHeader, kPermitHeader})
+    if (const std::optional<std::string_view> value = header_value(headers, name))
+      added += name.size() + value->size() + sizeof ": \r\n" - 1;
+  // Without them the message would have no block.
+  if (added > 0 && added + kHeaderBegin.size() == headers.size()) added = headers.size();
   return size > limit + std::min(added, kMaxSenderBytes);
 }
 

@@ -45,9 +45,9 @@ std::string percent_decoded(std::string_view text);
 // False only if no line of `block` is one of the two headers. Much faster than LenientHeaders.
 bool may_name_sender(std::string_view block);
 
-// Limits for the size of a message do not count Pipit-User, up to this many bytes.
+// Limits for the size of a message do not count Pipit-User and Pipit-Permit, up to this many bytes together.
 inline constexpr size_t kMaxSenderBytes = 1024;
-// Whether a message of `size` bytes, `headers` included, is larger than `limit` even without that header. A negative limit is
+// Whether a message of `size` bytes, `headers` included, is larger than `limit` even without those headers. A negative limit is
 // none.
 bool exceeds_without_sender(std::string_view headers, uint64_t size, uint64_t limit);
 inline bool exceeds_limit(std::string_view headers, uint64_t size, int64_t limit) {

@@ -18,6 +18,12 @@ namespace {
 constexpr int64_t kUnusedNs = 5'000'000'000;
 constexpr size_t kNameLetters = 8;
 
+// The server writes it, and it changes with the user's rate and with the id of the user's server.
+ConsumerConfig without_permit(ConsumerConfig config) {
+  config.metadata.erase(std::string(kPermitKey));
+  return config;
+}
+
 // In a work queue, no two consumers may want the same message.
 std::optional<ApiError> check_partition(const StreamSetup& stream, const ConsumerConfig& config) {
   if (stream.config.retention != Retention::workqueue || !config.is_counted()) return {};
@@ -97,7 +103,8 @@ std::optional<ApiError> ConsumerApi::create(const SetupRef& stream, ConsumerConf
   set_static_metadata(config);
   if (auto fault = check_consumer(context, config)) return fault;
   if (old != nullptr) {
-    if (request.action == ConsumerAction::create && !same_consumer(old->config(), config))
+    if (request.action == ConsumerAction::create &&
+        !same_consumer(without_permit(old->config()), without_permit(config)))
       return api_error(JsErr::consumer_already_exists);
     if (auto fault = check_partition(*stream, config)) return fault;
     if (auto fault = update(stream, old, std::move(config))) return fault;

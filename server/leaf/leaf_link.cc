@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <optional>
 #include <utility>
 
 #include "pipit_config.h"
@@ -9,6 +10,7 @@
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
 #include "protocol/leaf/leaf_writer.h"
+#include "protocol/permit.h"
 #include "protocol/sender_headers.h"
 #include "protocol/short_hash.h"
 #include "protocol/to_size.h"
@@ -51,6 +53,13 @@ void restore_delivered(proto::Message& message) {
     message.reply = message.reply.substr(0, i);
     return;
   }
+}
+
+// Nothing: `message` is not one that a consumer delivers by a permit.
+std::optional<proto::Permit> permit_of_delivery(const proto::Message& message) {
+  if (message.header_size == 0 || !message.reply.starts_with(kAckReplies)) return std::nullopt;
+  return proto::Permit::parse(
+      proto::header_value(message.headers(), proto::kPermitHeader).value_or(""));
 }
 
 // Traces end at a link, as this server's INFO and CONNECT say. A message that is only traced must never be delivered.
@@ -305,13 +314,24 @@ void LeafLink::on_message() {
   proto::Message message = args.message;
   std::string_view to = message.subject;
   if (!joined_) return;
-  if (message.header_size > 0 && broker_.permits.withholds(message)) return;
   const net::SlabRef* slab = &inbound_.slab();
   const auto use = [&](const HeldMessage& changed) {
     message = changed.message;
     to = message.subject;
     slab = &changed.slab;
   };
+  HeldMessage permitted;
+  if (const std::optional<proto::Permit> permit = permit_of_delivery(message)) [[unlikely]] {
+    if (permit->server != broker_.server_id) {
+      // It is of a further server, or of this one before a restart.
+      if (broker_.permits.withholds(message)) return;
+    } else {
+      if (!broker_.permits.holds(*permit)) return;
+      std::string headers(message.headers());
+      proto::remove_header(headers, proto::kPermitHeader);
+      use(permitted = reactor_.delivery().with_headers(message, *slab, headers));
+    }
+  }
   HeldMessage inspected;
   const bool is_inspected = (message.header_size | has_sender_rules_) != 0 &&
                             (account_->inspects_headers() | has_sender_rules_) != 0;

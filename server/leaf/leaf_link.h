@@ -154,8 +154,8 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   // A server would close the link for an error, so this only writes to the log.
   void refuse_publish(const proto::Message& message, bool by_rights) override;
   void on_interest(bool begins);
-  // `is_complete`: the payload of the message has arrived.
   bool has_turn(std::string_view bytes);
+  // `is_complete`: the payload of the message has arrived.
   bool check_size(bool is_complete);
   bool may_send_special(const SubscriptionRecord& sub, std::string_view to,
                         const proto::Message& message, uint64_t origin_cid);

@@ -58,7 +58,7 @@ def leave(client):
 
 def create(client, name, room, api="$JS.API", **config):
     config = {"filter_subject": f"room.{room}", "ack_policy": "none", "inactive_threshold": 30 * 10**9, **config}
-    body = json.dumps({"stream_name": "ROOM", "config": config})
+    body = json.dumps({"stream_name": "ROOM", "config": config, "action": "create"})
     answer = json.loads(client.request(f"{api}.CONSUMER.CREATE.ROOM.{name}.room.{room}", body).data)
     check("error" not in answer, answer)
 
@@ -141,19 +141,47 @@ def a_visitor_cannot_write_its_own_permit():
         gets_nothing(backend, ben, "push")
 
 
-@case("push", "durable")
-def an_edge_checks_what_its_hub_delivers(kind):
-    leafnodes = 'leafnodes { listen: "127.0.0.1:-1", authorization { user: edge, password: pw } }'
+@case()
+def the_same_consumer_is_created_again_after_a_new_rate():
+    with running("max_msgs_per_second: 1111\n" + logins("garden") + STORE) as server:
+        ben = enter(server, "ben")
+        create(ben, "own", "garden")
+        reload(server, "1111", "2222")
+        create(ben, "own", "garden")
+
+
+@contextlib.contextmanager
+def linked():
+    """Gives a back end at the hub, and the edge."""
+    leafnodes = 'max_payload: 2000\nleafnodes { listen: "127.0.0.1:-1", authorization { user: edge, password: pw } }'
     with running(logins("none") + STORE + leafnodes) as hub:
         url = f'nats://edge:pw@127.0.0.1:{hub.port("leafnode connections")}'
-        with running(logins("garden") + f'leafnodes {{ remotes: [{{ url: "{url}" }}] }}') as edge:
+        with running(logins("garden") + f'max_payload: 2000\nleafnodes {{ remotes: [{{ url: "{url}" }}] }}') as edge:
             backend, probe = enter(hub, "backend"), enter(edge, "backend")
             wait_until(lambda: not probe.request("$JS.hub.API.INFO").status)
-            ben = enter(edge, "ben")
-            start(kind, backend, ben, "$JS.hub.API")
-            gets(backend, ben, "before")
-            reload(edge, "garden", "lobby")
-            gets_nothing(backend, ben, kind)
+            yield backend, edge
+
+
+@case("push", "durable")
+def an_edge_checks_what_its_hub_delivers(kind):
+    with linked() as (backend, edge):
+        ben = enter(edge, "ben")
+        start(kind, backend, ben, "$JS.hub.API")
+        gets(backend, ben, "before")
+        backend.request("room.garden", "x" * 2000)
+        equal(ben.next()[2:], (b"", b"x" * 2000))  # the permit neither counts nor shows
+        reload(edge, "garden", "lobby")
+        gets_nothing(backend, ben, kind)
+
+
+@case()
+def an_edge_delivers_nothing_for_a_user_who_has_left():
+    with linked() as (backend, edge):
+        listener, ben = enter(edge, room="lobby"), enter(edge, "ben")
+        start("push", backend, ben, "$JS.hub.API")
+        gets(backend, listener, "before")
+        leave(ben)
+        gets_nothing(backend, listener, "push")
 
 
 @case()
