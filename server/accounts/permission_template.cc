@@ -92,6 +92,7 @@ bool becomes_reserved(std::string_view rule, std::string_view filled) {
   const std::string_view given = rule.substr(0, rule.find(kTemplateOpen));
   if (given.size() == rule.size() || given.find_first_of(". \t") != given.npos) return false;
   const std::string_view token = filled.substr(0, filled.find_first_of(". \t"));
+  if (token == "*" || token == ">") return true;  // a tag of a JWT may be a wildcard
   if (token.starts_with('$')) return given.size() <= 1;
   // Clients also have inboxes such as "_INBOX_ann". The other two carry replies between accounts and servers.
   return (token.starts_with("_INBOX") && !given.starts_with("_INBOX")) || token == "_R_" ||

@@ -260,6 +260,10 @@ TEST_CASE("templates become the subjects of each user") {
     terms.publish = {{"{{name()}}.>", "plain"}, {}};
     CHECK(jwt::filled_in(terms, odd).value().publish.allow == std::vector<std::string>{"plain"});
   }
+  odd.tags = {"team:*", "team:red"};
+  terms.publish = {{"{{tag(team)}}.>", "in.{{tag(team)}}"}, {}};
+  CHECK(jwt::filled_in(terms, odd).value().publish.allow ==
+        std::vector<std::string>{"red.>", "in.*", "in.red"});
   odd.tags.assign(100, "team:x");
   terms.publish = {{"{{tag(team)}}.{{tag(team)}}.{{tag(team)}}"}, {}};
   CHECK_FALSE(jwt::filled_in(terms, odd));

@@ -153,9 +153,8 @@ TEST_CASE("a claim stands for a part of a subject, and never for more") {
             .value()
             .publish.allow == Subjects{"x-7", "y-7"});
   for (const char* claims :
-       {R"({"sub":"*"})", R"({"sub":">"})", R"({"sub":"a//b"})", R"({"sub":"a b"})",
-        R"({"sub":""})", R"({"sub":"a\n"})", R"({"sub":"a\u0000"})", R"({"sub":"x*"})",
-        R"({"sub":"\ud800"})", R"({"sub":"a.*"})"}) {
+       {R"({"sub":"*"})", R"({"sub":">"})", R"({"sub":"a b"})", R"({"sub":""})", R"({"sub":"a\n"})",
+        R"({"sub":"a\u0000"})", R"({"sub":"x*"})", R"({"sub":"\ud800"})", R"({"sub":"a.*"})"}) {
     CHECK_FALSE(rights(own, {}, claims).ok());
     CHECK_FALSE(rights({}, own, claims).ok());
   }
@@ -188,6 +187,12 @@ TEST_CASE("claims with dots get tokens of their own") {
   CHECK(rights(own, {}, R"({"sub":["a.b","a/.b","a./b","a.%2Fb","a/b"]})").value().publish.allow ==
         Subjects{"in.a//b", "in.a%2F//b", "in.a//%2Fb", "in.a//%252Fb", "in.a/b"});
   CHECK(rights({}, own, R"({"sub":"a.b"})").value().publish.deny == Subjects{"in.a.b", "in.a//b"});
+  CHECK(rights(own, {}, R"({"sub":["spiffe://a","spiffe:.a","a//b/c","a///b"]})")
+            .value()
+            .publish.allow ==
+        Subjects{"in.spiffe://a", "in.spiffe%3A//a", "in.a//b/c", "in.a///b"});
+  CHECK_FALSE(rights(own, {}, R"({"sub":"a//b"})").ok());  // that is the token of "a.b"
+  CHECK(rights({}, own, R"({"sub":"a//b"})").value().publish.deny == Subjects{"in.a//b"});
 }
 
 TEST_CASE("no claim makes a rule for the server's subjects or for inboxes") {

@@ -19,19 +19,33 @@ std::string_view claim_in(std::string_view call) {
   return call.substr(kClaim.size(), call.size() - kClaim.size() - 1);
 }
 
-// A dot becomes "//", as in a name. No two values may give the same token. So a value with a dot also has its slashes and
-// '%' escaped, and other values must not contain "//". Empty: it fits no token.
-std::string token_of_claim(std::string_view value) {
-  const bool has_dot = value.find('.') != std::string_view::npos;
-  if (!has_dot && value.find("//") != std::string_view::npos) return {};
+// Whether a value with dots could give this token: it has slashes, all in pairs, and none after a colon.
+bool looks_escaped(std::string_view value) {
+  if (value.find("://") != value.npos) return false;
+  size_t slash = value.find('/');
+  if (slash == value.npos) return false;
+  for (; slash != value.npos; slash = value.find('/', slash + 2))
+    if (value.substr(slash, 2) != "//") return false;
+  return true;
+}
+
+// A dot becomes "//", as in a name. No two values may be allowed the same token. So a value with a dot also has its
+// slashes, its '%' and a colon before a dot escaped. Empty: it fits no token.
+std::string token_of_claim(std::string_view value, bool in_deny) {
+  if (value.find('.') == value.npos)
+    return fits_token(value) && (in_deny || !looks_escaped(value)) ? std::string(value) : "";
   std::string token;
-  for (const char c : value) {
-    if (c == '.')
+  for (size_t at = 0; at < value.size(); ++at) {
+    if (value[at] == '.')
       token += "//";
-    else if (has_dot && (c == '/' || c == '%'))
-      token += c == '/' ? "%2F" : "%25";
+    else if (value[at] == '/')
+      token += "%2F";
+    else if (value[at] == '%')
+      token += "%25";
+    else if (value.substr(at, 2) == ":.")
+      token += "%3A";
     else
-      token += c;
+      token += value[at];
   }
   return fits_token(token) ? token : std::string();
 }
@@ -74,7 +88,7 @@ Result<Permissions> expand_permissions(const Permissions& templates, const Token
       return refused("a claim is missing that says what is denied");
     std::vector<std::string> values;
     for (const std::string& text : found.texts) {
-      std::string token = token_of_claim(text);
+      std::string token = token_of_claim(text, in_deny);
       if (token.empty() && (in_deny || !found.is_list))
         return refused("its claim " + proto::quoted(claim) + " cannot stand in a subject");
       if (token.empty()) continue;
