@@ -65,10 +65,12 @@ class OperatorReader : private ConfigReader {
     note(&out_.jwts, v.at);
     for (const std::string& one : given) {
       std::string token = one;
-      if (const Result<std::string> file = read_text(one, jwt::kMaxTokenSize * 2))
+      if (const Result<std::string> file = read_text(one, jwt::kMaxTokenSize * 2)) {
         token = jwt::token_in(file.value());
-      else if (!one.starts_with("eyJ"))
+        origins_.files.push_back(one);
+      } else if (!one.starts_with("eyJ")) {
         return error(v.at, "the JWT of an operator cannot be read: " + proto::quoted(one));
+      }
       out_.jwts.push_back(std::move(token));
     }
   }

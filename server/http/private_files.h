@@ -7,7 +7,7 @@
 
 namespace pipit::http_api {
 
-// The paths of the configuration with its includes, of keys and credentials, of bans, of the JWTs of accounts, and of the
+// The paths of the configuration with its includes, of keys and credentials, of bans, of JWTs, of the log, and of the
 // store. Some may not exist. `store_folder` is Broker::store_folder. Does not touch the disk.
 std::vector<std::string> private_files(const Options& options, const std::string& store_folder);
 

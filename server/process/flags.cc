@@ -3,12 +3,14 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <memory>
 #include <optional>
 #include <string_view>
 #include <type_traits>
 
 #include "protocol/ascii.h"
 #include "server/config/config_cluster.h"
+#include "server/config/config_origins.h"
 #include "server/config/own_routes.h"
 #include "server/threads/mailbox.h"
 
@@ -396,6 +398,14 @@ Other:
 
 Flags of nats-server that are not listed are refused: what they ask for is not built yet.
 )";
+}
+
+void apply_flags(const Flags& flags, Options& options, ProcessOptions& process) {
+  for (const auto& apply : flags.overrides) apply(options, process);
+  if (options.origins == nullptr) return;
+  // No other thread has them yet.
+  std::const_pointer_cast<ConfigOrigins>(options.origins)
+      ->files.push_back(process.log_file.empty() ? "/dev/stderr" : process.log_file);
 }
 
 }  // namespace pipit

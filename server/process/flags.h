@@ -32,4 +32,7 @@ struct Flags {
 Flags parse_flags(const std::vector<std::string>& args);
 std::string usage_text(const std::string& program);
 
+// Call it before anything else gets the options. It also adds the log to ConfigOrigins::files, which `files` does not serve.
+void apply_flags(const Flags& flags, Options& options, ProcessOptions& process);
+
 }  // namespace pipit

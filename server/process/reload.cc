@@ -21,7 +21,7 @@ Options read_anew(const std::string& path, const Flags& flags, const Options& ru
                   ProcessOptions& process, ConfigFaults& faults) {
   Options fresh;
   parse_config_file(path, fresh, process, faults);
-  for (const auto& apply : flags.overrides) apply(fresh, process);
+  apply_flags(flags, fresh, process);
   if (!process.reactors_given) fresh.reactors = running.reactors;
   if (faults.errors.empty()) validate(fresh, faults);
   return fresh;

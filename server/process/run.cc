@@ -479,7 +479,7 @@ int run_program(int argc, char** argv, int64_t health_minute_ns) {
     faults.errors.push_back("the -t option requires a configuration file, given with -c");
   if (!flags.test_reload.empty() && !flags.test_config)
     faults.errors.push_back("--test_reload can only be used together with -t");
-  for (const auto& apply : flags.overrides) apply(options, process);
+  apply_flags(flags, options, process);
   const uint64_t inherited_limit = inherited_memory_limit();
   if (!process.reactors_given) {
     const MemoryShares shares{memory_limit_of(options, inherited_limit)};

@@ -10,13 +10,15 @@ import http.client
 import json
 import os
 import random
+import re
 import signal
 import socket
 import subprocess
 import tempfile
 from pathlib import Path
 
-from tests.support.server_process import PATIENCE_S, ServerProcess, Skipped, check, equal
+from tests.support.nkeys import jwt, key
+from tests.support.server_process import PATIENCE_S, ServerProcess, Skipped, check, equal, wait_until
 from tests.websocket.http_clients import PIPIT, Events, Web, basic, paused_reader, read_until, run, started, web_port
 
 USERS = "authorization { users: [ { user: ann, password: secret } ], timeout: 0.3 }\n"
@@ -120,6 +122,38 @@ def no_private_key():
             if reason := server.wait_log(r"Server is ready|(\S+ is left out of this build)")[1]:
                 raise Skipped(reason)
             equal([Web(server).status("GET", path) for path in ("/cert.pem", "/key.pem")], [200, 404])
+
+
+def no_log():
+    for setting, flags in (('log_file: "@DIR@/a.log"', []), ("", ["-l", "a.log"])):
+        config = f"""listen: "127.0.0.1:-1"
+          websocket {{ listen: "127.0.0.1:-1", no_tls: true, files: "@DIR@" }}\n{setting}"""
+        with ServerProcess(PIPIT, config, flags) as server:
+            log = server.folder / "a.log"
+            wait_until(lambda log=log: log.exists() and "Server is ready" in log.read_text())
+            port = int(re.search(r"websocket clients on \S+:(\d+)", log.read_text())[1])
+            for name in ("a.log.1", "a.log.2026.01.02.03.04.05.6", "a.logo", "lib-3.7.js"):
+                (server.folder / name).write_text("text")
+            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE_S)) as web:
+                for name, status in [("a.log", 404), ("a.log.1", 404), ("a.log.2026.01.02.03.04.05.6", 404),
+                                     ("a.logo", 200), ("lib-3.7.js", 200)]:
+                    web.request("GET", "/" + name)
+                    answer = web.getresponse()
+                    answer.read()
+                    equal((name, answer.status), (name, status))
+
+
+def no_jwt_of_an_operator():
+    operator = key("O", 1)
+    with tempfile.TemporaryDirectory() as folder:
+        Path(folder, "operator.jwt").write_text(jwt("operator", operator, operator.public))
+        Path(folder, "page.js").write_text("page")
+        config = f"""listen: "127.0.0.1:-1", operator: "{folder}/operator.jwt", resolver: MEMORY
+          websocket {{ listen: "127.0.0.1:-1", no_tls: true, files: "{folder}" }}"""
+        with ServerProcess(PIPIT, config) as server:
+            if reason := server.wait_log(r"Server is ready|(\S+ is left out of this build)")[1]:
+                raise Skipped(reason)
+            equal([Web(server).status("GET", path) for path in ("/page.js", "/operator.jwt")], [200, 404])
 
 
 def tags_and_ranges():
@@ -250,7 +284,7 @@ def a_gzip_body_is_inflated_or_refused():
 
 
 run([files_have_their_types, nothing_outside_and_no_dot_file, no_file_of_the_server_itself, no_private_key,
-     tags_and_ranges, a_gz_beside_a_file,
+     no_log, no_jwt_of_an_operator, tags_and_ranges, a_gz_beside_a_file,
      a_download_needs_no_login_and_outlasts_a_reload, a_file_that_changes_ends_its_download,
      a_reload_switches_files_and_health, head_has_no_body_and_answers_have_a_date,
      a_refusal_of_a_stream_is_an_error_status, a_gzip_body_is_inflated_or_refused])

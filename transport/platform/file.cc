@@ -92,11 +92,15 @@ bool is_hidden(const std::string& path, size_t root_size, std::span<const std::s
   for (const std::string& each : hidden)
     if (const std::optional<FileStatus> status = file_status(each)) secrets.push_back(*status);
   if (secrets.empty()) return false;
-  for (size_t end = root_size - 1; end != std::string::npos; end = path.find('/', end + 1))
+  for (size_t end = root_size - 1; end < path.size(); ++end) {
+    // A rotated log has the name of the log, a dot, and a number or a date.
+    const bool is_rotated = path[end] == '.' && path[end + 1] >= '0' && path[end + 1] <= '9';
+    if (path[end] != '/' && !is_rotated) continue;
     if (const std::optional<FileStatus> part =
             file_status(path.substr(0, std::max(end, root_size))))
       for (const FileStatus& secret : secrets)
         if (part->is_same_file(secret)) return true;
+  }
   return false;
 }
 
