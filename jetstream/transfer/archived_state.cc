@@ -20,6 +20,7 @@ constexpr JsonField<ArchivedState> kStateFields[] = {
     {"first_seq", [](JsonReader& json, ArchivedState& s) { json.read(s.first_seq); }},
     {"last_seq", [](JsonReader& json, ArchivedState& s) { json.read(s.last_seq); }},
     {"consumer_count", [](JsonReader& json, ArchivedState& s) { json.read(s.consumers); }},
+    {"moved", [](JsonReader& json, ArchivedState& s) { json.read(s.is_moved); }},
     {"created",
      [](JsonReader& json, ArchivedState& s) {
        std::optional<proto::Timestamp> created;
@@ -50,6 +51,7 @@ void write_archived_state(proto::JsonWriter& json, const ArchivedState& state) {
   if (gone > 0) json.field("num_deleted", gone);
   json.field("consumer_count", state.consumers);
   if (state.created_ns != 0) json.field("created", proto::format_unix_ns(state.created_ns));
+  if (state.is_moved) json.field("moved", true);
   json.end_object();
 }
 

@@ -16,6 +16,8 @@ struct ArchivedState {
   int64_t first_ts_ns = 0, last_ts_ns = 0;
   uint64_t subjects = 0, consumers = 0;
   int64_t created_ns = 0;  // the stream; 0: it is not said. Pipit's own, nats-server passes over it
+  // Made of the files of a server that this one replaces: the stream keeps its identity, so sources continue. Pipit's own.
+  bool is_moved = false;
 };
 
 void write_archived_state(proto::JsonWriter& json, const ArchivedState& state);

@@ -50,6 +50,7 @@ class EntriesOfBackup {
     const auto state = read_archived_state(body_);
     if (!state) return state.error();
     if (state.value().created_ns != 0) to_.created(state.value().created_ns);
+    if (state.value().is_moved) to_.moved();
     // The first sequence of a stream that has no message.
     if (state.value().first_seq > 1) PIPIT_TRY(to_.reaches(state.value().first_seq - 1));
     for (uint64_t left = state.value().consumers; left > 0; --left) PIPIT_TRY(read_consumer());

@@ -135,6 +135,7 @@ Result<void> write_files_as_backup(FileFolder& folder, const std::string& stream
   state.last_seq = survey.last_seq;
   state.consumers = survey.consumers.size();
   state.created_ns = created_ns;
+  state.is_moved = true;
   archive::S2Writer compressed(to);
   archive::EntryWriter entries(compressed);
   std::string text;

@@ -49,7 +49,9 @@ Result<void> NewStream::message(const ArchivedMessage& message) {
   if (!proto::is_valid_literal(message.subject))
     return archive_fault(at() + " has an invalid subject");
   const StreamConfig& config = stream_->config;
-  if (proto::exceeds_limit(message.headers, message.headers.size() + message.payload.size(),
+  // A stream that moves keeps what it had stored before its limit was lowered.
+  if (!is_moved_ &&
+      proto::exceeds_limit(message.headers, message.headers.size() + message.payload.size(),
                            config.max_msg_size))
     return archive_fault(at() + " exceeds the stream's maximum message size");
   store::NewMessage stored;

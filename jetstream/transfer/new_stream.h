@@ -26,12 +26,14 @@ class NewStream final : public RestoreSink {
   Result<void> removed(store::SequenceRange range) override;
   Result<void> consumer(ArchivedConsumer consumer) override;
   void created(int64_t ts_ns) override { created_ns_ = ts_ns; }
+  void moved() override { is_moved_ = true; }
   Result<void> reaches(uint64_t last_seq) override;
 
   const std::vector<ArchivedConsumer>& consumers() const { return consumers_; }
   // The last sequence that the store holds now, unless it has failed.
   uint64_t last_seq() const { return last_seq_; }
   int64_t created_ns() const { return created_ns_; }  // 0: not known
+  bool is_moved() const { return is_moved_; }
 
  private:
   Result<void> wait_for_disk();
@@ -44,6 +46,7 @@ class NewStream final : public RestoreSink {
   const Rest rest_;
   uint64_t last_seq_ = 0;
   int64_t created_ns_ = 0;
+  bool is_moved_ = false;
   std::vector<ArchivedConsumer> consumers_;
 };
 

@@ -25,6 +25,8 @@ class RestoreSink {
   virtual Result<void> consumer(ArchivedConsumer consumer) = 0;
   // When the stream was made. Not every backup says so.
   virtual void created(int64_t ts_ns) = 0;
+  // See ArchivedState::is_moved.
+  virtual void moved() {}
   // The stream's last sequence is at least this.
   virtual Result<void> reaches(uint64_t last_seq) = 0;
 };
