@@ -83,6 +83,8 @@ struct Settings {
   std::function<std::string(const std::string& account, std::string_view stream,
                             std::string_view consumer)>
       consumer_guard;
+  // [any thread] True: the server only copies a store. No client can use a consumer, so none is deleted as inactive.
+  std::function<bool()> is_importing = [] { return false; };
 };
 
 }  // namespace pipit::js

@@ -262,7 +262,7 @@ bool Consumer::is_unused() {
     for (const auto& [seq, pending] : state_.pending())
       last_ns = std::max(last_ns, later(pending.at_ns, state_.wait_of(config(), seq)));
   const int64_t ends_ns = later(later(last_ns, threshold), kMoreNs);
-  if (now >= ends_ns) return true;
+  if (now >= ends_ns) return !world_.settings().is_importing();
   plan(ends_ns);
   return false;
 }

@@ -81,8 +81,8 @@ struct Broker {
   js::JetStream* jetstream = nullptr;  // null: not enabled
   BrokerOwner* owner = nullptr;        // null: there is none to notify
   SystemEvents* system = nullptr;      // null: nobody is told of clients by messages
-  bool imports_store =
-      false;  // it only copies a nats-server's streams; set before the reactors run
+  // It only copies the streams of a nats-server. Set before the reactors run.
+  bool imports_store = false;
   // The minute in which the rules of health count, such as "has not read for five minutes". Tests shorten it.
   const int64_t health_minute_ns;
   Incidents incidents{health_minute_ns};

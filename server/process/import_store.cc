@@ -16,6 +16,7 @@
 #include "server/import/store_secrets.h"
 #include "server/import/stream_copier.h"
 #include "server/jetstream_host/setup/store_folder.h"
+#include "server/server_impl.h"
 #include "transport/platform/file.h"
 
 namespace pipit {
@@ -90,6 +91,7 @@ int import_store(const std::string& program, const ImportSource& source, Options
   };
   const auto server = Server::create(options);
   if (!server) return fail(server.error().text);
+  Server::Impl::broker_of(*server.value()).imports_store = true;
   if (const auto started = server.value()->start(); !started) return fail(started.error().text);
   uint64_t bytes = 0, taken = 0, whole = 0;
   for (const NatsStream& stream : streams) bytes += stream.bytes;

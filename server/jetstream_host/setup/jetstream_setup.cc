@@ -113,6 +113,7 @@ js::Settings jetstream_settings(const Broker& broker) {
   s.consumer_guard = [&broker](const auto&... request) {
     return broker.owner == nullptr ? std::string() : broker.owner->guard_consumer(request...);
   };
+  s.is_importing = [&broker] { return broker.imports_store; };
   return s;
 }
 
