@@ -7,6 +7,7 @@
 #include "jetstream/store/file_store.h"
 #include "jetstream/store/index_builder.h"
 #include "jetstream/store/segment_scan.h"
+#include "jetstream/store/stream_list.h"
 
 namespace pipit::js::store {
 namespace {
@@ -106,17 +107,7 @@ Result<void> FileStore::recover() {
   if (!loaded) return loaded.take_error();
   report_.damaged_checkpoints = loaded.value().damaged;
   if (!loaded.value().checkpoint) {
-    for (const std::string& name : names.value()) {
-      if (!name.ends_with(".seg")) continue;
-      // The first start may have been cut short, before anything was promised.
-      auto bytes =
-          FileWindow::open(vfs_.open(name, Vfs::Mode::existing), kSegmentHeader + kBatchHeader);
-      if (!bytes) return bytes.take_error();
-      const Bytes batch = bytes.value().at(kSegmentHeader, kBatchHeader);
-      PIPIT_TRY(bytes.value().status());
-      if (std::ranges::any_of(batch, [](std::byte each) { return each != std::byte{0}; }))
-        return Error{Errc::io, 0, "store", "there are segments but no checkpoint"};
-    }
+    PIPIT_TRY(check_nothing_stored(vfs_));
     return start_afresh();
   }
   PIPIT_TRY(state_.decode(loaded.value().checkpoint->body));

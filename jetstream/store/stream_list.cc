@@ -1,5 +1,7 @@
 #include "jetstream/store/stream_list.h"
 
+#include <algorithm>
+#include <cstddef>
 #include <string>
 
 #include "jetstream/store/checkpoint.h"
@@ -9,11 +11,30 @@
 
 namespace pipit::js::store {
 
+Result<void> check_nothing_stored(Vfs& vfs) {
+  const auto names = vfs.list();
+  if (!names) return names.error();
+  for (const std::string& name : names.value()) {
+    if (!name.ends_with(".seg")) continue;
+    auto bytes =
+        FileWindow::open(vfs.open(name, Vfs::Mode::existing), kSegmentHeader + kBatchHeader);
+    if (!bytes) return bytes.take_error();
+    const Bytes batch = bytes.value().at(kSegmentHeader, kBatchHeader);
+    PIPIT_TRY(bytes.value().status());
+    if (std::ranges::any_of(batch, [](std::byte each) { return each != std::byte{0}; }))
+      return Error{Errc::io, 0, "store", "there are segments but no checkpoint"};
+  }
+  return {};
+}
+
 Result<StreamList> read_stream_list(Vfs& vfs) {
   StreamList list;
   auto loaded = load_checkpoint(vfs);
   if (!loaded) return loaded.take_error();
-  if (!loaded.value().checkpoint) return list;
+  if (!loaded.value().checkpoint) {
+    PIPIT_TRY(check_nothing_stored(vfs));
+    return list;
+  }
   State state([](const Part&, StreamId, Patience) -> Result<std::shared_ptr<Index>> {
     return Error{Errc::io, 0, "store", "no index is read here"};
   });

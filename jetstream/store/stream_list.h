@@ -12,8 +12,11 @@ struct StreamList {
   bool was_used = false;  // a stream was created in the store at some time
 };
 
+// For a directory without a checkpoint: fails if a segment has records. A first start that was cut short leaves an empty one.
+Result<void> check_nothing_stored(Vfs& vfs);
+
 // Empty if the directory has no store. Changes nothing on the disk. Errors: a file cannot be read, or the checkpoint is
-// damaged or has a later version.
+// lost, damaged or has a later version.
 Result<StreamList> read_stream_list(Vfs& vfs);
 
 }  // namespace pipit::js::store

@@ -44,13 +44,6 @@ bool is_store_folder(const std::string& folder) {
 bool is_used_store(const std::string& folder) {
   const auto vfs = js::store::DiskVfs::open_unlocked(folder);
   if (!vfs) return net::file_status(folder).has_value();
-  if (!is_store_folder(folder)) {
-    // Files without a checkpoint may be what is left of a store.
-    const auto names = vfs.value()->list();
-    return !names || std::ranges::any_of(names.value(), [](const std::string& name) {
-      return name.ends_with(".seg");
-    });
-  }
   const auto list = js::store::read_stream_list(*vfs.value());
   return !list || list.value().was_used;
 }
