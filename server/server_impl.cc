@@ -294,7 +294,7 @@ Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
   const std::lock_guard lock(reload_mutex_);
   {
     const std::lock_guard open(jetstream_mutex_);
-    PIPIT_TRY(check_configured_streams(options, jetstream_.get()));
+    PIPIT_TRY(check_reloaded_streams(broker_, options, jetstream_.get()));
   }
   PIPIT_TRY(listeners_.load_certificates(options));
   warn_of(memory_misfit(options, broker_.memory.limit()));

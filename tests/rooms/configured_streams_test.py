@@ -117,7 +117,8 @@ def test_conflicts_at_the_start():
         with NatsClient(server.ready().port()) as client:
             api(client, "STREAM.CREATE.OWN", {"name": "OWN", "subjects": ["own"], "max_bytes": 600 << 20})
             client.request("A")
-        changed, others = "{ name: A, retention: workqueue }", ("{ name: B, subjects: [own] }", "{ name: C, max_bytes: 600MB }")
+        changed = '{ name: A, retention: workqueue, duplicate_window: "2m" }'
+        others = ("{ name: B, subjects: [own] }", "{ name: C, max_bytes: 600MB }")
         start(changed, *others, "{ name: NEW }")
         with NatsClient(server.ready().port()) as client:
             for line, cause in enumerate(('"A": .*workqueue', '"B": .*overlap', '"C": .*insufficient storage'), 3):
@@ -127,9 +128,20 @@ def test_conflicts_at_the_start():
             equal((kept["config"]["retention"], kept["state"]["messages"]), ("limits", 1))
             wait_until(lambda: unapplied() == ["A", "B", "C"])
             equal(server.get("/healthz")[0], 200)
+            # Conflicts that are known do not fail a reload. Those that it brings do, and so does what -t finds.
+            known = "{ name: LATER }", changed, *others
+            for text in (config(*known, "{ name: D, subjects: [own] }"),
+                         config(*known, "{ name: NEW, storage: memory }"),
+                         config(*known).replace("workqueue", "workqueue, max_msgs: 5"),
+                         config(*known).replace("1GB", '1GB, limits { duplicate_window: "1m" }')):
+                check("Nothing was changed" in reload(server, text + monitor), text)
+            equal(api(client, "STREAM.NAMES")["streams"], ["A", "NEW", "OWN"])
+            check(reload(server, config(*known) + monitor).startswith("Reloaded"))
+            equal(api(client, "STREAM.NAMES")["streams"], ["A", "LATER", "NEW", "OWN"])
+            wait_until(lambda: unapplied() == ["A", "B", "C"])
             api(client, "STREAM.DELETE.OWN")
-            check("Nothing was changed" in reload(server, config(changed, *others) + monitor))
-            equal(api(client, "STREAM.NAMES")["streams"], ["A", "NEW"])
+            check(reload(server, config(*known) + monitor).startswith("Reloaded"))
+            wait_until(lambda: unapplied() == ["A"])
             check(reload(server, config(*others) + monitor).startswith("Reloaded"))
             wait_until(lambda: unapplied() == [])
         start("{ name: NEWER }", changed, "{ name: D, subject: d }")

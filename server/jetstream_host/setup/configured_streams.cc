@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -219,18 +220,12 @@ Result<void> write_stream(Broker& broker, js::Manager& manager, const js::Stream
   return {};
 }
 
-}  // namespace
+// A declared stream: its account, and its text in the options.
+using Declaration = std::pair<std::string, std::string>;
 
-bool configures_streams(const Options& options) {
-  return lists_streams(options.jetstream) ||
-         std::ranges::any_of(
-             options.account_options,
-             [](const AccountOptions& each) { return lists_streams(each.jetstream); }) ||
-         std::ranges::any_of(options.leafnodes.remotes,
-                             [](const LeafRemote& each) { return !each.outbox.subjects.empty(); });
-}
-
-Result<void> check_configured_streams(const Options& options, const js::JetStream* jetstream) {
+// As check_configured_streams(), but what JetStream would say of the `excused` ones is no fault.
+Result<void> check_streams(const Options& options, const js::JetStream* jetstream,
+                           const std::set<Declaration>& excused) {
   ConfigFaults faults;
   js::ReservedBytes reserved;
   if (jetstream != nullptr) {
@@ -257,7 +252,8 @@ Result<void> check_configured_streams(const Options& options, const js::JetStrea
     if (jetstream == nullptr) plan.assume_sealed_streams_exist();
     plan.order(wanted);
     for (const WantedStream& stream : wanted)
-      faults.errors.push_back(stream_fault(options, stream, stream.fault));
+      if (!excused.contains({account, *stream.text}))
+        faults.errors.push_back(stream_fault(options, stream, stream.fault));
   };
   const std::string owner(global_if_empty(options.jetstream.account));
   if (std::ranges::find(options.account_options, owner, &AccountOptions::name) ==
@@ -265,6 +261,38 @@ Result<void> check_configured_streams(const Options& options, const js::JetStrea
     check(owner, nullptr);
   for (const AccountOptions& account : options.account_options) check(account.name, &account);
   return faults.result("jetstream");
+}
+
+}  // namespace
+
+bool configures_streams(const Options& options) {
+  return lists_streams(options.jetstream) ||
+         std::ranges::any_of(
+             options.account_options,
+             [](const AccountOptions& each) { return lists_streams(each.jetstream); }) ||
+         std::ranges::any_of(options.leafnodes.remotes,
+                             [](const LeafRemote& each) { return !each.outbox.subjects.empty(); });
+}
+
+Result<void> check_configured_streams(const Options& options, const js::JetStream* jetstream) {
+  return check_streams(options, jetstream, {});
+}
+
+Result<void> check_reloaded_streams(const Broker& broker, const Options& options,
+                                    const js::JetStream* jetstream) {
+  if (check_streams(options, jetstream, {})) return {};
+  const std::shared_ptr<const Settings> running = broker.settings();
+  std::map<std::string, std::set<std::string>> unapplied;  // the names, by account
+  for (const auto& each : broker.incidents.unapplied_streams())
+    unapplied[each.account].insert(each.stream);
+  std::set<Declaration> reported;
+  for (const auto& [account, names] : unapplied)
+    for (const WantedStream& stream :
+         read_wanted(running->options, account, running->options_of_account(account)))
+      if (names.contains(stream.config.name)) reported.emplace(account, *stream.text);
+  PIPIT_TRY(check_streams(options, jetstream, reported));
+  // The next start has to accept these options, too.
+  return check_streams(options, nullptr, {});
 }
 
 void settle_configured_streams(Broker& broker, js::Manager& manager) {

@@ -17,6 +17,10 @@ bool configures_streams(const Options& options);
 // [any thread] Errc::invalid_config: JetStream would refuse some of them. The text has a line for each, with its place in
 // the configuration. `jetstream` is null if the store is not open; then it counts as empty. Changes nothing.
 Result<void> check_configured_streams(const Options& options, const js::JetStream* jetstream);
+// The same for the options of a reload. A conflict with what is stored is no fault if health reports that stream already,
+// and `options` declare it as the running ones do.
+Result<void> check_reloaded_streams(const Broker& broker, const Options& options,
+                                    const js::JetStream* jetstream);
 
 // Gives the account of `manager` the streams of the current settings, including those of outboxes. A stream that is
 // configured as it is already is not written. One that JetStream refuses stays as it is, and goes to the log and to health.

@@ -17,6 +17,9 @@ void take_jetstream_options(Broker&, js::JetStream&) {}
 void begin_stop_jetstream(js::JetStream&) {}
 bool configures_streams(const Options&) { return false; }
 Result<void> check_configured_streams(const Options&, const js::JetStream*) { return {}; }
+Result<void> check_reloaded_streams(const Broker&, const Options&, const js::JetStream*) {
+  return {};
+}
 void change_configured_streams(Broker&, const std::function<void()>& done) { done(); }
 void count_waiting(const Broker&, OutboxInfo&) {}
 
