@@ -46,6 +46,9 @@ std::string some_of(const std::vector<std::string>& texts, std::string_view sepa
   return list;
 }
 
+// For a path that people paste into a shell: that reads jetstream/$G as jetstream/, which has both stores.
+std::string quoted_path(const std::string& path) { return '\'' + path + '\''; }
+
 // The accounts, limits and monitoring port of `given`, and nothing that serves a client or creates a stream.
 Options options_for_import(const Options& given, const std::vector<NatsStream>& streams) {
   Options options;
@@ -289,12 +292,13 @@ void Takeover::report_unused_streams() const {
                                    " of a nats-server, as they were imported");
   std::vector<std::string> accounts;
   for (const NatsStream& stream : streams_)
-    if (accounts.empty() || accounts.back() != stream.account_path)
-      accounts.push_back(stream.account_path);
+    if (std::string path = quoted_path(stream.account_path);
+        accounts.empty() || accounts.back() != path)
+      accounts.push_back(std::move(path));
   Incidents::OutdatedImport outdated{
       "nats-server has changed " + some_of(*changed, ", ") +
           " since the import, and Pipit does not have these changes.",
-      "Stop Pipit. To import nats-server's streams again, delete " + store_ +
+      "Stop Pipit. To import nats-server's streams again, delete " + quoted_path(store_) +
           ", which loses what Pipit has stored since. To keep Pipit's streams, delete " +
           some_of(accounts, ", ") + "."};
   log(LogLevel::warning, outdated.changes + ' ' + outdated.advice);

@@ -62,7 +62,11 @@ std::optional<NatsStream> read_stream_folder(const fs::path& account, const fs::
   const std::vector<std::string> files = files_below(folder, error);
   stream.fault = fault_of_folder(folder, error);
   if (stream.fault.empty() && !std::ranges::binary_search(files, "meta.inf")) {
-    const auto has_messages = [](const std::string& file) { return file.starts_with("msgs/"); };
+    // nats-server skips such a folder. An index or an empty block in it is no reason to refuse the store.
+    const auto has_messages = [&stream](const std::string& file) {
+      return file.starts_with("msgs/") && file.ends_with(".blk") &&
+             net::file_status(stream.path + '/' + file).value_or(net::FileStatus()).size > 0;
+    };
     if (std::ranges::none_of(files, has_messages)) return std::nullopt;
     stream.fault = "its definition is missing (" + stream.path + "/meta.inf)";
   }

@@ -12,6 +12,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import time
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
@@ -96,7 +97,7 @@ def there_and_back(store):
         check(reason["level"] == "attention" and re.search(r"\bB since the import", reason["more"]), reason)
         equal(server.get("/healthz")[0], 200)
         server.stop()
-    again, keep = re.findall(r"delete (/\S+)[,.]", reason["todo"])
+    again, keep = re.findall(r"delete '(/[^']+)'", reason["todo"])  # a shell would drop "$G" without the quotes
     (store / "aside").mkdir()
     moved = shutil.move(keep, store / "aside")
     with start(PIPIT, store) as server:
@@ -121,6 +122,22 @@ def used_store(store):
         with start(PIPIT, store) as server:
             equal(stored(server), {})
             server.wait_log(r"\[WRN\] The store directory holds 1 stream of a nats-server")
+
+
+def without_checkpoint(store):
+    """A first start that is killed leaves an empty segment. One with messages is never replaced."""
+    write(genuine_server(), store / "old", A=1)
+    for name, messages in ("killed", {}), ("damaged", {"OWN": 1}):
+        write(PIPIT, store / name, **messages)
+        for checkpoint in (store / name).glob("jetstream/pipit/checkpoint.*"):
+            checkpoint.unlink()
+        shutil.copytree(store / "old/jetstream/$G", store / name / "jetstream/$G")
+    for segment in (store / "killed").glob("jetstream/pipit/*.seg"):
+        segment.write_bytes(bytes(1 << 16))
+    with start(PIPIT, store / "killed") as server:
+        equal(stored(server), {"A": 1})
+    with start(PIPIT, store / "damaged") as server:
+        check("there are segments but no checkpoint" in server.end()[1])
 
 
 def without_store_dir(store):
@@ -168,14 +185,14 @@ def paused_import(store):
         with start(PIPIT, store) as server:
             server.wait_log("Imported stream A")
             wait_until(lambda: fcntl.fcntl(file, fcntl.F_GETLEASE) != fcntl.F_WRLCK)
+            port = int(server.wait_log(r"Monitoring answers during the import on \S*:(\d+)")[1])
+            server.monitor_port = lambda: port
             yield server, file.close
 
 
 def interrupted(store):
     write(genuine_server(), store, A=3, B=2)
     with paused_import(store) as (server, _):
-        port = int(server.wait_log(r"Monitoring answers during the import on \S*:(\d+)")[1])
-        server.monitor_port = lambda: port
         equal([server.get(f"/healthz{query}")[0] for query in ("", "?js-server-only=true", "?js-enabled-only=true")],
               [503, 503, 200])
         check("importing" in server.get("/healthz")[2])
@@ -190,6 +207,35 @@ def interrupted(store):
     check(not (store / "jetstream/pipit.import").exists())
 
 
+def idle_consumer(store):
+    """No client can use it during the import. Without it, a stream that retains by interest would lose its messages."""
+    with start(genuine_server(), store) as old, NatsClient(old.ready().port()) as client:
+        add(client, {"A": 0}, retention="interest")
+        api(client, "CONSUMER.DURABLE.CREATE.A.c", {"stream_name": "A", "config": {
+            "durable_name": "c", "ack_policy": "explicit", "inactive_threshold": 3600 * 10**9}})
+        add(client, {"A": 3}, retention="interest")
+        add(client, {"B": 2})
+        old.stop()
+    definition = store / "jetstream/$G/streams/A/obs/c/meta.inf"
+    definition.write_text(json.dumps(json.loads(definition.read_text()) | {"inactive_threshold": 10**6}))
+    with paused_import(store) as (server, _):
+        time.sleep(0.5)  # nothing is to happen
+        equal([server.json("/jsz")[key] for key in ("consumers", "messages")], [1, 3])
+
+
+def large_messages(store):
+    """They are larger than the default of max_payload, and than the limit that their stream has got since."""
+    more = "max_payload: 2MB"
+    with start(genuine_server(), store, more=more) as old, NatsClient(old.ready().port()) as client:
+        add(client, {"A": 1})
+        client.request("A", bytes(1_500_000))
+        api(client, "STREAM.UPDATE.A", {"name": "A", "subjects": ["A"], "storage": "file", "max_msg_size": 100})
+        old.stop()
+    with start(PIPIT, store, more=more) as server, NatsClient(server.ready().port()) as client:
+        info = api(client, "STREAM.INFO.A")
+        equal((info["state"]["messages"], info["config"]["max_msg_size"]), (2, 100))
+
+
 def changed_meanwhile(store):
     write(genuine_server(), store, A=3, B=2)
     shutil.copytree(store, store / "later")
@@ -199,6 +245,7 @@ def changed_meanwhile(store):
             shutil.copytree(store / "later/jetstream/$G/streams" / name, store / "jetstream/$G/streams" / name,
                             dirs_exist_ok=True)
         resume()
+        del server.monitor_port  # that of the import
         equal((stored(server), reasons(server)), ({"A": 4, "B": 2, "C": 1}, {}))
         server.wait_log("the import begins again")
 
@@ -240,7 +287,7 @@ def damaged(store):
     block.write_bytes(block.read_bytes().replace(b"message 1.", b"massage 1."))
     (streams / "B/meta.inf").unlink()
     check("stream B: its definition is missing" in refusal(start(PIPIT, store), store))
-    shutil.rmtree(streams / "B")
+    (streams / "B/msgs/1.blk").write_bytes(b"")  # what is left of the folder has no message
     with start(PIPIT, store) as server:
         equal(stored(server), {"A": 2})
         server.wait_log(r"\[WRN\] Imported stream A .* 1 message is damaged and left out: 2")
@@ -279,9 +326,12 @@ if __name__ == "__main__":
     tap([(name, partial(in_a_folder, case)) for name, case in (
         ("the first start imports, and later ones notice what nats-server has written", there_and_back),
         ("a store that has held a stream is left alone", used_store),
+        ("a store without a checkpoint counts as used only if it has records", without_checkpoint),
         ("it finds nats-server's default folder", without_store_dir),
         ("MQTT sessions resume", mqtt_session),
         ("monitoring answers meanwhile, and a kill leaves nothing half done", interrupted),
+        ("consumers do not expire meanwhile", idle_consumer),
+        ("messages above a lowered limit are kept", large_messages),
         ("it begins again if the files change", changed_meanwhile),
         ("it does not start without an account, a key or a limit", accounts_and_keys),
         ("it does not start without room, or beside nats-server", no_room),
