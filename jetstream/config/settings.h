@@ -85,6 +85,8 @@ struct Settings {
   // [any reactor] Counts a redelivery of `bytes` against the rate of the permit's user, and returns the nanoseconds that the
   // next one has to wait. Null: none waits.
   std::function<int64_t(const proto::Permit& permit, size_t bytes)> charge_redelivery;
+  // [any thread] True: the server only copies a store. No client can use a consumer, so none is deleted as inactive.
+  std::function<bool()> is_importing = [] { return false; };
 };
 
 }  // namespace pipit::js

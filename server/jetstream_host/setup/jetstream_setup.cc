@@ -109,6 +109,7 @@ js::Settings jetstream_settings(const Broker& broker) {
     return Logins::of(broker).abuse.charge_redelivery(permit.user, {rate.msgs, rate.bytes}, bytes,
                                                       net::Loop::now_ns());
   };
+  s.is_importing = [&broker] { return broker.imports_store; };
   return s;
 }
 
