@@ -1,4 +1,12 @@
 // Drive: who turns the loops of a server's reactors. One class a run mode; reactors know of none.
+//
+//   own threads (default)      A thread and a loop for each reactor. stop() waits and joins the threads.
+//   Options::loop              One reactor is a guest on the host's uv_loop_t. Only stop(done) reports the end.
+//   Options::reactors = 0      One reactor, which the caller runs by poll(). stop() runs the loop to its end.
+//
+// If the program decides when the loop runs next, the answers to what a poll has brought are written after that poll,
+// and do not wait for the next one. poll() runs the loop a second time when something new has to be watched, so that
+// fd() covers it.
 #pragma once
 #include <chrono>
 #include <functional>

@@ -1,5 +1,16 @@
 // Server::Impl: owns the broker, the reactors and the listeners; the start and stop order.
 //
+// Start: create() checks the options, binds the ports and recovers JetStream, so their errors come before any reactor
+// runs. start() gives the listeners to reactor 0 and starts the threads.
+//
+// A stop begins with a task on reactor 0, whatever thread asks for it:
+//   1. Listeners and monitoring close. The event SHUTDOWN is published, then the links to hubs close.
+//   2. The threads of logins, bans and TLS handshakes end. Waiting pull requests get `409 Server Shutdown`.
+//   3. Clients are closed on all reactors, after a short time to flush what is pending.
+//   4. JetStream stops. Each reactor ends and closes its mailbox; then its loop ends, or leaves the host's loop.
+//   5. After the last reactor, the store writes what is pending, closes its files and unlocks its folder.
+//   6. Every `done` is called, and the thread that waits in stop() joins the others.
+//
 // Any thread may call it, except where a function says otherwise.
 #pragma once
 #include <algorithm>

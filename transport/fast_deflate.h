@@ -3,6 +3,17 @@
 // It takes about half as much time as zlib's fastest level, and its output is about as large. Each text is complete in
 // memory, so the only state between calls are tables that need no clearing. A text that differs from the previous one in
 // a few letters takes half of that time. One thread.
+//
+// Rejected: level 1 of libdeflate 1.14. It writes 2 to 16 % fewer bytes and needs 200 instead of 230 KB for each
+// reactor, but cannot use a smaller window, and is slower. The table has microseconds of CPU for a delivered message,
+// on the payloads of the bench's rows, one burst of MSG lines at a time (g++ 12, -O2, AMD EPYC, best of 15 passes;
+// instructions by callgrind). Other rows would rise by 2 to 8 %.
+//
+//   row                  whole row   FastDeflate   libdeflate   rise of the row   instructions
+//   wsz-pubsub-b64-128   0.315       0.18          0.29         35 %              x 1.4
+//   pages-12x130-ids     0.553       0.22          0.43         39 %              x 1.9
+//   pages-12x16k-ids     27.4        22            45           85 %              x 1.7
+//   pages-1x1k           5.01        2.6           3.5          19 %              x 1.2
 #pragma once
 #include <array>
 #include <cstddef>

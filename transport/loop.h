@@ -4,6 +4,8 @@
 // wake() may be called from elsewhere. Sockets are
 // watched with uv_poll and read and written by their streams themselves: the buffers stay ours, a
 // short write needs no request object, and an idle connection costs one uv_poll_t.
+//
+// Rejected: uv_read_start, whose allocation callback ties a buffer to a handle.
 #pragma once
 #include <uv.h>
 

@@ -15,6 +15,11 @@
 // When the peer closes, or breaks the rules, on_end() comes with a code that is not 0: the stream
 // can still be written to. close() then ends it with the close frame that this calls for, whatever
 // its own arguments say. With code 0 the connection is gone.
+//
+// With permessage-deflate, all NATS messages of one turn are compressed as one WebSocket message, and connections that
+// are sent the same text share its frames (WsCompressed). Rejected: a shared frame for each payload, which sends four
+// times as many bytes and a hundred times as many frames; and context takeover, which costs 40 KiB or more for each
+// connection.
 #pragma once
 #include <functional>
 #include <memory>

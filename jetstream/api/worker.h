@@ -1,6 +1,9 @@
 // Worker: executes the requests of the API of one account, one after the other, on a thread of a pool, so that no
 // reactor waits for a disk. When too many wait, all of them are dropped, as on nats-server: their clients
 // time out and ask again, and the queue cannot grow without end.
+//
+// Before it reads a stream, it lets the stream's reactor take its mail (Homes::catch_up), so it finds all earlier
+// publishes. It changes a running stream by posting a new immutable StreamSetup to that reactor.
 #pragma once
 #include <condition_variable>
 #include <deque>

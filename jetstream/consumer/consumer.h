@@ -4,6 +4,10 @@
 // What it knows is in parts that can be had without it: how far it is (delivery_state.h), who waits
 // (pull_queue.h, push_window.h), what comes next (message_feed.h). Owned by its Consumers, which is
 // its World.
+//
+// Redeliveries come before new messages. Messages that limits have removed no longer wait for an acknowledgement once
+// the removal is committed, and an advisory reports them. Of other deleted messages a consumer only forgets how often
+// it has delivered them.
 #pragma once
 #include <cstdint>
 #include <memory>

@@ -7,6 +7,8 @@
 // when it is due. That a schedule has fired stands in the record of the message that it sent, whose
 // headers say when it is due next: what else has to change is made up for if a crash comes between. On the stream's reactor; times are the system's wall clock, as a schedule means a
 // time of the day.
+//
+// Rejected: a table in memory, which each start would have to rebuild from all messages.
 #pragma once
 #include <cstdint>
 #include <string>

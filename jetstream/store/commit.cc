@@ -108,6 +108,7 @@ bool FileStore::tighten(uint64_t capacity) {
 
 int64_t FileStore::dead_at() const { return full_ ? kNeverExpires : clock_.wall_ns(); }
 
+// The caller writes such a batch itself. That saves two thread switches: 31 instead of 57 us of CPU for a single publish.
 bool FileStore::is_quick(const Batch& batch) const {
   return pending_.size() == 1 && !batch.told && !batch.wants_sync && !batch.begins &&
          batch.erases.empty() && batch.bytes.size() <= kQuickBytes && lost_.empty();
@@ -248,6 +249,7 @@ Result<void> FileStore::sync_messages(File& file) {
 
 // A sync of blocks that were never written before also has to note that they are, which takes
 // about as long as the sync itself. So zeros are written for several small batches at once.
+// An fdatasync of 50 KB then takes 135 instead of 210 us. For 200 KB the zeros do not pay.
 Result<void> FileStore::lay_ahead(File& file, const Batch& batch) {
   const uint64_t end = batch.offset + batch.bytes.size();
   if (end <= laid_end_ || batch.bytes.size() > kLayForBytes) return {};

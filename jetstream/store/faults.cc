@@ -1,4 +1,7 @@
 // What a FileStore does while nothing can be written: it says why, and finds out when it can be again.
+//
+// It tries every second, so /healthz returns to 200 without a publish. After a message found no room, smaller ones that
+// fit are accepted, but /healthz stays at 503 until that size fits, or no message was refused for 30 seconds.
 #include <algorithm>
 
 #include "jetstream/store/file_store.h"

@@ -11,6 +11,34 @@
 // I3  A segment is begun by a checkpoint that is on the disk, twice, before the first record of it.
 //     If that fails, no record follows in the old one either: a copy may already say that it ended.
 // I4  A segment is given up only when no copy of the checkpoint names it any more.
+//
+// Recovery (recovery.cc):
+// 1. The newer valid checkpoint is read. If both copies are damaged, or one is of a later version, the start fails and
+//    nothing is changed.
+// 2. Unless the mark says that the store was closed, the active segment is synced and its records are applied one by one.
+//    A record with a damaged body, or one that is missing between two others of its stream, is lost: its sequence is
+//    listed in the stream's state and reported. Records after the damage are kept.
+// 3. If nothing is missing, sequences continue without a gap. That is also so if a kill has cut the last batch, which was
+//    not acknowledged yet: its complete records are kept, an incomplete group is dropped, and no loss is reported.
+//    On Windows the store cannot tell a kill from a power cut, so step 4 applies to a cut batch.
+// 4. Otherwise records that can no longer be seen may have been acknowledged: the last batch is incomplete in another way,
+//    the mark names a later batch, the file is shorter than its capacity, or something in it was damaged. Then each stream
+//    continues above the sequence that the checkpoint reserved. Records that the header of the last batch or the mark
+//    names, and that are missing, are lost and reported.
+// 5. The segment is sealed after its last record, and a new checkpoint begins a new segment. An undamaged file may be cut to
+//    that length. A damaged segment is kept as it is and never reused.
+//
+// The deletion of a rollup is not applied if the rollup's message is missing and nothing says that both had been
+// synced, since a power cut may destroy the message alone. The messages of a missing segment are reported as lost.
+// Segments that the checkpoint does not list are removed. cut_batch() in segment_scan.h recognises the work of a kill.
+//
+// Why one log. CPU time for one batch, on ext4 on a virtual disk, with g++ 12:
+//   batch           growing file   allocated file   file written before   journal and 100 streams
+//   1 x 208 B       53 us          30 us            33 us                 38 us
+//   1,000 x 208 B   105 us         90 us            51 us                 230 us
+//   16 x 64 KiB     255 us         173 us           93 us                 419 us, plus 100 syncs for each 64 MiB
+// So new segments are written over old ones. Separating interleaved streams costs about a microsecond for each small
+// record, and publishers do not wait for it.
 #pragma once
 #include <atomic>
 #include <deque>

@@ -2,6 +2,9 @@
 // by the time they expire. While a segment is written the index is in memory (LiveIndex); of a
 // sealed one it is read in blocks from the file beside it (index_file.h). Entries are numbered from
 // 0 in the order of their sequences.
+//
+// In memory an index takes 32 bytes for each message, 44 and the text for each subject, 48 for each id, and 80 for each
+// TTL.
 #pragma once
 #include <pipit/result.h>
 

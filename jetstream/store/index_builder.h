@@ -1,6 +1,8 @@
 // IndexBuilder: makes the index of a whole segment, for recovery, for a rewritten segment, or in place of a damaged index.
 // A small index is made in memory. A large one is sorted on the disk and ends in its file, unless the disk is full or
 // fails: then that one is made in memory, too. One thread.
+//
+// Large is beyond 20 MiB, or a 24th of `memory_limit`. `pipit check` keeps every index in memory.
 #pragma once
 #include <cstddef>
 #include <cstdint>

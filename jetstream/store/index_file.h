@@ -1,6 +1,9 @@
 // The index of a sealed segment as a file of blocks of 4 KiB, each under its own checksum, read
 // through a cache of bounded size. The file is a derivation: lost or damaged, it is written again
 // from the segment's records. docs/STORE_FORMAT.md draws it.
+//
+// The last message of a subject costs two reads: a Bloom filter in memory selects the segment, the fences select the
+// block of the row, and the row locates the record.
 #pragma once
 #include <functional>
 #include <list>

@@ -4,6 +4,9 @@
 // A batch that failed may have left records behind the end of one that was written in its place
 // later. Numbers of batches rise along a segment; what has a lower one than what stood before it is
 // such a leftover and is passed over as if it were not there.
+//
+// If a record header fails its check, the scan tries it with each bit flipped, to learn which message is damaged.
+// Otherwise it searches every multiple of 8 for the next valid header, and the bytes in between count as damage.
 #pragma once
 #include <map>
 #include <optional>
@@ -90,6 +93,19 @@ std::map<uint32_t, std::vector<SequenceRange>> damaged_sequences(FileWindow& byt
 // what stands where the rest should be: a kill leaves what was there before, from the beginning of
 // a page on; damage of a batch that was whole leaves most of that batch. Says nothing
 // about a segment that has seen a power cut since.
+//
+// Recovery takes a cut for the work of a kill if all of this holds:
+// - The machine has not been restarted since the segment was begun. Then everything written is there, synced or not.
+// - The mark does not say that this batch was synced. Its 40 bytes are written between the sync of a batch and its
+//   acknowledgement. They are never synced, since the kernel keeps them when the process dies.
+// - Nothing before the cut is damaged, and there is nothing valid after it.
+// - The cut can be at the beginning of a page of 4,096 bytes: in the first incomplete record, or in the record before it
+//   if the file had the same bytes there earlier.
+// - From there to where the batch would end, the file has its earlier content: zeros, of which at most 64 are before
+//   the page unless the page begins in the header of the incomplete record; or data with the header of a record that is not
+//   of this batch, or that was before it in its stream.
+// Everything else counts as damage. So does a cut by a kill where the earlier content has no record header in that place;
+// sequences then skip, which is always safe.
 struct CutBatch {
   uint32_t number = 0;
   uint64_t end = 0;  // of its last whole record

@@ -4,6 +4,14 @@
 //   room      for the copy of what is left of a segment, when a part of it was deleted
 //
 // Messages that are published never get any of it.
+//
+// A new segment is at most a sixteenth of the free space, and joined segments are no larger than `room`, so a copy of
+// any segment fits there. If a quota leaves less than the file system reports, segments shrink, down to 64 KiB. Under a
+// limit, or while less than 128 MiB are free, each sealed segment is cut to its last record. A segment without messages
+// is released by the next checkpoint, unless a snapshot reads it.
+//
+// On a full disk the store copies the remaining messages first from the neighbouring segments that free most space.
+// Each copy uses `room`, which the old segments then replace.
 #include <algorithm>
 #include <cerrno>
 #include <string>

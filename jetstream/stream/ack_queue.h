@@ -1,6 +1,8 @@
 // AckQueue: publishes that the store has taken and that wait until it is safe to say so, in the
 // order of their tickets. Entries are plain data; their texts stand in one string behind each
 // other, so that in the steady state nothing is allocated. One thread.
+//
+// Rejected: a callback of the store for each message, which allocates memory and crosses threads each time.
 #pragma once
 #include <deque>
 #include <string>

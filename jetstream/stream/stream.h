@@ -3,6 +3,9 @@
 //
 // Its messages and its state are the store's; here is only what a publish needs. Owned by its
 // Shard.
+//
+// Publishers that are faster than the disk are paused (Host::hold_back) while the store is_behind().
+// So publishes without a reply are stored, too.
 #pragma once
 #include <deque>
 #include <functional>

@@ -1,6 +1,9 @@
 // NewStream: fills a stream that nobody sees yet with what a backup says of it, and keeps its consumers
 // until it is complete. Messages keep their sequences and times; ids, times to live and schedules are
 // found in their headers again. The stream has no limits while it is filled.
+//
+// The store marks it as unfinished, and the next start deletes such a stream. One change of its settings makes it a
+// stream, together with its consumers.
 #pragma once
 #include <cstdint>
 #include <functional>

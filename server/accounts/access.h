@@ -1,5 +1,8 @@
 // Access: what one connection may do: the rights of its user, and the requests that it may answer
 // because they reached it. An endpoint without one may do everything. One thread.
+//
+// A publish is checked by the reactor's PermissionCache, and a subscription has to lie within an allowed pattern. A
+// delivery is checked only for subscriptions that overlap with denied subjects.
 #pragma once
 #include <cstdint>
 #include <memory>

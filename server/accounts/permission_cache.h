@@ -2,6 +2,9 @@
 // each reactor, for all of its connections. So a publish to a subject that came by before costs a
 // hash and a comparison, however long the permissions are, and one to the subject of the publish before
 // only the comparison.
+//
+// Rejected: a cache for each connection, as in nats-server. Many connections have the same permissions, and an idle one
+// should need no memory for them.
 #pragma once
 #include <xxhash.h>
 

@@ -1,4 +1,7 @@
 // Users: who may log in by name, and with which rights. Immutable; a reload makes another one.
+//
+// A configuration may have 100,000 users, of whom few are connected. So names and passwords are stored once, in the
+// options, a login searches an index of hashes, and permissions are built when a user logs in.
 #pragma once
 #include <cstdint>
 #include <string>

@@ -1,6 +1,9 @@
 // Logins: the authenticators of a server, and the state that they share. How a login is decided: login.h.
 //
 // One for each Broker, which outlives it. Any thread.
+//
+// The program's on_login decides about all clients if it is set. An auth callout asks the other authenticators first.
+// Passwords come last. If `leafnodes` has users, only their passwords and nkeys decide about leaf nodes.
 #pragma once
 #include <cstddef>
 #include <memory>

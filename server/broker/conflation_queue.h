@@ -19,6 +19,9 @@
 // Messages of one subject stay in order. With SlowConsumer::keep_newest, a new message takes the place of the one that
 // waits, so subjects that change often do not delay others. Memory: at most `max_bytes` for kMaxSubjects subjects, and
 // kOldestMax bytes for SlowConsumer::drop_oldest, or half of `max_bytes` during kPatienceNs. One thread.
+//
+// The price of keep_newest is the order between subjects. Rejected: moving the subject to the end of the queue, where
+// one that changes all the time would never be sent.
 #pragma once
 #include <cstddef>
 #include <cstdint>

@@ -8,6 +8,20 @@
 //
 // A message crosses the border of an account on the publisher's reactor (delivery_borders.cc), and its
 // parts are sent and delivered as those of one message: first to other reactors, then here.
+//
+// What accounts share are entries in their tries:
+//   stream import   Each subscription of the importer is also in the exporter's trie, with the number of the import
+//                   (SubRef::import). The subscriber's reactor gives the message its local subject.
+//   service import  One entry in the importer's trie, which belongs to no reactor (kBorder).
+//   reply           One entry "_R_.>" in the account of a service. The responder's reactor looks the requester up
+//                   (reply_map.h).
+//
+// A request without a subscriber gets the reply 503 in order. If the members of a queue group on other reactors have
+// left meanwhile, the last RequestPiece returns to the publisher's reactor for that reply.
+//
+// Rejected: a mail item for each subscriber; formatting by the sender, which would need the subscription ids and
+// counters of the target; and an endpoint that subscribes in one account and publishes in another, whose messages would
+// wait for the end of the turn and be overtaken.
 #pragma once
 #include <cstdint>
 #include <deque>

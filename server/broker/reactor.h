@@ -8,6 +8,14 @@
 //
 // Messages keep their order across reactors (mailbox.h) if everybody who hands over something new
 // calls take_mail() before, and mailbox().publish() before anything leaves: bytes or callbacks.
+//
+// Ownership: an endpoint with its subscriptions, buffers and timers belongs to its reactor. Other threads hold a SubRef
+// or an Origin, never a pointer, and reach the reactor by a posted task: new sockets, login decisions, monitoring, the
+// Settings of a reload, and the stop. Reactor 0 also owns the listeners and the monitoring port.
+//
+// Nothing is written while a read is processed, except to a subscriber that has Connection::kEarlyFlush bytes pending.
+// The mailbox closes when the reactor ends. post() then returns false, so a socket that is handed over too late still
+// belongs to the caller.
 #pragma once
 #include <algorithm>
 #include <array>

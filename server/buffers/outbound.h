@@ -3,6 +3,8 @@
 // Protocol text and small payloads are copied, one behind the other, into chunks that grow with the
 // queue (1 KiB, 8 KiB, 64 KiB); large payloads are slices of the slab they were read into. A queue
 // that has been sent owns nothing: its chunks go back to the reactor's ChunkPool. One thread.
+//
+// A sliced payload keeps its slab until it is written to the last subscriber on any reactor.
 #pragma once
 #include <array>
 #include <cstddef>

@@ -6,6 +6,9 @@
 // one piece of memory, however many messages that is.
 //
 // Written text does not change as long as anybody holds its sheet. One thread.
+//
+// Each subscriber counts the text as its own pending bytes. Rejected: groups of subscribers that are flushed together,
+// which would have to be dissolved for each one that blocks, unsubscribes or gets a message of its own.
 #pragma once
 #include <array>
 #include <cstddef>

@@ -3,6 +3,9 @@
 //
 // Otherwise the consumer would deliver them again only after its ack_wait, and the lost delivery would count
 // towards its max_deliver. Owned by an InprocClient, on its reactor.
+//
+// They are returned by `-NAK {"unseen":true}`. A closed client is kept until every reactor has delivered what it had
+// sent to it.
 #pragma once
 #include <cstdint>
 #include <deque>

@@ -1,6 +1,9 @@
 // OptionFields: every field of Options and of what lies in it, with its name and with what a reload
 // may do to it. Errors find the place of a field by its path through these tables, and a reload asks
 // them what cannot change. A field that is in no table does not compile.
+//
+// So an error that is found after a configuration was read, such as a port in use, names its line. Rejected: checks in
+// the reader, which does not know what flags and the program change.
 #pragma once
 #include <cstddef>
 #include <cstdint>

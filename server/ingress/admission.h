@@ -7,6 +7,10 @@
 // RemoteEndpoint::reject(), which only has to put it into the words of its protocol.
 //
 // A member of its RemoteEndpoint, and used on that reactor.
+//
+// After a reload, a client that has logged in by the options is checked against the new ones. To compare a new bcrypt
+// hash, the server keeps the client's password in memory, once for all connections of a user. Other clients stay while
+// their account exists and their LoginProof is valid. A client whose user moves to another account is disconnected.
 #pragma once
 #include <cstddef>
 #include <cstdint>

@@ -2,6 +2,8 @@
 //
 // Each write() becomes chunks of 64 KiB at most. One chunk of the peer is decoded at a time, and the next one only when
 // the handler has taken that. Bytes that are no S2 end the stream with EPROTO. An idle stream holds no buffer.
+//
+// A leaf link puts it above TLS and, as nats-server does, below the frames of a WebSocket.
 #pragma once
 #include <cstddef>
 #include <cstdint>

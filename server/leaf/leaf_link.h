@@ -12,6 +12,11 @@
 // a hub closes the link. If the other side takes no bytes at all, the write deadline closes it.
 //
 // OutboundLeafLink adds the tasks of the side that has opened the connection, InboundLeafLink those of the side that has accepted it.
+//
+// The publisher's server chooses the member of a queue group, and prefers its own members. Messages of leaf nodes pass
+// to other leaf nodes and to the hub; those of one hub do not pass to another hub. A consumer's message passes under
+// the subject to which it is delivered (Message::to), and its own subject follows an '@' in the reply. Before the first
+// request of another account, the link announces the common beginning of such reply subjects (ReplyMap::root).
 #pragma once
 #include <deque>
 #include <functional>

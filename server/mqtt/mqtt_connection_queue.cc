@@ -1,5 +1,10 @@
 // The queue of a session that outlives its connection (queues.h), as its device uses it. It asks for as many messages as it
 // may have unacknowledged, and sends them in the order of their sequences. Also the acknowledgements of all that it sends.
+//
+// A new connection first gets the unacknowledged messages again, the oldest first. Packet ids follow from sequences.
+//
+// A subscription that moves to the queue gets messages live until the queue takes them, and for one more round through
+// all reactors (JsApiClient::after_publishes), because a message that has missed the queue may still be on its way.
 #include <algorithm>
 #include <functional>
 #include <utility>

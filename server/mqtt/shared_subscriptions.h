@@ -3,6 +3,9 @@
 // copied into the queue of that session. Other messages reach the client by its own subscription.
 //
 // Any thread.
+//
+// The publisher writes the copy for a chosen seat with its other copies, before it acknowledges. In the trie the name
+// of a group includes a hash of the filter, so filters with one group name stay apart.
 #pragma once
 #include <atomic>
 #include <cstdint>

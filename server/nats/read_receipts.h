@@ -4,6 +4,9 @@
 // which are seconds old when a slow client reaches them. So a PING follows some of the writes, and the client is behind
 // while its PONG takes much longer than the round trip of the network. A client that does not answer is never behind.
 // Times are nanoseconds of one steady clock. One thread.
+//
+// Every NATS client answers a PING after the messages before it, so no client has to change. Rejected: a fixed window
+// of bytes, which would limit the rate of distant clients that keep up.
 #pragma once
 #include <algorithm>
 #include <cstddef>

@@ -3,6 +3,9 @@
 // Bounded: a cache has at most `capacity` entries, and a new one evicts within its set. All caches
 // of a reactor share the bytes of a MatchMemory. An entry whose stamp no longer holds is walked
 // again; a subject without subscribers is remembered, too (the empty result).
+//
+// Inboxes and acknowledgements have a new subject each time. If no client has subscribed to single ones of them, one
+// search answers for all subjects that begin with the same tokens and have as many.
 #pragma once
 #include <cstdint>
 #include <memory>

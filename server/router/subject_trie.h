@@ -9,6 +9,9 @@
 // striped so that churn of some subjects (inboxes) leaves others alone; see change_stamps.h. The
 // writer changes the trie first and bumps after (release); a reader takes the stamp first (acquire)
 // and walks after: a race leaves a stamp that is too old, never a stale match that looks fresh.
+//
+// A subscription is inserted before the next byte of its connection is parsed. So PONG is a fence: a message that is
+// published anywhere after the PONG was sent reaches the subscription.
 #pragma once
 #include <cstddef>
 #include <cstdint>

@@ -2,6 +2,8 @@
 // no subscriptions of its own: its SubRefs name the account that a message came from.
 //
 // On reactor 0, which owns it.
+//
+// Rejected: an endpoint for each account, which costs 2 KB each and a check in every turn.
 #pragma once
 #include <functional>
 #include <string_view>

@@ -27,6 +27,11 @@
 //     of them sees the other and no wake is lost.
 // I4  The same for room: a congested sender sets sleeping_, then looks how much still waits; a
 //     receiver tells what it took, then looks whether it is awaited (SpscQueue I4) and at sleeping_.
+//
+// Stamps of batches cost one atomic addition in a turn that has mail for others. Rejected: a stamp for each message
+// (all reactors would write one cache line each time), one queue for each target (a lock, or a line that all compete
+// for), and waiting for the receivers before a PONG (a round trip between threads each time). A congested sender still
+// sends what it has parsed, because an item that waited at its sender would be overtaken.
 #pragma once
 #include <atomic>
 #include <cstdint>

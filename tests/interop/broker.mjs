@@ -2,6 +2,10 @@
 //
 // Which one: $INTEROP_SERVER (say, the genuine nats-server, to try the tests themselves), else
 // $PIPIT_SERVER (meson sets it to the binary it built), else the release build.
+//
+// To try a test against the genuine server:
+//   npm ci --prefix tests/interop
+//   INTEROP_SERVER=nats-server node --test-reporter=tap tests/interop/tcp.test.mjs
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, readdirSync, rmSync, watch, writeFileSync } from "node:fs";

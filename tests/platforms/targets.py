@@ -1,6 +1,8 @@
 """`./dev platforms`: builds Pipit for each supported system, and tests it where this machine (x86-64) can run it.
 
     python3 -m tests.platforms.targets [TARGET...]
+
+Each broker that runs gets transcripts, the released stores, TLS, MQTT and kills, and one store moves through all of them.
 """
 import sys
 from collections.abc import Callable, Sequence

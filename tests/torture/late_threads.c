@@ -1,6 +1,9 @@
 /* late_threads: preloaded into tests and servers by `./dev races`. It pauses a thread where a busy
    kernel would: when the thread wakes up, after it has woken another one, and while it syncs a
-   file. Races then show far more often than on a busy machine. */
+   file. Races then show far more often than on a busy machine.
+
+   It does not pause nats-server or Chromium. To stall them too, set TMPDIR to a file system on a
+   loop device, and freeze that now and then with fsfreeze. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>

@@ -3,6 +3,9 @@
 // asked, and what the answer may say, is for the authenticators: CalloutAuthenticator, and JwtAuthenticator with operators.
 //
 //   ask() -> compose (thread) -> CalloutClient (reactor) -> service -> open (thread) -> Weigh
+//
+// The answer has to be signed by the issuer, for this server and for a key that was made for this request, so it cannot
+// be used again.
 #pragma once
 #include <functional>
 #include <map>

@@ -6,6 +6,9 @@
 //
 // An account can leave its users to a service: then this is who they are at first, and the service says who they
 // are in the end.
+//
+// The two signatures of a login take 0.1 to 0.2 ms. On a reactor, 1,000 clients that return at once would stop all
+// others for 0.1 to 0.2 s.
 #pragma once
 #include <functional>
 #include <memory>

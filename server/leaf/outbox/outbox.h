@@ -11,6 +11,10 @@
 //   outbox_lookup.cc    settles messages of which it is not known whether the hub has them
 //
 // Lives on the reactor of the link. start(), stop(), status() and inbox() are for any thread.
+//
+// An answer of the hub is late only some time after the hub has answered a PING that followed the message, so a slow
+// line causes no repeats. Messages of a subject that the hub does not take stay in the stream and take no memory; when
+// the subject can pass, the consumer begins again.
 #pragma once
 #include <chrono>
 #include <cstdint>

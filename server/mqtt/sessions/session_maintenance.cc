@@ -81,6 +81,7 @@ void SessionMaintenance::remake_streams() {
   if (stream.empty()) return;
   is_remaking_ = true;
   // Sessions and message ids still have sequences of the deleted stream, so the new one begins above all of them.
+  // If it began at 1, it would drop new messages with QoS 2 as duplicates.
   constexpr int64_t kNsPerSequence = 1000;
   create_stream(*api_, stream, static_cast<uint64_t>(net::Loop::unix_ns() / kNsPerSequence),
                 [this, stream](const std::string& error) { finish_remake(stream, error); });

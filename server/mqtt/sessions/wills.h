@@ -1,5 +1,8 @@
 // WillMessage: the message that the server publishes when a client disconnects unexpectedly. MQTT 5 can delay a will; the
 // Session stores it until the delay is over.
+//
+// A delayed will is in its session's record. SessionMaintenance holds the session while it publishes the will, so a
+// returning client gets CONNACK only when the will has left the disk.
 #pragma once
 #include <cstdint>
 #include <memory>
