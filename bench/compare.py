@@ -7,8 +7,9 @@
     ./dev bench --from FILE --only PATTERN  before that, measure these scenarios again and save them in FILE
     ./dev bench --from FILE --missing       before that, measure what has failed or was not reached
 
-Without a build: PYTHONPATH=. python3 bench/compare.py. The pages are docs/PERFORMANCE.md with docs/delay.svg, and
-bench/GOALS.md. nats-server is the one in $NATS_SERVER, else the first on PATH; some scenarios need 2.10 or newer.
+Without a build: PYTHONPATH=. python3 bench/compare.py. The pages are docs/PERFORMANCE.md with docs/delay.svg, the
+headline of README.md, and bench/GOALS.md.
+nats-server is the one in $NATS_SERVER, else the first on PATH; some scenarios need 2.10 or newer.
 Exit code 1 if Pipit failed, lost or reordered anything; a goal that was missed is only reported.
 """
 

@@ -1,4 +1,4 @@
-"""Writes figures into docs/PERFORMANCE.md and bench/GOALS.md, and draws docs/delay.svg.
+"""Writes figures into docs/PERFORMANCE.md, README.md and bench/GOALS.md, and draws docs/delay.svg.
 
 The text of the pages is edited in place. Only what is between `<!--bench:NAME-->` and `<!--end-->` is replaced.
 """
@@ -11,7 +11,7 @@ from typing import NamedTuple
 from bench.chart import delay_chart
 from bench.figures import CPU, Figures, digits, table
 from bench.goals import GROWTH_FIELDS, goals_table
-from bench.scenarios import ALL, BROKERS, FIXED_RATES, PERCENTS, PIPIT
+from bench.scenarios import ALL, BROKERS, FIXED_RATES, NATS, PERCENTS, PIPIT
 
 BLOCK = re.compile(r"(<!--bench:(\w+)-->\n).*?(<!--end-->)", re.DOTALL)
 BUSY_PERCENT = 90  # a server that uses less of its core waits for the load generator
@@ -81,9 +81,9 @@ def without_empty_columns(head: Sequence[str], rows: Sequence[Sequence[str]]) ->
     return table([head[column] for column in kept], ([row[column] for column in kept] for row in rows))
 
 
-def plain_table(figures: Figures, title: str, rows: list[Row]) -> str:
-    return without_empty_columns([title, *ALL], [
-        [row.what, *(figures.cell(row.scenario, server, row.field, row.scale) for server in ALL)] for row in rows])
+def plain_table(figures: Figures, title: str, rows: list[Row], servers: Sequence[str] = ALL) -> str:
+    return without_empty_columns([title, *servers], [
+        [row.what, *(figures.cell(row.scenario, server, row.field, row.scale) for server in servers)] for row in rows])
 
 
 def delay_table(figures: Figures) -> str:
@@ -121,6 +121,7 @@ def write_pages(figures: Figures, root: Path) -> None:
     blocks = {
         "conditions": figures.conditions,
         "summary": plain_table(figures, "", SUMMARY),
+        "headline": plain_table(figures, "", SUMMARY, (PIPIT, NATS)),
         "delay": delay_table(figures),
         "throughput": throughput_table(figures),
         "messages": plain_table(figures, "CPU time, µs", MESSAGES),
@@ -130,7 +131,7 @@ def write_pages(figures: Figures, root: Path) -> None:
         "rest": plain_table(figures, "", REST),
         "goals": goals_table(figures),
     }
-    for page in (root / "docs/PERFORMANCE.md", root / "bench/GOALS.md"):
+    for page in (root / "docs/PERFORMANCE.md", root / "README.md", root / "bench/GOALS.md"):
         old = page.read_text(encoding="utf-8")
         page.write_text(BLOCK.sub(lambda block: f"{block[1]}\n{blocks[block[2]]}\n\n{block[3]}", old), encoding="utf-8")
     if chart := delay_chart(figures):

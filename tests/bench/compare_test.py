@@ -15,7 +15,7 @@ from tests.support.server_process import check, equal, tap
 
 ROOT = Path(__file__).resolve().parents[2]
 PIPIT, LOAD = (str(Path(argument).resolve()) for argument in sys.argv[1:3])
-PAGES = ("docs/PERFORMANCE.md", "bench/GOALS.md")
+PAGES = ("docs/PERFORMANCE.md", "bench/GOALS.md", "README.md")
 
 
 class Tree(tempfile.TemporaryDirectory):
@@ -25,7 +25,7 @@ class Tree(tempfile.TemporaryDirectory):
         self.root = Path(self.name)
         self.figures = self.root / "figures.json"
         for page in PAGES:
-            (self.root / page).parent.mkdir()
+            (self.root / page).parent.mkdir(exist_ok=True)
             shutil.copy(ROOT / page, self.root / page)
         return self
 
@@ -65,6 +65,7 @@ def pages_come_from_saved_figures():
         check("`js-bucket-small`" not in tree.pages()[1] and "`delay-tcp-10`, `p99_us`" in tree.pages()[1])
         equal(len(ElementTree.parse(tree.root / "docs/delay.svg").findall("{*}circle")), 6)
         written = tree.pages()
+        check(written[2] != before[2], "the headline of the README was not written")
         tree.compare("--from", tree.figures)
         equal(tree.pages(), written)
 

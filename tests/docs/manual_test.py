@@ -58,6 +58,14 @@ def every_page_can_be_found():
     equal(sorted(set(PAGES) - found), [])
 
 
+def headline_is_that_of_performance():
+    """The columns of Pipit and nats-server in the first table of each page. `./dev bench` writes both."""
+    headline, summary = (PAGES[name].tables()[0] for name in ("README.md", "docs/PERFORMANCE.md"))
+    equal(headline[0][-2:], ["Pipit", "nats-server"])
+    check(len(headline) > 1)
+    equal(headline, [summary[0][:len(headline[0])], *(row[:3] for row in summary[1:])])
+
+
 def own_keys():
     """Rows of the table of Pipit's own keys: (key, where, default, reload)."""
     [table] = [table for table in CONFIGURATION.tables() if table[0][:2] == ["key", "where"]]
@@ -188,6 +196,7 @@ if __name__ == "__main__":
     tap([
         ("links lead somewhere", links_lead_somewhere),
         ("every page can be found from README", every_page_can_be_found),
+        ("the headline of README has the figures of PERFORMANCE", headline_is_that_of_performance),
         ("the table of Pipit's own keys has those of the code", documented_keys_are_those_of_the_code),
         ("it tells their defaults, and what a reload does", defaults_and_reloads_are_right),
         ("commands exist", commands_exist),

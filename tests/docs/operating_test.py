@@ -154,6 +154,19 @@ def page_of_the_readme_talks_to_the_back_end():
                 node.kill()
 
 
+def the_readme_replaces_a_nats_server():
+    needs(genuine_server())
+    [block] = [block for block in PAGES["README.md"].blocks if block.heading == "In place of nats-server"]
+    check_it, start = block.text.splitlines()
+    run("mkdir -p build/release && ln -sf /usr/bin/pipit build/release/pipit")
+    Path("nats-server.conf").write_text('listen: "127.0.0.1:4222"\njetstream { store_dir: "replaced" }\n')
+    with running(genuine_server(), "-c", "nats-server.conf"):
+        store_orders(4222, 5)
+    run(check_it)
+    with running(*shlex.split(start)):
+        equal(stored_orders(), 5)
+
+
 def a_leaf_node_joins_its_hub():
     for name in "hub", "edge":
         [text] = [block.text for block in PAGES["docs/CONFIGURATION.md"].blocks if block.path == f"{name}.conf"]
@@ -329,7 +342,7 @@ def certificates_are_renewed():
 
 def no_command_is_forgotten():
     """A test runs the command lines of each section that has some. A new section needs a test, and its name here."""
-    run_here = {"All streams", "One stream, while both servers run", "Backups", "Full disks"}
+    run_here = {"In place of nats-server", "All streams", "One stream, while both servers run", "Backups", "Full disks"}
     by_debian_test = {"Pipit", "In a program", "Install", "Containers", "Upgrades and the way back", "The client in your page"}
     by_browser_test = {"The client in your page", "Without a client", "Pipit for web pages"}
     with_commands = {block.heading for name in ("README.md", "docs/OPERATING.md", "docs/BROWSERS.md")
@@ -353,6 +366,7 @@ jetstream { store_dir: "/var/lib/pipit" }
 
 CASES = [
     ("configurations are accepted", configurations_are_accepted),
+    ("the commands of the README replace a nats-server", the_readme_replaces_a_nats_server),
     ("the page of the README talks to its back end", page_of_the_readme_talks_to_the_back_end),
     ("pages connect through nginx", through("nginx", "nginx", "/etc/nginx/conf.d/site.conf", "nginx", "-g", "daemon off;")),
     ("pages connect through HAProxy",
