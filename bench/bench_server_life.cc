@@ -1,4 +1,5 @@
 // What a server costs that does nothing: create, start, stop and destroy, in each run mode.
+// About 0.2 ms on an Intel Xeon at 2 GHz.
 #include <benchmark/benchmark.h>
 #include <uv.h>
 
