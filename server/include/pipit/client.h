@@ -1,6 +1,7 @@
 // pipit/client.h -- a NATS client inside the server's process, without a socket.
 //
-// Limits, permissions and the order of messages are the same as for a client on TCP.
+// Limits, permissions and the order of messages are the same as for a client on TCP. The client counts
+// towards Options::max_connections, and /connz shows it with the address "in-process".
 //
 // Home.      Each client belongs to one thread of the server (a reactor), its home. If
 //            Server::connect() was called on such a thread, it is that one, otherwise the one with the
@@ -13,6 +14,9 @@
 //            timeout, and then returns Errc::slow_consumer (also called Errc::would_block). Before
 //            Server::start(), in a callback of any server, and on a thread that runs a server, calls
 //            do not wait and return this error at once.
+// Receivers. A callback can publish up to max_pending bytes to another reactor that cannot keep up. Publishers
+//            pause while more than three quarters of max_pending wait for a connection that still reads. Only
+//            a large burst waits for a connection that has stopped reading, for up to a second.
 // Callbacks. The callbacks of a client run one at a time, between messages. They may publish,
 //            subscribe, send requests and close; they must not block or throw. The log callback
 //            (Options::log) must not use a Client.
@@ -99,7 +103,8 @@ class PIPIT_API Subscription {
 class PIPIT_API Client {
  public:
   using OnMessage = std::function<void(const MessageView&)>;
-  // Gets the reply, or Errc::no_responders, timeout, closed, exhausted, slow_consumer (dropped).
+  // Gets the reply, or Errc::no_responders, timeout, closed, exhausted (the client has no subscription left
+  // for replies), slow_consumer (dropped, because max_pending bytes of replies wait already).
   using OnReply = std::function<void(Result<MessageView>)>;
 
   // Closes the client and its subscriptions.

@@ -10,6 +10,10 @@
 //            and on the home thread of the client this is not possible, because the server itself would
 //            wait: the call returns Errc::invalid_argument. There, pass a callback as the last argument
 //            (see OnResult in pipit/callback.h), or await the call (pipit/await.h).
+// Flow.      Up to 256 requests about streams and consumers are at the server. Further ones wait in the client,
+//            in their order; publishes do not wait for them. consume() and watches request at most an eighth
+//            of Options::max_pending at a time, and pause while too much waits for the callbacks of their
+//            Client (max_pending bytes at most). If a program moves megabytes, use a Client for each.
 // Errors.    If JetStream refuses a request, the call returns Errc::not_found, conflict or refused. `text`
 //            contains JetStream's explanation, and Error::api_error the number that NATS calls err_code.
 #pragma once

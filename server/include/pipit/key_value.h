@@ -136,7 +136,8 @@ class PIPIT_API KeyValue {
   Result<uint64_t> purge(std::string_view key, uint64_t revision = 0) noexcept;
   Result<void> purge(std::string_view key, uint64_t revision, OnResult<uint64_t> on_done) noexcept;
 
-  // Lists the keys that have a value. `pattern` may have wildcards.
+  // Lists the keys that have a value. `pattern` may have wildcards. A key that exists during the whole
+  // call is listed once, even if it is overwritten meanwhile.
   Result<std::vector<std::string>> keys(std::string_view pattern = ">") noexcept;
   Result<void> keys(std::string_view pattern, OnResult<std::vector<std::string>> on_keys) noexcept;
   Result<void> keys(OnResult<std::vector<std::string>> on_keys) noexcept {
@@ -151,6 +152,8 @@ class PIPIT_API KeyValue {
   // on_current. In a callback and on the home thread of the client, watch() returns earlier, and
   // still no later change is missed. Errors after the return are passed to on_end. Do not use
   // Subscription::close_after() here.
+  // A key that exists all the time is reported before on_current, even if it is overwritten meanwhile. The
+  // watch survives the loss of its consumer. Deleting the bucket calls on_end, even if it is created again at once.
   Result<Subscription> watch(WatchOptions options,
                              Callback<void(const KeyValueEntry&)> on_entry) noexcept;
   // Passes the Subscription to `on_begun` when the watch has begun, before the first entry.

@@ -4,8 +4,9 @@
 // store consists of letters, digits, '-' and '_'. The name of an object is any text in UTF-8. For
 // waiting, callbacks and errors see pipit/jetstream.h.
 //
-// Transfers. An object is stored and read in chunks, so its size does not matter for memory. The
-//            timeout of the JetStream object applies to each step, not to the whole transfer.
+// Transfers. An object is stored and read in chunks, so its size does not matter for memory (about
+//            3 MB for a file of 1 GB). The timeout of the JetStream object applies to each step, not to the
+//            whole transfer.
 // Threads.   A call that waits uses its file, Source, Sink and OnProgress on the calling thread, where
 //            they may block. A call with a callback calls them on the client's home thread, one chunk
 //            at a time, where they must not block. Its file is read or written by one of two threads

@@ -115,7 +115,9 @@ struct ListenerOptions {
 // JetStream: stored messages. The names are those of a `jetstream` block.
 struct JetStreamOptions {
   bool enabled = false;
-  std::string store_dir = {};  // ":memory:": no disk; empty: "nats[-<domain>]" in the temp folder
+  // Empty: "nats[-<domain>]" in the temp folder. ":memory:": no disk is used, even by file streams, and all
+  // data ends with the server; a process may run any number of such servers.
+  std::string store_dir = {};
   // Bytes of all streams in memory; -1: three quarters of the machine's memory.
   int64_t max_memory_store = -1;
   // Bytes of all streams on disk; -1: three quarters of the space that is free or used by the store

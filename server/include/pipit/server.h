@@ -8,10 +8,14 @@
 // Threads.   Methods marked [any] may be called on any thread. Methods marked [owner] belong to the
 //            thread that called create(); it must also run the libuv loop or call poll().
 // Callbacks. They run on a reactor, and must not block or throw. They may call stop(). They must not
-//            destroy the Server. Exception: the `done` callback of stop() on a libuv loop may.
+//            destroy the Server. Exception: the `done` callback of stop() on a libuv loop may. Destroying
+//            another server waits for its callbacks, so two callbacks must not destroy each other's servers.
 // Process.   Pipit installs no signal handlers, writes nothing to stdout or stderr, and changes neither
 //            locale, environment nor working directory. Several servers in one process are independent of
-//            each other. Writing to a closed socket raises no SIGPIPE.
+//            each other. Writing to a closed socket raises no SIGPIPE. Pipit's threads receive no signals.
+// Fork.      Create servers after fork(). In a child, a server of the parent can only be destroyed. Once a
+//            server has stopped, its ports and store are free: a child does not keep them, except ports on
+//            systems other than Linux.
 // Errors.    No call throws. The Error of a failed call names the call and contains the system's errno.
 #pragma once
 #include <pipit/callback.h>
