@@ -188,9 +188,8 @@ def the_container_serves_and_its_volume_keeps_streams(debian):
 def the_newest_client_is_installed_and_bundled():
     """With the npm of this machine. manual.test.mjs runs the programs, with the versions that the tests name."""
     with tempfile.TemporaryDirectory(prefix="pipit-manual-") as folder:
-        for block in BROWSERS.blocks:
-            if block.language == "js":
-                Path(folder, block.path).write_text(block.text)
+        shutil.copy(ROOT / "docs/examples/chat/login.js", folder)
+        shutil.copytree(ROOT / "docs/examples/chat/more", Path(folder, "more"))
         for line in lines(BROWSERS, "The client in your page"):
             run("bash", "-ec", line, cwd=folder, stdin=subprocess.DEVNULL)
         for name in "settings.js", "nats.js":

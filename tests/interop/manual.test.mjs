@@ -1,5 +1,6 @@
 // The programs of docs/BROWSERS.md run as they stand there: its configurations, and each page in a browser,
 // behind a proxy and with the login service of the example chat.
+// So do the small programs in docs/examples/chat/more that it links to.
 // The comment `// logs: TEXT` at the end of a page says what it logs.
 //
 //   node --test-reporter=tap manual.test.mjs    in a network of its own, as the programs name ports
@@ -24,7 +25,7 @@ const kSite = "http://127.0.0.1:8001";
 const example = (name) => fileURLToPath(new URL(`../../docs/examples/chat/${name}`, import.meta.url));
 const folder = mkdtempSync(join(tmpdir(), "pipit-manual-"));
 symlinkSync(fileURLToPath(new URL("node_modules", import.meta.url)), join(folder, "node_modules"));
-mkdirSync(join(folder, "public"));
+for (const name of ["public", "more"]) mkdirSync(join(folder, name));
 const text = readFileSync(new URL("../../docs/BROWSERS.md", import.meta.url), "utf8");
 const files = {};
 for (const [, code] of text.matchAll(/^```\w+\n(.*?)^```$/gms)) {
@@ -32,6 +33,12 @@ for (const [, code] of text.matchAll(/^```\w+\n(.*?)^```$/gms)) {
   if (!name) continue;
   files[name] = code;
   writeFileSync(join(folder, name), code);
+}
+const kPrograms = ["settings", "files", "missed"];
+for (const name of kPrograms.map((program) => `${program}.js`)) {
+  ok(text.includes(`(examples/chat/more/${name})`), name);
+  files[name] = readFileSync(example(`more/${name}`), "utf8");
+  writeFileSync(join(folder, "more", name), files[name]);
 }
 
 // The blocks of "Without a client" have no names.
@@ -56,7 +63,7 @@ const server = createServer(async (request, response) => {
     });
     response.on("close", () => passed.destroy());
   } else if (kind === ".js") {
-    const bundle = await build({ entryPoints: [join(folder, `${name}.js`)], bundle: true, write: false, format: "esm",
+    const bundle = await build({ entryPoints: [join(folder, "more", `${name}.js`)], bundle: true, write: false, format: "esm",
                                  external: ["node:crypto"], logLevel: "error" });
     response.setHeader("Content-Type", "text/javascript").end(bundle.outputFiles[0].text);
   } else {
@@ -113,7 +120,6 @@ function subjectsFor(name) {
 }
 
 // The chat's configuration with what the manual adds to it, and a user for the back end.
-const kPrograms = ["settings", "files", "missed"];
 writeFileSync(join(folder, "more.conf"), files["chat.conf"]
   .replace("publish: [", () => `publish: [${kPrograms.flatMap(subjectsFor).map((subject) => `"${subject}", `).join("")}`)
   .replace("jetstream {", `jetstream { ${/`(buckets: .*?)`/.exec(text)[1]}`)
@@ -157,7 +163,7 @@ function logsWhatItSays(name) {
 }
 
 test("the manual shows the files of the example", () => {
-  for (const name of ["chat.conf", "login.js", "follow.js"]) equal(files[name], readFileSync(example(name), "utf8"));
+  for (const name of ["chat.conf", "login.js"]) equal(files[name], readFileSync(example(name), "utf8"));
 });
 
 test("a back end shares a file, and makes a consumer", async () => {
