@@ -32,10 +32,10 @@ void LeafLink::update_room() {
   if (const uint64_t limit = broker_.memory.limit(); limit != 0 && joined_) {
     const uint64_t in_transit = js::store::sizes::kLinkInTransit.of(limit);
     const uint64_t memory = outbound_.memory(), pending = outbound_.pending();
+    // A charge that is set to 0 keeps its rounding, and UploadQueue would wait for that.
     if (memory > in_transit)
       backlog_charge_.set(to_size(memory - in_transit));
-    else if (backlog_charge_.bytes() >
-             0)  // set(0) would leave its rounding, for which uploads would wait
+    else if (backlog_charge_.bytes() > 0)
       backlog_charge_ = {backlog_charge_.owner(), MemoryKind::link_buffers};
     uint64_t threshold = in_transit + backlog_charge_.bytes() + backlog_charge_.owner()->room();
     // A few bytes may keep a whole slab alive.
@@ -85,9 +85,11 @@ Delivered LeafLink::check_backlog(const proto::Message& message, size_t size, ui
       if ((origin_cid & kOfLink) != 0 && !long_pause_timer_.armed())
         reactor_.timers().arm(long_pause_timer_, reactor_.after(kLongestLinkPauseNs));
       break;
-    case Verdict::close:
-      // Not at once, because a link must not close inside a delivery.
-      if (!close_timer_.armed()) reactor_.timers().arm(close_timer_, reactor_.now_ns());
+    case Verdict::full:
+      if (paused_publishers_.pause(reactor_, origin(), checked.publisher)) ++stalls_;
+      if (!close_timer_.armed())
+        reactor_.timers().arm(close_timer_,
+                              reactor_.after(throttle_.begin_grace(reactor_.now_ns())));
       break;
   }
   return Delivered::yes;
@@ -123,6 +125,8 @@ void LeafLink::resume_if_room() {
 
 void LeafLink::resume_publishers() {
   overflows_ = false;
+  if (close_timer_.armed()) throttle_.end_grace(reactor_.now_ns());
+  reactor_.timers().cancel(close_timer_);
   reactor_.timers().cancel(long_pause_timer_);
   paused_publishers_.resume_all(reactor_, origin());
 }
