@@ -12,7 +12,7 @@
 namespace pipit::js::store {
 namespace {
 
-// Of the memory that a stream has returned, it may take so much again. Its messages differ in size when it rolls over.
+// Of the memory that a stream has returned, it may take so much again.
 constexpr uint64_t kReusedBytes = uint64_t{64} << 10;
 
 template <class Map>
@@ -36,6 +36,7 @@ void MemoryStream::report_memory() {
   const uint64_t held = pool_.resident() + removed_bytes, step = std::min(held / 32, kLargestStep);
   if (charge.bytes() - held > 2 * step) charge.set(static_cast<size_t>(held + step));
   reusable_ = std::clamp<uint64_t>(reusable_, pool_.used(), pool_.resident() + kReusedBytes);
+  granted_ = std::min<uint64_t>(granted_, pool_.resident() + kReusedBytes);
 }
 
 Result<void> MemoryStream::admit(std::span<const NewMessage> group) {
@@ -54,11 +55,14 @@ Result<void> MemoryStream::admit(std::span<const NewMessage> group) {
   return {};
 }
 
-// Blocks of other sizes may need new pages, and snapshots keep what is removed. Both are bounded here.
 bool MemoryStream::can_reuse(uint64_t added, uint64_t freed) const {
   if (added == freed && removed_bytes == 0) return true;
-  return pool_.used() + added <= reusable_ + freed &&
-         pool_.resident() + removed_bytes <= granted_ + granted_ / 8 + 4 * kReusedBytes;
+  // Blocks of other sizes may need new pages, and snapshots keep what is removed.
+  if (pool_.resident() + removed_bytes > granted_ + granted_ / 8 + 4 * kReusedBytes) return false;
+  // A stream at its own limits varies a little in size. Without a margin, one small message at its front would stop it.
+  const bool rolls_over = freed > 0 || too_large(settings, bytes + bytes / 16);
+  const uint64_t with_margin = granted_ + std::min(granted_ / 16, kReusedBytes);
+  return pool_.used() + added <= freed + std::max(reusable_, rolls_over ? with_margin : 0);
 }
 
 uint64_t MemoryStream::memory_for(std::span<const NewMessage> group) const {

@@ -155,7 +155,7 @@ TEST_CASE("without memory a key gets a value that is no larger, and no new key i
   const StreamId keys = streams.create("K", {.max_msgs_per_subject = 1, .discard_new = true});
   const int stored = streams.fill(keys, 100'000);
   streams.let_others_take_all();
-  const std::string larger(1000, 'y');
+  const std::string larger(200'000, 'y');
   CHECK_FALSE(streams.store.append(keys, {.subject = "s.2", .payload = larger}).ok());
   CHECK(streams.store.append(keys, {.subject = "s.2", .payload = "smaller"}).ok());
   CHECK(streams.fill(keys, 1) == 0);
