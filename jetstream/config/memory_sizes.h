@@ -11,7 +11,9 @@
 namespace pipit::js {
 
 // Estimates for one that is idle, apart from what the store holds for it.
-inline constexpr uint32_t kMemoryOfStream = 4096, kMemoryOfConsumer = 1024;
+inline constexpr uint32_t kMemoryOfStream = 7168, kMemoryOfConsumer = 1024;
+inline constexpr uint32_t kMemoryOfMemoryStream =
+    2560;  // in addition; its store counts only messages
 
 // The bytes that an answer, or a queue of requests, may take now for a short time: half of what is free, and a quarter of
 // what is kept for messages in transit. UINT64_MAX without a limit.

@@ -19,6 +19,8 @@ constexpr size_t kNotedMost = 64 * 1024;
 // A new complete state is written when this many messages of the stored one are not in the stream any more.
 constexpr uint64_t kForgottenMost = 16 * 1024;
 constexpr size_t kNoteBytes = 64;  // that a note takes besides
+// More than a pull request and its message take, so that they cost no atomic operation.
+constexpr uint32_t kMemoryStep = 384;
 
 }  // namespace
 
@@ -28,8 +30,10 @@ Consumer::Consumer(World& world, ConsumerRef setup, DeliveryState state, Message
       rules_(&setup_->rules()),
       state_(std::move(state)),
       feed_(std::move(feed)),
-      memory_(new_consumer_owner(world.settings(), world.stream().name(), name()),
-              store::MemoryKind::consumers, 384) {
+      memory_(*world.settings().memory, store::MemoryKind::consumers, kMemoryStep) {
+  // Without a limit an owner would only take memory.
+  if (world.settings().memory->limit != 0)
+    memory_.set_owner(new_consumer_owner(world.settings(), world.stream().name(), name()));
   count_memory();
   waiting_.is_active(world.now_ns());
   if (config().flow_control) extras_.make().window.emplace();
@@ -186,9 +190,10 @@ Consumer::Then Consumer::run() {
   next_ns_ = 0;
   count_memory();
   // One message is always allowed, so that a consumer that acknowledges goes on.
-  ack_window_ = static_cast<uint32_t>(std::clamp<uint64_t>(
-      state_.pending().size() + memory_.owner()->room() / DeliveryState::kBytesOfPending, 1,
-      UINT32_MAX));
+  if (memory_.owner() != nullptr)
+    ack_window_ = static_cast<uint32_t>(std::clamp<uint64_t>(
+        state_.pending().size() + memory_.owner()->room() / DeliveryState::kBytesOfPending, 1,
+        UINT32_MAX));
   accept_all();
   const int64_t now = world_.now_ns();
   if (expire_ns_ != 0 && expire_ns_ <= now) {

@@ -166,10 +166,12 @@ bool Consumer::is_full() const {
 // Stop::budget: the feed has it.
 Consumer::Stop Consumer::next_new(size_t wanted) {
   if (is_full()) {
+    const int64_t most = config().max_ack_pending;
+    if (memory_.owner() == nullptr ||
+        (most > 0 && state_.pending().size() >= static_cast<uint64_t>(most)))
+      return Stop::stalled;
     // Nothing wakes this consumer when others release memory.
     constexpr int64_t kLookAgainNs = 1'000'000'000;
-    const int64_t most = config().max_ack_pending;
-    if (most > 0 && state_.pending().size() >= static_cast<uint64_t>(most)) return Stop::stalled;
     plan(turn_ns_ + kLookAgainNs);
     count_memory();
     if (!std::exchange(lacks_memory_, true))

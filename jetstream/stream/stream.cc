@@ -35,7 +35,7 @@ Stream::Stream(Shard& shard, SetupRef setup)
       fast_(shard.batches().fast),
       direct_(shard, *this),
       consumers_(shard, *this) {
-  memory_.set(kMemoryOfStream);
+  memory_.set(kMemoryOfStream + (setup_->memory_store == nullptr ? 0 : kMemoryOfMemoryStream));
 }
 
 // If the server ends or the account loses JetStream, close() is not called.

@@ -171,6 +171,7 @@ void MqttConnection::collect_session() {
 }
 
 const std::shared_ptr<MemoryOwner>& MqttConnection::session_owner() {
+  if (broker_.memory.limit() == 0) return realm_->connected_owner();
   if (session_owner_ == nullptr)
     session_owner_ =
         broker_.memory.new_owner(account().name, "MQTT session " + proto::quoted(details().name));

@@ -28,6 +28,7 @@ MqttAccount::MqttAccount(Broker& broker, const Account& account, Service& servic
     : broker_(broker),
       account_(account),
       senders_(service.senders()),
+      connected_owner_(broker.memory.new_owner(account.name, "the connected MQTT sessions")),
       absent_owner_(broker.memory.new_owner(account.name, "the absent MQTT sessions")),
       locals_(broker.reactors.size()),
       sessions_(
@@ -42,8 +43,7 @@ MqttAccount::MqttAccount(Broker& broker, const Account& account, Service& servic
            }},
           absent_owner_),
       retained_(broker.memory.new_owner(account.name, "the retained MQTT messages")),
-      queues_(broker.memory.new_owner(account.name, "the queues of connected MQTT sessions"),
-              absent_owner_),
+      queues_(connected_owner_, absent_owner_),
       records_(broker, retained_, queues_,
                broker.memory.new_owner(account.name, "the MQTT messages that wait for the store"),
                [this](MemoryQueues::Overflowing queues) { after_queuing(std::move(queues)); }),

@@ -46,6 +46,8 @@ class MqttAccount {
   Senders& senders() { return senders_; }
   // Of the absent sessions together, with their queues.
   const std::shared_ptr<MemoryOwner>& absent_owner() const { return absent_owner_; }
+  // Of the queues of connected sessions. Without a limit, these sessions have no owners of their own.
+  const std::shared_ptr<MemoryOwner>& connected_owner() const { return connected_owner_; }
   // Why `memory_limit` refuses a new session of this owner; empty: it does not.
   std::string refusal_of_session(const MemoryOwner& owner);
   Sessions& sessions() { return sessions_; }
@@ -76,7 +78,7 @@ class MqttAccount {
   Broker& broker_;
   const Account& account_;
   Senders& senders_;
-  const std::shared_ptr<MemoryOwner> absent_owner_;
+  const std::shared_ptr<MemoryOwner> connected_owner_, absent_owner_;
   std::vector<Local> locals_;
   Sessions sessions_;
   Retained retained_;
