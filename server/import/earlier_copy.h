@@ -3,6 +3,9 @@
 // nats-server continues to run between a rehearsal and the final import, so its files have messages that the copy lacks.
 // The import replaces the copy only if everything in it came from these files. So messages that clients have published
 // to the copy, and the progress of consumers that read from it, are never lost.
+//
+// A copy also counts as used if nats-server has since deleted a durable consumer, or the newest message of the rehearsal, as a
+// work queue does.
 #pragma once
 #include <cstdint>
 #include <map>

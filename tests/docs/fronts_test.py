@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the files of "More than one machine" in OPERATING, in a copy of this machine (sandbox.py): three fronts behind
+"""Runs docs/examples/fronts ("More than one machine" in OPERATING) in a copy of this machine (sandbox.py): three fronts behind
 nginx before a cluster of three. A front is killed while messages flow, and its pages have to get all of them.
 
     fronts_test.py PIPIT     genuine: $NATS_SERVER, else nats-server on the PATH
@@ -16,7 +16,7 @@ import sys
 import urllib.request
 from pathlib import Path
 
-from tests.docs.operating_test import AS_A_PAGE, BACK_END, INTEROP, make_certificates, needs, run, running, write
+from tests.docs.operating_test import AS_A_PAGE, BACK_END, INTEROP, install, make_certificates, needs, run, running
 from tests.docs.sandbox import run_inside
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import PATIENCE_S, attempts, check, equal, genuine_server, tap, wait_until
@@ -57,8 +57,8 @@ def insist(subject, body):
 
 def pages_miss_nothing():
     needs(genuine_server(), "nginx", "node")
-    for path in "/etc/nats-server.conf", "/etc/pipit/pipit.conf", "/etc/nginx/conf.d/site.conf":
-        write(path, "More than one machine")
+    for name in "nats-server.conf", "pipit.conf", "nginx.conf":
+        install(f"fronts/{name}")
     with contextlib.ExitStack() as stack:
         for name in HUBS:
             stack.enter_context(machine(name, shutil.which(genuine_server()), "-c", "/etc/nats-server.conf"))

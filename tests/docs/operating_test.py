@@ -15,13 +15,14 @@ import sys
 from contextlib import contextmanager
 from pathlib import Path
 
-from tests.docs.markdown import METRIC, pages
+from tests.docs.markdown import FIRST_LINE_PATH, METRIC, pages
 from tests.docs.sandbox import ROOT, run_inside
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import PATIENCE_S, Skipped, check, equal, genuine_server, tap, wait_until
 
 PAGES = pages(ROOT)
 OPERATING = PAGES["docs/OPERATING.md"]
+EXAMPLES = ROOT / "docs/examples"
 INTEROP = ROOT / "tests/interop"
 AS_A_PAGE = f"node --import {INTEROP / 'page_socket.mjs'}"
 SECRETS = {"CHAT_SECRET": "a_secret_of_at_least_thirty_two_bytes",
@@ -45,6 +46,20 @@ def write(path, heading):
     Path(path).parent.mkdir(parents=True, exist_ok=True)
     Path(path).write_text(text)
     return text
+
+
+def example(name):
+    """The text of a file in docs/examples to which OPERATING links."""
+    check(f"examples/{name}" in (target for _, target in OPERATING.links), "OPERATING has no link to", name)
+    return (EXAMPLES / name).read_text()
+
+
+def install(name):
+    """Copies such a file to the path in its first line."""
+    text = example(name)
+    path = Path(FIRST_LINE_PATH.match(text)[1])
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(text)
 
 
 @contextmanager
@@ -119,13 +134,13 @@ def an_event_passes_the_proxy():
     equal(run(shlex.join([*curl, "-o", "/dev/null", "-w", "%{http_code}", "-d", "x", "https://example.org/pub/other"])), "403")
 
 
-def through(proxy, heading, path, *command):
+def through(proxy, configure, *command):
     """The official client reaches Pipit through a proxy, which tells the client's address; other sites do not."""
     def case():
         if not shutil.which(proxy):
             raise Skipped(f"{proxy} is not installed")
         write("/etc/pipit/pipit.conf", "Behind a reverse proxy")
-        write(path, heading)
+        configure()
         Path("pipit.log").unlink(missing_ok=True)
         with running("pipit", "-c", "/etc/pipit/pipit.conf", "-D", "-l", "pipit.log"), running(*command, ready=443):
             connect = f"{AS_A_PAGE} {INTEROP / 'through_proxy.mjs'}"
@@ -191,7 +206,7 @@ def an_outbox_bridges_an_outage():
 def nats_clients_connect_through_haproxy():
     needs("haproxy")
     write("/etc/pipit/pipit.conf", "Behind a reverse proxy")
-    run("echo 'proxy_protocol: true' >> /etc/pipit/pipit.conf")  # as the text below the example says
+    run("echo 'proxy_protocol: true' >> /etc/pipit/pipit.conf")  # as the comment in haproxy.cfg says
     Path("pipit.log").unlink(missing_ok=True)
     with running("pipit", "-c", "/etc/pipit/pipit.conf", "-D", "-l", "pipit.log"), \
             running("haproxy", "-f", "/etc/haproxy/haproxy.cfg", ready=4223):
@@ -293,14 +308,17 @@ def a_full_disk_is_freed():
 
 # Only there while something is wrong.
 SELDOM = {"pipit_health_reason", "pipit_jetstream_disk_full_seconds"}
+# The manual leaves these to /metrics.
+UNNAMED = {"pipit_memory_bytes", "gnatsd_varz_disk_io_wait_stats_waiters", *(f"pipit_jetstream_{name}" for name in (
+    "disk_size_bytes", "disk_free_bytes", "refused_publishes", "waiting_messages", "paused_publishers", "commits",
+    "commit_bytes", "syncs", "sync_seconds"))}
 WITH_OUTBOX = 'leafnodes { remotes [ { url: "nats-leaf://127.0.0.1:7422", disabled: true, outbox { subjects: [out] } } ] }'
 
 
 def metrics_exist():
-    """Those that alerts and the text of all pages name."""
-    [alerts] = [block.text for block in OPERATING.blocks if block.path == "pipit-alerts.yml"]
-    text = "\n".join([alerts, *(line for page in PAGES.values() for line in page.prose)])
-    named = set(METRIC.findall(text)) - SELDOM
+    """Those that alerts and the text of all pages name. Pipit's own have an explanation, to which OPERATING refers."""
+    text = "\n".join([example("pipit-alerts.yml"), *(line for page in PAGES.values() for line in page.prose)])
+    named = (set(METRIC.findall(text)) | UNNAMED) - SELDOM
     Path("/etc/pipit/pipit.conf").write_text(PLAIN + "max_connections_per_address: 50\n" + WITH_OUTBOX)
     with pipit():
         store_orders(4222, 1)
@@ -310,6 +328,8 @@ def metrics_exist():
         told = run("curl -s http://127.0.0.1:8222/metrics")
     check(len(named) > 5)
     equal([name for name in sorted(named) if not re.search(rf"^{name}[{{ ]", told, re.MULTILINE)], [])
+    own = set(re.findall(r"^pipit_\w+", told, re.MULTILINE))
+    equal([name for name in sorted(own) if not re.search(rf"^# HELP {name} \S+ \S", told, re.MULTILINE)], [])
 
 
 def certificates_are_renewed():
@@ -354,11 +374,12 @@ jetstream { store_dir: "/var/lib/pipit" }
 CASES = [
     ("configurations are accepted", configurations_are_accepted),
     ("the page of the README talks to its back end", page_of_the_readme_talks_to_the_back_end),
-    ("pages connect through nginx", through("nginx", "nginx", "/etc/nginx/conf.d/site.conf", "nginx", "-g", "daemon off;")),
+    ("pages connect through nginx",
+     through("nginx", lambda: write("/etc/nginx/conf.d/site.conf", "nginx"), "nginx", "-g", "daemon off;")),
     ("pages connect through HAProxy",
-     through("haproxy", "HAProxy", "/etc/haproxy/haproxy.cfg", "haproxy", "-f", "/etc/haproxy/haproxy.cfg")),
+     through("haproxy", lambda: install("haproxy.cfg"), "haproxy", "-f", "/etc/haproxy/haproxy.cfg")),
     ("pages connect through Caddy",
-     through("caddy", "Caddy", "/etc/caddy/Caddyfile", "caddy", "run", "--config", "/etc/caddy/Caddyfile")),
+     through("caddy", lambda: install("Caddyfile"), "caddy", "run", "--config", "/etc/caddy/Caddyfile")),
     ("a leaf node joins its hub", a_leaf_node_joins_its_hub),
     ("an outbox bridges an outage", an_outbox_bridges_an_outage),
     ("NATS clients connect through HAProxy", nats_clients_connect_through_haproxy),
