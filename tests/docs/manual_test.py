@@ -174,7 +174,7 @@ def names_exist():
                            capture_output=True, text=True, check=True).stdout.split()
     known = KEYS_OF_NATS_SERVER | OTHER_NAMES
     for file in files:
-        if "/corpus/" not in file and (ROOT / file).is_file():
+        if "/corpus/" not in file and file != "tests/differences.md" and (ROOT / file).is_file():
             known |= set(NAME.findall((ROOT / file).read_text(errors="replace")))
     lost = []
     for page in PAGES.values():

@@ -1,5 +1,5 @@
 """Where Pipit's JetStream answers otherwise than the genuine server. Each entry is also a row of
-docs/DIFFERENCES.md, which accepted_test.py checks.
+docs/DIFFERENCES.md or tests/differences.md, which accepted_test.py checks.
 """
 import re
 from dataclasses import dataclass
@@ -10,7 +10,7 @@ from tests.jetstream.api.normal import expanded
 
 @dataclass(frozen=True)
 class Accepted:
-    what: str          # the cells of a row in docs/DIFFERENCES.md: the situation,
+    what: str          # the cells of that row: the situation,
     genuine: str       # what nats-server does,
     pipit: str         # and what Pipit does
     applies: Callable  # (operation, answers of nats-server, answers of pipit) -> bool

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks that docs/DIFFERENCES.md has a row for each difference that differential_test.py accepts.
+"""Checks that docs/DIFFERENCES.md or tests/differences.md has a row for each difference that differential_test.py accepts.
 
     accepted_test.py ROOT
 """
@@ -9,12 +9,13 @@ from pathlib import Path
 from tests.jetstream.api.accepted import ACCEPTED
 from tests.support.server_process import tap
 
-TEXT = " ".join((Path(sys.argv[1]) / "docs/DIFFERENCES.md").read_text().split())
+LISTS = "docs/DIFFERENCES.md", "tests/differences.md"
+TEXT = " ".join(word for name in LISTS for word in (Path(sys.argv[1]) / name).read_text().split())
 
 
 def stands(entry):
     row = f"| {entry.what} | {entry.genuine} | {entry.pipit} |"
-    assert row in TEXT, f"not in docs/DIFFERENCES.md: {row}"
+    assert row in TEXT, f"in none of {LISTS}: {row}"
 
 
 tap([(entry.what, lambda entry=entry: stands(entry)) for entry in ACCEPTED])

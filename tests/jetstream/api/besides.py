@@ -15,7 +15,7 @@ def request(audit):
 
 
 def line(message):
-    """Or None for what may differ: docs/DIFFERENCES.md has the reasons."""
+    """Or None for what may differ: tests/differences.md has the reasons."""
     if b"JS_MIRROR_" in message.data or b"JS_SRC_" in message.data:
         return None  # consumers by which nats-server's mirrors and sources follow
     if message.subject != AUDIT:
