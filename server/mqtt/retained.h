@@ -2,6 +2,8 @@
 //
 // A publisher changes this before its message is routed, and a subscriber listens before it looks here. So a new
 // subscriber gets a retained message here, as a live one, or both ways, but never not at all.
+//
+// Expired messages are deleted. Under memory_limit, deleting a message, or replacing it by one that is no larger, always works.
 #pragma once
 #include <cstdint>
 #include <functional>

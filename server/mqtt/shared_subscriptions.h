@@ -3,6 +3,9 @@
 // copied into the queue of that session. Other messages reach the client by its own subscription.
 //
 // Any thread.
+//
+// The message is acknowledged when that copy is on the disk. A member that may not subscribe any more leaves the group, at the
+// latest when it connects again.
 #pragma once
 #include <atomic>
 #include <cstdint>

@@ -3,6 +3,10 @@
 //
 // Any thread. A device claims a session when it has logged in, and releases it when it is closed. Between the two it is
 // asked to give the session away if somebody else claims it.
+//
+// A returning client gets its unacknowledged messages with the same packet ids, also after a restart. While the store is full,
+// clients can connect and subscribe, and their sessions are written later. A deleted stream of MQTT is recreated within a second;
+// clients and sessions stay.
 #pragma once
 #include <cstdint>
 #include <functional>

@@ -1,5 +1,8 @@
 // WillMessage: the message that the server publishes when a client disconnects unexpectedly. MQTT 5 can delay a will; the
 // Session stores it until the delay is over.
+//
+// A will above max_payload refuses the login. After a restart a stored will is published when it is due, unless its client is
+// back before; only configured users are checked again then.
 #pragma once
 #include <cstdint>
 #include <memory>
