@@ -6,6 +6,7 @@
 //
 // The publisher writes the copy for a chosen seat with its other copies, before it acknowledges. In the trie the name
 // of a group includes a hash of the filter, so filters with one group name stay apart.
+// A member that may not subscribe any more leaves the group, at the latest when it connects again.
 #pragma once
 #include <atomic>
 #include <cstdint>

@@ -3,6 +3,8 @@
 //
 // A delayed will is in its session's record. SessionMaintenance holds the session while it publishes the will, so a
 // returning client gets CONNACK only when the will has left the disk.
+// A will above max_payload refuses the login. After a restart a stored will is published when it is due, unless its client is
+// back before; only configured users are checked again then.
 #pragma once
 #include <cstdint>
 #include <memory>
