@@ -1,6 +1,8 @@
 // FetchedKeys: the keys of a provider behind an address. They are fetched when they are old, and when a token
 // names one that is not there. While the provider cannot be reached, the last keys stay in use. Until
 // the first keys have arrived, logins wait, and the keys are requested every second. One thread.
+//
+// Keys are old after 10 minutes. An unknown key causes a fetch at most every 10 seconds.
 #pragma once
 #include <cstdint>
 #include <functional>

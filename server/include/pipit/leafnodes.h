@@ -40,9 +40,9 @@ struct LeafTls {
 // it. Clients of this server receive it at once. An outbox needs Options::jetstream.enabled.
 struct LeafOutbox {
   // The subjects to store, with wildcards; empty: no outbox. They do not pass the connection in
-  // another way, in either direction.
+  // another way, in either direction, and must not overlap, even with another outbox of the account.
   std::vector<std::string> subjects = {};
-  int64_t max_bytes = 0;   // beyond it the oldest messages are deleted; 0: no limit
+  int64_t max_bytes = 0;   // beyond it the oldest messages are deleted; 0: none are deleted
   int64_t max_age_ns = 0;  // messages are deleted after this time; 0: never
   // The name of the stream. Each outbox of an account needs its own.
   std::string stream = "OUTBOX";

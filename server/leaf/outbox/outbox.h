@@ -11,6 +11,17 @@
 //   outbox_lookup.cc    settles messages of which it is not known whether the hub has them
 //
 // Lives on the reactor of the link. start(), stop(), status() and inbox() are for any thread.
+//
+// Rare situations (docs/CONFIGURATION.md has those that lose or repeat messages):
+// - If the subjects go to several streams of the hub, the messages of each stream keep their order.
+// - A subject that the hub does not take waits, and others pass. So does a full stream after 2 s, if the hub lists its streams.
+// - A message that the hub refuses is tried again every 10 minutes, without `Nats-Rollup`.
+// - `Nats-TTL`, `Nats-Rollup` and `Nats-Expected-Stream` act on the hub's stream, so a time to live begins there.
+// - A stream in another account of the hub can only acknowledge through a service import, not through a stream import.
+// - The hub answers to `_INBOX.>`. Without that permission nothing is sent; `deny_imports` does not stop the answers.
+// - A subject that can never pass the link, such as `$KV.B.>`, causes a warning in the log, /leafz and health.
+// - After an outage the hub is asked what it has, so its `duplicate_window` does not matter.
+// - If a reload gives settings that the stream cannot have, it keeps the earlier ones; the log and /leafz give the reason.
 #pragma once
 #include <chrono>
 #include <cstdint>
