@@ -6,12 +6,12 @@
 // reload and after a new JWT of the account, and it ends the login when that expires. In each case a refusal goes to
 // RemoteEndpoint::reject(), which only has to put it into the words of its protocol.
 //
-// A member of its RemoteEndpoint, and used on that reactor.
-//
 // No limit closes an open connection, and the log names each limit at most once a second. A trusted proxy's connection counts
 // for the visitor's address; by HTTP only until the answer. An event stream costs one message of the rate for each subject.
 // With `no_auth_user`, the WebSocket of an address with too many failed logins still opens, so official clients that then
 // log in report a timeout after 20 s.
+//
+// A member of its RemoteEndpoint, and used on that reactor.
 #pragma once
 #include <cstddef>
 #include <cstdint>

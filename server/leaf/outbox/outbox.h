@@ -5,13 +5,6 @@
 // A message is removed when a stream of the hub has acknowledged it. On the link it travels as any publish with a reply; its
 // subjects do not pass the link in another way.
 //
-//   outbox.cc           the stream, its consumer, and what is read ahead
-//   outbox_delivery.cc  messages on their way, and the answers of the hub
-//   outbox_aside.cc     subjects that the hub does not take
-//   outbox_lookup.cc    settles messages of which it is not known whether the hub has them
-//
-// Lives on the reactor of the link. start(), stop(), status() and inbox() are for any thread.
-//
 // Rare situations (docs/CONFIGURATION.md has those that lose or repeat messages):
 // - If the subjects go to several streams of the hub, the messages of each stream keep their order.
 // - A subject that the hub does not take waits, and others pass. So does a full stream after 2 s, if the hub lists its streams.
@@ -22,6 +15,13 @@
 // - A subject that can never pass the link, such as `$KV.B.>`, causes a warning in the log, /leafz and health.
 // - After an outage the hub is asked what it has, so its `duplicate_window` does not matter.
 // - If a reload gives settings that the stream cannot have, it keeps the earlier ones; the log and /leafz give the reason.
+//
+//   outbox.cc           the stream, its consumer, and what is read ahead
+//   outbox_delivery.cc  messages on their way, and the answers of the hub
+//   outbox_aside.cc     subjects that the hub does not take
+//   outbox_lookup.cc    settles messages of which it is not known whether the hub has them
+//
+// Lives on the reactor of the link. start(), stop(), status() and inbox() are for any thread.
 #pragma once
 #include <chrono>
 #include <cstdint>
