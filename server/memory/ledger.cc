@@ -44,7 +44,7 @@ std::string MemorySnapshot::owners_text() const {
 MemoryLedger::MemoryLedger(uint64_t limit, std::function<void(const std::string&)> log,
                            int64_t wall_offset_ns)
     : use_(std::make_shared<js::store::MemoryUse>()),
-      log_(std::move(log)),
+      log_(log ? std::move(log) : [](const std::string&) {}),
       wall_offset_ns_(wall_offset_ns),
       arrivals_(new_owner({}, "the group of connections before their login")),
       request_heads_(new_owner({}, "the group of incomplete HTTP requests")) {

@@ -60,8 +60,9 @@ struct CallBudget {
 
 class MemoryLedger {
  public:
-  // `limit` 0: none. `log` gets warnings, on any thread. `wall_offset_ns`: Unix time minus the monotonic clock.
-  MemoryLedger(uint64_t limit, std::function<void(const std::string&)> log, int64_t wall_offset_ns);
+  // `limit` 0: none. `log` gets warnings, on any thread; it may be null. `wall_offset_ns`: Unix time minus the monotonic clock.
+  explicit MemoryLedger(uint64_t limit, std::function<void(const std::string&)> log = nullptr,
+                        int64_t wall_offset_ns = 0);
   ~MemoryLedger();
   MemoryLedger(const MemoryLedger&) = delete;
 
