@@ -56,7 +56,7 @@ TEST_CASE(
 }
 
 TEST_CASE("an address that fails to log in has to wait, and is forgotten then") {
-  MemoryLedger ledger(0, nullptr, 0);
+  MemoryLedger ledger(0);
   AbuseGuard guard(ledger);
   const IpAddress one = network("2001:db8::1"), same = network("2001:db8::ffff:1"),
                   other = network("2001:db8:0:1::1");
@@ -85,7 +85,7 @@ TEST_CASE("an address that fails to log in has to wait, and is forgotten then") 
 }
 
 TEST_CASE("more addresses than there is room for push out the oldest") {
-  MemoryLedger ledger(0, nullptr, 0);
+  MemoryLedger ledger(0);
   AbuseGuard guard(ledger);
   IpAddress address = IpAddress::parse("10.0.0.0").value();
   for (size_t i = 0; i < AbuseGuard::kMaxIdle + 10; ++i) {
@@ -100,7 +100,7 @@ TEST_CASE("more addresses than there is room for push out the oldest") {
 }
 
 TEST_CASE("limits that are met are told once a second") {
-  MemoryLedger ledger(0, nullptr, 0);
+  MemoryLedger ledger(0);
   AbuseGuard guard(ledger);
   constexpr auto kRate = AbuseGuard::Limit::rate;
   CHECK(guard.count(kRate, 1) == 1);
@@ -141,7 +141,7 @@ TEST_CASE("of X-Forwarded-For only what trusted proxies have added counts") {
 
 TEST_CASE("rates of users without a client are charged to the ledger, and bounded") {
   constexpr uint64_t kLimit = 32 << 20, kRounding = 4096;
-  MemoryLedger ledger(kLimit, nullptr, 0);
+  MemoryLedger ledger(kLimit);
   AbuseGuard guard(ledger);
   const auto charged = [&ledger] { return ledger.bytes_of(MemoryKind::connections); };
   const std::shared_ptr<RateBucket> connected = guard.bucket_of("ann", 0);
