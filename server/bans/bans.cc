@@ -7,6 +7,7 @@
 #include <map>
 #include <utility>
 
+#include "jetstream/store/limit_sizes.h"
 #include "protocol/go_duration.h"
 #include "protocol/jetstream/api_errors.h"
 #include "protocol/json_reader.h"
@@ -32,6 +33,16 @@ using BanClock = net::WorkerPool::Clock;
 
 // A write makes a new table and its text, which doubles as it grows.
 constexpr size_t kCopiesOfTable = 3;
+
+// The copies last for one write, and are of the bans of all accounts, so they are no growth of `owner`. Its own bytes count once
+// more: thus the longest list is refused first. Writes that run now have ended before the next copies are made.
+bool has_room_for_copies(const MemoryOwner& owner, uint64_t copies) {
+  const js::store::MemoryUse& use = owner.use();
+  const uint64_t writes = use.bytes_of(MemoryKind::store_writes);
+  const uint64_t coming_back =
+      writes - std::min(writes, js::store::sizes::kInTransit.of(use.limit));
+  return use.limit == 0 || copies + owner.bytes() <= use.free_bytes() + coming_back;
+}
 
 enum class BanVerb : uint8_t { ban, unban, logout, list };
 struct BanVerbNames {
@@ -274,11 +285,15 @@ bool Bans::enqueue(Change& change) {
   {
     const std::lock_guard lock(mutex_);
     MemoryCharge& charge = charge_of(change.account);
-    const size_t needed = change.bytes() + kCopiesOfTable * table_bytes_;
+    const MemoryOwner& owner = *charge.owner();
+    const size_t copies = kCopiesOfTable * (table_bytes_ + change.bytes());
+    const bool may_be_refused = change.verb != BanVerb::unban;
     if (waiting_.size() >= kMaxWaiting)
       change.error = {429, 0, "too many requests wait for the disk"};
-    else if (change.verb != BanVerb::unban && !charge.owner()->may_grow(needed))
-      change.error = {503, 0, charge.owner()->refuse(needed)};
+    else if (may_be_refused && !owner.may_grow(change.bytes()))
+      change.error = {503, 0, owner.refuse(change.bytes())};
+    else if (may_be_refused && !has_room_for_copies(owner, copies))
+      change.error = {503, 0, owner.refuse(copies + owner.bytes())};
     if (change.error.code != 0) return false;
     charge.add(change.bytes());
     waiting_.push_back(change);

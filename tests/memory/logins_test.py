@@ -102,6 +102,26 @@ def case_bans_are_refused_and_can_be_lifted():
         peak.check_below(LIMIT)
 
 
+def case_bans_of_one_account_leave_room_for_those_of_another():
+    config = """bans_file: "@DIR@/bans.json", accounts {
+      A { moderators: [a], users: [{ user: a, password: p }] }
+      B { moderators: [b], users: [{ user: b, password: p }, { user: greedy, password: p }] } }
+    """ + f'authorization {{ openid {{ issuer: "{ISSUER}", audience: chat, secret: "{SECRET}", account: A }} }}'
+    with start(config) as server, ExitStack() as stack:
+        a, b = (stack.enter_context(NatsClient(server.port(), user=user, **{"pass": "p"})) for user in "ab")
+        inbox = a.new_inbox()
+        for number in range(200):
+            a.publish("$PIPIT.BAN", json.dumps({"identity": f"{ISSUER}#{number:900}", "duration": "1h"}), reply=inbox)
+        check(all(json.loads(a.answer(inbox).data)["success"] for _ in range(200)))
+        # Its subscriptions and those of the moderator take the account to its threshold.
+        for user in ("greedy", "b"):
+            client = stack.enter_context(closing(Client(server.port(), user=user, **{"pass": "p"})))
+            client.send("\r\n".join(f"SUB {user}.{n}.{'x' * 2000} {n}" for n in range(2500)))
+            check(any("memory_limit" in line for line in client.flush()))
+        answer = json.loads(b.request("$PIPIT.BAN", json.dumps({"identity": "greedy", "duration": "1h"})).data)
+        check(answer.get("success"), answer)
+
+
 def check_estimate(config, grow):
     """`grow(server, stack, numbers)` adds one thing for each number. The first ones warm the server up."""
     with start(config, 256 * MB) as server, ExitStack() as stack:
