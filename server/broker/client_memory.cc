@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "jetstream/store/limit_sizes.h"
+#include "protocol/quote.h"
 #include "protocol/subject.h"
 #include "protocol/to_size.h"
 #include "server/accounts/permission_set.h"
@@ -18,6 +19,7 @@ constexpr size_t kSubscriptionTables = 72;
 constexpr size_t kTrieNode = 64;
 // A connection's owner, and its entry here.
 constexpr size_t kMemoryOfOwner = 256;
+constexpr uint32_t kStepOfClient = 256;
 constexpr size_t kMemoryOfEndpoint = 1792, kMemoryOfWebStream = 512;
 static_assert(kMemoryOfEndpoint + kMemoryOfWebStream + kMemoryOfOwner == kMemoryOfConnection);
 
@@ -46,9 +48,9 @@ size_t reader_bytes(const SubscriptionRecord& sub, bool is_served) {
 
 // What is stored may leave nothing free after a start under a lower limit. Some devices have to get in, because only they can
 // acknowledge their messages and delete their sessions.
-bool is_within_floor(const js::store::MemoryUse& use, size_t bytes) {
+bool is_within_floor(const js::store::MemoryUse& use, size_t bytes, uint64_t floors = 1) {
   return use.bytes_of(MemoryKind::connections) + use.bytes_of(MemoryKind::subscriptions) + bytes <
-         sizes::kLeastClients.of(use.limit);
+         floors * sizes::kLeastClients.of(use.limit);
 }
 
 std::string refusal_of(const MemoryOwner& owner, bool has_room, size_t bytes,
@@ -96,13 +98,12 @@ void ClientMemory::set_text_bytes(Client& client, size_t bytes) {
 
 std::string ClientMemory::open(const Endpoint& client, const Exemption& is_exempt) {
   if (ledger_.limit() == 0) return {};
-  constexpr uint32_t kStep = 256;
   const std::shared_ptr<MemoryOwner>& owner = ledger_.arrivals();
   const bool has_room = owner->may_grow(kMemoryOfConnection);
   if (client.slot() >= clients_.size()) clients_.resize(client.slot() + 1);
   clients_[client.slot()] = std::make_unique<Client>();
   Client& made = *clients_[client.slot()];
-  made.charge = MemoryCharge(owner, MemoryKind::attributed, kStep);
+  made.charge = MemoryCharge(owner, MemoryKind::attributed, kStepOfClient);
   made.charge.add(kMemoryOfEndpoint);
   set_text_bytes(made, fixed_bytes(client));
   return refusal_of(*owner, has_room, kMemoryOfConnection, is_exempt);
@@ -111,7 +112,7 @@ std::string ClientMemory::open(const Endpoint& client, const Exemption& is_exemp
 std::string ClientMemory::await_login(const Endpoint& client, size_t bytes,
                                       const Exemption& is_exempt) {
   Client* const known = find(client);
-  if (known == nullptr) return {};
+  if (known == nullptr || client.is_leaf()) return {};
   // A connection of HTTP may still belong to the user of its last request.
   const MemoryOwner& owner = *ledger_.arrivals();
   std::string refusal = refusal_of(owner, owner.may_grow(bytes), bytes, is_exempt);
@@ -122,7 +123,7 @@ std::string ClientMemory::await_login(const Endpoint& client, size_t bytes,
 std::string ClientMemory::log_in(const Endpoint& client, const Login& login,
                                  const Exemption& is_exempt) {
   Client* const known = find(client);
-  if (known == nullptr) return {};
+  if (known == nullptr || client.is_leaf()) return {};
   const std::string& account = client.account().name;
   std::shared_ptr<MemoryOwner> owner = known->charge.owner();
   if (!login.identity.empty())
@@ -164,11 +165,25 @@ std::string ClientMemory::check_subscription(const Endpoint& client, size_t text
   if (known->charge.owner() == ledger_.arrivals()) (void)log_in(client, {}, [] { return true; });
   const size_t bytes = record_bytes(text_bytes) + kTrieNode + text_bytes;
   const MemoryOwner& owner = *known->charge.owner();
-  return refusal_of(owner, owner.may_grow(bytes), bytes, [] { return false; });
+  // Logins end at the floor. A device that got in below it still needs the filters of its session to acknowledge.
+  constexpr size_t kOfFewSubscriptions = 16 * 1024;
+  return refusal_of(owner, owner.may_grow(bytes), bytes, [&] {
+    return known->charge.bytes() - known->stream_bytes < kOfFewSubscriptions &&
+           is_within_floor(owner.use(), bytes, 2);
+  });
 }
 
 void ClientMemory::add_subscription(const Endpoint& endpoint, const SubscriptionRecord& sub,
                                     bool is_served) {
+  // Not the owner of the link's backlog: each upload takes that one to its threshold, and interest is announced only once.
+  if (endpoint.is_leaf() && ledger_.limit() != 0 && find(endpoint) == nullptr) {
+    if (endpoint.slot() >= clients_.size()) clients_.resize(endpoint.slot() + 1);
+    clients_[endpoint.slot()] = std::make_unique<Client>();
+    clients_[endpoint.slot()]->charge = MemoryCharge(
+        ledger_.new_owner(endpoint.account().name,
+                          "the interest of the link to " + proto::quoted(endpoint.display_name())),
+        MemoryKind::attributed, kStepOfClient);
+  }
   Client* const known = find(endpoint);
   if (known == nullptr) return subscriptions_.add(usual_bytes(sub));
   if (sub.slot >= known->trie_bytes.size()) known->trie_bytes.resize(sub.slot + 1);

@@ -386,14 +386,18 @@ void LeafLink::on_interest(bool begins) {
     if (sub != nullptr) remove_subscription(*sub);
     return;
   }
-  if (sub == nullptr && subscriptions_.size() >= most_subscriptions()) {
+  const auto refuse = [this](std::string_view why) {
     if (refusals_ == kRefusalsSaid) return;
     ++refusals_;
-    return send_error(proto::err::kMaxSubscriptions);
-  }
-  // A pattern that is not valid matches nothing.
-  if (sub == nullptr && subscribe(args.subject, args.queue, sid).empty())
+    send_error(why);
+  };
+  if (sub == nullptr) {
+    if (subscriptions_.size() >= most_subscriptions()) return refuse(proto::err::kMaxSubscriptions);
+    const std::string why = subscribe(args.subject, args.queue, sid);
+    if (why.starts_with(proto::err::kNoMemoryForSubscription)) return refuse(why);
+    // A pattern that is not valid matches nothing.
     sub = subscriptions_.find(sid);
+  }
   if (sub != nullptr && !args.queue.empty()) set_members(*sub, args.weight);
 }
 

@@ -94,5 +94,21 @@ def test_a_feed_closes_an_edge_at_its_threshold():
         peak.check_below(LIMIT)
 
 
+def test_the_interest_of_an_edge_leaves_room_for_clients():
+    with frozen_line(at_hub=LIMITED) as (hub, edge, line, office, shop), Peak(hub.pid) as peak:
+        line.heal()
+        shop.send(b"".join(b"SUB many.%d.%s s%d\r\n" % (n, b"x" * 2000, n) for n in range(8000)))
+        edge.wait_log('maximum subscriptions exceeded: memory_limit .* the interest of the link to .*slow.*: it holds')
+        for number in range(10):
+            office.subscribe(f"near.{number}", 10 + number)
+        office.publish("near.9", b"1")
+        equal(numbers_of(office, "near.9", 1), [1])
+        office.publish("down.order", b"2")
+        equal(numbers_of(shop, "down.order", 1), [2])
+        peak.check_below(LIMIT)
+        edge.stop()
+        wait_until(lambda: not hub.json("/varz")["memory"]["owners"])
+
+
 if __name__ == "__main__":
     tap(cases(globals()))
