@@ -537,7 +537,9 @@ void Stream::too_many(std::string_view reply) {
 
 ApiError store_error(const Error& error) {
   if (store::is_no_room_in_memory(error)) return insufficient_memory(error.text);
-  if (error.sys_errno == 0) return api_error(JsErr::store_failed, error.text);
+  // A store without a disk says in its text who holds how much.
+  if (error.sys_errno == 0 || error.text.starts_with("memory_limit"))
+    return api_error(JsErr::store_failed, error.text);
   std::string text = std::strerror(error.sys_errno);
   text[0] = static_cast<char>(text[0] | 0x20);
   return api_error(JsErr::store_failed, text);

@@ -33,7 +33,7 @@ std::string error_in(const JsApiClient::Answer* answer) {
 bool is_lack_of_room(std::string_view error) {
   return error.starts_with("insufficient") || error.starts_with("resource limits exceeded") ||
          error.find("o space left") != error.npos || error == "maximum bytes exceeded" ||
-         error == "maximum messages exceeded";
+         error == "maximum messages exceeded" || error.starts_with("memory_limit");
 }
 
 bool may_pass(std::string_view error) {

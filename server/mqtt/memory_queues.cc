@@ -20,8 +20,10 @@ constexpr size_t kBytesInTransit = size_t{64} << 10;
 size_t MemoryQueues::Stored::weight() const { return sizeof(Stored) + weight_of(held); }
 
 size_t MemoryQueues::Queue::weight() const {
-  return bytes + messages.size() * (sizeof(Stored) + kSlabOverhead);
+  return bytes + messages.size() * (sizeof(Stored) + kSlabOverhead + kPlaceBytes);
 }
+
+size_t MemoryQueues::Queue::growth() const { return weight() - std::min(weight(), brought); }
 
 MemoryQueues::MemoryQueues(const QueuePatterns& patterns, std::shared_ptr<MemoryOwner> connected,
                            std::shared_ptr<MemoryOwner> absent)
@@ -49,17 +51,28 @@ void MemoryQueues::uncount(const Queue& queue, Stored& message) {
 
 void MemoryQueues::set_reader(Queue& queue, const std::optional<Origin>& reader) {
   const bool moves = queue.reader.has_value() != reader.has_value();
-  if (moves)
-    for (Stored* const message : queue.messages) uncount(queue, *message);
+  if (!moves) {
+    queue.reader = reader;
+    return;
+  }
+  const uint64_t before = absent_.bytes();
+  for (Stored* const message : queue.messages) uncount(queue, *message);
   queue.reader = reader;
-  if (moves)
-    for (Stored* const message : queue.messages) count(queue, *message);
+  for (Stored* const message : queue.messages) count(queue, *message);
+  // A backlog that only changes its owner is no growth of either.
+  if (reader) {
+    queue.brought = queue.weight();
+    granted_ -= std::min(granted_, before - absent_.bytes());
+  } else {
+    granted_ += std::min<uint64_t>(absent_.bytes() - before, queue.brought);
+  }
 }
 
 void MemoryQueues::erase(Queue& queue, const std::deque<Stored*>::iterator& message) {
   Stored* const stored = *message;
   queue.bytes -= stored->held.slab.capacity();
   queue.messages.erase(message);
+  if (queue.messages.empty()) queue.brought = 0;
   uncount(queue, *stored);
   if (stored->queues == 0) delete stored;
 }
@@ -145,10 +158,12 @@ MemoryQueues::Shortage MemoryQueues::keep_memory_limit() {
   if (!connected_.owner()->may_grow(1)) {
     Queue* longest = nullptr;
     for (auto& [name, queue] : queues_)
-      if (queue.reader && (longest == nullptr || queue.weight() > longest->weight()))
+      if (queue.reader && (longest == nullptr || queue.growth() > longest->growth()))
         longest = &queue;
     // A message or two are in transit, whoever has taken the memory.
-    if (longest != nullptr && longest->messages.size() > 2 && longest->weight() > kBytesInTransit) {
+    if (longest != nullptr && longest->messages.size() > 2 &&
+        longest->growth() >
+            std::max(kBytesInTransit, 2 * (longest->messages.back()->weight() + kPlaceBytes))) {
       shortage.slowest = longest->reader;
       shortage.why_closed = connected_.owner()->refuse(longest->messages.back()->weight());
       set_reader(*longest, {});

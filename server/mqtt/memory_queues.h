@@ -60,7 +60,8 @@ class MemoryQueues {
 
   uint64_t bytes_of_absent() const;
   struct Shortage {
-    std::optional<Origin> slowest;  // the reader of the longest queue, which has to be closed
+    std::optional<Origin>
+        slowest;  // the reader of the queue that has grown most, which has to be closed
     Overflowing overflowing;
     std::string why_closed, why_dropped;  // as MemoryOwner::refuse() says it
   };
@@ -80,12 +81,14 @@ class MemoryQueues {
   };
   struct Queue {
     std::deque<Stored*> messages;
-    size_t bytes = 0;  // of their slabs
+    size_t bytes = 0;    // of their slabs
+    size_t brought = 0;  // its weight() when its reader came; 0 once it has been empty
     uint64_t taken_seq = 0;
     std::function<void()> wake;
     std::optional<Origin> reader;
     bool has_dropped = false;
     size_t weight() const;
+    size_t growth() const;  // beyond `brought`
   };
   using NamedQueue = std::pair<const std::string, Queue>;
   static uint64_t seq_of(const Stored* message) { return message->seq; }

@@ -311,7 +311,12 @@ void MqttConnection::receive(uint16_t packet_id, ReceivedPublish&& publish) {
                 "messages with QoS 2 that wait for their PUBREL have more bytes than max_pending",
                 CloseReason::kicked);
   if (!received().contains(packet_id)) {
-    if (!session_owner()->may_grow(publish.weight()))
+    // Nobody could else delete or replace a retained message with QoS 2 while nothing is free.
+    constexpr size_t kSmallRetained = 4096;
+    const bool is_exempt = publish.retain && received().empty() &&
+                           publish.weight() <= kSmallRetained &&
+                           (publish.held.message.body().empty() || broker_.memory.excess() < 0);
+    if (!is_exempt && !session_owner()->may_grow(publish.weight()))
       return fail(Reason::quota_exceeded,
                   "a message with QoS 2 is refused: " + session_owner()->refuse(publish.weight()),
                   CloseReason::kicked);

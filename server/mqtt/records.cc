@@ -66,7 +66,8 @@ Records::Records(const Broker& broker, Retained& retained, Queues& queues,
                                                                    : broker.options.server_name)) {}
 
 void Records::note(const std::string& error) {
-  if (is_lack_of_room(error)) was_full_ = true;
+  // Anybody may have taken the memory, so no queue is shortened for it.
+  if (is_lack_of_room(error) && !error.starts_with("memory_limit")) was_full_ = true;
 }
 
 // ---- Sessions.

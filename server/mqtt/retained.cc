@@ -42,9 +42,9 @@ Retained::Growth Retained::check(std::string_view subject, size_t slab_bytes,
   const auto wanted = static_cast<uint64_t>(growth.memory);
   // New topics leave some room, so that the known ones are not refused for a few bytes more.
   growth.asked = wanted + (known ? 0 : charge_.bytes() / 64);
-  const bool fits = limits.memory == Memory::stored
-                        ? owner.use().free_bytes() > wanted + charge_.bytes() / 5
-                        : owner.may_grow(growth.asked);
+  // What was stored has to load again, although other owners may since have taken most of what it had left free.
+  const bool fits = limits.memory == Memory::stored ? owner.use().free_bytes() > growth.asked
+                                                    : owner.may_grow(growth.asked);
   if (!fits) growth.kept = Kept::no_memory;
   return growth;
 }

@@ -165,6 +165,39 @@ def case_the_connected_device_with_the_longest_queue_is_closed():
         home.wait_log("stalled.* its queue is the longest: memory_limit")
 
 
+def case_a_backlog_is_no_growth_when_its_device_comes_and_goes():
+    with limited(32 * MB, MEMORY) as home:
+        leave(home, ["lamp"])
+        hub = device(home)
+        publish_all(hub, "fleet/all", range(150), 100_000)
+        with home.program() as neighbour:
+            neighbour.send(b"".join(b"SUB many.%d.%s s%d\r\n" % (n, b"x" * 2000, n) for n in range(1500)))
+            neighbour.flush()
+            lamp = device(home, "lamp", 5, clean=False, properties=[(0x11, 3600), (0x21, 1)])
+            equal(int(lamp.next(acknowledge=False).payload), 0)
+            publish_all(hub, "fleet/all", [150], 100_000)
+            equal(lamp.waiting(), [])
+            lamp.goodbye()
+            publish_all(hub, "fleet/all", [151], 100_000)
+            check(home.json("/varz")["mqtt"]["dropped_messages"] < 10, home.json("/varz")["mqtt"])
+
+
+def case_a_store_in_memory_drops_only_for_its_own_queues():
+    with limited(32 * MB, 'jetstream { store_dir: ":memory:" }') as home:
+        leave(home, ["lamp"])
+        hub = device(home, "hub", 5)
+        publish_all(device(home), "fleet/all", range(50), 100_000)
+        with home.program() as neighbour:
+            home.api("STREAM.CREATE.M", {"name": "M", "subjects": ["m"], "storage": "memory"})
+            while b"memory_limit" not in neighbour.request("m", bytes(100_000)).data:
+                pass
+        sent = next(n for n in range(50, 300) if hub.publish("fleet/all", numbered(n, 100_000), qos=1) != 0)
+        home.wait_log("could not be stored.*memory_limit leaves no room .* the store in memory")
+        home.api("STREAM.DELETE.M")
+        equal([int(each) for each in payloads(keeper(home, "lamp").take(sent))], list(range(sent)))
+        publish_all(device(home), "fleet/all", range(300), 100_000)
+
+
 def case_retained_messages_without_room_are_refused():
     large = bytes(100_000)
     for store in (MEMORY, FILES):
@@ -193,6 +226,16 @@ def case_retained_messages_without_room_are_refused():
             equal(hub.publish("late/kept", large_too, qos=1, retain=True), 0)
             hub.subscribe("late/#")
             equal(hub.next().topic, "late/kept")
+
+
+def case_retained_messages_load_with_little_to_spare():
+    with Home(top="memory_limit: 1GB", store=FILES) as home:
+        for first in range(0, 220, 20):
+            publish_all(device(home), "state/{}", range(first, first + 20), 100_000, flags=0x33)
+        home.config.write_text(home.config.read_text().replace("1GB", "32MB"))
+        home.restart()
+        device(home)
+        equal(home.json("/varz")["mqtt"]["retained_messages"], 220)
 
 
 def case_retained_messages_of_a_larger_machine_stay_on_the_disk():

@@ -6,7 +6,7 @@ larger_machine_test.py PIPIT [CASE]
 """
 
 import sys
-from contextlib import closing
+from contextlib import ExitStack, closing, suppress
 
 from tests.memory.devices_mqtt_test import FILES, QUOTA_EXCEEDED, await_reason, device, held, keeper, leave
 from tests.memory.jetstream_scenarios import api, create_consumer, create_stream, publish_many
@@ -34,6 +34,7 @@ def case_unacknowledged_messages_and_large_sessions():
             lamp.subscribe("fleet/all", *(f"{name}/{n}/{'x' * 500}" for n in range(300)), qos=1)
             lamp.goodbye()
         device(home).publish("fleet/all", "kept", qos=1)
+        device(home).publish("state", "on", qos=1, retain=True)
         with home.program() as client, home.program() as reader:
             create_stream(client, "S")
             equal(publish_many(client, lambda _: "S.x", messages, b""), None)
@@ -49,6 +50,15 @@ def case_unacknowledged_messages_and_large_sessions():
         wait_until(lambda: reasons(home))
         check("mostly by consumers" in reasons(home)[0]["what"] and "exceeds it" in reasons(home)[0]["more"])
         equal(keeper(home, "lamp").next().payload, b"kept")
+        equal(device(home, "hub", 5).publish("state", "", qos=2, retain=True), 0)
+        # The last device that gets in has room for a few filters.
+        with ExitStack() as stack:
+            crowd = []
+            with suppress(ConnectionError):
+                while (lamp := stack.enter_context(closing(device(home, expect=None)))).read() == (0x20, b"\0\0"):
+                    crowd.append(lamp)
+            equal(crowd[-1].subscribe(*(f"room/{n}/#" for n in range(10))), [0] * 10)
+        wait_until(lambda: held(home, "connections") < MB // 8)
         for number, name in enumerate(("large", "unwanted"), 1):
             keeper(home, name)
             home.wait_log("the 301 filters of its session now; the session and its messages are kept", number)
