@@ -117,6 +117,8 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
     uint64_t until_position = 0, until_seq = 0;  // of the check
     Check check = Check::none;
     bool is_asking = false, was_refused = false;  // see ask_if_drained()
+    bool asks_later = false;                      // a timer will repeat the question
+    uint64_t asked_at_seq = 0;                    // Kept::last_seq at the latest question
     bool has_timer = false;
   };
   // Messages that were sent live while the queue was told of a subscription. It may have them, too.

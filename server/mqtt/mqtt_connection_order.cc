@@ -78,7 +78,8 @@ void MqttConnection::begin_check() {
   }));
 }
 
-// After a no, the question is repeated only while the queue has a request to serve: else the answer would be the same.
+// After a no, the question is repeated only while the queue has a request to serve: else the answer would be the same. While
+// the consumer is paused, it is repeated once a second.
 void MqttConnection::ask_if_drained() {
   Ordering& own = *kept_->order;
   if (own.is_asking || (own.was_refused && kept_->asked == 0 && kept_->generation != 0)) return;
@@ -86,7 +87,16 @@ void MqttConnection::ask_if_drained() {
     if (!realm_->queues().memory().has_after(session().consumer, kept_->last_seq)) end_check();
     return;
   }
+  if (own.was_refused && own.asked_at_seq == kept_->last_seq) {
+    if (std::exchange(own.asks_later, true)) return;
+    return api().in_a_second(on_me([](MqttConnection& device) {
+      if (device.kept_->order == nullptr) return;
+      device.kept_->order->asks_later = device.kept_->order->was_refused = false;
+      device.tend_soon();
+    }));
+  }
   own.is_asking = true;
+  own.asked_at_seq = kept_->last_seq;
   Queues::ask_if_drained(
       api(), session().consumer,
       [home = &reactor_, self = origin(), position = own.until_position](bool is_drained) {

@@ -10,7 +10,7 @@ import contextlib
 import sys
 
 from tests.memory.weighing import MB, Peak
-from tests.mqtt.device import PUBACK, PUBREC, Device, packet, text
+from tests.mqtt.device import PUBACK, PUBREC, Device, Message, packet, text
 from tests.mqtt.home import MEMORY, STORE, Home, payloads, run_cases
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import check, equal, wait_until
@@ -182,6 +182,8 @@ def case_retained_messages_without_room_are_refused():
                 equal(old.read(), None)
             hub.publish("late/live", large_too, retain=True)
             equal(watcher.next().topic, "late/live")
+            device(home, will=Message("late/will", large_too, 1, True)).vanish()
+            equal(watcher.next().topic, "late/will")
             equal(hub.publish("state/0", b"1" * len(large), qos=2, retain=True), 0)
             equal(hub.publish("state/1", large + b"more", qos=1, retain=True), 0)
             if store == FILES:
