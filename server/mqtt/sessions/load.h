@@ -1,8 +1,8 @@
 // Reads what JetStream has of the MQTT clients of an account (records.h), before the first of them is served. It creates the
 // streams that are missing, and mends what a kill has left half done.
 //
-// At a start, clients wait for the load, except those of an operator's account or of one that a reload adds, and calls on the
-// thread of a program that runs the server itself. What streams get meanwhile is copied for the sessions at the end of the load.
+// At a start, clients wait for the load (start_gate.h); docs/MQTT.md names the exceptions. What streams get meanwhile is copied
+// for the sessions at the end of the load.
 #pragma once
 #include <cstdint>
 #include <functional>
