@@ -16,6 +16,9 @@ constexpr std::string_view kTemplateOpen = "{{", kTemplateClose = "}}";
 constexpr std::string_view kNoReply = "$PIPIT.NONE";
 // The value in `deny` of a name that fits no token.
 constexpr std::string_view kAnyValue = ">";
+// The first tokens of the server's own subjects and of inboxes.
+constexpr std::string_view kReservedTokens[] = {"$JS",    "$KV",    "$O",  "$SYS", "$MQTT",
+                                                "$PIPIT", "_INBOX", "_R_", "_GR_"};
 
 std::string as_text(std::string_view call) {
   return std::string(kTemplateOpen).append(call).append(kTemplateClose);
@@ -57,6 +60,29 @@ Result<std::vector<std::string>> expand_rule(const std::string& rule, bool in_de
   if (!in_deny)
     std::erase_if(rules, [&rule](const std::string& each) { return becomes_reserved(rule, each); });
   return rules;
+}
+
+std::string_view without_queue(std::string_view rule) {
+  return rule.substr(0, rule.find_first_of(proto::kWhitespace));
+}
+
+// "*.{{name()}}.>" would give the user API all of "$JS.API.>". So what the leading wildcard of a filled rule matches among
+// the reserved subjects is denied, unless another rule allows all of it.
+void deny_reserved_matches(const std::vector<std::string>& written, SubjectPermissions& filled) {
+  std::vector<std::string_view> wide, others;
+  for (const std::string_view rule : filled.allow) {
+    const bool is_wide = rule.starts_with("*.") &&
+                         std::ranges::count(written, without_queue(rule), without_queue) == 0;
+    (is_wide ? wide : others).push_back(rule);
+  }
+  for (const std::string_view rule : wide)
+    for (const std::string_view token : kReservedTokens) {
+      std::string matched = std::string(token).append(rule.substr(1));
+      const auto covers = [&matched](std::string_view other) {
+        return proto::is_subset(without_queue(matched), other);
+      };
+      if (std::ranges::none_of(others, covers)) filled.deny.push_back(std::move(matched));
+    }
 }
 
 }  // namespace
@@ -130,6 +156,8 @@ Result<Permissions> expand_templates(const Permissions& templates, const Templat
     // An empty list would allow everything.
     if (has_allow && side->allow.empty()) side->deny.emplace_back(">");
   }
+  deny_reserved_matches(templates.publish.allow, out.publish);
+  deny_reserved_matches(templates.subscribe.allow, out.subscribe);
   for (const std::string& rule : std::exchange(out.reply, {})) {
     auto rules = expand_rule(rule, false, values);
     if (!rules.ok()) return rules.take_error();

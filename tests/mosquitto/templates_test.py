@@ -63,6 +63,29 @@ def case_no_name_reaches_inboxes():
         equal(login(home, "lamp", "_INBOX").subscribe("_INBOX/x", "lamp/x"), [REFUSED, 0])
 
 
+def case_a_leading_wildcard_reaches_no_reserved_subject():
+    rules = 'publish: ["*.{{name()}}.>", "$KV.own.>"], subscribe: ["*.{{name()}}.>", "_INBOX.*.*"]'
+    with Home(top=users(rules, "API", "own", "other"), store=MEMORY) as home:
+        port = home.ready().port()
+        with NatsClient(port, user="API", **{"pass": "x"}) as program:
+            program.publish("$JS.API.STREAM.PURGE.any")
+            home.wait_log("Publish Violation")
+        with NatsClient(port) as hub, NatsClient(port, user="other", **{"pass": "x"}) as other:
+            other.subscribe("*.other.>")
+            other.flush()
+            for subject in ("_INBOX.other.1", "$KV.other.key", "room.other.1"):
+                hub.publish(subject)
+            equal(other.next().subject, b"room.other.1")
+            hub.subscribe("*.*.put")
+            hub.flush()
+            for subject in ("_INBOX.other.put", "$KV.other.put", "room.other.put"):
+                other.publish(subject)
+            equal(hub.next().subject, b"room.other.put")
+            with NatsClient(port, user="own", **{"pass": "x"}) as own:
+                own.publish("$KV.own.put")  # a rule names it
+                equal(hub.next().subject, b"$KV.own.put")
+
+
 def case_a_deny_without_a_value_covers_every_name():
     rules = 'publish { deny: ["own.{{client_id()}}.secret"] }'
     with Home(top=users(rules, "lamp"), store=MEMORY) as home:

@@ -193,6 +193,14 @@ TEST_CASE("claims with dots get tokens of their own") {
         Subjects{"in.spiffe://a", "in.spiffe%3A//a", "in.a//b/c", "in.a///b"});
   CHECK_FALSE(rights(own, {}, R"({"sub":"a//b"})").ok());  // that is the token of "a.b"
   CHECK(rights({}, own, R"({"sub":"a//b"})").value().publish.deny == Subjects{"in.a//b"});
+  CHECK(rights(own, {}, R"({"sub":["ab//cd==","ab.cd==","ab.cd=%3D"]})").value().publish.allow ==
+        Subjects{"in.ab//cd==", "in.ab//cd=%3D", "in.ab//cd=%253D"});
+}
+
+TEST_CASE("the rules that guard a leading wildcard do not count as subjects of a token") {
+  std::string many = R"({"a":[0)";
+  for (int i = 1; i < 1000; ++i) many += "," + std::to_string(i);
+  CHECK(rights({"*.{{claim(a)}}.>"}, {}, many + "]}").ok());
 }
 
 TEST_CASE("no claim makes a rule for the server's subjects or for inboxes") {

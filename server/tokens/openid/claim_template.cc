@@ -1,5 +1,7 @@
 #include "server/tokens/openid/claim_template.h"
 
+#include <algorithm>
+#include <cstddef>
 #include <utility>
 
 #include "protocol/quote.h"
@@ -19,9 +21,9 @@ std::string_view claim_in(std::string_view call) {
   return call.substr(kClaim.size(), call.size() - kClaim.size() - 1);
 }
 
-// Whether a value with dots could give this token: it has slashes, all in pairs, and none after a colon.
+// Whether a value with dots could give this token: it has slashes, all in pairs, and is neither a URL nor padded base64.
 bool looks_escaped(std::string_view value) {
-  if (value.find("://") != value.npos) return false;
+  if (value.find("://") != value.npos || value.ends_with('=')) return false;
   size_t slash = value.find('/');
   if (slash == value.npos) return false;
   for (; slash != value.npos; slash = value.find('/', slash + 2))
@@ -30,7 +32,7 @@ bool looks_escaped(std::string_view value) {
 }
 
 // A dot becomes "//", as in a name. No two values may be allowed the same token. So a value with a dot also has its
-// slashes, its '%' and a colon before a dot escaped. Empty: it fits no token.
+// slashes, its '%', a colon before a dot and a final '=' escaped. Empty: it fits no token.
 std::string token_of_claim(std::string_view value, bool in_deny) {
   if (value.find('.') == value.npos)
     return fits_token(value) && (in_deny || !looks_escaped(value)) ? std::string(value) : "";
@@ -44,10 +46,18 @@ std::string token_of_claim(std::string_view value, bool in_deny) {
       token += "%25";
     else if (value.substr(at, 2) == ":.")
       token += "%3A";
+    else if (value.substr(at) == "=")
+      token += "%3D";
     else
       token += value[at];
   }
   return fits_token(token) ? token : std::string();
+}
+
+// A value may have added several `deny` rules for reserved subjects, so these do not count.
+size_t count_subjects(const SubjectPermissions& side) {
+  const auto counts = [](const std::string& rule) { return rule.find_first_of("$_") != 0; };
+  return side.allow.size() + static_cast<size_t>(std::ranges::count_if(side.deny, counts));
 }
 
 }  // namespace
@@ -104,7 +114,7 @@ Result<Permissions> expand_permissions(const Permissions& templates, const Token
   Result<Permissions> out = expand_templates(templates, values_of);
   if (!out.ok()) return out;
   for (const SubjectPermissions* side : {&out.value().publish, &out.value().subscribe})
-    if (side->allow.size() + side->deny.size() > kMaxTemplateSubjects)
+    if (count_subjects(*side) > kMaxTemplateSubjects)
       return refused("its claims make too many subjects");
   return out;
 }
