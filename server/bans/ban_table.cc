@@ -27,7 +27,11 @@ std::string BanTable::read(std::string_view text) {
 }
 
 std::string BanTable::write() const {
+  // Growing by doubling would take three times the memory. An entry's text is shorter than the entry, unless it has escapes.
+  size_t bytes = 0;
+  for (const auto& [account, of_account] : bytes_by_account()) bytes += of_account;
   std::string text;
+  text.reserve(bytes);
   proto::JsonWriter json(text, true);
   json.begin_object();
   for (const auto& [name, accounts] :
@@ -41,7 +45,8 @@ std::string BanTable::write() const {
     json.end_object();
   }
   json.end_object();
-  return text + '\n';
+  text += '\n';
+  return text;
 }
 
 bool BanTable::ban(const std::string& account, const std::string& identity, int64_t until_ns) {

@@ -31,7 +31,7 @@ namespace {
 
 using BanClock = net::WorkerPool::Clock;
 
-// A write makes a new table and its text, which doubles as it grows.
+// A write makes a new table and its text, while the heap may still hold the text of the last one.
 constexpr size_t kCopiesOfTable = 3;
 
 // The copies last for one write, and are of the bans of all accounts, so they are no growth of `owner`. Its own bytes count once

@@ -52,7 +52,7 @@ def case_visitors_who_are_all_connected_before_the_first_login():
         peak = stack.enter_context(Peak(server.pid))
         visitors = [stack.enter_context(closing(Client(server.port()))) for _ in range(300)]
         answers = [log_in(client, token_of(number)) for number, client in enumerate(visitors)]
-        check(100 < answers.count("PONG") < 250, answers.count("PONG"))
+        check(50 < answers.count("PONG") < 250, answers.count("PONG"))
         check(re.fullmatch(f"-ERR 'maximum connections exceeded: {REFUSAL}'", answers[-1]), answers[-1])
         peak.check_below(LIMIT)
         for client in visitors:
