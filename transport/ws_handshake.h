@@ -59,6 +59,8 @@ struct WsUpgrade {
   // An ordinary request of HTTP, and all bytes that were read of it. The stream passes on further bytes as they are.
   bool http = false;
   std::string request;
+  // Not 0: it is refused because its incomplete head of so many bytes exceeds WsScratch::limit_heads().
+  size_t excess_head_bytes = 0;
 };
 
 // `more` is what the client sent behind the head: it may send nothing before our answer.

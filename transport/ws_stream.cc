@@ -168,11 +168,16 @@ void WsStream::Impl::hold_head(std::string_view bytes) {
   WsScratch::Impl& scratch = handshake_->settings.scratch->impl();
   drop_head();
   const size_t long_bytes = bytes.size() > WsScratch::Impl::kShortHead ? bytes.size() : 0;
-  const size_t most_long = std::min(WsScratch::Impl::kLongHeads, scratch.most_heads / 2);
-  if (scratch.long_heads + long_bytes > most_long)
+  if (scratch.long_heads + long_bytes > WsScratch::Impl::kLongHeads)
     return refuse(503, "too many large HTTP request heads at a time");
-  if (scratch.heads_held + bytes.size() > scratch.most_heads)
-    return refuse(503, "memory_limit leaves no room for more incomplete HTTP request heads");
+  if (scratch.long_heads + long_bytes > scratch.most_heads / 2 ||
+      scratch.heads_held + bytes.size() > scratch.most_heads) {
+    WsUpgrade upgrade;
+    upgrade.response = plain_answer(503);
+    upgrade.reason = "memory_limit leaves no room for more incomplete HTTP request heads";
+    upgrade.excess_head_bytes = bytes.size();
+    return refuse(std::move(upgrade));
+  }
   scratch.long_heads += long_bytes;
   scratch.heads_held += bytes.size();
   handshake_->head = std::string(bytes);  // and no byte more

@@ -125,6 +125,10 @@ ApiOutcome Api::stream_info(ApiCall& call) {
     // Other requests may have changed it meanwhile.
     if (ApiOutcome missing = find(call, stream)) return missing;
   }
+  // This list has no pages, and a client would take a part of it for all.
+  if (details.deleted)
+    if (const std::string lack = check_room_for_deleted(*stream); !lack.empty())
+      return insufficient_memory(lack + "; ask without deleted_details");
   call.json.field("total", total).field("offset", offset).field("limit", limit);
   write_config_and_state(call.json, settings_, *stream, WithServer::yes, &details);
   if (!settings_.domain.empty()) call.json.field("domain", settings_.domain);

@@ -10,16 +10,23 @@ namespace pipit::js {
 namespace {
 
 // What one answer lists of deleted sequences; more of them make no difference to anybody.
+constexpr size_t kMostListed = 1'000'000;
+constexpr uint64_t kBytesOfListed = 64;  // as a range, as text, and in the copies of both
+
 size_t max_listed(const StreamSetup& stream) {
-  constexpr uint64_t kBytesOfEach = 64;  // as a range, as text, and in the copies of both
-  return to_size(std::min<uint64_t>(1'000'000, room_in_transit(stream.memory()) / kBytesOfEach));
+  return to_size(
+      std::min<uint64_t>(kMostListed, room_in_transit(stream.memory()) / kBytesOfListed));
+}
+
+uint64_t count_deleted(const store::StreamState& state) {
+  return state.messages > 0 ? state.last_seq - state.first_seq + 1 - state.messages : 0;
 }
 
 void write_deleted(proto::JsonWriter& json, const StreamSetup& stream) {
-  const auto ranges = stream.store->deleted(stream.id, max_listed(stream));
+  const auto ranges = stream.store->deleted(stream.id, kMostListed);
   if (!ranges || ranges.value().empty()) return;
   json.key("deleted").begin_array();
-  size_t left = max_listed(stream);
+  size_t left = kMostListed;
   for (const store::SequenceRange& range : ranges.value())
     for (uint64_t seq = range.first; seq <= range.last && left > 0; ++seq, --left) json.value(seq);
   json.end_array();
@@ -36,6 +43,12 @@ void write_lost(proto::JsonWriter& json, const StreamSetup& stream) {
 }
 
 }  // namespace
+
+std::string check_room_for_deleted(const StreamSetup& stream) {
+  const auto state = stream.store->state(stream.id);
+  const uint64_t count = state ? std::min<uint64_t>(count_deleted(state.value()), kMostListed) : 0;
+  return count <= max_listed(stream) ? std::string() : stream.owner->refuse(count * kBytesOfListed);
+}
 
 void write_state(proto::JsonWriter& json, const StreamSetup& stream, const StateDetails* details) {
   const auto found = stream.store->state(stream.id);
@@ -54,8 +67,7 @@ void write_state(proto::JsonWriter& json, const StreamSetup& stream, const State
     for (const auto& [subject, count] : details->subjects) json.field(subject, count);
     json.end_object();
   }
-  const uint64_t deleted =
-      state.messages > 0 ? state.last_seq - state.first_seq + 1 - state.messages : 0;
+  const uint64_t deleted = count_deleted(state);
   if (deleted > 0) json.field("num_deleted", deleted);
   if (deleted > 0 && details != nullptr && details->deleted) write_deleted(json, stream);
   write_lost(json, stream);

@@ -28,6 +28,9 @@ struct StateDetails {
   std::optional<uint64_t> subject_count;
 };
 
+// Empty, or why `memory_limit` leaves no room for StateDetails::deleted now. That counts as a refusal.
+std::string check_room_for_deleted(const StreamSetup& stream);
+
 // "state"
 void write_state(proto::JsonWriter& json, const StreamSetup& stream, const StateDetails* details);
 // "config", "created", "state". `details` may be null; `server`: what responses about one stream

@@ -22,6 +22,9 @@ constexpr uint64_t kForgottenMost = 16 * 1024;
 constexpr size_t kNoteBytes = 64;  // that a note takes besides
 // More than a pull request and its message take, so that they cost no atomic operation.
 constexpr uint32_t kMemoryStep = 384;
+// Without a limit only monitoring reads the figures, so they may be off by this much.
+constexpr uint32_t kMemoryStepWithoutLimit = store::MemoryCharge::kUsualStep;
+constexpr int64_t kCheckReadAheadNs = 1'000'000'000;
 
 }  // namespace
 
@@ -32,6 +35,7 @@ Consumer::Consumer(World& world, ConsumerRef setup, DeliveryState state, Message
       state_(std::move(state)),
       feed_(std::move(feed)),
       memory_(*world.settings().memory, store::MemoryKind::consumers, kMemoryStep),
+      read_ahead_(world.settings().memory->gauge(store::MemoryKind::read_ahead)),
       proven_from_(feed_.next_seq()) {
   // Without a limit an owner would only take memory.
   if (world.settings().memory->limit != 0)
@@ -228,9 +232,11 @@ Consumer::Then Consumer::run() {
   // For those who wait and take none of what there is, or may not, it is as if there were none.
   const bool at_end =
       stop == Stop::at_end || was_paused_ || (stop == Stop::nobody && !waiting_.empty());
-  const bool rests = stop == Stop::nobody ||
-                     (!feed_.is_empty() && lacks_room_to_read_ahead(*world_.settings().memory));
+  const bool rests = stop == Stop::nobody || (feed_.ahead_bytes() != 0 &&
+                                              lacks_room_to_read_ahead(*world_.settings().memory));
   if (rests && !searching_) feed_.rest();
+  // Its read-ahead counts as free, so a stalled consumer has to notice when memory becomes short.
+  if (memory_.owner() != nullptr && feed_.ahead_bytes() != 0) plan(now + kCheckReadAheadNs);
   if (pin()) plan(pin()->until_ns);
   if (!config().is_push()) {
     const auto none = at_end && stop != Stop::at_end ? UINT64_MAX : looked_through(stop, now);
@@ -370,8 +376,14 @@ ConsumerReport Consumer::report() {
 
 void Consumer::count_memory() {
   constexpr size_t kRequestBytes = 192;
-  memory_.set(kMemoryOfConsumer + state_.memory_bytes() + feed_.memory_bytes() +
-              kRequestBytes * waiting_.size());
+  const size_t bytes = kMemoryOfConsumer + state_.memory_bytes() + feed_.memory_bytes() +
+                       kRequestBytes * waiting_.size();
+  const bool has_limit = memory_.owner() != nullptr;
+  const uint64_t counted = memory_.bytes();
+  if (has_limit || counted == 0 || bytes > counted + kMemoryStepWithoutLimit ||
+      counted > bytes + kMemoryStepWithoutLimit)
+    memory_.set(bytes);
+  read_ahead_.set(feed_.ahead_bytes(), has_limit ? kMemoryStep : kMemoryStepWithoutLimit);
 }
 
 ConsumerStats Consumer::stats() const {

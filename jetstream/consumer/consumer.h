@@ -31,6 +31,7 @@
 #include "jetstream/runtime/timer_queue.h"
 #include "jetstream/setup/consumer_setup.h"
 #include "jetstream/setup/stream_setup.h"
+#include "jetstream/store/memory_tally.h"
 #include "protocol/jetstream/ack_subject.h"
 
 namespace pipit::js {
@@ -252,6 +253,7 @@ class Consumer final : private PullQueue::Wire {
   Lazy<Transient> transient_;
 
   store::MemoryCharge memory_;
+  store::MemoryTally read_ahead_;
   uint32_t ack_window_ =
       UINT32_MAX;  // the unacknowledged messages that memory had room for when run() began
   uint32_t selective_at_ = 0;

@@ -22,7 +22,7 @@ inline std::shared_ptr<store::MemoryOwner> new_consumer_owner(const Settings& se
 // True if consumers should not keep messages in memory that they cannot deliver now.
 inline bool lacks_room_to_read_ahead(const store::MemoryUse& memory) {
   return memory.limit != 0 &&
-         (memory.bytes_of(store::MemoryKind::consumers) >
+         (memory.bytes_of(store::MemoryKind::read_ahead) >
               store::sizes::kReadAhead.of(memory.limit) ||
           memory.pressure.load(std::memory_order_relaxed) != store::MemoryPressure::none);
 }

@@ -85,10 +85,9 @@ class MessageFeed {
   // A purge may have taken some of last_per_subject: the next ones are looked for.
   void drop_lasts(const StreamSetup& stream, RecentMessages& recent);
 
-  // What it takes on the heap.
-  size_t memory_bytes() const {
-    return ahead_bytes_ + (lasts_ ? lasts_->seqs.size() * sizeof(uint64_t) : 0);
-  }
+  // What it takes on the heap: the bytes that rest() frees, and the others.
+  size_t ahead_bytes() const { return ahead_bytes_; }
+  size_t memory_bytes() const { return lasts_ ? lasts_->seqs.size() * sizeof(uint64_t) : 0; }
 
   // For a report: what was not delivered begins there, behind so many of last_per_subject.
   uint64_t next_seq() const;

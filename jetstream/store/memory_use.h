@@ -35,6 +35,7 @@ enum class MemoryKind : uint8_t {
   other,  // the server at rest; in the binary, all anonymous memory that no other kind explains
   // Monitoring does not list the kinds from here on.
   match_caches,  // shown among subscriptions; count as free
+  read_ahead,    // messages that consumers can read again; shown among store_caches; count as free
   link_buffers,  // the part of `buffers` that waits for links, and so is not free
   attributed,    // counts for its owner only, because another kind has these bytes already
 };

@@ -26,7 +26,7 @@ struct CountedSearch {
   CountedSearch(FoundMessages found, std::shared_ptr<store::MemoryUse> use)
       : messages(std::move(found)),
         memory(std::move(use)),
-        charge(*memory, store::MemoryKind::consumers, 0) {
+        charge(*memory, store::MemoryKind::read_ahead, 0) {
     charge.set(messages.bytes);
   }
   FoundMessages messages;

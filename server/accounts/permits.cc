@@ -5,8 +5,15 @@
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/short_hash.h"
 #include "server/accounts/permission_set.h"
+#include "server/memory/estimates.h"
 
 namespace pipit {
+
+size_t Permits::bytes_of_client(size_t size) {
+  constexpr size_t kTreeLinks = 4 * sizeof(void*), kInClients = 48, kOfAccount = 16;
+  return heap_bytes(sizeof(Logins::value_type) + kTreeLinks) + kInClients +
+         string_bytes(kOfAccount + size);
+}
 
 void Permits::set_rights(Client client, std::string_view account, std::string_view identity,
                          std::shared_ptr<const PermissionSet> rights) {

@@ -6,6 +6,7 @@
 //
 // One for each server. Any thread; each call takes a lock.
 #pragma once
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -30,6 +31,8 @@ class Permits {
 
   explicit Permits(std::string server_id) : server_id_(std::move(server_id)) {}
 
+  // What a client takes here, with an identity of `size` bytes. Its connection is charged for that.
+  static size_t bytes_of_client(size_t size);
   // Adds the client, or replaces its user and rights. Requires: rights->bounds_replies().
   void set_rights(Client client, std::string_view account, std::string_view identity,
                   std::shared_ptr<const PermissionSet> rights);

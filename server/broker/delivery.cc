@@ -34,7 +34,9 @@ Delivery::Delivery(Reactor& reactor)
       match_memory_(sizes::kMatchCaches.within(reactor.broker().memory.limit(), kMaxMatchMemory) /
                     std::max(reactor.broker().options.reactors, 1U)),
       domain_(domain_of(reactor.broker().options.jetstream)),
-      answers_(reactor.index(), reactor.random()),
+      answers_(
+          reactor.index(), reactor.random(),
+          reactor.broker().memory.new_owner({}, "the table of open requests to imported services")),
       area_(reactor.slabs()) {}
 
 MailItem Delivery::mail(MailItem::Kind kind, const router::MatchResult& match,

@@ -5,6 +5,7 @@
 
 #include "pipit/options.h"
 #include "protocol/subject.h"
+#include "server/memory/estimates.h"
 
 namespace pipit {
 namespace {
@@ -20,13 +21,14 @@ void append_digits(std::string& out, uint64_t number, size_t count) {
 
 }  // namespace
 
-ReplyMap::ReplyMap(uint16_t reactor, Random& random)
+ReplyMap::ReplyMap(uint16_t reactor, Random& random, std::shared_ptr<js::store::MemoryOwner> owner)
     : root_([&] {
         std::string root(kPrefix);
         append_digits(root, reactor, 2);
         append_digits(root, random.next(), kPart - 2);
         return root += '.';
-      }()) {}
+      }()),
+      charge_(std::move(owner), js::store::MemoryKind::connections) {}
 
 std::optional<uint16_t> ReplyMap::reactor_of(std::string_view reply) {
   if (reply.size() != kPrefix.size() + 2 * kPart + 1 || !reply.starts_with(kPrefix))
@@ -49,21 +51,45 @@ std::string ReplyMap::add(Expected expected, Random& random, int64_t now_ns) {
     reply = root_;
     append_digits(reply, random.next(), kPart);
   } while (by_reply_.contains(reply));
+  constexpr size_t kLinks = 2 * sizeof(void*), kInTable = 64;
+  size_t bytes = heap_bytes(sizeof(Entry) + kLinks) + kInTable + string_bytes(reply.size()) +
+                 string_bytes(expected.reply.capacity()) +
+                 string_bytes(expected.subject.capacity());
+  if (const LatencySample* const sample = expected.sample.get())
+    bytes += heap_bytes(sizeof *sample) + string_bytes(sample->requestor.capacity()) +
+             string_bytes(sample->headers.capacity());
+  make_room(bytes);
+  charge_.add(bytes);
   Entries& entries = by_route_[expected.route.get()];
   if (entries.size() == kMaxOfImport) drop_oldest(entries);
   if (expected.sample != nullptr) measured_.fetch_add(1, std::memory_order_relaxed);
-  entries.push_back({reply, now_ns, std::move(expected)});
+  entries.push_back({reply, now_ns, std::move(expected), bytes});
   by_reply_.emplace(entries.back().reply, std::prev(entries.end()));
   return reply;
 }
 
+// Frees only what the new request takes, so the map does not shrink for the memory of others.
+void ReplyMap::make_room(size_t bytes) {
+  constexpr uint64_t kAlwaysKept = 256 * 1024;  // so that requests work while nothing is free
+  const uint64_t before = charge_.bytes();
+  if (before < kAlwaysKept || charge_.owner()->may_grow(bytes)) return;
+  (void)charge_.owner()->refuse(bytes);
+  while (charge_.bytes() + bytes > before && !by_route_.empty()) {
+    const auto longest = std::ranges::max_element(
+        by_route_, {}, [](const auto& each) { return each.second.size(); });
+    take(longest->second.begin());
+  }
+}
+
 void ReplyMap::drop_oldest(Entries& entries) {
+  charge_.remove(entries.front().bytes);
   if (entries.front().expected.sample != nullptr) measured_.fetch_sub(1, std::memory_order_relaxed);
   by_reply_.erase(entries.front().reply);
   entries.pop_front();
 }
 
 ReplyMap::Expected ReplyMap::take(Entries::iterator entry) {
+  charge_.remove(entry->bytes);
   by_reply_.erase(entry->reply);
   Expected expected = std::move(entry->expected);
   if (expected.sample != nullptr) measured_.fetch_sub(1, std::memory_order_relaxed);

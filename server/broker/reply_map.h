@@ -4,7 +4,7 @@
 //
 // One a reactor, for requests that were published there. An answer may come on any other, so a lock
 // guards it. What is not answered in time is forgotten, and so is the oldest of an import beyond
-// kMaxOfImport.
+// kMaxOfImport. While the map may not grow under `memory_limit`, the import with the most requests forgets its oldest.
 #pragma once
 #include <atomic>
 #include <cstddef>
@@ -20,6 +20,7 @@
 #include <utility>
 #include <vector>
 
+#include "jetstream/store/memory_owner.h"
 #include "server/accounts/import.h"
 #include "server/crypto/identity.h"
 
@@ -52,7 +53,7 @@ class ReplyMap {
   };
 
   // `random` makes root(), which other servers cannot guess.
-  ReplyMap(uint16_t reactor, Random& random);
+  ReplyMap(uint16_t reactor, Random& random, std::shared_ptr<js::store::MemoryOwner> owner);
 
   // What all reply subjects of this reactor begin with: "_R_.<6>.". Another server needs interest in it to answer.
   const std::string& root() const { return root_; }
@@ -91,15 +92,18 @@ class ReplyMap {
     std::string reply;
     int64_t since_ns;
     Expected expected;
+    size_t bytes;  // as charged
   };
   using Entries = std::list<Entry>;  // of one import: the oldest first
 
   Expected take(Entries::iterator entry);
   void drop_oldest(Entries& entries);
+  void make_room(size_t bytes);
 
   const std::string root_;
   std::atomic<size_t> measured_{0};
   mutable std::mutex mutex_;
+  js::store::MemoryCharge charge_;
   std::unordered_map<const ServiceRoute*, Entries> by_route_;
   std::unordered_map<std::string_view, Entries::iterator> by_reply_;  // texts lie in the entries
 };

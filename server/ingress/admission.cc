@@ -8,6 +8,7 @@
 #include "protocol/to_size.h"
 #include "server/accounts/abuse_address.h"
 #include "server/accounts/lower_limit.h"
+#include "server/accounts/permission_set.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/ingress/admission_limits.h"
@@ -102,6 +103,8 @@ bool Admission::charge_login() {
   if (const auto& given = details.given)
     login.text_bytes +=
         sizeof *given + given->user.size() + given->password.size() + given->token.size();
+  if (const auto rights = client_.shared_rights(); rights != nullptr && rights->bounds_replies())
+    login.text_bytes += Permits::bytes_of_client(client_.identity().size());
   return !rejects_for_memory(
       reactor().memory().clients().log_in(client_, login, [this] { return reserve_connection(); }));
 }

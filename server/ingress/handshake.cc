@@ -204,8 +204,12 @@ bool Handshake::admits(const net::WsUpgrade& request) {
 void Handshake::on_upgrade(const net::WsUpgrade& request) {
   reactor_.awake();
   if (!request.accepted) {
-    if (!request.reason.empty())
-      log(LogLevel::error, "websocket handshake error: " + request.reason);
+    std::string reason = request.reason;
+    if (request.excess_head_bytes != 0) {
+      ingress_.count_memory(reactor_);
+      reason = reactor_.broker().memory.request_heads()->refuse(request.excess_head_bytes);
+    }
+    if (!reason.empty()) log(LogLevel::error, "websocket handshake error: " + reason);
     return;
   }
   if (!request.headers.empty()) info().headers = request.headers;

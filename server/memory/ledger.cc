@@ -86,6 +86,8 @@ uint64_t MemoryLedger::sum_of(MemoryKind first, MemoryKind last) const {
     for (const net::SlabSource& slabs : slabs_) sum += slabs.bytes();
   if (first <= MemoryKind::subscriptions && MemoryKind::subscriptions <= last)
     sum += use_->bytes_of(MemoryKind::match_caches);
+  if (first <= MemoryKind::store_caches && MemoryKind::store_caches <= last)
+    sum += use_->bytes_of(MemoryKind::read_ahead);
   return sum;
 }
 

@@ -157,8 +157,7 @@ std::string lack_of_memory(const Broker& broker, MonitorPage page, const Monitor
   const MemorySnapshot now = broker.memory.snapshot();
   const uint64_t needed = 2 * broker.memory.jetstream()->bytes_of(MemoryKind::subscriptions);
   if (now.total + needed <= now.limit || needed <= sizes::kGuardStep.of(now.limit)) return {};
-  return "memory_limit leaves no room to list subscriptions: that takes " + megabytes_text(needed) +
-         ", and the server holds " + megabytes_text(now.total) + " of " + megabytes_text(now.limit);
+  return broker.memory.new_owner({}, "a list of subscriptions")->refuse(needed);
 }
 
 void gather_page(StatusSources& status, MonitorPage page, const MonitorQuery& query, bool indented,

@@ -14,7 +14,7 @@ struct StatusSources;
 
 // Empty, or why there is no such answer.
 std::string fault_of_query(const Broker& broker, MonitorPage page, const MonitorQuery& query);
-// Empty, or why the answer cannot be gathered within `memory_limit` now.
+// Empty, or why the answer cannot be gathered within `memory_limit` now. That counts as a refusal.
 std::string lack_of_memory(const Broker& broker, MonitorPage page, const MonitorQuery& query);
 
 // [reactor 0] Collects the page's data from all reactors, and calls `then` on reactor 0, unless the

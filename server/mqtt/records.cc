@@ -66,8 +66,13 @@ Records::Records(const Broker& broker, Retained& retained, Queues& queues,
                                                                    : broker.options.server_name)) {}
 
 void Records::note(const std::string& error) {
-  // Anybody may have taken the memory, so no queue is shortened for it.
-  if (is_lack_of_room(error) && !error.starts_with("memory_limit")) was_full_ = true;
+  if (!is_lack_of_room(error)) return;
+  // A store without a disk is full only if it is the largest owner. No queue is shortened for a neighbour's memory.
+  if (error.starts_with("memory_limit")) {
+    const auto largest = retried_->use().largest_owners(1);
+    if (largest.empty() || error.find(largest.front().name()) == error.npos) return;
+  }
+  was_full_ = true;
 }
 
 // ---- Sessions.

@@ -278,12 +278,13 @@ void SystemServices::gather(Question question, PageQueue* queue) {
 
 // The answer is one message, and is in memory three times while it is published.
 void SystemServices::reply_with_page(const Question& question, PageText& text) {
-  if (const uint64_t most = broker_.memory.buffer_room() / 4;
-      broker_.memory.limit() != 0 && text.size() > most)
+  if (const uint64_t needed = 4 * uint64_t{text.size()};
+      broker_.memory.limit() != 0 && needed > broker_.memory.buffer_room()) {
+    const auto owner =
+        broker_.memory.new_owner({}, "a $SYS answer of " + megabytes_text(text.size()));
     return refuse(question, 503,
-                  "the answer has " + megabytes_text(text.size()) +
-                      ", and memory_limit leaves room for " + megabytes_text(most) +
-                      ": ask for a shorter list, or use the monitoring port");
+                  owner->refuse(needed) + "; ask for a shorter list, or use the monitoring port");
+  }
   const MonitorPage page = question.service->page;
   if (page == MonitorPage::account_conns)
     return question.responder->publish(

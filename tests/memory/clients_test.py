@@ -100,6 +100,7 @@ def incomplete_heads_are_bounded(kind):
             for line in lines:
                 answered.register(line, selectors.EVENT_READ)
             check(any(key.fileobj.recv(12) == b"HTTP/1.1 503" for key, _ in answered.select(PATIENCE_S)))
+            server.wait_log("no room for .* the group of incomplete HTTP requests: it holds .* are free")
         peak.check_below(16 * MB)
 
 

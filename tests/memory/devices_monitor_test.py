@@ -5,6 +5,7 @@ devices_monitor_test.py PIPIT [--full] [CASE]
 """
 
 import json
+import re
 import signal
 import socket
 import sys
@@ -129,7 +130,9 @@ def case_system_requests_take_turns_and_large_answers_are_refused():
         equal(errors, [None] * 3100)
         subscribe_to_many(app, 500, 2000, 1000)
         error = json.loads(operator.request("$SYS.REQ.SERVER.PING.CONNZ", '{"subscriptions":true}').data)["error"]
-        check(error["code"] == 503 and "memory_limit leaves room for" in error["description"], error)
+        refusal = r"memory_limit leaves no room for .* a \$SYS answer of .* holds .* are free"
+        check(error["code"] == 503 and re.match(refusal, error["description"]), error)
+        server.wait_log(refusal)
         peak.check_below(32 * MB)
 
 
@@ -145,10 +148,11 @@ def case_subscriptions_of_a_link_are_listed_in_pieces_or_not_at_all():
             wait_for(1500)
             for path, name in (("/leafz?subs=1", "leafs"), ("/connz?subs=1", "connections")):
                 check(len(hub.json(path)[name][0]["subscriptions_list"]) > 1500)
-            subscribe_to_many(client, 1500, 6500, 1000)
-            wait_for(8000)
+            subscribe_to_many(client, 1500, 4000, 1000)
+            wait_for(5500)
             status, _, body = hub.get("/leafz?subs=1")
-            check(status == 503 and "memory_limit leaves no room to list subscriptions" in body, status)
+            check(status == 503 and "more for a list of subscriptions: it holds" in body, status)
+            hub.wait_log("memory_limit leaves no room for .* a list of subscriptions: it holds .* are free")
         peak.check_below(32 * MB)
 
 

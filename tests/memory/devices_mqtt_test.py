@@ -198,6 +198,19 @@ def case_a_store_in_memory_drops_only_for_its_own_queues():
         publish_all(device(home), "fleet/all", range(300), 100_000)
 
 
+def case_a_queue_that_fills_a_store_in_memory_loses_its_oldest():
+    with limited(32 * MB, 'jetstream { store_dir: ":memory:", max_file_store: 1GB }') as home:
+        leave(home, ["lamp"])
+        hub = device(home)
+        for number in range(300):
+            publish_all(hub, "fleet/all", [number], 100_000)
+        home.wait_log("its queue is the largest")
+        lamp = keeper(home, "lamp")
+        first = int(lamp.next().payload)
+        check(first > 0)
+        equal([int(each) for each in payloads(lamp.take(299 - first))], list(range(first + 1, 300)))
+
+
 def case_retained_messages_without_room_are_refused():
     large = bytes(100_000)
     for store in (MEMORY, FILES):

@@ -288,6 +288,57 @@ def messages_that_waited_for_another_reactor_arrive():
             read_sequences(reader, 100 * 100)
 
 
+def held(server, kind):
+    return server.json("/varz")["memory"]["held_by"][kind]
+
+
+def read_ahead_is_a_cache():
+    with server_with(32) as server, NatsClient(server.port()) as client, NatsClient(server.port()) as reader:
+        create_stream(client, "B", storage="memory")
+        equal(publish_many(client, lambda _: "B.x", 10, LARGE), None)
+        before = held(server, "store_caches")
+        for number in range(6):
+            create_consumer(client, "B", f"c{number}", deliver_subject=reader.new_inbox().decode(), max_ack_pending=1,
+                            ack_wait=3600 * 10**9)
+        equal(read_sequences(reader, 6), [1] * 6)
+        wait_until(lambda: held(server, "store_caches") >= before + 6 * len(LARGE))
+        check(held(server, "consumers") < len(LARGE))
+        for name in "MNO":
+            create_stream(client, name, storage="memory")
+            check_names_the_limit(publish_many(client, lambda _, name=name: f"{name}.x", 1000, b"m" * 50_000))
+        wait_until(lambda: held(server, "store_caches") < before + len(LARGE))
+
+
+def without_a_limit_consumers_count_in_large_steps():
+    with server_with() as server, NatsClient(server.port()) as client:
+        create_stream(client, "B")
+        equal(publish_many(client, lambda _: "B.x", 1000, b""), None)
+        create_consumer(client, "B", "c", ack_wait=3600 * 10**9)
+
+        def take(count):
+            client.publish("$JS.API.CONSUMER.MSG.NEXT.B.c", str(count), reply=client.new_inbox())
+            read_sequences(client, count)
+            delivered_by(client, "c")  # its answer comes after the count
+            return held(server, "consumers")
+
+        before = take(1)
+        equal(take(50), before)
+        check(take(900) > before + 100_000)
+
+
+def deleted_sequences_are_listed_whole_or_refused():
+    with server_with(16) as server, NatsClient(server.port()) as client:
+        create_stream(client, "D", storage="memory", max_msgs_per_subject=1)
+        equal(publish_many(client, lambda each: f"D.{min(each, 1)}", 40_002, b""), None)
+        create_stream(client, "M", storage="memory")
+        check_names_the_limit(publish_many(client, lambda _: "M.x", 1000, b"m" * 50_000))
+        check_names_the_limit(api(client, "STREAM.INFO.D", {"deleted_details": True}).get("error"))
+        equal(state_of(client, "D")["num_deleted"], 40_000)
+        check(api(client, "STREAM.DELETE.M")["success"])
+        wait_until(lambda: "state" in api(client, "STREAM.INFO.D", {"deleted_details": True}))
+        equal(api(client, "STREAM.INFO.D", {"deleted_details": True})["state"]["deleted"], list(range(2, 40_002)))
+
+
 def many_consumers_share_one_client():
     with server_with(32) as server, NatsClient(server.port()) as client, NatsClient(server.port()) as reader:
         store_backlog(client)
@@ -325,6 +376,8 @@ tap([(f"{scenario.__name__} at {limit} MB", partial(stays_within, scenario, limi
     + [(case.__name__, case) for case in (memory_returns, full_memory_keeps_working,
                                           memory_stream_counts_its_overhead, subjects_come_in_pages_that_fit,
                                           store_without_disk_is_an_owner, open_batches_count_for_their_stream,
+                                          read_ahead_is_a_cache, without_a_limit_consumers_count_in_large_steps,
+                                          deleted_sequences_are_listed_whole_or_refused,
                                           full_worker_does_not_stop_others, many_consumers_share_one_client,
                                           write_deadline_ends_the_pause, direct_batch_fits_its_client,
                                           watcher_neither_stops_nor_hurries_a_consumer,

@@ -122,6 +122,46 @@ def case_bans_of_one_account_leave_room_for_those_of_another():
         check(answer.get("success"), answer)
 
 
+def case_unanswered_requests_to_another_account_leave_room_for_others():
+    accounts = """accounts {
+      S { users: [{user: s, password: p}], exports: [{service: mute}, {service: slow}] }
+      A { users: [{user: a, password: p}], imports: [{service: {account: S, subject: mute}}] }
+      B { users: [{user: b, password: p}], imports: [{service: {account: S, subject: slow}}] } }"""
+    with start(accounts) as server, ExitStack() as stack, Peak(server.pid) as peak:
+        service, a, b = (stack.enter_context(NatsClient(server.port(), user=user, **{"pass": "p"})) for user in "sab")
+        service.subscribe("*")
+        service.flush()
+        inbox = b.new_inbox()
+        b.publish("slow", reply=inbox)
+        oldest = service.next().reply
+        before = held(server)
+        for _ in range(80):
+            a.send(a.frame("mute", reply=b"r" * 2000) * 100)
+            newest = [service.next() for _ in range(100)][-1].reply
+        server.wait_log("no room for .* open requests to imported services: it holds")
+        check(held(server) > before + 4 * MB)
+        service.publish(oldest, "late")
+        equal(b.answer(inbox).data, b"late")
+        a.subscribe("r" * 2000)
+        a.flush()
+        service.publish(newest, "new")
+        equal(a.next().data, b"new")
+        peak.check_below(LIMIT)
+
+
+def case_permits_are_charged():
+    def held_by_connections(permissions):
+        user = "u" * 1000
+        config = f'authorization {{ users: [{{ user: {user}, password: p, permissions {{ {permissions} }} }}] }}'
+        with start(config) as server, ExitStack() as stack:
+            for _ in range(200):
+                stack.enter_context(NatsClient(server.port(), user=user, **{"pass": "p"})).flush()
+            return held(server)
+
+    more = held_by_connections('publish: a, reply: ["_INBOX.>"]') - held_by_connections("publish: a")
+    check(150_000 < more < 320_000, more)
+
+
 def check_estimate(config, grow):
     """`grow(server, stack, numbers)` adds one thing for each number. The first ones warm the server up."""
     with start(config, 256 * MB) as server, ExitStack() as stack:
