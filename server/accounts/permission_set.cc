@@ -72,7 +72,7 @@ size_t SubjectRules::bytes() const {
     for (const auto& [token, child] : node.children) sum += string_bytes(token.size());
     for (const End* const end : {&node.here, &node.rest})
       if (end->queues != nullptr)
-        sum += heap_bytes(sizeof *end->queues) + bytes_of_list(*end->queues);
+        sum += heap_bytes(sizeof(std::vector<std::string>)) + bytes_of_list(*end->queues);
   }
   return sum;
 }

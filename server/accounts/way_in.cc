@@ -138,17 +138,21 @@ bool maps_certificates(const Options& options, WayIn way) {
   return port.verify_and_map || (by_own_block && port.verify);
 }
 
-const MqttLogin& mqtt_login_of(const Options& options, WayIn way) {
-  static const MqttLogin kOff;
-  if (way.protocol != Protocol::mqtt) return kOff;
-  if (way.is_further_listener()) return options.listeners[way.listener].mqtt_login;
-  return way == kMqttTcp ? options.mqtt.mqtt_login : kOff;
+const MqttLogin* mqtt_login_of(const Options& options, WayIn way) {
+  if (way.protocol != Protocol::mqtt) return nullptr;
+  if (way.is_further_listener()) return &options.listeners[way.listener].mqtt_login;
+  return way == kMqttTcp ? &options.mqtt.mqtt_login : nullptr;
+}
+
+MqttLogin::Name mqtt_name_of(const Options& options, WayIn way) {
+  const MqttLogin* const login = mqtt_login_of(options, way);
+  return login == nullptr ? MqttLogin::Name::off : login->name;
 }
 
 bool takes_names_from_certificates(const Options& options) {
-  return takes_names_from_certificates(options.mqtt.mqtt_login) ||
+  return is_from_certificate(options.mqtt.mqtt_login.name) ||
          std::ranges::any_of(options.listeners, [](const ListenerOptions& listener) {
-           return takes_names_from_certificates(listener.mqtt_login);
+           return is_from_certificate(listener.mqtt_login.name);
          });
 }
 

@@ -90,12 +90,14 @@ bool is_user_of_a_listener(const Options& options, std::string_view name);
 const TlsOptions& tls_of(const Options& options, WayIn way);
 // True if the certificate of a client names its user.
 bool maps_certificates(const Options& options, WayIn way);
-// That of the listener, for an MQTT client. For all other ways its `name` is `off`.
-const MqttLogin& mqtt_login_of(const Options& options, WayIn way);
-inline bool takes_names_from_certificates(const MqttLogin& login) {
-  return login.name == MqttLogin::Name::common_name || login.name == MqttLogin::Name::subject;
+// That of the listener, for an MQTT client; null for all other ways.
+const MqttLogin* mqtt_login_of(const Options& options, WayIn way);
+// Its `name`; `off` for all other ways.
+MqttLogin::Name mqtt_name_of(const Options& options, WayIn way);
+inline bool is_from_certificate(MqttLogin::Name name) {
+  return name == MqttLogin::Name::common_name || name == MqttLogin::Name::subject;
 }
-// Whether any listener of `options` does.
+// Whether any listener of `options` takes the names of MQTT clients from their certificates.
 bool takes_names_from_certificates(const Options& options);
 
 }  // namespace pipit

@@ -48,7 +48,7 @@ class MqttLoginProof final : public LoginProof {
   State now(int64_t /*unix_ns*/) const override { return {}; }
   // Equal permissions are one PermissionSet as long as somebody holds it.
   bool holds_with(const Settings& now) const override {
-    const MqttLogin& login = mqtt_login_of(now.options, way_);
+    const MqttLogin& login = *mqtt_login_of(now.options, way_);
     return login.account == account_ && rights_of_name(now, login, name_) == rights_ &&
            (!name_.empty() || is_open_to_all(now, way_));
   }
@@ -70,9 +70,9 @@ std::string name_in_certificate(const std::string& der, MqttLogin::Name kind) {
 bool MqttLoginAuthenticator::authenticate(const Settings& now,
                                           const std::shared_ptr<const LoginRequest>& request,
                                           const LoginDecision& decision) {
-  const MqttLogin& login = mqtt_login_of(now.options, request->way);
-  const bool by_certificate = takes_names_from_certificates(login);
-  if (login.name == MqttLogin::Name::off) return false;
+  if (mqtt_name_of(now.options, request->way) == MqttLogin::Name::off) return false;
+  const MqttLogin& login = *mqtt_login_of(now.options, request->way);
+  const bool by_certificate = is_from_certificate(login.name);
   if (login.name == MqttLogin::Name::password) {
     const proto::Connect& given = request->connect;
     if (given.user.empty() || !given.password.empty() || !given.auth_token.empty()) return false;

@@ -174,8 +174,10 @@ Login Settings::login(WayIn way, const Credentials& given, std::string_view cert
 bool Settings::same_logins(const Settings& other) const {
   const Options& theirs = other.options;
   const auto same_way = [&](WayIn way) {
+    const MqttLogin* const login = mqtt_login_of(options, way);
+    const MqttLogin* const their_login = mqtt_login_of(theirs, way);
     return no_auth_user(way) == other.no_auth_user(way) && mapped(way) == other.mapped(way) &&
-           mqtt_login_of(options, way) == mqtt_login_of(theirs, way);
+           (login && their_login ? *login == *their_login : login == their_login);
   };
   std::vector<WayIn> ways = open_ways(options);
   ways.insert(ways.end(), {kNatsTcp, kNatsWebsocket});  // a program may hand such sockets over

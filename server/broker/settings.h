@@ -55,8 +55,7 @@ struct Settings {
   // Whether logins need the certificate of a client.
   bool wants_certificate(WayIn way) const {
     return mapped(way) || options.on_login != nullptr || options.auth_callout.enabled() ||
-           options.operators.enabled() ||
-           takes_names_from_certificates(mqtt_login_of(options, way));
+           options.operators.enabled() || is_from_certificate(mqtt_name_of(options, way));
   }
   // True if every login has the same result with `other`.
   bool same_logins(const Settings& other) const;

@@ -83,7 +83,7 @@ std::string fault_of_login(const Options& options, const MqttLogin& login, const
     return "it cannot be used with operators, an auth_callout or on_login, which decide about all "
            "logins";
   if (tls.verify_and_map) return "it replaces verify_and_map; write `verify: true`";
-  if (takes_names_from_certificates(login) && !tls.verify)
+  if (is_from_certificate(login.name) && !tls.verify)
     return "names from certificates need a `tls` block with `verify: true` and a `ca_file`";
   if (login.name == Name::password && login != MqttLogin{Name::password})
     return "with `name: password`, users and their permissions belong into `authorization`";

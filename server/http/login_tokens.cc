@@ -11,7 +11,8 @@ size_t PresentedCredentials::size() const {
   constexpr size_t kEntryBytes = 384;  // with its key and a visitor's owner
   size_t size = kEntryBytes + sizeof(PresentedCredentials) + credentials.user.size() +
                 credentials.password.size() + credentials.token.size();
-  for (const auto& [name, value] : headers) size += 2 * sizeof name + name.size() + value.size();
+  for (const auto& [name, value] : headers)
+    size += 2 * sizeof(std::string) + name.size() + value.size();
   return size;
 }
 

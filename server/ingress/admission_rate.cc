@@ -47,7 +47,7 @@ bool Admission::is_anonymous(const LoginRequest& request) const {
 // Empty: the connection has a rate of its own.
 std::string Admission::shared_rate_key() const {
   const bool is_unchecked =
-      mqtt_login_of(settings().options, client_.way_).name == MqttLogin::Name::unchecked;
+      mqtt_name_of(settings().options, client_.way_) == MqttLogin::Name::unchecked;
   if (client_.accepted_ && !anonymous_ && !is_unchecked) {
     const std::string account = client_.account().name + '\n';
     if (!client_.identity().empty()) return account + std::string(client_.identity());

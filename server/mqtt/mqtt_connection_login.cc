@@ -128,7 +128,7 @@ void MqttConnection::log_in(const ConnectPacket& packet) {
   (rules.authorization(way_).token.empty() ? connect.password : connect.auth_token) =
       packet.password;
   if (rules.options.operators.enabled()) connect.jwt = packet.password;
-  if (mqtt_login_of(rules.options, way_).name != MqttLogin::Name::off) {
+  if (mqtt_name_of(rules.options, way_) != MqttLogin::Name::off) {
     if (connect.user.empty()) connect.password = connect.auth_token = "";
   } else if (!packet.has_password && rules.users.find_login(connect.user) == nullptr &&
              admission_.has_default_user()) {
