@@ -219,7 +219,7 @@ void SessionMaintenance::shorten_all(const std::vector<LongQueue>& queues, bool 
   const auto clients = realm_.sessions().clients();
   const LongQueue* largest = nullptr;
   uint64_t largest_in_use = 0;  // bytes
-  std::string_view its_client;
+  const Sessions::Client* its_client = nullptr;
   for (const LongQueue& queue : queues) {
     const auto client = clients.find(Queues::hash_in(queue.name));
     if (client == clients.end()) continue;
@@ -230,30 +230,39 @@ void SessionMaintenance::shorten_all(const std::vector<LongQueue>& queues, bool 
     if (queue.messages > most) {
       tell_dropped(queue.name, client->second.id,
                    "it has more messages than max_queued_messages (" + std::to_string(most) + ")");
-      to_shorten_.emplace_back(queue.name, queue.messages - most);
+      to_shorten_.push_back({queue.name, queue.messages - most, client->second});
       full = false;
     }
     if (queue.bytes <= (largest == nullptr ? 0 : largest->bytes)) continue;
     largest = &queue;
-    its_client = client->second.id;
+    its_client = &client->second;
   }
   if (full && largest != nullptr && largest->bytes >= largest_in_use) {
-    tell_dropped(largest->name, its_client,
+    tell_dropped(largest->name, its_client->id,
                  "the store is full (max_file_store, the limit of the account, or the disk), and "
                  "its queue is the largest");
-    to_shorten_.emplace_back(largest->name, (largest->messages + 1) / 2);
+    to_shorten_.push_back({largest->name, (largest->messages + 1) / 2, *its_client});
   }
   shorten_next();
 }
 
-// One queue at a time, because the messages to be dropped are read.
+// One queue at a time, because the messages to be dropped are read. A client that returns meanwhile waits: if it read
+// the queue at the same time, it would lose every second message in place of the oldest ones.
 void SessionMaintenance::shorten_next() {
-  if (!to_shorten_.empty()) shorten(to_shorten_.back().first, to_shorten_.back().second);
+  for (; !to_shorten_.empty(); to_shorten_.pop_back()) {
+    const Shortening& next = to_shorten_.back();
+    if (!next.client.is_absent || realm_.sessions().hold_absent(next.client.id))
+      return shorten(next.queue, next.count);
+  }
 }
 
 void SessionMaintenance::finish_shortening() {
-  to_shorten_.pop_back();
-  shorten_next();
+  api_->after_publishes([this] {
+    if (const Sessions::Client& client = to_shorten_.back().client; client.is_absent)
+      realm_.sessions().release(client.id, Sessions::kServer, nullptr, reactor_->now_ns());
+    to_shorten_.pop_back();
+    shorten_next();
+  });
 }
 
 void SessionMaintenance::overflows(std::vector<std::string> queues, std::string_view why) {

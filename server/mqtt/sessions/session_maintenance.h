@@ -15,6 +15,7 @@
 #include "server/broker/stats.h"
 #include "server/js_client/js_api_client.h"
 #include "server/mqtt/session_copier.h"
+#include "server/mqtt/sessions/sessions.h"
 #include "server/mqtt/shared_subscriptions.h"
 
 namespace pipit::mqtt {
@@ -43,6 +44,11 @@ class SessionMaintenance {
     uint64_t messages = 0;
     bool is_stuck = false;  // nothing of it was acknowledged for ack_wait
     uint64_t bytes = 0;     // estimated, and only if the queues have filled the store
+  };
+  struct Shortening {
+    std::string queue;
+    uint64_t count = 0;  // of the messages to drop
+    Sessions::Client client;
   };
 
   void tend();
@@ -80,8 +86,8 @@ class SessionMaintenance {
   bool looks_ = false;                                    // at the queues
   std::map<std::string, std::string, std::less<>> told_;  // the latest value of each topic
   std::set<std::string> shortened_;                       // queues that the log has named
-  // Queues, and how many messages each is to lose. The last one is being shortened.
-  std::vector<std::pair<std::string, uint64_t>> to_shorten_;
+  // The last one is being shortened.
+  std::vector<Shortening> to_shorten_;
   int progress_writes_ = 0;                 // that are due, one a second
   bool has_long_queues_ = false;            // at the latest look
   std::pair<uint64_t, int64_t> looked_at_;  // the last sequence and max_queued_messages then

@@ -159,6 +159,16 @@ Sessions::Due Sessions::take_due(int64_t now_ns, int64_t max_ns, size_t most) {
   return due;
 }
 
+bool Sessions::hold_absent(const std::string& client_id) {
+  const std::lock_guard lock(mutex_);
+  const auto found = entries_.find(client_id);
+  if (found == entries_.end() || found->second.holder) return false;
+  found->second.holder = kServer;
+  --absent_;
+  ++with_server_;
+  return true;
+}
+
 void Sessions::outdate(uint8_t remakes) {
   const std::lock_guard lock(mutex_);
   remakes_ = remakes;
