@@ -100,7 +100,7 @@ void Catalogue::set_aside(StreamSetup stream, const std::string& kept_as, const 
 Result<void> Catalogue::recover(store::Clock& clock) {
   const int64_t now_ns = clock.wall_ns();
   stores_.file_internal.drop_orphans();
-  // The followers of all streams have to be known before one is opened, because it may delete what nobody needs.
+  // Register all mirrors and sources first: a stream that opens deletes the messages that no known reader needs.
   std::vector<SetupRef> defined;
   for (const auto& [id, name] : stores_.file_streams.of(settings_.account)) {
     if (drop_if_unfinished(id, name)) continue;

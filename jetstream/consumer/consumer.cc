@@ -205,7 +205,7 @@ void Consumer::plan(int64_t at_ns) {
 Consumer::Then Consumer::run() {
   next_ns_ = 0;
   count_memory();
-  // One message is always allowed, so that a consumer that acknowledges goes on.
+  // One message is always allowed, so a consumer whose client acknowledges keeps delivering.
   if (memory_.owner() != nullptr)
     ack_window_ = static_cast<uint32_t>(std::clamp<uint64_t>(
         state_.pending().size() + memory_.owner()->room() / DeliveryState::kBytesOfPending, 1,

@@ -9,7 +9,7 @@
 //    this life of the stream. A life ends when the stream is deleted; a restore from a backup begins a new one.
 // 4. A reader continues from a position only in the life that it is of. If it has had nothing yet, the position also ends
 //    with the start that was configured. An update of filters keeps what the reader had still to get.
-// 5. Where the stored notes cannot tell, the message stays, and a source copies it again.
+// 5. If the stored notes are no proof, the message stays, and a source copies it again.
 //
 // Messages are examined late in the turn, a bounded number of them. Gaps between messages cost no time. Owned by the stream's
 // Consumers, on its reactor.

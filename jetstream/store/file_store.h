@@ -20,7 +20,7 @@
 //    listed in the stream's state and reported. Records after the damage are kept.
 // 3. If nothing is missing, sequences continue without a gap. That is also so if a kill has cut the last batch, which was
 //    not acknowledged yet: its complete records are kept, an incomplete group is dropped, and no loss is reported.
-//    On Windows the store cannot tell a kill from a power cut, so step 4 applies to a cut batch.
+//    On Windows the store cannot distinguish a kill from a power cut, so step 4 applies to a cut batch.
 // 4. Otherwise records that can no longer be seen may have been acknowledged: the last batch is incomplete in another way,
 //    the mark names a later batch, the file is shorter than its capacity, or something in it was damaged. Then each stream
 //    continues above the sequence that the checkpoint reserved. Records that the header of the last batch or the mark

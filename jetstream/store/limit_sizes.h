@@ -15,7 +15,7 @@ struct LimitSize {
 
   // Requires a limit.
   constexpr uint64_t of(uint64_t limit) const { return std::max(limit / parts, least); }
-  // For each of so many `sharers`. At most `usual`, which is also the size if `limit` is 0.
+  // The size divided by `sharers`. At most `usual`, which is also the size if `limit` is 0.
   constexpr size_t within(uint64_t limit, size_t usual, uint64_t sharers = 1) const {
     return limit == 0 ? usual : static_cast<size_t>(std::min<uint64_t>(of(limit / sharers), usual));
   }

@@ -1,4 +1,4 @@
-// MemoryOwner: somebody who is refused when memory is short, such as a stream, a consumer, a link or a user.
+// MemoryOwner: a stream, consumer, link, user or other holder whose growth is refused when memory is short.
 // MemoryCharge: the bytes of one holder, in the budget and in those of its owner.
 //
 // The rule: an owner may grow while it holds less than three times what is free, both counted after the growth. An account
@@ -36,7 +36,7 @@ class MemoryOwner {
   bool may_start(uint64_t bytes) const;
   // The most bytes that may_grow() allows now; UINT64_MAX without a limit.
   uint64_t room() const;
-  // Call it when `bytes` are refused after one of the tests, not when somebody only waits. It tells the log and health, and
+  // Call it when `bytes` are refused after one of the tests, not when the caller only waits. It reports to the log and health, and
   // returns the cause for the client, which begins with "memory_limit" and names the owner, its bytes and the free bytes.
   std::string refuse(uint64_t bytes) const;
 
@@ -67,7 +67,7 @@ class MemoryCharge {
  public:
   static constexpr uint32_t kUsualStep = 16 * 1024;
 
-  // Counts for nobody.
+  // Belongs to no budget, and reports nothing.
   MemoryCharge() = default;
   // Without an owner. `use` outlives it.
   MemoryCharge(MemoryUse& use, MemoryKind kind, uint32_t step = kUsualStep)

@@ -12,7 +12,7 @@
 namespace pipit::js::store {
 namespace {
 
-// Of the memory that a stream has returned, it may take so much again.
+// The bytes of returned memory that a stream may allocate again while its owner may not grow.
 constexpr uint64_t kReusedBytes = uint64_t{64} << 10;
 
 template <class Map>

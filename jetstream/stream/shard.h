@@ -89,7 +89,7 @@ class Shard final : public Guest {
   void tell_rousing(std::function<void(const std::string& stream)> rouse) {
     rouse_ = std::move(rouse);
   }
-  // For Stream: what a message is to the mirrors and sources that read it. ask_followers() sets who knows that, before the
+  // For Stream: whether mirrors and sources still need a message. ask_followers() sets the function that answers, before the
   // reactor runs.
   using AskFollowers =
       std::function<Interest::Need(const StreamSetup&, uint64_t seq, std::string_view subject)>;

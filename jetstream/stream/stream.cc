@@ -537,7 +537,7 @@ void Stream::too_many(std::string_view reply) {
 
 ApiError store_error(const Error& error) {
   if (store::is_no_room_in_memory(error)) return insufficient_memory(error.text);
-  // A store without a disk says in its text who holds how much.
+  // The error text of a store without a disk names the memory owner and its bytes.
   if (error.sys_errno == 0 || error.text.starts_with("memory_limit"))
     return api_error(JsErr::store_failed, error.text);
   std::string text = std::strerror(error.sys_errno);

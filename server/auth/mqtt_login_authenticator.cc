@@ -46,7 +46,7 @@ class MqttLoginProof final : public LoginProof {
       : way_(way), name_(grant.user), account_(grant.account), rights_(grant.rights) {}
 
   State now(int64_t /*unix_ns*/) const override { return {}; }
-  // Equal permissions are one PermissionSet as long as somebody holds it.
+  // Comparing pointers is enough: while `rights_` is alive, equal permissions share that PermissionSet.
   bool holds_with(const Settings& now) const override {
     const MqttLogin& login = *mqtt_login_of(now.options, way_);
     return login.account == account_ && rights_of_name(now, login, name_) == rights_ &&

@@ -1,7 +1,7 @@
-// Pauses: all reasons why the server does not read from one endpoint. Reading stops with the first reason, and goes on when
+// Pauses: all reasons why the server does not read from one endpoint. Reading stops with the first reason, and resumes when
 // the last one has ended.
 //
-// Whoever adds a reason by pause() also ends it. Stalls and waits for the disk end by a timer of this class.
+// The caller of pause() also calls resume(). Stalls and waits for the disk end by a timer of this class.
 // Used on the thread of its reactor.
 #pragma once
 #include <cstdint>
