@@ -5,7 +5,7 @@ server_libs = []
 # Files of the folders `for_speed` that run once, or on request. They join the last library, built for size.
 server_cold = []
 subdir('buffers')
-subdir('memory')
+subdir('buffers/memory')
 subdir('threads')
 subdir('files')
 subdir('crypto')

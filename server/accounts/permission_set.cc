@@ -7,8 +7,8 @@
 #include "protocol/ascii.h"
 #include "protocol/quote.h"
 #include "protocol/subject.h"
+#include "server/buffers/memory/estimates.h"
 #include "server/crypto/identity.h"
-#include "server/memory/estimates.h"
 
 namespace pipit {
 namespace {

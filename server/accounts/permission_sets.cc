@@ -2,7 +2,7 @@
 
 #include <vector>
 
-#include "server/memory/estimates.h"
+#include "server/buffers/memory/estimates.h"
 
 namespace pipit {
 namespace {

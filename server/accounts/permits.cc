@@ -5,7 +5,7 @@
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/short_hash.h"
 #include "server/accounts/permission_set.h"
-#include "server/memory/estimates.h"
+#include "server/buffers/memory/estimates.h"
 
 namespace pipit {
 

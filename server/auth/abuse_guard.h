@@ -19,8 +19,8 @@
 #include "server/accounts/abuse_address.h"
 #include "server/accounts/way_in.h"
 #include "server/auth/history_allowance.h"
+#include "server/buffers/memory/ledger.h"
 #include "server/config/config_abuse.h"
-#include "server/memory/ledger.h"
 
 namespace pipit {
 

@@ -6,7 +6,7 @@
 #include "protocol/json_reader.h"
 #include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
-#include "server/memory/estimates.h"
+#include "server/buffers/memory/estimates.h"
 
 namespace pipit {
 namespace {

@@ -23,7 +23,7 @@
 #include "pipit/result.h"
 #include "server/bans/ban_table.h"
 #include "server/broker/extensions.h"
-#include "server/memory/ledger.h"
+#include "server/buffers/memory/ledger.h"
 #include "transport/worker_pool.h"
 
 namespace pipit {

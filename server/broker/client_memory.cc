@@ -9,7 +9,7 @@
 #include "protocol/to_size.h"
 #include "server/accounts/permission_set.h"
 #include "server/broker/endpoint.h"
-#include "server/memory/estimates.h"
+#include "server/buffers/memory/estimates.h"
 
 namespace pipit {
 namespace {

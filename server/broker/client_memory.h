@@ -11,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-#include "server/memory/ledger.h"
+#include "server/buffers/memory/ledger.h"
 
 namespace pipit {
 

@@ -36,7 +36,7 @@
 #include "server/accounts/account.h"
 #include "server/accounts/import.h"
 #include "server/broker/domain_prefix.h"
-#include "server/broker/reply_map.h"
+#include "server/broker/imports/reply_map.h"
 #include "server/buffers/held_message.h"
 #include "server/buffers/outgoing.h"
 #include "server/router/match_cache.h"

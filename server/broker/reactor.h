@@ -25,11 +25,11 @@
 #include <vector>
 
 #include "server/broker/backpressure/disk_waits.h"
+#include "server/broker/backpressure/memory_guard.h"
 #include "server/broker/delivery.h"
 #include "server/broker/endpoint.h"
 #include "server/broker/event_queue.h"
 #include "server/broker/extensions.h"
-#include "server/broker/memory_guard.h"
 #include "server/broker/settings.h"
 #include "server/broker/stats.h"
 #include "server/buffers/inbound.h"

@@ -24,8 +24,8 @@
 #include "pipit/client.h"
 #include "protocol/message.h"
 #include "server/broker/client_limits.h"
+#include "server/buffers/memory/ledger.h"
 #include "server/buffers/outgoing.h"
-#include "server/memory/ledger.h"
 #include "transport/slab.h"
 #include "transport/spsc_queue.h"
 

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "server/accounts/auth.h"
+#include "server/broker/backpressure/conflation_queue.h"
 #include "server/broker/backpressure/paused_publishers.h"
-#include "server/broker/conflation_queue.h"
 #include "server/broker/endpoint.h"
 #include "server/buffers/inbox.h"
 #include "server/client/api_window.h"

@@ -4,9 +4,9 @@
 
 #include "jetstream/store/limit_sizes.h"
 #include "protocol/limits.h"
+#include "server/buffers/memory/estimates.h"
+#include "server/buffers/memory/ledger.h"
 #include "server/config/config_origins.h"
-#include "server/memory/estimates.h"
-#include "server/memory/ledger.h"
 
 namespace pipit {
 namespace {

@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "server/accounts/auth.h"
-#include "server/memory/ledger.h"
+#include "server/buffers/memory/ledger.h"
 #include "transport/worker_pool.h"
 
 namespace pipit::http_api {

@@ -27,12 +27,12 @@
 
 #include "protocol/server_text.h"
 #include "server/broker/endpoint.h"
+#include "server/buffers/memory/ledger.h"
 #include "server/http/http_api.h"
 #include "server/http/login_tokens.h"
 #include "server/http/request.h"
 #include "server/http/stream_feed.h"
 #include "server/http/stream_polls.h"
-#include "server/memory/ledger.h"
 #include "transport/byte_stream.h"
 #include "transport/http/body.h"
 #include "transport/http/head.h"

@@ -11,10 +11,10 @@
 #include "server/accounts/permission_set.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
+#include "server/buffers/memory/estimates.h"
 #include "server/ingress/admission_limits.h"
 #include "server/ingress/handshake.h"
 #include "server/ingress/remote_endpoint.h"
-#include "server/memory/estimates.h"
 #include "transport/http/head.h"
 #include "transport/loop.h"
 

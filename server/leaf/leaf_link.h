@@ -31,6 +31,7 @@
 #include "protocol/leaf/leaf_hello.h"
 #include "protocol/leaf/leaf_parser.h"
 #include "server/broker/backpressure/paused_publishers.h"
+#include "server/buffers/memory/ledger.h"
 #include "server/buffers/outgoing.h"
 #include "server/ingress/socket_endpoint.h"
 #include "server/leaf/interest_table.h"
@@ -38,7 +39,6 @@
 #include "server/leaf/leaf_outbound.h"
 #include "server/leaf/leaf_rules.h"
 #include "server/leaf/link_throttle.h"
-#include "server/memory/ledger.h"
 #include "server/router/match_cache.h"
 
 namespace pipit {

@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "server/buffers/held_message.h"
-#include "server/memory/ledger.h"
+#include "server/buffers/memory/ledger.h"
 #include "server/mqtt/queue_patterns.h"
 #include "server/mqtt/stream_queries.h"
 #include "server/threads/mailbox.h"

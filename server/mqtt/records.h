@@ -22,8 +22,8 @@
 
 #include "pipit/options.h"
 #include "server/broker/mqtt_subjects.h"
+#include "server/buffers/memory/ledger.h"
 #include "server/js_client/js_api_client.h"
-#include "server/memory/ledger.h"
 #include "server/mqtt/handovers.h"
 #include "server/mqtt/queues.h"
 #include "server/mqtt/retained.h"

@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "server/buffers/held_message.h"
-#include "server/memory/ledger.h"
+#include "server/buffers/memory/ledger.h"
 #include "transport/platform/shared_mutex.h"
 
 namespace pipit::mqtt {

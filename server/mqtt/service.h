@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "server/accounts/account.h"
-#include "server/memory/ledger.h"
+#include "server/buffers/memory/ledger.h"
 #include "server/mqtt/mqtt.h"
 #include "server/mqtt/queues.h"
 #include "server/mqtt/records.h"

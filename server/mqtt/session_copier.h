@@ -20,7 +20,7 @@
 #include <vector>
 
 #include "server/broker/internal_endpoint.h"
-#include "server/memory/ledger.h"
+#include "server/buffers/memory/ledger.h"
 #include "server/mqtt/sessions/session.h"
 #include "server/mqtt/shared_subscriptions.h"
 

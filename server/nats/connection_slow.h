@@ -1,7 +1,7 @@
 // SlowReader: what a connection needs to drop messages for a client that reads too slowly. It has one only if
 // `slow_consumer` is configured for the client.
 #pragma once
-#include "server/broker/conflation_queue.h"
+#include "server/broker/backpressure/conflation_queue.h"
 #include "server/broker/endpoint.h"
 #include "server/nats/read_receipts.h"
 

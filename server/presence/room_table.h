@@ -17,7 +17,7 @@
 
 #include "pipit/options.h"
 #include "server/accounts/account.h"
-#include "server/memory/ledger.h"
+#include "server/buffers/memory/ledger.h"
 #include "server/presence/roster.h"
 #include "server/router/sub_ref.h"
 #include "transport/timer_heap.h"

@@ -7,7 +7,7 @@
 #include <mutex>
 #include <thread>
 
-#include "server/memory/ledger.h"
+#include "server/buffers/memory/ledger.h"
 
 namespace pipit {
 

@@ -14,7 +14,7 @@
 #include <thread>
 #include <vector>
 
-#include "server/memory/ledger.h"
+#include "server/buffers/memory/ledger.h"
 #include "server/monitor/monitor_query.h"
 #include "server/monitor/page_text.h"
 #include "server/system/account_service.h"

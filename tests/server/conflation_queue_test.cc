@@ -1,4 +1,4 @@
-#include "server/broker/conflation_queue.h"
+#include "server/broker/backpressure/conflation_queue.h"
 
 #include <doctest/doctest.h>
 

@@ -81,7 +81,7 @@ FLOORS = (
 ROWS = {
     "server/": ("process c_api", ".", "system", "monitor", "nats mqtt leaf http service object_store import",
                 "client jetstream_host rooms", "js_client", "ingress bans", "auth presence", "broker", "config",
-                "tokens", "accounts https", "buffers memory threads crypto files", "router", "include"),
+                "tokens", "accounts https", "buffers threads crypto files", "router", "include"),
     "jetstream/": (".", "api", "follow transfer", "stream", "consumer schedule", "read", "formats setup",
                    "config runtime", "archive store"),
 }

@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "protocol/header_edit.h"
-#include "server/broker/account_hop.h"
 #include "server/broker/broker.h"
 #include "server/broker/delivery.h"
+#include "server/broker/imports/account_hop.h"
 #include "server/broker/reactor.h"
 #include "server/broker/trace/message_trace.h"
 #include "server/broker/trace/trace_request.h"

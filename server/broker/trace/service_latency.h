@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "pipit/accounts.h"
-#include "server/broker/reply_map.h"
+#include "server/broker/imports/reply_map.h"
 #include "server/broker/stats.h"
 
 namespace pipit {

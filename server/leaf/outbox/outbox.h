@@ -46,11 +46,11 @@
 #include "pipit/result.h"
 #include "protocol/jetstream/api_requests.h"
 #include "server/accounts/permission_set.h"
+#include "server/buffers/memory/ledger.h"
 #include "server/client/client_link.h"
 #include "server/leaf/outbox/hub_streams.h"
 #include "server/leaf/outbox/outbox_marks.h"
 #include "server/leaf/outbox/outbox_window.h"
-#include "server/memory/ledger.h"
 
 namespace pipit {
 

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "server/buffers/held_message.h"
-#include "server/memory/ledger.h"
+#include "server/buffers/memory/ledger.h"
 #include "server/mqtt/senders.h"
 #include "server/mqtt/sessions/wills.h"
 

@@ -19,7 +19,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "server/memory/ledger.h"
+#include "server/buffers/memory/ledger.h"
 #include "server/mqtt/sessions/session.h"
 #include "server/threads/mailbox.h"
 

@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "jetstream/store/memory_owner.h"
-#include "server/memory/estimates.h"
+#include "server/buffers/memory/estimates.h"
 #include "transport/slab.h"
 
 namespace pipit {

@@ -5,10 +5,10 @@
 
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
-#include "server/broker/account_hop.h"
 #include "server/broker/broker.h"
 #include "server/broker/delivery.h"
 #include "server/broker/endpoint.h"
+#include "server/broker/imports/account_hop.h"
 #include "server/broker/reactor.h"
 #include "server/broker/trace/service_latency.h"
 #include "server/buffers/outbound.h"

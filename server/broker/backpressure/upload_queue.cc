@@ -1,4 +1,4 @@
-#include "server/broker/upload_queue.h"
+#include "server/broker/backpressure/upload_queue.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,11 +1,11 @@
-#include "server/memory/ledger.h"
+#include "server/buffers/memory/ledger.h"
 
 #include <algorithm>
 #include <utility>
 
 #include "jetstream/store/limit_sizes.h"
 #include "protocol/quote.h"
-#include "server/memory/estimates.h"
+#include "server/buffers/memory/estimates.h"
 #include "transport/loop.h"
 
 namespace pipit {

@@ -1,11 +1,11 @@
-#include "server/broker/reply_map.h"
+#include "server/broker/imports/reply_map.h"
 
 #include <algorithm>
 #include <utility>
 
 #include "pipit/options.h"
 #include "protocol/subject.h"
-#include "server/memory/estimates.h"
+#include "server/buffers/memory/estimates.h"
 
 namespace pipit {
 namespace {

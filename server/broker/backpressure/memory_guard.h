@@ -14,10 +14,10 @@
 #include <memory>
 #include <vector>
 
+#include "server/broker/backpressure/upload_queue.h"
 #include "server/broker/client_memory.h"
 #include "server/broker/endpoint.h"
-#include "server/broker/upload_queue.h"
-#include "server/memory/ledger.h"
+#include "server/buffers/memory/ledger.h"
 #include "transport/slab.h"
 
 namespace pipit {

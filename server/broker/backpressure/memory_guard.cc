@@ -1,4 +1,4 @@
-#include "server/broker/memory_guard.h"
+#include "server/broker/backpressure/memory_guard.h"
 
 #include <algorithm>
 #include <atomic>
