@@ -23,10 +23,10 @@
 #include <vector>
 
 #include "pipit/server.h"
+#include "server/auth/bans/bans.h"
 #include "server/auth/jwt/claim_accounts.h"
 #include "server/auth/jwt/operator_mode.h"
 #include "server/auth/logins.h"
-#include "server/bans/bans.h"
 #include "server/broker/broker.h"
 #include "server/drive.h"
 #include "server/ingress/listener.h"

@@ -13,12 +13,12 @@
 #include "pipit_config.h"
 #include "protocol/ascii.h"
 #include "protocol/quote.h"
+#include "server/accounts/tokens/account_claims.h"
+#include "server/accounts/tokens/operator_claims.h"
+#include "server/accounts/tokens/user_claims.h"
 #include "server/config/config_reader.h"
 #include "server/files/read_file.h"
 #include "server/https/web_address.h"
-#include "server/tokens/account_claims.h"
-#include "server/tokens/operator_claims.h"
-#include "server/tokens/user_claims.h"
 #include "transport/tls_context.h"
 
 namespace pipit {

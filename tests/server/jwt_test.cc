@@ -1,6 +1,6 @@
 // Proves that tokens of package jwt are read as it reads them, that ours come back, and that whatever is
 // changed, cut or signed by the wrong kind of key is refused.
-#include "server/tokens/jwt.h"
+#include "server/accounts/tokens/jwt.h"
 
 #include <doctest/doctest.h>
 

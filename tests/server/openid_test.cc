@@ -6,11 +6,11 @@
 #include <vector>
 
 #include "protocol/base64.h"
+#include "server/accounts/tokens/openid/claim_template.h"
+#include "server/accounts/tokens/openid/openid_token.h"
+#include "server/accounts/tokens/openid/token_keys.h"
 #include "server/auth/openid/fetched_keys.h"
 #include "server/crypto/nkey.h"
-#include "server/tokens/openid/claim_template.h"
-#include "server/tokens/openid/openid_token.h"
-#include "server/tokens/openid/token_keys.h"
 #include "transport/tls_signature.h"
 
 namespace openid_test {

@@ -80,8 +80,8 @@ FLOORS = (
 # A subfolder may include only itself and the rows below it, so the subfolders of one row do not include each other.
 ROWS = {
     "server/": ("process c_api", ".", "system", "monitor", "nats mqtt leaf http service object_store import",
-                "client jetstream_host rooms", "js_client", "ingress bans", "auth presence", "broker", "config",
-                "tokens", "accounts https", "buffers threads crypto files", "router", "include"),
+                "client jetstream_host rooms", "js_client", "ingress", "auth presence", "broker", "config",
+                "accounts https", "buffers threads crypto files", "router", "include"),
     "jetstream/": (".", "api", "follow transfer", "stream", "consumer schedule", "read", "formats setup",
                    "config runtime", "archive store"),
 }

@@ -8,12 +8,12 @@
 #include "protocol/json_writer.h"
 #include "protocol/quote.h"
 #include "server/accounts/certificate_names.h"
+#include "server/accounts/tokens/jwt.h"
 #include "server/auth/jwt/user_terms.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/crypto/nkey.h"
-#include "server/tokens/jwt.h"
 
 namespace pipit {
 namespace {

@@ -16,9 +16,9 @@
 
 #include "pipit/options.h"
 #include "pipit/result.h"
+#include "server/accounts/tokens/user_claims.h"
 #include "server/auth/callout/callout_client.h"
 #include "server/auth/login.h"
-#include "server/tokens/user_claims.h"
 #include "transport/worker_pool.h"
 
 namespace pipit {

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <utility>
 
-#include "server/tokens/activation.h"
+#include "server/accounts/tokens/activation.h"
 
 namespace pipit::jwt {
 namespace {

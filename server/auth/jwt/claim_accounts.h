@@ -17,11 +17,11 @@
 
 #include "pipit/options.h"
 #include "pipit/result.h"
+#include "server/accounts/tokens/account_claims.h"
+#include "server/accounts/tokens/jwt.h"
+#include "server/accounts/tokens/operator_claims.h"
 #include "server/auth/jwt/recent_refusals.h"
 #include "server/auth/jwt/resolver.h"
-#include "server/tokens/account_claims.h"
-#include "server/tokens/jwt.h"
-#include "server/tokens/operator_claims.h"
 #include "transport/worker_pool.h"
 
 namespace pipit::jwt {

@@ -4,9 +4,9 @@
 #include <map>
 #include <utility>
 
+#include "server/accounts/tokens/account_claims.h"
 #include "server/auth/jwt/claims_requests.h"
 #include "server/crypto/nkey.h"
-#include "server/tokens/account_claims.h"
 
 namespace pipit::jwt {
 namespace {

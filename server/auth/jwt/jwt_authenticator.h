@@ -14,10 +14,10 @@
 #include <memory>
 #include <string>
 
+#include "server/accounts/tokens/account_claims.h"
+#include "server/accounts/tokens/user_claims.h"
 #include "server/auth/callout/callout.h"
 #include "server/auth/login.h"
-#include "server/tokens/account_claims.h"
-#include "server/tokens/user_claims.h"
 #include "transport/worker_pool.h"
 
 namespace pipit {

@@ -9,11 +9,11 @@
 #include <utility>
 
 #include "protocol/to_size.h"
+#include "server/accounts/tokens/jwt.h"
 #include "server/auth/jwt/url_resolver.h"
 #include "server/crypto/nkey.h"
 #include "server/files/file_path.h"
 #include "server/files/read_file.h"
-#include "server/tokens/jwt.h"
 #include "transport/platform/file.h"
 
 namespace pipit::jwt {

@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <utility>
 
-#include "server/tokens/jwt.h"
+#include "server/accounts/tokens/jwt.h"
 
 namespace pipit::jwt {
 namespace {

@@ -4,8 +4,8 @@
 #include <cstdint>
 #include <string>
 
+#include "server/accounts/tokens/user_claims.h"
 #include "server/auth/login.h"
-#include "server/tokens/user_claims.h"
 
 namespace pipit::jwt {
 

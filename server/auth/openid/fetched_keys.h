@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "pipit/result.h"
-#include "server/tokens/openid/token_keys.h"
+#include "server/accounts/tokens/openid/token_keys.h"
 
 namespace pipit::openid {
 

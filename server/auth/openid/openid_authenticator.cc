@@ -8,11 +8,11 @@
 
 #include "protocol/quote.h"
 #include "protocol/sha256.h"
+#include "server/accounts/tokens/openid/claim_template.h"
 #include "server/accounts/topic_rules.h"
 #include "server/accounts/user_identity.h"
 #include "server/auth/authenticators.h"
 #include "server/broker/broker.h"
-#include "server/tokens/openid/claim_template.h"
 #include "transport/loop.h"
 #include "transport/platform/clock.h"
 

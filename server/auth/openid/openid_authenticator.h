@@ -10,12 +10,12 @@
 #include <unordered_set>
 #include <vector>
 
+#include "server/accounts/tokens/openid/key_file.h"
+#include "server/accounts/tokens/openid/openid_token.h"
 #include "server/auth/login.h"
 #include "server/auth/openid/fetched_keys.h"
 #include "server/https/web_address.h"
 #include "server/https/web_fetcher.h"
-#include "server/tokens/openid/key_file.h"
-#include "server/tokens/openid/openid_token.h"
 #include "transport/worker_pool.h"
 
 namespace pipit {

@@ -1,4 +1,4 @@
-#include "server/tokens/account_claims.h"
+#include "server/accounts/tokens/account_claims.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "server/tokens/user_claims.h"
+#include "server/accounts/tokens/user_claims.h"
 
 #include <algorithm>
 #include <array>

@@ -1,4 +1,4 @@
-#include "server/tokens/openid/token_claims.h"
+#include "server/accounts/tokens/openid/token_claims.h"
 
 #include <algorithm>
 #include <cmath>

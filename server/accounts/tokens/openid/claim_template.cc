@@ -1,4 +1,4 @@
-#include "server/tokens/openid/claim_template.h"
+#include "server/accounts/tokens/openid/claim_template.h"
 
 #include <algorithm>
 #include <cstddef>

@@ -1,4 +1,4 @@
-#include "server/tokens/operator_claims.h"
+#include "server/accounts/tokens/operator_claims.h"
 
 #include <utility>
 

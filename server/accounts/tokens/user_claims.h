@@ -9,7 +9,7 @@
 
 #include "pipit/options.h"
 #include "pipit/result.h"
-#include "server/tokens/jwt.h"
+#include "server/accounts/tokens/jwt.h"
 
 namespace pipit::proto {
 class JsonReader;

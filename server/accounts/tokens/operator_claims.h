@@ -7,7 +7,7 @@
 
 #include "pipit/operators.h"
 #include "pipit/result.h"
-#include "server/tokens/jwt.h"
+#include "server/accounts/tokens/jwt.h"
 
 namespace pipit::jwt {
 

@@ -1,4 +1,4 @@
-#include "server/tokens/openid/key_file.h"
+#include "server/accounts/tokens/openid/key_file.h"
 
 #include <algorithm>
 #include <cstring>

@@ -1,4 +1,4 @@
-#include "server/tokens/openid/openid_token.h"
+#include "server/accounts/tokens/openid/openid_token.h"
 
 #include <algorithm>
 #include <cmath>

@@ -12,8 +12,8 @@
 #include "pipit/accounts.h"
 #include "pipit/options.h"
 #include "pipit/result.h"
-#include "server/tokens/jwt.h"
-#include "server/tokens/user_claims.h"
+#include "server/accounts/tokens/jwt.h"
+#include "server/accounts/tokens/user_claims.h"
 
 namespace pipit::jwt {
 

@@ -1,4 +1,4 @@
-#include "server/tokens/activation.h"
+#include "server/accounts/tokens/activation.h"
 
 #include <map>
 #include <vector>

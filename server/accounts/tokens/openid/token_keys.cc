@@ -1,4 +1,4 @@
-#include "server/tokens/openid/token_keys.h"
+#include "server/accounts/tokens/openid/token_keys.h"
 
 #include <algorithm>
 #include <cstring>

@@ -21,7 +21,7 @@
 #include <vector>
 
 #include "pipit/result.h"
-#include "server/bans/ban_table.h"
+#include "server/auth/bans/ban_table.h"
 #include "server/broker/extensions.h"
 #include "server/buffers/memory/ledger.h"
 #include "transport/worker_pool.h"

@@ -1,4 +1,4 @@
-#include "server/bans/ban_table.h"
+#include "server/auth/bans/ban_table.h"
 
 #include <algorithm>
 #include <utility>

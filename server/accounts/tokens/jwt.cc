@@ -1,4 +1,4 @@
-#include "server/tokens/jwt.h"
+#include "server/accounts/tokens/jwt.h"
 
 #include <algorithm>
 #include <initializer_list>

@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-#include "server/tokens/account_claims.h"
+#include "server/accounts/tokens/account_claims.h"
 
 namespace pipit::jwt {
 

@@ -13,7 +13,7 @@
 #include "pipit/options.h"
 #include "pipit/result.h"
 #include "server/accounts/permission_template.h"
-#include "server/tokens/openid/token_claims.h"
+#include "server/accounts/tokens/openid/token_claims.h"
 
 namespace pipit::openid {
 

@@ -1,4 +1,4 @@
-#include "server/bans/bans.h"
+#include "server/auth/bans/bans.h"
 
 #include <algorithm>
 #include <array>

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "pipit/result.h"
-#include "server/tokens/openid/token_keys.h"
+#include "server/accounts/tokens/openid/token_keys.h"
 #include "transport/platform/file.h"
 
 namespace pipit::openid {

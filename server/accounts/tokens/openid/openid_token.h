@@ -8,8 +8,8 @@
 
 #include "pipit/options.h"
 #include "pipit/result.h"
-#include "server/tokens/openid/token_claims.h"
-#include "server/tokens/openid/token_keys.h"
+#include "server/accounts/tokens/openid/token_claims.h"
+#include "server/accounts/tokens/openid/token_keys.h"
 
 namespace pipit::openid {
 
