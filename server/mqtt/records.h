@@ -25,9 +25,9 @@
 #include "server/buffers/memory/ledger.h"
 #include "server/js_client/js_api_client.h"
 #include "server/mqtt/handovers.h"
-#include "server/mqtt/queues.h"
-#include "server/mqtt/retained.h"
-#include "server/mqtt/retained_writes.h"
+#include "server/mqtt/queues/queues.h"
+#include "server/mqtt/retained/retained.h"
+#include "server/mqtt/retained/retained_writes.h"
 #include "server/mqtt/sessions/session.h"
 
 namespace pipit::mqtt {

@@ -9,7 +9,7 @@
 #include "server/mqtt/across_links.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/mqtt_connection.h"
-#include "server/mqtt/retained_listener.h"
+#include "server/mqtt/retained/retained_listener.h"
 #include "server/mqtt/stream_queries.h"
 
 namespace pipit::mqtt {

@@ -1,4 +1,4 @@
-#include "server/mqtt/queue_patterns.h"
+#include "server/mqtt/queues/queue_patterns.h"
 
 #include <mutex>
 #include <shared_mutex>

@@ -16,7 +16,7 @@
 
 #include "server/buffers/held_message.h"
 #include "server/buffers/memory/ledger.h"
-#include "server/mqtt/queue_patterns.h"
+#include "server/mqtt/queues/queue_patterns.h"
 #include "server/mqtt/stream_queries.h"
 #include "server/threads/mailbox.h"
 

@@ -1,4 +1,4 @@
-#include "server/mqtt/retained.h"
+#include "server/mqtt/retained/retained.h"
 
 #include <algorithm>
 #include <mutex>

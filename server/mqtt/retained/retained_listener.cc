@@ -1,4 +1,4 @@
-#include "server/mqtt/retained_listener.h"
+#include "server/mqtt/retained/retained_listener.h"
 
 #include <memory>
 #include <utility>

@@ -21,8 +21,8 @@
 #include <vector>
 
 #include "server/js_client/js_api_client.h"
-#include "server/mqtt/memory_queues.h"
-#include "server/mqtt/queue_patterns.h"
+#include "server/mqtt/queues/memory_queues.h"
+#include "server/mqtt/queues/queue_patterns.h"
 #include "server/mqtt/stream_queries.h"
 
 namespace pipit::mqtt {

@@ -1,4 +1,4 @@
-#include "server/mqtt/queues.h"
+#include "server/mqtt/queues/queues.h"
 
 #include <utility>
 

@@ -1,4 +1,4 @@
-#include "server/mqtt/memory_queues.h"
+#include "server/mqtt/queues/memory_queues.h"
 
 #include <algorithm>
 #include <utility>
