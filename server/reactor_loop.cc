@@ -11,8 +11,8 @@
 #include "server/monitor/health.h"
 #include "server/mqtt/mqtt.h"
 #include "server/nats/connection.h"
-#include "server/presence/presence.h"
-#include "server/rooms/history.h"
+#include "server/web/history/history.h"
+#include "server/web/presence/presence.h"
 #include "transport/platform/socket.h"
 #include "transport/tcp_stream.h"
 

@@ -6,12 +6,12 @@
 
 #include "server/broker/reactor.h"
 #include "server/client/inproc_clients.h"
-#include "server/http/http_api.h"
 #include "server/ingress/ingress.h"
 #include "server/leaf/leaf_directory.h"
 #include "server/leaf/remotes/hub_dialer.h"
 #include "server/mqtt/mqtt.h"
 #include "server/threads/reactor_thread.h"
+#include "server/web/http/http_api.h"
 #include "transport/byte_stream.h"
 #include "transport/loop.h"
 

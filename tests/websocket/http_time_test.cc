@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "protocol/server_text.h"
-#include "server/http/stream_feed.h"
+#include "server/web/http/stream_feed.h"
 #include "tests/websocket/http_world.h"
 
 namespace http_time_test {

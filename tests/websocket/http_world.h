@@ -10,9 +10,9 @@
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
-#include "server/http/http_api.h"
 #include "server/ingress/ingress.h"
 #include "server/nats/connection.h"
+#include "server/web/http/http_api.h"
 #include "transport/memory_stream.h"
 #include "transport/ws_stream.h"
 

@@ -1,0 +1,146 @@
+#include "server/web/history/older_messages.h"
+
+#include <algorithm>
+#include <memory>
+#include <set>
+#include <utility>
+
+#include "jetstream/jetstream.h"
+#include "protocol/json_writer.h"
+#include "protocol/rfc3339.h"
+#include "protocol/to_size.h"
+#include "server/web/history/history_message.h"
+#include "server/web/history/history_meter.h"
+#include "server/web/history/message_json.h"
+#include "server/web/history/stream_choice.h"
+#include "server/web/history/stream_tail.h"
+
+namespace pipit::rooms {
+namespace {
+
+void reply_to_requester(Endpoint& client, std::string_view reply, std::string_view json) {
+  const router::MatchRef match = client.account().interest.match(reply);
+  if (!match) return;
+  const Origin own = client.origin();
+  for (const router::SubRef& ref : match->plain)
+    if (ref.reactor == own.reactor && ref.connection == own.slot && ref.import == 0)
+      client.send_to(ref, {.subject = reply, .bytes = json});
+}
+
+void refuse_requester(Endpoint& client, std::string_view reply, int64_t code,
+                      std::string_view why) {
+  std::string text;
+  proto::JsonWriter json(text);
+  json.begin_object().key("error").begin_object();
+  json.field("code", code).field("description", why).end_object().end_object();
+  reply_to_requester(client, reply, text);
+}
+
+std::string older_json(const js::StreamSetup& stream, const js::HistoryBatch& batch) {
+  std::string text;
+  proto::JsonWriter json(text);
+  json.begin_object().field("stream", std::to_string(identity_of_stream(stream)));
+  json.key("messages").begin_array();
+  for (const js::store::StoredMessage& message : batch.messages) {
+    json.begin_object().field("seq", message.seq).field("subject", message.subject);
+    json.field("time", proto::format_unix_ns(message.ts_ns));
+    write_content(json, publishers_headers(message.headers), message.payload);
+    json.end_object();
+  }
+  json.end_array().field("more", batch.previous != 0).end_object();
+  return text;
+}
+
+void send_older(Endpoint& client, std::string_view reply, const js::StreamSetup& stream,
+                std::string_view subject, const js::HistoryBatch& batch) {
+  if (batch.messages.empty()) return reply_to_requester(client, reply, older_json(stream, batch));
+  const HistoryMeter meter(client, stream, subject);
+  const uint64_t first = batch.messages.front().seq, last = batch.messages.back().seq;
+  if (const int64_t wait_ns = meter.wait_ns(first, last); wait_ns > 0)
+    return refuse_requester(client, reply, 429,
+                            "this user has asked too often for the same messages: ask again in " +
+                                std::to_string(wait_ns / kNsPerSecond + 1) + " s");
+  const std::string json = older_json(stream, batch);
+  meter.count(first, last, batch.messages.size(), json.size());
+  reply_to_requester(client, reply, json);
+}
+
+}  // namespace
+
+void OlderMessages::request(Endpoint& client, const ServedSubject& asked, std::string_view reply) {
+  if (asked.inner.empty() || asked.count == 0 || asked.count > kMaxCount)
+    return refuse_requester(client, reply, 400,
+                            "the subject is $PIPIT.BEFORE.SEQUENCE.COUNT.SUBJECT, with a count "
+                            "from 1 to " +
+                                std::to_string(kMaxCount));
+  StreamChoice choice = choose_stream(reactor_.broker(), client, asked);
+  if (choice.stream == nullptr)
+    return refuse_requester(client, reply, 404,
+                            choice.awaited.empty() ? choice.refusal : "there is no such stream");
+  start_reads();
+  const auto own = std::ranges::count_if(
+      requests_, [&client](const Request& each) { return each.client.cid == client.cid(); });
+  if (requests_.size() >= kMaxWaiting || to_size(own) >= kMaxOfClient)
+    return refuse_requester(client, reply, 429, "too many requests for older messages are waiting");
+  js::HistoryQuery query = query_for(asked.inner, limiting_rights(client, asked.inner));
+  query.position = std::max<uint64_t>(asked.sequence, 1) - 1;
+  query.count = to_size(asked.count);
+  query.backwards = true;
+  // As JSON, a byte may take six.
+  query.max_bytes = std::min(kMaxBytes, to_size(reactor_.settings().options.max_pending / 8 + 1));
+  requests_.push_back({++last_number_, client.origin(), &client.account(), client.shared_rights(),
+                       std::string(reply), std::move(choice.stream), std::move(query)});
+  start_reads();
+}
+
+void OlderMessages::start_reads() {
+  std::set<uint64_t> searching;  // the clients with a long search, whose other requests wait for it
+  auto at = requests_.begin();
+  for (size_t running = 0; at != requests_.end() && running < kMaxRunning;) {
+    // A read never ends if the account has lost JetStream.
+    const js::SetupRef now =
+        reactor_.broker().jetstream->find_stream(at->account->name, at->stream->name());
+    Endpoint* const client = reactor_.find(at->client);
+    if (now == nullptr || now->consumers != at->stream->consumers || client == nullptr) {
+      if (client != nullptr) refuse_requester(*client, at->reply, 404, "there is no such stream");
+      at = requests_.erase(at);
+      continue;
+    }
+    if (at->is_long) searching.insert(at->client.cid);
+    if (at->reading == nullptr && !searching.contains(at->client.cid)) {
+      at->reading = std::make_shared<char>();
+      read_on_worker(
+          reactor_, *at->account, at->stream, at->query, at->reading,
+          [this, number = at->number](Result<js::HistoryBatch>& batch) { on_read(number, batch); },
+          [this, number = at->number] { on_long_read(number); });
+    }
+    if (at->reading != nullptr && !at->is_long) ++running;
+    ++at;
+  }
+}
+
+void OlderMessages::on_long_read(uint64_t number) {
+  const auto found = std::ranges::find(requests_, number, &Request::number);
+  if (found == requests_.end()) return;
+  if (!std::exchange(found->is_long, true) || reactor_.find(found->client) == nullptr)
+    start_reads();
+}
+
+void OlderMessages::on_read(uint64_t number, const Result<js::HistoryBatch>& batch) {
+  const auto found = std::ranges::find(requests_, number, &Request::number);
+  if (found == requests_.end()) return;
+  if (Endpoint* const client = reactor_.find(found->client)) {
+    if (&client->account() != found->account || client->shared_rights() != found->rights)
+      refuse_requester(*client, found->reply, 503, "the permissions have changed: ask again");
+    else if (!batch)
+      refuse_requester(*client, found->reply, 500,
+                       "the stream cannot be read: " + batch.error().text);
+    else
+      send_older(*client, found->reply, *found->stream, found->query.subject, batch.value());
+    reactor_.memory().check();
+  }
+  requests_.erase(found);
+  start_reads();
+}
+
+}  // namespace pipit::rooms
