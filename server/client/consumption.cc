@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "server/client/jetstream_calls.h"
-#include "server/js_client/stream_records.h"
+#include "server/client/js_api/stream_records.h"
 
 namespace pipit {
 namespace {

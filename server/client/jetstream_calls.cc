@@ -6,7 +6,7 @@
 #include "protocol/rfc3339.h"
 #include "protocol/stored_headers.h"
 #include "protocol/subject.h"
-#include "server/js_client/stream_records.h"
+#include "server/client/js_api/stream_records.h"
 
 namespace pipit {
 namespace {

@@ -5,4 +5,10 @@ if get_option('jetstream')
 endif
 server_libs += static_library('pipit_client', sources, kwargs: for_speed_with_exceptions,
   dependencies: server_needs)
-subdir('streams')
+sources = files('streams/jetstream.cc', 'key_value/key_value.cc', 'key_value/key_watch.cc')
+if not get_option('jetstream')
+  sources = files('streams/jetstream_absent.cc')
+endif
+sources += files('streams/waiting_calls.cc')
+server_libs += static_library('pipit_client_streams', sources, kwargs: for_size,
+  dependencies: server_needs)

@@ -23,7 +23,7 @@
 #include "pipit/options.h"
 #include "server/broker/mqtt_subjects.h"
 #include "server/buffers/memory/ledger.h"
-#include "server/js_client/js_api_client.h"
+#include "server/client/js_api/js_api_client.h"
 #include "server/mqtt/handovers.h"
 #include "server/mqtt/queues/queues.h"
 #include "server/mqtt/retained/retained.h"

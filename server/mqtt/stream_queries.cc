@@ -8,8 +8,8 @@
 #include "protocol/subject.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/client/js_api/js_api_client.h"
 #include "server/jetstream_host/setup/jetstream_setup.h"
-#include "server/js_client/js_api_client.h"
 #include "server/mqtt/records.h"
 #if PIPIT_JETSTREAM
 #include "jetstream/jetstream.h"

@@ -1,6 +1,6 @@
 // Proves when a watch is current while others write: not before the program has each key that was there, and not
 // after entries that were written later.
-#include "server/client/streams/key_watch.h"
+#include "server/client/key_value/key_watch.h"
 
 #include <doctest/doctest.h>
 

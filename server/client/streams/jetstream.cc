@@ -10,7 +10,7 @@
 #include "protocol/to_size.h"
 #include "server/client/client_link.h"
 #include "server/client/jetstream_calls.h"
-#include "server/js_client/stream_records.h"
+#include "server/client/js_api/stream_records.h"
 
 namespace pipit {
 namespace {

@@ -19,13 +19,13 @@
 #include "protocol/quote.h"
 #include "server/accounts/account.h"
 #include "server/broker/broker.h"
+#include "server/client/js_api/stream_records.h"
 #include "server/config/config.h"
 #include "server/config/config_origins.h"
 #include "server/jetstream_host/setup/declared_streams.h"
 #include "server/jetstream_host/setup/jetstream_accounts.h"
 #include "server/jetstream_host/setup/outbox_stream.h"
 #include "server/jetstream_host/setup/stream_requests.h"
-#include "server/js_client/stream_records.h"
 #include "transport/platform/clock.h"
 
 namespace pipit {

@@ -10,8 +10,8 @@
 #include "jetstream/config/stream_config_json.h"
 #include "pipit/key_value.h"
 #include "protocol/json_reader.h"
-#include "server/js_client/bucket_stream.h"
-#include "server/js_client/stream_records.h"
+#include "server/client/js_api/bucket_stream.h"
+#include "server/client/js_api/stream_records.h"
 
 namespace pipit {
 namespace {

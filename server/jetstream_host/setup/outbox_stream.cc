@@ -9,8 +9,8 @@
 #include "jetstream/jetstream.h"
 #include "protocol/jetstream/api_requests.h"
 #include "server/broker/broker.h"
+#include "server/client/js_api/stream_records.h"
 #include "server/jetstream_host/setup/stream_requests.h"
-#include "server/js_client/stream_records.h"
 
 namespace pipit {
 namespace {

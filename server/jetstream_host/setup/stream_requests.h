@@ -5,7 +5,7 @@
 #include "jetstream/manager.h"
 #include "pipit/result.h"
 #include "protocol/jetstream/api_requests.h"
-#include "server/js_client/stream_records.h"
+#include "server/client/js_api/stream_records.h"
 
 namespace pipit {
 

@@ -9,7 +9,7 @@
 #include "protocol/jetstream/api_errors.h"
 #include "protocol/to_size.h"
 #include "server/broker/reactor.h"
-#include "server/js_client/stream_records.h"
+#include "server/client/js_api/stream_records.h"
 #include "server/leaf/remotes/outbound_leaf_link.h"
 
 namespace pipit {

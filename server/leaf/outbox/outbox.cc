@@ -17,9 +17,9 @@
 #include "server/client/consumption.h"
 #include "server/client/inproc_clients.h"
 #include "server/client/jetstream_calls.h"
+#include "server/client/js_api/stream_records.h"
 #include "server/crypto/identity.h"
 #include "server/jetstream_host/setup/outbox_stream.h"
-#include "server/js_client/stream_records.h"
 #include "server/leaf/outbox/hub_lookup.h"
 
 namespace pipit {

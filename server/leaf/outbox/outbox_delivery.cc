@@ -9,7 +9,7 @@
 #include "protocol/jetstream/pub_ack_text.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
-#include "server/js_client/stream_records.h"
+#include "server/client/js_api/stream_records.h"
 #include "server/leaf/outbox/hub_lookup.h"
 #include "server/leaf/outbox/outbox.h"
 #include "server/leaf/remotes/outbound_leaf_link.h"

@@ -20,7 +20,7 @@
 #include <utility>
 #include <vector>
 
-#include "server/js_client/js_api_client.h"
+#include "server/client/js_api/js_api_client.h"
 #include "server/mqtt/queues/memory_queues.h"
 #include "server/mqtt/queues/queue_patterns.h"
 #include "server/mqtt/stream_queries.h"

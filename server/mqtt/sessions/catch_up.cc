@@ -14,7 +14,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/buffers/content_hash.h"
-#include "server/js_client/stream_reader.h"
+#include "server/client/js_api/stream_reader.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/own_copy.h"
 #include "server/mqtt/sessions/filters.h"

@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "server/js_client/js_api_client.h"
+#include "server/client/js_api/js_api_client.h"
 #include "server/mqtt/records.h"
 
 namespace pipit::mqtt {

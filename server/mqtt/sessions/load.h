@@ -8,7 +8,7 @@
 #include <functional>
 #include <string_view>
 
-#include "server/js_client/js_api_client.h"
+#include "server/client/js_api/js_api_client.h"
 
 namespace pipit::mqtt {
 

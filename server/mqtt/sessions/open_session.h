@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "server/js_client/js_api_client.h"
+#include "server/client/js_api/js_api_client.h"
 #include "server/mqtt/sessions/session.h"
 #include "server/mqtt/stream_queries.h"
 #include "server/threads/mailbox.h"

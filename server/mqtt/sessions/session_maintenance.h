@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "server/broker/stats.h"
-#include "server/js_client/js_api_client.h"
+#include "server/client/js_api/js_api_client.h"
 #include "server/mqtt/session_copier.h"
 #include "server/mqtt/sessions/sessions.h"
 #include "server/mqtt/shared_subscriptions.h"

@@ -1,0 +1,236 @@
+#include "server/client/js_api/js_api_client.h"
+
+#include <algorithm>
+#include <atomic>
+#include <charconv>
+#include <cstring>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "protocol/jetstream/api_errors.h"
+#include "protocol/jetstream/pub_ack_text.h"
+#include "server/broker/broker.h"
+#include "server/broker/reactor.h"
+#include "server/crypto/identity.h"
+
+namespace pipit {
+namespace {
+
+constexpr int64_t kLookForLateNs = kNsPerSecond;
+constexpr std::string_view kNoAnswer = "JetStream did not answer in time";
+
+}  // namespace
+
+std::string error_in(const JsApiClient::Answer* answer) {
+  if (answer == nullptr) return std::string(kNoAnswer);
+  if (answer->headers.starts_with("NATS/1.0 503")) return std::string(kNoJetStream);
+  const auto error = js::read_api_error(answer->body);
+  if (!error) return {};
+  return error->description.empty() ? "unknown error" : error->description;
+}
+
+bool is_lack_of_room(std::string_view error) {
+  return error.starts_with("insufficient") || error.starts_with("resource limits exceeded") ||
+         error.find("o space left") != error.npos || error == "maximum bytes exceeded" ||
+         error == "maximum messages exceeded" || error.starts_with("memory_limit");
+}
+
+bool may_pass(std::string_view error) {
+  return is_lack_of_room(error) || error == kNoAnswer || error == kNoJetStream ||
+         error == "too many requests";
+}
+
+JsApiClient& JsApiClient::open(Reactor& reactor, const Account& account, const Setup& setup,
+                               std::function<void()> closed) {
+  const uint32_t slot = reactor.take_slot();
+  const uint64_t cid =
+      reactor.broker().next_cid.fetch_add(1, std::memory_order_relaxed) | setup.cid_bits;
+  auto api = std::make_unique<JsApiClient>(reactor, slot, cid, account, setup, std::move(closed));
+  JsApiClient& opened = *api;
+  reactor.add(std::move(api));
+  // Its subscription needs the reactor to know it.
+  (void)opened.subscribe(opened.inbox_ + "*", {}, "1");
+  return opened;
+}
+
+JsApiClient::JsApiClient(Reactor& reactor, uint32_t slot, uint64_t cid, const Account& account,
+                         const Setup& setup, std::function<void()> closed)
+    : InternalEndpoint(reactor, slot, cid),
+      timeout_ns_(setup.timeout_ns),
+      inbox_(setup.inbox_prefix + "port." + make_unique_id() + "."),
+      many_inbox_(setup.inbox_prefix + "many." + make_unique_id() + "."),
+      closed_(std::move(closed)),
+      late_timer_(*this, &JsApiClient::on_late_timer) {
+  wants_.headers = wants_.echo = wants_.no_responders = true;
+  pauses().never_stall();
+  enter(account.name);
+}
+
+JsApiClient::~JsApiClient() { reactor_.timers().cancel(late_timer_); }
+
+int64_t JsApiClient::patience_ns() const {
+  constexpr int64_t kLeastNs = 60 * kNsPerSecond;
+  return std::max(timeout_ns_, kLeastNs);
+}
+
+void JsApiClient::publish(std::string_view subject, std::string_view headers,
+                          std::string_view payload, std::string_view reply) {
+  if (closing_) return;
+  const Outgoing out{.subject = subject, .reply = reply, .headers = headers, .bytes = payload};
+  const Composed composed = compose(out, area_, false);
+  reactor_.delivery().publish(*this, composed.message, composed.own ? composed.own : area_.slab());
+}
+
+uint64_t JsApiClient::expect(int64_t timeout_ns, bool many, Answered answered) {
+  const uint64_t number = next_++;
+  waiting_.emplace(number,
+                   Question{std::move(answered), reactor_.now_ns() + timeout_ns, timeout_ns, many});
+  if (!late_timer_.armed()) reactor_.timers().arm(late_timer_, reactor_.after(kLookForLateNs));
+  return number;
+}
+
+void JsApiClient::ask(std::string_view subject, std::string_view headers, std::string_view payload,
+                      int64_t timeout_ns, Answered answered) {
+  if (closing_) return answered(nullptr);
+  const uint64_t number = expect(timeout_ns, false, std::move(answered));
+  publish(subject, headers, payload, inbox_ + std::to_string(number));
+}
+
+void JsApiClient::write(std::string_view subject, std::string_view headers,
+                        std::string_view payload, Written done) {
+  ask(subject, headers, payload, patience_ns(),
+      [this, done = std::move(done)](const Answer* answer) {
+        const uint64_t seq = answer != nullptr ? js::scan_pub_ack(answer->body).seq : 0;
+        later([done, error = error_in(answer), seq] { done(error, seq); });
+      });
+}
+
+void JsApiClient::call(js::api::Request request, Done done) {
+  calls_.push_back({std::move(request), std::move(done)});
+  send_calls();
+}
+
+void JsApiClient::send_calls() {
+  constexpr size_t kAtOnce = 16;
+  while (calling_ < kAtOnce && !calls_.empty()) {
+    Call next = std::move(calls_.front());
+    calls_.pop_front();
+    ++calling_;
+    write(next.request.subject(), {}, next.request.body,
+          [this, done = std::move(next.done)](const std::string& error, uint64_t) {
+            --calling_;
+            send_calls();
+            if (done) done(error);
+          });
+  }
+}
+
+uint64_t JsApiClient::pull(const js::api::Request& request, int64_t timeout_ns, Answered answered) {
+  const uint64_t number = expect(timeout_ns, true, std::move(answered));
+  const std::string id = std::to_string(number);
+  (void)subscribe(many_inbox_ + id, {}, "many " + id);
+  publish(request.subject(), {}, request.body, many_inbox_ + id);
+  return number;
+}
+
+void JsApiClient::stop(uint64_t question) {
+  waiting_.erase(question);
+  if (SubscriptionRecord* const sub = subscriptions_.find("many " + std::to_string(question)))
+    remove_subscription(*sub);
+}
+
+void JsApiClient::each_second(std::function<void()> tick) {
+  tick_ = std::move(tick);
+  reactor_.timers().arm(late_timer_, reactor_.after(kLookForLateNs));
+}
+
+void JsApiClient::in_a_second(std::function<void()> task) {
+  soon_.push_back(std::move(task));
+  if (!late_timer_.armed()) reactor_.timers().arm(late_timer_, reactor_.after(kLookForLateNs));
+}
+
+void JsApiClient::later(std::function<void()> task) {
+  reactor_.mailbox().post([home = &reactor_, self = origin(), task = std::move(task)] {
+    if (home->find(self) != nullptr) task();
+  });
+}
+
+void JsApiClient::after_publishes(std::function<void()> task) {
+  struct Round {
+    std::atomic<size_t> left;
+    std::function<void()> task;
+  };
+  // A posted task never runs in the middle of a publish, and runs after the mail that was visible before it.
+  const auto round = std::make_shared<Round>();
+  round->left = broker_.reactors.size();
+  round->task = std::move(task);
+  const auto finish = [round, home = &reactor_, self = origin()] {
+    const std::function<void()> then = std::exchange(round->task, {});
+    if (home->find(self) != nullptr) then();
+  };
+  for (Reactor* const each : broker_.reactors)
+    each->mailbox().post([each, round, finish, home = &reactor_] {
+      each->mailbox().publish();
+      if (--round->left == 0) home->mailbox().post(finish);
+    });
+}
+
+Delivered JsApiClient::deliver(const router::SubRef& ref, const proto::Message& message,
+                               const net::SlabRef&, uint64_t origin_cid) {
+  const SubscriptionRecord* const sub = wanted(ref, message.subject, origin_cid);
+  if (sub == nullptr) return Delivered::no;
+  const std::string_view id = sub->sid() == "1" ? message.subject.substr(inbox_.size())
+                                                : sub->sid().substr(std::strlen("many "));
+  uint64_t number = 0;
+  std::from_chars(id.data(), id.data() + id.size(), number);
+  notify(number, {message.subject, message.reply, message.headers(), message.body()});
+  return Delivered::yes;
+}
+
+void JsApiClient::notify(uint64_t number, const Answer& answer) {
+  const auto found = waiting_.find(number);
+  if (found == waiting_.end()) return;  // answered, or too late
+  if (found->second.many) {
+    found->second.until_ns = reactor_.now_ns() + found->second.timeout_ns;
+    const Answered answered = found->second.answered;
+    answered(&answer);
+  } else {
+    const Answered answered = std::move(found->second.answered);
+    waiting_.erase(found);
+    answered(&answer);
+  }
+}
+
+bool JsApiClient::send_no_responders(const router::SubRef&, const proto::Message& request) {
+  const size_t dot = request.reply.rfind('.');
+  uint64_t number = 0;
+  if (dot != request.reply.npos)
+    std::from_chars(request.reply.data() + dot + 1, request.reply.data() + request.reply.size(),
+                    number);
+  notify(number, {request.reply, {}, "NATS/1.0 503\r\n\r\n", {}});
+  return true;
+}
+
+void JsApiClient::on_late_timer() {
+  std::vector<Answered> late;
+  std::erase_if(waiting_, [&](auto& each) {
+    if (each.second.until_ns > reactor_.now_ns()) return false;
+    late.push_back(std::move(each.second.answered));
+    return true;
+  });
+  for (const Answered& answered : late) answered(nullptr);
+  for (const auto& task : std::exchange(soon_, {})) task();
+  if (tick_) tick_();
+  if (!waiting_.empty() || !soon_.empty() || tick_)
+    reactor_.timers().arm(late_timer_, reactor_.after(kLookForLateNs));
+}
+
+void JsApiClient::on_close() {
+  for (const auto& [number, question] : std::exchange(waiting_, {})) question.answered(nullptr);
+  reactor_.timers().cancel(late_timer_);
+  closed_();
+  finish();
+}
+
+}  // namespace pipit

@@ -1,0 +1,313 @@
+#include "pipit/key_value.h"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "server/client/client_link.h"
+#include "server/client/consumption.h"
+#include "server/client/jetstream_calls.h"
+#include "server/client/js_api/bucket_stream.h"
+#include "server/client/js_api/stream_records.h"
+#include "server/client/key_value/key_watch.h"
+
+namespace pipit {
+namespace {
+
+// `pattern`: it may have wildcards, as the official clients allow them.
+Result<void> check_key(std::string_view key, bool pattern, const char* where) {
+  const auto invalid = [&](const char* text) {
+    return Error{Errc::invalid_argument, 0, where, text};
+  };
+  if (key.empty()) return invalid("a key cannot be empty");
+  if (key.front() == '.' || key.back() == '.' || key.find("..") != std::string_view::npos)
+    return invalid("a key has no empty token: no '.' at its ends, nor two together");
+  for (size_t i = 0; i < key.size(); ++i) {
+    const char c = key[i];
+    if (is_bucket_character(c) || c == '/' || c == '=' || c == '.') continue;
+    if (pattern && (c == '*' || (c == '>' && i + 1 == key.size()))) continue;
+    return invalid("a key consists of letters, digits, '-', '_', '/', '=' and '.'");
+  }
+  return {};
+}
+
+BucketInfo bucket_info(const StreamInfo& stream) {
+  const auto name_of = [](std::string_view name) {
+    return std::string(
+        name.starts_with(kBucketStreamPrefix) ? name.substr(kBucketStreamPrefix.size()) : name);
+  };
+  const StreamConfig& from = stream.config;
+  BucketInfo info;
+  BucketConfig& config = info.config;
+  config.bucket = name_of(from.name);
+  config.description = from.description;
+  config.history = static_cast<uint8_t>(std::clamp<int64_t>(from.max_msgs_per_subject, 0, 255));
+  config.ttl = from.max_age;
+  config.max_bytes = from.max_bytes;
+  config.max_value_size = from.max_msg_size;
+  config.storage = from.storage;
+  config.compress = from.compress;
+  config.marker_ttl = from.delete_marker_ttl;
+  if (from.mirror) config.mirror = name_of(from.mirror->name);
+  for (const StreamOrigin& source : from.sources) config.sources.push_back(name_of(source.name));
+  config.metadata = from.metadata;
+  info.values = stream.messages;
+  info.bytes = stream.bytes;
+  return info;
+}
+
+Result<BucketInfo> bucket_of_stream(Result<StreamInfo> stream) {
+  if (!stream.ok()) return stream.take_error();
+  return bucket_info(stream.value());
+}
+
+Result<std::vector<std::string>> bucket_names(Result<std::vector<StreamInfo>> streams) {
+  if (!streams.ok()) return streams.take_error();
+  std::vector<std::string> names;
+  for (const StreamInfo& stream : streams.value())
+    if (stream.config.name.starts_with(kBucketStreamPrefix))
+      names.push_back(stream.config.name.substr(kBucketStreamPrefix.size()));
+  return names;
+}
+
+Result<std::vector<std::string>> listed_keys(Result<std::vector<KeyValueEntry>> entries) {
+  if (!entries.ok()) return entries.take_error();
+  return keys_with_value(std::move(entries).value());
+}
+
+constexpr const char* kWatchCall = "KeyValue::watch";
+
+Result<Consumption::Order> watch_order(const std::string& stream, const std::string& prefix,
+                                       WatchOptions options, KeyValue::OnEntry on_entry) {
+  if (!on_entry) return Error{Errc::invalid_argument, 0, kWatchCall, "no callback"};
+  if (int{options.history} + int{options.updates_only} + int{options.from_revision > 0} > 1)
+    return Error{Errc::invalid_argument, 0, kWatchCall,
+                 "history, updates_only and from_revision exclude each other"};
+  for (const std::string& key : options.keys) PIPIT_TRY(check_key(key, true, kWatchCall));
+  const auto watch = std::make_shared<KeyWatch>(prefix, std::move(options), std::move(on_entry));
+  Consumption::Order order;
+  order.stream = stream;
+  order.ordered = watch->consumer();
+  order.on_end = watch->on_end();
+  order.on_message = [watch](const MessageView& message) { watch->receive(message); };
+  order.on_begin = [watch](const Consumption::Beginning& beginning) { watch->begin(beginning); };
+  order.on_taken = [watch] { watch->taken(); };
+  order.on_read = [watch] { return watch->reached_end(); };
+  return order;
+}
+
+Error no_value(const char* where) {
+  return {Errc::not_found, 0, where, "the key has no value", 404, kNoMessageFound};
+}
+
+}  // namespace
+
+KeyValue::KeyValue(const JetStream& js, std::shared_ptr<const Names> names)
+    : js_(js), names_(std::move(names)) {}
+
+Result<KeyValue> KeyValue::of(const JetStream& js, const StreamInfo& stream) {
+  const BucketInfo info = bucket_info(stream);
+  if (info.config.history < 1)
+    return Error{Errc::refused, 0, "KeyValue::open", "the stream of that name is no bucket"};
+  auto names = std::make_shared<Names>();
+  names->bucket = info.config.bucket;
+  names->stream = stream.config.name;
+  // A mirror has the subjects of its origin, and what is written goes there.
+  const std::string& origin = info.config.mirror.empty() ? names->bucket : info.config.mirror;
+  names->prefix = std::string(kBucketSubjectPrefix).append(origin).append(".");
+  return KeyValue(js, std::move(names));
+}
+
+// -- Buckets
+
+JetStream::OnStream KeyValue::opening(const JetStream& js, OnBucket then) {
+  return [js, then = std::move(then)](const Result<StreamInfo>& info) {
+    then(info.ok() ? of(js, info.value()) : info.error());
+  };
+}
+
+Result<void> KeyValue::create_bucket(JetStream& js, const BucketConfig& config,
+                                     OnResult<KeyValue> on_created) noexcept {
+  constexpr const char* kWhere = "KeyValue::create_bucket";
+  PIPIT_TRY(check_bucket(config, kWhere));
+  if (!on_created) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
+  const StreamConfig stream = bucket_stream(config);
+  return ask<StreamInfo>(*js.link_,
+                         js::api::create_stream(stream.name, write_stream_config(stream)),
+                         js.timeout_, read_stream_info, opening(js, std::move(on_created)), kWhere);
+}
+
+Result<void> KeyValue::create_or_update_bucket(JetStream& js, const BucketConfig& config,
+                                               OnResult<KeyValue> on_done) noexcept {
+  constexpr const char* kWhere = "KeyValue::create_or_update_bucket";
+  PIPIT_TRY(check_bucket(config, kWhere));
+  if (!on_done) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
+  return update_or_create(*js.link_, bucket_stream(config), js.timeout_,
+                          opening(js, std::move(on_done)), kWhere);
+}
+
+Result<void> KeyValue::open(JetStream& js, std::string_view bucket,
+                            OnResult<KeyValue> on_open) noexcept {
+  constexpr const char* kWhere = "KeyValue::open";
+  PIPIT_TRY(check_bucket(bucket, kWhere));
+  if (!on_open) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
+  return ask<StreamInfo>(*js.link_, js::api::stream_info(stream_of_bucket(bucket)), js.timeout_,
+                         read_stream_info, opening(js, std::move(on_open)), kWhere);
+}
+
+Result<void> KeyValue::delete_bucket(JetStream& js, std::string_view bucket,
+                                     OnResult<void> on_deleted) noexcept {
+  PIPIT_TRY(check_bucket(bucket, "KeyValue::delete_bucket"));
+  return js.delete_stream(stream_of_bucket(bucket), std::move(on_deleted));
+}
+
+Result<void> KeyValue::buckets(JetStream& js,
+                               OnResult<std::vector<std::string>> on_names) noexcept {
+  return js.streams({}, converting(bucket_names, std::move(on_names)));
+}
+
+Result<void> KeyValue::info(OnResult<BucketInfo> on_info) noexcept {
+  return js_.stream(names_->stream, converting(bucket_of_stream, std::move(on_info)));
+}
+
+// -- Reading
+
+Result<void> KeyValue::read(std::string_view key, uint64_t revision, bool deleted_too,
+                            OnValue on_value, const char* where) {
+  PIPIT_TRY(check_key(key, false, where));
+  if (!on_value) return Error{Errc::invalid_argument, 0, where, "no callback"};
+  const std::string subject = names_->prefix + std::string(key);
+  return read_from_stream(
+      *js_.link_, names_->stream, revision, subject, FirstGet::direct, js_.timeout_,
+      [names = names_, subject, deleted_too, then = std::move(on_value),
+       where](Result<StoredMessage> read) {
+        if (!read.ok()) {
+          const bool none = read.error().api_error == kNoMessageFound;
+          return then(none ? no_value(where) : read.take_error());
+        }
+        const StoredMessage& message = read.value();
+        KeyValueEntry entry;
+        fill_entry(entry, names->prefix, message.subject, message.headers, message.payload);
+        entry.revision = message.seq;
+        entry.time = message.time;
+        const bool wanted = deleted_too || entry.operation == KeyOperation::put;
+        if (message.subject != subject || !wanted) return then(no_value(where));
+        then(std::move(entry));
+      },
+      where);
+}
+
+Result<void> KeyValue::get(std::string_view key, OnResult<KeyValueEntry> on_value) noexcept {
+  return read(key, 0, false, std::move(on_value), "KeyValue::get");
+}
+Result<void> KeyValue::get(std::string_view key, uint64_t revision,
+                           OnResult<KeyValueEntry> on_entry) noexcept {
+  constexpr const char* kWhere = "KeyValue::get";
+  if (revision == 0) return Error{Errc::invalid_argument, 0, kWhere, "revisions begin with 1"};
+  return read(key, revision, true, std::move(on_entry), kWhere);
+}
+
+// -- Writing
+
+Result<void> KeyValue::write(std::string_view key, std::string_view value,
+                             const PublishOptions& options, OnRevision on_done, const char* where) {
+  PIPIT_TRY(check_key(key, false, where));
+  if (!on_done) return Error{Errc::invalid_argument, 0, where, "no callback"};
+  return publish_to_stream(
+      *js_.link_, names_->prefix + std::string(key), value, nullptr, options, js_.timeout_,
+      [then = std::move(on_done)](Result<PubAck> ack) {
+        if (!ack.ok()) return then(ack.take_error());
+        then(ack.value().seq);
+      },
+      where);
+}
+
+Result<void> KeyValue::put(std::string_view key, std::string_view value,
+                           OnResult<uint64_t> on_done) noexcept {
+  return write(key, value, {}, std::move(on_done), "KeyValue::put");
+}
+
+Result<void> KeyValue::update(std::string_view key, std::string_view value, uint64_t revision,
+                              OnResult<uint64_t> on_done) noexcept {
+  PublishOptions options;
+  options.expect_last_subject_seq = revision;
+  return write(key, value, options, std::move(on_done), "KeyValue::update");
+}
+
+// A key that was deleted has a message still: the new value takes the place of that one.
+Result<void> KeyValue::create(std::string_view key, std::string_view value,
+                              std::chrono::seconds ttl, OnResult<uint64_t> on_done) noexcept {
+  constexpr const char* kWhere = "KeyValue::create";
+  if (!on_done) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
+  PublishOptions options;
+  options.expect_last_subject_seq = 0;
+  options.ttl = ttl;
+  auto retry = [bucket = *this, key = std::string(key), value = std::string(value), options,
+                then = OnRevision(std::move(on_done))](Result<uint64_t> created) mutable {
+    if (created.ok() || created.error().code != Errc::conflict) return then(std::move(created));
+    const Error exists = created.take_error();
+    auto asked = bucket.read(
+        key, 0, true,
+        [bucket, key, value, options, then, exists](Result<KeyValueEntry> entry) mutable {
+          if (!entry.ok() || entry.value().operation == KeyOperation::put) return then(exists);
+          options.expect_last_subject_seq = entry.value().revision;
+          auto written = bucket.write(key, value, options, then, kWhere);
+          if (!written.ok()) then(written.take_error());
+        },
+        kWhere);
+    if (!asked.ok()) then(asked.take_error());
+  };
+  return write(key, value, options, std::move(retry), kWhere);
+}
+
+Result<void> KeyValue::remove(std::string_view key, bool with_history, uint64_t revision,
+                              OnRevision on_done, const char* where) {
+  PublishOptions options;
+  if (revision > 0) options.expect_last_subject_seq = revision;
+  PIPIT_TRY(options.headers.add(kKeyOperation, with_history ? "PURGE" : "DEL"));
+  if (with_history) PIPIT_TRY(options.headers.add("Nats-Rollup", "sub"));
+  return write(key, {}, options, std::move(on_done), where);
+}
+
+Result<void> KeyValue::erase(std::string_view key, uint64_t revision,
+                             OnResult<uint64_t> on_done) noexcept {
+  return remove(key, false, revision, std::move(on_done), "KeyValue::erase");
+}
+Result<void> KeyValue::purge(std::string_view key, uint64_t revision,
+                             OnResult<uint64_t> on_done) noexcept {
+  return remove(key, true, revision, std::move(on_done), "KeyValue::purge");
+}
+
+// -- Many keys
+
+Result<Subscription> KeyValue::watch(WatchOptions options,
+                                     Callback<void(const KeyValueEntry&)> on_entry) noexcept {
+  auto order = watch_order(names_->stream, names_->prefix, std::move(options), std::move(on_entry));
+  if (!order.ok()) return order.take_error();
+  return Consumption::begin_and_wait(js_.link_, std::move(order).value(), js_.timeout_, kWatchCall);
+}
+Result<void> KeyValue::watch(WatchOptions options, Callback<void(const KeyValueEntry&)> on_entry,
+                             OnResult<Subscription> on_begun) noexcept {
+  auto order = watch_order(names_->stream, names_->prefix, std::move(options), std::move(on_entry));
+  if (!order.ok()) return order.take_error();
+  return Consumption::begin_then(*js_.link_, std::move(order).value(), js_.timeout_,
+                                 std::move(on_begun), kWatchCall);
+}
+
+Result<void> KeyValue::keys(std::string_view pattern,
+                            OnResult<std::vector<std::string>> on_keys) noexcept {
+  return read_entries(*this, *js_.link_, js_.timeout_,
+                      {.keys = {std::string(pattern)}, .without_values = true},
+                      converting(listed_keys, std::move(on_keys)), "KeyValue::keys");
+}
+
+Result<void> KeyValue::history(std::string_view key,
+                               OnResult<std::vector<KeyValueEntry>> on_entries) noexcept {
+  constexpr const char* kWhere = "KeyValue::history";
+  PIPIT_TRY(check_key(key, false, kWhere));
+  return read_entries(*this, *js_.link_, js_.timeout_,
+                      {.keys = {std::string(key)}, .history = true}, std::move(on_entries), kWhere);
+}
+
+}  // namespace pipit

@@ -1,0 +1,132 @@
+// Transfer: the base of a put, an erase and a get. It runs the steps of the Content on the right thread, and reports the
+// result once.
+//
+// After start() everything runs on the client's home. A timer owns the transfer until it has ended. While a step runs, the
+// home thread does not touch the Content.
+#pragma once
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "pipit/object_store.h"
+#include "server/client/object_store/content.h"
+#include "server/client/object_store/store_state.h"
+
+namespace pipit {
+
+// The last message on the subject of an object's description.
+struct StoredDescription {
+  uint64_t revision = 0;           // 0: there is no message
+  std::optional<ObjectInfo> info;  // nothing: there is none, or it describes no object
+
+  // Errc::not_found, also for a deleted object; Errc::io if the message describes no object.
+  Result<ObjectInfo> object(const char* where) &&;
+};
+// [any thread]
+Result<void> find_description(ObjectStoreState& store, const StoreLayout& layout,
+                              std::string_view name,
+                              std::function<void(Result<StoredDescription>)> then,
+                              const char* where);
+
+class Transfer : public std::enable_shared_from_this<Transfer> {
+ public:
+  using OnDone = std::function<void(Result<ObjectInfo>)>;
+  struct Order {
+    std::shared_ptr<ObjectStoreState> store;
+    std::string name;
+    std::shared_ptr<Content> content;
+    const char* where;
+  };
+
+  virtual ~Transfer() = default;
+  Transfer(const Transfer&) = delete;
+  Transfer& operator=(const Transfer&) = delete;
+
+  // [any thread] Call one of these, once. After an error of start(), `on_done` is not called.
+  Result<void> start(OnDone on_done);
+  // Runs the steps on this thread. None runs after the return.
+  Result<ObjectInfo> start_and_wait();
+
+ protected:
+  explicit Transfer(Order order);
+
+  // [any thread] Checks what can be known before the first request.
+  virtual Result<void> check() { return {}; }
+  // The answer to the first request, and to describe().
+  virtual void described(Result<StoredDescription> found) = 0;
+  // Not called after finish().
+  virtual void step_done(Result<void> result) = 0;
+
+  // Reads the description of `name_` in `layout_`.
+  void describe();
+  // One step at a time.
+  void run(Content::Step step);
+  bool is_running() const { return running_; }
+  // If `error` says that a queue is full, calls `again` a little later and returns true. It gives up when nothing has
+  // advanced for the timeout.
+  bool retries(const Error& error, std::function<void()> again);
+  // The same for any error, after `delay`.
+  bool retries_after(std::chrono::milliseconds delay, std::function<void()> again);
+  void advanced() { stalled_since_.reset(); }
+  // Waits for a running step, completes or releases the Content, and reports the result.
+  void finish(Result<ObjectInfo> result);
+  bool is_finished() const { return result_.has_value(); }
+
+  // A callback that keeps this transfer alive, and calls one of its member functions.
+  template <class Self, class... Arguments>
+  std::function<void(Arguments...)> callback(void (Self::*member)(Arguments...)) {
+    return [self = shared_from_this(), member](Arguments... arguments) {
+      (static_cast<Self&>(*self).*member)(std::move(arguments)...);
+    };
+  }
+
+  const std::shared_ptr<ObjectStoreState> store_;
+  const std::shared_ptr<Content> content_;
+  const char* const where_;
+  // A get changes these two when it follows a link.
+  StoreLayout layout_;
+  std::string name_;
+
+ private:
+  // Shared with the thread that runs a step, which must not own the transfer.
+  struct Handover {
+    std::atomic<bool> done{false};
+    Result<void> result;             // written before `done`
+    std::atomic<uint64_t> ticks{0};  // shows a waiting thread that the server runs
+    // For start_and_wait(), under the mutex of the link:
+    bool caller_waits = false;
+    std::function<void()> task;
+    std::optional<Result<ObjectInfo>> outcome;
+  };
+
+  void receive_description(Result<StoredDescription> found);
+  // False: the client is closed.
+  bool call_later(std::chrono::milliseconds delay, std::function<void()> call);
+  void tick();
+  void check_step();
+  void close_content();
+  void report_result();
+
+  const bool writes_file_;
+  const std::shared_ptr<Handover> handover_;
+  OnDone on_done_;
+  OnProgress on_progress_;  // only if the steps run on a file thread
+  std::optional<Result<ObjectInfo>> result_;
+  std::optional<std::chrono::steady_clock::time_point> stalled_since_;
+  bool has_caller_ = false;  // start_and_wait() was used
+  bool ticking_ = false, running_ = false, closing_ = false;
+};
+
+// A put. Uses PutOptions::on_progress, too.
+std::shared_ptr<Transfer> make_upload(Transfer::Order order, const PutOptions& options);
+// Stores the description of a deleted object in the same way.
+std::shared_ptr<Transfer> make_erasure(Transfer::Order order);
+std::shared_ptr<Transfer> make_download(Transfer::Order order, const GetOptions& options);
+
+}  // namespace pipit

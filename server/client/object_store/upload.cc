@@ -1,0 +1,244 @@
+// A put and an erase: store the chunks, replace the description, remove the old chunks.
+//
+// The new description is only stored if the old one is still the last. So of several puts at the same time each knows which
+// object it has replaced, and no chunks are left over.
+//
+// A hub may answer the creation of a store before the subjects of its stream have reached the leaf. So the first chunk is sent
+// alone, and it and the description are sent again while nobody takes them.
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "protocol/jetstream/api_requests.h"
+#include "protocol/to_size.h"
+#include "server/client/jetstream_calls.h"
+#include "server/client/js_api/stream_records.h"
+#include "server/client/object_store/transfer.h"
+#include "server/crypto/identity.h"
+#include "transport/platform/clock.h"
+
+namespace pipit {
+namespace {
+
+constexpr size_t kDefaultChunkSize = size_t{128} << 10;
+// A direct get adds headers to a chunk, and its answer has to pass leaf links.
+constexpr size_t kRoomForChunkHeaders = 1024;
+// Limits of the chunks that wait for their acknowledgement.
+constexpr size_t kUploadWindowBytes = size_t{1} << 20, kUploadWindowChunks = 64;
+constexpr std::chrono::milliseconds kNoStreamRetry{100};
+constexpr int kMaxDescriptionConflicts = 100;
+
+class ObjectUpload final : public Transfer {
+ public:
+  ObjectUpload(Order order, ObjectInfo info) : Transfer(std::move(order)), info_(std::move(info)) {
+    info_.name = name_;
+  }
+
+ private:
+  bool erases() const { return info_.deleted; }
+
+  Result<void> check() override {
+    const ClientLink& link = store_->link;
+    const auto check_subject = [&](const std::string& subject) -> Result<void> {
+      if (link.may_publish(subject)) return {};
+      return Error{Errc::denied, 0, where_, proto::err::publish_violation(subject)};
+    };
+    PIPIT_TRY(check_subject(layout_.description_subject(name_)));
+    if (erases()) return {};
+    const size_t payload = to_size(link.limits().max_payload.load());
+    size_t& size = content_->chunk_size;
+    size = std::min(size > 0 ? size : kDefaultChunkSize,
+                    payload - std::min(payload / 2, kRoomForChunkHeaders));
+    if (layout_.max_msg_size > 0) size = std::min(size, to_size(layout_.max_msg_size));
+    chunk_size_ = size = std::max<size_t>(size, 1);
+    const size_t room = std::min(kUploadWindowBytes, link.limits().max_pending.load() / 4);
+    window_ = std::clamp<size_t>(room / size, 1, kUploadWindowChunks);
+    return check_subject(layout_.chunk_subject(info_.id));
+  }
+
+  void described(Result<StoredDescription> found) override {
+    if (unsure_) {
+      const ObjectInfo* now = found.ok() && found.value().info ? &*found.value().info : nullptr;
+      if (now != nullptr && now->id == info_.id && now->deleted == erases())
+        return committed(now->revision);
+      // The description may still arrive, so the chunks have to stay.
+      return finish(std::move(*unsure_));
+    }
+    if (!found.ok()) return fail(found.take_error());
+    old_revision_ = found.value().revision;
+    const std::optional<ObjectInfo>& old = found.value().info;
+    old_id_ = old ? old->id : "";
+    if (old && old->chunks > 0) {
+      auto allowed = check_right(store_->link, js::api::purge_stream(layout_.stream, ""), where_);
+      if (!allowed.ok()) return fail(allowed.take_error());
+    }
+    if (!erases()) return proceed();
+    if (old_revision_ == 0 || (old && old->deleted)) {
+      // An earlier erase may have ended before it had removed the chunks.
+      failure_ = std::move(found).value().object(where_).take_error();
+      return purge(old_id_);
+    }
+    info_.id = old_id_;
+    commit();
+  }
+
+  // -- The chunks
+
+  void proceed() {
+    if (is_finished() || is_running() || sending_) return;
+    if (failure_) {
+      if (unacknowledged_ == 0) purge(info_.chunks > 0 ? info_.id : "");
+    } else if (!content_->at_end) {
+      if (unacknowledged_ < (is_taken_ ? window_ : 1)) run(&Content::read_chunk);
+    } else if (unacknowledged_ == 0) {
+      info_.size = content_->bytes;
+      info_.digest = content_->digest;
+      commit();
+    }
+  }
+
+  void fail(Error error) {
+    if (!failure_) failure_ = std::move(error);
+    proceed();
+  }
+
+  void step_done(Result<void> result) override {
+    if (!result.ok()) return fail(result.take_error());
+    send_chunk();
+  }
+
+  void send_chunk() {
+    sending_ = false;
+    if (failure_ || is_finished() || content_->chunk.empty()) return proceed();
+    auto sent =
+        publish(layout_.chunk_subject(info_.id), content_->chunk, {}, &ObjectUpload::chunk_stored);
+    if (!sent.ok()) {
+      sending_ = retries(sent.error(), callback(&ObjectUpload::send_chunk));
+      return sending_ ? void() : fail(sent.take_error());
+    }
+    ++info_.chunks;
+    ++unacknowledged_;
+    proceed();
+  }
+
+  void chunk_stored(Result<PubAck> ack) {
+    --unacknowledged_;
+    if (!ack.ok() && ack.error().code == Errc::no_responders && !is_taken_) {
+      --info_.chunks;
+      sending_ = retries_after(kNoStreamRetry, callback(&ObjectUpload::send_chunk));
+      if (sending_) return;
+      return fail({Errc::no_responders, 0, where_,
+                   "no stream takes the chunks; if the store is at a hub with a small max_payload, "
+                   "lower PutOptions::chunk_size"});
+    }
+    if (!ack.ok()) return fail(ack.take_error());
+    is_taken_ = true;
+    advanced();
+    proceed();
+  }
+
+  Result<void> publish(const std::string& subject, std::string_view payload,
+                       const PublishOptions& options, void (ObjectUpload::*then)(Result<PubAck>)) {
+    return publish_to_stream(store_->link, subject, payload, nullptr, options, store_->timeout,
+                             callback(then), where_);
+  }
+
+  // -- The description
+
+  void commit() {
+    PublishOptions options;
+    options.expect_last_subject_seq = old_revision_;
+    (void)options.headers.add("Nats-Rollup", "sub");
+    info_.time = StoredTime(std::chrono::nanoseconds(net::unix_clock_ns()));
+    auto sent = publish(layout_.description_subject(name_),
+                        write_description(info_, layout_.store, chunk_size_), options,
+                        &ObjectUpload::description_stored);
+    if (!sent.ok() && !retries(sent.error(), callback(&ObjectUpload::commit)))
+      fail(sent.take_error());
+  }
+
+  void description_stored(Result<PubAck> ack) {
+    if (ack.ok()) return committed(ack.value().seq);
+    const Errc code = ack.error().code;
+    if (code == Errc::conflict && ++conflicts_ <= kMaxDescriptionConflicts) return describe();
+    if (code == Errc::no_responders &&
+        retries_after(kNoStreamRetry, callback(&ObjectUpload::commit)))
+      return;
+    if (code == Errc::timeout || code == Errc::slow_consumer || code == Errc::closed) {
+      unsure_ = ack.take_error();
+      unsure_->text += "; the change may have been stored";
+      return describe();
+    }
+    // A full store has no room for the description of a deleted object until the chunks are gone.
+    if (code == Errc::refused && erases() && !std::exchange(purges_first_, true))
+      return purge(old_id_);
+    fail(ack.take_error());
+  }
+
+  void committed(uint64_t revision) {
+    info_.revision = revision;
+    purge(old_id_);
+  }
+
+  // -- Chunks that no description names
+
+  // An empty `id` has no chunks.
+  void purge(const std::string& id) {
+    purged_id_ = id;
+    send_purge();
+  }
+
+  void send_purge() {
+    if (purged_id_.empty()) return purged(uint64_t{0});
+    auto asked = store_->js.purge(layout_.stream, {.subject = layout_.chunk_subject(purged_id_)},
+                                  callback(&ObjectUpload::purged));
+    if (!asked.ok()) purged(asked.take_error());
+  }
+
+  void purged(Result<uint64_t> count) {
+    if (!count.ok() && retries(count.error(), callback(&ObjectUpload::send_purge))) return;
+    if (failure_) {
+      if (!count.ok() && !erases() && count.error().code != Errc::not_found)
+        failure_->text += "; the chunks could not be removed: " + count.error().text;
+      return finish(*failure_);
+    }
+    // A put has stored its object, even if the old chunks stay.
+    if (!count.ok() && erases()) return finish(count.take_error());
+    if (info_.revision == 0) return commit();
+    finish(info_);
+  }
+
+  ObjectInfo info_;
+  uint64_t old_revision_ = 0;
+  std::string old_id_, purged_id_;
+  size_t chunk_size_ = 0, window_ = 1, unacknowledged_ = 0;
+  int conflicts_ = 0;
+  bool sending_ = false;   // a chunk waits for room in the client's queue
+  bool is_taken_ = false;  // the stream has stored a chunk
+  bool purges_first_ = false;
+  std::optional<Error> failure_;
+  std::optional<Error> unsure_;  // the description was sent, and no answer came
+};
+
+}  // namespace
+
+std::shared_ptr<Transfer> make_upload(Transfer::Order order, const PutOptions& options) {
+  order.content->chunk_size = options.chunk_size;
+  order.content->on_progress = options.on_progress;
+  return std::make_shared<ObjectUpload>(std::move(order),
+                                        ObjectInfo{.description = options.description,
+                                                   .metadata = options.metadata,
+                                                   .headers = options.headers,
+                                                   .id = make_unique_id()});
+}
+
+std::shared_ptr<Transfer> make_erasure(Transfer::Order order) {
+  return std::make_shared<ObjectUpload>(std::move(order), ObjectInfo{.deleted = true});
+}
+
+}  // namespace pipit

@@ -1,0 +1,55 @@
+// StreamCopier: copies streams from the files of a nats-server to a running server, which gets them as backups.
+//
+// One thread, which is no reactor of that server: the calls wait for the disk and for the server.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "pipit/client.h"
+#include "pipit/options.h"
+#include "pipit/result.h"
+#include "pipit/server.h"
+#include "server/jetstream_host/import/nats_store.h"
+
+namespace pipit {
+
+class StreamCopier {
+ public:
+  struct StoreKeys {
+    std::vector<std::string> secrets;  // of encrypted streams
+    std::string advice;                // how to give one, for the error if there is none
+  };
+  struct Copied {
+    std::string text;      // for people: what the stream has, and what is damaged
+    bool damaged = false;  // messages or consumers were left out
+  };
+
+  // `options` are those of `server`; both outlive this. `on_read` gets the size of each file that was read. Most files
+  // are read twice.
+  StreamCopier(Server& server, const Options& options, StoreKeys keys,
+               std::function<void(uint64_t)> on_read);
+  ~StreamCopier();
+  StreamCopier(const StreamCopier&) = delete;
+
+  // The errors of copy() that are known without reading a file.
+  Result<void> check(const NatsStream& stream) const;
+  // To the account of the same name. Replaces the copy of an earlier import, unless clients have used that.
+  Result<Copied> copy(const NatsStream& stream);
+
+ private:
+  Result<Client*> client_of(const std::string& account);
+
+  Server& server_;
+  const Options& options_;
+  const StoreKeys keys_;
+  const size_t piece_;
+  const std::function<void(uint64_t)> on_read_;
+  std::map<std::string, std::shared_ptr<Client>> clients_;  // by account
+};
+
+}  // namespace pipit
