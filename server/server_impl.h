@@ -36,10 +36,10 @@
 #include "server/monitor/overview.h"
 #include "server/monitor/page_access.h"
 #include "server/monitor/status_sources.h"
+#include "server/monitor/system/claims_service.h"
+#include "server/monitor/system/system_account.h"
 #include "server/reactor_loop.h"
 #include "server/start_gate.h"
-#include "server/system/claims_service.h"
-#include "server/system/system_account.h"
 #include "transport/platform/process.h"
 
 namespace pipit {

@@ -14,8 +14,8 @@
 #include "server/broker/broker.h"
 #include "server/jetstream_host/js_host.h"
 #include "server/monitor/status_sources.h"
+#include "server/monitor/system/system_account.h"
 #include "server/reactor_loop.h"
-#include "server/system/system_account.h"
 #include "tests/server/client_world.h"
 #include "tests/support/temp_dir.h"
 

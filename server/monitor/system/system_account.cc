@@ -1,4 +1,4 @@
-#include "server/system/system_account.h"
+#include "server/monitor/system/system_account.h"
 
 #include "server/broker/broker.h"
 #include "server/monitor/status_sources.h"

@@ -3,9 +3,9 @@
 #pragma once
 #include <string_view>
 
-#include "server/system/client_events.h"
-#include "server/system/server_stamp.h"
-#include "server/system/system_services.h"
+#include "server/monitor/system/client_events.h"
+#include "server/monitor/system/server_stamp.h"
+#include "server/monitor/system/system_services.h"
 
 namespace pipit {
 

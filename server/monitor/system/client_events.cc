@@ -1,4 +1,4 @@
-#include "server/system/client_events.h"
+#include "server/monitor/system/client_events.h"
 
 #include <algorithm>
 #include <array>
@@ -15,7 +15,7 @@
 #include "server/monitor/monitor_accounts.h"
 #include "server/monitor/monitor_page.h"
 #include "server/monitor/status_sources.h"
-#include "server/system/account_service.h"
+#include "server/monitor/system/account_service.h"
 
 namespace pipit {
 namespace {

@@ -1,4 +1,4 @@
-#include "server/system/system_services.h"
+#include "server/monitor/system/system_services.h"
 
 #include <algorithm>
 #include <memory>
@@ -18,8 +18,8 @@
 #include "server/monitor/monitor_accounts.h"
 #include "server/monitor/monitor_page.h"
 #include "server/monitor/status_sources.h"
-#include "server/system/client_events.h"
-#include "server/system/server_subscriber.h"
+#include "server/monitor/system/client_events.h"
+#include "server/monitor/system/server_subscriber.h"
 #include "transport/start_thread.h"
 
 namespace pipit {

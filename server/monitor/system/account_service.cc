@@ -1,9 +1,9 @@
-#include "server/system/account_service.h"
+#include "server/monitor/system/account_service.h"
 
 #include <algorithm>
 
 #include "server/broker/reactor.h"
-#include "server/system/server_subscriber.h"
+#include "server/monitor/system/server_subscriber.h"
 
 namespace pipit {
 

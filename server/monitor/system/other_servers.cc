@@ -1,4 +1,4 @@
-#include "server/system/other_servers.h"
+#include "server/monitor/system/other_servers.h"
 
 namespace pipit {
 namespace {

@@ -1,5 +1,5 @@
 // A build without nkeys has no operator mode.
-#include "server/system/claims_service.h"
+#include "server/monitor/system/claims_service.h"
 
 namespace pipit {
 

@@ -1,4 +1,4 @@
-#include "server/system/server_stamp.h"
+#include "server/monitor/system/server_stamp.h"
 
 #include <memory>
 #include <string>

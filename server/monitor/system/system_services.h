@@ -17,9 +17,9 @@
 #include "server/buffers/memory/ledger.h"
 #include "server/monitor/monitor_query.h"
 #include "server/monitor/page_text.h"
-#include "server/system/account_service.h"
-#include "server/system/request_options.h"
-#include "server/system/server_stamp.h"
+#include "server/monitor/system/account_service.h"
+#include "server/monitor/system/request_options.h"
+#include "server/monitor/system/server_stamp.h"
 
 namespace pipit {
 

@@ -1,4 +1,4 @@
-#include "server/system/claims_service.h"
+#include "server/monitor/system/claims_service.h"
 
 #include <algorithm>
 #include <memory>

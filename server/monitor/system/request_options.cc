@@ -1,4 +1,4 @@
-#include "server/system/request_options.h"
+#include "server/monitor/system/request_options.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "server/system/server_subscriber.h"
+#include "server/monitor/system/server_subscriber.h"
 
 #include <memory>
 #include <utility>
