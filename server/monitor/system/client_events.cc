@@ -138,8 +138,10 @@ void ClientEvents::tell_client(Kind kind, const ConnectionSnapshot& client) {
   responder.publish(subject, stamp_.begin_event(type) + text.substr(1));
 }
 
-// One snapshot serves all accounts, because each snapshot has the traffic of all of them.
+// One snapshot serves all accounts, because each snapshot has the traffic of all of them. For the same reason only one
+// is collected at a time: accounts that change meanwhile share the next.
 void ClientEvents::tell_accounts() {
+  if (is_collecting_) return;
   const auto subjects_of = [](const Account* account) {
     return std::array{"$SYS.SERVER.ACCOUNT." + account->name + ".CONNS",
                       "$SYS.ACCOUNT." + account->name + ".SERVER.CONNS"};
@@ -151,6 +153,7 @@ void ClientEvents::tell_accounts() {
     if (responder.has_interest(subject) || responder.has_interest(former)) heard.push_back(account);
   }
   if (heard.empty()) return;
+  is_collecting_ = true;
   collect_snapshots(
       broker_, {},
       [this, subjects_of, heard = std::move(heard)](std::vector<ReactorSnapshot> reactors) {
@@ -163,6 +166,8 @@ void ClientEvents::tell_accounts() {
           for (const std::string& subject : subjects_of(account))
             system_.load()->publish(subject, text);
         }
+        is_collecting_ = false;
+        tell_accounts();
       });
 }
 

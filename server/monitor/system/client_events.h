@@ -48,6 +48,7 @@ class ClientEvents final : public SystemEvents {
   ServerStamp& stamp_;
   std::atomic<AccountService*> system_{nullptr};
   std::set<const Account*> changed_;  // whose connections are to be told
+  bool is_collecting_ = false;        // tell_accounts() waits for a snapshot
   MemberTimer<ClientEvents> timer_;
   int64_t interval_ns_ = 0;  // of statistics; 0: nobody is there to listen
   int64_t told_accounts_ns_ = 0;
