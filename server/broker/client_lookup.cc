@@ -55,14 +55,15 @@ void with_client(Broker& broker, uint64_t cid, std::function<std::string(Endpoin
 
 std::string user_json(const Broker& broker, const Endpoint& client) {
   const ConnectionSnapshot seen = client.snapshot(false);
-  const Endpoint::LoginInfo own = client.login_info();
+  const ClientDetails& details = client.details();
   std::string text;
   proto::JsonWriter json(text);
   json.begin_object().field("user", seen.user).field("account", seen.account);
   json.field("account_name", broker.name_tag(seen.account));
-  if (!own.user_name.empty()) json.field("user_name", own.user_name);
-  if (own.rights != nullptr) {
-    const Permissions may = own.rights->permissions();
+  if (const std::string_view name = details.jwt_user_name(); !name.empty())
+    json.field("user_name", name);
+  if (const PermissionSet* const rights = client.rights().get()) {
+    const Permissions may = rights->permissions();
     json.key("permissions").begin_object();
     write_subjects(json, "publish", may.publish);
     write_subjects(json, "subscribe", may.subscribe);
@@ -72,7 +73,9 @@ std::string user_json(const Broker& broker, const Endpoint& client) {
     }
     json.end_object();
   }
-  if (own.expires_ns > 0) json.field("expires", own.expires_ns / kNsPerSecond * kNsPerSecond);
+  const int64_t left_ns =
+      details.expires_ns == 0 ? 0 : details.expires_ns - client.reactor().now_ns();
+  if (left_ns > 0) json.field("expires", left_ns / kNsPerSecond * kNsPerSecond);
   json.end_object();
   return text;
 }

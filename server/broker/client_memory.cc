@@ -137,7 +137,7 @@ std::string ClientMemory::log_in(const Endpoint& client, const Login& login,
                              (login.identity.empty() ? 0 : 128 + 2 * login.identity.size()));
   known->charge.set(to_size(known->charge.bytes()) + login.stream_bytes -
                     std::exchange(known->stream_bytes, login.stream_bytes));
-  const std::shared_ptr<const PermissionSet> rights = client.shared_rights();
+  const std::shared_ptr<const PermissionSet> rights = client.rights().shared();
   const size_t bytes = to_size(known->charge.bytes() - std::min(before, known->charge.bytes())) +
                        (rights == nullptr ? 0 : rights->unowned_bytes());
   const bool has_room = owner->bytes() == 0 ? owner->may_start(bytes) : owner->may_grow(bytes);
@@ -179,10 +179,11 @@ void ClientMemory::add_subscription(const Endpoint& endpoint, const Subscription
   if (endpoint.is_leaf() && ledger_.limit() != 0 && find(endpoint) == nullptr) {
     if (endpoint.slot() >= clients_.size()) clients_.resize(endpoint.slot() + 1);
     clients_[endpoint.slot()] = std::make_unique<Client>();
-    clients_[endpoint.slot()]->charge = MemoryCharge(
-        ledger_.new_owner(endpoint.account().name,
-                          "the interest of the link to " + proto::quoted(endpoint.display_name())),
-        MemoryKind::attributed, kStepOfClient);
+    clients_[endpoint.slot()]->charge =
+        MemoryCharge(ledger_.new_owner(endpoint.account().name,
+                                       "the interest of the link to " +
+                                           proto::quoted(endpoint.details().display_name())),
+                     MemoryKind::attributed, kStepOfClient);
   }
   Client* const known = find(endpoint);
   if (known == nullptr) return subscriptions_.add(usual_bytes(sub));
@@ -210,7 +211,7 @@ void ClientMemory::remove_subscription(const Endpoint& endpoint, const Subscript
   const size_t bytes = record_bytes(sub) + std::exchange(known->trie_bytes[sub.slot], 0);
   subscriptions_.remove(bytes);
   known->charge.remove(bytes + reader_bytes(sub, is_served));
-  if (endpoint.subscription_count() == 1) known->trie_bytes = std::vector<uint32_t>();
+  if (endpoint.subscriptions().size() == 1) known->trie_bytes = std::vector<uint32_t>();
 }
 
 // ---- Streams.

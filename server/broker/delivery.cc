@@ -114,7 +114,7 @@ router::CacheStats Delivery::cache_stats() const {
   if (reactor_.mailbox().congested()) [[unlikely]]
     reactor_.hold_congested(publisher);
   reactor_.memory().check(&publisher);
-  if (!taken && publisher.no_responders() && !message.reply.empty()) [[unlikely]]
+  if (!taken && publisher.wants().no_responders && !message.reply.empty()) [[unlikely]]
     answer_no_responders(publisher, message);
   busy_ = false;
 }
@@ -191,7 +191,7 @@ bool Delivery::is_elsewhere(const router::MatchResult& match) const {
 
 void Delivery::publish_run(std::string_view to, Endpoint& publisher,
                            std::span<const proto::Message> messages, const net::SlabRef& slab) {
-  PIPIT_ASSERT(!publisher.no_responders());
+  PIPIT_ASSERT(!publisher.wants().no_responders);
   const router::MatchResult* const match = cache_of(publisher.account()).find(to);
   if (messages.size() == 1 || !is_elsewhere(*match)) {
     for (size_t left = messages.size(); left > 0; --left)
@@ -287,7 +287,8 @@ void Delivery::route(const router::MatchResult* match, std::string_view to, Acco
   if (match->crosses_border()) [[unlikely]]
     return route_across(to, account, publisher, message, slab, groups);
   RequestPiece request;
-  const bool asks = publisher != nullptr && publisher->no_responders() && !message.reply.empty();
+  const bool asks =
+      publisher != nullptr && publisher->wants().no_responders && !message.reply.empty();
   if (asks) request = RequestPiece::whole();
   bool taken = false;
   if (!match->empty()) {

@@ -71,9 +71,9 @@ class LocalClients {
 
 // Serves the subscriptions to one kind of ServedSubject on one reactor. Called on its thread.
 //
-// It sends by Endpoint::send_to() or deliver(), from a timer or a posted task, and never inside begin(), end(), on_rights()
-// or on_room(). Sending may call end() for any subscription. When the reactor is destroyed, endpoints go first, and
-// end() may not be called for them.
+// It sends by ServedSubscriptions::send_to() or Endpoint::deliver(), from a timer or a posted task, and never inside
+// begin(), end(), on_rights() or on_room(). Sending may call end() for any subscription. When the reactor is destroyed,
+// endpoints go first, and end() may not be called for them.
 class SubscriptionService {
  public:
   virtual ~SubscriptionService() = default;
@@ -81,7 +81,7 @@ class SubscriptionService {
   // accepted, end() follows, and `client`, `sub` and the views of `served` are valid until then.
   virtual std::string begin(Endpoint& client, const SubscriptionRecord& sub,
                             const ServedSubject& served) = 0;
-  // By UNSUB, its maximum, a close, the loss of the right, or Endpoint::end_served(). May be called inside a delivery.
+  // By UNSUB, its maximum, a close, the loss of the right, or ServedSubscriptions::end(). May be called inside a delivery.
   virtual void end(Endpoint& client, const SubscriptionRecord& sub) = 0;
   // A reload was applied to all endpoints of the reactor.
   virtual void on_settings() = 0;

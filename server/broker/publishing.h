@@ -1,9 +1,9 @@
 // The steps of a published message from its publisher to Delivery. Connections, clients in the process, leaf links and
 // traced messages all use these functions.
 //
-//   1. Endpoint::mapped()    applies the account's subject mappings
-//   2. Endpoint::judge()     checks the publisher's rights, and names that only servers may use
-//   3. Delivery::publish()   routes the message
+//   1. Endpoint::mapped()           applies the account's subject mappings
+//   2. Endpoint::check_subjects()   checks the publisher's rights, and names that only servers may use
+//   3. Delivery::publish()          routes the message
 //
 // publish_inspected() takes the same steps for messages that ask for a trace, and where the server checks or writes headers.
 //
@@ -12,6 +12,7 @@
 #include "server/broker/delivery.h"
 #include "server/broker/endpoint.h"
 #include "server/broker/reactor.h"
+#include "server/broker/reserved_names.h"
 
 namespace pipit {
 
@@ -26,12 +27,12 @@ inline const HeldMessage* Endpoint::mapped(const proto::Message& message,
   return found;
 }
 
-inline Endpoint::Refusal Endpoint::judge(const proto::Message& message, bool by_wire) {
-  if (!may_publish_to(message.subject)) [[unlikely]] {
+inline Endpoint::Refusal Endpoint::check_subjects(const proto::Message& message, bool by_wire) {
+  if (!rights_.may_publish(message.subject, reactor_)) [[unlikely]] {
     count_violation(message.subject);
     return Refusal::no_right;
   }
-  if (by_wire && refused(message.subject, message.reply)) [[unlikely]]
+  if (by_wire && has_reserved_name(message.subject, message.reply)) [[unlikely]]
     return Refusal::reserved_name;
   return Refusal::none;
 }
@@ -47,7 +48,7 @@ template <class Publisher>
     return;
   const HeldMessage* const other = mapped(message, slab);
   const proto::Message& named = other == nullptr ? message : other->message;
-  if (const Refusal refusal = judge(named, Publisher::kByWire); refusal != Refusal::none)
+  if (const Refusal refusal = check_subjects(named, Publisher::kByWire); refusal != Refusal::none)
       [[unlikely]]
     return publisher.refuse_publish(named, refusal == Refusal::no_right);
   publisher.accept_publish();

@@ -59,7 +59,7 @@ void Reactor::take_imports(const Account& account) {
   if (before.get() == now) return;
   for (const auto& endpoint : slots_)
     if (endpoint != nullptr && &endpoint->account() == &account)
-      endpoint->change_imports(before.get(), now);
+      endpoint->subscriptions().change_imports(before.get(), now);
 }
 
 void Reactor::check_logins() {
@@ -128,9 +128,9 @@ void Reactor::clear_graveyard() {
   size_t left = kDropsPerTurn;
   for (const uint32_t slot : graveyard_) {
     Endpoint& endpoint = *slots_[slot];
-    const size_t had = endpoint.subscription_count();
+    const size_t had = endpoint.subscriptions().size();
     const bool none = endpoint.drop_subscriptions(left);
-    left -= had - endpoint.subscription_count();
+    left -= had - endpoint.subscriptions().size();
     if (none) {
       if (endpoint.works()) {
         std::erase(workers_, &endpoint);
@@ -261,7 +261,7 @@ void Reactor::remember_closed(const Endpoint& endpoint) {
   const size_t max = settings().options.max_closed_clients;
   if (max == 0) return;
   // The list of a connection with very many subscriptions would outweigh everything else here.
-  closed_.push_back(endpoint.snapshot(endpoint.subscription_count() <= 256));
+  closed_.push_back(endpoint.snapshot(endpoint.subscriptions().size() <= 256));
   closed_bytes_ += closed_.back().bytes();
   const uint64_t reactors = std::max(broker_.options.reactors, 1U);
   const uint64_t max_bytes =
@@ -323,7 +323,11 @@ size_t Reactor::add_connections(ReactorSnapshot& s, const SnapshotRequest& reque
     if (!connection->is_client()) continue;
     ++s.connections;
     if (request.open) s.open.push_back(connection->snapshot(request.subscriptions));
-    if (request.sums) connection->add_to_sums(s);
+    if (request.sums) {
+      s.open_traffic += connection->stats().traffic();
+      s.open_pending_bytes += connection->pending_bytes();
+      s.open_subscriptions += connection->subscriptions().size();
+    }
   }
   return end == slots_.size() ? 0 : end;
 }

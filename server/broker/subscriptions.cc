@@ -57,7 +57,7 @@ SubscriptionRecord& Subscriptions::add(std::string_view subject, std::string_vie
     slots_[sub->slot] = sub;
   }
   ++count_;
-  if (!index_.empty() && count_ * 4 <= index_.size() * 3)
+  if (!index_.empty() && size() * 4 <= index_.size() * 3)
     index_insert(sub->slot);
   else if (count_ > kScan)
     rebuild_index();
@@ -101,7 +101,7 @@ void Subscriptions::index_remove(const SubscriptionRecord& sub) {
 }
 
 void Subscriptions::rebuild_index() {
-  index_.assign(std::bit_ceil(count_ * 3 / 2), kFree);
+  index_.assign(std::bit_ceil(size() * 3 / 2), kFree);
   for (SubscriptionRecord* sub : slots_)
     if (sub != nullptr) index_insert(sub->slot);
 }

@@ -86,7 +86,7 @@ class Subscriptions {
   std::vector<SubscriptionRecord*> slots_;
   std::vector<uint32_t> free_;
   std::vector<uint32_t> index_;  // open addressing by hash of sid: slot numbers; empty: scan
-  size_t count_ = 0;
+  uint32_t count_ = 0;
 };
 
 }  // namespace pipit

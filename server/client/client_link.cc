@@ -7,6 +7,7 @@
 #include "protocol/subject.h"
 #include "protocol/to_size.h"
 #include "server/broker/endpoint.h"
+#include "server/broker/reserved_names.h"
 #include "server/broker/served_subject.h"
 #include "server/client/inproc_client.h"
 #include "server/threads/callback_scope.h"
@@ -86,8 +87,8 @@ Result<void> ClientLink::check_publish(const Outgoing& out, const char* where) c
     if (!limits_->headers) return invalid("this server has headers switched off");
     if (!proto::is_header_block(out.headers)) return invalid("not a block of headers");
   }
-  if (Endpoint::refused(out.subject, out.reply))
-    return Error{Errc::denied, 0, where, Endpoint::refusal(out.subject, out.reply)};
+  if (has_reserved_name(out.subject, out.reply))
+    return Error{Errc::denied, 0, where, reserved_name_error(out.subject, out.reply)};
   return {};
 }
 
@@ -147,7 +148,7 @@ Result<std::shared_ptr<SubscriptionState>> ClientLink::subscribe(
   if (subject.size() + queue.size() + kLineRest > limits_->max_control_line ||
       std::max(subject.size(), queue.size()) > Subscriptions::kMaxText)
     return Error{Errc::exhausted, 0, kWhere, std::string(proto::err::kControlLine)};
-  if (queue == Endpoint::kSystemQueue)
+  if (queue == kSystemQueue)
     return Error{Errc::denied, 0, kWhere, proto::err::subscribe_violation(subject, queue)};
   const std::string_view inner = ServedSubject::of_subscription(subject).inner;
   if (limits_->max_sub_tokens > 0 &&

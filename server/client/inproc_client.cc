@@ -9,9 +9,11 @@
 #include "protocol/writer.h"
 #include "server/auth/login.h"
 #include "server/auth/logins.h"
+#include "server/broker/backpressure/slow_consumer.h"
 #include "server/broker/broker.h"
 #include "server/broker/publishing.h"
 #include "server/broker/reactor.h"
+#include "server/broker/reserved_names.h"
 #include "server/client/inproc_clients.h"
 #include "server/client/inproc_request.h"
 #include "server/threads/callback_scope.h"
@@ -30,9 +32,9 @@ InprocClient::InprocClient(Reactor& reactor, uint32_t slot, std::shared_ptr<Clie
   const ClientOptions& options = link_->identity().options;
   wants_.echo = options.echo;
   wants_.headers = wants_.no_responders = link_->limits().headers;
-  details().name = options.name;
-  details().lang = "C++";
-  details().user = options.user;
+  edit_details().name = options.name;
+  edit_details().lang = "C++";
+  edit_details().user = options.user;
   if (!options.slow_consumer.empty()) {
     late_ = std::make_unique<ConflationQueue>();
     late_->change_rules(options.slow_consumer, link_->limits().max_pending);
@@ -80,10 +82,10 @@ Credentials InprocClient::credentials() const {
 
 void InprocClient::take_rights() {
   if (const auto& grant = link_->identity().grant; grant != nullptr) {
-    details().user = grant->user;
-    details().identity = grant->identity;
-    details().issued_ns = grant->issued_ns;
-    details().sender = grant->sender;
+    edit_details().user = grant->user;
+    edit_details().identity = grant->identity;
+    edit_details().issued_ns = grant->issued_ns;
+    edit_details().sender = grant->sender;
     enter(grant->account);
     (void)set_rights(grant->rights);
     return;
@@ -95,8 +97,8 @@ void InprocClient::take_rights() {
     nothing.publish.deny = nothing.subscribe.deny = {">"};
     now.rights = std::make_shared<PermissionSet>(nothing);
   }
-  details().identity = now.identity;
-  details().sender = now.sender;
+  edit_details().identity = now.identity;
+  edit_details().sender = now.sender;
   const ClientNames names{now.user, {}};
   now.rights = broker_.permission_sets->for_client(now.rights, &names);
   enter(now.account);
@@ -180,20 +182,20 @@ bool InprocClient::may_publish() const {
 
 void InprocClient::send(const proto::Message& message, const net::SlabRef& slab) {
   if (pauses().any()) ahead_ += Inbox::cost(message);
-  last_activity_ns_ = reactor_.now_ns();
-  count_in(message.header_size + message.body().size(), account_traffic());
+  stats_.last_activity_ns = reactor_.now_ns();
+  stats_.count_in(message.header_size + message.body().size());
   Endpoint::publish(*this, message, slab);
 }
 
 void InprocClient::refuse_publish(const proto::Message& message, bool by_rights) {
   say(LogLevel::error, by_rights ? proto::err::publish_violation(message.subject)
-                                 : refusal(message.subject, message.reply));
+                                 : reserved_name_error(message.subject, message.reply));
 }
 
 void InprocClient::subscribe(const std::shared_ptr<SubscriptionState>& state) {
   const std::string sid = std::to_string(next_sid_++);
   if (state->closed.load(std::memory_order_relaxed) ||
-      !Endpoint::subscribe(state->subject, state->queue, sid).empty())
+      Endpoint::subscribe(state->subject, state->queue, sid))
     return link_->uncount(*state);
   const SubscriptionRecord& record = *subscriptions_.find(sid);
   state->slot = record.slot;
@@ -273,16 +275,16 @@ Delivered InprocClient::deliver(const router::SubRef& ref, const proto::Message&
   const size_t* const asked = asked_bytes(state, message.reply);
   Delivered result = Delivered::yes;
   if (asked == nullptr)
-    result = judge(inbox_.bytes() - reply_bytes_ - pulled_bytes_ + Inbox::cost(message));
+    result =
+        check_pending(*this, inbox_.bytes() - reply_bytes_ - pulled_bytes_ + Inbox::cost(message));
   else if (asked == &reply_bytes_)
     result = judge_reply(message);
   else if (!is_from_consumer(message, origin_cid))  // but from another server, which does not pause
-    result = judge(pulled_bytes_ + Inbox::cost(message));
+    result = check_pending(*this, pulled_bytes_ + Inbox::cost(message));
   if (result == Delivered::no) return result;
   if (result == Delivered::behind) result = Delivered::nearly_full;
   push(state, message, with_headers, slab);
-  count_out(*sub, message.reply, message.body().size() + (with_headers ? message.header_size : 0),
-            account_traffic());
+  count_out(*sub, message.reply, message.body().size() + (with_headers ? message.header_size : 0));
   if (is_from_consumer(message, origin_cid) && inbox_.bytes() > pause_limit())
     return Delivered::link_full;
   return result;
@@ -295,7 +297,7 @@ void InprocClient::pause_publisher(const Origin& publisher) {
 void InprocClient::give_back(std::string_view reply) {
   if (finished_ || !reply.starts_with(js::kAckPrefix)) return;
   make_changes();  // as long as the subscription is there the consumer may deliver to it again
-  if (!may_publish_to(reply)) return;
+  if (!rights_.may_publish(reply, reactor_)) return;
   const Outgoing out{.subject = reply, .bytes = js::kUnseenNak};
   ComposeArea& area = reactor_.compose_area();
   const Composed composed = compose(out, area, false);
@@ -344,7 +346,7 @@ size_t InprocClient::run_callbacks(size_t budget) {
     pop_inbox();
   }
   if (!paused_.empty() && inbox_.bytes() <= pause_limit()) paused_.resume_all(reactor_, origin());
-  if (awaits_room_ && inbox_.empty()) tell_room();
+  if (inbox_.empty()) served().notify_room();
   if (late_ != nullptr) catch_up(ran);
   if (running_ != nullptr) {
     running_ = nullptr;

@@ -134,7 +134,7 @@ class InprocClient final : public Endpoint {
   // Sends the requests whose turn has come in api_window_, or `all` that wait there.
   void send_waiting_requests(bool all);
   uint64_t number_of(std::string_view reply_subject) const;
-  // judge() for a reply. If there is no room for it, its request fails, and the client stays open.
+  // check_pending() for a reply. If there is no room for it, its request fails, and the client stays open.
   Delivered judge_reply(const proto::Message& reply);
   void on_reply(const MessageView& message);
   void give_up(uint64_t number, Errc code, const char* text);

@@ -10,6 +10,7 @@
 #include "pipit_config.h"
 #include "protocol/headers.h"
 #include "protocol/to_size.h"
+#include "server/broker/backpressure/slow_consumer.h"
 #include "server/client/inproc_clients.h"
 #include "server/threads/callback_scope.h"
 
@@ -73,7 +74,8 @@ Delivered InprocClient::judge_reply(const proto::Message& reply) {
   const auto most = to_size(reactor_.settings().options.max_pending);
   const size_t cost = Inbox::cost(reply);
   if (reply_bytes_ == 0) return Delivered::yes;
-  const Delivered result = reply_bytes_ + cost > most ? Delivered::no : judge(reply_bytes_ + cost);
+  const Delivered result =
+      reply_bytes_ + cost > most ? Delivered::no : check_pending(*this, reply_bytes_ + cost);
   if (result != Delivered::no) return result;
   // The request fails once the inbox has shown that no other reply came before this one.
   if (const auto found = requests_.find(number_of(reply.subject)); found != requests_.end()) {

@@ -1,5 +1,6 @@
 // Messages for a client in the process whose callbacks are too slow, where ClientOptions::slow_consumer allows that some
 // are dropped: they wait in ConflationQueue, and move to the inbox in portions.
+#include "server/broker/backpressure/slow_consumer.h"
 #include "server/broker/reactor.h"
 #include "server/client/inproc_client.h"
 #include "server/client/inproc_clients.h"
@@ -16,7 +17,7 @@ bool InprocClient::keep_late(const router::SubRef& ref, const SubscriptionRecord
                              const proto::Message& message) {
   if (catching_up_ || (late_->empty() && !behind_ && inbox_.bytes() < kInboxFull)) return false;
   if (!late_->keep(ref, sub, message, reactor_.now_ns())) return false;
-  if (const uint64_t dropped = late_->take_dropped(); dropped > 0) count_dropped(dropped);
+  if (const uint64_t dropped = late_->take_dropped(); dropped > 0) count_dropped(*this, dropped);
   count_buffers();
   return true;
 }
@@ -33,7 +34,8 @@ void InprocClient::run_paced(Inbox::Entry& entry) {
 
 void InprocClient::take_late() {
   const ConflationQueue::Late& next = late_->front();
-  if (deliver(next.ref, next.held.message, next.held.slab, 0) == Delivered::no) count_dropped(1);
+  if (deliver(next.ref, next.held.message, next.held.slab, 0) == Delivered::no)
+    count_dropped(*this, 1);
   late_->pop();
 }
 

@@ -54,7 +54,7 @@ Admission::Limits& Admission::limits() {
 }
 
 std::string_view Admission::client_host() const {
-  return settings().client_host(client_.peer().host, client_.find_peer_info());
+  return settings().client_host(client_.peer().host, client_.details().peer_info.get());
 }
 
 void Admission::open() {
@@ -94,17 +94,17 @@ bool Admission::charge_login() {
   const auto& details = client_.details();
   ClientMemory::Login login;
   if (!unnamed_) login.identity = details.identity;
-  if (!client_.of_peer(&PeerInfo::tls_version).empty()) login.stream_bytes += kMemoryOfTls;
+  if (!client_.details().peer().tls_version.empty()) login.stream_bytes += kMemoryOfTls;
   if (client_.way_.protocol == Protocol::http) login.stream_bytes += kMemoryOfHttpSession;
   for (const std::string* const text :
        {&details.name, &details.lang, &details.version, &details.user, &details.identity})
     login.text_bytes += string_bytes(text->size());
-  login.text_bytes += string_bytes(client_.of_peer(&PeerInfo::certificate).size());
+  login.text_bytes += string_bytes(client_.details().peer().certificate.size());
   if (const auto& given = details.given)
     login.text_bytes +=
         sizeof *given + given->user.size() + given->password.size() + given->token.size();
-  if (const auto rights = client_.shared_rights(); rights != nullptr && rights->bounds_replies())
-    login.text_bytes += Permits::bytes_of_client(client_.identity().size());
+  if (const auto rights = client_.rights().shared(); rights != nullptr && rights->bounds_replies())
+    login.text_bytes += Permits::bytes_of_client(client_.details().identity.size());
   return !rejects_for_memory(
       reactor().memory().clients().log_in(client_, login, [this] { return reserve_connection(); }));
 }
@@ -146,8 +146,8 @@ void Admission::on_address_known() {
 bool Admission::change_client(const net::WsUpgrade& request) {
   leave_client();
   std::string client = limits().address.enter_forwarded(reactor(), client_.peer().host, request);
-  if (client == client_.of_peer(&PeerInfo::forwarded_for)) return false;
-  client_.peer_info().forwarded_for = std::move(client);
+  if (client == client_.details().peer().forwarded_for) return false;
+  client_.edit_details().edit_peer().forwarded_for = std::move(client);
   return true;
 }
 
@@ -161,8 +161,8 @@ bool Admission::leave_client() {
 
 std::unique_ptr<PeerInfo> Admission::release_socket() {
   if (limits_ != nullptr) limits_->address.leave();
-  if (client_.of_peer(&PeerInfo::tls_version).empty()) return nullptr;
-  const PeerInfo& own = client_.peer_info();
+  if (client_.details().peer().tls_version.empty()) return nullptr;
+  const PeerInfo& own = client_.details().peer();
   return std::make_unique<PeerInfo>(PeerInfo{.tls_version = own.tls_version,
                                              .tls_cipher_suite = own.tls_cipher_suite,
                                              .tls_pin = own.tls_pin,
@@ -197,7 +197,7 @@ void Admission::expect_login(Credentials credentials, PeerInfo::Headers headers,
   limits_->presented_issued_ns = issued_ns;
   client_.drop_subscriptions();
   client_.accepted_ = false;
-  client_.peer_info().headers = std::move(headers);
+  client_.edit_details().edit_peer().headers = std::move(headers);
 }
 
 void Admission::add_http_credentials(proto::Connect& connect) {
@@ -207,7 +207,7 @@ void Admission::add_http_credentials(proto::Connect& connect) {
       connect.password = std::move(presented->password);
       connect.jwt = connect.auth_token = std::move(presented->token);
     }
-  const PeerInfo* const info = client_.find_peer_info();
+  const PeerInfo* const info = client_.details().peer_info.get();
   if (info == nullptr) return;
   const WebsocketOptions& names = settings().options.websocket;
   for (const auto& [cookie, field] :
@@ -231,8 +231,8 @@ void Admission::log_in(proto::Connect&& connect, bool connected) {
   request->way = client_.way_;
   request->host = client_host();
   request->port = client_.peer().port;
-  if (client_.find_peer_info() != nullptr) {
-    PeerInfo& info = client_.peer_info();
+  if (client_.details().peer_info != nullptr) {
+    PeerInfo& info = client_.edit_details().edit_peer();
     request->nonce = info.nonce;
     request->headers = std::exchange(info.headers, {});
     request->tls_version = info.tls_version;
@@ -244,8 +244,8 @@ void Admission::log_in(proto::Connect&& connect, bool connected) {
     // An earlier CONNECT may have named the proxy.
     if (request->connect.proxy_signature.empty()) request->proxy = info.proxy;
   }
-  client_.details().user = request->shown_user();
-  client_.details().token = !request->connect.auth_token.empty();
+  client_.edit_details().user = request->shown_user();
+  client_.edit_details().token = !request->connect.auth_token.empty();
   unnamed_ = request->unnamed();
   if (lacks_name()) return deny("no_auth_user does not count on the monitoring port");
   if (!unnamed_ && limits_ != nullptr && limits_->address.is_blocked(reactor())) {
@@ -329,16 +329,16 @@ void Admission::apply_grant(const LoginRequest& request, LoginGrant grant) {
   has_account_ = true;
   by_settings_ = grant.by_settings;
   anonymous_ = is_anonymous(request);
-  auto& details = client_.details();
+  ClientDetails& details = client_.edit_details();
   details.user = std::move(grant.user);
   details.identity = std::move(grant.identity);
   details.issued_ns = grant.issued_ns;
   details.sender = grant.sender;
   details.proof = std::move(grant.proof);
   details.given = std::move(grant.given);
-  client_.set_own_limits(grant.limits);
+  details.set_own_limits(grant.limits);
   if (limits_ != nullptr || grant.rates != RateLimits()) limits().granted = grant.rates;
-  if (!request.proxy.empty()) client_.peer_info().proxy = request.proxy;
+  if (!request.proxy.empty()) client_.edit_details().edit_peer().proxy = request.proxy;
   set_expiry(grant.expires_ns);
   client_.enter(grant.account);
   apply_rights(std::move(grant.rights));
@@ -359,15 +359,14 @@ void Admission::apply_rights(std::shared_ptr<const PermissionSet> rights) {
 
 void Admission::log_denial(std::string_view why) const {
   std::string text = "authentication error";
-  if (const auto& details = client_.details_) {
-    const char* separator = " - ";
-    if (client_.way_.protocol == Protocol::mqtt)
-      text += std::exchange(separator, ", ") + ("Client ID " + proto::quoted(details->name));
-    if (!details->user.empty())
-      text += separator + ("User " + proto::quoted(details->user));
-    else if (details->token)
-      text.append(separator).append("Token \"[REDACTED]\"");
-  }
+  const ClientDetails& details = client_.details();
+  const char* separator = " - ";
+  if (client_.way_.protocol == Protocol::mqtt)
+    text += std::exchange(separator, ", ") + ("Client ID " + proto::quoted(details.name));
+  if (!details.user.empty())
+    text += separator + ("User " + proto::quoted(details.user));
+  else if (details.token)
+    text.append(separator).append("Token \"[REDACTED]\"");
   if (!why.empty()) text.append(": ").append(why);
   client_.say(LogLevel::error, text);
 }
@@ -404,7 +403,7 @@ bool Admission::enter() {
 
 // Logins end by the system's clock, which may have been set since the server's start. 0: never.
 void Admission::set_expiry(int64_t unix_ns) {
-  int64_t& expires_ns = client_.details().expires_ns;
+  int64_t& expires_ns = client_.edit_details().expires_ns;
   expires_ns =
       unix_ns == 0 ? 0 : std::max<int64_t>(reactor().now_ns() + unix_ns - net::Loop::unix_ns(), 1);
   if (expires_ns == 0)
@@ -449,12 +448,12 @@ void Admission::apply_account_limits() {
   const Options& options = settings().options;
   const AccountLimits account =
       has_account_ ? client_.broker_.limits_of(client_.account()) : AccountLimits();
-  const AccountLimits own = client_.own_limits();
+  const AccountLimits own = client_.details().own_limits();
   client_.max_payload_ =
       lower_limit(options.max_payload, lower_limit(account.max_payload, own.max_payload));
-  client_.max_subscriptions_ =
+  client_.subscriptions_.set_limit(
       lower_limit(options.max_subscriptions > 0 ? options.max_subscriptions : -1,
-                  lower_limit(account.max_subscriptions, own.max_subscriptions));
+                  lower_limit(account.max_subscriptions, own.max_subscriptions)));
   client_.on_limits_changed();
 }
 
@@ -473,8 +472,7 @@ void Admission::enforce_account_limits() {
                               proto::err::kMaxAccountConnections);
       }
   }
-  if (client_.max_subscriptions_ >= 0 &&
-      client_.subscriptions_.size() > to_size(client_.max_subscriptions_))
+  if (client_.subscriptions_.exceeds_limit())
     client_.reject(CloseReason::max_subscriptions, proto::err::kMaxSubscriptions);
 }
 
@@ -511,21 +509,21 @@ void Admission::on_reload(const Settings& before) {
   if (!is_open_) return;
   const Settings& now = settings();
   if (!client_.awaits_proxy_header()) count_address();
-  if (!now.trusts_proxy(std::string(client_.of_peer(&PeerInfo::proxy)))) {
+  if (!now.trusts_proxy(client_.details().peer().proxy)) {
     log_denial(kProxyNotTrusted);
     return client_.reject(CloseReason::proxy_not_trusted, {});
   }
-  if (!client_.of_peer(&PeerInfo::tls_version).empty() &&
-      !is_pinned(now.tls(client_.way_), client_.of_peer(&PeerInfo::tls_pin))) {
+  if (!client_.details().peer().tls_version.empty() &&
+      !is_pinned(now.tls(client_.way_), client_.details().peer().tls_pin)) {
     client_.say(LogLevel::debug, "The certificate is none of pinned_certs any more");
     return client_.reject(CloseReason::tls_handshake_error, {});
   }
   enforce_account_limits();
   if (now.login_version != before.login_version && !client_.closing_) check_login_again(before);
   if (filters_subscriptions(now) != filters_subscriptions(before) && !client_.closing_ &&
-      client_.access_ != nullptr)
-    client_.apply_rights(client_.broker_.permission_sets->get(
-        client_.access_->rights().permissions(), filters_subscriptions(now)));
+      client_.rights_.get() != nullptr)
+    client_.apply_rights(client_.broker_.permission_sets->get(client_.rights_.get()->permissions(),
+                                                              filters_subscriptions(now)));
   client_.update_sender_rules();
   apply_rates();
 }
@@ -550,7 +548,7 @@ void Admission::check_login_again(const Settings& before) {
     client_.drop_subscriptions();
     return await_login();
   }
-  auto& details = client_.details();
+  ClientDetails& details = client_.edit_details();
   if (lacks_name()) return turn_away();
   if (!by_settings_) {
     // An auth callout was asked about the user that no_auth_user named.
@@ -564,12 +562,12 @@ void Admission::check_login_again(const Settings& before) {
   // A client without credentials is the user that no_auth_user names now.
   Credentials shown;
   if (!unnamed_) shown = {details.user, {}, details.token ? "a token" : "", details.user};
-  const std::string_view certificate = client_.of_peer(&PeerInfo::certificate);
+  const std::string_view certificate = client_.details().peer().certificate;
   Login login = now.login(way, shown, certificate);
   const Login former = before.login(way, shown, certificate);
   // With a key that is new, the client has only sent its name, and no signature.
   if (!login.known || (login.key && !former.key) ||
-      (login.proxy_required && client_.of_peer(&PeerInfo::proxy).empty()))
+      (login.proxy_required && client_.details().peer().proxy.empty()))
     return turn_away();
   if (&client_.broker_.accounts.get(login.account) != client_.account_)
     return client_.reject(CloseReason::client_closed, {});
@@ -589,14 +587,14 @@ void Admission::check_login_again(const Settings& before) {
 bool Admission::secret_still_matches(const Secret& now, const std::optional<Secret>& before) {
   if (now == before) return true;
   Logins& logins = Logins::of(client_.broker_);
-  std::shared_ptr<const Credentials> given = std::move(client_.details().given);
+  std::shared_ptr<const Credentials> given = std::move(client_.edit_details().given);
   // A client that matched a password in plain text has sent that password.
   if (given == nullptr && before && !is_hashed(*before))
     given = logins.worker.shared({before->user, before->password, before->token});
   if (given == nullptr) return false;
   if (!is_hashed(now)) return credentials_match(now, *given);
   logins.check_again(client_, now, *given);
-  client_.details().given = std::move(given);
+  client_.edit_details().given = std::move(given);
   return true;
 }
 

@@ -30,7 +30,7 @@ void Admission::apply_rates() {
   const RateLimits rates = RateLimits::merged(own, settings().options, client_.way_);
   if (limits_ != nullptr || rates.any()) limits().rates = rates;
   paces_ = rates.any() && client_.way_.protocol != Protocol::http;  // see book()
-  if (client_.has_sender_rules_ != 0)
+  if (client_.sender_rules_.any != 0)
     client_.broker_.permits.set_rate(static_cast<const Endpoint*>(&client_),
                                      {rates.msgs, rates.bytes});
 }
@@ -50,7 +50,7 @@ std::string Admission::shared_rate_key() const {
       mqtt_name_of(settings().options, client_.way_) == MqttLogin::Name::unchecked;
   if (client_.accepted_ && !anonymous_ && !is_unchecked) {
     const std::string account = client_.account().name + '\n';
-    if (!client_.identity().empty()) return account + std::string(client_.identity());
+    if (!client_.details().identity.empty()) return account + client_.details().identity;
     // A token without `sub` has only a name. No identity has a tab.
     if (!unnamed_ && !client_.details().user.empty())
       return account + '\t' + client_.details().user;

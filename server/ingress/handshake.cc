@@ -278,7 +278,7 @@ void Handshake::end() {
 }
 
 PeerInfo& Handshake::info() {
-  if (client_ != nullptr) return client_->peer_info();
+  if (client_ != nullptr) return client_->edit_details().edit_peer();
   if (peer_ == nullptr) peer_ = std::make_unique<PeerInfo>();
   return *peer_;
 }

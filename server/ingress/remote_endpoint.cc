@@ -11,9 +11,10 @@ RemoteEndpoint::RemoteEndpoint(Reactor& reactor, uint32_t slot, Accepted&& accep
       handshake_(accepted.handshake) {
   if (handshake_ != nullptr) handshake_->attach(this);
   if (accepted.peer != nullptr) {
-    details().tls_first = way_.transport == Transport::tcp && rules_of(way_).server_speaks_first &&
-                          !accepted.peer->tls_version.empty();
-    details().peer_info = std::move(accepted.peer);
+    edit_details().tls_first = way_.transport == Transport::tcp &&
+                               rules_of(way_).server_speaks_first &&
+                               !accepted.peer->tls_version.empty();
+    edit_details().peer_info = std::move(accepted.peer);
   }
 }
 

@@ -73,7 +73,7 @@ class RemoteEndpoint : public Endpoint, protected net::StreamHandler {
   virtual void reject(proto::CloseReason reason, std::string_view error) = 0;
   // Called at the login, and when a reload may have changed the rights. Null: it may do everything.
   virtual void apply_rights(std::shared_ptr<const PermissionSet> rights) = 0;
-  // max_payload_, max_subscriptions_ or the rules for slow consumers may have changed.
+  // max_payload_, the limit of subscriptions or the rules for slow consumers may have changed.
   virtual void on_limits_changed() {}
 
   bool in_handshake() const { return handshake_ != nullptr; }

@@ -17,6 +17,8 @@
 
 #include "protocol/errors.h"
 #include "protocol/to_size.h"
+#include "server/broker/backpressure/slow_consumer.h"
+#include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/buffers/inbound.h"
 #include "server/buffers/outbound.h"
@@ -53,7 +55,7 @@ class SocketEndpoint : public RemoteEndpoint {
   void queued() {
     reactor_.mark_dirty(*this);
     if (outbound_.pending() > to_size(reactor_.settings().options.max_pending)) [[unlikely]]
-      slow_consumer(proto::CloseReason::slow_consumer_pending);
+      close_slow_consumer(*this, proto::CloseReason::slow_consumer_pending);
   }
   // Offers all pending bytes to the stream, and sets blocked_.
   void write_pending() {
@@ -80,7 +82,9 @@ class SocketEndpoint : public RemoteEndpoint {
     outbound_.mark();
     arm_write_timer(reactor_.settings().options.write_deadline_ns);
   }
-  void on_write_deadline() { slow_consumer(proto::CloseReason::slow_consumer_deadline); }
+  void on_write_deadline() {
+    close_slow_consumer(*this, proto::CloseReason::slow_consumer_deadline);
+  }
   // The stream has room again.
   void on_room() { self().flush(); }
   // How long a closing connection stays open even without pending bytes.
@@ -174,19 +178,19 @@ class SocketEndpoint : public RemoteEndpoint {
     // The client may have seen effects of messages that still wait here for others.
     reactor_.take_mail();
     const std::string_view bytes = inbound_.filled(n);
-    const uint64_t had = traffic_.in_msgs;
+    const uint64_t had = stats_.traffic().in_msgs;
     if (n > 0) last_read_ns_ = reactor_.now_ns();
     pauses().allow_stalls();
     process(bytes);
     reading_ = false;
-    if (traffic_.in_msgs != had) last_activity_ns_ = last_read_ns_;
+    if (stats_.traffic().in_msgs != had) stats_.last_activity_ns = last_read_ns_;
     if (compresses_) let_others_read(n);
     if (charged_bytes > inbound_.tail_bytes()) reactor_.memory().count_again(*this);
     reactor_.memory().check(this);
   }
   void on_writable() final {
     reactor_.awake();
-    note_pending_peak();
+    stats_.note_pending(pending_bytes(), reactor_.now_ns(), broker_.health_minute_ns);
     blocked_ = false;
     self().on_room();
     if (closing_ && is_sent() && self().stays_open_ns() == 0) hang_up();

@@ -331,7 +331,7 @@ js::Host::Subscription JsHost::subscribe(std::string_view subject, std::string_v
   const uint64_t id = next_sid_++;
   const std::string sid = std::to_string(id);
   // The receiver has to be there before the first message, which may be on its way at once.
-  if (closing_ || !Endpoint::subscribe(subject, queue, sid).empty()) return 0;
+  if (closing_ || Endpoint::subscribe(subject, queue, sid)) return 0;
   const uint32_t slot = subscriptions_.find(sid)->slot;
   if (receivers_.size() <= slot) receivers_.resize(slot + 1);
   receivers_[slot] = &receiver;

@@ -65,7 +65,7 @@ proto::LeafInfo InboundLeafLink::info() const {
 }
 
 void InboundLeafLink::greet() {
-  peer_info().nonce = make_nonce();
+  edit_details().edit_peer().nonce = make_nonce();
   offered_ = own_compression(reactor_.settings().options.leafnodes.compression,
                              way_.transport == Transport::websocket);
   send_first_info();
@@ -74,7 +74,7 @@ void InboundLeafLink::greet() {
 
 void InboundLeafLink::send_first_info() {
   proto::LeafInfo first = info();
-  first.nonce = peer_info().nonce;
+  first.nonce = details().peer().nonce;
   first.compression = name_of(offered_);
   std::string text;
   proto::write_leaf_info(text, first);
@@ -87,7 +87,7 @@ void InboundLeafLink::on_info(const proto::LeafInfo& info) {
   if (mode == LeafCompression::Mode::off || is_compressed())
     return fail(proto::err::kAuthorization, CloseReason::auth_violation);
   compress(mode, reactor_.settings().options.leafnodes.compression);
-  adapt_compression(reactor_.now_ns() - start_ns_);
+  adapt_compression(reactor_.now_ns() - stats_.start_ns);
   send_first_info();
   // The exchange has cost the leaf node a round trip.
   admission_.await_login();
@@ -120,8 +120,8 @@ void InboundLeafLink::on_connect(std::string_view json) {
   connect_ = std::move(*read);
   if (const std::string fault = fault_of_connect(); !fault.empty())
     return fail(fault, CloseReason::protocol_violation);
-  details().name = connect_.server_name;
-  details().version = connect_.version;
+  edit_details().name = connect_.server_name;
+  edit_details().version = connect_.version;
   proto::Connect shown;
   shown.user = std::exchange(connect_.user, {});
   shown.password = std::exchange(connect_.password, {});
@@ -147,9 +147,9 @@ void InboundLeafLink::on_connect(std::string_view json) {
 // A leaf node learns its permissions only when it connects. So it is closed if they change, and comes back at once.
 void InboundLeafLink::apply_rights(std::shared_ptr<const PermissionSet> rights) {
   const Permissions now = rights == nullptr ? Permissions() : rights->permissions();
-  if (joined() && now != rights_)
+  if (joined() && now != permissions_)
     return drop("its permissions have changed", CloseReason::client_closed);
-  rights_ = now;
+  permissions_ = now;
   rights_set_ = std::move(rights);
   update_sender_rules();
 }
@@ -184,10 +184,10 @@ void InboundLeafLink::on_logged_in(bool) {
   second.max_payload = max_taken();
   second.remote_account = account().name;
   second.account_is_system = account().name == reactor_.settings().system_account();
-  second.import_rules = without_queues(rights_.subscribe);
-  second.export_rules = without_queues(rights_.publish);
+  second.import_rules = without_queues(permissions_.subscribe);
+  second.export_rules = without_queues(permissions_.publish);
   // Who may only answer requests may send nothing: answers go to inboxes, which a hub does not announce.
-  if (rights_.max_responses != 0 && second.export_rules.allow.empty())
+  if (permissions_.max_responses != 0 && second.export_rules.allow.empty())
     second.export_rules.deny.assign(1, ">");
   std::string text;
   proto::write_leaf_info(text, second);

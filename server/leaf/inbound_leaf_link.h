@@ -44,7 +44,7 @@ class InboundLeafLink final : public LeafLink {
 
   proto::LeafConnect connect_;  // without its secrets
   LeafDirectory::Leaf leaf_;    // account: null until it has logged in
-  Permissions rights_;
+  Permissions permissions_;
   std::shared_ptr<const PermissionSet> rights_set_;  // the same; null: it may do everything
   LeafCompression::Mode offered_ = LeafCompression::Mode::off;
 };

@@ -59,11 +59,11 @@ bool InterestUpdates::scan(Scan& scan, size_t count) {
     const Endpoint* const endpoint = reactor_.at(scan.endpoint);
     if (endpoint == nullptr) continue;
     if (count == 0) return true;
-    scan.sub = endpoint->visit_interest(
+    scan.sub = endpoint->subscriptions().visit_interest(
         *scan.account, scan.sub, count,
         [&](const InterestChange& change) { send(scan.reader, *scan.account, change); });
     if (scan.sub != 0) return true;
-    count -= std::min(count, 1 + endpoint->subscription_count());
+    count -= std::min(count, 1 + endpoint->subscriptions().size());
   }
   return false;
 }

@@ -9,6 +9,7 @@
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/quote.h"
 #include "protocol/to_size.h"
+#include "server/broker/backpressure/slow_consumer.h"
 #include "server/broker/broker.h"
 #include "server/broker/link_id.h"
 #include "server/broker/mqtt_subjects.h"
@@ -76,19 +77,19 @@ Delivered LeafLink::check_backlog(const proto::Message& message, size_t size, ui
     case Verdict::pass:
       break;
     case Verdict::stall:
-      ++stalls_;
+      stats_.count_stall();
       break;
     case Verdict::pause_consumer:
-      if (paused_consumers_.pause(reactor_, origin(), checked.publisher)) ++stalls_;
+      if (paused_consumers_.pause(reactor_, origin(), checked.publisher)) stats_.count_stall();
       break;
     case Verdict::pause_publisher:
       if (!paused_publishers_.pause(reactor_, origin(), checked.publisher)) break;
-      ++stalls_;
+      stats_.count_stall();
       if ((origin_cid & kOfLink) != 0 && !long_pause_timer_.armed())
         reactor_.timers().arm(long_pause_timer_, reactor_.after(kLongestLinkPauseNs));
       break;
     case Verdict::full:
-      if (paused_publishers_.pause(reactor_, origin(), checked.publisher)) ++stalls_;
+      if (paused_publishers_.pause(reactor_, origin(), checked.publisher)) stats_.count_stall();
       if (!close_timer_.armed())
         reactor_.timers().arm(close_timer_,
                               reactor_.after(throttle_.begin_grace(reactor_.now_ns())));
@@ -144,11 +145,11 @@ void LeafLink::resume_links() { paused_publishers_.resume_links(reactor_, origin
 
 void LeafLink::close_as_slow() {
   const bool by_memory = throttle_.room() < to_size(reactor_.settings().options.max_pending);
-  slow_consumer(proto::CloseReason::slow_consumer_pending,
-                "the link to " + proto::quoted(peer_.server_name) + " is full with " +
-                    std::to_string(outbound_.pending()) + " bytes (" +
-                    (by_memory ? "memory_limit" : "max_pending") +
-                    "), and its publishers also send to others");
+  close_slow_consumer(*this, proto::CloseReason::slow_consumer_pending,
+                      "the link to " + proto::quoted(peer_.server_name) + " is full with " +
+                          std::to_string(outbound_.pending()) + " bytes (" +
+                          (by_memory ? "memory_limit" : "max_pending") +
+                          "), and its publishers also send to others");
 }
 
 MessageCount LeafLink::pending_messages() const {

@@ -65,10 +65,7 @@ void LeafLink::forward(const Outgoing& message) {
   for (const std::string_view part : {headers, message.bytes, proto::kCrlf})
     out.append(part, chunks);
   largest_sent_ = std::max(largest_sent_, headers.size() + message.bytes.size());
-  for (Traffic* const traffic : {&traffic_, &account_traffic()}) {
-    ++traffic->out_msgs;
-    traffic->out_bytes += headers.size() + message.bytes.size();
-  }
+  stats_.count_out(headers.size() + message.bytes.size());
   reactor_.mark_dirty(*this);
 }
 

@@ -115,13 +115,13 @@ void LeafLink::join(Peer peer, LeafRules rules, bool alone) {
   rules_ = std::make_unique<const LeafRules>(std::move(rules));
   joined_ = accepted_ = true;
   if (compressed_ != nullptr) compressed_->trust();
-  details().name = peer_.server_name;
+  edit_details().name = peer_.server_name;
   backlog_charge_ = {
       broker_.memory.new_owner(account_->name, "link to " + proto::quoted(peer_.server_name)),
       MemoryKind::link_buffers};
   update_room();
   account_->leaf_links.fetch_add(1, std::memory_order_relaxed);
-  tell_account();
+  notify_account();
   note(ConnectionEvent::Kind::connected);
   note(ConnectionEvent::Kind::authenticated);
   interest_->add_reader(*this, cid_, alone);
@@ -216,8 +216,8 @@ void LeafLink::compress([[maybe_unused]] LeafCompression::Mode mode,
 
 void LeafLink::adapt_compression(int64_t rtt_ns) {
   if (compressed_ == nullptr) return;
-  peer_info().compression = compression_level(compression_, rtt_ns);
-  compressed_->set_compressing(peer_info().compression != kUncompressedLevel);
+  edit_details().edit_peer().compression = compression_level(compression_, rtt_ns);
+  compressed_->set_compressing(details().peer().compression != kUncompressedLevel);
 }
 
 // ---- What comes.
@@ -316,7 +316,7 @@ bool LeafLink::check_size(bool is_complete) {
 void LeafLink::on_message() {
   if (!check_size(true)) return;
   const proto::LeafArgs& args = parser_.args();
-  count_in(args.size, account_traffic());
+  stats_.count_in(args.size);
   proto::Message message = args.message;
   std::string_view to = message.subject;
   if (!joined_) return;
@@ -339,11 +339,11 @@ void LeafLink::on_message() {
     }
   }
   HeldMessage inspected;
-  const bool is_inspected = (message.header_size | has_sender_rules_) != 0 &&
-                            (account_->inspects_headers() | has_sender_rules_) != 0;
+  const bool is_inspected = (message.header_size | sender_rules_.any) != 0 &&
+                            (account_->inspects_headers() | sender_rules_.any) != 0;
   if (is_inspected) [[unlikely]] {
     if (refuse_as_sender(message)) return;
-    use(inspected = with_sender(message, *slab));
+    use(inspected = sender().with_sender(message, *slab));
   }
   if (to.starts_with(kMqttSubjects)) return on_mqtt_copy(message, *slab);
   if (!rules_->takes(to)) {
@@ -368,7 +368,7 @@ void LeafLink::on_message() {
   const HeldMessage* const other = mapped(message, *slab);
   if (other != nullptr) use(*other);
   if (is_inspected) [[unlikely]]
-    use(inspected = with_requester(message, *slab));
+    use(inspected = sender().with_requester(message, *slab));
   if (other != nullptr)
     return reactor_.delivery().publish_by_link(to, *this, message, *slab, nullptr);
   restore_delivered(message);
@@ -404,14 +404,14 @@ void LeafLink::on_mqtt_copy(proto::Message message, const net::SlabRef& slab) {
 // The lowest limit of the server, the account and the user. Without one, -1 becomes a number out of reach.
 size_t LeafLink::most_subscriptions() {
   const int64_t of_server = reactor_.settings().options.max_subscriptions;
-  return to_size(lower_limit(
-      of_server > 0 ? of_server : -1,
-      lower_limit(broker_.limits_of(account()).max_subscriptions, own_limits().max_subscriptions)));
+  return to_size(lower_limit(of_server > 0 ? of_server : -1,
+                             lower_limit(broker_.limits_of(account()).max_subscriptions,
+                                         details().own_limits().max_subscriptions)));
 }
 
 void LeafLink::on_interest(bool begins) {
   const proto::LeafArgs& args = parser_.args();
-  last_activity_ns_ = last_read_ns_;
+  stats_.last_activity_ns = last_read_ns_;
   if (begins && is_loop_subject(args.subject) && args.subject == loop_subject(broker_, *account_))
     return on_loop();
   if (begins && joined_ && !is_loop_subject(args.subject) && rules_->ignores(args.subject)) return;
@@ -429,12 +429,12 @@ void LeafLink::on_interest(bool begins) {
   };
   if (sub == nullptr) {
     if (subscriptions_.size() >= most_subscriptions()) return refuse(proto::err::kMaxSubscriptions);
-    const std::string why = subscribe(args.subject, args.queue, sid);
-    if (why.starts_with(proto::err::kNoMemoryForSubscription)) return refuse(why);
+    const SubscribeError error = subscribe(args.subject, args.queue, sid);
+    if (error.kind == SubscribeError::Kind::memory) return refuse(error.text);
     // A pattern that is not valid matches nothing.
     sub = subscriptions_.find(sid);
   }
-  if (sub != nullptr && !args.queue.empty()) set_members(*sub, args.weight);
+  if (sub != nullptr && !args.queue.empty()) subscriptions_.set_members(*sub, args.weight);
 }
 
 // ---- Its life.
@@ -453,8 +453,8 @@ void LeafLink::after_round_trip(std::function<void()> then) {
 void LeafLink::on_pong() {
   if (pongs_ == pings_) return;
   if (++pongs_ == pings_) {
-    rtt_ns_ = std::max<int64_t>(reactor_.now_ns() - last_ping_ns_, 1);
-    adapt_compression(rtt_ns_);
+    stats_.rtt_ns = std::max<int64_t>(reactor_.now_ns() - last_ping_ns_, 1);
+    adapt_compression(stats_.rtt_ns);
   }
   if (round_trips_.empty() || round_trips_.front().first != pongs_) return;
   const std::function<void()> then = std::move(round_trips_.front().second);
@@ -477,7 +477,7 @@ void LeafLink::on_ping_timer() {
     return fail(proto::err::kStale, proto::CloseReason::stale_connection);
   }
   // Any byte of the other side shows that the link is alive. The first PING measures the round trip.
-  const bool is_silent = rtt_ns_ == 0 || now - last_read_ns_ >= options.ping_interval_ns / 2;
+  const bool is_silent = stats_.rtt_ns == 0 || now - last_read_ns_ >= options.ping_interval_ns / 2;
   if (is_silent) ++silent_pings_;
   // A side that only receives gives such a sign, too: the other's PING may wait in a proxy behind megabytes.
   if (!std::exchange(has_written_, false) || is_silent) ping();
@@ -488,7 +488,7 @@ void LeafLink::before_close() {
   if (joined_) {
     interest_->remove_reader(*this);
     account_->leaf_links.fetch_sub(1, std::memory_order_relaxed);
-    tell_account();
+    notify_account();
     note(ConnectionEvent::Kind::disconnected, proto::reason_text(reason_));
   }
   joined_ = false;

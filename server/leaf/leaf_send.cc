@@ -11,6 +11,7 @@
 #include "protocol/sender_headers.h"
 #include "protocol/to_size.h"
 #include "protocol/writer.h"
+#include "server/broker/backpressure/slow_consumer.h"
 #include "server/broker/broker.h"
 #include "server/broker/link_id.h"
 #include "server/broker/mqtt_subjects.h"
@@ -89,7 +90,8 @@ bool LeafLink::is_too_large(std::string_view headers, size_t size) const {
 }
 
 void LeafLink::say_too_large(std::string_view subject, size_t size) {
-  if (dropped_++ < kRefusalsSaid)
+  stats_.count_dropped(1, reactor_.now_ns());
+  if (stats_.dropped() <= kRefusalsSaid)
     say(LogLevel::warning, "a message of " + std::to_string(size) + " bytes on " +
                                std::string(subject) + " is not sent: \"" + peer_.server_name +
                                "\" takes up to " + std::to_string(peer_.max_payload));
@@ -172,11 +174,7 @@ void LeafLink::write_gathered() {
   gathered_.groups.clear();
   outbound_.count(count_of(m), line + size + proto::kCrlf.size());
   largest_sent_ = std::max(largest_sent_, size);
-  Traffic& total = account_traffic();
-  ++traffic_.out_msgs;
-  traffic_.out_bytes += size;
-  ++total.out_msgs;
-  total.out_bytes += size;
+  stats_.count_out(size);
   if (outbound_.pending() >= kLeafEarlyFlush && !blocked_) flush_written();
 }
 
@@ -249,7 +247,7 @@ void LeafLink::on_write_deadline() {
   if (const int64_t left = progress_ns_ + write_deadline_ns() - reactor_.now_ns(); left > 0)
     return arm_write_timer(left);
   why_ = proto::reason_text(proto::CloseReason::slow_consumer_deadline);
-  slow_consumer(proto::CloseReason::slow_consumer_deadline);
+  close_slow_consumer(*this, proto::CloseReason::slow_consumer_deadline);
 }
 
 }  // namespace pipit

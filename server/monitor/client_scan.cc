@@ -15,24 +15,24 @@ namespace {
 // Slots that a reactor scans in one turn. The number is small because each client may be copied for the list.
 constexpr size_t kSlotsAtOnce = 64;
 
-uint64_t rank_of(const Endpoint::Figures& client, uint64_t peak, ClientOrder order) {
+uint64_t rank_of(const Endpoint& client, uint64_t pending, uint64_t peak, ClientOrder order) {
   switch (order) {
     case ClientOrder::unsent:
       break;
     case ClientOrder::in:
-      return client.traffic.in_msgs;
+      return client.stats().traffic().in_msgs;
     case ClientOrder::out:
-      return client.traffic.out_msgs;
+      return client.stats().traffic().out_msgs;
     case ClientOrder::rtt:
-      return static_cast<uint64_t>(std::max<int64_t>(client.rtt_ns, 0));
+      return static_cast<uint64_t>(std::max<int64_t>(client.stats().rtt_ns, 0));
     case ClientOrder::subscriptions:
-      return client.subscriptions;
+      return client.subscriptions().size();
     case ClientOrder::peak:
       return peak;
     case ClientOrder::age:
-      return ~static_cast<uint64_t>(client.start_ns);
+      return ~static_cast<uint64_t>(client.stats().start_ns);
   }
-  return client.pending_bytes;
+  return pending;
 }
 
 // One look at all reactors. Each has a part of its own, which it alone touches until all have ended.
@@ -59,10 +59,11 @@ struct ClientScan {
 
   void look(const Endpoint& client, Part& part) const {
     ++part.seen.clients;
-    const Endpoint::Figures figures = client.figures();
-    const uint64_t peak = client.pending_peak(figures.pending_bytes);
-    if (peak < wanted.peak_from && !client.has_dropped_lately()) return;
-    const uint64_t rank = rank_of(figures, peak, wanted.order);
+    const int64_t now_ns = client.reactor().now_ns(), minute_ns = broker.health_minute_ns;
+    const uint64_t pending = client.pending_bytes();
+    const uint64_t peak = client.stats().pending_peak(pending, now_ns, minute_ns);
+    if (peak < wanted.peak_from && !client.stats().has_dropped_lately(now_ns, minute_ns)) return;
+    const uint64_t rank = rank_of(client, pending, peak, wanted.order);
     const bool full = part.top.size() == wanted.most;
     if (wanted.most == 0 || (full && rank <= part.top.front().rank)) return;
     ConnectionSnapshot snapshot = client.snapshot(false);

@@ -5,6 +5,7 @@
 
 #include "protocol/quote.h"
 #include "protocol/to_size.h"
+#include "server/broker/backpressure/slow_consumer.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/mqtt/service.h"
@@ -199,7 +200,7 @@ void MqttConnection::on_room() {
 // The kernel reports room only when a third of its buffer is free.
 void MqttConnection::on_write_deadline() {
   if (stream_->unsent_bytes() < unsent_) return begin_write_deadline();
-  slow_consumer(CloseReason::slow_consumer_deadline);
+  close_slow_consumer(*this, CloseReason::slow_consumer_deadline);
 }
 
 size_t MqttConnection::pending_bytes() const {
@@ -316,7 +317,7 @@ void MqttConnection::apply_rights(std::shared_ptr<const PermissionSet> rights) {
 
 bool MqttConnection::note_readable() {
   std::vector<std::string> now;
-  if (access_ != nullptr) now = access_->rights().readable();
+  if (rights_.get() != nullptr) now = rights_.get()->readable();
   return std::exchange(session().readable, now) != now;
 }
 

@@ -10,6 +10,7 @@
 #include "protocol/mqtt/topics.h"
 #include "protocol/subject.h"
 #include "protocol/to_size.h"
+#include "server/broker/backpressure/slow_consumer.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/mqtt/across_links.h"
@@ -110,7 +111,7 @@ Delivered MqttConnection::deliver(const router::SubRef& ref, const proto::Messag
   if (outbound_.pending() + (waiting_ == nullptr ? 0 : waiting_->bytes) + held + size >
       max_pending / 4 * 3) [[unlikely]] {
     if (!blocked_ && !outbound_.empty()) write_pending();
-    result = judge(pending_bytes() + size);
+    result = check_pending(*this, pending_bytes() + size);
     if (result == Delivered::no) return result;
   }
   if (!is_live) {
@@ -120,7 +121,7 @@ Delivered MqttConnection::deliver(const router::SubRef& ref, const proto::Messag
   if (is_queued && !granted.shared && kept_ != nullptr && kept_->moved && kept_->moved->is_open)
     kept_->moved->keys.insert(content_key(message.subject, message.body()));
   send_or_keep(sending);
-  count_out(*sub, message.reply, message.body().size(), account_traffic());
+  count_out(*sub, message.reply, message.body().size());
   return result;
 }
 
@@ -198,9 +199,10 @@ bool MqttConnection::may_send(uint8_t qos, uint64_t stream_seq) const {
 
 void MqttConnection::transmit(const Sending& sending) {
   // count_out() does this for a message that comes live.
-  if (access_ != nullptr && (sending.stream_seq != 0 || sending.is_state || sending.duplicate)) {
+  if (rights_.get() != nullptr &&
+      (sending.stream_seq != 0 || sending.is_state || sending.duplicate)) {
     const std::string_view reply = reply_of(sending.message.headers(), sending.message.reply);
-    if (!reply.empty()) access_->delivered(reply, reactor_.verdicts(), reactor_.now_ns());
+    rights_.expect_answer(reply, reactor_);
   }
   uint16_t packet_id = sending.packet_id;
   if (sending.qos > 0 && packet_id == 0)

@@ -74,7 +74,7 @@ void MqttConnection::on_connect(std::string_view body) {
 }
 
 bool MqttConnection::name_client(const ConnectPacket& packet) {
-  Details& own = details();
+  ClientDetails& own = edit_details();
   own.name = packet.client_id;
   own.lang = "mqtt";
   own.version = version_ == Version::v5 ? "5" : version_ == Version::v311 ? "3.1.1" : "3.1";

@@ -52,7 +52,7 @@ bool MqttConnection::is_reserved(std::string_view topic, bool to_read) const {
   if (to_read && topic.starts_with("$SYS/broker/")) return false;
   if (topic.front() != '$' || reactor_.settings().options.mqtt.allow_system_topics) return false;
   // A bridge of Mosquitto reports its state there, and sets its will.
-  if (topic == "$SYS/broker/connection/" + details_->name + "/state") return false;
+  if (topic == "$SYS/broker/connection/" + details().name + "/state") return false;
   const std::string_view first = topic.substr(0, topic.find('/'));
   return std::ranges::find(kSystemTopics, first) != std::end(kSystemTopics);
 }
@@ -73,7 +73,7 @@ void MqttConnection::on_publish(uint8_t flags, std::string_view body) {
                 CloseReason::max_payload);
   if (packet.qos == 2 && reactor_.settings().options.mqtt.reject_qos2_publish)
     return fail(Reason::unsupported_qos, "a PUBLISH with QoS 2, which reject_qos2_publish forbids");
-  count_in(packet.payload.size(), account_traffic());
+  stats_.count_in(packet.payload.size());
   if (has_only_alias) admission_.charge(0, packet.topic.size());
   publish_packet(packet);
 }
@@ -123,12 +123,13 @@ void MqttConnection::publish_packet(const PublishPacket& packet) {
   const std::string subject = proto::mqtt::subject_of_topic(packet.topic);
   std::string made;
   std::string_view headers = plain_headers(packet.qos);
-  if ((packet.properties.seen | has_sender_rules_) != 0 || packet.retain) {
+  if ((packet.properties.seen | sender_rules_.any) != 0 || packet.retain) {
     made = headers_of(packet.qos, packet.properties, unix_time_ms());
     mark_response(made, reply);
     if (packet.retain) mark_retained(made);
-    if ((has_sender_rules_ | account_->inspects_headers()) != 0)
-      if (std::optional<std::string> named = sender_headers(made)) made = std::move(*named);
+    if ((sender_rules_.any | account_->inspects_headers()) != 0)
+      if (std::optional<std::string> named = sender().rewrite_headers(made))
+        made = std::move(*named);
     headers = made;
   }
 
@@ -147,18 +148,18 @@ void MqttConnection::publish_packet(const PublishPacket& packet) {
     own = composed.own ? composed.own.share() : reactor_.compose_area().slab().share();
   }
   // Only PUBREC can carry the refusal. With allow_responses the check would use up a reply, so it runs at PUBREL then.
-  if (packet.qos == 2 && version_ == Version::v5 && access_ != nullptr &&
-      access_->rights().max_responses() == 0 && !received().contains(packet.packet_id)) {
+  if (packet.qos == 2 && version_ == Version::v5 && rights_.get() != nullptr &&
+      rights_.get()->max_responses() == 0 && !received().contains(packet.packet_id)) {
     const HeldMessage* const other = mapped(message, own);
     const proto::Message& named = other == nullptr ? message : other->message;
-    if (judge(named, kByWire) != Refusal::none) {
+    if (check_subjects(named, kByWire) != Refusal::none) {
       refuse_publish(named, true);
       return send(
           acknowledgement(Packet::pubrec, version_, packet.packet_id, Reason::not_authorized));
     }
   }
   // Only properties can be refused here, so this is version 5.
-  if (packet.qos == 2 && has_sender_rules_ != 0 && !received().contains(packet.packet_id) &&
+  if (packet.qos == 2 && sender_rules_.any != 0 && !received().contains(packet.packet_id) &&
       refuse_as_sender(message))
     return send(
         acknowledgement(Packet::pubrec, version_, packet.packet_id, Reason::not_authorized));
@@ -510,20 +511,20 @@ void MqttConnection::publish_will() {
   // Their PUBREL would come on the next connection, after the will. A stopping server cannot store that they are published.
   if (kept_ != nullptr && session_expiry_s_ > 0 && reason_ != CloseReason::server_shutdown)
     (void)publish_unreleased();
-  if (std::optional<std::string> headers = sender_headers(will->headers))
+  if (std::optional<std::string> headers = sender().rewrite_headers(will->headers))
     will->headers = std::move(*headers);
   const HeldMessage held = will->message(unix_time_ms());
   const HeldMessage* const other = mapped(held.message, held.slab);
   const proto::Message& named = other == nullptr ? held.message : other->message;
   if (admission_.by_settings() && !reactor_.settings().users.empty()) will->user = details().user;
   will->proof = details().proof;
-  will->identity = identity();
+  will->identity = details().identity;
   // The connection may be closing because its login was withdrawn.
   if (!will->is_allowed(reactor_, account(), details().name, named.subject))
     return refuse_publish(named, true);
   if (will->delay_s > 0 && session_expiry_s_ > 0) {
     if (refuse_as_sender(named)) return;
-    if (judge(named, kByWire) != Refusal::none) return refuse_publish(named, true);
+    if (check_subjects(named, kByWire) != Refusal::none) return refuse_publish(named, true);
     will->subject = named.subject;
     const int64_t delay_ns = int64_t{std::min(will->delay_s, session_expiry_s_)} * kNsPerSecond;
     will->due_ns = reactor_.now_ns() + delay_ns;

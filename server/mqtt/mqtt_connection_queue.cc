@@ -82,8 +82,8 @@ void MqttConnection::send_inherited(const DueMessage& due) {
 
 // For a message of an earlier connection, which may have had another user or other rights.
 bool MqttConnection::may_inherit(std::string_view subject) const {
-  return access_ == nullptr || (access_->rights().may_subscribe(subject, {}) &&
-                                access_->rights().may_receive(subject, {}));
+  return rights_.get() == nullptr ||
+         (rights_.get()->may_subscribe(subject, {}) && rights_.get()->may_receive(subject, {}));
 }
 
 void MqttConnection::save_session(
@@ -360,13 +360,10 @@ void MqttConnection::send_queued(Sending sending, bool shared) {
     is_wanted = true;
   }
   if (!is_wanted ||
-      (!shared && access_ != nullptr && !access_->rights().may_receive(own.subject, {})))
+      (!shared && rights_.get() != nullptr && !rights_.get()->may_receive(own.subject, {})))
     return settle(seq);
   sending.subscription_ids = ids;
-  ++traffic_.out_msgs;
-  ++account_traffic().out_msgs;
-  traffic_.out_bytes += own.body().size();
-  account_traffic().out_bytes += own.body().size();
+  stats_.count_out(own.body().size());
   send_or_wait(sending);
 }
 
@@ -396,7 +393,7 @@ bool MqttConnection::match_queued(Sending& sending, bool shared, std::vector<uin
       return;
     // Earlier releases have stored only the queue.
     if (!group.empty() && group != record.group() && group != record.queue()) return;
-    if (shared && access_ != nullptr && !access_->rights().may_receive(subject, record.queue()))
+    if (shared && rights_.get() != nullptr && !rights_.get()->may_receive(subject, record.queue()))
       return;
     const std::string_view filter = record.sid().substr(0, record.sid().size() - granted.parent);
     const auto sub = session().subscriptions.find(filter);

@@ -30,7 +30,7 @@ bool MqttConnection::refuse_retained(const PublishPacket& packet, const proto::M
   const MqttOptions& options = reactor_.settings().options.mqtt;
   const std::string why = realm_->retained().refusal(
       subject, message, {options.max_retained_messages, options.max_retained_bytes});
-  if (why.empty() || !may_publish_to(subject)) return false;
+  if (why.empty() || !rights_.may_publish(subject, reactor_)) return false;
   if (version_ != Version::v5 || refusals_ < kRefusalsLogged) {
     ++refusals_;
     say(LogLevel::error, "a retained message on " + proto::quoted(subject) + " is refused: " + why);

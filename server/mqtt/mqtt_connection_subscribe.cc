@@ -7,6 +7,7 @@
 #include "protocol/quote.h"
 #include "protocol/subject.h"
 #include "protocol/to_size.h"
+#include "server/broker/backpressure/slow_consumer.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/mqtt/message_headers.h"
@@ -62,7 +63,7 @@ void MqttConnection::on_subscribe(std::string_view body) {
     requested.no_local = !is_shared;
     requested.retain_as_published = true;
   }
-  last_activity_ns_ = last_read_ns_;
+  stats_.last_activity_ns = last_read_ns_;
   admission_.charge(packet.filters.size() - 1, 0);  // parse() has charged the first one
   Subscribing subscribing{packet.packet_id, {}};
   FilterChanges changes;
@@ -223,13 +224,13 @@ MqttConnection::Reason MqttConnection::listen_to(std::string_view pattern, std::
   const SubscriptionRecord* sub = subscriptions_.find(sid);
   if (sub == nullptr) {
     if (!granted.shared && !overlaps_) look_for_overlaps(pattern);
-    if (const std::string why = subscribe(pattern, queue, sid); !why.empty()) {
+    if (const SubscribeError error = subscribe(pattern, queue, sid)) {
       if (refusals_ < kRefusalsLogged && !granted.parent) {
         ++refusals_;
-        say(LogLevel::error, "Subscription Violation - " + why);
+        say(LogLevel::error, "Subscription Violation - " + error.text);
       }
-      return why.starts_with(proto::err::kNoMemoryForSubscription) ? Reason::quota_exceeded
-                                                                   : Reason::not_authorized;
+      return error.kind == SubscribeError::Kind::memory ? Reason::quota_exceeded
+                                                        : Reason::not_authorized;
     }
     sub = subscriptions_.find(sid);
   }
@@ -260,12 +261,13 @@ void MqttConnection::send_retained(std::string_view filter, const Granted& grant
          realm_->retained().find(proto::mqtt::pattern_of_filter(topics))) {
       const proto::Message& message = retained->held.message;
       if (granted.leading_wildcard && message.subject.front() == '$') continue;
-      if (access_ != nullptr && !access_->rights().may_receive(message.subject, {})) continue;
+      if (rights_.get() != nullptr && !rights_.get()->may_receive(message.subject, {})) continue;
       Sending sending{message, retained->held.slab, std::min(granted.qos, retained->qos), true};
       if (granted.id != 0) sending.subscription_ids = {&granted.id, 1};
       sending.is_state = true;
       send_or_keep(sending);
-      if (pending_bytes() > most) return slow_consumer(CloseReason::slow_consumer_pending);
+      if (pending_bytes() > most)
+        return close_slow_consumer(*this, CloseReason::slow_consumer_pending);
     }
   };
   if (has_parent) send_all(parent_of(filter));
@@ -276,7 +278,7 @@ void MqttConnection::on_unsubscribe(std::string_view body) {
   proto::mqtt::UnsubscribePacket packet;
   if (const Reason why = read_unsubscribe(body, version_, packet); why != Reason::success)
     return fail(why, "an UNSUBSCRIBE that is not valid");
-  last_activity_ns_ = last_read_ns_;
+  stats_.last_activity_ns = last_read_ns_;
   std::vector<Reason> reasons;
   reasons.reserve(packet.filters.size());
   FilterChanges changes;

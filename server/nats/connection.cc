@@ -8,6 +8,7 @@
 #include "protocol/to_size.h"
 #include "protocol/writer.h"
 #include "server/auth/callout/callout_client.h"
+#include "server/broker/backpressure/slow_consumer.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/config/config.h"
@@ -118,7 +119,7 @@ Delivered Connection::deliver(const router::SubRef& ref, const proto::Message& m
       proto::write_msg_line(begin, message.subject, sub->sid(), message.reply, message.size_text);
   out = proto::put_literal(proto::put_short(out, message.payload), "\r\n");
   outbound_.commit(static_cast<size_t>(out - begin));
-  count_out(*sub, message.reply, size, account_traffic());
+  count_out(*sub, message.reply, size);
   given();
   return Delivered::yes;
 }
@@ -182,7 +183,7 @@ Delivered Connection::deliver(const router::SubRef& ref, const proto::Message& m
     outbound_.slice(slab, payload, chunks);
     outbound_.append(proto::kCrlf, chunks);
   }
-  count_out(sub, message.reply, size, account_traffic());
+  count_out(sub, message.reply, size);
   given();
   if (outbound_.pending() > unjudged_max_ && outbound_.pending() > consumer_pause_limit(reactor_) &&
       is_from_consumer(message, origin_cid)) [[unlikely]]
@@ -200,7 +201,7 @@ Delivered Connection::judge_with(size_t more) {
   if (outbound_.pending() + more <= max / 4 * 3) return Delivered::yes;
   if (!blocked_) flush();
   const size_t pending = outbound_.pending() + stream_->held_bytes() + more;
-  const Delivered result = judge(pending);
+  const Delivered result = check_pending(*this, pending);
   return result == Delivered::behind ? how_far_behind(pending) : result;
 }
 
@@ -284,10 +285,10 @@ void Connection::greet() {
     admission_.await_login();
   else
     arm_liveness(ping_interval_ns());
-  if (reactor_.settings().nonce_required()) peer_info().nonce = make_nonce();
+  if (reactor_.settings().nonce_required()) edit_details().edit_peer().nonce = make_nonce();
   send_info([](proto::Info& info, const Connection& self) {
     if (self.awaits_proxy_header()) info.client_ip.clear();
-    info.nonce = self.of_peer(&PeerInfo::nonce);
+    info.nonce = self.details().peer().nonce;
   });
 }
 
@@ -355,11 +356,11 @@ void Connection::flush() {
     taken_ns_ = reactor_.now_ns();
     unsent_ = stream_->unsent_bytes();
   }
-  if (std::exchange(flushed_msgs_, traffic_.out_msgs) != traffic_.out_msgs)
-    last_activity_ns_ = reactor_.now_ns();
+  if (std::exchange(flushed_msgs_, stats_.traffic().out_msgs) != stats_.traffic().out_msgs)
+    stats_.last_activity_ns = reactor_.now_ns();
   if (paced_ && !blocked_) [[unlikely]] {
     paced_ = false;
-    if (awaits_room_) tell_room();
+    served().notify_room();
   }
   if (!paused_.empty() && outbound_.pending() <= consumer_pause_limit(reactor_)) [[unlikely]]
     paused_.resume_all(reactor_, origin());
@@ -377,7 +378,7 @@ void Connection::on_room() {
 bool Connection::has_room(size_t bytes) {
   if (!blocked_ && outbound_.pending() + bytes > unjudged_max_) flush();
   paced_ = true;
-  awaits_room_ |= blocked_;
+  if (blocked_) served().await_room();
   return !blocked_;
 }
 
@@ -410,7 +411,7 @@ void Connection::on_liveness_timer() {
   if (pauses().may_last_long() || admission_.awaits_login() || awaits_tls())
     return arm_liveness(interval);
   const bool is_unanswered = pings_out_ > 0 && last_read_ns_ <= last_ping_ns_;
-  if (!is_http()) set_silent(is_unanswered);
+  if (!is_http()) served().set_silent(is_unanswered);
   if (is_unanswered && now - last_ping_ns_ < interval)
     return arm_liveness(interval - (now - last_ping_ns_));
   const bool rtt_fresh = last_ping_ns_ != 0 && now - last_ping_ns_ < 3600 * kNsPerSecond;
@@ -424,7 +425,7 @@ void Connection::on_liveness_timer() {
     append_ping();
     queued();
     // Presence does not wait until the connection is stale.
-    return arm_liveness(has_presence() ? interval / 3 : interval);
+    return arm_liveness(served().has_presence() ? interval / 3 : interval);
   }
   arm_liveness(interval - (now - last_read_ns_));
 }

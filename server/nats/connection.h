@@ -41,7 +41,7 @@ class Connection final : public SocketEndpoint<Connection> {
   // Endpoint
   void on_removed(const SubscriptionRecord& sub) override;
   size_t pending_bytes() const override;
-  void tell_error(std::string_view text) override { send_error(text); }
+  void report_error(std::string_view text) override { send_error(text); }
 
   // RemoteEndpoint
   void greet() override;
@@ -105,7 +105,7 @@ class Connection final : public SocketEndpoint<Connection> {
                         const proto::Message& message, const net::SlabRef& slab,
                         uint64_t origin_cid);
   Delivered judge_with(size_t more);
-  // For a client that judge() has found to be behind. `pending`: bytes that wait for it.
+  // For a client that check_pending() has found to be behind. `pending`: bytes that wait for it.
   Delivered how_far_behind(size_t pending);
   // After a message did. What is flushed inside a turn is still in the cache.
   [[gnu::always_inline]] void given() {
@@ -151,7 +151,7 @@ class Connection final : public SocketEndpoint<Connection> {
   MemberTimer<Connection> liveness_timer_;
   int64_t last_ping_ns_ = 0;
   size_t unsent_ = 0;          // ByteStream::unsent_bytes() at taken_ns_
-  uint64_t flushed_msgs_ = 0;  // of traffic_.out_msgs
+  uint64_t flushed_msgs_ = 0;  // of stats_.traffic().out_msgs
   // With more bytes pending, deliver() looks closer: three quarters of max_pending, consumer_pause_limit() if that is
   // less, or 0 while late_ may be needed.
   size_t unjudged_max_ = 0;

@@ -16,7 +16,7 @@ Delivered Connection::deliver_alike(const router::SubRef& ref, const proto::Mess
   if (text == nullptr || outbound_.pending() + text->bytes.size() > unjudged_max_ ||
       !outbound_.text(*text->sheet, text->bytes, reactor_.chunks()))
     return deliver(ref, message, slab, origin_cid);
-  count_out(*sub, message.reply, text->payload_size, account_traffic());
+  count_out(*sub, message.reply, text->payload_size);
   given();
   return Delivered::yes;
 }

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "protocol/to_size.h"
+#include "server/broker/backpressure/slow_consumer.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/nats/connection.h"
@@ -37,7 +38,7 @@ bool Connection::reads_too_slowly() const {
 }
 
 void Connection::ask_for_receipt() {
-  if (!is_http() && traffic_.out_msgs > 0 && late_->messages.has_rules() &&
+  if (!is_http() && stats_.traffic().out_msgs > 0 && late_->messages.has_rules() &&
       late_->receipts.wants_ping(outbound_.pending(), reactor_.now_ns()))
     append_ping();
 }
@@ -74,7 +75,7 @@ bool Connection::keep_late(const router::SubRef& ref, const SubscriptionRecord& 
     late_->owes = true;
     return false;
   }
-  if (const uint64_t dropped = late.take_dropped(); dropped > 0) count_dropped(dropped);
+  if (const uint64_t dropped = late.take_dropped(); dropped > 0) count_dropped(*this, dropped);
   await_receipt();
   count_buffers();
   return true;
@@ -82,7 +83,8 @@ bool Connection::keep_late(const router::SubRef& ref, const SubscriptionRecord& 
 
 void Connection::send_late() {
   const ConflationQueue::Late& next = late_->messages.front();
-  if (deliver(next.ref, next.held.message, next.held.slab, 0) == Delivered::no) count_dropped(1);
+  if (deliver(next.ref, next.held.message, next.held.slab, 0) == Delivered::no)
+    count_dropped(*this, 1);
   late_->messages.pop();
 }
 

@@ -14,6 +14,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/publishing.h"
 #include "server/broker/reactor.h"
+#include "server/broker/reserved_names.h"
 #include "server/nats/connection.h"
 #include "server/nats/connection_slow.h"
 
@@ -93,11 +94,10 @@ proto::Connect Connection::said_before() const {
   c.headers = wants_.headers;
   c.no_responders = wants_.no_responders;
   c.protocol = protocol_;
-  if (details_ == nullptr) return c;
-  c.name = details_->name;
-  c.lang = details_->lang;
-  c.version = details_->version;
-  c.user = details_->user;
+  c.name = details().name;
+  c.lang = details().lang;
+  c.version = details().version;
+  c.user = details().user;
   return c;
 }
 
@@ -114,7 +114,7 @@ void Connection::on_connect() {
   wants_.headers = c.headers && !reactor_.settings().options.no_header_support;
   wants_.no_responders = c.no_responders;
   protocol_ = static_cast<uint8_t>(c.protocol < 0 || c.protocol > 1 ? 0xff : c.protocol);
-  Details& given_details = details();
+  ClientDetails& given_details = edit_details();
   const bool by_token = !reactor_.settings().authorization(way_).token.empty();
   const bool same_user = c.user == given_details.user && c.password.empty() && c.nkey.empty() &&
                          (admission_.by_settings() || (c.auth_token.empty() && c.jwt.empty()));
@@ -130,7 +130,7 @@ void Connection::on_connect() {
   }
 
   // A first estimate, as nats-server makes it; PINGs give better ones.
-  if (rtt_ns_ == 0) rtt_ns_ = std::max<int64_t>(reactor_.now_ns() - start_ns_, 1);
+  if (stats_.rtt_ns == 0) stats_.rtt_ns = std::max<int64_t>(reactor_.now_ns() - stats_.start_ns, 1);
   reactor_.timers().cancel(liveness_timer_);
   if (!c.account.empty() || c.new_account) return admission_.deny();
   if (same_login) return on_logged_in(true);
@@ -154,13 +154,15 @@ void Connection::trace_surplus(std::string_view operation) {
   const proto::Args& args = parser_.args();
   const size_t line_end = operation.find("\r\n");
   if (args.header_size == 0 || line_end == operation.npos) return;
-  trace_too_large(args.subject, operation.substr(line_end + 2, args.header_size), args.size);
+  PublishTracer::trace_too_large(*this, args.subject,
+                                 operation.substr(line_end + 2, args.header_size), args.size);
 }
 
 void Connection::on_publish(bool with_headers) {
   const proto::Args& args = parser_.args();
   if (!check_publish()) {
-    if (with_headers) trace_too_large(args.subject, args.headers(), args.size);
+    if (with_headers)
+      PublishTracer::trace_too_large(*this, args.subject, args.headers(), args.size);
     return;
   }
   if (reactor_.tracing()) [[unlikely]] {
@@ -168,7 +170,7 @@ void Connection::on_publish(bool with_headers) {
                   args.size_text});
     trace_payload("<<-", args.headers(), args.body());
   }
-  count_in(args.size, account_traffic());
+  stats_.count_in(args.size);
   if (late_ != nullptr) [[unlikely]]
     late_->messages.expect_reply(args.reply);
   if (pedantic_ && !proto::is_valid_literal(args.subject))
@@ -184,7 +186,7 @@ void Connection::refuse_publish(const proto::Message& message, bool by_rights) {
   if (by_rights)
     return refuse(proto::err::publish_violation(message.subject),
                   "Publish Violation - Subject " + proto::quoted(message.subject));
-  const std::string why = refusal(message.subject, message.reply);
+  const std::string why = reserved_name_error(message.subject, message.reply);
   refuse(why, why);
 }
 
@@ -195,21 +197,23 @@ void Connection::refuse_header(const proto::Message& message, std::string_view n
 }
 
 void Connection::on_subscribe() {
-  last_activity_ns_ = last_read_ns_;
+  stats_.last_activity_ns = last_read_ns_;
   const proto::Args& args = parser_.args();
   if (reactor_.tracing()) [[unlikely]]
     trace("<<-", {"SUB", args.subject, args.queue, args.sid});
-  if (const std::string why = subscribe(args.subject, args.queue, args.sid); !why.empty()) {
+  if (const SubscribeError error = subscribe(args.subject, args.queue, args.sid)) {
     std::string line = "Subscription Violation - Subject " + proto::quoted(args.subject);
     if (!args.queue.empty()) line += ", Queue: " + proto::quoted(args.queue);
     line.append(", SID ").append(args.sid);
-    return refuse(why, why.starts_with("Permissions Violation") ? line : why);
+    const bool is_violation =
+        error.kind == SubscribeError::Kind::no_right || error.kind == SubscribeError::Kind::service;
+    return refuse(error.text, is_violation ? line : error.text);
   }
   send_ok();
 }
 
 void Connection::on_unsubscribe() {
-  last_activity_ns_ = last_read_ns_;
+  stats_.last_activity_ns = last_read_ns_;
   const proto::Args& args = parser_.args();
   if (reactor_.tracing()) [[unlikely]]
     trace("<<-", {"UNSUB", args.sid, args.has_max ? std::to_string(args.max) : std::string()});
@@ -236,9 +240,9 @@ void Connection::on_ping() {
 void Connection::on_pong() {
   if (reactor_.tracing()) [[unlikely]]
     trace("<<-", {"PONG"});
-  if (pings_out_ > 0) rtt_ns_ = std::max<int64_t>(reactor_.now_ns() - last_ping_ns_, 1);
+  if (pings_out_ > 0) stats_.rtt_ns = std::max<int64_t>(reactor_.now_ns() - last_ping_ns_, 1);
   pings_out_ = 0;
-  if (!is_http()) set_silent(false);
+  if (!is_http()) served().set_silent(false);
   if (late_ != nullptr) take_receipt();
 }
 

@@ -90,7 +90,7 @@ std::string read_ban_request(BanVerb verb, std::string_view body, const Endpoint
   if (verb == BanVerb::unban) return {};
   if (verb == BanVerb::ban && (out.duration_ns < kShortestNs || out.duration_ns > kLongestNs))
     return R"(a duration such as "10m" or "720h" is required, between 100ms and 100 years)";
-  if (verb == BanVerb::ban && out.identity == moderator.identity())
+  if (verb == BanVerb::ban && out.identity == moderator.details().identity)
     return "a moderator cannot ban itself";
   return fault_of_identity(options, moderator.account().name, out.identity);
 }
@@ -204,7 +204,7 @@ BanService::Taken Bans::take_request(Endpoint& client, const proto::Message& mes
   const bool may_be_an_answer =
       message.reply.empty() || message.reply.starts_with(ServedSubject::kPrefix);
   if (may_be_an_answer ||
-      std::ranges::find(rooms->moderators, client.identity()) == rooms->moderators.end())
+      std::ranges::find(rooms->moderators, client.details().identity) == rooms->moderators.end())
     return Taken::refused;
 
   Change change;
@@ -217,11 +217,11 @@ BanService::Taken Bans::take_request(Endpoint& client, const proto::Message& mes
   if (!fault.empty()) {
     change.error = {400, 0, std::move(fault)};
   } else if (change.verb == BanVerb::list) {
-    client.send_answer(message.reply, list(change.account, request.offset));
+    client.served().send_answer(message.reply, list(change.account, request.offset));
     return Taken::yes;
   } else {
     change.origin = client.origin();
-    change.moderator = client.identity();
+    change.moderator = client.details().identity;
     change.reply = message.reply;
     change.identity = std::move(request.identity);
     const int64_t now_ns = net::unix_clock_ns();
@@ -234,7 +234,7 @@ BanService::Taken Bans::take_request(Endpoint& client, const proto::Message& mes
     }
     if (enqueue(change)) return Taken::yes;
   }
-  client.send_answer(message.reply, change.response());
+  client.served().send_answer(message.reply, change.response());
   return Taken::yes;
 }
 
@@ -352,7 +352,8 @@ void Bans::end_connections(const std::vector<Change>& changes) {
       for (uint32_t slot = 0; slot < reactor->slot_count(); ++slot) {
         Endpoint* const client = reactor->at(slot);
         if (client == nullptr) continue;
-        for (auto [at, end] = by_identity->equal_range(client->identity()); at != end; ++at) {
+        for (auto [at, end] = by_identity->equal_range(client->details().identity); at != end;
+             ++at) {
           const Change& change = at->second;
           // A moderator that logs itself out gets its answer first.
           if (!client->closing() && client->account().name == change.account &&
@@ -368,8 +369,8 @@ void Bans::send_answer(const Change& change) {
   Logins::of(broker_).answers->post(home->mailbox(), [home, change] {
     Endpoint* const client = home->find(change.origin);
     // Another CONNECT may have made it another user.
-    if (client == nullptr || client->identity() != change.moderator) return;
-    client->send_answer(change.reply, change.response());
+    if (client == nullptr || client->details().identity != change.moderator) return;
+    client->served().send_answer(change.reply, change.response());
     if (change.ends_connections() && change.identity == change.moderator && !client->closing())
       client->revoke_login(change.cause());
   });

@@ -12,7 +12,7 @@
 //             wait until the stream has taken them, so that the rest can still be replaced by newer messages.
 //   publish   expect_reply() with the reply subject of each of its messages.
 //   UNSUB     Before it, write front() and pop() it while has_any_of() the subscription.
-//   figures   Endpoint::count_dropped(take_dropped()).
+//   figures   count_dropped() of slow_consumer.h, with take_dropped().
 //
 // Connection also treats a client like a full stream while its PONG is overdue (ReadReceipts).
 //

@@ -6,6 +6,7 @@
 
 #include "jetstream/store/limit_sizes.h"
 #include "protocol/to_size.h"
+#include "server/broker/backpressure/slow_consumer.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 
@@ -191,7 +192,7 @@ bool MemoryGuard::close_heaviest(uint64_t least_weight, int64_t allowed, int64_t
     Endpoint& endpoint = *found.heap.back().endpoint;
     if (!std::exchange(has_closed, true)) ledger_.note_reached();
     ledger_.count_closed_client();
-    endpoint.close_for_memory();
+    close_for_memory(endpoint);
     found.freed_soon += static_cast<int64_t>(endpoint.backlog().bytes);
     reactor_.chunks().free_kept();
     slabs_.free_spares();

@@ -83,7 +83,7 @@ void Delivery::deliver_legs(std::deque<AccountHop>& legs, Endpoint* publisher,
                             const std::string_view* groups) {
   const proto::Message& message = legs.front().named.message;
   RequestPiece request;
-  if (publisher != nullptr && publisher->no_responders() && !message.reply.empty())
+  if (publisher != nullptr && publisher->wants().no_responders && !message.reply.empty())
     request = RequestPiece::whole();
   const Origin origin = origin_of(publisher);
   const auto parcel = [&](const AccountHop& leg) {
@@ -155,7 +155,7 @@ void Delivery::add_request(std::deque<AccountHop>& legs, size_t at,
   // An answer goes where the asker says. It shall not ask JetStream for something by another name, with
   // rights that the asker does not have.
   const bool answers = from.answers || publisher == nullptr || !publisher->is_client() ||
-                       !publisher->has_lasting_right(from.to);
+                       !publisher->rights().has_lasting_right(from.to, reactor_);
   if (answers && next.to.starts_with(kJetStream) && !from.to.starts_with(kJetStream) &&
       (from.answers || message.reply.empty() || message.reply.starts_with(kJetStream) ||
        (publisher != nullptr && publisher->is_client())))
@@ -170,7 +170,7 @@ void Delivery::add_request(std::deque<AccountHop>& legs, size_t at,
   proto::replace_headers(headers, kRequestInfo, next.asker.json());
   if (needs_import_mark(publisher, message)) proto::set_header(headers, kImportedHeader, "1");
   if (publisher != nullptr && next.to.starts_with(kJetStream))
-    publisher->add_requester(headers, next.to, legs.front().to);
+    publisher->sender().add_requester(headers, next.to, legs.front().to);
   std::unique_ptr<LatencySample> sample;
   if (!route->service.latency.subject.empty())
     sample = sample_request(route->service.latency, message.headers(),

@@ -22,6 +22,28 @@ MessageTrace::Named with_destination(MessageTrace& trace, const proto::Message& 
   return trace.hold(message, headers);
 }
 
+// Describes the subscription in `ref`, and why Endpoint::deliver() would refuse the message.
+MessageTrace::Egress egress_of(Endpoint& target, const router::SubRef& ref,
+                               std::string_view subject, uint64_t origin_cid) {
+  MessageTrace::Egress egress;
+  const SubscriptionRecord* const sub = target.subscriptions().at(ref.sub, ref.generation);
+  if (target.closing() || sub == nullptr)
+    egress.error = target.closing() ? "Not delivered because client is closed"
+                                    : "Not delivered because subscription is closed";
+  // Without it, this may be a client of another account that has got the place of the subscriber.
+  if (sub == nullptr) return egress;
+  egress.cid = target.cid();
+  egress.client = target.details().name;
+  if (target.closing()) return egress;
+  egress.subscription = sub->subject();
+  egress.queue = sub->queue();
+  if (origin_cid == target.cid() && !target.wants().echo)
+    egress.error = "Not delivered because of no echo";
+  else if (target.rights().filters_out(subject, *sub))
+    egress.error = "Not delivered because subscription denies this subject";
+  return egress;
+}
+
 }  // namespace
 
 size_t Delivery::publish_traced(Endpoint& publisher, const proto::Message& message,
@@ -89,7 +111,7 @@ bool Delivery::traced_to_one(Endpoint& target, const router::SubRef& ref, const 
     named.subject = subject;
     return traced_to_server(target, ref, {named, parcel.slab, parcel.origin, parcel.request});
   }
-  MessageTrace::Egress egress = target.judge_traced(ref, subject, parcel.origin.cid);
+  MessageTrace::Egress egress = egress_of(target, ref, subject, parcel.origin.cid);
   if (route != nullptr) egress.subscription = route->to_listen_to(egress.subscription);
   const bool wanted = egress.error.empty();
   const bool taken = wanted && (trace.only() || hand_over(target, ref, parcel));

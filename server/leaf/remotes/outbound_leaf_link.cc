@@ -57,7 +57,7 @@ OutboundLeafLink::OutboundLeafLink(Reactor& reactor, uint32_t slot, Accepted&& a
       first_info_(std::move(first_info)),
       events_(std::move(events)) {
   enter_as(cid_, account.name);
-  is_trusted_ = remote_.trust_sender_header;
+  sender_rules_.is_trusted = remote_.trust_sender_header;
 }
 
 void OutboundLeafLink::begin(std::string_view connect) {
@@ -87,7 +87,7 @@ void OutboundLeafLink::on_info(const proto::LeafInfo& info) {
   const std::vector<std::string>& urls = by_websocket_ ? info.websocket_urls : info.leaf_urls;
   if (!urls.empty()) events_.on_urls(urls);
   if (!connect_.empty()) {
-    adapt_compression(reactor_.now_ns() - start_ns_);
+    adapt_compression(reactor_.now_ns() - stats_.start_ns);
     return log_in(std::exchange(connect_, {}));
   }
   if (!joined() && info.connect_info) join_hub(info);
@@ -144,7 +144,7 @@ void OutboundLeafLink::on_loop() {
 void OutboundLeafLink::on_gone(std::string_view why) {
   if (is_compressed())
     events_.on_compressed_end(!was_accepted_ && error_ != proto::err::kAuthorization &&
-                              reactor_.now_ns() - start_ns_ > kLongLoginNs);
+                              reactor_.now_ns() - stats_.start_ns > kLongLoginNs);
   events_.on_gone(error_.empty() ? why : std::string_view(error_), pause_ns_);
 }
 

@@ -48,7 +48,7 @@ class History final : public SubscriptionService {
     if (choice.stream == nullptr && is_event_stream(asked)) return std::string(kNoSuchStream);
     auto reader = std::make_shared<HistorySubscription>();
     reader->client = &client;
-    reader->ref = client.ref_of(sub);
+    reader->ref = client.subscriptions().ref_of(sub);
     reader->record = &sub;
     reader->stream_id = asked.stream_id;
     reader->position = asked.sequence;
@@ -109,7 +109,7 @@ class History final : public SubscriptionService {
 
   void end_with(const Key& key, const std::string& why) {
     if (const auto found = readers_.find(key); found != readers_.end())
-      found->second->client->end_served(router::SubRef(found->second->ref), why);
+      found->second->client->served().end(router::SubRef(found->second->ref), why);
   }
 
   // Moves the reader to the stream that it should read now. Returns why it may read none.

@@ -270,7 +270,8 @@ void HistorySource::on_read(const Read& read, Result<js::HistoryBatch>& batch) {
     if (!batch) {
       // The readers of a deleted stream stay until on_changed().
       if (batch.error().code != Errc::invalid_argument)
-        reader->client->end_served(reader->ref, "the stream cannot be read: " + batch.error().text);
+        reader->client->served().end(reader->ref,
+                                     "the stream cannot be read: " + batch.error().text);
       continue;
     }
     if (messages.empty())
@@ -307,7 +308,7 @@ void HistorySource::send_batch(HistoryReader& reader, const js::HistoryBatch& ba
   if (is_first && batch.has_gap && reader.gap == Gap::none) reader.gap = Gap::removed;
   const auto tell = [&](uint64_t seq, Gap gap) {
     const std::string block = position_headers(seq, gap, identity_of_stream(*stream()));
-    client.send_to(reader.ref, {.subject = feed->subject, .headers = block});
+    client.served().send_to(reader.ref, {.subject = feed->subject, .headers = block});
   };
   if (std::exchange(reader.wants_start, false)) tell(reader.position, Gap::none);
   const HistoryMeter meter(client, *stream(), feed->subject);

@@ -24,7 +24,7 @@ void reply_to_requester(Endpoint& client, std::string_view reply, std::string_vi
   const Origin own = client.origin();
   for (const router::SubRef& ref : match->plain)
     if (ref.reactor == own.reactor && ref.connection == own.slot && ref.import == 0)
-      client.send_to(ref, {.subject = reply, .bytes = json});
+      client.served().send_to(ref, {.subject = reply, .bytes = json});
 }
 
 void refuse_requester(Endpoint& client, std::string_view reply, int64_t code,
@@ -88,7 +88,7 @@ void OlderMessages::request(Endpoint& client, const ServedSubject& asked, std::s
   query.backwards = true;
   // As JSON, a byte may take six.
   query.max_bytes = std::min(kMaxBytes, to_size(reactor_.settings().options.max_pending / 8 + 1));
-  requests_.push_back({++last_number_, client.origin(), &client.account(), client.shared_rights(),
+  requests_.push_back({++last_number_, client.origin(), &client.account(), client.rights().shared(),
                        std::string(reply), std::move(choice.stream), std::move(query)});
   start_reads();
 }
@@ -130,7 +130,7 @@ void OlderMessages::on_read(uint64_t number, const Result<js::HistoryBatch>& bat
   const auto found = std::ranges::find(requests_, number, &Request::number);
   if (found == requests_.end()) return;
   if (Endpoint* const client = reactor_.find(found->client)) {
-    if (&client->account() != found->account || client->shared_rights() != found->rights)
+    if (&client->account() != found->account || client->rights().shared() != found->rights)
       refuse_requester(*client, found->reply, 503, "the permissions have changed: ask again");
     else if (!batch)
       refuse_requester(*client, found->reply, 500,

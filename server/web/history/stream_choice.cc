@@ -30,7 +30,8 @@ StreamChoice choose_named(const Broker& broker, const js::Manager* manager, Endp
   if (client.way().protocol != Protocol::http) return {.refusal = "it is only for event streams"};
   if (broker.options.no_header_support) return {.refusal = "the server has headers switched off"};
   const bool is_open = std::ranges::find(open, name) != open.end();
-  if (!is_open && !client.has_lasting_right("$JS.API.DIRECT.GET." + name))
+  if (!is_open &&
+      !client.rights().has_lasting_right("$JS.API.DIRECT.GET." + name, client.reactor()))
     return {.refusal = std::string(kNoRightToStream)};
   if (manager == nullptr) return {.refusal = std::string(kAccountWithoutJetStream)};
   js::SetupRef stream = manager->catalogue().find(name);
@@ -72,7 +73,7 @@ StreamChoice choose_stream(const Broker& broker, Endpoint& client, const ServedS
 
 std::shared_ptr<const PermissionSet> limiting_rights(const Endpoint& client,
                                                      std::string_view subject) {
-  std::shared_ptr<const PermissionSet> rights = client.shared_rights();
+  std::shared_ptr<const PermissionSet> rights = client.rights().shared();
   if (rights == nullptr || !proto::has_wildcard(subject) || !rights->overlaps_deny(subject, {}))
     return nullptr;
   return rights;

@@ -158,7 +158,9 @@ class Session final : public net::ByteStream,
   void write_run(std::span<const iovec> run);
   void keep_awake();
   // Presence has to notice sooner that a client is gone.
-  int checks_per_awake() const { return up_ != nullptr && client_->has_presence() ? 2 : 1; }
+  int checks_per_awake() const {
+    return up_ != nullptr && client_->served().has_presence() ? 2 : 1;
+  }
   // Answers a request for an event stream with error_.
   void refuse_events();
 

@@ -67,7 +67,8 @@ void Session::refuse_events() {
   const std::string_view cause = cause_of_refusal(error_);
   if (cause.empty()) return refuse(403, proto::err::subscribe_violation(request_.subjects[0], {}));
   if (cause == rooms::kNoSuchStream || cause == rooms::kAccountWithoutJetStream)
-    if (client_->has_lasting_right("$JS.API.DIRECT.GET." + request_.stream))
+    if (client_->rights().has_lasting_right("$JS.API.DIRECT.GET." + request_.stream,
+                                            client_->reactor()))
       return read_remote_stream();
   refuse(cause == rooms::kNoRightToStream ? 403 : 404,
          "stream " + request_.stream + ": " + std::string(cause));
@@ -112,7 +113,7 @@ void Session::keep_awake() {
   unsent_ = unsent;
   if (stuck_ > kStuckMax * checks_per_awake()) return end(ETIMEDOUT);
   // A single check may find bytes that were written a moment ago.
-  if (up_ != nullptr) client_->set_silent(stuck_ >= 2);
+  if (up_ != nullptr) client_->served().set_silent(stuck_ >= 2);
   set_deadline(kAwakeNs / checks_per_awake());
   if (!out_.empty()) return;
   if (feed_ != nullptr && feed_->is_unanswered())

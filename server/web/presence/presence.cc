@@ -31,7 +31,7 @@ bool is_room(const Account& account, std::string_view subject) {
 
 // With `filter_subscriptions`, a device is also granted subscriptions that get nothing.
 bool may_receive_in(const Endpoint& client, const SubscriptionRecord& sub, std::string_view room) {
-  const PermissionSet* const rights = client.login_info().rights;
+  const PermissionSet* const rights = client.rights().get();
   return rights == nullptr ||
          (rights->may_subscribe(room, sub.queue()) && rights->may_receive(room, sub.queue()));
 }
@@ -68,7 +68,7 @@ class PresenceService final : public SubscriptionService {
     if (proto::has_wildcard(served.inner)) return "presence needs a subject without wildcards";
     if (!is_room(client.account(), served.inner)) return std::string(kNotConfigured);
     watchers_[key_of(client, sub)] =
-        table_->watch(client.account(), served.inner, client.ref_of(sub));
+        table_->watch(client.account(), served.inner, client.subscriptions().ref_of(sub));
     set_timer();
     return {};
   }
@@ -98,22 +98,22 @@ class PresenceService final : public SubscriptionService {
     for (const auto& [key, seat] : watchers_)
       if (!is_room(seat.account(), seat.subject())) ended.push_back(seat.watcher->ref);
     for (const router::SubRef& ref : ended)
-      reactor_.at(ref.connection)->end_served(ref, kNotConfigured);
+      reactor_.at(ref.connection)->served().end(ref, kNotConfigured);
     for (uint32_t slot = 0; slot < reactor_.slot_count(); ++slot)
-      if (Endpoint* const client = reactor_.at(slot)) client->renew_presence();
+      if (Endpoint* const client = reactor_.at(slot)) client->served().renew_presence();
   }
 
  private:
   RoomTable::Seat join(const Endpoint& client, std::string_view room) {
     const std::string number = "#" + std::to_string(client.number());
     return table_->join(client.account(), room,
-                        client.identity().empty() ? number : client.identity(),
-                        client.display_name());
+                        client.details().identity.empty() ? number : client.details().identity,
+                        client.details().display_name());
   }
 
   void leave(const Endpoint& client, const SubscriptionRecord& sub, const RoomTable::Seat& seat) {
     const RoomOptions* const rooms = client.account().rooms();
-    const bool has_grace = rooms != nullptr && !client.identity().empty() &&
+    const bool has_grace = rooms != nullptr && !client.details().identity.empty() &&
                            may_receive_in(client, sub, seat.subject());
     table_->leave(seat, has_grace ? reactor_.after(rooms->presence_grace_ns) : 0);
   }

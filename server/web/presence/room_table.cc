@@ -32,7 +32,7 @@ struct PresenceBatch {
       // Later changes would be wrong without a message that was dropped.
       for (const HeldMessage& held : messages)
         if (client->deliver(ref, held.message, held.slab, 0) == Delivered::no)
-          client->end_served(ref, "the client reads too slowly");
+          client->served().end(ref, "the client reads too slowly");
     }
   }
 };

@@ -1,5 +1,5 @@
-// Endpoint: writes and removes the header Pipit-User (User::sender_header), and checks the
-// subjects to which a client can make others send (Permissions::reply).
+#include "server/broker/message_sender.h"
+
 #include <cstddef>
 #include <optional>
 #include <string>
@@ -15,9 +15,8 @@
 #include "server/accounts/bounded_requests.h"
 #include "server/accounts/sender_settings.h"
 #include "server/broker/broker.h"
-#include "server/broker/endpoint.h"
-#include "server/broker/publishing.h"
 #include "server/broker/reactor.h"
+#include "server/broker/trace/trace_request.h"
 #include "transport/loop.h"
 
 namespace pipit {
@@ -57,43 +56,34 @@ bool outlasts_rights(std::string_view pattern, bool has_source) {
 
 }  // namespace
 
-void Endpoint::update_sender_rules() {
-  const Options& options = reactor_.settings().options;
-  const SenderSettings own = details_ == nullptr ? SenderSettings() : details_->sender;
-  const bool is_bounded = bounded_rights() != nullptr;
-  if (is_bounded && !closing_)
-    broker_.permits.set_rights(this, account_->name, identity(),
-                               bounded_rights()->shared_from_this());
-  else if (has_sender_rules_ != 0)
-    broker_.permits.remove(this);
-  const bool is_named = own.is_named || port_names_senders(options, way_);
-  has_sender_rules_ = is_named || is_bounded ? 1 : 0;
-  is_named_ = is_named;
+SenderRules MessageSender::renew_rules(SenderSettings own, bool is_closing) const {
+  Broker& broker = reactor.broker();
+  const Options& options = reactor.settings().options;
+  if (has_reply_list() && !is_closing)
+    broker.permits.set_rights(key, account.name, identity, rights->shared_from_this());
+  else if (rules.any != 0)
+    broker.permits.remove(key);
+  SenderRules now;
+  now.is_named = own.is_named || port_names_senders(options, way);
+  now.any = now.is_named || has_reply_list() ? 1 : 0;
   // A visitor may log in as a leaf node unless these have users of their own.
-  is_trusted_ = own.is_trusted ||
-                (is_leaf() && options.leafnodes.trust_sender_header && has_sender_rules_ == 0);
-  // Only its answer shows that the program uses the header.
-  if ((own.is_named || own.is_trusted) && options.on_login != nullptr &&
-      !account_->guards_senders())
-    broker_.accounts.guard_senders_of(*account_);
+  now.is_trusted =
+      own.is_trusted || (is_leaf() && options.leafnodes.trust_sender_header && now.any == 0);
+  // Only the answer of on_login shows that the program uses the header.
+  if ((own.is_named || own.is_trusted) && options.on_login != nullptr && !account.guards_senders())
+    broker.accounts.guard_senders_of(account);
+  return now;
 }
 
-const PermissionSet* Endpoint::bounded_rights() const {
-  const PermissionSet* const rights = publisher_rights();
-  return rights != nullptr && rights->bounds_replies() ? rights : nullptr;
+bool MessageSender::may_reply_to(std::string_view subject) const {
+  return !has_reply_list() || rights->may_reply_to(subject);
 }
 
-bool Endpoint::may_reply_to(std::string_view subject) const {
-  const PermissionSet* const rights = bounded_rights();
-  return rights == nullptr || rights->may_reply_to(subject);
-}
-
-std::optional<std::string> Endpoint::sender_headers(std::string_view headers) const {
-  const bool drops_sender = !is_trusted_ && (is_named_ || account_->guards_senders());
+std::optional<std::string> MessageSender::rewrite_headers(std::string_view headers) const {
+  const bool drops_sender = !rules.is_trusted && (rules.is_named || account.guards_senders());
   // A leaf node writes this header for its own clients, and they would be free of their bounds without it.
-  const bool drops_requester = bounded_rights() != nullptr || (drops_sender && !is_leaf());
-  if (has_sender_rules_ == 0 && !(drops_sender && proto::may_name_sender(headers)))
-    return std::nullopt;
+  const bool drops_requester = has_reply_list() || (drops_sender && !is_leaf());
+  if (rules.any == 0 && !(drops_sender && proto::may_name_sender(headers))) return std::nullopt;
 
   proto::LenientHeaders lines(headers);
   std::string block = std::string(lines.version()).append(proto::kHeaderEnd);
@@ -107,15 +97,14 @@ std::optional<std::string> Endpoint::sender_headers(std::string_view headers) co
     block.append(lines.line()).append(proto::kHeaderEnd);
   }
   block += proto::kHeaderEnd;
-  if (is_named_ && !has_sender && !identity().empty())
-    proto::append_header(block, proto::kSenderHeader, identity());
+  if (rules.is_named && !has_sender && !identity.empty())
+    proto::append_header(block, proto::kSenderHeader, identity);
   if (block == proto::kHeaderBegin) block.clear();
   if (block == headers) return std::nullopt;
   return block;
 }
 
-std::string_view Endpoint::forbidden_header(std::string_view headers) const {
-  const PermissionSet* const rights = publisher_rights();
+std::string_view MessageSender::forbidden_header(std::string_view headers) const {
   std::string_view schedule;
   bool has_source = false;
   for (proto::LenientHeaders lines(headers); lines.next();) {
@@ -140,43 +129,31 @@ std::string_view Endpoint::forbidden_header(std::string_view headers) const {
   return {};
 }
 
-bool Endpoint::refuse_as_sender(const proto::Message& message) {
-  if (has_sender_rules_ == 0) return false;
-  if (!message.reply.empty() && !may_reply_to(message.reply)) {
-    count_violation(message.reply);
-    refuse_publish(message, false);
-    return true;
-  }
-  const std::string_view header = forbidden_header(message.headers());
-  if (header.empty()) return false;
-  count_violation(message.subject);
-  refuse_header(message, header);
-  return true;
-}
-
-HeldMessage Endpoint::with_sender(const proto::Message& message, const net::SlabRef& slab) {
-  if (const std::optional<std::string> headers = sender_headers(message.headers()))
-    return reactor_.delivery().with_headers(message, slab, *headers);
+HeldMessage MessageSender::with_sender(const proto::Message& message,
+                                       const net::SlabRef& slab) const {
+  if (const std::optional<std::string> headers = rewrite_headers(message.headers()))
+    return reactor.delivery().with_headers(message, slab, *headers);
   return {message, slab.share()};
 }
 
-bool Endpoint::add_requester(std::string& headers, std::string_view subject,
-                             std::string_view permitted) const {
-  const PermissionSet* const rights = bounded_rights();
-  if (rights == nullptr) return false;
-  const std::string value = requester_of(subject, permitted, identity(), *rights);
+bool MessageSender::add_requester(std::string& headers, std::string_view subject,
+                                  std::string_view permitted) const {
+  if (!has_reply_list()) return false;
+  const std::string value = requester_of(subject, permitted, identity, *rights);
   if (!value.empty()) proto::replace_headers(headers, proto::kRequesterHeader, value);
   if (!needs_permit(subject)) return !value.empty();
-  const DomainPrefix& domain = reactor_.delivery().domain();
-  const std::string judged =
+  const DomainPrefix& domain = reactor.delivery().domain();
+  const std::string resolved =
       domain.covers(permitted) ? domain.resolved(permitted) : std::string(permitted);
-  proto::replace_headers(headers, proto::kPermitHeader, broker_.permits.issue(this, judged));
+  proto::replace_headers(headers, proto::kPermitHeader,
+                         reactor.broker().permits.issue(key, resolved));
   return true;
 }
 
-HeldMessage Endpoint::with_requester(const proto::Message& message, const net::SlabRef& slab) {
-  Delivery& delivery = reactor_.delivery();
-  if (has_sender_rules_ != 0 && message.subject.starts_with("$JS.")) {
+HeldMessage MessageSender::with_requester(const proto::Message& message,
+                                          const net::SlabRef& slab) const {
+  Delivery& delivery = reactor.delivery();
+  if (rules.any != 0 && message.subject.starts_with("$JS.")) {
     const std::string subject = delivery.domain().covers(message.subject) && !is_leaf()
                                     ? delivery.domain().resolved(message.subject)
                                     : std::string(message.subject);
@@ -184,28 +161,6 @@ HeldMessage Endpoint::with_requester(const proto::Message& message, const net::S
       return delivery.with_headers(message, slab, headers);
   }
   return {message, slab.share()};
-}
-
-bool Endpoint::publish_inspected(const proto::Message& given, const net::SlabRef& given_slab,
-                                 bool by_wire) {
-  if (has_sender_rules_ == 0 && !account_->guards_senders())
-    return publish_traced(given, given_slab);
-  if (refuse_as_sender(given)) return true;
-  // MQTT has written the header before it stored the message, which may be one of an earlier user of the session.
-  const auto [message, slab] = way_.protocol == Protocol::mqtt
-                                   ? HeldMessage{given, given_slab.share()}
-                                   : with_sender(given, given_slab);
-  if (message.header_size > 0 && publish_traced(message, slab)) return true;
-  const HeldMessage* const other = mapped(message, slab);
-  const HeldMessage named = other == nullptr ? with_requester(message, slab)
-                                             : with_requester(other->message, other->slab);
-  if (const Refusal refusal = judge(named.message, by_wire); refusal != Refusal::none) {
-    refuse_publish(named.message, refusal == Refusal::no_right);
-    return true;
-  }
-  accept_publish();
-  reactor_.delivery().publish(*this, named.message, named.slab);
-  return true;
 }
 
 }  // namespace pipit

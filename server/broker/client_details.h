@@ -1,0 +1,53 @@
+// ClientDetails: who a client is, by its own words, its handshake and its login. No ordinary message reads these, so an
+// Endpoint keeps them behind a pointer, and allocates them at the first change.
+#pragma once
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "pipit/options.h"
+#include "server/accounts/auth.h"
+#include "server/broker/login_proof.h"
+#include "server/broker/peer_info.h"
+
+namespace pipit {
+
+struct ConnectionSnapshot;
+
+struct ClientDetails {
+  // The details of an endpoint that has none: all are empty. Never destroyed.
+  static const ClientDetails& none();
+
+  // All fields are empty if there is no peer_info.
+  const PeerInfo& peer() const;
+  // Allocates peer_info if there is none.
+  PeerInfo& edit_peer();
+
+  // The limits that its login has set, beside those of its account.
+  AccountLimits own_limits() const { return limits == nullptr ? AccountLimits() : *limits; }
+  void set_own_limits(const AccountLimits& own);
+
+  // The name that its JWT has beside the key. Empty: there is none.
+  std::string_view jwt_user_name() const;
+  // The name of its user, or without an identity the name that the client gave itself.
+  std::string_view display_name() const;
+  // The part of a log line that names the client: `"v1.2:go:name" - "ACCOUNT/user:joe" - `, as far as it is known.
+  std::string log_text(const std::string& account) const;
+  void copy_to(ConnectionSnapshot& snapshot) const;
+
+  std::string name, lang, version, user;
+  // Of its last login: see user_identity.h. A reload may change it for a client that is no_auth_user.
+  std::string identity;
+  std::unique_ptr<PeerInfo> peer_info;
+  std::shared_ptr<const LoginProof> proof;
+  std::shared_ptr<const Credentials> given;  // LoginGrant::given
+  std::unique_ptr<AccountLimits> limits;     // null: it has none of its own
+  int64_t expires_ns = 0;  // when its login ends, by the reactor's clock; 0: never
+  int64_t issued_ns = 0;   // LoginGrant::issued_ns
+  SenderSettings sender;   // LoginGrant::sender
+  bool tls_first = false;
+  bool token = false;  // it has sent one
+};
+
+}  // namespace pipit

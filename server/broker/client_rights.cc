@@ -1,0 +1,51 @@
+#include "server/broker/client_rights.h"
+
+#include <utility>
+
+#include "server/broker/reactor.h"
+#include "server/broker/served_subject.h"
+
+namespace pipit {
+
+std::shared_ptr<const PermissionSet> ClientRights::shared() const {
+  return access_ == nullptr ? nullptr : access_->shared_rights();
+}
+
+void ClientRights::set(std::shared_ptr<const PermissionSet> permissions) {
+  if (permissions == nullptr)
+    access_.reset();
+  else if (access_ == nullptr)
+    access_ = std::make_unique<Access>(std::move(permissions));
+  else
+    access_->change(std::move(permissions));
+  has_filter_ = false;
+}
+
+// Permissions apply to the subject that the message has after its domain is resolved.
+bool ClientRights::check_publish(std::string_view subject, Reactor& reactor) {
+  const DomainPrefix& domain = reactor.delivery().domain();
+  if (domain.covers(subject)) [[unlikely]]
+    return access_->may_publish(domain.resolved(subject), reactor.verdicts(), reactor.now_ns());
+  return access_->may_publish(subject, reactor.verdicts(), reactor.now_ns());
+}
+
+bool ClientRights::has_lasting_right(std::string_view subject, Reactor& reactor) const {
+  return access_ == nullptr || reactor.verdicts().allowed(access_->rights(), subject);
+}
+
+void ClientRights::add_request(std::string_view reply, Reactor& reactor) {
+  access_->delivered(reply, reactor.verdicts(), reactor.now_ns());
+}
+
+bool ClientRights::may_subscribe(std::string_view subject, std::string_view queue,
+                                 bool is_client) const {
+  if (access_ == nullptr) return true;
+  return is_client ? client_may_subscribe(access_->rights(), subject, queue)
+                   : access_->rights().may_subscribe(subject, queue);
+}
+
+void ClientRights::note_subscription(std::string_view subject, std::string_view queue) {
+  has_filter_ |= access_ != nullptr && access_->rights().overlaps_deny(subject, queue);
+}
+
+}  // namespace pipit

@@ -1,0 +1,63 @@
+// MessageSender: the rules for one publisher's headers and reply subjects. It writes and removes the header Pipit-User
+// (User::sender_header), and checks the subjects to which the publisher can make others send (Permissions::reply).
+//
+// Endpoint::sender() makes one for the moment: it is valid until the publisher's login, rights or account change.
+// Used on the thread of its reactor.
+#pragma once
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "protocol/message.h"
+#include "server/accounts/account.h"
+#include "server/accounts/auth.h"
+#include "server/accounts/permission_set.h"
+#include "server/accounts/way_in.h"
+#include "server/buffers/held_message.h"
+
+namespace pipit {
+
+class Reactor;
+
+// What a publisher keeps between messages, so that one without rules pays no more than a branch.
+struct SenderRules {
+  // 1 if is_named, or it has a `reply` list. No bool, so that it shares a branch with the size of the headers.
+  uint8_t any = 0;
+  bool is_named : 1 = false;    // the server writes its identity into Pipit-User
+  bool is_trusted : 1 = false;  // its own Pipit-User stays
+  bool is_limited : 1 = false;  // it has a rate
+};
+
+struct MessageSender {
+  // Returns the rules by its login's settings `own` and those of the server, and updates its entry in Broker::permits.
+  SenderRules renew_rules(SenderSettings own, bool is_closing) const;
+
+  bool may_reply_to(std::string_view subject) const;
+  // The name of a header that a publisher with rules may not send. Empty: there is none.
+  std::string_view forbidden_header(std::string_view headers) const;
+
+  // Returns `headers` with its own Pipit-User, or without a forged one. Nothing: they stay as they are.
+  std::optional<std::string> rewrite_headers(std::string_view headers) const;
+  // If it has a `reply` list, and JetStream has to know that for `subject`, this writes the header Pipit-Requester,
+  // Pipit-Permit or both, and returns true. `permitted`: see requester_of().
+  bool add_requester(std::string& headers, std::string_view subject,
+                     std::string_view permitted) const;
+  // Return the message after rewrite_headers(), and after add_requester().
+  HeldMessage with_sender(const proto::Message& message, const net::SlabRef& slab) const;
+  HeldMessage with_requester(const proto::Message& message, const net::SlabRef& slab) const;
+
+  Reactor& reactor;
+  Account& account;
+  const void* key;  // names the publisher in Broker::permits
+  WayIn way;
+  std::string_view identity;
+  const PermissionSet* rights;  // null: it may do everything
+  SenderRules rules;
+
+ private:
+  bool has_reply_list() const { return rights != nullptr && rights->bounds_replies(); }
+  bool is_leaf() const { return way.protocol == Protocol::leaf; }
+};
+
+}  // namespace pipit

@@ -1,0 +1,45 @@
+// The subjects, reply subjects and queue groups that only servers may use. Pure, and inline because each publish is checked.
+//
+// nats-server routes gateway replies and its Raft groups under these names. A responder publishes with its own rights, so a
+// reply subject must not make it call JetStream or acknowledge a message.
+#pragma once
+#include <string>
+#include <string_view>
+
+#include "protocol/errors.h"
+#include "server/broker/served_subject.h"
+
+namespace pipit {
+
+inline constexpr std::string_view kSystemQueue = "_sys_";
+
+// Looks at the first byte only, which rules out most names.
+inline bool may_be_reserved(std::string_view name) {
+  return !name.empty() && (name.front() == '$' || name.front() == '_');
+}
+// True if `name` begins with `prefix`, and does not end there.
+inline bool extends_prefix(std::string_view name, std::string_view prefix) {
+  return name.size() > prefix.size() && name.starts_with(prefix);
+}
+inline bool is_reserved_subject(std::string_view subject) {
+  return extends_prefix(subject, "_GR_.") || extends_prefix(subject, "$GR.") ||
+         subject.starts_with("$NRG.");
+}
+inline bool is_reserved_reply(std::string_view reply) {
+  return reply.starts_with("_R_.") || extends_prefix(reply, "_GR_.") ||
+         extends_prefix(reply, "$GR.") || extends_prefix(reply, "$JS.") ||
+         reply.starts_with(ServedSubject::kPrefix);
+}
+
+// True if a client may not publish with this subject or reply subject.
+inline bool has_reserved_name(std::string_view subject, std::string_view reply) {
+  return (may_be_reserved(subject) && is_reserved_subject(subject)) ||
+         (may_be_reserved(reply) && is_reserved_reply(reply));
+}
+// The text of the -ERR. It blames the reply subject unless `subject` is reserved.
+inline std::string reserved_name_error(std::string_view subject, std::string_view reply) {
+  return is_reserved_subject(subject) ? proto::err::publish_violation(subject)
+                                      : proto::err::reply_violation(reply);
+}
+
+}  // namespace pipit
