@@ -28,28 +28,56 @@ void SharedText::end() {
 
 const SharedText::Text* SharedText::find(std::string_view sid, bool with_headers,
                                          const char* tail) {
+  Sheet* const sheet = sheet_for(with_headers ? kHmsg : kMsg, sid, tail);
+  if (sheet == nullptr) return nullptr;
+  return sheet->written ? &sheet->text : write(*sheet, sid, with_headers);
+}
+
+SharedText::Sheet* SharedText::sheet_for(Kind kind, std::string_view sid, const char* tail) {
   ++asked_;
-  const Text* alike = nullptr;
+  Sheet* alike = nullptr;
   Sheet* next = nullptr;  // on which this subscriber's text would go on
   Sheet* free = nullptr;
   for (Sheet& sheet : sheets_) {
     if (sheet.written) {
-      if (sheet.with_headers != with_headers || sheet.sid != sid) continue;
+      if (sheet.kind != kind || sheet.sid != sid) continue;
       if (tail == nullptr || sheet.text.bytes.data() == tail) {
         ++saved_;
-        return &sheet.text;
+        return &sheet;
       }
-      alike = &sheet.text;
+      alike = &sheet;
     } else if (tail != nullptr && sheet.slab && sheet.tail() == tail) {
       next = &sheet;
     } else if (free == nullptr) {
       free = &sheet;
     }
   }
-  if (next != nullptr) return write(*next, sid, with_headers);
-  if (alike == nullptr) return free == nullptr ? nullptr : write(*free, sid, with_headers);
+  if (next != nullptr) return next;
+  if (alike == nullptr) return free;
   ++saved_;
   return alike;
+}
+
+char* SharedText::room(Sheet& sheet, size_t size) {
+  if (sheet.slab && sheet.slab.unique()) sheet.used = 0;
+  if (!sheet.slab || sheet.slab.capacity() - sheet.used < size) {
+    sheet.slab = slabs_.make();
+    sheet.used = 0;
+    if (sheet.slab.capacity() < size) return nullptr;  // a control line may be that long
+  }
+  return reinterpret_cast<char*>(sheet.slab.bytes()) + sheet.used;
+}
+
+const SharedText::Text* SharedText::copy(Sheet& sheet, Kind kind, std::string_view text) {
+  char* const begin = room(sheet, text.size());
+  if (begin == nullptr) return nullptr;
+  std::memcpy(begin, text.data(), text.size());
+  sheet.used += static_cast<uint32_t>(text.size());
+  sheet.written = true;
+  sheet.kind = kind;
+  sheet.sid = {};
+  sheet.text = {{begin, text.size()}, message_->payload.size(), &sheet.slab};
+  return &sheet.text;
 }
 
 const SharedText::Text* SharedText::write(Sheet& sheet, std::string_view sid, bool with_headers) {
@@ -63,13 +91,8 @@ const SharedText::Text* SharedText::write(Sheet& sheet, std::string_view sid, bo
       payload.size() + 2 +
       (with_headers ? proto::hmsg_line_size(m.subject, sid, m.reply, m.header_size_text, size_text)
                     : proto::msg_line_size(m.subject, sid, m.reply, size_text));
-  if (sheet.slab && sheet.slab.unique()) sheet.used = 0;
-  if (!sheet.slab || sheet.slab.capacity() - sheet.used < bound) {
-    sheet.slab = slabs_.make();
-    sheet.used = 0;
-    if (sheet.slab.capacity() < bound) return nullptr;  // a control line may be that long
-  }
-  char* const begin = reinterpret_cast<char*>(sheet.slab.bytes()) + sheet.used;
+  char* const begin = room(sheet, bound);
+  if (begin == nullptr) return nullptr;
   char* out = with_headers ? proto::write_hmsg_line(begin, m.subject, sid, m.reply,
                                                     m.header_size_text, size_text)
                            : proto::write_msg_line(begin, m.subject, sid, m.reply, size_text);
@@ -80,7 +103,7 @@ const SharedText::Text* SharedText::write(Sheet& sheet, std::string_view sid, bo
   const auto size = static_cast<size_t>(out - begin);
   sheet.used += static_cast<uint32_t>(size);
   sheet.written = true;
-  sheet.with_headers = with_headers;
+  sheet.kind = with_headers ? kHmsg : kMsg;
   // Behind "MSG " or "HMSG ", the subject and a blank.
   sheet.sid = {begin + (with_headers ? 5 : 4) + m.subject.size() + 1, sid.size()};
   sheet.text = {{begin, size}, payload.size(), &sheet.slab};

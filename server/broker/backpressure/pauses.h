@@ -23,6 +23,7 @@ enum class Pause : uint8_t {
   full_link,      // a leaf link has no room for its messages
   mqtt_session,   // the answer to its last packet waits for its session
   mqtt_store,     // many of its MQTT messages are not stored yet
+  http_request,   // much has arrived behind an HTTP request that is not answered yet
   leaf_interest,  // the interest of its account is not announced yet
 };
 
