@@ -7,6 +7,8 @@ if not only_threads
     'cpu_count_test.cc', 'cpu_meter_test.cc', 'domain_prefix_test.cc', 'flags_test.cc',
     'handed_over_test.cc', 'identity_test.cc', 'inbound_test.cc', 'conflation_queue_test.cc', 'monitor_query_test.cc', 'nkey_test.cc',
     'outbound_test.cc', 'permission_set_test.cc', 'read_file_test.cc', 'shared_frames_test.cc', 'shared_text_test.cc', 'subscriptions_test.cc',
+    'client_details_test.cc', 'client_stats_test.cc', 'client_subscriptions_test.cc', 'endpoint_rights_test.cc',
+    'message_sender_test.cc', 'publish_tracer_test.cc', 'reserved_names_test.cc', 'served_subscriptions_test.cc', 'slow_consumer_test.cc',
     'pauses_test.cc', 'read_receipts_test.cc', 'system_time_zone_test.cc',
     'memory_owner_test.cc', 'message_run_test.cc', 'message_trace_test.cc', 'trace_request_test.cc', 'trace_test.cc',
     '../monitor/figures_test.cc')
