@@ -14,13 +14,14 @@ Config = dict[str, Any]
 
 ANY_PORT = "127.0.0.1:-1"
 PROXY = "127.0.0.2"
+# Visitors answer no PING, and wait while other cells run. So no timer of the server may close them.
 ALL_PORTS: Config = {
     "listen": ANY_PORT, "http": ANY_PORT, "reactors": 2, "trusted_proxies": [PROXY], "proxy_protocol": True,
-    "authorization": {"timeout": 60},
+    "authorization": {"timeout": 60}, "ping_max": 100,
     "websocket": {"listen": ANY_PORT, "no_tls": True, "http_api": True, "handshake_timeout": 60,
                   "authorization": {"timeout": 60}},
     "mqtt": {"listen": ANY_PORT, "authorization": {"timeout": 60}},
-    "leafnodes": {"listen": ANY_PORT, "authorization": {"timeout": 60}},
+    "leafnodes": {"listen": ANY_PORT, "authorization": {"timeout": 60}, "ping_max": 100},
 }
 LOGGED_AS = {"listen": "client connections", "websocket": "websocket clients", "mqtt": "MQTT clients",
              "leafnodes": "leafnode connections"}

@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from tests.admission.cell import HOME_NETWORKS, Cell
 from tests.admission.logins import Terms
 from tests.admission.ways import WAYS, NatsVisitor, Visitor
-from tests.support.server_process import check
+from tests.support.server_process import PATIENCE_S, check
 
 Steps = Generator[None, None, bool]
 Check = Callable[[Cell], Steps | bool]
@@ -299,9 +299,9 @@ MESSAGES_PER_S, MESSAGE_SIZE = 8, 4000
 BYTES_PER_S = MESSAGES_PER_S * MESSAGE_SIZE
 
 
-def is_slowed(cell: Cell, visitor: Visitor, operation: Callable[[int], None]) -> bool:
-    """Repeats the operation until the server counts the client as too fast, or it has had twice its allowance. One at
-    a time, so that nothing is left unread that the server could count during the next cell.
+def is_slowed(cell: Cell, visitor: Visitor, send: Callable[[range], None]) -> bool:
+    """Sends numbered operations until the server counts the client as too fast, or it has had twice its allowance.
+    Nothing is left unread that the server could count during the next cell.
     """
     broker = cell.scene.broker
     before, began, count = broker.times_slowed(), time.monotonic(), 0
@@ -309,11 +309,15 @@ def is_slowed(cell: Cell, visitor: Visitor, operation: Callable[[int], None]) ->
     def is_counted() -> bool:
         return broker.times_slowed() > before
 
-    while count < 2 * MESSAGES_PER_S * (1 + (now := time.monotonic()) - began) and now < cell.scene.deadline:
-        operation(count)
-        count += 1
+    while count < 2 * MESSAGES_PER_S * (1 + (now := time.monotonic()) - began) and now < began + PATIENCE_S:
+        # On a busy machine, one operation for each round trip stays below the rate. The client then catches up.
+        overdue = int(3 * MESSAGES_PER_S * (now - began)) - count
+        batch = min(max(overdue, 1), 2 * MESSAGES_PER_S)
+        send(range(count, count + batch))
+        count += batch
+        is_answered = visitor.flush(is_counted) if batch == 1 else visitor.flush()
         # Reading the counter costs more than an operation, so it is read only after a wait.
-        if not visitor.flush(is_counted) or (time.monotonic() > now + 0.02 and is_counted()):
+        if not is_answered or (time.monotonic() > now + 0.02 and is_counted()):
             break
     return is_counted()
 
@@ -327,19 +331,20 @@ def is_slowed(cell: Cell, visitor: Visitor, operation: Callable[[int], None]) ->
 @rule("reload_server_max_msgs_per_second", {}, {"server.max_msgs_per_second": MESSAGES_PER_S}, needs="publish")
 @rule("reload_user_max_msgs_per_second", {}, {"user.max_msgs_per_second": MESSAGES_PER_S}, needs="publish")
 def limits_publishing(cell: Cell) -> Steps:
+    def publish(numbers: range) -> None:
+        for _ in numbers:
+            visitor.publish("fast", MESSAGE_SIZE)
+
     visitor = cell.enter()
     yield
-    return is_slowed(cell, visitor, lambda _: visitor.publish("fast", MESSAGE_SIZE))
+    return is_slowed(cell, visitor, publish)
 
 
 @rule("subscriptions_per_second", {"server.max_msgs_per_second": MESSAGES_PER_S}, needs="subscribe")
 def limits_subscribing(cell: Cell) -> Steps:
     visitor = cell.enter()
     yield
-    # The reader of events reconnects for each subscribe(). On a busy machine it makes fewer than MESSAGES_PER_S
-    # connections in a second, so it names six subjects in each request to exceed the limit.
-    parts = range(6 if cell.way.name == "events" else 1)
-    return is_slowed(cell, visitor, lambda number: visitor.subscribe(*(cell.subject(f"{number}-{n}") for n in parts)))
+    return is_slowed(cell, visitor, lambda numbers: visitor.subscribe(*(cell.subject(str(n)) for n in numbers)))
 
 
 # ---- Changes for open connections

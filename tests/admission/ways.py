@@ -254,7 +254,7 @@ class HttpVisitor(SocketVisitor):
 
     def log_in(self) -> None:
         self.line = self.route.connect()
-        self.unread, self.is_waiting = b"", False
+        self.unread, self.unanswered = b"", 0
 
     def request(self, start: str, body: bytes = b"", *fields: str) -> None:
         assert self.line
@@ -263,7 +263,7 @@ class HttpVisitor(SocketVisitor):
             lines.append("Authorization: Basic " + base64.b64encode(f"{name}:{shown.password}".encode()).decode())
         elif shown.secret:
             lines.append(f"Authorization: Bearer {shown.secret}")
-        self.is_waiting = True
+        self.unanswered += 1
         self.line.sendall("\r\n".join([*lines, f"Content-Length: {len(body)}", "", ""]).encode() + body)
 
     def read_more(self) -> None:
@@ -279,7 +279,7 @@ class HttpVisitor(SocketVisitor):
         size = int(head.partition(b"Content-Length: ")[2].partition(b"\r\n")[0] or 0)
         while len(self.unread) < size:
             self.read_more()
-        self.unread, self.is_waiting = self.unread[size:], False
+        self.unread, self.unanswered = self.unread[size:], self.unanswered - 1
         return int(head.split()[1])
 
     def publish(self, subject: str, size: int = 1, reply: str = "", header: str = "") -> None:
@@ -291,13 +291,14 @@ class HttpVisitor(SocketVisitor):
         raise NotImplementedError
 
     def ask_for_answer(self) -> None:
-        if not self.is_waiting:
+        if not self.unanswered:
             self.request("POST /pub/hello")
 
     def read_answer(self) -> None:
         # 403 and 413 refuse one message, and not the client. 504: nobody has answered a request.
-        if self.read_status() not in ((204, 403, 413, 504) if self.admitted else (204,)):
-            raise ConnectionRefusedError
+        while self.unanswered:
+            if self.read_status() not in ((204, 403, 413, 504) if self.admitted else (204,)):
+                raise ConnectionRefusedError
 
 
 class EventsVisitor(HttpVisitor):
@@ -319,10 +320,10 @@ class EventsVisitor(HttpVisitor):
         """A reader of events can ask nothing."""
 
     def flush(self, give_up: Callable[[], bool] | None = None) -> bool:
-        return super().flush(give_up if self.is_open and self.is_waiting else None)
+        return super().flush(give_up if self.is_open and self.unanswered else None)
 
     def read_answer(self) -> None:
-        if self.is_waiting and self.read_status() != 200:
+        if self.unanswered and self.read_status() != 200:
             raise ConnectionRefusedError
         assert self.line
         self.line.settimeout(0)
