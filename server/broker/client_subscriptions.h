@@ -52,7 +52,7 @@ class ClientSubscriptions : public Subscriptions {
                              std::string_view sid) const;
 
   router::SubRef ref_of(const SubscriptionRecord& sub) const;
-  // Kind::none: `sub` belongs into the tries.
+  // ServedSubject::Kind::none: no service has `sub`, and it belongs in the tries.
   ServedSubject served_by(const SubscriptionRecord& sub) const;
 
   // Adds `sub` to the tries, or removes it. Requires that it is not served.

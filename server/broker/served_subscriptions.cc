@@ -11,7 +11,7 @@
 
 namespace pipit {
 
-// Clients of NATS stay connected only after an error that begins like this one.
+// The error begins like a permissions violation, because NATS clients close their connection after most others.
 SubscribeError ServedSubscriptions::begin(const SubscriptionRecord& sub,
                                           const ServedSubject& served) {
   SubscriptionService* const service = client_.reactor().service_of(served).get();
