@@ -13,7 +13,7 @@ namespace {
 
 constexpr const char* kConsume = "JetStream::consume";
 // The lifetime of one pull request; then the next is sent.
-constexpr std::chrono::seconds kExpires{30};
+constexpr std::chrono::nanoseconds kExpires = std::chrono::seconds(30);
 // An answer that has not come by then does not come.
 constexpr std::chrono::milliseconds kGrace{2000}, kRetry{100};
 constexpr size_t kWindow = 256, kWindowMost = 100'000;
@@ -21,7 +21,7 @@ constexpr size_t kWindow = 256, kWindowMost = 100'000;
 constexpr std::string_view kAboutStream = "s", kAboutConsumer = "c";
 // Nobody delivers again what an ordered consumer has lost. A heartbeat tells of a loss that no later
 // message shows.
-constexpr std::chrono::seconds kHeartbeat{5};
+constexpr std::chrono::nanoseconds kHeartbeat = std::chrono::seconds(5);
 
 // Bytes of one request. It ends silently when its last message fills it exactly. Messages of
 // one size never do that to a prime.
@@ -54,20 +54,13 @@ Result<void> check_order(const ClientLink& link, const Consumption::Order& order
 
 }  // namespace
 
-std::string_view status_text(const MessageView& message) {
-  const std::string_view line = message.headers.substr(0, message.headers.find('\r'));
-  const size_t status = line.find(' ');
-  const size_t words = status == std::string_view::npos ? status : line.find(' ', status + 1);
-  return words == std::string_view::npos ? std::string_view() : line.substr(words + 1);
-}
-
-int64_t pull_window(const ClientLimits& limits) {
-  constexpr int64_t kLeast = 2;
-  constexpr int64_t kMost = 256;
-  constexpr int64_t kShare = 4;
-  const auto room = static_cast<int64_t>(limits.max_pending.load(std::memory_order_relaxed));
-  const int64_t largest = std::max<int64_t>(limits.max_payload.load(std::memory_order_relaxed), 1);
-  return std::clamp(room / kShare / largest, kLeast, kMost);
+Error pull_error(const js::PullStatus& status, const char* where) {
+  using Kind = js::PullStatus::Kind;
+  if (status.kind == Kind::no_consumer)
+    return {Errc::not_found, 0, where, "there is no such consumer"};
+  if (status.kind == Kind::deleted) return {Errc::not_found, 0, where, "the consumer was deleted"};
+  if (status.kind == Kind::shutdown) return {Errc::closed, 0, where, "the server stops"};
+  return {Errc::refused, 0, where, std::string(status.text)};
 }
 
 bool says_missing(const MessageView& answer) {
@@ -80,9 +73,10 @@ Consumption::Consumption(ClientLink& link, Order order)
       order_(std::move(order)),
       inbox_(link.make_inbox() + '.'),
       consumer_(order_.consumer),
-      window_(static_cast<int64_t>(std::min(order_.most > 0 ? order_.most : kWindow, kWindowMost))),
-      bytes_(pull_bytes(link.limits())),
-      expires_(kExpires),
+      limits_{.batch = static_cast<int64_t>(
+                  std::min(order_.most > 0 ? order_.most : kWindow, kWindowMost)),
+              .expires_ns = kExpires.count(),
+              .max_bytes = pull_bytes(link.limits())},
       reading_(order_.ordered.has_value()) {}
 
 Result<Subscription> Consumption::begin(const std::shared_ptr<ClientLink>& link, Order order,
@@ -234,18 +228,19 @@ void Consumption::look_after() {
   const bool first = !std::exchange(looked_, true);
   check_subscription();
   if (ended_) return;
-  const auto now = std::chrono::steady_clock::now();
+  const std::chrono::nanoseconds expires(limits_.expires_ns);
   if (consumer_.empty()) {
     begin_anew();
   } else {
-    const bool unanswered = open_ > 0 && now - asked_at_ > expires_ + kGrace / 2;
-    if (unanswered) open_ = 0;
+    const bool unanswered =
+        !puller_.is_due() && std::chrono::steady_clock::now() - asked_at_ > expires + kGrace / 2;
+    if (unanswered) puller_.forget();
     ask_for_more();
     if (first || unanswered) check_consumer();
   }
   call_later(consumer_.empty()
                  ? kGrace
-                 : std::chrono::duration_cast<std::chrono::milliseconds>(expires_) + kGrace,
+                 : std::chrono::duration_cast<std::chrono::milliseconds>(expires) + kGrace,
              true);
 }
 
@@ -257,15 +252,13 @@ void Consumption::check_consumer() {
 // During a long pause the server may have deleted the consumer, and it does not always say so.
 void Consumption::resumed() {
   if (ended_ || consumer_.empty()) return;
-  const bool was_long = open_ == 0 && std::chrono::steady_clock::now() - asked_at_ > kGrace;
+  const bool was_long = puller_.is_due() && std::chrono::steady_clock::now() - asked_at_ > kGrace;
   ask_for_more();
   if (was_long) check_consumer();
 }
 
 Result<void> Consumption::send(const js::api::Request& request, const std::string& about) {
-  const std::string subject = request.subject(), reply = inbox_ + about;
-  const Outgoing out{.subject = subject, .reply = reply, .bytes = request.body};
-  return link_.publish(out, kConsume);
+  return send_request(link_, request, inbox_ + about, kConsume);
 }
 
 void Consumption::not_sent(const Error& error) {
@@ -274,23 +267,23 @@ void Consumption::not_sent(const Error& error) {
 }
 
 void Consumption::ask_for_more() {
-  const int64_t here = open_ + called_;
-  if (reading_ ? open_ > 0 : here * 2 > window_) return;
-  if (ended_ || consumer_.empty() || !is_live() || is_paused()) return;
-  const int64_t count = large_ ? 1 : reading_ ? window_ : std::max<int64_t>(window_ / 2, 1);
-  js::PullRequest request;
-  request.batch = count;
-  request.no_wait = reading_;
-  if (!reading_) request.expires_ns = expires_.count();
-  request.max_bytes = large_ ? 0 : bytes_;
-  if (order_.ordered && !reading_)
-    request.heartbeat_ns = std::min<std::chrono::nanoseconds>(kHeartbeat, expires_ / 2).count();
+  // While the callback runs, its message still counts.
+  const int64_t overlap = reading_ ? 0 : limits_.batch / 2 - called_;
+  if (!puller_.is_due(overlap) || ended_ || consumer_.empty() || !is_live() || is_paused()) return;
+  js::PullRequest wanted{
+      .batch = limits_.batch, .max_bytes = limits_.max_bytes, .no_wait = reading_};
+  if (!reading_) {
+    wanted.batch = std::max<int64_t>(limits_.batch / 2, 1);
+    wanted.expires_ns = limits_.expires_ns;
+    if (order_.ordered) wanted.heartbeat_ns = std::min(kHeartbeat.count(), limits_.expires_ns / 2);
+  }
+  const js::PullRequest request = puller_.next(std::move(wanted));
   // The subject carries the number asked for, because a refusal does not repeat it.
-  const std::string about = std::to_string(round_) + '-' + std::to_string(count);
-  if (auto sent = send(js::api::pull(order_.stream, consumer_, request), about); !sent.ok())
+  const std::string about = std::to_string(round_) + '-' + std::to_string(request.batch);
+  if (auto sent = send(js::api::pull(order_.stream, consumer_, request), about); !sent.ok()) {
+    puller_.forget(request.batch);
     return not_sent(sent.error());
-  large_ = false;
-  open_ += count;
+  }
   asked_at_ = std::chrono::steady_clock::now();
 }
 
@@ -305,13 +298,13 @@ void Consumption::receive(const MessageView& message) {
     ++consumer_seq_;
     stream_seq_ = place.value().stream_seq;
   }
-  --open_;
+  puller_.on_message();
   called_ = 1;
   ask_for_more();
   order_.on_message(message);
   called_ = 0;
   if (order_.on_taken && !is_closed()) order_.on_taken();
-  if (open_ == 0) ask_for_more();
+  if (puller_.is_due()) ask_for_more();
 }
 
 // False after the subscription was drained: messages that are requested now would not reach the program.
@@ -337,7 +330,7 @@ void Consumption::receive_answer(std::string_view about, const MessageView& mess
   if (number_in(about.substr(0, dash)) != static_cast<int64_t>(round_)) return;
   if (about.ends_with(kAboutStream)) return stream_found(message);
   if (about.ends_with(kAboutConsumer)) {
-    if (says_missing(message)) lost({Errc::not_found, 0, kConsume, "there is no such consumer"});
+    if (says_missing(message)) fail(pull_error({js::PullStatus::Kind::no_consumer}, kConsume));
     return;
   }
   if (dash == std::string_view::npos) return consumer_created(message);
@@ -345,33 +338,16 @@ void Consumption::receive_answer(std::string_view about, const MessageView& mess
 }
 
 void Consumption::receive_status(int64_t asked, const MessageView& message) {
-  const std::string_view status = message.status(), text = status_text(message);
-  if (status == "100") {
-    const auto last = message.header("Nats-Last-Consumer");
-    const bool lacks = last && number_in(*last) > static_cast<int64_t>(consumer_seq_);
-    if (order_.ordered && lacks) begin_anew();
-    return;
-  }
-  if (status == "503") return lost({Errc::not_found, 0, kConsume, "there is no such consumer"});
-  if (text == "Consumer Deleted")
-    return lost({Errc::not_found, 0, kConsume, "the consumer was deleted"});
-  if (text == "Server Shutdown") return end({Errc::closed, 0, kConsume, "the server stops"});
-  const auto pending = message.header("Nats-Pending-Messages");
-  const int64_t left = pending ? number_in(*pending) : asked;
-  open_ -= std::min(open_, left);
-  if (status == "404" && reading_) return all_read();
-  if (text.starts_with("Exceeded MaxWaiting")) return call_later(kRetry, false);
-  if (text.starts_with("Exceeded MaxRequestBatch")) {
-    window_ = std::max<int64_t>(asked / 2, 1);
-  } else if (text.starts_with("Exceeded MaxRequestExpires")) {
-    expires_ /= 2;
-  } else if (text.starts_with("Exceeded MaxRequestMaxBytes")) {
-    bytes_ /= 2;
-  } else if (text.starts_with("Message Size Exceeds MaxBytes")) {
-    large_ = left == asked;
-  } else if (status != "404" && status != "408" && !pending) {
-    return end({Errc::refused, 0, kConsume, std::string(text)});
-  }
+  using Step = js::Puller::Step;
+  const js::PullStatus status = js::parse_pull_status(message.headers);
+  if (order_.ordered && std::cmp_greater(status.last_consumer_seq, consumer_seq_))
+    return begin_anew();
+  const Step step = puller_.on_status(status, &limits_, asked);
+  if (step == Step::wait) return;
+  if (step == Step::retry) return call_later(kRetry, false);
+  if (step == Step::fail) return fail(pull_error(status, kConsume));
+  // A timeout does not show that all messages were delivered.
+  if (reading_ && status.kind == js::PullStatus::Kind::no_messages) return all_read();
   ask_for_more();
 }
 
@@ -385,7 +361,7 @@ void Consumption::begin_anew() {
   ++round_;
   consumer_.clear();
   consumer_seq_ = 0;
-  open_ = 0;
+  puller_.forget();
   const auto sent =
       send(js::api::stream_info(order_.stream), std::to_string(round_) + std::string(kAboutStream));
   if (sent.ok()) return;
@@ -442,8 +418,8 @@ void Consumption::delete_consumer() {
       [](const Result<MessageView>&) {}, kConsume);
 }
 
-void Consumption::lost(const Error& error) {
-  if (!order_.ordered) return end(error);
+void Consumption::fail(const Error& error) {
+  if (!order_.ordered || error.code != Errc::not_found) return end(error);
   consumer_.clear();
   begin_anew();
 }

@@ -18,6 +18,7 @@
 
 #include "pipit/jetstream.h"
 #include "protocol/jetstream/api_requests.h"
+#include "protocol/jetstream/puller.h"
 #include "server/client/client_link.h"
 
 namespace pipit {
@@ -81,8 +82,8 @@ class Consumption {
   void consumer_created(const MessageView& message);
   void all_read();
   void delete_consumer();
-  // There is no such consumer any more.
-  void lost(const Error& error);
+  // Replaces an ordered consumer that is gone. Any other error ends the consumption.
+  void fail(const Error& error);
   void end(const Error& error);
   void call_later(std::chrono::milliseconds delay, bool again);
   void go_on();
@@ -96,12 +97,9 @@ class Consumption {
   const std::string inbox_;  // ends with a dot
   std::weak_ptr<SubscriptionState> subscription_;
   std::string consumer_;
-  int64_t window_;      // messages that are asked for at a time
-  int64_t bytes_;       // of each request at most
-  bool large_ = false;  // the next message has more
-  int64_t open_ = 0;    // asked for and not there yet
-  int64_t called_ = 0;  // 1 while the program's callback runs
-  std::chrono::nanoseconds expires_;
+  js::Puller puller_;
+  js::PullRequest limits_;  // its batch is the window: the messages that are asked for at a time
+  int64_t called_ = 0;      // 1 while the program's callback runs
   std::chrono::steady_clock::time_point asked_at_;
   uint64_t round_ = 0;         // which consumer; what comes of one before is not looked at
   uint64_t consumer_seq_ = 0;  // of the last message
@@ -113,10 +111,8 @@ class Consumption {
   bool reading_;  // until on_read returns true
 };
 
-// The words behind the status of a header block's first line: "Consumer Deleted".
-std::string_view status_text(const MessageView& message);
-// As many messages as a client has room for, however large each is.
-int64_t pull_window(const ClientLimits& limits);
+// The error of a status that ends a typed call.
+Error pull_error(const js::PullStatus& status, const char* where);
 // Whether `answer`, to js::api::consumer_info(), says that the consumer or its stream does not exist.
 bool says_missing(const MessageView& answer);
 

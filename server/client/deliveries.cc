@@ -1,7 +1,6 @@
 // The half of pipit/jetstream.h that is about what consumers deliver: fetching, acknowledging.
 #include <algorithm>
 #include <atomic>
-#include <charconv>
 #include <chrono>
 #include <memory>
 #include <optional>
@@ -12,6 +11,7 @@
 #include "pipit/jetstream.h"
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/jetstream/api_requests.h"
+#include "protocol/jetstream/puller.h"
 #include "protocol/to_size.h"
 #include "server/client/client_link.h"
 #include "server/client/consumption.h"
@@ -28,6 +28,14 @@ std::chrono::milliseconds answer_grace(std::chrono::milliseconds patience) {
   return std::min(std::chrono::milliseconds(200), patience / 2);
 }
 
+// As many messages as a client has room for, however large each is.
+int64_t pull_window(const ClientLimits& limits) {
+  constexpr int64_t kLeast = 2, kMost = 256, kShare = 4;
+  const auto room = static_cast<int64_t>(limits.max_pending.load(std::memory_order_relaxed));
+  const int64_t largest = std::max<int64_t>(limits.max_payload.load(std::memory_order_relaxed), 1);
+  return std::clamp(room / kShare / largest, kLeast, kMost);
+}
+
 // One fetch(): asks in portions that the client surely has room for. After start() it runs at home, and its
 // timer keeps it alive.
 class Fetch : public std::enable_shared_from_this<Fetch> {
@@ -41,7 +49,7 @@ class Fetch : public std::enable_shared_from_this<Fetch> {
         inbox_(link.make_inbox()),
         timer_(link.next_number()),
         most_(most),
-        window_(to_size(pull_window(link.limits()))),
+        limits_{.batch = pull_window(link.limits())},
         deadline_(std::chrono::steady_clock::now() + bounded(timeout)),
         patience_(patience) {}
 
@@ -53,9 +61,8 @@ class Fetch : public std::enable_shared_from_this<Fetch> {
 
  private:
   std::chrono::milliseconds time_left() const { return time_until(deadline_); }
-  // Those that are there, or the first that comes in time.
-  Result<void> ask() { return ask(std::min(most_, window_), true); }
-  Result<void> ask(size_t count, bool no_wait);
+  // Asks for the messages that are there, or the first that comes in time. `in_line`: for one, after those who wait already.
+  Result<void> ask(bool in_line = false);
   void receive(const MessageView& message);
   void receive_status(const MessageView& message);
   // For a server that is silent: ends the fetch if the consumer does not exist.
@@ -67,12 +74,12 @@ class Fetch : public std::enable_shared_from_this<Fetch> {
   const std::string stream_, consumer_, inbox_;
   const uint64_t timer_;
   const size_t most_;
-  size_t window_;
+  js::PullRequest limits_;
   const std::chrono::steady_clock::time_point deadline_;
   const std::chrono::milliseconds patience_;
   JetStream::OnMessages then_;
   std::weak_ptr<SubscriptionState> subscription_;
-  size_t open_ = 0;  // asked for and not there yet
+  js::Puller puller_;
   std::vector<Message> messages_;
   std::atomic<bool> over_{false};  // the server may stop during start()
 };
@@ -108,8 +115,7 @@ Result<void> Fetch::start(JetStream::OnMessages then) {
 
 void Fetch::check_consumer() {
   if (over_) return;
-  const std::string subject = js::api::consumer_info(stream_, consumer_).subject();
-  (void)link_.publish({.subject = subject, .reply = inbox_}, kFetch);
+  (void)send_request(link_, js::api::consumer_info(stream_, consumer_), inbox_, kFetch);
   auto waits = link_.start_timer(
       timer_, patience_ - answer_grace(patience_),
       [self = shared_from_this()](const Error& over) { self->end(over); }, kFetch);
@@ -125,19 +131,17 @@ void Fetch::end(std::optional<Error> error) {
   then(std::move(messages_));
 }
 
-Result<void> Fetch::ask(size_t count, bool no_wait) {
-  open_ = count;
+Result<void> Fetch::ask(bool in_line) {
+  const size_t count = in_line ? 1 : std::min(most_ - messages_.size(), to_size(limits_.batch));
   // Once there are some it does not wait for more.
   const std::chrono::nanoseconds left = messages_.empty()
                                             ? deadline_ - std::chrono::steady_clock::now()
                                             : std::chrono::nanoseconds(0);
-  const js::api::Request request = js::api::pull(stream_, consumer_,
-                                                 {.batch = static_cast<int64_t>(count),
-                                                  .expires_ns = std::max<int64_t>(left.count(), 0),
-                                                  .no_wait = no_wait || left.count() <= 0});
-  const std::string subject = request.subject();
-  const Outgoing out{.subject = subject, .reply = inbox_, .bytes = request.body};
-  return link_.publish(out, kFetch, time_left());
+  const js::PullRequest request = puller_.next({.batch = static_cast<int64_t>(count),
+                                                .expires_ns = std::max<int64_t>(left.count(), 0),
+                                                .no_wait = !in_line || left.count() <= 0});
+  return send_request(link_, js::api::pull(stream_, consumer_, request), inbox_, kFetch,
+                      time_left());
 }
 
 void Fetch::receive(const MessageView& message) {
@@ -145,36 +149,23 @@ void Fetch::receive(const MessageView& message) {
   if (message.subject == inbox_) return receive_status(message);
   messages_.push_back(message.retain());
   link_.note_progress();
-  if (messages_.size() == most_) return end();
-  if (--open_ == 0 && !ask(std::min(most_ - messages_.size(), window_), true).ok()) end();
+  puller_.on_message();
+  if (messages_.size() == most_ || (puller_.is_due() && !ask().ok())) end();
 }
 
 void Fetch::receive_status(const MessageView& message) {
-  const std::string_view status = message.status(), text = status_text(message);
-  if (status == "100" || (status.empty() && !says_missing(message))) return;
-  if (!messages_.empty() || status == "404") return end();
-  if (status == "503" || status.empty())
-    return end(Error{Errc::not_found, 0, kFetch, "there is no such consumer"});
-  if (text == "Consumer Deleted")
-    return end(Error{Errc::not_found, 0, kFetch, "the consumer was deleted"});
-  if (text == "Server Shutdown") return end(Error{Errc::closed, 0, kFetch, "the server stops"});
-  // Others wait already: so does this, for one.
-  if (text == "Requests Pending") {
-    if (!ask(1, false).ok()) end();
+  using Kind = js::PullStatus::Kind;
+  using Step = js::Puller::Step;
+  if (message.status().empty()) {  // the answer to check_consumer()
+    if (says_missing(message)) end(pull_error({Kind::no_consumer}, kFetch));
     return;
   }
-  if (status == "408") return end();
-  constexpr std::string_view kLimit = "Exceeded MaxRequestBatch of ";
-  if (text.starts_with(kLimit)) {
-    size_t limit = 0;
-    std::from_chars(text.data() + kLimit.size(), text.data() + text.size(), limit);
-    if (limit > 0 && limit < window_) {
-      window_ = limit;
-      if (!ask().ok()) end();
-      return;
-    }
-  }
-  end(Error{Errc::refused, 0, kFetch, std::string(text)});
+  const js::PullStatus status = js::parse_pull_status(message.headers);
+  const Step step = puller_.on_status(status, &limits_);
+  if (step == Step::wait) return;
+  if (step == Step::fail || step == Step::retry) return end(pull_error(status, kFetch));
+  const bool in_line = status.kind == Kind::requests_pending;
+  if (!messages_.empty() || (step == Step::drained && !in_line) || !ask(in_line).ok()) end();
 }
 
 Result<Message> first_message(Result<std::vector<Message>> fetched) {

@@ -13,9 +13,9 @@
 #include "server/broker/backpressure/paused_publishers.h"
 #include "server/broker/endpoint.h"
 #include "server/buffers/inbox.h"
-#include "server/client/api_window.h"
 #include "server/client/callback_pace.h"
 #include "server/client/client_link.h"
+#include "server/client/js_api/api_window.h"
 #include "server/client/unseen_messages.h"
 
 namespace pipit {
@@ -154,7 +154,7 @@ class InprocClient final : public Endpoint {
   UnseenMessages unseen_;
   bool lingers_ = false;  // closed, and waits for messages that it has to return to consumers
   std::unordered_map<uint64_t, std::unique_ptr<Request>> requests_;
-  ApiWindow api_window_;
+  ApiWindow api_window_{256};
   const SubscriptionState* replies_ = nullptr;  // to the inbox of requests; null: there is none
   const void* running_ = nullptr;               // whose callback; as the link knows it
   size_t ahead_ = 0;                            // bytes published while a mailbox was full

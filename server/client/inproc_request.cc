@@ -104,7 +104,8 @@ Result<void> InprocClient::request(const Outgoing& out, RequestOrder order, cons
 }
 
 void InprocClient::send_waiting_requests(bool all) {
-  while (!closing_ && (all ? api_window_.has_waiting() : api_window_.has_next())) {
+  while (PIPIT_JETSTREAM && !closing_ &&
+         (all ? api_window_.has_waiting() : api_window_.has_next())) {
     const ApiWindow::Call call = api_window_.next();
     if (!requests_.contains(call.number)) {  // its time is over
       api_window_.leave(call.number);

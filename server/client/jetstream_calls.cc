@@ -84,6 +84,12 @@ Result<void> check_right(const ClientLink& link, const js::api::Request& request
   return Error{Errc::denied, 0, where, proto::err::publish_violation(subject)};
 }
 
+Result<void> send_request(ClientLink& link, const js::api::Request& request, std::string_view reply,
+                          const char* where, std::chrono::milliseconds patience) {
+  return link.publish({.subject = request.subject(), .reply = reply, .bytes = request.body}, where,
+                      patience);
+}
+
 Result<void> ask(ClientLink& link, const js::api::Request& request,
                  std::chrono::milliseconds timeout, Client::OnReply then, const char* where) {
   PIPIT_TRY(check_jetstream(link, where));

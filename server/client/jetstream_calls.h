@@ -25,6 +25,11 @@ Result<void> check_jetstream(const ClientLink& link, const char* where);
 Result<void> check_right(const ClientLink& link, const js::api::Request& request,
                          const char* where);
 
+// Sends a request whose answers go to `reply`.
+Result<void> send_request(ClientLink& link, const js::api::Request& request, std::string_view reply,
+                          const char* where,
+                          std::chrono::milliseconds patience = ClientLink::kRoomPatience);
+
 // Asks the API. No answer is an error.
 Result<void> ask(ClientLink& link, const js::api::Request& request,
                  std::chrono::milliseconds timeout, Client::OnReply then, const char* where);

@@ -25,6 +25,7 @@
 #include <unordered_set>
 #include <vector>
 
+#include "protocol/jetstream/puller.h"
 #include "protocol/mqtt/packets.h"
 #include "protocol/mqtt/writer.h"
 #include "server/ingress/socket_endpoint.h"
@@ -138,14 +139,12 @@ class MqttConnection final : public SocketEndpoint<MqttConnection> {
     uint64_t answered_seq = 0;        // the latest that the client has acknowledged
     int64_t answered_ns = 0;          // when the client has last acknowledged a message
     int64_t resumed_ns = 0;           // Unix time of CONNACK
-    size_t asked_bytes = 0;           // that are left of the one request
-    uint32_t asked = 0;               // messages that it was asked for and has not sent
-    uint32_t generation = 0;          // of the SubRef by which it sends; 0: there is none
+    js::Puller puller;
+    uint32_t generation = 0;  // of the SubRef by which it sends; 0: there is none
     Queue queue = Queue::closed;
     bool has_work = false;     // for flush()
     bool repeats = false;      // the queue has sent a message again since it was asked
     bool is_ahead = false;     // too many bytes are pending to ask for more
-    bool got_none = false;     // the latest request has brought no message
     bool saves_again = false;  // in a second
   };
 

@@ -82,7 +82,8 @@ void MqttConnection::begin_check() {
 // the consumer is paused, it is repeated once a second.
 void MqttConnection::ask_if_drained() {
   Ordering& own = *kept_->order;
-  if (own.is_asking || (own.was_refused && kept_->asked == 0 && kept_->generation != 0)) return;
+  if (own.is_asking || (own.was_refused && kept_->puller.is_due() && kept_->generation != 0))
+    return;
   if (kept_->generation == 0) {
     if (!realm_->queues().memory().has_after(session().consumer, kept_->last_seq)) end_check();
     return;

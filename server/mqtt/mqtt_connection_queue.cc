@@ -210,7 +210,8 @@ void MqttConnection::rewind_queue(const QueueState* queue) {
 void MqttConnection::close_queue() {
   if (kept_->generation != 0)
     account().interest.remove(inbox(), {}, {slot_, 0, kept_->generation, reactor_.index()});
-  kept_->generation = kept_->asked = 0;
+  kept_->generation = 0;
+  kept_->puller.forget();
   kept_->queue = Kept::Queue::closed;
 }
 
@@ -225,7 +226,7 @@ size_t MqttConnection::bytes_ahead() const {
 
 // Outside of deliveries.
 void MqttConnection::ask_for_more() {
-  if (kept_->queue != Kept::Queue::open || kept_->asked > 0 || closing_) return;
+  if (kept_->queue != Kept::Queue::open || !kept_->puller.is_due() || closing_) return;
   const size_t taken = flights_.size() + (waiting_ == nullptr ? 0 : waiting_->messages.size());
   if (taken >= window_) return;
   const size_t free = window_ - taken;
@@ -239,14 +240,13 @@ void MqttConnection::ask_for_more() {
   if (kept_->generation == 0) return take_from_memory(free, has_limit ? ahead : SIZE_MAX);
   constexpr size_t kMostBesidePayload = 256 * 1024;
   // Messages whose ack_wait is over come first, and must not use up the request.
-  kept_->asked = std::exchange(kept_->repeats, false) ? window_ : static_cast<uint32_t>(free);
-  kept_->asked_bytes = std::max(ahead, to_size(options.max_payload) + kMostBesidePayload);
-  // Only a message that has not fit is asked for without the small limit.
-  if (has_limit && std::exchange(kept_->got_none, true))
-    kept_->asked = 1;
-  else if (has_limit)
-    kept_->asked_bytes = ahead;
-  Queues::ask(api(), session().consumer, kept_->asked, kept_->asked_bytes, inbox());
+  const size_t count = std::exchange(kept_->repeats, false) ? window_ : free;
+  const size_t bytes =
+      has_limit ? ahead : std::max(ahead, to_size(options.max_payload) + kMostBesidePayload);
+  Queues::ask(api(), session().consumer,
+              kept_->puller.next(
+                  {.batch = static_cast<int64_t>(count), .max_bytes = static_cast<int64_t>(bytes)}),
+              inbox());
 }
 
 void MqttConnection::close_as_slow(std::string_view why) {
@@ -262,10 +262,10 @@ void MqttConnection::take_from_memory(size_t count, size_t bytes) {
       std::make_shared<const std::vector<MemoryQueues::Queued>>(realm_->queues().memory().take(
           session().consumer, kept_->last_seq, count, bytes, origin(), wake));
   if (taken->empty()) return;
-  kept_->asked = 1;
+  (void)kept_->puller.next({});  // nothing more is due until these have arrived
   // The live copies may still be in the mailbox. A posted task runs after them.
   reactor_.mailbox().post(on_me([taken](MqttConnection& me) {
-    me.kept_->asked = 0;
+    me.kept_->puller.forget();
     for (const MemoryQueues::Queued& next : *taken)
       me.take_queued(next.held.message, next.held.slab, next.seq, next.stored_ns, next.was_taken);
   }));
@@ -275,13 +275,10 @@ Delivered MqttConnection::deliver_stored(const proto::Message& message, const ne
   if (closing_) return Delivered::no;
   const js::AckPlace place = js::parse_ack_subject(message.reply).value_or(js::AckSubject());
   if (place.stream_seq == 0 || !message.subject.starts_with(kQueueSubjects)) {
-    const Queues::Status status = Queues::status_in(message.headers());
-    if (status == Queues::Status::no_bytes_left) {
-      kept_->asked = 0;
+    const js::PullStatus status = js::parse_pull_status(message.headers());
+    if (kept_->puller.on_status(status) == js::Puller::Step::ask)
       tend_soon();
-    }
-    // The consumer was deleted, or JetStream ends.
-    if (status == Queues::Status::failed)
+    else  // The consumer was deleted, or JetStream ends.
       reactor_.mailbox().post(on_me([generation = kept_->generation](MqttConnection& device) {
         if (device.kept_->generation != generation) return;
         device.close_queue();
@@ -289,9 +286,7 @@ Delivered MqttConnection::deliver_stored(const proto::Message& message, const ne
       }));
     return Delivered::yes;
   }
-  kept_->got_none = false;
-  kept_->asked_bytes -= std::min(Queues::size_of(message), kept_->asked_bytes);
-  kept_->asked = kept_->asked == 0 || kept_->asked_bytes == 0 ? 0 : kept_->asked - 1;
+  kept_->puller.on_message(Queues::size_of(message));
   proto::Message own = message;
   own.subject.remove_prefix(kQueueSubjects.size());
   own.reply = {};

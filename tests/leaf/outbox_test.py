@@ -383,6 +383,18 @@ def test_messages_of_the_largest_size():
             equal([base64.b64decode(one["data"]) for one in stored(there, "telemetry")] == payloads, True)
 
 
+def test_a_backlog_that_fills_a_request_exactly():
+    """The outbox has asked its stream for 16 MiB, and no status follows the last of these bytes."""
+    with edge() as (near, _, here, there, line):
+        cut(near, line)
+        count = 33
+        for seq in range(1, count + 1):
+            beside = len(f"telemetry.a$JS.ACK.OUTBOX.hub.1.{seq}.{seq}.{10**18}.0")
+            equal(json.loads(here.request("telemetry.a", b"x" * ((1 << 19) - beside)).data)["seq"], seq)
+        line.heal()
+        wait_messages(there, "telemetry", count)
+
+
 def test_a_limit_that_the_hub_does_not_tell():
     """nats-server closes the link for a message that is too large for the account. Those behind it still pass."""
     if is_older(10):

@@ -7,6 +7,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "tests/server/streams_world.h"
 
@@ -193,6 +194,21 @@ TEST_CASE("a program says how many messages may wait for its callback") {
   good(spy->flush(kLong));
   CHECK(larger == 0);
   CHECK(ahead == 0);
+}
+
+TEST_CASE("a fetch keeps to its consumer's max_batch, and names other limits that refuse it") {
+  StreamsWorld world;
+  const auto client = world.client();
+  JetStream js(*client, kLong);
+  good(js.create_stream(stream_of("JOBS", {"jobs"})));
+  ConsumerConfig config = consumer_of("worker");
+  config.more = R"("max_batch":3,"max_expires":60000000000,"max_waiting":1)";
+  good(js.create_consumer("JOBS", config));
+  publish_numbers(*client, "jobs", 10);
+  CHECK(good(js.fetch("JOBS", "worker", 10, 50s)).size() == 10);
+  CHECK(js.fetch("JOBS", "worker", 1, 2min).error().text == "Exceeded MaxRequestExpires of 1m0s");
+  good(js.fetch("JOBS", "worker", 1, 50s, [](const Result<std::vector<Message>>&) {}));
+  CHECK(js.fetch("JOBS", "worker", 1, 50s).error().text == "Exceeded MaxWaiting");
 }
 
 }  // namespace client_consume_test

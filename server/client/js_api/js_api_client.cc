@@ -107,19 +107,17 @@ void JsApiClient::write(std::string_view subject, std::string_view headers,
 }
 
 void JsApiClient::call(js::api::Request request, Done done) {
-  calls_.push_back({std::move(request), std::move(done)});
+  window_.push({next_++, request.subject(), {}, std::move(request.body), std::move(done)});
   send_calls();
 }
 
 void JsApiClient::send_calls() {
-  constexpr size_t kAtOnce = 16;
-  while (calling_ < kAtOnce && !calls_.empty()) {
-    Call next = std::move(calls_.front());
-    calls_.pop_front();
-    ++calling_;
-    write(next.request.subject(), {}, next.request.body,
-          [this, done = std::move(next.done)](const std::string& error, uint64_t) {
-            --calling_;
+  while (window_.has_next()) {
+    ApiWindow::Call next = window_.next();
+    write(next.subject, {}, next.body,
+          [this, number = next.number, done = std::move(next.done)](const std::string& error,
+                                                                    uint64_t) {
+            window_.leave(number);
             send_calls();
             if (done) done(error);
           });

@@ -4,7 +4,6 @@
 // It is an internal endpoint without permissions, so its user has to check the rights of the clients that it acts for.
 #pragma once
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <map>
 #include <string>
@@ -15,6 +14,7 @@
 #include "protocol/jetstream/api_requests.h"
 #include "server/broker/internal_endpoint.h"
 #include "server/buffers/outgoing.h"
+#include "server/client/js_api/api_window.h"
 
 namespace pipit {
 
@@ -50,7 +50,7 @@ class JsApiClient final : public InternalEndpoint {
   int64_t timeout_ns() const { return timeout_ns_; }
   // How long an answer is waited for that needs the disk. Whoever gives up earlier cannot know what is stored.
   int64_t patience_ns() const;
-  size_t calls() const { return calls_.size(); }  // of call() that wait for their turn
+  size_t calls() const { return window_.waiting(); }  // of call() that wait for their turn
 
   // All that follows: [the reactor] not inside a delivery.
 
@@ -90,11 +90,6 @@ class JsApiClient final : public InternalEndpoint {
     bool many;
   };
 
-  struct Call {
-    js::api::Request request;
-    Done done;
-  };
-
   void on_close() override;
   void on_late_timer();
   void send_calls();
@@ -107,8 +102,7 @@ class JsApiClient final : public InternalEndpoint {
       many_inbox_;  // the same for many. They may have names of their own, so each has a subscription
   std::map<uint64_t, Question> waiting_;
   uint64_t next_ = 1;
-  std::deque<Call> calls_;
-  size_t calling_ = 0;  // sent, and not answered
+  ApiWindow window_{16};  // of call()
   std::function<void()> closed_, tick_;
   std::vector<std::function<void()>> soon_;
   ComposeArea area_;

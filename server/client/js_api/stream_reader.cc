@@ -5,55 +5,49 @@
 #include <utility>
 
 #include "protocol/jetstream/api_requests.h"
+#include "protocol/jetstream/puller.h"
 #include "server/client/js_api/stream_records.h"
 #include "server/crypto/identity.h"
 
 namespace pipit {
 namespace {
 
-struct Reading {
-  JsApiClient& api;
-  std::string stream, consumer;
-  std::function<void(const JsApiClient::Answer& message)> take;
-  std::function<void(const std::string& error)> done;
-  decltype(StreamRead::pause) pause;
-  int64_t asked = 0;
+struct Reading : ConsumerRead {
+  js::Puller puller = {};
   uint64_t question = 0;
-  bool over = false;
 };
 
-void read_all(const std::shared_ptr<Reading>& reading) {
-  // The last message says that none follows, and then the end of the request is told.
-  const auto take_one = [reading](const JsApiClient::Answer* message) {
-    if (reading->over) return;
-    const bool is_status = message == nullptr || message->headers.starts_with("NATS/1.0 ");
-    if (!is_status) reading->take(*message);
-    if (!is_status && !message->reply.ends_with(".0")) {
-      if (--reading->asked > 0) return;
-      return reading->api.later([reading] {
-        reading->api.stop(reading->question);
-        reading->pause([reading] { read_all(reading); });
-      });
+void read_batch(JsApiClient& api, const std::shared_ptr<Reading>& reading) {
+  const auto on_answer = [&api, reading](const JsApiClient::Answer* answer) {
+    js::Puller& puller = reading->puller;
+    if (puller.is_due()) return;
+    std::string error = answer == nullptr ? error_in(answer) : std::string();
+    bool wants_more = false;
+    if (answer != nullptr && !answer->reply.empty()) {
+      puller.on_message();
+      wants_more = reading->take(*answer);
+    } else if (answer != nullptr && puller.on_status(js::parse_pull_status(answer->headers)) !=
+                                        js::Puller::Step::drained) {
+      error = answer->headers.substr(0, answer->headers.find('\r'));
     }
-    reading->over = true;
-    std::string error = message == nullptr ? error_in(message) : std::string();
-    if (is_status && message != nullptr && !message->headers.starts_with("NATS/1.0 404") &&
-        !message->headers.starts_with("NATS/1.0 408"))
-      error = message->headers.substr(0, message->headers.find('\r'));
-    reading->api.later([reading, error] {
-      reading->api.stop(reading->question);
-      reading->api.call(js::api::delete_consumer(reading->stream, reading->consumer), nullptr);
-      reading->done(error);
+    if (wants_more && !puller.is_due()) return;
+    puller.forget();
+    api.later([&api, reading, wants_more, error] {
+      api.stop(reading->question);
+      if (!wants_more || !reading->pause) return reading->done(error);
+      reading->pause([&api, reading] { read_batch(api, reading); });
     });
   };
-  constexpr int64_t kFew = 8;
-  reading->asked = reading->pause ? kFew : 1'000'000'000;
-  reading->question = reading->api.pull(
-      js::api::pull(reading->stream, reading->consumer, {.batch = reading->asked, .no_wait = true}),
-      reading->api.timeout_ns(), take_one);
+  const js::PullRequest request = reading->puller.next({.batch = reading->batch, .no_wait = true});
+  reading->question = api.pull(js::api::pull(reading->stream, reading->consumer, request),
+                               reading->timeout_ns, on_answer);
 }
 
 }  // namespace
+
+void read_consumer(JsApiClient& api, ConsumerRead what) {
+  read_batch(api, std::make_shared<Reading>(Reading{std::move(what)}));
+}
 
 void read_stream(JsApiClient& api, const StreamRead& what,
                  std::function<void(const JsApiClient::Answer& message)> take,
@@ -69,14 +63,24 @@ void read_stream(JsApiClient& api, const StreamRead& what,
   if (!what.filter.empty()) config.filter_subjects = {what.filter};
   config.inactive_threshold = std::chrono::minutes(1);
   config.more = R"("mem_storage":true)";
-  const auto reading = std::make_shared<Reading>(
-      Reading{api, what.stream, config.name, std::move(take), std::move(done), what.pause});
+  ConsumerRead read{what.stream, config.name, what.pause ? 8 : 1'000'000'000, api.timeout_ns()};
+  // The reply subject ends with the number of messages that follow.
+  read.take = [take = std::move(take)](const JsApiClient::Answer& message) {
+    take(message);
+    return !message.reply.ends_with(".0");
+  };
+  read.done = [&api, done, remove = js::api::delete_consumer(what.stream, config.name)](
+                  const std::string& error) {
+    api.call(remove, nullptr);
+    done(error);
+  };
+  read.pause = what.pause;
   api.call(
       js::api::create_consumer(
           {.stream = what.stream, .name = config.name, .config = write_consumer_config(config)}),
-      [reading](const std::string& error) {
-        if (!error.empty()) return reading->done(error);
-        read_all(reading);
+      [&api, read = std::move(read), done = std::move(done)](const std::string& error) {
+        if (!error.empty()) return done(error);
+        read_consumer(api, read);
       });
 }
 

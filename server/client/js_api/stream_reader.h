@@ -1,4 +1,4 @@
-// Reads messages of a stream, by a consumer that lives only for that.
+// Reads the messages that a consumer has now, or those of a stream, by a consumer that lives only for that.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -8,13 +8,27 @@
 
 namespace pipit {
 
+// Called outside of deliveries between two requests. Reading waits until it calls `go_on`.
+using ReadPause = std::function<void(std::function<void()> go_on)>;
+
+struct ConsumerRead {
+  std::string stream, consumer;
+  int64_t batch = 0;       // messages of each request
+  int64_t timeout_ns = 0;  // for each answer
+  // Called inside a delivery. False: this message is the last one that is wanted.
+  std::function<bool(const JsApiClient::Answer& message)> take = nullptr;
+  JsApiClient::Done done = nullptr;
+  ReadPause pause = nullptr;  // null: one request is all
+};
+// [the reactor of `api`, not inside a delivery]
+void read_consumer(JsApiClient& api, ConsumerRead what);
+
 struct StreamRead {
   std::string stream;
   std::string filter = {};       // a subject or pattern; empty: all messages
   bool last_of_subject = false;  // only the latest message of each subject
   int64_t since_unix_ns = 0;     // only messages that were stored then or later; 0: all
-  // If not null, it is called outside of deliveries after every few messages, and reading waits until it calls `go_on`.
-  std::function<void(std::function<void()> go_on)> pause = nullptr;
+  ReadPause pause = nullptr;     // if not null, it is called after every few messages
 };
 
 // [the reactor of `api`, not inside a delivery] `take` is called inside a delivery with each message; then `done`,

@@ -14,7 +14,6 @@
 #include "server/auth/jwt/operator_mode.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
-#include "server/client/consumption.h"
 #include "server/client/inproc_clients.h"
 #include "server/client/jetstream_calls.h"
 #include "server/client/js_api/stream_records.h"
@@ -28,8 +27,7 @@ namespace {
 constexpr const char* kOutbox = "outbox";
 constexpr std::string_view kConsumer = kOutboxConsumer;
 constexpr std::chrono::milliseconds kAgain{1000}, kTick{250}, kIdleTick{1000};
-constexpr std::chrono::seconds kPullExpires{30};
-constexpr int64_t kLookEveryNs = 2 * kNsPerSecond;
+constexpr int64_t kPullExpiresNs = 30 * kNsPerSecond, kLookEveryNs = 2 * kNsPerSecond;
 
 // Names the first subject of the outbox whose messages can never reach the hub; empty: there is none.
 std::string warning_of(const LeafRemote& remote) {
@@ -264,7 +262,7 @@ void Outbox::begin_reading() {
   pull_inbox_ = client_->make_inbox() + ".";
   pulled_ = listen(pull_inbox_, &Outbox::on_pulled);
   if (!pulled_) return open_later("cannot subscribe");
-  asked_ = 0;
+  puller_.forget();
   if (holds_nothing_back() && !is_deaf_) set_fault({});
   if (!std::exchange(rewinds_, false)) say(false, "ready");
   pump();
@@ -288,44 +286,36 @@ void Outbox::pull() {
   window_charge_.set(window_.memory());
   if (!pulled_ || stopped_ || link_ == nullptr) return;
   const int64_t now = home_.now_ns();
-  if (asked_ > 0 && now - asked_ns_ > 2 * std::chrono::nanoseconds(kPullExpires).count())
-    asked_ = 0;
+  if (now - asked_ns_ > 2 * kPullExpiresNs) puller_.forget();
   const auto room = static_cast<int64_t>(kMostMessages - std::min(kMostMessages, window_.count()));
   constexpr int64_t kBatch = 1024;
-  if (asked_ > 0 || room < kBatch) return;
+  if (!puller_.is_due() || room < kBatch) return;
   const size_t most = most_read_ahead();
   const size_t held = broker_.memory.limit() == 0 ? window_.bytes() : window_.memory();
   const auto bytes = static_cast<int64_t>(most - std::min(most, held));
   if (to_size(bytes) < most / 16) return;
-  js::PullRequest request;
-  request.batch = large_ ? 1 : kBatch;
-  request.max_bytes = large_ ? 0 : bytes;
-  request.expires_ns = std::chrono::nanoseconds(kPullExpires).count();
-  large_ = false;
-  asked_ = request.batch;
+  const js::PullRequest request =
+      puller_.next({.batch = kBatch, .expires_ns = kPullExpiresNs, .max_bytes = bytes});
   asked_ns_ = now;
-  const js::api::Request next = js::api::pull(options_.stream, kConsumer, request);
-  const std::string subject = next.subject();
-  const std::string reply = pull_inbox_ + std::to_string(++pulls_);
-  (void)client_->publish({.subject = subject, .reply = reply, .bytes = next.body}, kOutbox);
+  (void)send_request(*client_, js::api::pull(options_.stream, kConsumer, request),
+                     pull_inbox_ + std::to_string(++pulls_), kOutbox);
 }
 
 void Outbox::on_pull_status(const MessageView& message) {
-  // "Batch Completed" follows the last message of a request, so the next one is out by then.
+  using Step = js::Puller::Step;
+  // A request that was given up may still end.
   if (message.subject != pull_inbox_ + std::to_string(pulls_)) return;
-  const std::string_view status = message.status(), text = status_text(message);
-  asked_ = 0;
-  if (status == "408") to_read_ = 0;  // there are no more
-  large_ = status == "409" && text.find("MaxBytes") != text.npos;
-  if (status == "503" || (status == "409" && !large_ && text.find("Completed") == text.npos))
-    return open_later("its consumer is gone");
+  const Step step = puller_.on_status(js::parse_pull_status(message.headers));
+  if (step == Step::fail || step == Step::retry) return open_later("its consumer is gone");
+  if (step == Step::drained) to_read_ = 0;
   pull();
 }
 
 void Outbox::on_pulled(const MessageView& message) {
   const auto place = JetStream::delivery(message);
   if (!place.ok()) return on_pull_status(message);
-  --asked_;
+  puller_.on_message(message.subject.size() + message.reply.size() + message.headers.size() +
+                     message.payload.size());
   unread_ = place.value().pending;
   if (to_read_ > 0) to_read_ = std::min(to_read_ - 1, unread_);
   pump_soon();

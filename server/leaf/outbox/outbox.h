@@ -45,6 +45,7 @@
 #include "pipit/options.h"
 #include "pipit/result.h"
 #include "protocol/jetstream/api_requests.h"
+#include "protocol/jetstream/puller.h"
 #include "server/accounts/permission_set.h"
 #include "server/buffers/memory/ledger.h"
 #include "server/client/client_link.h"
@@ -174,9 +175,8 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   std::shared_ptr<SubscriptionState> pulled_;  // null: the consumer is not ready
   std::string pull_inbox_;
   uint64_t pulls_ = 0;  // ends the reply subject of the last one
-  int64_t asked_ = 0;   // messages that are asked for and not there yet
+  js::Puller puller_;
   int64_t asked_ns_ = 0;
-  bool large_ = false;  // the next message has more bytes than were asked for
   uint64_t sent_before_ =
       0;  // messages up to this sequence may have been sent before this outbox began
   int64_t looked_ns_ = 0;

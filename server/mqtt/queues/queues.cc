@@ -4,6 +4,7 @@
 
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/jetstream/api_requests.h"
+#include "protocol/jetstream/pull_status.h"
 #include "protocol/json_writer.h"
 #include "protocol/short_hash.h"
 #include "server/broker/broker.h"
@@ -123,12 +124,10 @@ void Queues::rewind(JsApiClient& api, const QueueState& queue) const {
   }
 }
 
-void Queues::ask(JsApiClient& api, const std::string& name, size_t count, size_t bytes,
+void Queues::ask(JsApiClient& api, const std::string& name, const js::PullRequest& request,
                  std::string_view inbox) {
-  const js::api::Request request = js::api::pull(
-      kQueueStream, name,
-      {.batch = static_cast<int64_t>(count), .max_bytes = static_cast<int64_t>(bytes)});
-  api.publish(request.subject(), {}, request.body, inbox);
+  const js::api::Request pull = js::api::pull(kQueueStream, name, request);
+  api.publish(pull.subject(), {}, pull.body, inbox);
 }
 
 // No message fits into one byte, so this request takes none.
@@ -136,18 +135,12 @@ void Queues::ask_if_drained(JsApiClient& api, const std::string& name,
                             std::function<void(bool is_drained)> then) {
   const js::api::Request request =
       js::api::pull(kQueueStream, name, {.batch = 1, .max_bytes = 1, .no_wait = true});
-  api.ask(
-      request.subject(), {}, request.body, api.patience_ns(),
-      [then = std::move(then)](const JsApiClient::Answer* answer) {
-        then(answer == nullptr || (status_in(answer->headers) != Status::no_bytes_left &&
-                                   !answer->headers.starts_with("NATS/1.0 408 Requests Pending")));
-      });
-}
-
-Queues::Status Queues::status_in(std::string_view headers) {
-  if (headers.starts_with("NATS/1.0 409 Batch Completed")) return Status::all_sent;
-  return headers.starts_with("NATS/1.0 409 Message Size Exceeds") ? Status::no_bytes_left
-                                                                  : Status::failed;
+  api.ask(request.subject(), {}, request.body, api.patience_ns(),
+          [then = std::move(then)](const JsApiClient::Answer* answer) {
+            using Kind = js::PullStatus::Kind;
+            const Kind kind = js::parse_pull_status(answer == nullptr ? "" : answer->headers).kind;
+            then(kind != Kind::too_large && kind != Kind::requests_pending);
+          });
 }
 
 size_t Queues::size_of(const proto::Message& sent) {

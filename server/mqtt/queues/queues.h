@@ -64,15 +64,13 @@ class Queues {
 
   // Its unacknowledged messages are sent again before all others, the oldest first.
   void rewind(JsApiClient& api, const QueueState& queue) const;
-  // JetStream sends up to `count` messages and `bytes` to `inbox`. A status follows, unless it has sent exactly `bytes`.
-  static void ask(JsApiClient& api, const std::string& name, size_t count, size_t bytes,
+  // Sends a request of the session's js::Puller. Messages and statuses go to `inbox`.
+  static void ask(JsApiClient& api, const std::string& name, const js::PullRequest& request,
                   std::string_view inbox);
   // Tells `then`, inside a delivery, whether the consumer has sent all that the stream has now. True also after an error.
   static void ask_if_drained(JsApiClient& api, const std::string& name,
                              std::function<void(bool is_drained)> then);
-  enum class Status : uint8_t { all_sent, no_bytes_left, failed };
-  static Status status_in(std::string_view headers);
-  // What a message takes of these bytes.
+  // What a message takes of the bytes of a request.
   static size_t size_of(const proto::Message& sent);
   // `done`: when the acknowledgement is on the disk; it may be null.
   void acknowledge(JsApiClient& api, const std::string& name, uint64_t seq, Done done = nullptr);

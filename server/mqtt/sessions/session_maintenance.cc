@@ -6,13 +6,13 @@
 #include <vector>
 
 #include "pipit_config.h"
-#include "protocol/jetstream/api_requests.h"
 #include "protocol/mqtt/topics.h"
 #include "protocol/quote.h"
 #include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/broker/reactor_snapshots.h"
+#include "server/client/js_api/stream_reader.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/service.h"
 #include "server/mqtt/sessions/open_session.h"
@@ -306,24 +306,14 @@ void SessionMaintenance::shorten(const std::string& queue, uint64_t count) {
 }
 
 void SessionMaintenance::drop_next(const std::string& queue, uint64_t count) {
-  const auto question = std::make_shared<uint64_t>(0);
-  const auto left = std::make_shared<uint64_t>(count);
-  *question = api_->pull(
-      js::api::pull(kQueueStream, queue, {.batch = static_cast<int64_t>(count), .no_wait = true}),
-      10 * kNsPerSecond, [this, question, left](const JsApiClient::Answer* answer) {
-        if (*left == 0) return;
-        const bool is_message = answer != nullptr && answer->subject.starts_with(kQueueSubjects);
-        if (is_message) {
-          dropped_.fetch_add(1, std::memory_order_relaxed);
-          api_->later([this, ack = std::string(answer->reply)] { api_->publish(ack, {}, {}); });
-        }
-        *left = is_message ? *left - 1 : 0;
-        if (*left > 0) return;
-        api_->later([this, question] {
-          api_->stop(*question);
-          finish_shortening();
-        });
-      });
+  const auto drop = [this](const JsApiClient::Answer& message) {
+    dropped_.fetch_add(1, std::memory_order_relaxed);
+    api_->later([this, ack = std::string(message.reply)] { api_->publish(ack, {}, {}); });
+    return true;
+  };
+  read_consumer(*api_,
+                {std::string(kQueueStream), queue, static_cast<int64_t>(count), 10 * kNsPerSecond,
+                 drop, [this](const std::string&) { finish_shortening(); }});
 }
 
 void SessionMaintenance::tell_figures() {

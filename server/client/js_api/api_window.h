@@ -1,15 +1,15 @@
-// ApiWindow: limits how many requests of the JetStream API one client in the process has at the server.
+// ApiWindow: limits how many requests of the JetStream API one client has at the server.
 //
-// The server drops all waiting requests of an account when there are too many. A program that makes typed calls in
-// a loop would lose them, so further requests wait here, in their order. Owned by an InprocClient, on its reactor.
+// The server drops all waiting requests of an account when there are too many. A client that sends them in a loop
+// would lose them, so further requests wait here, in their order. Owned by an InprocClient or JsApiClient, on its reactor.
 #pragma once
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <list>
 #include <string>
 #include <vector>
 
-#include "pipit_config.h"
 #include "server/buffers/outgoing.h"
 
 namespace pipit {
@@ -19,6 +19,7 @@ class ApiWindow {
   struct Call {
     uint64_t number = 0;
     std::string subject, reply, body;
+    std::function<void(const std::string& error)> done = nullptr;  // kept for the caller of push()
   };
   enum class Turn : uint8_t {
     now,    // the caller sends the request
@@ -26,13 +27,17 @@ class ApiWindow {
     never,  // the waiting requests would take more than `max_bytes`
   };
 
+  // `size`: how many requests may be at the server.
+  explicit ApiWindow(size_t size) : size_(size) {}
+
   Turn enter(uint64_t number, const Outgoing& request, size_t max_bytes);
+  // Lets a request wait, whatever memory it takes.
+  void push(Call call);
   // Call this when any request of the client has got its answer, or was given up.
-  void leave(uint64_t number) {
-    if (PIPIT_JETSTREAM) std::erase(open_, number);
-  }
-  bool has_waiting() const { return PIPIT_JETSTREAM && !waiting_.empty(); }
-  bool has_next() const { return has_waiting() && open_.size() < kOpen; }
+  void leave(uint64_t number) { std::erase(open_, number); }
+  size_t waiting() const { return waiting_.size(); }
+  bool has_waiting() const { return !waiting_.empty(); }
+  bool has_next() const { return has_waiting() && open_.size() < size_; }
   // The oldest waiting request, which counts as sent from now on. Requires: has_waiting().
   Call next();
   // How many requests have had to wait so far, and how many of them next() has returned.
@@ -42,8 +47,7 @@ class ApiWindow {
   size_t bytes() const { return bytes_; }
 
  private:
-  static constexpr size_t kOpen = 256;
-
+  const size_t size_;
   std::vector<uint64_t> open_;  // numbers of requests that were sent
   std::list<Call> waiting_;
   size_t bytes_ = 0;  // of waiting_

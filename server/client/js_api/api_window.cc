@@ -1,4 +1,4 @@
-#include "server/client/api_window.h"
+#include "server/client/js_api/api_window.h"
 
 #include <utility>
 
@@ -14,16 +14,20 @@ size_t memory_of(const ApiWindow::Call& call) {
 }  // namespace
 
 ApiWindow::Turn ApiWindow::enter(uint64_t number, const Outgoing& request, size_t max_bytes) {
-  if (waiting_.empty() && open_.size() < kOpen) {
+  if (waiting_.empty() && open_.size() < size_) {
     open_.push_back(number);
     return Turn::now;
   }
   Call call{number, std::string(request.subject), std::string(request.reply),
             std::string(request.bytes)};
   if (bytes_ + memory_of(call) > max_bytes) return Turn::never;
+  push(std::move(call));
+  return Turn::later;
+}
+
+void ApiWindow::push(Call call) {
   bytes_ += memory_of(call);
   waiting_.push_back(std::move(call));
-  return Turn::later;
 }
 
 ApiWindow::Call ApiWindow::next() {
