@@ -1,9 +1,10 @@
 sources = []
 if get_option('mqtt').allowed()
-  sources += files('across_links.cc', 'queues/memory_queues.cc', 'message_headers.cc', 'message_order.cc',
-    'mqtt_connection.cc', 'mqtt_connection_deliver.cc', 'mqtt_connection_order.cc', 'mqtt_connection_publish.cc',
-    'mqtt_connection_queue.cc', 'mqtt_connection_retained.cc', 'mqtt_connection_subscribe.cc', 'queues/queue_patterns.cc',
-    'queues/queues.cc', 'records.cc', 'retained/retained.cc', 'senders.cc', 'session_copier.cc', 'stream_queries.cc')
+  sources += files('across_links.cc', 'device.cc', 'granted_filters.cc', 'message_headers.cc', 'message_order.cc',
+    'mqtt_connection.cc', 'mqtt_connection_deliver.cc', 'mqtt_connection_publish.cc', 'mqtt_connection_subscribe.cc',
+    'pending_writes.cc', 'qos2_publishes.cc', 'queues/memory_queues.cc', 'queues/queue_order.cc', 'queues/queue_patterns.cc',
+    'queues/queues.cc', 'queues/session_queue.cc', 'records.cc', 'retained/retained.cc', 'send_window.cc', 'senders.cc',
+    'session_copier.cc', 'stream_queries.cc')
   server_cold += files('mqtt.cc', 'mqtt_connection_login.cc', 'retained/retained_listener.cc', 'service.cc',
     'shared_subscriptions.cc')
 else

@@ -38,19 +38,12 @@ bool is_other_protocol(std::string_view bytes) {
 MqttConnection::MqttConnection(Reactor& reactor, uint32_t slot, Accepted&& accepted,
                                Service& service)
     : SocketEndpoint(reactor, slot, std::move(accepted)),
-      service_(service),
-      idle_timer_(*this, &MqttConnection::on_idle_timer) {
+      Device(static_cast<Endpoint&>(*this)),
+      service_(service) {
   wants_.echo = wants_.headers = true;
 }
 
-MqttConnection::~MqttConnection() { reactor_.timers().cancel(idle_timer_); }
-
-// There are packet ids for so many of each kind.
-void MqttConnection::take_window() {
-  const uint32_t most = reactor_.settings().options.mqtt.max_ack_pending;
-  window_ = std::min(receive_maximum_,
-                     static_cast<uint16_t>(std::clamp<uint32_t>(most, 1, kLastQueuedId - 2)));
-}
+MqttConnection::~MqttConnection() { reactor_.timers().cancel(*this); }
 
 // ---- What comes.
 
@@ -73,7 +66,7 @@ size_t MqttConnection::parse(std::string_view& bytes) {
     if (!fits(frame)) return 0;
     const bool is_complete = bytes.size() >= frame.size();
     if (is_complete && frame.type == Packet::publish && (frame.flags & kQos2Flag) == 0 &&
-        !publish_unreleased())
+        qos2_ != nullptr && !qos2_->publish_unreleased())
       return 0;
     if (admission_.paces() && (frame.type == Packet::publish || frame.type == Packet::subscribe) &&
         !admission_.pace(frame.body_size, is_complete))
@@ -134,8 +127,8 @@ void MqttConnection::on_acknowledgement(Packet type, std::string_view body) {
   proto::mqtt::Acknowledgement ack;
   if (const Reason why = read_acknowledgement(body, version_, ack); why != Reason::success)
     return fail(why, "an acknowledgement that is not valid");
-  if (type == Packet::pubrel) return on_release(ack.packet_id);
-  if (type == Packet::pubrec && !is_error(ack.reason)) return on_received(ack.packet_id);
+  if (type == Packet::pubrel) return qos2().release(ack.packet_id);
+  if (type == Packet::pubrec && !is_error(ack.reason)) return on_pubrec(ack.packet_id);
   end_flight(ack.packet_id);
 }
 
@@ -170,16 +163,15 @@ void MqttConnection::flush() {
       sends_will_ = false;
       end_session();
     }
-    if (kept_ != nullptr && kept_->has_work && !closing_) tend_queue();
+    if (queue_ != nullptr && queue_->needs_flush() && !closing_) queue_->flush();
   }
   if (finished_) return;
   if (!outbound_.empty()) write_pending();
-  last_slab_.reset();
-  last_body_ = nullptr;
+  filters_.forget_message();
   // In the next turn, as others have work, too.
   if (!blocked_ && !closing_ &&
-      (may_send_waiting() || (kept_ != nullptr && std::exchange(kept_->is_ahead, false))))
-    reactor_.mailbox().post(on_me([](MqttConnection& device) { device.send_waiting(); }));
+      (window_.may_pop(releases()) || (queue_ != nullptr && queue_->pop_was_ahead())))
+    post([this] { send_waiting(); });
 }
 
 // The write deadline limits the time in which the client takes nothing, so a slow line gets all that it can carry.
@@ -204,28 +196,29 @@ void MqttConnection::on_write_deadline() {
 }
 
 size_t MqttConnection::pending_bytes() const {
-  return SocketEndpoint::pending_bytes() + (waiting_ == nullptr ? 0 : waiting_->bytes) +
-         (kept_ == nullptr || kept_->order == nullptr ? 0 : kept_->order->messages.bytes());
+  QueueOrder* const order = queue_ == nullptr ? nullptr : queue_->order();
+  return unsent_bytes() + window_.waiting_bytes() +
+         (order == nullptr ? 0 : order->messages().bytes());
 }
 
 size_t MqttConnection::queued_bytes() const {
-  size_t bytes = pending_bytes() - SocketEndpoint::pending_bytes();
-  if (kept_ != nullptr && !closing_ && session().unfinished != nullptr)
-    for (const DueMessage& due : session().unfinished->due) bytes += due.weight();
+  size_t bytes = pending_bytes() - unsent_bytes();
+  if (queue_ != nullptr && !closing_ && queue_->session().unfinished != nullptr)
+    for (const DueMessage& due : queue_->session().unfinished->due) bytes += due.weight();
   return bytes;
 }
 
 // ---- Its life.
 
 // Checks the keep-alive, and plans the next check.
-void MqttConnection::on_idle_timer() {
+void MqttConnection::on_timer(int64_t) {
   if (keep_alive_s_ == 0 || closing_) return;
   const int64_t most_ns = int64_t{keep_alive_s_} * kNsPerSecond * 3 / 2;
   const int64_t silent_ns = reactor_.now_ns() - last_read_ns_;
   if (silent_ns >= most_ns && !pauses().any())
     return fail(Reason::keep_alive_timeout, "nothing came for 1.5 times the keep-alive",
                 CloseReason::stale_connection);
-  reactor_.timers().arm(idle_timer_, reactor_.after(std::max(most_ns - silent_ns, kNsPerMs)));
+  reactor_.timers().arm(*this, reactor_.after(std::max(most_ns - silent_ns, kNsPerMs)));
 }
 
 void MqttConnection::reject(CloseReason reason, std::string_view error) {
@@ -257,8 +250,8 @@ void MqttConnection::reject(CloseReason reason, std::string_view error) {
 }
 
 void MqttConnection::before_close() {
-  reactor_.timers().cancel(idle_timer_);
-  if (kept_ == nullptr) waiting_.reset();
+  reactor_.timers().cancel(*this);
+  if (queue_ == nullptr) window_.drop_waiting();
   // A will cannot be published inside a delivery.
   sends_will_ = reactor_.delivery().busy();
   if (sends_will_)
@@ -280,14 +273,13 @@ void MqttConnection::on_hang_up() {
 // The will goes out before the session is given away: who takes it over is told of later.
 void MqttConnection::end_session() {
   if (will_ != nullptr && state_ == State::open) publish_will();
-  if (std::exchange(sender_, kNoSender) != kNoSender) {
-    reactor_.mailbox().publish();
-    service_.senders().retire(cid_);
-  }
+  writes_.retire_sender();
   if (!holds_session_) return;
   holds_session_ = false;
-  if (kept_ != nullptr) return leave_session();
-  realm_->sessions().release(details().name, origin(), nullptr, reactor_.now_ns());
+  if (queue_ == nullptr)
+    return mqtt_account_->sessions().release(details().name, origin(), nullptr, reactor_.now_ns());
+  if (state_ == State::open) queue_->session().expiry_s = session_expiry_s_;
+  queue_->leave();
 }
 
 void MqttConnection::yield_session() {
@@ -295,30 +287,39 @@ void MqttConnection::yield_session() {
        CloseReason::duplicate_client_id);
 }
 
+void MqttConnection::close_as_slow(std::string_view why) {
+  fail(Reason::quota_exceeded, "its queue is the longest: " + std::string(why),
+       CloseReason::slow_consumer_pending);
+}
+
+// A device that has not sent CONNACK yet is asked again.
+void MqttConnection::save_anew() {
+  if (state_ != State::open) return;
+  if (queue_ != nullptr) return queue_->save_session(nullptr);
+  mqtt_account_->sessions().confirm(details().name, mqtt_account_->queues().remakes());
+}
+
 void MqttConnection::on_settings(const Settings& before) {
   const Settings& now = reactor_.settings();
   RemoteEndpoint::on_settings(before);
   if (state_ == State::open && !closing_) {
-    const uint16_t window = window_;
-    take_window();
-    if (window_ > window)
-      reactor_.mailbox().post(on_me([](MqttConnection& me) { me.send_waiting(); }));
-    if (kept_ != nullptr && now.options.mqtt.ack_wait_ns != before.options.mqtt.ack_wait_ns)
-      save_session(nullptr);
+    if (window_.resize(now.options.mqtt.max_ack_pending)) post([this] { send_waiting(); });
+    if (queue_ != nullptr && now.options.mqtt.ack_wait_ns != before.options.mqtt.ack_wait_ns)
+      queue_->save_session(nullptr);
   }
 }
 
 void MqttConnection::apply_rights(std::shared_ptr<const PermissionSet> rights) {
   set_rights(std::move(rights));
-  if (state_ != State::open || kept_ == nullptr || closing_) return;
+  if (state_ != State::open || queue_ == nullptr || closing_) return;
   const bool has_left = leave_denied_groups();
-  if (note_readable() || has_left) save_session(nullptr);
+  if (note_readable() || has_left) queue_->save_session(nullptr);
 }
 
 bool MqttConnection::note_readable() {
   std::vector<std::string> now;
-  if (rights_.get() != nullptr) now = rights_.get()->readable();
-  return std::exchange(session().readable, now) != now;
+  if (const PermissionSet* const rights = rights_.get()) now = rights->readable();
+  return std::exchange(queue_->session().readable, now) != now;
 }
 
 }  // namespace pipit::mqtt

@@ -63,13 +63,13 @@ void MqttConnection::on_connect(std::string_view body) {
     session_expiry_s_ = properties.session_expiry;
   else
     session_expiry_s_ = packet.clean_start ? 0 : Session::kNeverExpires;
-  if (properties.receive_maximum != 0) receive_maximum_ = properties.receive_maximum;
+  if (properties.receive_maximum != 0) window_.set_receive_maximum(properties.receive_maximum);
   max_packet_ = properties.maximum_packet_size;
   if (properties.has(Property::authentication_method))
     return refuse(Reason::bad_authentication_method, "authentication methods are not supported",
                   CloseReason::auth_violation);
   if (!name_client(packet)) return;
-  if (packet.has_will && !take_will(packet.will)) return;
+  if (packet.has_will && !accept_will(packet.will)) return;
   log_in(packet);
 }
 
@@ -89,7 +89,7 @@ bool MqttConnection::name_client(const ConnectPacket& packet) {
   return true;
 }
 
-bool MqttConnection::take_will(const proto::mqtt::Will& will) {
+bool MqttConnection::accept_will(const proto::mqtt::Will& will) {
   if (!proto::mqtt::is_valid_topic(will.topic) || is_reserved(will.topic)) {
     refuse(Reason::invalid_topic_name, "the topic of the will is not allowed",
            CloseReason::protocol_violation);
@@ -154,31 +154,29 @@ void MqttConnection::on_logged_in(bool) {
 // It gets the session of its client id, from another connection if need be.
 void MqttConnection::join() {
   state_ = State::joins;
-  realm_ = &service_.realm(account());
-  const auto loaded = [home = &reactor_, self = origin()](bool is_ready) {
-    auto* const device = static_cast<MqttConnection*>(home->find(self));
-    if (device == nullptr) return;
-    if (is_ready) return device->claim_session();
-    device->refuse(Reason::server_unavailable, {}, CloseReason::kicked);
-  };
-  if (realm_->load(reactor_, loaded)) return claim_session();
+  mqtt_account_ = &service_.realm(account());
+  const auto loaded = while_open([this](bool is_ready) {
+    if (is_ready) return claim_session();
+    refuse(Reason::server_unavailable, {}, CloseReason::kicked);
+  });
+  if (mqtt_account_->load(reactor_, loaded)) return claim_session();
   pauses().pause(Pause::mqtt_session);
 }
 
 void MqttConnection::claim_session() {
   holds_session_ = true;
   const Sessions::Claimed claimed =
-      realm_->sessions().claim(details().name, origin(), reactor_.now_ns());
-  if (!claimed.waits) return take_session(claimed.session, claimed.is_over);
+      mqtt_account_->sessions().claim(details().name, origin(), reactor_.now_ns());
+  if (!claimed.waits) return accept_session(claimed.session, claimed.is_over);
   pauses().pause(Pause::mqtt_session);
 }
 
 void MqttConnection::collect_session() {
-  if (!closing_) take_session(realm_->sessions().collect(details().name, origin()), false);
+  if (!closing_) accept_session(mqtt_account_->sessions().collect(details().name, origin()), false);
 }
 
 const std::shared_ptr<MemoryOwner>& MqttConnection::session_owner() {
-  if (broker_.memory.limit() == 0) return realm_->connected_owner();
+  if (broker_.memory.limit() == 0) return mqtt_account_->connected_owner();
   if (session_owner_ == nullptr)
     session_owner_ =
         broker_.memory.new_owner(account().name, "MQTT session " + proto::quoted(details().name));
@@ -186,32 +184,31 @@ const std::shared_ptr<MemoryOwner>& MqttConnection::session_owner() {
 }
 
 // Before it sends CONNACK, the device deletes a delayed will from the disk, and also a session that is not resumed.
-void MqttConnection::take_session(const std::shared_ptr<Session>& former, bool is_over) {
+void MqttConnection::accept_session(const std::shared_ptr<Session>& former, bool is_over) {
   if (former == nullptr && session_expiry_s_ == 0) return begin(false);
   if (former == nullptr)
-    if (const std::string why = realm_->refusal_of_session(*session_owner()); !why.empty())
+    if (const std::string why = mqtt_account_->refusal_of_session(*session_owner()); !why.empty())
       return refuse(Reason::quota_exceeded, why, CloseReason::kicked);
-  kept_ = std::make_unique<Kept>();
-  kept_->open = std::make_shared<OpenSession>(*realm_, reactor_, origin(),
-                                              former ? former : std::make_shared<Session>());
-  if (former == nullptr) session().client_id = details().name;
-  realm_->sessions().set_owner(session(), session_owner());
+  const auto open = std::make_shared<OpenSession>(*mqtt_account_, reactor_, origin(),
+                                                  former ? former : std::make_shared<Session>());
+  queue_ = std::make_unique<SessionQueue>(static_cast<Device&>(*this), open);
+  if (former == nullptr) queue_->session().client_id = details().name;
+  mqtt_account_->sessions().set_owner(queue_->session(), session_owner());
   if (former == nullptr) return begin(false);
   const bool resumes = !clean_start_ && !is_over;
   const WillMessage* const will = former->will();
   if (resumes && will == nullptr) return begin(true);
   pauses().pause(Pause::mqtt_session);
-  if (!resumes || will->due_ns <= reactor_.now_ns()) realm_->publish_will(api(), *former);
+  if (!resumes || will->due_ns <= reactor_.now_ns()) mqtt_account_->publish_will(api(), *former);
   if (resumes) {
     former->unfinished->will.reset();
     // If it fails, resume() tries again.
-    kept_->open->save([then = on_me([](MqttConnection& device) { device.begin(true); })](
-                          const OpenSession::Saved&) { then(); });
+    open->save(while_open([this](const OpenSession::Saved&) { begin(true); }));
   } else {
     former->expiry_s = 0;
-    kept_->open->drop(on_me([](MqttConnection& device) {
-      if (device.session_expiry_s_ == 0) device.kept_.reset();
-      device.begin(false);
+    open->drop(while_open([this] {
+      if (session_expiry_s_ == 0) queue_.reset();
+      begin(false);
     }));
   }
 }
@@ -233,12 +230,52 @@ proto::mqtt::PropertyWriter MqttConnection::connack_properties() {
 
 void MqttConnection::begin(bool resumes) {
   state_ = State::open;
-  take_window();
+  (void)window_.resize(reactor_.settings().options.mqtt.max_ack_pending);
   note(ConnectionEvent::Kind::authenticated);
   send(connack(version_, resumes, Reason::success, connack_properties()));
-  if (kept_ != nullptr) resume();
-  on_idle_timer();
+  if (queue_ != nullptr) resume();
+  on_timer(reactor_.now_ns());
   pauses().resume(Pause::mqtt_session);
+}
+
+// After CONNACK.
+void MqttConnection::resume() {
+  Session& own = queue_->session();
+  own.expiry_s = session_expiry_s_;
+  const Origin self = origin();
+  mqtt_account_->upkeep().seats().be_present(own.client_id, own.collected, &self);
+  queue_->resume();
+  (void)note_readable();
+  for (const SessionSubscription& sub : own.subscriptions) {
+    const Reason why = add_filter({sub.filter, sub.qos, sub.no_local, sub.retain_as_published, 2},
+                                  sub.id, sub.by_queue ? Way::queue : Way::live);
+    // Without the filter, the connection would drop the queued messages that match it.
+    if (why == Reason::quota_exceeded)
+      return fail(why,
+                  "memory_limit leaves no room for the " +
+                      std::to_string(own.subscriptions.size()) +
+                      " filters of its session now; the session and its messages are kept",
+                  CloseReason::kicked);
+  }
+  (void)leave_denied_groups();
+  window_.skip_packet_ids(reactor_.now_ns());
+  for (const Release& release : own.releases()) {
+    if (release.is_completed) continue;
+    window_.add({release.stream_seq, release.packet_id, 2, true});
+    acknowledge(proto::mqtt::Packet::pubrel, release.packet_id);
+  }
+  if (own.unfinished != nullptr)
+    for (const DueMessage& due : std::exchange(own.unfinished->due, {})) send_inherited(due);
+  if (!closing_) queue_->save_session(nullptr);
+}
+
+void MqttConnection::send_inherited(const DueMessage& due) {
+  if (!may_inherit(*this, due.held.message.subject)) return;
+  if (!due.follows_queue) return send_or_wait(sending_of(due));
+  // The queue may have the retained message that has replaced this one.
+  const std::vector<RetainedRef> now = mqtt_account_->retained().find(due.held.message.subject);
+  if (!due.is_state || (!now.empty() && now.front()->held.slab.get() == due.held.slab.get()))
+    send_in_order(sending_of(due));
 }
 
 }  // namespace pipit::mqtt

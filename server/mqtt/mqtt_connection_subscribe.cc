@@ -5,7 +5,6 @@
 #include "protocol/errors.h"
 #include "protocol/mqtt/topics.h"
 #include "protocol/quote.h"
-#include "protocol/subject.h"
 #include "protocol/to_size.h"
 #include "server/broker/backpressure/slow_consumer.h"
 #include "server/broker/broker.h"
@@ -23,9 +22,6 @@ using proto::mqtt::Packet;
 using proto::mqtt::RequestedFilter;
 
 namespace {
-
-// Beyond this many subscriptions, each new one is taken to overlap with others.
-constexpr size_t kOverlapsLookedFor = 256;
 
 // The id of the second record of a filter that ends in "/#". No filter has a zero byte.
 std::string parent_id(std::string_view filter) { return std::string(filter) + '\0'; }
@@ -70,59 +66,56 @@ void MqttConnection::on_subscribe(std::string_view body) {
   for (const RequestedFilter& requested : packet.filters) {
     note_change(requested.filter, changes);
     const SubscriptionRecord* const known = subscriptions_.find(requested.filter);
-    const Way before = known == nullptr ? Way::live : granted_[known->slot].way;
+    const Way before = known == nullptr ? Way::live : filters_.of(*known).way;
     const bool retained =
         requested.retain_handling == 0 || (requested.retain_handling == 1 && known == nullptr);
     const Reason reason =
         has_room_for(requested)
             ? add_filter(requested, packet.properties.subscription_id, way_of(requested))
             : Reason::quota_exceeded;
-    if (kept_ != nullptr && !is_error(reason)) remember_filter(requested.filter, before);
+    if (queue_ != nullptr && !is_error(reason)) remember_filter(requested.filter, before);
     subscribing.filters.push_back(
         {std::string(requested.filter), reason, retained && !is_error(reason)});
   }
-  if (kept_ == nullptr) return finish_subscribe(subscribing);
+  if (queue_ == nullptr) return finish_subscribe(subscribing);
   pauses().pause(Pause::mqtt_session);
-  save_session(
-      [subscribing](MqttConnection& device, const std::string& error) mutable {
-        device.end_moves(subscribing, error);
-        device.finish_subscribe(subscribing);
-        device.pauses().resume(Pause::mqtt_session);
+  queue_->save_session(
+      [this, subscribing](const std::string& error) mutable {
+        end_moves(subscribing, error);
+        finish_subscribe(subscribing);
+        pauses().resume(Pause::mqtt_session);
       },
       &changes);
 }
 
 // Before the filter is added or removed.
 void MqttConnection::note_change(std::string_view filter, FilterChanges& changes) const {
-  if (kept_ == nullptr) return;
+  if (queue_ == nullptr) return;
   const auto [change, is_first] = changes.try_emplace(std::string(filter));
-  const auto sub = session().subscriptions.find(filter);
-  if (is_first && sub != session().subscriptions.end()) change->second = *sub;
+  const auto sub = queue_->session().subscriptions.find(filter);
+  if (is_first && sub != queue_->session().subscriptions.end()) change->second = *sub;
 }
 
 bool MqttConnection::has_room_for(const RequestedFilter& requested) {
-  if (kept_ == nullptr || session().subscriptions.contains(requested.filter)) return true;
+  if (queue_ == nullptr || queue_->session().subscriptions.contains(requested.filter)) return true;
   const auto bytes = static_cast<uint64_t>(weight_of(
       SessionSubscription{.filter = std::string(requested.filter), .by_queue = requested.qos > 0}));
   if (session_owner()->may_grow(bytes)) return true;
-  const std::string why = session_owner()->refuse(bytes);
-  if (refusals_ < kRefusalsLogged) {
-    ++refusals_;
-    say(LogLevel::error, "the filter " + proto::quoted(requested.filter) + " is refused: " + why);
-  }
+  log_refusal("the filter " + proto::quoted(requested.filter) +
+              " is refused: " + session_owner()->refuse(bytes));
   return false;
 }
 
-MqttConnection::Way MqttConnection::way_of(const RequestedFilter& requested) {
+Way MqttConnection::way_of(const RequestedFilter& requested) {
   const SubscriptionRecord* const known = subscriptions_.find(requested.filter);
-  if (known != nullptr && granted_[known->slot].way != Way::live) return granted_[known->slot].way;
-  if (kept_ == nullptr || requested.qos == 0) return Way::live;
+  if (known != nullptr && filters_.of(*known).way != Way::live) return filters_.of(*known).way;
+  if (queue_ == nullptr || requested.qos == 0) return Way::live;
   return known == nullptr ? Way::joins : Way::moves;
 }
 
 void MqttConnection::remember_filter(std::string_view filter, Way before) {
-  const Granted& granted = granted_[subscriptions_.find(filter)->slot];
-  const auto [entry, is_new] = session().subscriptions.insert({std::string(filter)});
+  const Granted& granted = filters_.of(*subscriptions_.find(filter));
+  const auto [entry, is_new] = queue_->session().subscriptions.insert({std::string(filter)});
   const SessionSubscription& sub = *entry;
   const int64_t weight = is_new ? 0 : weight_of(sub);
   sub.id = granted.id;
@@ -131,13 +124,11 @@ void MqttConnection::remember_filter(std::string_view filter, Way before) {
   sub.retain_as_published = granted.retain_as_published;
   sub.by_queue = granted.way != Way::live;
   sub.without_parent = lacks_shared_parent(subscriptions_, filter);
-  realm_->sessions().add_weight(details().name, weight_of(sub) - weight);
+  mqtt_account_->sessions().add_weight(details().name, weight_of(sub) - weight);
   if (before != Way::live || !sub.by_queue) return;
   sub.after_seq = SessionSubscription::kNotBegun;
   sub.since_ns = net::Loop::unix_ns();
-  if (kept_->moved == nullptr) kept_->moved = std::make_unique<Moved>();
-  kept_->moved->is_open = true;
-  kept_->moved->until_seq = UINT64_MAX;
+  queue_->begin_move();
 }
 
 // The queue has the new subscriptions, or could not take them.
@@ -145,31 +136,19 @@ void MqttConnection::end_moves(Subscribing& subscribing, const std::string& erro
   bool is_changed = false;
   for (Subscribing::One& one : subscribing.filters) {
     const SubscriptionRecord* const sub = subscriptions_.find(one.filter);
-    if (error.empty() || (sub != nullptr && granted_[sub->slot].way != Way::joins &&
-                          granted_[sub->slot].way != Way::moves))
+    if (error.empty() || (sub != nullptr && filters_.of(*sub).way != Way::joins &&
+                          filters_.of(*sub).way != Way::moves))
       continue;
     is_changed = remove_filter(one.filter) || is_changed;
     if (!is_error(one.reason)) one = {one.filter, Reason::quota_exceeded, false};
   }
-  if (is_changed) save_session(nullptr);
+  if (is_changed) queue_->save_session(nullptr);
   for (const Subscribing::One& one : subscribing.filters)
     for (const std::string& sid : {one.filter, parent_id(one.filter)})
       if (const SubscriptionRecord* const sub = subscriptions_.find(sid);
-          sub != nullptr && granted_[sub->slot].way != Way::live)
-        granted_[sub->slot].way = Way::queue;
-  if (kept_->moved == nullptr || !std::exchange(kept_->moved->is_open, false)) return;
-  tend_soon();
-  if (kept_->moved->keys.empty()) return kept_->moved.reset();
-  // The publisher of a message that was sent live may not have queued it yet.
-  api().after_publishes(on_me([](MqttConnection& device) { device.bound_moved(); }));
-}
-
-void MqttConnection::bound_moved() {
-  realm_->queues().look(api(), {}, [home = &reactor_, self = origin()](const QueueStats& look) {
-    const auto* const device = static_cast<MqttConnection*>(home->find(self));
-    Moved* const moved = device == nullptr ? nullptr : device->kept_->moved.get();
-    if (moved != nullptr && !moved->is_open) moved->until_seq = look.last_seq;
-  });
+          sub != nullptr && filters_.of(*sub).way != Way::live)
+        filters_.of(*sub).way = Way::queue;
+  queue_->end_move();
 }
 
 void MqttConnection::finish_subscribe(const Subscribing& subscribing) {
@@ -180,12 +159,11 @@ void MqttConnection::finish_subscribe(const Subscribing& subscribing) {
   for (const Subscribing::One& one : subscribing.filters) {
     if (!one.retained || closing_) continue;
     if (const SubscriptionRecord* const sub = subscriptions_.find(one.filter))
-      send_retained(one.filter, granted_[sub->slot]);
+      send_retained(one.filter, filters_.of(*sub));
   }
 }
 
-MqttConnection::Reason MqttConnection::add_filter(const RequestedFilter& requested, uint32_t id,
-                                                  Way way) {
+Device::Reason MqttConnection::add_filter(const RequestedFilter& requested, uint32_t id, Way way) {
   const std::optional<SharedFilter> split = split_shared(requested.filter);
   if (!split || !proto::mqtt::is_valid_filter(split->filter)) return Reason::invalid_topic_filter;
   const bool is_narrowed = is_reserved(split->filter, true);
@@ -219,34 +197,20 @@ MqttConnection::Reason MqttConnection::add_filter(const RequestedFilter& request
 }
 
 // A filter that is there already gets the new options, and no message is lost meanwhile.
-MqttConnection::Reason MqttConnection::listen_to(std::string_view pattern, std::string_view queue,
-                                                 const std::string& sid, const Granted& granted) {
+Device::Reason MqttConnection::listen_to(std::string_view pattern, std::string_view queue,
+                                         const std::string& sid, const Granted& granted) {
   const SubscriptionRecord* sub = subscriptions_.find(sid);
   if (sub == nullptr) {
-    if (!granted.shared && !overlaps_) look_for_overlaps(pattern);
+    if (!granted.shared) filters_.check_overlap(*this, pattern);
     if (const SubscribeError error = subscribe(pattern, queue, sid)) {
-      if (refusals_ < kRefusalsLogged && !granted.parent) {
-        ++refusals_;
-        say(LogLevel::error, "Subscription Violation - " + error.text);
-      }
+      if (!granted.parent) log_refusal("Subscription Violation - " + error.text);
       return error.kind == SubscribeError::Kind::memory ? Reason::quota_exceeded
                                                         : Reason::not_authorized;
     }
     sub = subscriptions_.find(sid);
   }
-  if (granted_.size() <= sub->slot) granted_.resize(sub->slot + 1);
-  granted_[sub->slot] = granted;
+  filters_.set(*sub, granted);
   return Reason::success;
-}
-
-void MqttConnection::look_for_overlaps(std::string_view pattern) {
-  if (subscriptions_.size() > kOverlapsLookedFor) {
-    overlaps_ = true;
-    return;
-  }
-  subscriptions_.for_each([&](const SubscriptionRecord& sub) {
-    overlaps_ = overlaps_ || proto::collide(sub.subject(), pattern);
-  });
 }
 
 void MqttConnection::send_retained(std::string_view filter, const Granted& granted) {
@@ -258,14 +222,14 @@ void MqttConnection::send_retained(std::string_view filter, const Granted& grant
   const auto most = to_size(reactor_.settings().options.max_pending);
   const auto send_all = [&](std::string_view topics) {
     for (const RetainedRef& retained :
-         realm_->retained().find(proto::mqtt::pattern_of_filter(topics))) {
+         mqtt_account_->retained().find(proto::mqtt::pattern_of_filter(topics))) {
       const proto::Message& message = retained->held.message;
       if (granted.leading_wildcard && message.subject.front() == '$') continue;
       if (rights_.get() != nullptr && !rights_.get()->may_receive(message.subject, {})) continue;
       Sending sending{message, retained->held.slab, std::min(granted.qos, retained->qos), true};
       if (granted.id != 0) sending.subscription_ids = {&granted.id, 1};
       sending.is_state = true;
-      send_or_keep(sending);
+      send_in_order(sending);
       if (pending_bytes() > most)
         return close_slow_consumer(*this, CloseReason::slow_consumer_pending);
     }
@@ -287,11 +251,11 @@ void MqttConnection::on_unsubscribe(std::string_view body) {
     reasons.push_back(remove_filter(filter) ? Reason::success : Reason::no_subscription_existed);
   }
   const std::string answer = suback(Packet::unsuback, version_, packet.packet_id, reasons);
-  if (kept_ == nullptr) return void(send_after_pubacks(answer));
+  if (queue_ == nullptr) return void(writes_.send_after_pubacks(answer));
   pauses().pause(Pause::mqtt_session);
-  save_session(
-      [answer](MqttConnection& device, const std::string&) {
-        if (device.send_after_pubacks(answer)) device.pauses().resume(Pause::mqtt_session);
+  queue_->save_session(
+      [this, answer](const std::string&) {
+        if (writes_.send_after_pubacks(answer)) pauses().resume(Pause::mqtt_session);
       },
       &changes);
 }
@@ -299,11 +263,11 @@ void MqttConnection::on_unsubscribe(std::string_view body) {
 // A member of a group that may not subscribe any more would else take its share of the messages, and drop it.
 bool MqttConnection::leave_denied_groups() {
   bool is_changed = false;
-  for (const SessionSubscription& sub : session().subscriptions) {
+  for (const SessionSubscription& sub : queue_->session().subscriptions) {
     const bool lacks = lacks_shared_parent(subscriptions_, sub.filter);
     is_changed |= std::exchange(sub.without_parent, lacks) != lacks;
   }
-  return std::erase_if(session().subscriptions,
+  return std::erase_if(queue_->session().subscriptions,
                        [this](const SessionSubscription& sub) {
                          const std::optional<SharedFilter> split = split_shared(sub.filter);
                          return split && !split->group.empty() &&
@@ -314,10 +278,11 @@ bool MqttConnection::leave_denied_groups() {
 
 // The session may have a filter that the user has no right to any more.
 bool MqttConnection::remove_filter(std::string_view filter) {
-  const bool was_kept = kept_ != nullptr && session().subscriptions.contains(filter);
+  const bool was_kept = queue_ != nullptr && queue_->session().subscriptions.contains(filter);
   if (was_kept) {
-    const auto kept = session().subscriptions.extract(session().subscriptions.find(filter));
-    realm_->sessions().add_weight(details().name, -weight_of(kept.value()));
+    const auto kept =
+        queue_->session().subscriptions.extract(queue_->session().subscriptions.find(filter));
+    mqtt_account_->sessions().add_weight(details().name, -weight_of(kept.value()));
   }
   if (SubscriptionRecord* const parent = subscriptions_.find(parent_id(filter)))
     remove_subscription(*parent);

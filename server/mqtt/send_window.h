@@ -1,0 +1,116 @@
+// SendWindow: the messages with QoS 1 and 2 that a client has not acknowledged, their packet ids, and the messages that wait
+// until it has acknowledged enough of them.
+//
+// Messages of the session's queue have packet ids that follow from their sequences. So a message has the same id after a
+// restart of the server, and a client that has received it with QoS 2 recognises it.
+//
+// `releases` is always Session::releases(), whose packet ids are in use, too. No input or output; one thread.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <span>
+#include <unordered_map>
+#include <vector>
+
+#include "protocol/message.h"
+#include "server/mqtt/senders.h"
+#include "server/mqtt/sessions/session.h"
+
+namespace pipit::mqtt {
+
+// A message on its way to the client. It is a view; DueMessage owns its bytes, and describes the other fields.
+struct Sending {
+  const proto::Message& message;
+  const net::SlabRef& slab;
+  uint8_t qos = 0;
+  bool retain = false;
+  std::span<const uint32_t> subscription_ids = {};
+  uint64_t stream_seq = 0;
+  uint16_t packet_id = 0;
+  bool duplicate = false, is_state = false;
+  bool is_imported = false;  // its subject is not in `slab`, and ends with the delivery
+  Sender sender = kNoSender;
+  bool is_fresh = false;  // the client was connected at its publish, and has not delayed it
+  bool is_share = false;  // the queue had it for a shared subscription
+};
+
+// For a message that has to wait.
+DueMessage copy_to_keep(const Sending& sending);
+// For a message that was sent, and that the session's next connection has to repeat.
+DueMessage copy_to_repeat(const Sending& sending, uint16_t packet_id);
+Sending sending_of(const DueMessage& due);
+
+class SendWindow {
+ public:
+  using Releases = std::span<const Release>;
+
+  // Messages of the queue have the packet ids up to this one, and other messages have those above.
+  static constexpr uint16_t kLastQueuedId = 32768;
+  static uint16_t packet_id_of(uint64_t stream_seq) {
+    return static_cast<uint16_t>(stream_seq % kLastQueuedId + 1);
+  }
+
+  // The client's limit. It applies from the next resize() on.
+  void set_receive_maximum(uint16_t messages) { receive_maximum_ = messages; }
+  // Applies the server's limit. True if the window has grown.
+  bool resize(uint32_t max_ack_pending);
+  // How many messages may be unacknowledged.
+  uint16_t size() const { return size_; }
+  // How many more messages fit, after all that wait.
+  size_t room() const;
+
+  // ---- Messages that wait.
+  // False: the caller has to keep() the message.
+  bool may_send(const Sending& sending, Releases releases) const {
+    return (waiting_ == nullptr || may_overtake(sending)) &&
+           (sending.qos == 0 || has_room(sending.stream_seq, releases));
+  }
+  void keep(DueMessage due);
+  bool has_waiting() const { return waiting_ != nullptr; }
+  size_t waiting_bytes() const { return waiting_ == nullptr ? 0 : waiting_->bytes; }
+  // True if a message waits, and the oldest one may be sent.
+  bool may_pop(Releases releases) const {
+    if (waiting_ == nullptr) return false;
+    const DueMessage& next = waiting_->messages.front();
+    return next.qos == 0 || has_room(next.stream_seq, releases);
+  }
+  // Removes the oldest one. Requires: has_waiting().
+  DueMessage pop();
+  void drop_waiting() { waiting_.reset(); }
+
+  // ---- Messages in flight.
+  // For a message with QoS 1 or 2 that is sent for the first time.
+  uint16_t next_packet_id(uint64_t stream_seq, Releases releases);
+  // Begins at another packet id, because the client may remember ids of messages that a restart has lost.
+  void skip_packet_ids(int64_t now_ns);
+  void add(const InflightMessage& flight) { flights_.push_back(flight); }
+  // Null: there is none. Valid until the next add() or remove().
+  InflightMessage* find(uint16_t packet_id);
+  const InflightMessage* find_queued(uint64_t stream_seq) const;
+  std::optional<InflightMessage> remove(uint16_t packet_id);
+
+  // The connection has ended. Leaves to `session` what its next connection has to send, and its queue does not have.
+  void leave_to(Session& session);
+
+ private:
+  struct Waiting {
+    std::deque<DueMessage> messages;
+    std::unordered_map<Sender, size_t> of_senders;  // counts of messages
+    size_t bytes = 0, states = 0;
+  };
+
+  bool may_overtake(const Sending& sending) const;
+  bool has_room(uint64_t stream_seq, Releases releases) const;
+  bool is_in_use(uint16_t packet_id, Releases releases) const;
+
+  std::vector<InflightMessage> flights_;  // the oldest first
+  std::unique_ptr<Waiting> waiting_;      // null: nothing waits
+  uint16_t receive_maximum_ = UINT16_MAX;
+  uint16_t size_ = 1;
+  uint16_t last_packet_id_ = kLastQueuedId;
+};
+
+}  // namespace pipit::mqtt
