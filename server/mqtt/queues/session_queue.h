@@ -22,6 +22,7 @@
 
 #include "server/mqtt/device.h"
 #include "server/mqtt/queues/queue_order.h"
+#include "server/mqtt/queues/queues.h"
 #include "server/mqtt/send_window.h"
 #include "server/mqtt/sessions/open_session.h"
 #include "server/mqtt/sessions/session.h"
