@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "pipit/result.h"
-#include "server/buffers/outgoing.h"
+#include "server/buffers/outbound.h"
 #include "server/mqtt/own_copy.h"
 
 namespace pipit::mqtt {

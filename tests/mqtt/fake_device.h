@@ -73,9 +73,9 @@ class FakeDevice final : public InternalEndpoint, public Device {
   // Device
   void send_packet(std::string_view packet) override {
     const auto byte = [&](size_t at) { return unsigned{static_cast<uint8_t>(packet[at])}; };
-    const unsigned type = byte(0) >> 4;
-    if (type < 4 || type > 7) return void(events_.emplace_back(packet));
-    events_.push_back(Lines{"PUBACK ", "PUBREC ", "PUBREL ", "PUBCOMP "}[type - 4] +
+    const bool is_text = byte(1) != packet.size() - 2;
+    if (is_text) return void(events_.emplace_back(packet));
+    events_.push_back(Lines{"PUBACK ", "PUBREC ", "PUBREL ", "PUBCOMP "}[(byte(0) >> 4) - 4] +
                       std::to_string(byte(2) << 8 | byte(3)) +
                       (packet.size() > 4 ? " reason " + std::to_string(byte(4)) : ""));
   }
