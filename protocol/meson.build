@@ -1,7 +1,7 @@
 protocol_sources = files('base64.cc', 'errors.cc', 'header_edit.cc', 'headers.cc', 'jetstream/ack_subject.cc',
   'jetstream/pub_ack_text.cc', 'jetstream/pull_request.cc', 'json_reader.cc', 'json_syntax.cc', 'json_writer.cc',
   'leaf/leaf_parser.cc', 'leaf/leaf_writer.cc', 'mqtt/packet.cc', 'mqtt/packets.cc', 'mqtt/properties.cc',
-  'mqtt/topics.cc', 'mqtt/writer.cc', 'parser.cc', 'rfc3339.cc', 'sender_headers.cc', 'server_text.cc', 'sha256.cc',
+  'mqtt/topics.cc', 'mqtt/writer.cc', 'parser.cc', 'rfc3339.cc', 'sender_headers.cc', 'sha256.cc',
   'short_hash.cc', 'sorted_subjects.cc', 'stored_headers.cc', 'subject.cc', 'subject_transform.cc', 'utf8.cc',
   'writer.cc')
 # These run once for each connection, or on request.

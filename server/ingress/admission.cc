@@ -190,23 +190,25 @@ void Admission::suspend_login_timeout() {
   if (awaits_login_) reactor().timers().cancel(*this);
 }
 
-void Admission::expect_login(Credentials credentials, PeerInfo::Headers headers,
-                             int64_t issued_ns) {
+void Admission::log_in_by_http(Credentials credentials, PeerInfo::Headers headers,
+                               int64_t issued_ns) {
   if (awaits_login_ && !armed()) await_login();
-  limits().presented = std::make_unique<Credentials>(std::move(credentials));
-  limits_->presented_issued_ns = issued_ns;
-  client_.drop_subscriptions();
+  if (limits_ != nullptr || issued_ns != 0) limits().presented_issued_ns = issued_ns;
   client_.accepted_ = false;
-  client_.edit_details().edit_peer().headers = std::move(headers);
+  client_.set_rights(nullptr);  // the next user may not answer the requests that reached this one
+  proto::Connect connect;
+  connect.user = std::move(credentials.user);
+  connect.password = std::move(credentials.password);
+  connect.jwt = connect.auth_token = std::move(credentials.token);
+  ClientDetails& details = client_.edit_details();
+  details.lang = connect.lang = "http";
+  details.version = connect.version = "1.1";
+  details.edit_peer().headers = std::move(headers);
+  add_cookies(connect);
+  log_in(std::move(connect));
 }
 
-void Admission::add_http_credentials(proto::Connect& connect) {
-  if (limits_ != nullptr)
-    if (const std::unique_ptr<Credentials> presented = std::move(limits_->presented)) {
-      connect.user = std::move(presented->user);
-      connect.password = std::move(presented->password);
-      connect.jwt = connect.auth_token = std::move(presented->token);
-    }
+void Admission::add_cookies(proto::Connect& connect) const {
   const PeerInfo* const info = client_.details().peer_info.get();
   if (info == nullptr) return;
   const WebsocketOptions& names = settings().options.websocket;
@@ -250,6 +252,7 @@ void Admission::log_in(proto::Connect&& connect, bool connected) {
   if (lacks_name()) return deny("no_auth_user does not count on the monitoring port");
   if (!unnamed_ && limits_ != nullptr && limits_->address.is_blocked(reactor())) {
     log_limit(AbuseGuard::Limit::logins);
+    was_blocked_ = true;
     return client_.reject(CloseReason::auth_violation, proto::err::kMaxFailedLogins);
   }
   if (rejects_for_memory(reactor().memory().clients().await_login(

@@ -55,8 +55,8 @@ class Admission final : private net::Timer {
   bool awaits_login() const { return awaits_login_; }
   // True if a client that sends no credentials becomes a configured user.
   bool has_default_user() const;
-  // Fills in the credentials that came by HTTP: those of expect_login(), and cookies.
-  void add_http_credentials(proto::Connect& connect);
+  // Fills in the credentials that are missing from the cookies of the HTTP request.
+  void add_cookies(proto::Connect& connect) const;
   // Has the authenticators decide, and pauses reading meanwhile. `connected`: see LoginRequest.
   void log_in(proto::Connect&& connect, bool connected = true);
   // Logs the refusal of a login, and rejects the client. `why` is for the log only.
@@ -97,17 +97,19 @@ class Admission final : private net::Timer {
   void on_address_known();
 
   // ---- For a connection that carries HTTP requests, which a proxy may share among its clients.
-  // The next CONNECT logs in with these, whatever it says itself. `issued_ns`: the Unix time of the token of POST /token that
-  // stands for them; 0: the client has sent them itself.
-  void expect_login(Credentials credentials, PeerInfo::Headers headers, int64_t issued_ns = 0);
-  // A request needs no login. Until the next expect_login(), the deadlines of HTTP alone end the connection.
+  // Like log_in(), for each request with other credentials. `issued_ns`: the Unix time of the token of POST /token that stands
+  // for them; 0: the client has sent them itself.
+  void log_in_by_http(Credentials credentials, PeerInfo::Headers headers, int64_t issued_ns);
+  // True if the login was refused by max_failed_logins_per_minute, whatever its credentials were.
+  bool was_blocked() const { return was_blocked_; }
+  // A request needs no login. Until the next log_in_by_http(), the deadlines of HTTP alone end the connection.
   void suspend_login_timeout();
   // A request has another X-Forwarded-For. True: the client's address has changed, so it has to log in again.
   bool change_client(const net::WsUpgrade& request);
   // After an answer, the connection of a trusted proxy counts for no address. False: it is no such connection.
   bool leave_client();
   bool address_is_full() const;
-  // Charges a request in place of the operations that it becomes. Returns the nanoseconds that it has to wait.
+  // Charges a request, in place of pace(). Returns the nanoseconds that it has to wait.
   // Nothing: too many requests wait already, and this one was not charged.
   std::optional<int64_t> book(size_t messages, size_t bytes);
   void choose_slow_consumer_rules(std::vector<SlowConsumerRule> rules);
@@ -167,6 +169,7 @@ class Admission final : private net::Timer {
   bool by_settings_ : 1 = true;
   bool anonymous_ : 1 = false;  // its identity is that of all who show nothing
   bool paces_ : 1 = false;
+  bool was_blocked_ : 1 = false;
   bool is_reserved_ : 1 = false;  // see MemoryLedger::take_reserved_connection()
 };
 

@@ -5,21 +5,14 @@
 #include <utility>
 
 #include "protocol/quote.h"
-#include "protocol/to_size.h"
 #include "protocol/writer.h"
-#include "server/auth/callout/callout_client.h"
-#include "server/broker/backpressure/slow_consumer.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/config/config.h"
-#include "server/crypto/identity.h"
-#include "server/nats/connection_slow.h"
-#include "server/nats/trace.h"
 
 namespace pipit {
 namespace {
 
-constexpr uint8_t kRefusalsSaid = 16;
 constexpr size_t kPrefetchAhead = 192;
 // Proxies cut a WebSocket that is silent for a minute (nginx, HAProxy) or for 30 s.
 constexpr int64_t kWebsocketPingNs = 25 * kNsPerSecond;
@@ -35,17 +28,14 @@ RemoteEndpoint& Connection::accept(Reactor& reactor, Accepted accepted) {
 }
 
 Connection::Connection(Reactor& reactor, uint32_t slot, Accepted&& accepted)
-    : SocketEndpoint(reactor, slot, std::move(accepted)),
+    : SocketClient(reactor, slot, std::move(accepted)),
       parser_(reactor.settings().options.max_control_line,
               connect_line_limit(reactor.settings().options)),
       liveness_timer_(*this, &Connection::on_liveness_timer) {
   wants_.echo = true;
 }
 
-Connection::~Connection() {
-  reactor_.timers().cancel(liveness_timer_);
-  if (late_ != nullptr) reactor_.timers().cancel(late_->timer);
-}
+Connection::~Connection() { reactor_.timers().cancel(liveness_timer_); }
 
 size_t Connection::parse(std::string_view& bytes) {
   while (may_parse() && !bytes.empty()) {
@@ -105,8 +95,8 @@ Delivered Connection::deliver(const router::SubRef& ref, const proto::Message& m
   const size_t bound =
       proto::msg_line_size(message.subject, sub->sid(), message.reply, message.size_text) + size +
       2;
-  if (message.header_size > 0 || size > kInlinePayloadMax ||
-      outbound_.pending() + bound > unjudged_max_ || reactor_.tracing()) [[unlikely]]
+  if (message.header_size > 0 || size > kInlinePayloadMax || !is_unchecked(bound) ||
+      reactor_.tracing()) [[unlikely]]
     return deliver_any(ref, *sub, message, slab, origin_cid);
   char* const begin = outbound_.room(bound, reactor_.chunks());
 #ifdef __GNUC__
@@ -120,7 +110,7 @@ Delivered Connection::deliver(const router::SubRef& ref, const proto::Message& m
   out = proto::put_literal(proto::put_short(out, message.payload), "\r\n");
   outbound_.commit(static_cast<size_t>(out - begin));
   count_out(*sub, message.reply, size);
-  given();
+  plan_flush();
   return Delivered::yes;
 }
 
@@ -146,11 +136,9 @@ Delivered Connection::deliver(const router::SubRef& ref, const proto::Message& m
                    : proto::msg_line_size(message.subject, sub.sid(), message.reply, size_text);
 
   Delivered result = Delivered::yes;
-  if (outbound_.pending() + line_bound + size + 2 > unjudged_max_) [[unlikely]] {
-    if (late_ != nullptr && keep_late(ref, sub, message)) return result;
-    result = judge_with(line_bound + size + 2);
-    if (result == Delivered::no) return result;
-  }
+  if (!check_room(ref, sub, message, line_bound + size + 2, result)) return result;
+  if (reactor_.tracing()) [[unlikely]]
+    trace_delivery(sub, message, with_headers, size_text);
 
   ChunkPool& chunks = reactor_.chunks();
   const bool copy = outbound_.better_copied(slab, size);
@@ -160,13 +148,6 @@ Delivered Connection::deliver(const router::SubRef& ref, const proto::Message& m
           ? proto::write_hmsg_line(begin, message.subject, sub.sid(), message.reply,
                                    message.header_size_text, size_text)
           : proto::write_msg_line(begin, message.subject, sub.sid(), message.reply, size_text);
-  if (reactor_.tracing()) [[unlikely]] {
-    // Without its line end.
-    trace("->>", {std::string_view(begin, static_cast<size_t>(out - begin) - 2)});
-    // A request about a login holds what the client gave, passwords included.
-    if (message.subject != CalloutClient::kRequests)
-      trace_payload("->>", with_headers ? message.headers() : std::string_view(), message.body());
-  }
   if (copy) {
     if (apart) [[unlikely]] {
       std::memcpy(out, message.block_apart, message.header_size);
@@ -184,38 +165,20 @@ Delivered Connection::deliver(const router::SubRef& ref, const proto::Message& m
     outbound_.append(proto::kCrlf, chunks);
   }
   count_out(sub, message.reply, size);
-  given();
-  if (outbound_.pending() > unjudged_max_ && outbound_.pending() > consumer_pause_limit(reactor_) &&
-      is_from_consumer(message, origin_cid)) [[unlikely]]
-    return Delivered::link_full;
-  return result;
+  plan_flush();
+  return pauses_consumer(message, origin_cid) ? Delivered::link_full : result;
 }
 
-void Connection::pause_publisher(const Origin& publisher) {
-  if (!closing_) paused_.pause(reactor_, origin(), publisher);
-}
-
-// With `more` bytes to come.
-Delivered Connection::judge_with(size_t more) {
-  const auto max = to_size(reactor_.settings().options.max_pending);
-  if (outbound_.pending() + more <= max / 4 * 3) return Delivered::yes;
-  if (!blocked_) flush();
-  const size_t pending = outbound_.pending() + stream_->held_bytes() + more;
-  const Delivered result = check_pending(*this, pending);
-  return result == Delivered::behind ? how_far_behind(pending) : result;
-}
-
-Delivered Connection::how_far_behind(size_t pending) {
-  if (blocked_) {
-    const size_t unsent = stream_->unsent_bytes();
-    if (unsent + kTakenMin <= unsent_) {
-      unsent_ = unsent;
-      taken_ns_ = reactor_.now_ns();
-    }
-    if (reactor_.now_ns() - taken_ns_ >= kStoppedNs) return Delivered::stopped;
-  }
-  const auto max = to_size(reactor_.settings().options.max_pending);
-  return pending > max / 8 * 7 ? Delivered::nearly_full : Delivered::behind;
+Delivered Connection::deliver_alike(const router::SubRef& ref, const proto::Message& message,
+                                    const net::SlabRef& slab, uint64_t origin_cid,
+                                    SharedText& texts) {
+  if (reactor_.tracing()) return deliver(ref, message, slab, origin_cid);
+  SubscriptionRecord* const sub = wanted(ref, message.subject, origin_cid);
+  if (sub == nullptr) return Delivered::no;
+  const SharedText::Text* const text =
+      texts.find(sub->sid(), message.header_size > 0 && wants_.headers, outbound_.tail());
+  return append_shared(*sub, message, text) ? Delivered::yes
+                                            : deliver(ref, message, slab, origin_cid);
 }
 
 bool Connection::send_no_responders(const router::SubRef& ref, const proto::Message& message) {
@@ -229,12 +192,6 @@ bool Connection::send_no_responders(const router::SubRef& ref, const proto::Mess
   return true;
 }
 
-size_t Connection::pending_bytes() const {
-  return SocketEndpoint::pending_bytes() + queued_bytes();
-}
-
-size_t Connection::queued_bytes() const { return late_ == nullptr ? 0 : late_->messages.bytes(); }
-
 void Connection::say_ok() {
   if (reactor_.tracing()) [[unlikely]]
     trace("->>", {"OK"});
@@ -245,8 +202,7 @@ void Connection::append_ping() {
   if (reactor_.tracing()) [[unlikely]]
     trace("->>", {"PING"});
   outbound_.append(proto::kPing, reactor_.chunks());
-  if (late_ != nullptr && !is_http())
-    late_->receipts.pinged(outbound_.pending(), reactor_.now_ns());
+  if (late_ != nullptr) late_->receipts.pinged(outbound_.pending(), reactor_.now_ns());
 }
 
 void Connection::send_error(std::string_view text) {
@@ -262,14 +218,6 @@ void Connection::send_error(std::string_view text) {
   queued();
 }
 
-void Connection::refuse(std::string_view text, std::string_view line) {
-  if (refusals_ < kRefusalsSaid) {
-    ++refusals_;
-    say(LogLevel::error, line);
-  }
-  send_error(text);
-}
-
 void Connection::send_info(void (*change)(proto::Info&, const Connection&)) {
   proto::Info info = reactor_.settings().info(way_);
   info.client_id = cid_;
@@ -281,11 +229,8 @@ void Connection::send_info(void (*change)(proto::Info&, const Connection&)) {
 }
 
 void Connection::greet() {
-  if (reactor_.settings().login_required(way_))
-    admission_.await_login();
-  else
-    arm_liveness(ping_interval_ns());
-  if (reactor_.settings().nonce_required()) edit_details().edit_peer().nonce = make_nonce();
+  SocketClient::greet();
+  if (!admission_.awaits_login()) arm_liveness(ping_interval_ns());
   send_info([](proto::Info& info, const Connection& self) {
     if (self.awaits_proxy_header()) info.client_ip.clear();
     info.nonce = self.details().peer().nonce;
@@ -313,15 +258,6 @@ void Connection::reject(proto::CloseReason reason, std::string_view error) {
   close(reason);
 }
 
-void Connection::apply_rights(std::shared_ptr<const PermissionSet> rights) {
-  for (const std::string& error : set_rights(std::move(rights))) send_error(error);
-}
-
-void Connection::on_limits_changed() {
-  if (accepted_) take_slow_rules();
-  renew_unjudged();
-}
-
 void Connection::on_settings(const Settings& before) {
   const Options& now = reactor_.settings().options;
   parser_.set_max_control_line(now.max_control_line, connect_line_limit(now));
@@ -347,49 +283,27 @@ bool Connection::send_lame_duck() {
 }
 
 void Connection::flush() {
-  if (finished_ || outbound_.empty()) return;
-  if (late_ != nullptr && !closing_) ask_for_receipt();
-  const size_t had = outbound_.pending();
-  const bool was_blocked = blocked_;
-  write_pending();
-  if (blocked_ && (!was_blocked || outbound_.pending() < had)) [[unlikely]] {
-    taken_ns_ = reactor_.now_ns();
-    unsent_ = stream_->unsent_bytes();
-  }
-  if (std::exchange(flushed_msgs_, stats_.traffic().out_msgs) != stats_.traffic().out_msgs)
-    stats_.last_activity_ns = reactor_.now_ns();
-  if (paced_ && !blocked_) [[unlikely]] {
-    paced_ = false;
-    served().notify_room();
-  }
-  if (!paused_.empty() && outbound_.pending() <= consumer_pause_limit(reactor_)) [[unlikely]]
-    paused_.resume_all(reactor_, origin());
-  if (late_ != nullptr) {
-    late_->receipts.wrote(had - outbound_.pending());
-    if (reads_too_slowly()) unjudged_max_ = 0;
-  }
+  if (late_ != nullptr && !closing_ && !outbound_.empty()) ask_for_receipt();
+  SocketClient::flush();
 }
 
-void Connection::on_room() {
-  flush();
-  if (late_ != nullptr) catch_up();
+void Connection::ask_for_receipt() {
+  if (stats_.traffic().out_msgs > 0 && late_->messages.has_rules() &&
+      late_->receipts.wants_ping(outbound_.pending(), reactor_.now_ns()))
+    append_ping();
 }
 
-bool Connection::has_room(size_t bytes) {
-  if (!blocked_ && outbound_.pending() + bytes > unjudged_max_) flush();
-  paced_ = true;
-  if (blocked_) served().await_room();
-  return !blocked_;
-}
-
-void Connection::on_write_deadline() {
-  if (paced_ || (late_ != nullptr && !late_->owes)) return watch_write();
-  SocketEndpoint::on_write_deadline();
+void Connection::on_receipt() {
+  if (late_->receipts.ponged(reactor_.now_ns())) {
+    append_ping();
+    queued();
+  }
+  if (!late_->messages.empty()) reactor_.timers().arm(late_->timer, reactor_.after(0));
 }
 
 void Connection::before_close() {
   reactor_.timers().cancel(liveness_timer_);
-  paused_.resume_all(reactor_, origin());
+  SocketClient::before_close();
 }
 
 void Connection::arm_liveness(int64_t delay_ns) {
@@ -411,7 +325,7 @@ void Connection::on_liveness_timer() {
   if (pauses().may_last_long() || admission_.awaits_login() || awaits_tls())
     return arm_liveness(interval);
   const bool is_unanswered = pings_out_ > 0 && last_read_ns_ <= last_ping_ns_;
-  if (!is_http()) served().set_silent(is_unanswered);
+  served().set_silent(is_unanswered);
   if (is_unanswered && now - last_ping_ns_ < interval)
     return arm_liveness(interval - (now - last_ping_ns_));
   const bool rtt_fresh = last_ping_ns_ != 0 && now - last_ping_ns_ < 3600 * kNsPerSecond;
@@ -428,30 +342,6 @@ void Connection::on_liveness_timer() {
     return arm_liveness(served().has_presence() ? interval / 3 : interval);
   }
   arm_liveness(interval - (now - last_read_ns_));
-}
-
-void Connection::trace(const char* direction, std::initializer_list<std::string_view> words) const {
-  std::string line = direction;
-  line += " [";
-  for (const std::string_view word : words) {
-    if (word.empty()) continue;
-    if (line.back() != '[') line += ' ';
-    line += word;
-  }
-  say(LogLevel::trace, line += ']');
-}
-
-void Connection::trace_payload(const char* direction, std::string_view headers,
-                               std::string_view body) const {
-  if (headers.empty() && body.empty()) return;
-  say(LogLevel::trace,
-      std::string(direction) + ' ' +
-          traced_payload(headers, body, reactor_.settings().options.max_traced_msg_len));
-}
-
-void Connection::on_removed(const SubscriptionRecord& sub) {
-  if (reactor_.tracing()) [[unlikely]]
-    trace("<->", {"DELSUB", sub.sid()});
 }
 
 }  // namespace pipit

@@ -8,15 +8,12 @@
 #include <utility>
 
 #include "protocol/connect_info.h"
-#include "protocol/quote.h"
 #include "protocol/subject.h"
 #include "protocol/writer.h"
 #include "server/broker/broker.h"
 #include "server/broker/publishing.h"
 #include "server/broker/reactor.h"
-#include "server/broker/reserved_names.h"
 #include "server/nats/connection.h"
-#include "server/nats/connection_slow.h"
 
 namespace pipit {
 
@@ -106,7 +103,7 @@ void Connection::on_connect() {
   if (!parsed) return close(CloseReason::protocol_violation);
   if (reactor_.tracing()) trace("<<-", {"CONNECT {...}"});  // credentials stay out of the log
   proto::Connect& c = *parsed;
-  admission_.add_http_credentials(c);
+  admission_.add_cookies(c);
   if (accepted_) drop_subscriptions();
   verbose_ = c.verbose;
   pedantic_ = c.pedantic;
@@ -129,8 +126,7 @@ void Connection::on_connect() {
     set_rights(nullptr);  // nor answers the requests that reached another
   }
 
-  // A first estimate, as nats-server makes it; PINGs give better ones.
-  if (stats_.rtt_ns == 0) stats_.rtt_ns = std::max<int64_t>(reactor_.now_ns() - stats_.start_ns, 1);
+  estimate_round_trip();  // PINGs give better ones
   reactor_.timers().cancel(liveness_timer_);
   if (!c.account.empty() || c.new_account) return admission_.deny();
   if (same_login) return on_logged_in(true);
@@ -165,11 +161,8 @@ void Connection::on_publish(bool with_headers) {
       PublishTracer::trace_too_large(*this, args.subject, args.headers(), args.size);
     return;
   }
-  if (reactor_.tracing()) [[unlikely]] {
-    trace("<<-", {with_headers ? "HPUB" : "PUB", args.subject, args.reply, args.header_size_text,
-                  args.size_text});
-    trace_payload("<<-", args.headers(), args.body());
-  }
+  if (reactor_.tracing()) [[unlikely]]
+    trace_publish(args, with_headers);
   stats_.count_in(args.size);
   if (late_ != nullptr) [[unlikely]]
     late_->messages.expect_reply(args.reply);
@@ -178,38 +171,10 @@ void Connection::on_publish(bool with_headers) {
   publish(*this, args, inbound_.slab());
 }
 
-void Connection::on_mapped(std::string_view from, std::string_view to) {
-  if (reactor_.tracing()) trace("<<-", {"MAPPING", from, "->", to});
-}
-
-void Connection::refuse_publish(const proto::Message& message, bool by_rights) {
-  if (by_rights)
-    return refuse(proto::err::publish_violation(message.subject),
-                  "Publish Violation - Subject " + proto::quoted(message.subject));
-  const std::string why = reserved_name_error(message.subject, message.reply);
-  refuse(why, why);
-}
-
-void Connection::refuse_header(const proto::Message& message, std::string_view name) {
-  const std::string why =
-      proto::err::publish_violation(message.subject) + " with the header " + std::string(name);
-  refuse(why, why);
-}
-
 void Connection::on_subscribe() {
-  stats_.last_activity_ns = last_read_ns_;
   const proto::Args& args = parser_.args();
-  if (reactor_.tracing()) [[unlikely]]
-    trace("<<-", {"SUB", args.subject, args.queue, args.sid});
-  if (const SubscribeError error = subscribe(args.subject, args.queue, args.sid)) {
-    std::string line = "Subscription Violation - Subject " + proto::quoted(args.subject);
-    if (!args.queue.empty()) line += ", Queue: " + proto::quoted(args.queue);
-    line.append(", SID ").append(args.sid);
-    const bool is_violation =
-        error.kind == SubscribeError::Kind::no_right || error.kind == SubscribeError::Kind::service;
-    return refuse(error.text, is_violation ? line : error.text);
-  }
-  send_ok();
+  const SubscribeError error = subscribe_and_log(args.subject, args.queue, args.sid);
+  error ? send_error(error.text) : send_ok();
 }
 
 void Connection::on_unsubscribe() {
@@ -217,7 +182,7 @@ void Connection::on_unsubscribe() {
   const proto::Args& args = parser_.args();
   if (reactor_.tracing()) [[unlikely]]
     trace("<<-", {"UNSUB", args.sid, args.has_max ? std::to_string(args.max) : std::string()});
-  if (late_ != nullptr)
+  if (late_ != nullptr)  // the client expects what was published for the subscription until now
     if (const SubscriptionRecord* sub = subscriptions_.find(args.sid)) send_late_of(*sub);
   if (SubscriptionRecord* sub = subscriptions_.find(args.sid); sub != nullptr)
     unsubscribe(*sub, args.has_max, args.max);
@@ -227,7 +192,8 @@ void Connection::on_unsubscribe() {
 void Connection::on_ping() {
   if (reactor_.tracing()) [[unlikely]]
     trace("<<-", {"PING"});
-  if (late_ != nullptr) send_late_before_pong();
+  // Clients take a PONG as a sign that they have received all earlier messages.
+  if (late_ != nullptr && !late_->messages.empty()) send_late_until_blocked();
   if (reactor_.tracing()) [[unlikely]]
     trace("->>", {"PONG"});
   send(proto::kPong);
@@ -242,8 +208,8 @@ void Connection::on_pong() {
     trace("<<-", {"PONG"});
   if (pings_out_ > 0) stats_.rtt_ns = std::max<int64_t>(reactor_.now_ns() - last_ping_ns_, 1);
   pings_out_ = 0;
-  if (!is_http()) served().set_silent(false);
-  if (late_ != nullptr) take_receipt();
+  served().set_silent(false);
+  if (late_ != nullptr) on_receipt();
 }
 
 }  // namespace pipit

@@ -1,6 +1,6 @@
 // Proves that a client with keep_newest gets recent messages although its socket takes every write, as that of a browser
 // or a proxy does, and that clients that are far away or do not answer a PING lose nothing. Time is simulated.
-#include "server/nats/read_receipts.h"
+#include "server/broker/backpressure/read_receipts.h"
 
 #include <doctest/doctest.h>
 

@@ -1,5 +1,5 @@
 // Proves how a trace quotes payloads, by what nats-server 2.14.5 wrote of the same bytes.
-#include "server/nats/trace.h"
+#include "server/ingress/traced_payload.h"
 
 #include <doctest/doctest.h>
 

@@ -83,7 +83,7 @@ ROWS = {
                 "broker", "config", "accounts https", "buffers threads crypto files", "router", "include"),
     "server/client/": ("object_store service", "key_value streams", ".", "js_api"),
     "server/monitor/": ("system", "."),
-    "server/web/": ("http", "history presence"),
+    "server/web/": ("http", "history presence static_files", "."),
     "jetstream/": (".", "api", "follow transfer", "stream", "consumer schedule", "read", "formats setup",
                    "config runtime", "archive store"),
 }

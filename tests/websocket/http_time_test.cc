@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "protocol/server_text.h"
+#include "protocol/message.h"
 #include "server/web/http/stream_feed.h"
 #include "tests/websocket/http_world.h"
 
@@ -180,11 +180,61 @@ TEST_CASE("the rate of a user outlasts its connections, whatever their addresses
   CHECK(third->has(" 204 "));
 }
 
+TEST_CASE("a request leaves no subscription behind, however it ends") {
+  HttpWorld world({});
+  const auto service = world.connect(get("/sub/silent")), client = world.connect("");
+  world.send(*client, post("/req/nobody") + post("/req/silent?timeout=1s"));
+  CHECK(world.broker.accounts.subscriptions() == 2);
+  world.pass(kNsPerSecond);
+  CHECK((client->has(" 503 ") && client->has(" 504 ")));
+  CHECK(world.broker.accounts.subscriptions() == 1);
+}
+
+TEST_CASE("a request whose inbox is refused is not published") {
+  Options options;
+  options.max_sub_tokens = 2;
+  HttpWorld world(options);
+  const auto service = world.connect(get("/sub/a"));
+  CHECK(world.connect(post("/req/a?inbox=too.long"))->has(" 403 "));
+  CHECK_FALSE(service->has("data:"));
+}
+
+TEST_CASE("requests wait in the kernel while their client does not read the answers") {
+  HttpWorld world({});
+  const auto client = world.connect("");
+  client->stop_reading();
+  std::string requests;
+  for (int i = 0; i < 5000; ++i) requests += get("/nowhere");
+  world.send(*client, requests);
+  CHECK_FALSE(client->pipe.reading());
+  for (int round = 0; round < 100; ++round) {
+    client->take(HttpLine::kKernelBytes);
+    world.pass(kNsPerMs);
+  }
+  CHECK(count(*client, " 404 ") == 5000);
+}
+
+TEST_CASE("a large body arrives whole, wherever the next request begins") {
+  HttpWorld world({});
+  const auto reader = world.connect(get("/sub/a?format=plain")), client = world.connect("");
+  const std::string body(100'000, 'b');
+  const std::string large = post("/pub/a", body, "Header-Kind: large\r\n");
+  // The longer ones leave no room behind the body.
+  for (const size_t next : {size_t{1}, size_t{4020}, size_t{9000}}) {
+    reader->pipe.written().clear();
+    world.send(*client, large.substr(0, 20'000));
+    world.send(*client, large.substr(20'000) + post("/pub/a", std::string(next, 'n')));
+    CHECK(reader->has("data: " + body + "\n"));
+    CHECK(reader->has("data: " + std::string(next, 'n') + "\n"));
+  }
+  CHECK(count(*client, " 204 ") == 6);
+}
+
 // Else the readers of its subject would wait for seconds until the next poll.
 TEST_CASE("a poll is answered also before the first message after a sequence") {
-  proto::ServerText none;
-  std::string_view bytes = "HMSG inbox 1 16 16\r\nNATS/1.0 404\r\n\r\n\r\n";
-  REQUIRE(none.next(bytes) == proto::ServerText::Event::message);
+  proto::Message none;
+  none.payload = "NATS/1.0 404\r\n\r\n";
+  none.header_size = static_cast<uint32_t>(none.payload.size());
   http_api::StreamFeed feed("S", "a", http_api::EventId{7}, {});
   std::string events;
   for (const bool polls : {false, true}) {

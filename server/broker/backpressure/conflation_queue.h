@@ -1,7 +1,7 @@
 // ConflationQueue: copies of the messages that wait for a slow reader, where its rules (pipit/slow_consumer.h) allow that
 // some are dropped. Nothing is dropped before a message has waited for kPatienceNs: a reader that only pauses gets all.
 //
-// An endpoint that writes to a ByteStream uses it in this way; connection_slow.cc is an example:
+// An endpoint that writes to a ByteStream uses it in this way; SocketClient is an example:
 //
 //   login     rules(...) and, if it has rules, ByteStream::keep_unsent_below(kUnsentMax): what the kernel holds is old.
 //   deliver() While the stream takes everything, write each message as usual, without asking here. After a write that
@@ -14,7 +14,7 @@
 //   UNSUB     Before it, write front() and pop() it while has_any_of() the subscription.
 //   figures   count_dropped() of slow_consumer.h, with take_dropped().
 //
-// Connection also treats a client like a full stream while its PONG is overdue (ReadReceipts).
+// SocketClient also treats a client like a full stream while its PONG is overdue (ReadReceipts).
 //
 // Messages of one subject stay in order. With SlowConsumer::keep_newest, a new message takes the place of the one that
 // waits, so subjects that change often do not delay others. Memory: at most `max_bytes` for kMaxSubjects subjects, and

@@ -45,7 +45,7 @@ class History final : public SubscriptionService {
              " subscriptions to history";
     const StreamChoice choice = choose_stream(reactor_.broker(), client, asked);
     if (!choice.refusal.empty()) return choice.refusal;
-    if (choice.stream == nullptr && is_event_stream(asked)) return std::string(kNoSuchStream);
+    if (choice.stream == nullptr && is_event_stream(asked)) return "there is no such stream";
     auto reader = std::make_shared<HistorySubscription>();
     reader->client = &client;
     reader->ref = client.subscriptions().ref_of(sub);

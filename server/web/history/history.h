@@ -5,11 +5,14 @@
 //   history_source.h   sends the messages of one stream: first from the store, then as they are committed (stream_tail.h)
 //   older_messages.h   answers the requests for scrolling back
 #pragma once
+#include <cstdint>
+#include <string>
 #include <string_view>
 
 namespace pipit {
+class Endpoint;
 class Reactor;
-}
+}  // namespace pipit
 
 namespace pipit::rooms {
 
@@ -21,12 +24,14 @@ inline constexpr std::string_view kSequenceHeader = "Nats-Sequence",
                                   kTimeHeader = "Nats-Time-Stamp",
                                   kPreviousHeader = "Nats-Last-Sequence", kGapHeader = "Pipit-Gap",
                                   kStreamHeader = "Pipit-Stream";
-// Why an event stream is refused for its permissions. Other causes mean that there is nothing to read.
-inline constexpr std::string_view kNoRightToStream =
-    "the stream is not in `history`, and the user may not publish to $JS.API.DIRECT.GET of it";
-// The stream may still be that of another server or account.
-inline constexpr std::string_view kNoSuchStream = "there is no such stream",
-                                  kAccountWithoutJetStream = "the account has no JetStream";
+
+enum class EventsRefusal : uint8_t {
+  no_right,
+  may_be_remote,  // the account has no such stream, and the user may ask another server or account for it
+  unreadable,
+};
+// Why history has refused the subscription of an event stream to `stream`. On the client's reactor.
+EventsRefusal refusal_of_events(Endpoint& client, const std::string& stream);
 
 // Before the reactor runs.
 void serve_history(Reactor& reactor);

@@ -3,6 +3,10 @@
 
 namespace pipit::rooms {
 
+EventsRefusal refusal_of_events(Endpoint&, const std::string&) {
+  return EventsRefusal::may_be_remote;
+}
+
 void serve_history(Reactor&) {}
 
 }  // namespace pipit::rooms

@@ -5,10 +5,13 @@
 
 #include "jetstream/jetstream.h"
 #include "protocol/subject.h"
+#include "server/broker/reactor.h"
 #include "server/web/history/history.h"
 
 namespace pipit::rooms {
 namespace {
+
+constexpr std::string_view kAccountWithoutJetStream = "the account has no JetStream";
 
 bool listens_to(const js::StreamConfig& config, std::string_view subject) {
   return !config.subject_transform &&
@@ -25,14 +28,23 @@ bool may_get(const js::StreamConfig& config, std::string_view subject) {
          std::ranges::any_of(config.sources, brings);
 }
 
+const js::Manager* manager_of(const Broker& broker, const Endpoint& client) {
+  return broker.jetstream == nullptr ? nullptr : broker.jetstream->find(client.account().name);
+}
+
+bool may_get_directly(Endpoint& client, const std::string& stream) {
+  return client.rights().has_lasting_right("$JS.API.DIRECT.GET." + stream, client.reactor());
+}
+
 StreamChoice choose_named(const Broker& broker, const js::Manager* manager, Endpoint& client,
                           const std::string& name, const std::vector<std::string>& open) {
   if (client.way().protocol != Protocol::http) return {.refusal = "it is only for event streams"};
   if (broker.options.no_header_support) return {.refusal = "the server has headers switched off"};
   const bool is_open = std::ranges::find(open, name) != open.end();
-  if (!is_open &&
-      !client.rights().has_lasting_right("$JS.API.DIRECT.GET." + name, client.reactor()))
-    return {.refusal = std::string(kNoRightToStream)};
+  if (!is_open && !may_get_directly(client, name))
+    return {.refusal =
+                "the stream is not in `history`, and the user may not publish to "
+                "$JS.API.DIRECT.GET of it"};
   if (manager == nullptr) return {.refusal = std::string(kAccountWithoutJetStream)};
   js::SetupRef stream = manager->catalogue().find(name);
   if (stream == nullptr) return {.awaited = {name}};
@@ -43,8 +55,7 @@ StreamChoice choose_named(const Broker& broker, const js::Manager* manager, Endp
 }  // namespace
 
 StreamChoice choose_stream(const Broker& broker, Endpoint& client, const ServedSubject& asked) {
-  const js::Manager* const manager =
-      broker.jetstream == nullptr ? nullptr : broker.jetstream->find(client.account().name);
+  const js::Manager* const manager = manager_of(broker, client);
   const RoomOptions* const options = client.account().rooms();
   const std::vector<std::string> none;
   const std::vector<std::string>& open = options == nullptr ? none : options->history;
@@ -69,6 +80,17 @@ StreamChoice choose_stream(const Broker& broker, Endpoint& client, const ServedS
   if (possible != nullptr) return {.stream = possible};
   if (choice.awaited.empty()) choice.refusal = "no stream in `history` has this subject";
   return choice;
+}
+
+EventsRefusal refusal_of_events(Endpoint& client, const std::string& stream) {
+  if (may_get_directly(client, stream)) {
+    const js::Manager* const manager = manager_of(client.reactor().broker(), client);
+    const bool is_here = manager != nullptr && manager->catalogue().find(stream) != nullptr;
+    return is_here ? EventsRefusal::unreadable : EventsRefusal::may_be_remote;
+  }
+  const RoomOptions* const options = client.account().rooms();
+  const bool is_open = options != nullptr && std::ranges::count(options->history, stream) > 0;
+  return is_open ? EventsRefusal::unreadable : EventsRefusal::no_right;
 }
 
 std::shared_ptr<const PermissionSet> limiting_rights(const Endpoint& client,

@@ -2,11 +2,12 @@
 
 #include <algorithm>
 #include <charconv>
+#include <utility>
 
-#include "protocol/errors.h"
 #include "protocol/header_lines.h"
 #include "protocol/headers.h"
 #include "protocol/json_writer.h"
+#include "server/web/http_text.h"
 #include "transport/http/response_writer.h"
 
 namespace pipit::http_api {
@@ -17,10 +18,6 @@ constexpr std::string_view kHeaderPrefix = "Header-";
 bool fits_http(std::string_view name, std::string_view value) {
   return std::ranges::all_of(name, net::is_token_char) &&
          std::ranges::all_of(value, net::is_value_char);
-}
-
-std::string common_headers(bool close) {
-  return net::date_header() + (close ? "Connection: close\r\n" : "");
 }
 
 // The status by which a stream has refused a message in this acknowledgement; 200: it has not, or this is another reply.
@@ -34,37 +31,44 @@ int status_of_acknowledgement(std::string_view body) {
   return status >= 400 ? status : 500;
 }
 
-std::string with_body(int status, std::string headers, bool close, std::string_view type,
-                      std::string_view body) {
-  return answer_head(status, std::move(headers), close, type, body.size()).append(body);
-}
-
 }  // namespace
 
-std::string answer_head(int status, std::string extra, bool close, std::string_view type,
-                        uint64_t size) {
-  extra.append(common_headers(close)).append("X-Content-Type-Options: nosniff\r\n");
-  return net::response_head(status, extra, type, size);
+int status_of(proto::CloseReason reason, bool has_error) {
+  using proto::CloseReason;
+  switch (reason) {
+    case CloseReason::auth_timeout:
+      return 401;
+    case CloseReason::auth_violation:
+    case CloseReason::auth_expired:
+    case CloseReason::auth_revoked:
+    case CloseReason::proxy_not_trusted:
+    case CloseReason::proxy_required:
+      return has_error ? 401 : 503;
+    case CloseReason::max_payload:
+      return 413;
+    case CloseReason::max_control_line:
+      return 414;
+    case CloseReason::address_limit:
+    case CloseReason::max_subscriptions:
+      return 429;
+    default:
+      return 503;
+  }
 }
 
-std::string_view without_body(std::string_view answer) {
-  return answer.empty() ? answer : answer.substr(0, answer.find("\r\n\r\n") + 4);
-}
-
-int status_of_error(std::string_view error) {
-  namespace err = proto::err;
-  if (error.starts_with("Permissions Violation")) return 403;
-  if (error == err::kMaxPayload) return 413;
-  if (error == err::kControlLine) return 414;
-  for (const std::string_view busy :
-       {err::kMaxFailedLogins, err::kMaxAddressConnections, err::kMaxSubscriptions})
-    if (error == busy) return 429;
-  for (const std::string_view login : {err::kAuthorization, err::kAuthTimeout, err::kAuthExpired,
-                                       err::kAccountExpired, err::kAuthRevoked})
-    if (error == login) return 401;
-  for (const std::string_view full : {err::kMaxConnections, err::kMaxAccountConnections})
-    if (error == full) return 503;
-  return error.starts_with("Invalid") ? 400 : 503;
+Refusal refusal_of(const SubscribeError& error) {
+  switch (error.kind) {
+    case SubscribeError::Kind::none:
+      return {};
+    case SubscribeError::Kind::invalid:
+      return {400, error.text};
+    case SubscribeError::Kind::limit:
+      return {429, error.text};
+    case SubscribeError::Kind::memory:
+      return {503, error.text};
+    default:
+      return {403, error.text};
+  }
 }
 
 std::string cors_headers(const net::HttpHead& head) {
@@ -80,17 +84,22 @@ std::string preflight_answer(const net::HttpHead& head, bool close) {
   extra += "Access-Control-Allow-Methods: GET, POST\r\nAccess-Control-Max-Age: 600\r\n";
   if (const auto wanted = head.field("Access-Control-Request-Headers"))
     extra.append("Access-Control-Allow-Headers: ").append(*wanted).append("\r\n");
-  return text_answer(204, "", extra, close);
+  return web::text_answer(204, "", extra, close);
 }
 
-std::string text_answer(int status, std::string_view text, std::string_view extra, bool close) {
-  std::string headers(extra);
-  if (status == 204 || status == 304)
-    return net::status_line(status) + headers.append(common_headers(close)) + "\r\n";
-  // A challenge for Basic would open the browser's own dialog in the midst of a page.
-  if (status == 401) headers += "WWW-Authenticate: Bearer\r\n";
-  return with_body(status, std::move(headers), close, net::kPlainTextType,
-                   std::string(text) + "\n");
+// A page of another site can read the refusal only if it has headers for CORS, and if its preflight has succeeded.
+std::string answer_unread(std::string_view bytes, const net::WsHandshakeRules& rules, int status,
+                          std::string_view text, RequestBody& body) {
+  net::HttpHead head;
+  size_t size = 0;
+  if (net::parse_http_head(bytes, head, size, net::HttpBody::allowed) != net::HttpParse::done)
+    return web::text_answer(status, text, "", true);
+  bytes.remove_prefix(size);
+  body = RequestBody(head);
+  body.read(bytes);
+  const bool is_allowed = !fault_of_page(head, rules);
+  if (is_allowed && head.method == "OPTIONS") return preflight_answer(head, true);
+  return web::text_answer(status, text, is_allowed ? cors_headers(head) : "", true);
 }
 
 std::string token_answer(std::string_view token, int64_t life_s, std::string_view extra,
@@ -101,22 +110,23 @@ std::string token_answer(std::string_view token, int64_t life_s, std::string_vie
       .field("token", token)
       .field("expires_in", life_s)
       .end_object();
-  return with_body(200, std::string(extra) + "Cache-Control: no-store\r\n", close,
-                   "application/json", body);
+  return web::answer_with_body(200, std::string(extra) + "Cache-Control: no-store\r\n", close,
+                               "application/json", body);
 }
 
 std::string health_answer(bool healthy, std::string_view extra, bool close) {
-  return with_body(healthy ? 200 : 503, std::string(extra) + "Cache-Control: no-store\r\n", close,
-                   "application/json",
-                   healthy ? R"({"status":"ok"})" : R"({"status":"unavailable"})");
+  return web::answer_with_body(
+      healthy ? 200 : 503, std::string(extra) + "Cache-Control: no-store\r\n", close,
+      "application/json", healthy ? R"({"status":"ok"})" : R"({"status":"unavailable"})");
 }
 
-std::string reply_answer(const proto::ServerText& reply, std::string_view extra, bool close) {
+std::string reply_answer(const proto::Message& reply, std::string_view extra, bool close) {
   int status = 200;
   if (const std::string_view digits = proto::header_status(reply.headers()); digits.size() == 3) {
     std::from_chars(digits.data(), digits.data() + digits.size(), status);
     if (status == 503 && reply.body().empty())
-      return text_answer(503, "no responders: no service subscribes to this subject", extra, close);
+      return web::text_answer(503, "no responders: no service subscribes to this subject", extra,
+                              close);
   }
   std::string more(extra), names;
   proto::for_each_header(reply.headers(), [&](std::string_view name, std::string_view value) {
@@ -131,9 +141,9 @@ std::string reply_answer(const proto::ServerText& reply, std::string_view extra,
   if (status != 200) more.append("Nats-Status: ").append(std::to_string(status)).append("\r\n");
   // A stream whose disk is too slow for its publishers answers with this status.
   if (status == 429 && reply.body().empty())
-    return text_answer(429, "too many requests: try again later", more, close);
-  return with_body(status_of_acknowledgement(reply.body()), std::move(more), close,
-                   "application/octet-stream", reply.body());
+    return web::text_answer(429, "too many requests: try again later", more, close);
+  return web::answer_with_body(status_of_acknowledgement(reply.body()), std::move(more), close,
+                               "application/octet-stream", reply.body());
 }
 
 std::string events_head(std::string_view extra, bool chunked) {

@@ -96,18 +96,17 @@ std::optional<EventId> read_event_id(std::string_view text) {
   return EventId{id.seq, 0, std::clamp<int64_t>(time->unix_ns(), 0, INT64_MAX - 1)};
 }
 
-void append_event(std::string& out, const proto::ServerText& message, EventFormat format) {
+void append_event(std::string& out, const proto::Message& message, EventFormat format) {
   const size_t begin = out.size();
   if (!format.stored) {
-    append_data(out, {message.subject(), message.reply(), {}, message.headers(), message.body()},
+    append_data(out, {message.subject, message.reply, {}, message.headers(), message.body()},
                 format.data);
     return end_event(out, begin, format);
   }
   const HistoryHeaders headers(message.headers());
   append_id(out, headers.seq, headers.stream);
   if (!headers.time.empty())
-    append_data(out, {message.subject(), {}, headers.time, headers.own, message.body()},
-                format.data);
+    append_data(out, {message.subject, {}, headers.time, headers.own, message.body()}, format.data);
   else if (headers.gap.empty())
     out += kStartEvent;
   else

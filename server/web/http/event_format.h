@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "protocol/server_text.h"
+#include "protocol/message.h"
 #include "protocol/stored_headers.h"
 
 namespace pipit::http_api {
@@ -22,6 +22,10 @@ struct EventFormat {
   bool stored = false;
   bool chunked = false;  // each event is a chunk of HTTP
   bool operator==(const EventFormat&) const = default;
+  // Each format has another one.
+  uint8_t number() const {
+    return static_cast<uint8_t>(static_cast<int>(data) * 4 + (stored ? 2 : 0) + (chunked ? 1 : 0));
+  }
 };
 
 // Written as "SEQUENCE STREAM", or by a StreamFeed as "SEQUENCE TIME".
@@ -34,7 +38,7 @@ struct EventId {
 // Also takes a sequence alone. Nothing: it is none of them.
 std::optional<EventId> read_event_id(std::string_view text);
 
-void append_event(std::string& out, const proto::ServerText& message, EventFormat format);
+void append_event(std::string& out, const proto::Message& message, EventFormat format);
 // For the answer to a direct get.
 void append_fetched_event(std::string& out, const proto::StoredHeaders& headers,
                           std::string_view payload, EventFormat format);

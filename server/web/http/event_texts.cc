@@ -1,55 +1,53 @@
 #include "server/web/http/event_texts.h"
 
-#include <functional>
+#include <cstddef>
+#include <cstdint>
+#include <cstring>
+#include <utility>
+
+#include "server/broker/reactor.h"
+#include "transport/free_text.h"
 
 namespace pipit::http_api {
 namespace {
 
-std::string_view bytes_in(const iovec& part) {
-  return {static_cast<const char*>(part.iov_base), part.iov_len};
+// The bytes of a slab do not change while it is held, so a body at the same place is the same.
+bool is_same_message(const proto::Message& a, const proto::Message& b) {
+  return a.payload.data() == b.payload.data() && a.payload.size() == b.payload.size() &&
+         a.subject == b.subject && a.reply == b.reply && a.headers() == b.headers();
 }
 
 }  // namespace
 
-void EventTexts::append(std::string& out, const proto::ServerText& message, EventFormat format) {
-  const size_t size = message.subject().size() + message.reply().size() + message.headers().size() +
-                      message.body().size();
-  if (size > kMaxShared) return append_event(out, message, format);
-  if (small_.empty()) small_.resize(kSmallOnes);
-  const std::hash<std::string_view> hash;
-  Known& known = size > kSmall
-                     ? large_
-                     : small_[(hash(message.subject()) * 31 + hash(message.body())) % kSmallOnes];
-  if (known.event.empty() || known.format != format || known.body != message.body() ||
-      known.subject != message.subject() || known.reply != message.reply() ||
-      known.headers != message.headers()) {
-    known.subject = message.subject();
-    known.reply = message.reply();
-    known.headers = message.headers();
-    known.body = message.body();
-    known.event.clear();
-    known.format = format;
-    append_event(known.event, message, format);
-  }
-  out += known.event;
+EventTexts::~EventTexts() {
+  if (timer_.armed()) reactor_->timers().cancel(timer_);
 }
 
-void EventTexts::remember(std::span<const iovec> run, EventFormat format, std::string_view events) {
-  if (events.size() > kMaxBuffer) return;
-  run_.clear();
-  for (const iovec& part : run) run_ += bytes_in(part);
-  run_events_ = events;
-  run_format_ = format;
+const EventTexts::Event& EventTexts::event_of(Reactor& reactor, const proto::Message& message,
+                                              const net::SlabRef& slab, EventFormat format) {
+  reactor_ = &reactor;
+  if (!timer_.armed()) reactor.timers().arm(timer_, reactor.now_ns());
+  if (!slab || slab.get() != last_.slab.get() || !is_same_message(message, last_.message)) {
+    events_.clear();
+    last_ = {message, slab ? slab.share() : net::SlabRef()};
+  }
+  for (const Event& event : events_)
+    if (event.format == format) return event;
+  scratch_.clear();
+  append_event(scratch_, message, format);
+  const size_t size = scratch_.size();
+  net::SlabRef own = reactor.slabs().make(static_cast<uint32_t>(size));
+  const std::string_view text(static_cast<char*>(std::memcpy(own.bytes(), scratch_.data(), size)),
+                              size);
+  // memory_limit counts slabs, but not this string.
+  if (size > net::SlabPool::kStandard) net::free_text(scratch_);
+  events_.push_back({format, text, std::move(own)});
+  return events_.back();
 }
 
-std::string_view EventTexts::find(std::span<const iovec> run, EventFormat format) const {
-  if (format != run_format_) return {};
-  std::string_view rest = run_;
-  for (const iovec& part : run) {
-    if (!rest.starts_with(bytes_in(part))) return {};
-    rest.remove_prefix(part.iov_len);
-  }
-  return rest.empty() ? std::string_view(run_events_) : std::string_view();
+void EventTexts::forget() {
+  events_.clear();
+  last_ = {};
 }
 
 }  // namespace pipit::http_api

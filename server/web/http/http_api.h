@@ -22,10 +22,9 @@ struct Shared {
   bool (*is_healthy)(const Broker&) = nullptr;  // for /healthz
 };
 
-// [the reactor] Serves a connection that has sent an HTTP request. Its endpoint is the one that `ingress` makes for NATS,
-// and a Session translates between the two.
+// [the reactor] Makes the HttpConnection for a client that has sent an HTTP request.
 RemoteEndpoint& accept(Reactor& reactor, Accepted accepted, Ingress& ingress, const Shared& shared);
-// [the reactor] Closes the sockets of refused clients that are still sending. `shared` may be empty.
+// [the reactor] Closes the sockets of refused clients that are still sending, as the reactor ends. `shared` may be empty.
 void close_rest(const Shared& shared);
 // For one more reactor; `other`: of another one of the server, if there is one.
 Shared make_shared_state(const Shared& other);

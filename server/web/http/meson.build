@@ -1,6 +1,5 @@
-sources = files('answer.cc', 'event_format.cc', 'event_texts.cc', 'session.cc', 'session_body.cc', 'session_events.cc',
-  'stream_feed.cc')
-server_cold += files('file_answer.cc', 'lingering_close.cc', 'login_tokens.cc', 'private_files.cc', 'request.cc',
-  'session_files.cc', 'session_remote.cc', 'stream_polls.cc')
+sources = files('answer.cc', 'event_format.cc', 'event_stream.cc', 'event_texts.cc', 'http_connection.cc', 'request_body.cc',
+  'request_login.cc', 'stream_feed.cc')
+server_cold += files('http_api.cc', 'lingering_close.cc', 'login_tokens.cc', 'remote_stream.cc', 'request.cc', 'stream_polls.cc')
 server_libs += static_library('pipit_http', sources, kwargs: for_speed,
   dependencies: server_needs)

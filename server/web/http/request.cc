@@ -10,6 +10,7 @@
 #include "protocol/headers.h"
 #include "protocol/quote.h"
 #include "protocol/subject.h"
+#include "server/web/http_text.h"
 
 namespace pipit::http_api {
 namespace {
@@ -161,13 +162,25 @@ std::string stream_fault(const Request& request) {
 
 }  // namespace
 
-std::optional<std::string> decode_path(std::string_view path) {
-  std::string text;
-  for (const char c : path) text.append(c == '+' ? "%2B" : std::string_view(&c, 1));
-  return net::percent_decode(text);
+size_t Request::size() const {
+  size_t bytes = headers.size() + queue.size() + (kind == Kind::request ? inbox.size() : 0);
+  for (const std::string& subject : subjects) bytes += subject.size();
+  return bytes;
 }
 
 bool is_api_path(std::string_view path) { return route_of(path) != nullptr; }
+
+// Without a rule of the configuration, pages of other sites are refused: their request would carry the cookies and the
+// network of the visitor. A proxy may have ended TLS.
+std::optional<std::string> fault_of_page(const net::HttpHead& head,
+                                         const net::WsHandshakeRules& rules) {
+  if (rules.same_origin || !rules.allowed_origins.empty()) return net::origin_fault(head, rules);
+  if (!head.field("Origin")) return std::nullopt;
+  net::WsHandshakeRules own_pages;
+  own_pages.same_origin = own_pages.proxied = true;
+  own_pages.tls = rules.tls;
+  return net::origin_fault(head, own_pages);
+}
 
 Refusal read_request(const net::HttpHead& head, Request& request) {
   const std::string_view path = head.path();
@@ -182,7 +195,8 @@ Refusal read_request(const net::HttpHead& head, Request& request) {
   request.timeout_ns = kDefaultTimeoutNs;
   if (request.kind == Request::Kind::token) return read_query(head, request);
   if (path.size() > route->name.size() + 1) {
-    const std::optional<std::string> subject = decode_path(path.substr(route->name.size() + 1));
+    const std::optional<std::string> subject =
+        web::decode_path(path.substr(route->name.size() + 1));
     if (!subject) return {400, "the path has a '%' without two hexadecimal digits"};
     request.subjects.push_back(*subject);
   }

@@ -7,6 +7,7 @@
 //   GET  /sub/SUBJECT?format=named    each event is the bare payload; see EventFormat
 //   GET  /sub/SUBJECT?token=TOKEN     with the login of POST /token
 #pragma once
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -17,6 +18,7 @@
 #include "server/accounts/auth.h"
 #include "server/web/http/event_format.h"
 #include "transport/http/head.h"
+#include "transport/ws_handshake.h"
 
 namespace pipit::http_api {
 
@@ -42,11 +44,15 @@ struct Request {
   std::string headers;     // as a block of NATS; empty: none
   int64_t timeout_ns = 0;  // of a request
   bool gzip = false;       // the body has to be inflated
+
+  // The bytes that count for a rate, beside the body.
+  size_t size() const;
 };
 
-// Decodes the percent signs of a path, in which '+' stands for itself. Nothing: it is malformed.
-std::optional<std::string> decode_path(std::string_view path);
 bool is_api_path(std::string_view path);
+// Why the page that has sent the request may not use the API; nothing: it may, or no page has.
+std::optional<std::string> fault_of_page(const net::HttpHead& head,
+                                         const net::WsHandshakeRules& rules);
 
 // Fills in `request`.
 Refusal read_request(const net::HttpHead& head, Request& request);

@@ -70,7 +70,7 @@ std::string StreamFeed::next_request() {
   return js::api::write_query(query);
 }
 
-std::string StreamFeed::take(const proto::ServerText& answer, std::string& out) {
+std::string StreamFeed::take(const proto::Message& answer, std::string& out) {
   silent_ = false;
   if (asked_ == Asked::nothing) return {};
   if (asked_ == Asked::for_newer) found_ns_ = 0;
@@ -82,7 +82,7 @@ std::string StreamFeed::take(const proto::ServerText& answer, std::string& out) 
   return {};
 }
 
-void StreamFeed::take_message(const proto::StoredHeaders& headers, const proto::ServerText& answer,
+void StreamFeed::take_message(const proto::StoredHeaders& headers, const proto::Message& answer,
                               std::string& out) {
   const Place place{headers.seq, time_in(headers.time).value_or(0)};
   if (asked_ == Asked::for_newer) {

@@ -16,7 +16,7 @@
 #include <utility>
 #include <vector>
 
-#include "protocol/server_text.h"
+#include "protocol/message.h"
 #include "protocol/stored_headers.h"
 #include "server/web/http/event_format.h"
 
@@ -33,7 +33,7 @@ class StreamFeed {
   std::string next_request();
   // A part of an answer: appends events to `out`. Returns a text if the stream cannot be read. A stream that could be
   // read before may fail for some seconds.
-  std::string take(const proto::ServerText& answer, std::string& out);
+  std::string take(const proto::Message& answer, std::string& out);
   // A message with this payload was published to the subject. It can be read once it is on the disk.
   void announce(std::string_view payload);
   // Nanoseconds until ask_again() is due; 0: never, as all announced messages were read.
@@ -62,7 +62,7 @@ class StreamFeed {
     bool operator==(const Place&) const = default;
   };
 
-  void take_message(const proto::StoredHeaders& headers, const proto::ServerText& answer,
+  void take_message(const proto::StoredHeaders& headers, const proto::Message& answer,
                     std::string& out);
   std::string take_status(std::string_view headers, std::string& out);
   void begin_at(Place place, std::string& out);

@@ -7,7 +7,7 @@
 
 namespace pipit::http_api {
 
-StreamPolls::Seat StreamPolls::join(Reactor& reactor, const std::string& key, Reader& reader) {
+StreamPolls::Member StreamPolls::join(Reactor& reactor, const std::string& key, Reader& reader) {
   reactor_ = &reactor;
   if (groups_.empty()) reactor.timers().arm(timer_, reactor.after(kEveryNs));
   const auto group = groups_.try_emplace(key).first;
@@ -15,14 +15,14 @@ StreamPolls::Seat StreamPolls::join(Reactor& reactor, const std::string& key, Re
   return {group, readers.insert(readers.end(), &reader)};
 }
 
-void StreamPolls::leave(const Seat& seat) {
-  seat.group->second.readers.erase(seat.reader);
-  if (seat.group->second.readers.empty()) groups_.erase(seat.group);
+void StreamPolls::leave(const Member& member) {
+  member.group->second.readers.erase(member.reader);
+  if (member.group->second.readers.empty()) groups_.erase(member.group);
   if (groups_.empty()) reactor_->timers().cancel(timer_);
 }
 
-void StreamPolls::answered(const Seat& seat, int64_t found_ns) {
-  Group& group = seat.group->second;
+void StreamPolls::answered(const Member& member, int64_t found_ns) {
+  Group& group = member.group->second;
   const int64_t taken_ns = reactor_->now_ns() - group.asked_ns;
   group.due_ns = group.asked_ns + std::min(taken_ns * kRestFactor, kLongestRestNs);
   if (found_ns == 0 || std::exchange(group.found_ns, found_ns) == found_ns) return;

@@ -38,16 +38,16 @@ class StreamPolls {
     int64_t found_ns = 0;  // the time of the message for which they were woken last
   };
   using Groups = std::map<std::string, Group>;
-  struct Seat {
+  struct Member {
     Groups::iterator group;
     std::list<Reader*>::iterator reader;
   };
 
   // `key`: names the account, the stream and the subject. leave() follows before the reader or the reactor ends.
-  Seat join(Reactor& reactor, const std::string& key, Reader& reader);
-  void leave(const Seat& seat);
+  Member join(Reactor& reactor, const std::string& key, Reader& reader);
+  void leave(const Member& member);
   // The poll of a reader is answered. `found_ns`: the time of the message that it has found; 0: none.
-  void answered(const Seat& seat, int64_t found_ns);
+  void answered(const Member& member, int64_t found_ns);
 
  private:
   static constexpr int64_t kRestFactor = 20, kLongestRestNs = 15'000'000'000;

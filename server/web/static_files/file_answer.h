@@ -11,7 +11,7 @@
 #include "transport/http/head.h"
 #include "transport/platform/file.h"
 
-namespace pipit::http_api {
+namespace pipit::static_files {
 
 class FileAnswer {
  public:
@@ -41,4 +41,4 @@ class FileAnswer {
   uint64_t offset_ = 0, left_ = 0;
 };
 
-}  // namespace pipit::http_api
+}  // namespace pipit::static_files

@@ -1,9 +1,9 @@
-#include "server/web/http/private_files.h"
+#include "server/web/static_files/private_files.h"
 
 #include "server/config/config_bans.h"
 #include "server/config/config_origins.h"
 
-namespace pipit::http_api {
+namespace pipit::static_files {
 
 std::vector<std::string> private_files(const Options& options, const std::string& store_folder) {
   std::vector<std::string> paths = {options.config_file, options.operators.resolver.dir};
@@ -28,4 +28,4 @@ std::vector<std::string> private_files(const Options& options, const std::string
   return paths;
 }
 
-}  // namespace pipit::http_api
+}  // namespace pipit::static_files

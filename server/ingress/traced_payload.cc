@@ -1,4 +1,4 @@
-#include "server/nats/trace.h"
+#include "server/ingress/traced_payload.h"
 
 #include "protocol/quote.h"
 

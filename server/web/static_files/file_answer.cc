@@ -1,4 +1,4 @@
-#include "server/web/http/file_answer.h"
+#include "server/web/static_files/file_answer.h"
 
 #include <algorithm>
 #include <array>
@@ -12,13 +12,12 @@
 #include <utility>
 #include <vector>
 
-#include "server/web/http/answer.h"
-#include "server/web/http/request.h"
+#include "server/web/http_text.h"
 #include "transport/http/head.h"
 #include "transport/http/response_writer.h"
 #include "transport/platform/file.h"
 
-namespace pipit::http_api {
+namespace pipit::static_files {
 namespace {
 
 std::string_view media_type_of(std::string_view name) {
@@ -151,7 +150,7 @@ std::optional<std::string> FileAnswer::next() {
 
 std::string FileAnswer::begin() {
   using Found = net::PublicFile::Kind;
-  const std::optional<std::string> name = decode_path(path_);
+  const std::optional<std::string> name = web::decode_path(path_);
   if (!name) return refusal(400, "the path has a '%' without two hexadecimal digits");
   const std::vector<std::string> hidden = std::move(hidden_);
   // With a backslash at its beginning, a browser would read the Location below as another site.
@@ -185,7 +184,7 @@ std::string FileAnswer::head_for(const net::FileStatus& status, bool gzip) {
       extra_ + "ETag: " + tag + "\r\nCache-Control: no-cache\r\nVary: Accept-Encoding\r\n";
   if (!is_matched(if_match_, tag)) return refusal(412, "the file has none of the tags of If-Match");
   if (if_none_match_ == "*" || if_none_match_.find(tag) != std::string::npos)
-    return text_answer(304, "", headers, close_);
+    return web::text_answer(304, "", headers, close_);
   std::optional<ByteRange> range;
   if (if_range_.empty() || if_range_ == tag) range = range_in(range_, status.size);
   if (range && range->begin == range->end)
@@ -202,13 +201,13 @@ std::string FileAnswer::head_for(const net::FileStatus& status, bool gzip) {
   status_ = status;
   offset_ = sent.begin;
   left_ = head_only_ ? 0 : sent.end - sent.begin;
-  return answer_head(range ? 206 : 200, headers + "Accept-Ranges: bytes\r\n", close_, type,
-                     sent.end - sent.begin);
+  return web::answer_head(range ? 206 : 200, headers + "Accept-Ranges: bytes\r\n", close_, type,
+                          sent.end - sent.begin);
 }
 
 std::string FileAnswer::refusal(int status, const char* text, const std::string& headers) const {
-  const std::string answer = text_answer(status, text, extra_ + headers, close_);
-  return head_only_ ? std::string(without_body(answer)) : answer;
+  const std::string answer = web::text_answer(status, text, extra_ + headers, close_);
+  return head_only_ ? std::string(web::without_body(answer)) : answer;
 }
 
-}  // namespace pipit::http_api
+}  // namespace pipit::static_files

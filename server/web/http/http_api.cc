@@ -1,0 +1,30 @@
+#include "server/web/http/http_api.h"
+
+#include <cstddef>
+#include <utility>
+
+#include "server/web/http/event_texts.h"
+#include "server/web/http/http_connection.h"
+#include "server/web/http/lingering_close.h"
+#include "server/web/http/login_tokens.h"
+#include "server/web/http/stream_polls.h"
+
+namespace pipit::http_api {
+
+RemoteEndpoint& accept(Reactor& reactor, Accepted accepted, Ingress& ingress,
+                       const Shared& shared) {
+  return RemoteEndpoint::open<HttpConnection>(reactor, std::move(accepted), ingress, shared);
+}
+
+Shared make_shared_state(const Shared& other) {
+  constexpr size_t kFileThreads = 2;  // so that one slow read does not stop all downloads
+  return {other.tokens != nullptr ? other.tokens : std::make_shared<LoginTokens>(),
+          std::make_shared<EventTexts>(), std::make_shared<LingeringClose>(),
+          std::make_shared<StreamPolls>(), std::make_shared<net::WorkerPool>(kFileThreads)};
+}
+
+void close_rest(const Shared& shared) {
+  if (shared.lingering_close != nullptr) shared.lingering_close->close_all();
+}
+
+}  // namespace pipit::http_api

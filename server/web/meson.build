@@ -1,0 +1,1 @@
+server_cold += files('http_text.cc')

@@ -1,0 +1,1 @@
+server_cold += files('file_answer.cc', 'file_download.cc', 'private_files.cc')
