@@ -23,6 +23,8 @@ constexpr int64_t kStoppedNs = 200'000'000;
 constexpr size_t kTakenMin = 32 * 1024;
 // What one client is sent before others get their turn.
 constexpr size_t kCaughtUpAtOnce = 1024 * 1024;
+// Proxies cut a WebSocket that is silent for a minute (nginx, HAProxy) or for 30 s.
+constexpr int64_t kWebsocketPingNs = 25 * kNsPerSecond;
 constexpr uint8_t kRefusalsLogged = 16;
 
 }  // namespace
@@ -57,6 +59,14 @@ void SocketClient::on_limits_changed() {
 }
 
 // ---- Writing.
+
+int64_t SocketClient::ping_interval_ns() const {
+  constexpr int64_t kUnsetNs = 120 * kNsPerSecond;  // the default of Options::ping_interval_ns
+  const Options& options = reactor_.settings().options;
+  if (way_.transport != Transport::websocket) return options.ping_interval_ns;
+  if (options.websocket.ping_interval_ns > 0) return options.websocket.ping_interval_ns;
+  return options.ping_interval_ns == kUnsetNs ? kWebsocketPingNs : options.ping_interval_ns;
+}
 
 void SocketClient::flush() {
   if (finished_ || outbound_.empty()) return;

@@ -62,6 +62,8 @@ class SocketClient : public SocketEndpoint<SocketClient> {
   void apply_rights(std::shared_ptr<const PermissionSet> rights) final;
 
   // ---- Delivering.
+  // How long a client may send nothing before it gets a PING.
+  int64_t ping_interval_ns() const;
   // True if so many more bytes can be appended without a closer look.
   bool is_unchecked(size_t bytes) const { return outbound_.pending() + bytes <= unchecked_max_; }
   // Call it before `bytes` are appended for a message. False: do not append them, as the message waits in late_, is dropped, or

@@ -14,8 +14,6 @@ namespace pipit {
 namespace {
 
 constexpr size_t kPrefetchAhead = 192;
-// Proxies cut a WebSocket that is silent for a minute (nginx, HAProxy) or for 30 s.
-constexpr int64_t kWebsocketPingNs = 25 * kNsPerSecond;
 
 bool is_http_request(std::string_view bytes) {
   return bytes.substr(0, bytes.find('\n')).find(" HTTP/1.") != std::string_view::npos;
@@ -308,14 +306,6 @@ void Connection::before_close() {
 
 void Connection::arm_liveness(int64_t delay_ns) {
   reactor_.timers().arm(liveness_timer_, reactor_.after(delay_ns));
-}
-
-int64_t Connection::ping_interval_ns() const {
-  constexpr int64_t kUnsetNs = 120 * kNsPerSecond;  // the default of Options::ping_interval_ns
-  const Options& options = reactor_.settings().options;
-  if (way_.transport != Transport::websocket) return options.ping_interval_ns;
-  if (options.websocket.ping_interval_ns > 0) return options.websocket.ping_interval_ns;
-  return options.ping_interval_ns == kUnsetNs ? kWebsocketPingNs : options.ping_interval_ns;
 }
 
 void Connection::on_liveness_timer() {

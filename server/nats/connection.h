@@ -80,8 +80,6 @@ class Connection final : public SocketClient {
   void send_info(void (*change)(proto::Info& info, const Connection& self) = nullptr);
 
   void arm_liveness(int64_t delay_ns);
-  // How long a client may send nothing before it gets a PING.
-  int64_t ping_interval_ns() const;
   void on_liveness_timer();
 
   proto::Parser parser_;

@@ -139,7 +139,8 @@ void HttpConnection::on_deadline() {
     case Step::events:
       return check_events();
     case Step::file:
-      if (has_stalled() && !download_->is_reading()) return close(CloseReason::read_error);
+      if (progress_.has_stalled(*stream_) && !download_->is_reading())
+        return close(CloseReason::read_error);
       return set_deadline(static_files::FileDownload::kStalledNs);
     default:
       return close(CloseReason::client_closed);
@@ -354,8 +355,14 @@ void HttpConnection::begin_events() {
 }
 
 void HttpConnection::check_events() {
-  if (!events_->check_client(has_stalled() && unconfirmed_ > 0))
-    return close(CloseReason::read_error);
+  const bool is_stuck = progress_.has_stalled(*stream_) && stream_->unsent_bytes() > 0;
+  if (!events_->check_client(is_stuck)) return close(CloseReason::read_error);
+  // A WebSocket that is as far behind misses its PINGs.
+  const int64_t lag_ns = progress_.lag_ns(outbound_.pending(), reactor_.now_ns());
+  if (lag_ns > 0 && lag_ns / ping_interval_ns() >= reactor_.settings().options.ping_max) {
+    ++reactor_.counters().stale_connections;
+    return reject(CloseReason::stale_connection, proto::err::kStale);
+  }
   set_deadline(events_->check_interval_ns());
   if (!outbound_.empty()) return;
   if (remote() != nullptr && !remote()->check()) return end_events("the stream does not answer");
@@ -496,16 +503,10 @@ void HttpConnection::flush() {
   const size_t had = outbound_.pending();
   if (had == 0) return;
   SocketClient::flush();
-  unconfirmed_ += had - outbound_.pending();
+  progress_.count_written(had - outbound_.pending());
   const bool waits_for_room =
       step_ == Step::head ? inbound_.tail_bytes() > 0 : step_ >= Step::file || remote() != nullptr;
   if (waits_for_room && outbound_.empty()) plan_work();
-}
-
-// The kernel reports room only when much has been read, so this looks at what it holds.
-bool HttpConnection::has_stalled() {
-  const size_t now = stream_->unsent_bytes();
-  return now >= std::exchange(unconfirmed_, now);
 }
 
 void HttpConnection::answer(std::string_view text) {

@@ -27,6 +27,7 @@
 #include "server/web/http/request.h"
 #include "server/web/http/request_body.h"
 #include "server/web/http/request_login.h"
+#include "server/web/http/write_progress.h"
 #include "server/web/static_files/file_download.h"
 #include "transport/http/head.h"
 #include "transport/ws_handshake.h"
@@ -130,8 +131,6 @@ class HttpConnection final : public SocketClient, private static_files::FileDown
   void refuse(const Refusal& refusal);
   // The last bytes of the connection.
   void write_end(int status, proto::CloseReason reason, std::string_view error);
-  // True if the client has acknowledged no byte since the last call.
-  bool has_stalled();
   // Takes the stream from this connection. Pending bytes move to `unsent`.
   std::unique_ptr<net::ByteStream> release_stream(std::string& unsent);
 
@@ -149,8 +148,7 @@ class HttpConnection final : public SocketClient, private static_files::FileDown
   std::unique_ptr<static_files::FileDownload> download_;
   std::optional<EventStream> events_;
   uint64_t requests_ = 0;  // the ids of subscriptions begin with it
-  size_t unconfirmed_ =
-      0;                // bytes in the kernel at the last has_stalled(), and those written since
+  WriteProgress progress_;
   size_t scanned_ = 0;  // bytes of a head that is not complete
   Step step_ = Step::head;
   bool keeps_alive_ = false;
