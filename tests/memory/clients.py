@@ -160,13 +160,14 @@ def uploads_stall(server: ServerProcess, *, full: bool) -> None:
 
 
 @contextmanager
-def stalled_event_streams(server: ServerProcess, count: int) -> Iterator[None]:
-    """Of the subject overload.events. Each has its own text of a message, unlike a WebSocket."""
+def stalled_event_streams(server: ServerProcess, count: int, *, apart: bool = False) -> Iterator[None]:
+    """Of the subject overload.events. `apart`: each is a queue group, and so has its own copy of a small message."""
     port = server.port("websocket clients")
     with ExitStack() as pages:
-        for _ in range(count):
+        for number in range(count):
             line = pages.enter_context(narrow_socket(port))
-            line.sendall(b"GET /sub/overload.events HTTP/1.1\r\nHost: localhost\r\n\r\n")
+            query = b"?queue=%d" % number if apart else b""
+            line.sendall(b"GET /sub/overload.events%s HTTP/1.1\r\nHost: localhost\r\n\r\n" % query)
             check(line.recv(4096).startswith(b"HTTP/1.1 200"))
         yield
 

@@ -55,11 +55,11 @@ def memory_returns_without_a_limit():
 def a_publisher_outlasts_stalled_readers():
     """The publisher's message is larger than any reader's buffers, and is not complete while readers are closed."""
     with start("memory_limit: 32MB\nreactors: 1") as server, NatsClient(server.ready().port()) as publisher, \
-            NatsClient(server.port()) as other, clients.stalled_event_streams(server, 1500):
+            NatsClient(server.port()) as other, clients.stalled_event_streams(server, 1500, apart=True):
         large = publisher.frame("large", b"x" * MB)
         server.send(signal.SIGSTOP)
         publisher.send(large[:1000])
-        other.send(other.frame("overload.events", b"x" * 3000) * 20)
+        other.send(other.frame("overload.events", b"x" * 1500) * 40)
         server.send(signal.SIGCONT)
         server.wait_log("Slow Consumer Detected: the server is at its memory_limit")
         publisher.send(large[1000:])
