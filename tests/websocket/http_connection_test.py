@@ -12,15 +12,7 @@ import socket
 
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import PATIENCE_S, check, equal, wait_until
-from tests.websocket.http_clients import (
-    Events,
-    Web,
-    basic,
-    paused_reader,
-    run,
-    started,
-    web_port,
-)
+from tests.websocket.http_clients import Events, Web, basic, paused_reader, run, started, web_port
 
 ACCOUNTS = """http: "127.0.0.1:-1"
 jetstream { store_dir: "@DIR@/store" }

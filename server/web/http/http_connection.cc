@@ -257,7 +257,7 @@ bool HttpConnection::publish_body(std::string_view& bytes) {
     return true;
   }
   if (!body_.rest().complete()) return false;
-  if (body_.is_collected()) admission_.charge(0, body_.kept_size());
+  if (body_.is_collected()) admission_.charge(0, to_size(body_.kept_size()));
   if (!check_size(body_.kept_size())) return false;
   const std::string reply = request_.kind == Kind::request ? request_.inbox + make_unique_id() : "";
   const HeldMessage held = body_.pop_message(
