@@ -51,8 +51,10 @@ class SocketClient : public SocketEndpoint<SocketClient> {
   // SocketEndpoint
   virtual size_t parse(std::string_view& bytes) = 0;
   virtual void before_close();
+  // NOLINTBEGIN(bugprone-derived-method-shadowing-base-method): they replace its defaults.
   virtual void on_write_deadline();
   virtual size_t queued_bytes() const;
+  // NOLINTEND(bugprone-derived-method-shadowing-base-method)
 
   // ---- The login.
   // Starts the time for the login if one is required, and makes the nonce.

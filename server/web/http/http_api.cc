@@ -1,6 +1,7 @@
 #include "server/web/http/http_api.h"
 
 #include <cstddef>
+#include <string_view>
 #include <utility>
 
 #include "server/web/http/event_texts.h"
@@ -13,7 +14,10 @@ namespace pipit::http_api {
 
 RemoteEndpoint& accept(Reactor& reactor, Accepted accepted, Ingress& ingress,
                        const Shared& shared) {
-  return RemoteEndpoint::open<HttpConnection>(reactor, std::move(accepted), ingress, shared);
+  const net::WsHandshakeRules& rules = *accepted.rules;
+  const std::string_view first_bytes = accepted.request->request;
+  return RemoteEndpoint::open<HttpConnection>(reactor, std::move(accepted), ingress, shared, rules,
+                                              first_bytes);
 }
 
 Shared make_shared_state(const Shared& other) {

@@ -31,13 +31,14 @@ constexpr size_t kMaxAhead = net::kMaxHttpHead;
 }  // namespace
 
 HttpConnection::HttpConnection(Reactor& reactor, uint32_t slot, Accepted&& accepted,
-                               Ingress& ingress, Shared shared)
+                               Ingress& ingress, Shared shared, const net::WsHandshakeRules& rules,
+                               std::string_view first_bytes)
     : SocketClient(reactor, slot, std::move(accepted)),
       ingress_(ingress),
-      rules_(*accepted.rules),
+      rules_(rules),
       shared_(std::move(shared)),
       own_memory_(broker_.memory, MemoryKind::connections, 0),
-      first_bytes_(accepted.request->request),
+      first_bytes_(first_bytes),
       login_(admission_, *shared_.tokens) {
   own_memory_.set(kMemoryOfHttpSession);
   wants_ = {.echo = true, .headers = true, .no_responders = true};
@@ -55,8 +56,6 @@ void HttpConnection::start() {
   first_bytes_ = {};
   plan_work();
 }
-
-// ---- Steps.
 
 size_t HttpConnection::parse(std::string_view& bytes) {
   do {

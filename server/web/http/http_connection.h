@@ -36,9 +36,9 @@ namespace pipit::http_api {
 
 class HttpConnection final : public SocketClient, private static_files::FileDownload::Receiver {
  public:
-  // `ingress` outlives it.
+  // `ingress` and `rules` outlive it.
   HttpConnection(Reactor& reactor, uint32_t slot, Accepted&& accepted, Ingress& ingress,
-                 Shared shared);
+                 Shared shared, const net::WsHandshakeRules& rules, std::string_view first_bytes);
   ~HttpConnection() override;
 
   // Endpoint
