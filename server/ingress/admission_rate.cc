@@ -29,7 +29,7 @@ void Admission::apply_rates() {
     own = limits_->granted;
   const RateLimits rates = RateLimits::merged(own, settings().options, client_.way_);
   if (limits_ != nullptr || rates.any()) limits().rates = rates;
-  paces_ = rates.any();
+  paces_ = rates.any() && client_.way_.protocol != Protocol::http;  // see book()
   if (client_.sender_rules_.any != 0)
     client_.broker_.permits.set_rate(static_cast<const Endpoint*>(&client_),
                                      {rates.msgs, rates.bytes});
