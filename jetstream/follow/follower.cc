@@ -7,13 +7,6 @@
 #include "jetstream/stream/stream.h"
 
 namespace pipit::js {
-namespace {
-
-bool is_same(const StreamSetup& a, const StreamSetup& b) {
-  return a.store == b.store && a.id == b.id;
-}
-
-}  // namespace
 
 Follower::Follower(FollowerWorld& world, SetupRef stream, StreamSource source)
     : world_(world),
@@ -61,7 +54,7 @@ std::optional<Follower::Passed> Follower::publish_position() {
   const Position before = std::exchange(position_, now);
   lock.unlock();
   if (!now.origin || now.origin->config.retention == Retention::limits) return std::nullopt;
-  const bool continues = before.origin && is_same(*before.origin, *now.origin);
+  const bool continues = before.origin && before.origin->is_same(*now.origin);
   const uint64_t first = continues ? before.next : 1;
   if (first >= now.next) return std::nullopt;
   return Passed{now.origin, {first, now.next - 1}};
@@ -71,7 +64,7 @@ Interest::Need Follower::need(const StreamSetup& stream, uint64_t seq,
                               std::string_view subject) const {
   if (remote_ || !origin_.takes(subject)) return Interest::Need::none;
   const std::lock_guard lock(mutex_);
-  if (!position_.origin || !is_same(*position_.origin, stream) || seq >= position_.next)
+  if (!position_.origin || !position_.origin->is_same(stream) || seq >= position_.next)
     return Interest::Need::waiting;
   return seq >= position_.from ? Interest::Need::done : Interest::Need::none;
 }
@@ -97,7 +90,7 @@ bool Follower::step(const Progress::News& news) {
     tell(api_error(JsErr::stream_not_found));
     return false;
   }
-  if ((!met_ || !is_same(*met_, *origin)) && !meet(origin)) return false;
+  if ((!met_ || !met_->is_same(*origin)) && !meet(origin)) return false;
   met_ = origin;
   const auto work = std::make_shared<Work>();
   Copies& copies = work->copies;
@@ -251,13 +244,13 @@ void Follower::read(const StreamSetup& origin, Copies& copies) {
 
 // False: the stream is not there any more, or the server stops and the batch is the reactor's.
 bool Follower::deliver(const std::shared_ptr<Work>& work) {
-  const bool ran = world_.homes.run(
-      world_.homes.of(stream_->name()), [self = shared_from_this(), work](Shard& shard) {
-        Stream* const target = shard.find(self->stream_->name());
-        if (target == nullptr || !is_same(target->setup(), *self->stream_)) return;
-        work->outcome = self->hand_over(*target, work->copies);
-        work->done = true;
-      });
+  const bool ran = world_.homes.run(world_.homes.of(stream_->name()),
+                                    [self = shared_from_this(), work](Shard& shard) {
+                                      Stream* const target = shard.find_same(*self->stream_);
+                                      if (target == nullptr) return;
+                                      work->outcome = self->hand_over(*target, work->copies);
+                                      work->done = true;
+                                    });
   // Nobody knows whether it still runs: whoever handed it over again might store it twice.
   if (!ran) stopped_ = true;
   return ran && work->done;

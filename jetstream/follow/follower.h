@@ -106,6 +106,7 @@ class Follower : public std::enable_shared_from_this<Follower> {
 
   // The newest message of the stream below `seq`.
   std::optional<store::StoredMessage> own_before(uint64_t seq) const;
+  LastRead last_read() const { return remote_ ? remote_->last_read() : LastRead(); }
 
   uint64_t copied_ = 0;  // as FollowReport::seq; begin() sets it
   FollowerWorld& world_;

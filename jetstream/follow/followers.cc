@@ -58,10 +58,7 @@ void Followers::end(const std::vector<Shared>& followers) {
 void Followers::examine(const SetupRef& origin, store::SequenceRange range) {
   const size_t home = world_.homes.of(origin->name());
   (void)world_.homes.post(home, [&shard = world_.homes.shard(home), origin, range] {
-    Stream* const stream = shard.find(origin->name());
-    if (stream != nullptr && stream->setup().store == origin->store &&
-        stream->setup().id == origin->id)
-      stream->consumers().done(range);
+    if (Stream* const stream = shard.find_same(*origin)) stream->consumers().done(range);
   });
 }
 

@@ -43,7 +43,7 @@ RemoteOrigin::Start Mirror::begin_remote(bool /*anew*/) {
   skip_to_ = 0;
   if (own.messages == 0 && own.last_seq == 0)
     return {source_.opt_start_seq, source_.opt_start_time};
-  return {.seq = own.last_seq + 1, .has_copied = true};
+  return {.seq = own.last_seq + 1, .has_copied = true, .last_read = {own.last_ts_ns}};
 }
 
 void Mirror::opened_remote(const RemoteOrigin::Opened& opened) {
@@ -75,7 +75,7 @@ void Mirror::at_rest(uint64_t, uint64_t lag) {
   constexpr uint64_t kNear = 10;  // as on nats-server
   if (is_near_ || lag >= kNear) return;
   is_near_ = world_.homes.run(world_.homes.of(stream_->name()), [stream = stream_](Shard& shard) {
-    if (Stream* const mirror = shard.find(stream->name())) mirror->is_near_origin();
+    if (Stream* const mirror = shard.find_same(*stream)) mirror->is_near_origin();
   });
 }
 

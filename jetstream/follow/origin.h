@@ -29,6 +29,13 @@ class Origin {
   uint64_t random_ = 1;
 };
 
+// Two times by the clock of a remote origin; 0: not known. They tell a message that is delivered again from one that was
+// never read, and only has a sequence that the reader has passed.
+struct LastRead {
+  int64_t message_ns = 0;   // when the last message that was read was stored there
+  int64_t consumer_ns = 0;  // when the consumer with a name that delivered it was created
+};
+
 // By what a source is told from others of its stream, and its messages from theirs, in the header
 // Nats-Stream-Source: "ORDERS orders.> >".
 std::string source_key(const StreamSource& source);

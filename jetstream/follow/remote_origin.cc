@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "jetstream/config/consumer_config_json.h"
+#include "jetstream/config/stream_config_json.h"
 #include "jetstream/follow/follower.h"
 #include "jetstream/formats/stream_identity.h"
 #include "jetstream/store/limit_sizes.h"
@@ -59,6 +60,7 @@ struct RemoteOrigin::Reply {
   AnsweredPlace delivered;
   AnsweredState state;  // of a stream
   uint64_t pending = 0;
+  std::optional<proto::Timestamp> created;
 
   static const JsonField<Reply> kFields[];
 };
@@ -67,13 +69,14 @@ constexpr JsonField<RemoteOrigin::Reply> RemoteOrigin::Reply::kFields[] = {
     {"delivered", [](JsonReader& json, Reply& r) { json.read(r.delivered, kPlace); }},
     {"state", [](JsonReader& json, Reply& r) { json.read(r.state, kAnsweredState); }},
     {"num_pending", [](JsonReader& json, Reply& r) { json.read(r.pending); }},
+    {"created", [](JsonReader& json, Reply& r) { read_timestamp(json, r.created); }},
 };
 
 RemoteOrigin::RemoteOrigin(FollowerWorld& world, const StreamSetup& stream,
                            const StreamSource& source)
     : world_(world),
       source_(source),
-      stream_(stream.name()),
+      stream_(stream),
       id_(proto::short_hash(world.settings.account + ' ' + stream.name() + ' ' +
                             std::to_string(stream.created_ns) + ' ' + source_key(source))),
       is_mirror_(stream.config.mirror.has_value()),
@@ -87,10 +90,17 @@ std::string RemoteOrigin::subject_of(const api::Request& request) const {
   return request.subject(prefix.ends_with('.') ? prefix : prefix + '.');
 }
 
+void RemoteOrigin::log(Settings::Say level, const std::string& text) const {
+  world_.settings.log(level, "JetStream stream '" + stream_.name() + "' " + text);
+}
+
 void RemoteOrigin::begin(Start start) {
   start_ = std::move(start);
   last_ = start_.seq > 0 ? start_.seq - 1 : 0;
   state_ = State::closed;
+  // What was read may not have been stored.
+  asks_.clear();
+  acks_.clear();
 }
 
 // After this the next attempt begins behind what was read.
@@ -103,9 +113,9 @@ void RemoteOrigin::reopen(const char* why) {
   try_at_ns_ = std::max(try_at_ns_, asked_ns_ + kPauseNs);
   asks_.clear();
   acks_.clear();
+  if (!simple_) kept_ = Kept::unknown;
   wire_->listen({});
-  world_.settings.log(Settings::Say::info, "JetStream stream '" + stream_ + "' asks for '" +
-                                               source_.name + "' again: " + why);
+  log(Settings::Say::info, "asks for '" + source_.name + "' again: " + why);
 }
 
 // Looks once a second.
@@ -136,7 +146,7 @@ bool RemoteOrigin::tend(const std::function<void(const Opened&)>& opened,
     hear(opened, anew);
     if (state_ == State::asked && now - asked_ns_ > kAnswerNs) {
       state_ = State::closed;
-      if (std::exchange(looks_, false)) kept_ = Kept::by_limits;
+      kept_ = std::exchange(looks_, false) ? Kept::no_answer : Kept::unknown;
     }
   }
   if (state_ == State::closed && now >= try_at_ns_) ask();
@@ -181,7 +191,7 @@ std::string RemoteOrigin::consumer_config(const std::string& name) const {
   const auto note = [&](std::string_view what, const std::string& value) {
     if (!value.empty()) config.metadata[std::string(kind).append(what)] = value;
   };
-  note("stream", stream_);
+  note("stream", stream_.name());
   note("acc", world_.settings.account);
   note("domain", world_.settings.domain);
   std::string body;
@@ -196,7 +206,7 @@ void RemoteOrigin::look_at_stream() {
   if (looks_)
     state_ = State::asked;
   else
-    kept_ = Kept::by_limits;
+    kept_ = Kept::no_answer;
 }
 
 void RemoteOrigin::looked(const Reply& reply, const std::function<Start()>& anew) {
@@ -205,10 +215,13 @@ void RemoteOrigin::looked(const Reply& reply, const std::function<Start()>& anew
   const std::string retention = reply.config ? reply.config->retention : std::string();
   kept_ = retention == "workqueue"  ? Kept::as_queue
           : retention == "interest" ? Kept::by_interest
-                                    : Kept::by_limits;
+          : retention == "limits"   ? Kept::by_limits
+                                    : Kept::no_answer;
+  if (!simple_) return;
   // The origin was deleted and created again: read it from its beginning, as its sequences begin at 1 again.
   // And such a server delivers all jobs. Those before a configured start are copied too, because acknowledging deletes them.
-  if (is_queue() && (reply.state.last_seq < last_ || !start_.has_copied)) begin({});
+  const bool is_recreated = !is_mirror_ && reply.state.last_seq < last_;
+  if (is_queue() && (is_recreated || !start_.has_copied)) begin({});
   if (kept_ != Kept::by_interest) return;
   refuse(api_error(JsErr::stream_invalid_config,
                    "a stream with interest retention can be copied from nats-server 2.14 on, "
@@ -221,15 +234,15 @@ void RemoteOrigin::looked(const Reply& reply, const std::function<Start()>& anew
 void RemoteOrigin::ask() {
   asked_ns_ = world_.clock.monotonic_ns();
   try_at_ns_ = asked_ns_ + kPauseNs;
-  if (simple_ && kept_ == Kept::unknown) look_at_stream();
+  if ((simple_ || has_doubted_) && kept_ == Kept::unknown) look_at_stream();
   if (looks_) return;
   const auto name = [this] { return world_.settings.new_id().substr(0, 8); };
   api::Request request;
   std::string headers;
   if (!simple_) {
     proto::append_header(headers, kRequiredLevelHeader, is_mirror_ ? "4" : "5");
-    if (!start_.identity.empty() && !is_mirror_)
-      proto::append_header(headers, kStreamIdentity, start_.identity);
+    // Also an empty one: the answer to a reset has the identity only if the request has this header.
+    if (!is_mirror_) proto::append_header(headers, kStreamIdentity, start_.identity);
   }
   if (source_.consumer) {
     request = api::reset_consumer(source_.name, source_.consumer->name);
@@ -258,10 +271,10 @@ void RemoteOrigin::ask() {
     state_ = State::asked;
     return;
   }
+  kept_ = Kept::unknown;
   if (std::exchange(said_, subject) != subject)
-    world_.settings.log(Settings::Say::info, "JetStream stream '" + stream_ +
-                                                 "' waits for its origin '" + source_.name +
-                                                 "': nobody answers on " + subject_of({">"}));
+    log(Settings::Say::info,
+        "waits for its origin '" + source_.name + "': nobody answers on " + subject_of({">"}));
 }
 
 void RemoteOrigin::hear(const std::function<void(const Opened&)>& opened,
@@ -293,12 +306,16 @@ void RemoteOrigin::hear(const std::function<void(const Opened&)>& opened,
   }
   const std::string identity(
       proto::header_value(answer->headers, kStreamIdentity).value_or(std::string_view()));
-  const bool changed = !identity.empty() && !start_.identity.empty() && identity != start_.identity;
+  const bool changed =
+      !is_mirror_ && !identity.empty() && !start_.identity.empty() && identity != start_.identity;
   is_new_stream_ = is_new_stream_ || changed;
   if (changed) last_ = 0;
   start_.identity = identity;
   pending_ = reply.pending;
-  consumed_ = 0;
+  consumed_ = consumed_seq_ = 0;
+  acknowledges_ = reply.config->acks != "none";
+  consumer_ns_ = source_.consumer && reply.created ? reply.created->unix_ns() : 0;
+  if (start_.last_read.consumer_ns == 0) start_.last_read.consumer_ns = consumer_ns_;
   // What was read before is delivered again by a consumer that lasts.
   if (reply.config->durable.empty()) last_ = std::max(last_, reply.delivered.stream_seq);
   opened({std::max(last_, reply.delivered.stream_seq), identity, is_new_stream_});
@@ -328,11 +345,47 @@ void RemoteOrigin::refuse(const ApiError& error, const std::function<Start()>& a
     try_at_ns_ = 0;
     return;
   }
+  report(error);
+}
+
+void RemoteOrigin::report(const ApiError& error) {
   error_ = error;
-  if (std::exchange(said_, error.description) == error.description) return;
-  world_.settings.log(Settings::Say::warning, "JetStream stream '" + stream_ +
-                                                  "' gets no consumer of its origin '" +
-                                                  source_.name + "': " + error.description);
+  if (std::exchange(said_, error.description) != error.description)
+    log(Settings::Say::warning,
+        "gets no consumer of its origin '" + source_.name + "': " + error.description);
+}
+
+// For a message with a sequence that was passed: whether it was copied, or stays at the origin although it is acknowledged.
+bool RemoteOrigin::may_discard(const store::StoredMessage& message) const {
+  if (!acknowledges_ || kept_ == Kept::by_limits) return true;
+  if (is_mirror_)
+    if (const auto copy = stream_.store->read(stream_.id, message.seq))
+      return copy.value().ts_ns == message.ts_ns;
+  // Another consumer of the same name may have wider filters.
+  return message.ts_ns <= start_.last_read.message_ns &&
+         consumer_ns_ == start_.last_read.consumer_ns;
+}
+
+// Closes the consumer without acknowledging this message.
+void RemoteOrigin::keep_at_origin(uint64_t seq) {
+  constexpr int64_t kStoppedNs = 60 * kNsASecond;
+  const bool may_be_deleted = kept_ != Kept::unknown;  // else the origin is asked first
+  has_doubted_ = true;
+  reopen("it delivers a passed sequence, of which there may be no copy");
+  if (!may_be_deleted) return;
+  if (is_mirror_) {
+    try_at_ns_ = world_.clock.monotonic_ns() + kStoppedNs;
+    return report(
+        api_error(JsErr::mirror_consumer_setup_failed,
+                  "the mirror has passed sequence " + std::to_string(seq) +
+                      " without the message that its origin has there now, and going on "
+                      "would delete that message: delete the mirror and create it again"));
+  }
+  log(Settings::Say::warning, "copies '" + source_.name + "' again from sequence " +
+                                  std::to_string(seq) +
+                                  ", because nothing proves that it has that message");
+  begin(
+      {.seq = seq, .identity = start_.identity, .has_copied = true, .last_read = start_.last_read});
 }
 
 void RemoteOrigin::read(std::vector<store::StoredMessage>& out, size_t messages, size_t bytes) {
@@ -349,12 +402,16 @@ void RemoteOrigin::read(std::vector<store::StoredMessage>& out, size_t messages,
       continue;
     }
     if (arrival->consumer_seq != consumed_ + 1) return reopen("a message is missing");
+    const bool is_passed = arrival->message.seq <= last_;
+    if (is_passed && !may_discard(arrival->message)) return keep_at_origin(arrival->message.seq);
     consumed_ = arrival->consumer_seq;
+    consumed_seq_ = arrival->message.seq;
     pending_ = arrival->pending;
     if (!arrival->reply.empty()) acks_.push_back(std::move(arrival->reply));
-    if (arrival->message.seq <= last_) continue;  // it came before the last cut
+    if (is_passed) continue;
     last_ = arrival->message.seq;
     start_.has_copied = true;
+    start_.last_read = {arrival->message.ts_ns, consumer_ns_};
     taken += arrival->message.subject.size() + arrival->message.headers.size() +
              arrival->message.payload.size();
     out.push_back(std::move(arrival->message));
@@ -366,7 +423,8 @@ void RemoteOrigin::stored() {
   if (asks_.empty()) return;
   std::string headers;
   proto::append_header(headers, "Nats-Last-Consumer", std::to_string(consumed_));
-  proto::append_header(headers, "Nats-Last-Stream", std::to_string(last_));
+  // Not last_, which would also acknowledge messages with passed sequences that are still on their way.
+  proto::append_header(headers, "Nats-Last-Stream", std::to_string(consumed_seq_));
   std::sort(asks_.begin(), asks_.end());
   asks_.erase(std::unique(asks_.begin(), asks_.end()), asks_.end());
   for (const std::string& reply : std::exchange(asks_, {}))

@@ -2,6 +2,9 @@
 // consumer with a name. It is read through a push consumer, which is opened again after anything went wrong: a line that
 // was cut, a message that is missing, silence. It then begins behind the last message that was read.
 //
+// An acknowledgement may delete a message there, so the rules of interest.h apply. If the consumer delivers a sequence that
+// was passed, and nothing proves that this message was copied, a source copies it. A mirror cannot, and stops with an error.
+//
 // Used by one thread at a time: that of Followers.
 #pragma once
 #include <cstdint>
@@ -12,6 +15,8 @@
 #include <string>
 #include <vector>
 
+#include "jetstream/config/settings.h"
+#include "jetstream/follow/origin.h"
 #include "jetstream/follow/remote_wire.h"
 #include "jetstream/setup/stream_setup.h"
 #include "protocol/jetstream/api_errors.h"
@@ -31,6 +36,7 @@ class RemoteOrigin {
     // stream_identity() of the origin that the messages so far came from; empty: not known.
     std::string identity = {};
     bool has_copied = false;  // else `seq` is only where the configuration says to begin
+    LastRead last_read = {};
   };
   // What the answer to a request for a consumer says.
   struct Opened {
@@ -43,7 +49,7 @@ class RemoteOrigin {
   // The consumer sends a heartbeat each second.
   static constexpr int64_t kSilenceNs = 5'000'000'000;
 
-  // `world` outlives this.
+  // `world` and `stream` outlive this.
   RemoteOrigin(FollowerWorld& world, const StreamSetup& stream, const StreamSource& source);
   static bool is_for(const StreamSource& source) { return source.external || source.consumer; }
 
@@ -62,12 +68,13 @@ class RemoteOrigin {
   const std::optional<ApiError>& error() const { return error_; }
   uint64_t pending() const { return pending_; }  // messages behind the last one that was read
   uint64_t next() const { return last_ + 1; }    // the first sequence that was not read yet
+  LastRead last_read() const { return start_.last_read; }
 
  private:
   enum class State : uint8_t { closed, asked, open };
-  // How the origin keeps messages, as far as that matters to a simple consumer. An ordinary one of a work queue would
-  // delete messages that are lost on their way, so each message is acknowledged when it is safe here.
-  enum class Kept : uint8_t { unknown, by_limits, as_queue, by_interest };
+  // How the origin keeps messages; asked only when it matters. A simple consumer of a work queue would delete messages
+  // that are lost on their way, so each message is acknowledged when it is safe here.
+  enum class Kept : uint8_t { unknown, no_answer, by_limits, as_queue, by_interest };
   struct Reply;  // the body of an answer
 
   std::string subject_of(const api::Request& request) const;
@@ -79,11 +86,16 @@ class RemoteOrigin {
   void refuse(const ApiError& error, const std::function<Start()>& anew);
   void reopen(const char* why);
   bool is_lost();
+  bool may_discard(const store::StoredMessage& message) const;
+  void keep_at_origin(uint64_t seq);
+  void report(const ApiError& error);
+  void log(Settings::Say level, const std::string& text) const;
   std::string consumer_config(const std::string& name) const;
 
   FollowerWorld& world_;
   const StreamSource source_;
-  const std::string stream_, id_;  // of the stream that copies; `id_` is the same after each start
+  const StreamSetup& stream_;  // that copies
+  const std::string id_;       // the same after each start
   const bool is_mirror_;
   const std::shared_ptr<RemoteWire> wire_;
 
@@ -92,14 +104,18 @@ class RemoteOrigin {
   bool is_new_stream_ = false;
   bool simple_ = false;  // the origin's server knows no consumers that are made for copying
   Kept kept_ = Kept::unknown;
-  bool looks_ = false;  // what is asked is kept_
+  bool looks_ = false;         // what is asked is kept_
+  bool has_doubted_ = false;   // keep_at_origin() was called, so kept_ matters
+  bool acknowledges_ = false;  // the open consumer takes acknowledgements
+  int64_t consumer_ns_ = 0;    // of the open consumer, as in LastRead
   std::string deliver_to_;
   int64_t try_at_ns_ = 0, asked_ns_ = 0;
   int64_t look_at_ns_ = 0, heard_ns_ = 0;
   uint64_t deliveries_ = 0;
   bool was_cut_ = false;
-  uint64_t last_ = 0;      // of the origin, the last that was read
-  uint64_t consumed_ = 0;  // the same as the consumer counts
+  uint64_t last_ = 0;  // of the origin, the last that was read
+  // The last delivery of the open consumer, by its own count and by the origin's.
+  uint64_t consumed_ = 0, consumed_seq_ = 0;
   uint64_t pending_ = 0;
   std::vector<std::string> asks_;  // who asks how much is stored
   std::vector<std::string> acks_;  // of a work queue: these subjects acknowledge what was read

@@ -64,7 +64,7 @@ void Source::at_rest(uint64_t next, uint64_t /*lag*/) {
   if (noted_ && here < noted_->stream_seq + world_.note_every &&
       next < noted_->next + world_.note_every)
     return;
-  noted_ = {here, next, copied_, identity_, created_ns_, start_};
+  noted_ = {here, next, copied_, identity_, created_ns_, start_, last_read()};
   notes_.write(key_, *noted_);
 }
 
@@ -130,6 +130,10 @@ RemoteOrigin::Start Source::begin_remote(bool anew) {
   copied_ = position->copied;
   start.has_copied = copied_ > 0;
   start.identity = identity_ = position->identity;
+  start.last_read = position->last_read;
+  // A position that was read from a copy has no time. Then the identity alone is the proof.
+  if (start.last_read.message_ns == 0 && copied_ > 0 && !identity_.empty())
+    start.last_read.message_ns = INT64_MAX;
   if (copied_ > 0 || (position->start == start_ && position->next > 1)) start.seq = position->next;
   return start;
 }
@@ -168,8 +172,8 @@ CopyOutcome Source::hand_over(Stream& stream, const Copies& copies) const {
   // Before anybody can delete what came.
   if (outcome.taken > 0 && state) {
     const uint64_t copied = copies.messages[outcome.taken - 1].seq;
-    notes_.write(key_,
-                 {state.value().last_seq, copied + 1, copied, identity_, created_ns_, start_});
+    notes_.write(key_, {state.value().last_seq, copied + 1, copied, identity_, created_ns_, start_,
+                        last_read()});
   }
   return outcome;
 }

@@ -1,10 +1,10 @@
 #include "jetstream/follow/source_notes.h"
 
+#include <algorithm>
 #include <charconv>
 #include <set>
 #include <utility>
 
-#include "jetstream/follow/origin.h"
 #include "jetstream/formats/stream_identity.h"
 
 namespace pipit::js {
@@ -52,11 +52,15 @@ std::optional<SourceNotes::Note> SourceNotes::find(std::string_view key) const {
     note.origin_ns = message.value().ts_ns;
     return note;
   }
-  if (take_number(text, note.copied) && take_number(text, note.start.seq) &&
-      take_number(text, note.start.unix_ns))
-    note.identity = text;
-  else if (note.origin_ns != 0)
-    note.identity = stream_identity(note.origin_ns);
+  if (!take_number(text, note.copied) || !take_number(text, note.start.seq) ||
+      !take_number(text, note.start.unix_ns)) {
+    if (note.origin_ns != 0) note.identity = stream_identity(note.origin_ns);
+    return note;
+  }
+  note.identity = text.substr(0, text.find(' '));
+  text.remove_prefix(std::min(note.identity.size() + 1, text.size()));
+  if (take_number(text, note.last_read.message_ns))
+    (void)take_number(text, note.last_read.consumer_ns);
   return note;
 }
 
@@ -70,7 +74,9 @@ void SourceNotes::write(std::string_view key, const Note& note) const {
   const std::string text = std::to_string(note.stream_seq) + ' ' + std::to_string(note.next) + ' ' +
                            std::to_string(note.origin_ns) + ' ' + std::to_string(note.copied) +
                            ' ' + std::to_string(note.start.seq) + ' ' +
-                           std::to_string(note.start.unix_ns) + ' ' + note.identity;
+                           std::to_string(note.start.unix_ns) + ' ' + note.identity + ' ' +
+                           std::to_string(note.last_read.message_ns) + ' ' +
+                           std::to_string(note.last_read.consumer_ns);
   store::NewMessage message;
   message.subject = subject;
   message.payload = text;

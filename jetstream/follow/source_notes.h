@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "jetstream/follow/origin.h"
 #include "jetstream/setup/stream_setup.h"
 
 namespace pipit::js {
@@ -29,6 +30,7 @@ class SourceNotes {
     // A time at which the origin existed; 0: it is on another server. Earlier releases read it as that of its creation.
     int64_t origin_ns = 0;
     Start start;  // as it was configured
+    LastRead last_read = {};
   };
 
   // `stream` outlives this.

@@ -56,6 +56,8 @@ struct StreamSetup {
       std::make_shared<std::atomic<bool>>(false);
 
   const std::string& name() const { return config.name; }
+  // Whether both describe one stream, before and after any updates.
+  bool is_same(const StreamSetup& other) const { return store == other.store && id == other.id; }
   // When this life of the stream began. A restored stream hands out sequences that had other messages before.
   int64_t life_ns() const { return restored_ns != 0 ? restored_ns : created_ns; }
   const store::MemoryUse& memory() const { return owner->use(); }  // of the server

@@ -189,9 +189,7 @@ bool Consumers::clean_up() {
   shard_.reader().read(shard_.home(),
                        [&shard = shard_, stream = stream_.setup_ref(), wanted = std::move(rest)] {
                          return [&shard, stream, found = Interest::read(*stream, wanted)] {
-                           Stream* const there = shard.find(stream->name());
-                           if (there != nullptr && there->setup().store == stream->store &&
-                               there->setup().id == stream->id)
+                           if (Stream* const there = shard.find_same(*stream))
                              there->consumers().finish_far_read(found);
                          };
                        });
@@ -395,8 +393,7 @@ void Consumers::look_for_gaps() {
       through = there.size() < kSearchedAtOnce ? state.value().committed_seq : there.back();
     }
     return [&shard, stream, from, through, there = std::move(there)] {
-      Stream* const same = shard.find(stream->name());
-      if (same != nullptr && same->setup().id == stream->id)
+      if (Stream* const same = shard.find_same(*stream))
         same->consumers().found_gaps(from, through, there);
     };
   });

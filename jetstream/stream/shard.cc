@@ -42,6 +42,11 @@ Stream* Shard::find(const std::string& name) {
   return found == streams_.end() ? nullptr : found->second.get();
 }
 
+Stream* Shard::find_same(const StreamSetup& setup) {
+  Stream* const stream = find(setup.name());
+  return stream != nullptr && stream->setup().is_same(setup) ? stream : nullptr;
+}
+
 void Shard::update(const SetupRef& setup) {
   if (Stream* const stream = find(setup->name())) stream->update(setup);
 }

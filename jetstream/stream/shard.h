@@ -57,6 +57,8 @@ class Shard final : public Guest {
   // It listens no more, and is gone when its last publish was answered.
   void close(const std::string& name);
   Stream* find(const std::string& name);
+  // Null also if another stream has that name by now.
+  Stream* find_same(const StreamSetup& setup);
 
   // [store thread] For what was appended to the store on disk.
   Progress& progress() { return progress_; }

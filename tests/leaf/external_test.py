@@ -27,7 +27,7 @@ from tests.leaf.joined import (
 )
 from tests.support.line import Line
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import ServerProcess, Skipped, attempts, equal, genuine_server, tap
+from tests.support.server_process import ServerProcess, Skipped, attempts, equal, genuine_server, tap, wait_until
 
 JETSTREAM = 'jetstream { store_dir: "@DIR@/js", domain: DOMAIN, max_mem: 16M, max_file: 256M }\n'
 JETSTREAM_HUB = HUB.replace("APP {", "APP { jetstream: enabled,") + JETSTREAM.replace("DOMAIN", "hub")
@@ -297,6 +297,101 @@ def test_a_work_queue_of_an_older_server():
             if api(there, "STREAM.INFO.jobs")["state"]["messages"] == 0:
                 return
         equal(api(there, "STREAM.INFO.jobs")["state"]["messages"], 0)
+
+
+def count_in(client, stream):
+    return api(client, f"STREAM.INFO.{stream}")["state"]["messages"]
+
+
+def mirror_error(client, stream):
+    return api(client, f"STREAM.INFO.{stream}")["mirror"].get("error", {}).get("description", "")
+
+
+def add_named_consumer(client, stream, **more):
+    config = {"durable_name": "up", "deliver_subject": f"sync.{stream}", "ack_policy": "flow_control",
+              "flow_control": True, "idle_heartbeat": 10**9, **more}
+    api(client, f"CONSUMER.DURABLE.CREATE.{stream}.up", {"stream_name": stream, "config": config})
+
+
+def add_copy(client, name, named=True):
+    """Of the hub's stream with that name: a mirror if the name says so, else a source."""
+    origin = {"name": name, "external": {"api": "$JS.hub.API", "deliver": ""}}
+    if named:
+        origin["consumer"] = {"name": "up", "deliver_subject": f"sync.{name}"}
+    add_stream(client, name, **({"mirror": origin} if "mirror" in name else {"sources": [origin]}))
+
+
+@contextlib.contextmanager
+def stopped(server):
+    server.stop()
+    yield
+    server.launch()
+
+
+def origins_use_sequences_again(hub, while_down):
+    """Consumers with a name deliver other messages under the sequences that their copies have passed."""
+    recreated = {"source": "workqueue", "mirror": "workqueue", "log_mirror": "limits"}
+    with both((hub, PIPIT)) as (near, here, there, _):
+        for name, retention in (recreated | {"widened": "workqueue"}).items():
+            add_stream(there, name, subjects=[f"{name}.*"], retention=retention)
+            add_named_consumer(there, name, filter_subject=f"{name}.a")
+            publish(there, f"{name}.b", 100, 1)
+            publish(there, f"{name}.a", 0, 4)
+            add_copy(here, name)
+        for name in ("source", "mirror", "widened"):
+            wait_until(lambda name=name: count_in(there, name) == 2)
+        wait_messages(here, "log_mirror", 5)
+
+        with stopped(near) if while_down else contextlib.nullcontext():
+            for name, retention in recreated.items():
+                api(there, f"STREAM.DELETE.{name}")
+                add_stream(there, name, subjects=[f"{name}.*"], retention=retention)
+                publish(there, f"{name}.a", 5, 9)
+                add_named_consumer(there, name)
+            api(there, "CONSUMER.DELETE.widened.up")
+            add_named_consumer(there, "widened")
+
+        here = NatsClient(near.ready().port())
+        wait_until(lambda: "has passed" in mirror_error(here, "mirror") or count_in(there, "mirror") < 10)
+        wait_until(lambda: count_in(there, "source") + count_in(there, "widened") == 0)
+        equal(numbers(here, "source"), list(range(15)))
+        equal(numbers(here, "widened"), [*range(5), 100, 101])
+        equal(numbers(there, "mirror"), list(range(5, 15)))
+        # Acknowledgements delete nothing in this origin, so its mirror goes on after its last sequence.
+        wait_messages(here, "log_mirror", 8)
+        equal(numbers(here, "log_mirror"), [*range(5), 12, 13, 14])
+        api(here, "STREAM.DELETE.mirror")
+        add_copy(here, "mirror")
+        wait_messages(here, "mirror", 10)
+
+
+def test_a_job_leaves_a_queue_only_when_it_was_copied():
+    origins_use_sequences_again(PIPIT, while_down=False)
+
+
+def test_a_job_leaves_a_queue_only_when_it_was_copied_after_a_restart():
+    origins_use_sequences_again(PIPIT if is_older(15) else genuine_server(), while_down=True)
+
+
+def test_a_recreated_work_queue_of_an_older_server():
+    if not is_older(14):
+        raise Skipped("newer servers begin at the sequence that is asked for")
+    with both() as (near, here, there, _):
+        for name in ("source", "mirror"):
+            add_stream(there, name, retention="workqueue")
+            publish(there, name, 0, 4)
+            add_copy(here, name, named=False)
+            wait_until(lambda name=name: count_in(there, name) == 0)
+        with stopped(near):
+            for name in ("source", "mirror"):
+                api(there, f"STREAM.DELETE.{name}")
+                add_stream(there, name, retention="workqueue")
+                publish(there, name, 5, 9)
+        here = NatsClient(near.ready().port())
+        wait_until(lambda: "has passed" in mirror_error(here, "mirror") or count_in(there, "mirror") < 10)
+        wait_until(lambda: count_in(there, "source") == 0)
+        equal(numbers(here, "source"), list(range(15)))
+        equal(numbers(there, "mirror"), list(range(5, 15)))
 
 
 def test_buckets_of_the_other_side():

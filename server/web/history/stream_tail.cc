@@ -57,7 +57,7 @@ void StreamTail::start() {
 bool StreamTail::reads(const js::SetupRef& setup) const {
   if (has_stopped_) return false;
   if (setup == nullptr || stream_ == nullptr) return setup == stream_;
-  return setup->store == stream_->store && setup->id == stream_->id;
+  return setup->is_same(*stream_);
 }
 
 void StreamTail::wait() {
