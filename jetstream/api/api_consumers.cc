@@ -156,10 +156,11 @@ ApiOutcome Api::consumer_create(ApiCall& call) {
   if (ApiOutcome fault = bound_consumer(call.headers, settings_.server_id, catalogue_, consumers_,
                                         *stream, request.config))
     return fault;
-  // A server that copies the stream compares its identity.
+  // A server that copies the stream compares its identity. Other readers get it if they send the header.
   const bool copies = !request.config.is_counted();
-  const std::string identity = copies ? stream_identity(stream->life_ns()) : std::string();
   const auto expected = proto::header_value(call.headers, kStreamIdentity);
+  const std::string identity =
+      copies || expected ? stream_identity(stream->life_ns()) : std::string();
   if (copies && expected && !expected->empty() && *expected != identity)
     return api_error(JsErr::consumer_identity_mismatch, identity);
   const bool continues = adapt_to_copier(*stream, settings_, request.config);
@@ -171,7 +172,7 @@ ApiOutcome Api::consumer_create(ApiCall& call) {
     if (ApiOutcome fault = consumers_.reset(stream, state.consumer, behind_acknowledged, state))
       return fault;
   write_consumer(call.json, settings_, *stream, state, clock_.wall_ns());
-  if (copies) headers_ = identity_block(identity);
+  if (!identity.empty()) headers_ = identity_block(identity);
   if (state.consumer->rules().is_push())
     then_ = [this, stream, consumer = state.consumer] { consumers_.begin(stream, consumer); };
   return {};

@@ -5,6 +5,8 @@
 #include <iterator>
 #include <utility>
 
+#include "jetstream/formats/stream_identity.h"
+#include "protocol/header_edit.h"
 #include "server/client/jetstream_calls.h"
 #include "server/client/js_api/stream_records.h"
 
@@ -414,10 +416,12 @@ void Consumption::create_consumer() {
     config.deliver = DeliverFrom::sequence;
     config.start_seq = stream_seq_ + 1;
   }
-  const auto sent = send(
-      js::api::create_consumer(
-          {.stream = order_.stream, .config = write_consumer_config(config), .action = "create"}),
-      std::to_string(round_));
+  const js::api::Request request = js::api::create_consumer(
+      {.stream = order_.stream, .config = write_consumer_config(config), .action = "create"});
+  std::string headers;
+  proto::append_header(headers, js::kStreamIdentity, "");  // asks for the identity
+  const std::string subject = request.subject(), reply = inbox_ + std::to_string(round_);
+  const auto sent = link_.publish({subject, reply, headers, request.body}, kConsume);
   if (!sent.ok()) not_sent(sent.error());
 }
 
@@ -427,6 +431,10 @@ void Consumption::consumer_created(const MessageView& message) {
   auto info = read_consumer_info(message.payload, kConsume);
   if (!info.ok()) return end(info.error());
   consumer_ = info.value().name;
+  const std::string_view identity = message.header(js::kStreamIdentity).value_or("");
+  if (std::exchange(stream_identity_, identity) != identity && began_)
+    return end(
+        {Errc::not_found, 0, kConsume, "the stream was deleted, and restored or created again"});
   if (!std::exchange(began_, true)) {
     // First, because the program's callbacks may need a lock that a thread in begin_and_wait() holds.
     if (order_.on_start) order_.on_start({});

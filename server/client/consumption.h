@@ -107,8 +107,10 @@ class Consumption {
   uint64_t consumer_seq_ = 0;  // of the last message
   uint64_t stream_seq_ = 0;
   StoredTime stream_created_;  // distinguishes streams of the same name
-  uint64_t last_seq_ = 0;      // Beginning::last_seq
-  bool looked_ = false;        // look_after() was called
+  std::string
+      stream_identity_;  // also a restored one, which keeps its time of creation; empty on nats-server
+  uint64_t last_seq_ = 0;  // Beginning::last_seq
+  bool looked_ = false;    // look_after() was called
   bool began_ = false, ended_ = false;
   bool reading_;  // until on_read returns true
 };

@@ -10,6 +10,7 @@ import socket
 import threading
 from typing import NamedTuple
 
+from tests.jetstream.api.backup_test import restore_backup, take_backup
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import PATIENCE_S, ServerProcess, check, equal
 from tests.websocket.http_clients import (
@@ -271,6 +272,25 @@ def a_stream_comes_and_goes():
         equal(len(identities), 3)
 
 
+def a_stream_is_restored():
+    """From an older backup, so it gives new messages the sequences that its readers have passed."""
+    with started(OPEN) as server, log_in(server) as boss:
+        create(boss)
+        store(boss, "chat.a", "1")
+        backup = take_backup(boss, "CHAT")
+        store(boss, "chat.a", "lost")
+        reader = follow(server, "LAST.1.chat.a")
+        equal(take(reader), [Stored("lost", 2, 1)])
+        events = Events(server, "/sub/chat.a?stream=CHAT&last_event_id=1")
+        equal(events.texts(1), ["lost"])
+        api(boss, "STREAM.DELETE.CHAT")
+        check("error" not in restore_backup(boss, backup.config, backup.data))
+        store(boss, "chat.a", "2", "3")
+        again = Events(server, "/sub/chat.a?stream=CHAT", {"Last-Event-ID": events.id})
+        equal(again.texts(1), ["1"])
+        equal(take(reader, 3), [Stored("1", 1, 0, "reset"), Stored("2", 2, 1), Stored("3", 3, 2)])
+
+
 def a_restart():
     with started(OPEN) as server:
         create(boss := log_in(server))
@@ -467,7 +487,8 @@ def a_long_search_takes_turns():
 if __name__ == "__main__":
     run([a_long_search_takes_turns,
          stored_messages_then_new_ones, a_publisher_cannot_forge, permissions, accounts, reloads, removed_messages,
-         a_stream_comes_and_goes, a_restart, copies, a_maximum_ends_it, scrolling_back, readers_join_while_messages_come,
+         a_stream_comes_and_goes, a_stream_is_restored, a_restart, copies, a_maximum_ends_it, scrolling_back,
+         readers_join_while_messages_come,
          other_rooms_are_no_gap, a_gap_between_messages, many_readers_of_one_client,
          the_limit_of_tokens_is_for_the_inner_subject,
          a_slow_reader_has_no_write_deadline, a_slow_reader_loses_nothing, formats_of_events, faults_of_the_configuration])

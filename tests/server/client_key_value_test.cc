@@ -435,6 +435,71 @@ TEST_CASE("a watch ends with its bucket, though one of that name is made at once
   CHECK(told.first(2) == Texts{"a=1", "deleted"});
 }
 
+std::string backup_of(Client& client, const std::string& stream) {
+  std::string backup;
+  Tally ended;
+  const Subscription chunks = subscribed(client, "chunks", [&](const MessageView& chunk) {
+    backup += chunk.payload;
+    if (!chunk.reply.empty()) CHECK(client.publish(chunk.reply, "").ok());
+    if (chunk.payload.empty()) ended.add();
+  });
+  fine(client.request("$JS.API.STREAM.SNAPSHOT." + stream, R"({"deliver_subject":"chunks"})",
+                      kLong));
+  REQUIRE(ended.reaches(1));
+  return backup;
+}
+
+void restore(Client& client, const std::string& stream, const std::string& config,
+             const std::string& backup) {
+  const Message answer = fine(
+      client.request("$JS.API.STREAM.RESTORE." + stream, R"({"config":)" + config + '}', kLong));
+  const std::string_view text = answer->payload;
+  const size_t at = text.find("$JS.SNAPSHOT.RESTORE.");
+  REQUIRE_MESSAGE(at != text.npos, text);
+  const std::string_view subject = text.substr(at, text.find('"', at) - at);
+  fine(client.request(subject, backup, kLong));
+  const Message last = fine(client.request(subject, "", kLong));
+  REQUIRE(last->payload.find(R"("error")") == text.npos);
+}
+
+// A mapping holds the watch's question about the stream back, until the restored bucket has reached the same revision.
+TEST_CASE("a watch ends if its bucket is restored from an older backup") {
+  BucketWorld world;
+  KeyValue bucket = world.bucket("B");
+  fine(bucket.put("a", "1"));
+  const std::string backup = backup_of(*world.client, "KV_B");
+  fine(bucket.put("a", "lost"));
+  Told told, held;
+  WatchOptions options;
+  options.on_end = [&](const Error& error) {
+    told.add(error.code == Errc::not_found ? "deleted" : error.text);
+  };
+  const Subscription watch =
+      fine(bucket.watch(options, [&](const KeyValueEntry& entry) { told.add(entry); }));
+  CHECK(told.first(1) == Texts{"a=lost"});
+
+  const std::string question = "$JS.API.STREAM.INFO.KV_B";
+  const Subscription holder = subscribed(
+      *world.client, "held", [&](const MessageView& asked) { held.add(std::string(asked.reply)); });
+  Options usual = with_streams(world.folder);
+  usual.reactors = 2;
+  Options holding = usual;
+  holding.account_options.emplace_back().name = "$G";
+  holding.account_options.back().mappings = {{question, {{"held"}}}};
+  REQUIRE(world.world.server->reload(holding).ok());
+  CHECK(world.client->flush(kLong).ok());
+  fine(world.client->request("$JS.API.STREAM.DELETE.KV_B", "", kLong));
+  const std::string reply = held.first(1).at(0);
+  restore(*world.client, "KV_B", R"({"name":"KV_B","subjects":["$KV.B.>"],"storage":"file"})",
+          backup);
+  CHECK(fine(bucket.put("b", "1")) == 2);
+  fine(bucket.put("c", "1"));
+  REQUIRE(world.world.server->reload(usual).ok());
+  CHECK(world.client->flush(kLong).ok());
+  CHECK(world.client->publish(question, "", reply).ok());
+  CHECK(told.first(2) == Texts{"a=lost", "deleted"});
+}
+
 TEST_CASE("in a callback a bucket is used by callbacks") {
   BucketWorld world;
   KeyValue bucket = world.bucket("B");

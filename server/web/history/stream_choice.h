@@ -28,9 +28,9 @@ struct StreamChoice {
 StreamChoice choose_stream(const Broker& broker, Endpoint& client, const ServedSubject& asked);
 
 inline bool is_event_stream(const ServedSubject& asked) { return !asked.stream.empty(); }
-// It stays the same over updates, restarts, and a backup and its restore.
+// It stays the same over updates and restarts. A restored stream has a new one, because it uses sequences again.
 inline uint64_t identity_of_stream(const js::StreamSetup& stream) {
-  return static_cast<uint64_t>(stream.created_ns);
+  return static_cast<uint64_t>(stream.life_ns());
 }
 // Null: the client may see all messages of `subject`.
 std::shared_ptr<const PermissionSet> limiting_rights(const Endpoint& client,
