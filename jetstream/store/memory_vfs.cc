@@ -30,7 +30,7 @@ Error no_file_in_memory(const char* where, std::string_view name) {
 class MemoryVfs::Space {
  public:
   explicit Space(std::shared_ptr<MemoryUse> use)
-      : charge_(std::make_shared<MemoryOwner>(std::move(use), "", "the store in memory"),
+      : charge_(std::make_shared<MemoryOwner>(std::move(use), "", kNoDiskOwner),
                 MemoryKind::store_indexes) {}
 
   uint64_t free_bytes() {

@@ -18,6 +18,8 @@ namespace pipit::js::store {
 
 // The `store_dir` that selects a MemoryVfs.
 inline constexpr std::string_view kNoDisk = ":memory:";
+// The name of its MemoryOwner.
+inline constexpr const char* kNoDiskOwner = "the store in memory";
 
 class MemoryVfs final : public Vfs {
  public:

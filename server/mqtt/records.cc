@@ -4,6 +4,7 @@
 #include <charconv>
 #include <utility>
 
+#include "jetstream/store/memory_vfs.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/api_requests.h"
@@ -65,14 +66,13 @@ Records::Records(const Broker& broker, Retained& retained, Queues& queues,
       origin_(proto::short_hash(broker.options.server_name.empty() ? broker.server_id
                                                                    : broker.options.server_name)) {}
 
+// No queue is shortened for the memory of a neighbour.
 void Records::note(const std::string& error) {
-  if (!is_lack_of_room(error)) return;
-  // A store without a disk is full only if it is the largest owner. No queue is shortened for a neighbour's memory.
-  if (error.starts_with("memory_limit")) {
+  const auto is_store_largest = [this] {
     const auto largest = retried_->use().largest_owners(1);
-    if (largest.empty() || error.find(largest.front().name()) == error.npos) return;
-  }
-  was_full_ = true;
+    return !largest.empty() && largest.front().owner == js::store::kNoDiskOwner;
+  };
+  if (is_lack_of_memory(error) ? is_store_largest() : is_lack_of_room(error)) was_full_ = true;
 }
 
 // ---- Sessions.

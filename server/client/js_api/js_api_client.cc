@@ -30,10 +30,12 @@ std::string error_in(const JsApiClient::Answer* answer) {
   return error->description.empty() ? "unknown error" : error->description;
 }
 
+bool is_lack_of_memory(std::string_view error) { return error.starts_with("memory_limit"); }
+
 bool is_lack_of_room(std::string_view error) {
   return error.starts_with("insufficient") || error.starts_with("resource limits exceeded") ||
          error.find("o space left") != error.npos || error == "maximum bytes exceeded" ||
-         error == "maximum messages exceeded" || error.starts_with("memory_limit");
+         error == "maximum messages exceeded" || is_lack_of_memory(error);
 }
 
 bool may_pass(std::string_view error) {

@@ -121,6 +121,8 @@ inline constexpr std::string_view kNoJetStream = "JetStream is not available";
 std::string error_in(const JsApiClient::Answer* answer);
 // Whether such an error says that the disk, the store or the account is full.
 bool is_lack_of_room(std::string_view error);
+// One such lack: `memory_limit` does not let a store without a disk grow. Anybody may have taken the memory.
+bool is_lack_of_memory(std::string_view error);
 // Whether the same request may succeed later.
 bool may_pass(std::string_view error);
 
