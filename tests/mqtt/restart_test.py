@@ -13,6 +13,7 @@ import sys
 from tests.mqtt.device import Message
 from tests.mqtt.home import Home, payloads, run_cases
 from tests.support.nats_client import NatsClient
+from tests.support.nkeys import ACCOUNT_LIMITS, account_jwt, jwt, key, user_jwt
 from tests.support.server_process import check, equal, wait_until
 
 WILL_DELAY = 0x18
@@ -100,6 +101,27 @@ def case_stored_sessions_are_in_effect_before_any_device_is_back():
                 equal(json.loads(program.request(f"orders.{name}", body).data)["stream"], name)
         wait_for_absent(home, 1)
         equal(payloads(home.keeper("valve", 5).take(12)), sent)
+
+
+def case_the_sessions_of_an_operators_account_are_in_effect_without_a_login():
+    operator, system, account = key("O", 1), key("A", 1), key("A", 2)
+    limits = {"limits": {**ACCOUNT_LIMITS, "mem_storage": -1, "disk_storage": -1, "streams": -1, "consumer": -1}}
+    token = user_jwt(account, key("U", 1), {"bearer_token": True})
+    trust = f'operator: {jwt("operator", operator, operator.public)}\nsystem_account: {system.public}\n'
+    with Home(top=trust + 'resolver { type: full, dir: "@DIR@/jwt" }\n' + f"""resolver_preload {{
+            {system.public}: {account_jwt(operator, system)}
+            {account.public}: {account_jwt(operator, account, limits)} }}""") as home:
+        valve = home.keeper("valve", 5, user="any", password=token)
+        valve.subscribe("orders", qos=1)
+        valve.goodbye()
+        # From now on the account is only in the resolver's folder.
+        home.config.write_text(home.config.read_text().partition("resolver_preload")[0])
+        home.restart(signal.SIGTERM)
+        wait_for_absent(home.ready(), 1)
+        with NatsClient(home.port(), jwt=token) as program:
+            program.request("$JS.API.STREAM.CREATE.Q", json.dumps({"name": "Q", "subjects": ["orders"], "retention": "interest"}))
+            equal(json.loads(program.request("orders", "open").data)["stream"], "Q")
+        equal(payloads(home.keeper("valve", 5, user="any", password=token).take(1)), [b"open"])
 
 
 def case_the_wills_of_connected_clients_wait_over_a_stop():

@@ -20,6 +20,7 @@ Result<void> check_configured_streams(const Options&, const js::JetStream*) { re
 Result<void> check_reloaded_streams(const Broker&, const Options&, const js::JetStream*) {
   return {};
 }
+void await_jetstream_accounts(Broker&, const std::function<void()>& then) { then(); }
 void change_configured_streams(Broker&, const std::function<void()>& done) { done(); }
 void count_waiting(const Broker&, OutboxInfo&) {}
 

@@ -139,6 +139,15 @@ void follow_options(Broker& broker, js::JetStream& jetstream) {
     if (jetstream.claim(account)) begin(broker, jetstream, account);
 }
 
+// Runs `task` on the thread of later(). A new account has its Manager after one round of the reactors: see begin().
+void after_account_changes(Broker& broker, js::JetStream& jetstream,
+                           const std::function<void()>& task) {
+  jetstream.later([&broker, &jetstream, task] {
+    on_reactors(
+        broker, jetstream, [](size_t) {}, task);
+  });
+}
+
 }  // namespace
 
 js::AccountLimits jetstream_limits(const AccountJetStream& said) {
@@ -185,6 +194,12 @@ void change_jetstream_accounts(Broker& broker, js::JetStream& jetstream) {
   });
 }
 
+void await_jetstream_accounts(Broker& broker, const std::function<void()>& then) {
+  if (broker.jetstream == nullptr) return then();
+  after_account_changes(broker, *broker.jetstream,
+                        [&broker, then] { broker.reactors[0]->mailbox().post(then); });
+}
+
 void change_configured_streams(Broker& broker, const std::function<void()>& done) {
   js::JetStream* const jetstream = broker.jetstream;
   if (jetstream == nullptr) return done();
@@ -202,11 +217,7 @@ void change_configured_streams(Broker& broker, const std::function<void()>& done
       });
     count_down();
   };
-  // A new account has its Manager after one round of the reactors: see begin().
-  jetstream->later([&broker, jetstream, settle_all] {
-    on_reactors(
-        broker, *jetstream, [](size_t) {}, settle_all);
-  });
+  after_account_changes(broker, *jetstream, settle_all);
 }
 
 }  // namespace pipit

@@ -22,6 +22,9 @@ Result<void> open_jetstream_accounts(Broker& broker, js::JetStream& jetstream);
 Result<void> open_configured_streams(Broker& broker, js::JetStream& jetstream);
 // [any thread] Those that have it now get it soon; others lose it, and their streams stay on the disk.
 void change_jetstream_accounts(Broker& broker, js::JetStream& jetstream);
+// [reactor 0] Calls `then` there when the accounts that change_jetstream_accounts() is just adding have their stored
+// streams, unless the server stops first.
+void await_jetstream_accounts(Broker& broker, const std::function<void()>& then);
 // [a reactor] Gives all accounts the streams of the current settings, also those accounts that
 // change_jetstream_accounts() is just adding. Then calls `done` on reactor 0, unless the server stops first.
 void change_configured_streams(Broker& broker, const std::function<void()>& done);

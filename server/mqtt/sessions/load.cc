@@ -19,6 +19,7 @@
 #include "server/broker/reactor.h"
 #include "server/client/js_api/stream_reader.h"
 #include "server/client/js_api/stream_records.h"
+#include "server/jetstream_host/setup/jetstream_accounts.h"
 #include "server/jetstream_host/setup/jetstream_setup.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/own_copy.h"
@@ -392,8 +393,15 @@ void create_stream(JsApiClient& api, std::string_view name, uint64_t first_seq,
 }
 
 void load_realm(MqttAccount& realm, Reactor& reactor, std::function<void(Loaded)> done) {
-  if (!has_jetstream(reactor.broker(), realm.account().name)) return done(Loaded::in_memory);
-  std::make_shared<Loader>(realm, reactor, std::move(done))->create(0);
+  const auto load = [&realm, &reactor, done = std::move(done)] {
+    if (!has_jetstream(reactor.broker(), realm.account().name)) return done(Loaded::in_memory);
+    std::make_shared<Loader>(realm, reactor, done)->create(0);
+  };
+  // The first login of an operator's account comes before the account has its JetStream.
+  if (reactor.broker().options.operators.enabled())
+    await_jetstream_accounts(reactor.broker(), load);
+  else
+    load();
 }
 
 }  // namespace pipit::mqtt
