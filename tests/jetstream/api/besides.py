@@ -2,6 +2,7 @@
 compared. In advisories the order of members counts.
 """
 import json
+import re
 
 from tests.jetstream.api.conversation import escape, shown
 from tests.jetstream.api.normal import abbreviated, normal
@@ -18,6 +19,8 @@ def line(message):
     """Or None for what may differ: tests/differences.md has the reasons."""
     if b"JS_MIRROR_" in message.data or b"JS_SRC_" in message.data:
         return None  # consumers by which nats-server's mirrors and sources follow
+    if re.search(rb"STREAM\.(SNAPSHOT|RESTORE)\w*\.R\b", message.subject + b" " + message.data):
+        return None  # the backups of origin_lives.py have other sizes and subjects
     if message.subject != AUDIT:
         return shown(message, subject=True)
     audit = json.loads(message.data)

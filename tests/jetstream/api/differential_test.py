@@ -7,12 +7,14 @@ with its reason.
 
 An episode is 150 requests to servers without streams, all of it decided by its seed; episodes have the
 seeds N, N + 1, and so on, until there were as many, or as many seconds or requests. Of four seeds one is
-in a domain, and one has streams for mirrors and sources to follow. A difference is
-printed with the command that brings it back. The genuine server is $NATS_SERVER, else nats-server on the
-PATH; with version 2.9 only what it has too is asked, and errors are compared by their numbers. Versions
-from 2.10 to 2.14 are not compared: they say less of copies, and check publishes in another order.
+in a domain, and one has streams for mirrors and sources to follow. One of eight begins with an origin that
+is recreated or restored (origin_lives.py). A difference is printed with the command that brings it back.
+The genuine server is $NATS_SERVER, else nats-server on the PATH; with version 2.9 only what it has too is
+asked, and errors are compared by their numbers. Versions from 2.10 to 2.14 are not compared: they say less
+of copies, and check publishes in another order.
 """
 import argparse
+import base64
 import json
 import re
 import socket
@@ -23,9 +25,11 @@ from pathlib import Path
 
 from tests.jetstream.api import besides
 from tests.jetstream.api.accepted import ACCEPTED
+from tests.jetstream.api.backup_test import restore_backup, take_backup
 from tests.jetstream.api.conversation import NEWER, config, shown, without
 from tests.jetstream.api.generator import Generator, Operation
-from tests.jetstream.api.normal import expanded
+from tests.jetstream.api.normal import expanded, normal
+from tests.jetstream.api.origin_lives import origin_lives
 from tests.support.nats_client import Closed, NatsClient
 from tests.support.server_process import ServerProcess, genuine_server, genuine_version
 
@@ -37,12 +41,20 @@ LIMITS = "max_memory_store: 1GB, max_file_store: 10GB"
 DOMAIN = "domain: hub, strict: false"  # of every fourth episode
 
 
+def comparable(answer):
+    """The stored headers of a copy have the identity of its origin. And nats-server may report a lag for a mirror that
+    has caught up, if the mirror was ahead of its origin.
+    """
+    answer = re.sub(r'(?<="hdrs":")[^"]*', lambda found: base64.b64encode(normal(base64.b64decode(found[0]))).decode(), answer)
+    return re.sub(r'(?<="mirror":\{"name":"R","lag":)\d+', "0", answer)
+
+
 class Side:
     """One of the two servers, started anew when it has ended or cut the connection."""
 
     def __init__(self, binary, reactors):
         self.binary, self.reactors = binary, reactors
-        self.server = self.client = None
+        self.server = self.client = self.backup = None
         self.more = ""  # lines of the configuration
         self.told_again = False  # of the creation of streams, as nats-server does after a start
         self.emptied = Counter()  # advisories of deletions that are still to come
@@ -86,6 +98,8 @@ class Side:
     def send(self, operation):
         self.server.forget_log()
         self.inbox = self.client.new_inbox()
+        if operation.transfer:
+            return
         if operation.fast:
             self.inbox = self.inbox.replace(b"_INBOX.", b"F.")
             self.client.publish(operation.subject, operation.body, operation.headers,
@@ -95,8 +109,19 @@ class Side:
             return
         self.client.publish(operation.subject, operation.body, operation.headers, self.inbox)
 
+    def _transfer(self, operation):
+        self.client.socket.settimeout(PATIENCE_S)
+        if operation.transfer == "back up":
+            self.backup = take_backup(self.client, operation.subject.rpartition(b".")[2].decode())
+            state = self.backup.state
+        else:
+            state = restore_backup(self.client, self.backup.config, self.backup.data)["state"]
+        return [json.dumps({key: state[key] for key in ("messages", "bytes", "first_seq", "last_seq")})]
+
     def answers(self, operation, patience_s):
         """What came, in lines; nothing within the time is []."""
+        if operation.transfer:
+            return self._transfer(operation)
         self.client.socket.settimeout(patience_s)
         got = []
         try:
@@ -111,7 +136,7 @@ class Side:
                     return got
             while True:
                 message = self.client.answer(self.inbox)
-                got.append(shown(message))
+                got.append(comparable(shown(message)))
                 if not operation.several or message.status:
                     return got
                 self.client.socket.settimeout(SILENCE_S)
@@ -213,7 +238,9 @@ class Differential:
     def same(self, genuine, pipit):
         if genuine == pipit:
             return True
-        return self.old and outcome(genuine) == outcome(pipit)
+        # Of a message that is too large and has a wrong expectation, 2.9 reports the expectation.
+        return self.old and (outcome(genuine) == outcome(pipit) or
+                             outcome(pipit) == 10054 and outcome(genuine) in (10060, 10070, 10071))
 
     def episode(self, seed):
         """None, or the story of the first difference."""
@@ -222,8 +249,10 @@ class Differential:
             side.configure(DOMAIN if domain else "")
             side.empty()
         generator = Generator(seed, self.old, domain, origins)
+        lives = origin_lives(seed, self.old) if seed % 8 == 2 else iter(())
         for number in range(OPERATIONS):
-            operation = generator.next()
+            scripted = next(lives, None)
+            operation = scripted or generator.next()
             self.operations += 1
             if operation.restart:
                 self.genuine.restart()
@@ -241,12 +270,13 @@ class Differential:
                 genuine, pipit = ([re.sub('"state":.*', "", expanded(answer)) for answer in answers]
                                   for answers in (genuine, pipit))
             if self.same(genuine, pipit):
-                story = None if self.old else self._besides() or (origins and self._follow())
+                story = None if self.old else self._besides() or (
+                    origins and operation.is_followed and self._follow())
                 if story:
                     return f"request {number} of seed {seed}: {operation}\n{story}"
                 continue
             reason = next((entry for entry in ACCEPTED if entry.applies(operation, genuine, pipit)), None)
-            if not reason:
+            if not reason or scripted:
                 return f"request {number} of seed {seed}: {operation}\n{differ(genuine, pipit)}"
             self.accepted[reason.what] += 1
             self._level(operation, genuine, pipit, generator)

@@ -156,6 +156,8 @@ class Operation:
     fast: str = ""         # of a fast batch: the end of the reply subject
     restart: bool = False  # of the server, before it is asked
     later: bool = False    # than a restart
+    transfer: str = ""     # "back up" or "restore": all requests of that, each server with its own backup
+    is_followed: bool = True  # mirrors and sources of both servers come to the same after it
 
     def __str__(self):
         head = f" {self.headers!r}" if self.headers else ""
