@@ -187,7 +187,8 @@ uint64_t Follower::brought_from(const StreamSetup& origin) const {
   uint64_t from = next_;
   const auto own = stream_->store->state(stream_->id);
   const auto queue = origin.store->state(origin.id);
-  if (!own || !queue) return from;
+  // A mirror that is ahead of its queue has copies of another life. They are no proof for the jobs that are still to come.
+  if (!own || !queue || next_ > queue.value().committed_seq + 1) return from;
   const store::SubjectFilter filter = origin_.filter();
   uint64_t others = 0;  // messages that are no copy of a job in the queue
   for (auto copy = own_before(own.value().last_seq + 1);

@@ -113,6 +113,23 @@ def an_acknowledged_schedule_still_runs(_, client, retention):
     wait_until(lambda: state(client, "S")["first_seq"] > 1)
 
 
+def a_mirror_that_is_ahead_deletes_no_new_job(server, client):
+    create(client, "S", retention="workqueue")
+    api(client, "STREAM.CREATE.M", {"name": "M", "mirror": {"name": "S", "filter_subject": "S.job"}})
+    for _ in range(5):
+        publish(client, "S.job", b"old")
+    wait_until(lambda: state(client, "S")["messages"] == 0)
+    api(client, "STREAM.DELETE.S")
+    create(client, "S", retention="workqueue")
+    server.wait_log("up to 5, which now ends at 0")
+    for subject in ("S.job", "S.job", "S.other"):
+        publish(client, subject, b"new")
+    # When a source begins, all jobs before its position are examined.
+    api(client, "STREAM.CREATE.T", {"name": "T", "sources": [{"name": "S", "filter_subject": "S.other"}]})
+    wait_until(lambda: state(client, "S")["messages"] < 3)
+    equal([state(client, name)["messages"] for name in "SMT"], [2, 5, 1])
+
+
 def run(case, *more):
     with ServerProcess(sys.argv[1], CONFIG) as server, NatsClient(server.ready().port()) as client:
         case(server, client, *more)
@@ -121,5 +138,5 @@ def run(case, *more):
 CASES = [(an_update_keeps_the_filters_of_a_work_queue_apart,), (flow_control_keeps_its_heartbeat,),
          (the_last_nak_holds_nothing_up,), (the_delay_of_a_nak_replaces_the_backoff,),
          (a_schedule_needs_no_consumer_of_its_own,), (an_acknowledged_schedule_still_runs, "interest"),
-         (an_acknowledged_schedule_still_runs, "workqueue")]
+         (an_acknowledged_schedule_still_runs, "workqueue"), (a_mirror_that_is_ahead_deletes_no_new_job,)]
 tap([(", ".join([case.__name__, *more]), partial(run, case, *more)) for case, *more in CASES], at_once=4)
