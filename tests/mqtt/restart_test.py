@@ -119,7 +119,8 @@ def case_the_sessions_of_an_operators_account_are_in_effect_without_a_login():
         home.restart(signal.SIGTERM)
         wait_for_absent(home.ready(), 1)
         with NatsClient(home.port(), jwt=token) as program:
-            program.request("$JS.API.STREAM.CREATE.Q", json.dumps({"name": "Q", "subjects": ["orders"], "retention": "interest"}))
+            stream = {"name": "Q", "subjects": ["orders"], "retention": "interest"}
+            program.request("$JS.API.STREAM.CREATE.Q", json.dumps(stream))
             equal(json.loads(program.request("orders", "open").data)["stream"], "Q")
         equal(payloads(home.keeper("valve", 5, user="any", password=token).take(1)), [b"open"])
 

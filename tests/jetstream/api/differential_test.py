@@ -45,7 +45,8 @@ def comparable(answer):
     """The stored headers of a copy have the identity of its origin. And nats-server may report a lag for a mirror that
     has caught up, if the mirror was ahead of its origin.
     """
-    answer = re.sub(r'(?<="hdrs":")[^"]*', lambda found: base64.b64encode(normal(base64.b64decode(found[0]))).decode(), answer)
+    answer = re.sub(r'(?<="hdrs":")[^"]*',
+                    lambda found: base64.b64encode(normal(base64.b64decode(found[0]))).decode(), answer)
     return re.sub(r'(?<="mirror":\{"name":"R","lag":)\d+', "0", answer)
 
 

@@ -1,5 +1,5 @@
-"""Random requests that take the origin R through two lives: it is recreated, or restored from an older backup, and gets new
-messages under sequences that its source RS and its mirror RM have passed. All of it follows from the seed.
+"""Random requests that take the origin R through two lives: it is recreated, or restored from an older backup, and gets
+new messages under sequences that its source RS and its mirror RM have passed. All of it follows from the seed.
 """
 import json
 import random
