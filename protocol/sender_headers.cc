@@ -6,6 +6,7 @@
 #include "protocol/ascii.h"
 #include "protocol/headers.h"
 #include "protocol/permit.h"
+#include "protocol/reserved_tokens.h"
 #include "protocol/subject.h"
 
 namespace pipit::proto {
@@ -118,9 +119,13 @@ std::string BoundedUser::header_value_of(std::string_view identity, int64_t max_
 
 bool BoundedUser::may_send_to(std::string_view subject) const {
   if (!is_valid_subject(subject)) return false;
+  const std::string unreserved = std::string(kAnyUnreserved).append(after_unreserved(subject));
   for (std::string_view rest = reply; !rest.empty();) {
     const std::string_view pattern = rest.substr(1, rest.find(' ', 1) - 1);
-    if (is_valid_subject(pattern) && is_subset(subject, pattern)) return true;
+    if (is_valid_subject(pattern) &&
+        is_subset(pattern.starts_with(kAnyUnreserved) ? std::string_view(unreserved) : subject,
+                  pattern))
+      return true;
     rest.remove_prefix(pattern.size() + 1);
   }
   return false;

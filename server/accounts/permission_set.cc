@@ -6,6 +6,7 @@
 #include "pipit/result.h"
 #include "protocol/ascii.h"
 #include "protocol/quote.h"
+#include "protocol/reserved_tokens.h"
 #include "protocol/subject.h"
 #include "server/buffers/memory/estimates.h"
 #include "server/crypto/identity.h"
@@ -239,6 +240,12 @@ bool PermissionSet::may_publish(std::string_view subject) const {
   const bool allowed =
       publish_allow_.empty() ? max_responses_ == 0 : publish_allow_.find(subject, true);
   return allowed && !publish_deny_.find(subject, true);
+}
+
+bool PermissionSet::may_reply_to(std::string_view subject) const {
+  if (replies_->find(subject, true)) return true;
+  const std::string_view rest = proto::after_unreserved(subject);
+  return !rest.empty() && replies_->find(std::string(proto::kAnyUnreserved).append(rest), true);
 }
 
 bool PermissionSet::may_subscribe(std::string_view subject, std::string_view queue) const {

@@ -82,7 +82,7 @@ class PermissionSet : public std::enable_shared_from_this<PermissionSet> {
   // Whether Permissions::reply has any subjects.
   bool bounds_replies() const { return replies_ != nullptr; }
   // These three need bounds_replies(). `subject` is a literal.
-  bool may_reply_to(std::string_view subject) const { return replies_->find(subject, true); }
+  bool may_reply_to(std::string_view subject) const;
   std::vector<std::string> reply() const { return replies_->patterns(); }
   int64_t max_consumers() const { return max_consumers_; }
 

@@ -6,6 +6,7 @@
 #include "protocol/ascii.h"
 #include "protocol/mqtt/topics.h"
 #include "protocol/quote.h"
+#include "protocol/reserved_tokens.h"
 #include "protocol/subject.h"
 
 namespace pipit {
@@ -16,9 +17,6 @@ constexpr std::string_view kTemplateOpen = "{{", kTemplateClose = "}}";
 constexpr std::string_view kNoReply = "$PIPIT.NONE";
 // The value in `deny` of a name that fits no token.
 constexpr std::string_view kAnyValue = ">";
-// The first tokens of the server's own subjects and of inboxes.
-constexpr std::string_view kReservedTokens[] = {"$JS",    "$KV",    "$O",  "$SYS", "$MQTT",
-                                                "$PIPIT", "_INBOX", "_R_", "_GR_"};
 
 std::string as_text(std::string_view call) {
   return std::string(kTemplateOpen).append(call).append(kTemplateClose);
@@ -66,23 +64,19 @@ std::string_view without_queue(std::string_view rule) {
   return rule.substr(0, rule.find_first_of(proto::kWhitespace));
 }
 
-// "*.{{name()}}.>" would give the user API all of "$JS.API.>". So what the leading wildcard of a filled rule matches among
-// the reserved subjects is denied, unless another rule allows all of it.
-void deny_reserved_matches(const std::vector<std::string>& written, SubjectPermissions& filled) {
-  std::vector<std::string_view> wide, others;
-  for (const std::string_view rule : filled.allow) {
-    const bool is_wide = rule.starts_with("*.") &&
-                         std::ranges::count(written, without_queue(rule), without_queue) == 0;
-    (is_wide ? wide : others).push_back(rule);
-  }
-  for (const std::string_view rule : wide)
-    for (const std::string_view token : kReservedTokens) {
-      std::string matched = std::string(token).append(rule.substr(1));
-      const auto covers = [&matched](std::string_view other) {
-        return proto::is_subset(without_queue(matched), other);
-      };
-      if (std::ranges::none_of(others, covers)) filled.deny.push_back(std::move(matched));
-    }
+bool is_wide_template(std::string_view rule) {
+  return rule.starts_with("*.") && without_queue(rule).find(kTemplateOpen) != rule.npos;
+}
+
+// True if the first template of a wide rule names the user, and no further wildcard stands before it.
+bool covers_own_inbox(std::string_view rule, std::string_view user_template) {
+  std::vector<TemplatePart> parts, user;
+  split_template(rule.substr(1), parts);
+  split_template(user_template, user);
+  const std::string call = proto::lowered(parts.front().call);
+  return parts.front().text.find('*') == std::string_view::npos &&
+         (call == "name()" || call == "subject()" || parts.front().call == "claim(sub)" ||
+          (user.size() == 2 && parts.front().call == user.front().call));
 }
 
 }  // namespace
@@ -143,26 +137,58 @@ std::optional<std::vector<std::string>> ClientNames::values(std::string_view cal
   return found;
 }
 
-Result<Permissions> expand_templates(const Permissions& templates, const TemplateCall& values) {
+void WideRules::add(std::string_view rule, std::span<const std::string> filled,
+                    std::string_view user_template) {
+  const bool is_wide = is_wide_template(rule);
+  const bool has_inbox = is_wide && covers_own_inbox(rule, user_template);
+  for (const std::string& each : filled) {
+    (is_wide ? wide_ : others_).push_back(each);
+    if (has_inbox) others_.push_back("_INBOX" + std::string(without_queue(each).substr(1)));
+  }
+}
+
+void WideRules::deny_reserved(std::vector<std::string>& deny) const {
+  for (const std::string_view rule : wide_)
+    for (const std::string_view token : proto::kReservedTokens) {
+      std::string matched = std::string(token).append(rule.substr(1));
+      const auto covers = [&matched](std::string_view other) {
+        return proto::is_subset(without_queue(matched), other);
+      };
+      if (std::ranges::none_of(others_, covers)) deny.push_back(std::move(matched));
+    }
+}
+
+std::vector<std::string> WideRules::without_reserved() const {
+  std::vector<std::string> rules = others_;
+  for (const std::string_view rule : wide_)
+    rules.push_back(std::string(proto::kAnyUnreserved).append(rule.substr(1)));
+  return rules;
+}
+
+Result<Permissions> expand_templates(const Permissions& templates, const TemplateCall& values,
+                                     std::string_view user_template) {
   Permissions out = templates;
   for (SubjectPermissions* const side : {&out.publish, &out.subscribe}) {
     const bool has_allow = !side->allow.empty();
+    WideRules allowed;
     for (std::vector<std::string>* const list : {&side->allow, &side->deny})
       for (const std::string& rule : std::exchange(*list, {})) {
         auto rules = expand_rule(rule, list == &side->deny, values);
         if (!rules.ok()) return rules.take_error();
+        if (list == &side->allow) allowed.add(rule, rules.value(), user_template);
         list->insert(list->end(), rules.value().begin(), rules.value().end());
       }
+    allowed.deny_reserved(side->deny);
     // An empty list would allow everything.
     if (has_allow && side->allow.empty()) side->deny.emplace_back(">");
   }
-  deny_reserved_matches(templates.publish.allow, out.publish);
-  deny_reserved_matches(templates.subscribe.allow, out.subscribe);
-  for (const std::string& rule : std::exchange(out.reply, {})) {
+  WideRules replies;
+  for (const std::string& rule : templates.reply) {
     auto rules = expand_rule(rule, false, values);
     if (!rules.ok()) return rules.take_error();
-    out.reply.insert(out.reply.end(), rules.value().begin(), rules.value().end());
+    replies.add(rule, rules.value(), user_template);
   }
+  out.reply = replies.without_reserved();
   if (!templates.reply.empty() && out.reply.empty()) out.reply.emplace_back(kNoReply);
   return out;
 }

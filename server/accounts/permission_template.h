@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -29,6 +30,22 @@ bool fits_token(std::string_view value);
 // Whether the values in `filled` have made the first token of `rule` one of the server's own ("$JS") or of inboxes.
 bool becomes_reserved(std::string_view rule, std::string_view filled);
 
+// The filled rules of one `allow` or `reply` list. A wide rule is a template that begins with a wildcard: "*.{{name()}}.>" would
+// give the user API all of "$JS.API.>". So it matches no reserved subject, except the user's own inbox.
+class WideRules {
+ public:
+  // `filled`: what `rule` has become. `user_template`: that of the user's name; empty: there is none.
+  void add(std::string_view rule, std::span<const std::string> filled,
+           std::string_view user_template = {});
+  // Appends what wide rules match of reserved subjects, unless another rule allows all of it.
+  void deny_reserved(std::vector<std::string>& deny) const;
+  // All rules for a list that cannot deny: see proto::kAnyUnreserved.
+  std::vector<std::string> without_reserved() const;
+
+ private:
+  std::vector<std::string> wide_, others_;
+};
+
 // What {{name()}} and {{client_id()}} stand for.
 struct ClientNames {
   std::string_view user;
@@ -46,8 +63,9 @@ inline constexpr size_t kMaxTemplateSubjects = 1000;
 using TemplateCall =
     std::function<Result<std::vector<std::string>>(std::string_view call, bool in_deny)>;
 // If nothing is left of an `allow` or `reply` list, nothing is allowed. Errors: those of `values`, and Errc::invalid_argument for too
-// many subjects.
-Result<Permissions> expand_templates(const Permissions& templates, const TemplateCall& values);
+// many subjects. `user_template`: see WideRules.
+Result<Permissions> expand_templates(const Permissions& templates, const TemplateCall& values,
+                                     std::string_view user_template = {});
 // For a configured user. Other templates remain text, as on nats-server. After an error nothing is allowed.
 Permissions expand_names(const Permissions& templates, const ClientNames& names);
 

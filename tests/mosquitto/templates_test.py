@@ -73,12 +73,12 @@ def case_a_leading_wildcard_reaches_no_reserved_subject():
         with NatsClient(port) as hub, NatsClient(port, user="other", **{"pass": "x"}) as other:
             other.subscribe("*.other.>")
             other.flush()
-            for subject in ("_INBOX.other.1", "$KV.other.key", "room.other.1"):
+            for subject in ("$KV.other.key", "_INBOX.other.1", "room.other.1"):
                 hub.publish(subject)
-            equal(other.next().subject, b"room.other.1")
+            equal([other.next().subject, other.next().subject], [b"_INBOX.other.1", b"room.other.1"])  # its own inbox
             hub.subscribe("*.*.put")
             hub.flush()
-            for subject in ("_INBOX.other.put", "$KV.other.put", "room.other.put"):
+            for subject in ("$JS.other.put", "$KV.other.put", "room.other.put"):
                 other.publish(subject)
             equal(hub.next().subject, b"room.other.put")
             with NatsClient(port, user="own", **{"pass": "x"}) as own:

@@ -2,6 +2,7 @@
 // time zones, ranges of addresses; and that nonsense is refused.
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <atomic>
 #include <future>
 #include <memory>
@@ -264,6 +265,13 @@ TEST_CASE("templates become the subjects of each user") {
   terms.publish = {{"{{tag(team)}}.>", "in.{{tag(team)}}"}, {}};
   CHECK(jwt::filled_in(terms, odd).value().publish.allow ==
         std::vector<std::string>{"red.>", "in.*", "in.red"});
+  // A leading wildcard gives it its own inbox, and nothing else that is reserved.
+  odd.name = "API";
+  terms.publish = {{"*.{{name()}}.>", "*.{{tag(team)}}.x"}, {}};
+  const std::vector<std::string> denied = jwt::filled_in(terms, odd).value().publish.deny;
+  CHECK(std::ranges::count(denied, "$JS.API.>") == 1);
+  CHECK(std::ranges::count(denied, "_INBOX.red.x") == 1);
+  CHECK(std::ranges::count(denied, "_INBOX.API.>") == 0);
   odd.tags.assign(100, "team:x");
   terms.publish = {{"{{tag(team)}}.{{tag(team)}}.{{tag(team)}}"}, {}};
   CHECK_FALSE(jwt::filled_in(terms, odd));

@@ -6,6 +6,10 @@
 #include <vector>
 
 #include "protocol/base64.h"
+#include "protocol/header_edit.h"
+#include "protocol/reserved_tokens.h"
+#include "protocol/sender_headers.h"
+#include "server/accounts/permission_set.h"
 #include "server/accounts/tokens/openid/claim_template.h"
 #include "server/accounts/tokens/openid/openid_token.h"
 #include "server/accounts/tokens/openid/token_keys.h"
@@ -182,7 +186,7 @@ TEST_CASE("an empty list allows nothing and denies nothing") {
   CHECK_FALSE(rights({}, {"{{claim(a)}}.{{claim(missing)}}"}, R"({"a":[]})").ok());
 }
 
-TEST_CASE("claims with dots get tokens of their own") {
+TEST_CASE("a sub with dots gets a token of its own") {
   const Subjects own = {"in.{{claim(sub)}}"};
   CHECK(rights(own, {}, R"({"sub":["a.b","a/.b","a./b","a.%2Fb","a/b"]})").value().publish.allow ==
         Subjects{"in.a//b", "in.a%2F//b", "in.a//%2Fb", "in.a//%252Fb", "in.a/b"});
@@ -191,10 +195,47 @@ TEST_CASE("claims with dots get tokens of their own") {
             .value()
             .publish.allow ==
         Subjects{"in.spiffe://a", "in.spiffe%3A//a", "in.a//b/c", "in.a///b"});
-  CHECK_FALSE(rights(own, {}, R"({"sub":"a//b"})").ok());  // that is the token of "a.b"
+  // That is the token of "a.b".
+  CHECK(rights({own[0], "all"}, {}, R"({"sub":"a//b"})").value().publish.allow == Subjects{"all"});
   CHECK(rights({}, own, R"({"sub":"a//b"})").value().publish.deny == Subjects{"in.a//b"});
   CHECK(rights(own, {}, R"({"sub":["ab//cd==","ab.cd==","ab.cd=%3D"]})").value().publish.allow ==
         Subjects{"in.ab//cd==", "in.ab//cd=%3D", "in.ab//cd=%253D"});
+}
+
+TEST_CASE("other claims stand as they are") {
+  const Subjects own = {"in.{{claim(t)}}"};
+  CHECK(rights(own, {}, R"({"t":"a//b"})").value().publish.allow == Subjects{"in.a//b"});
+  CHECK(rights(own, {}, R"({"t":["a.b","c"]})").value().publish.allow == Subjects{"in.c"});
+  CHECK_FALSE(rights(own, {}, R"({"t":"a.b"})").ok());
+}
+
+TEST_CASE("a leading wildcard covers the user's own inbox, and no other reserved subject") {
+  const TokenClaims claims =
+      TokenClaims::parse(R"({"sub":"ann","nick":"annie","team":"ben"})").value();
+  const auto reaches = [&claims](const std::string& rule, std::string_view subject) {
+    Permissions templates;
+    templates.publish.allow = templates.reply = {rule};
+    std::vector<std::string> left_out;
+    const PermissionSet set(
+        expand_permissions(templates, claims, left_out, {"annie", {}}, "{{claim(nick)}}").value());
+    std::string headers;
+    proto::append_header(headers, proto::kRequesterHeader,
+                         proto::BoundedUser::header_value_of("ann", 1, set.reply()));
+    const bool may_publish = set.may_publish(subject);
+    CHECK(set.may_reply_to(subject) == may_publish);
+    CHECK(proto::BoundedUser::of(headers)->may_send_to(subject) == may_publish);
+    return may_publish;
+  };
+  CHECK(reaches("*.{{claim(sub)}}.>", "_INBOX.ann.1"));
+  CHECK(reaches("*.{{claim(nick)}}.>", "_INBOX.annie.1"));
+  CHECK(reaches("*.user.{{name()}}.>", "_INBOX.user.annie.1"));
+  CHECK(reaches("*.{{claim(team)}}.>", "room.ben.1"));
+  CHECK(reaches("*.ben.>", "_INBOX.ben.1"));  // no template
+  CHECK_FALSE(reaches("*.{{claim(team)}}.>", "room.ann.1"));
+  CHECK_FALSE(reaches("*.{{claim(team)}}.>", "_INBOX.ben.1"));
+  CHECK_FALSE(reaches("*.*.{{claim(sub)}}", "_INBOX.ben.ann"));
+  for (const std::string_view token : proto::kReservedTokens)
+    CHECK(reaches("*.{{claim(sub)}}.>", std::string(token) + ".ann.1") == (token == "_INBOX"));
 }
 
 TEST_CASE("the rules that guard a leading wildcard do not count as subjects of a token") {

@@ -294,14 +294,16 @@ std::optional<int64_t> allowed_until(const UserTerms& terms, int64_t now) {
 Result<UserTerms> filled_in(UserTerms terms, const TemplateValues& values) {
   for (SubjectPermissions* side : {&terms.publish, &terms.subscribe}) {
     const bool limited = !side->allow.empty();
-    for (std::vector<std::string>* list : {&side->allow, &side->deny}) {
-      std::vector<std::string> filled;
-      for (const std::string& pattern : *list)
-        if (std::string fault = fill_in(pattern, values, list == &side->deny, filled);
+    WideRules allowed;
+    for (std::vector<std::string>* list : {&side->allow, &side->deny})
+      for (const std::string& pattern : std::exchange(*list, {})) {
+        const size_t before = list->size();
+        if (std::string fault = fill_in(pattern, values, list == &side->deny, *list);
             !fault.empty())
           return Error{Errc::invalid_argument, 0, "jwt::filled_in", std::move(fault)};
-      *list = std::move(filled);
-    }
+        if (list == &side->allow) allowed.add(pattern, std::span(*list).subspan(before));
+      }
+    allowed.deny_reserved(side->deny);
     // Nothing would mean everything.
     if (limited && side->allow.empty()) side->deny.emplace_back(">");
   }

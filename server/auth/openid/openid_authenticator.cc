@@ -225,8 +225,8 @@ AuthResult OpenIdAuthenticator::weigh(const Login& login, const openid::OpenIdTo
   // Only MQTT clients have an id.
   const Permissions rules =
       login.client_id.empty() ? templates : with_topic_rules(templates, Protocol::mqtt);
-  auto permissions =
-      openid::expand_permissions(rules, claims, left_out, {user.value(), login.client_id});
+  auto permissions = openid::expand_permissions(rules, claims, left_out,
+                                                {user.value(), login.client_id}, provider.user);
   if (!permissions.ok()) return turned_away(permissions.take_error().text);
   for (const std::string& what : left_out)
     warn_once("the token of " + proto::quoted(user.value()) + ": " + what);

@@ -31,11 +31,10 @@ bool looks_escaped(std::string_view value) {
   return true;
 }
 
-// A dot becomes "//", as in a name. No two values may be allowed the same token. So a value with a dot also has its
+// In `sub`, a dot becomes "//", as in a name. No two values may be allowed the same token. So a value with a dot also has its
 // slashes, its '%', a colon before a dot and a final '=' escaped. Empty: it fits no token.
-std::string token_of_claim(std::string_view value, bool in_deny) {
-  if (value.find('.') == value.npos)
-    return fits_token(value) && (in_deny || !looks_escaped(value)) ? std::string(value) : "";
+std::string token_of_claim(std::string_view value, bool is_sub) {
+  if (!is_sub || value.find('.') == value.npos) return fits_token(value) ? std::string(value) : "";
   std::string token;
   for (size_t at = 0; at < value.size(); ++at) {
     if (value[at] == '.')
@@ -87,8 +86,8 @@ Result<std::string> expand_name(std::string_view text, const TokenClaims& claims
 }
 
 Result<Permissions> expand_permissions(const Permissions& templates, const TokenClaims& claims,
-                                       std::vector<std::string>& left_out,
-                                       const ClientNames& names) {
+                                       std::vector<std::string>& left_out, const ClientNames& names,
+                                       std::string_view user_template) {
   const auto values_of = [&](std::string_view call,
                              bool in_deny) -> Result<std::vector<std::string>> {
     if (auto name = names.values(call, in_deny)) return std::move(*name);
@@ -98,10 +97,11 @@ Result<Permissions> expand_permissions(const Permissions& templates, const Token
       return refused("a claim is missing that says what is denied");
     std::vector<std::string> values;
     for (const std::string& text : found.texts) {
-      std::string token = token_of_claim(text, in_deny);
+      std::string token = token_of_claim(text, claim == "sub");
       if (token.empty() && (in_deny || !found.is_list))
         return refused("its claim " + proto::quoted(claim) + " cannot stand in a subject");
-      if (token.empty()) continue;
+      const bool is_ambiguous = claim == "sub" && token == text && looks_escaped(text);
+      if (token.empty() || (is_ambiguous && !in_deny)) continue;
       // A client may write the dots as they are.
       if (in_deny && token != text && proto::is_valid_literal(text)) values.push_back(text);
       values.push_back(std::move(token));
@@ -111,7 +111,7 @@ Result<Permissions> expand_permissions(const Permissions& templates, const Token
                          " cannot stand in a subject, and is left out");
     return values;
   };
-  Result<Permissions> out = expand_templates(templates, values_of);
+  Result<Permissions> out = expand_templates(templates, values_of, user_template);
   if (!out.ok()) return out;
   for (const SubjectPermissions* side : {&out.value().publish, &out.value().subscribe})
     if (count_subjects(*side) > kMaxTemplateSubjects)

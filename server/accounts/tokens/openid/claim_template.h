@@ -2,9 +2,11 @@
 // token say.
 //
 // Whoever may choose a claim of his token, his name perhaps, shall gain nothing by it. In a subject a claim
-// stands for a part of one token: a dot is written as "//", and a value with a wildcard, a blank or nothing in it makes the login
-// fail. A claim with a list of values gives a subject for each, so an empty list gives none. In `allow`, values of a list that
-// cannot be part of a subject are left out.
+// stands for a part of one token, and a value with a dot, a wildcard, a blank or nothing in it makes the login fail. A claim with
+// a list of values gives a subject for each, so an empty list gives none. In `allow`, values of a list that cannot be part of a
+// subject are left out.
+//
+// Only `sub` may have dots, which are written as "//". So `allow` leaves out a `sub` such as "a//b", which is the token of "a.b".
 #pragma once
 #include <string>
 #include <string_view>
@@ -25,9 +27,10 @@ Result<std::string> expand_name(std::string_view text, const TokenClaims& claims
 
 // What `templates` are for this token. A subject whose claim is missing is left out of what is allowed; if
 // nothing is left, nothing is allowed. Errc::invalid_argument: a claim cannot stand in a subject, or is
-// missing in what is denied. `left_out` gets a log line for each claim of which a value was left out.
+// missing in what is denied. `left_out` gets a log line for each claim of which a value was left out. `user_template`: see WideRules.
 Result<Permissions> expand_permissions(const Permissions& templates, const TokenClaims& claims,
                                        std::vector<std::string>& left_out,
-                                       const ClientNames& names = {});
+                                       const ClientNames& names = {},
+                                       std::string_view user_template = {});
 
 }  // namespace pipit::openid

@@ -1,0 +1,21 @@
+// The first tokens of the server's own subjects and of inboxes, which no value of a permission template may reach. Pure.
+#pragma once
+#include <algorithm>
+#include <string_view>
+
+namespace pipit::proto {
+
+inline constexpr std::string_view kReservedTokens[] = {"$JS",    "$KV",    "$O",  "$SYS", "$MQTT",
+                                                       "$PIPIT", "_INBOX", "_R_", "_GR_"};
+
+// As the first token of a rule in a `reply` list, which cannot deny, this matches any other token.
+inline constexpr std::string_view kAnyUnreserved = "*(unreserved)";
+
+// What follows the first token of `subject`, from its dot on. Empty: kAnyUnreserved does not match that token, or it is the last.
+inline std::string_view after_unreserved(std::string_view subject) {
+  const std::string_view first = subject.substr(0, subject.find('.'));
+  const bool is_reserved = first == "*" || std::ranges::count(kReservedTokens, first) != 0;
+  return is_reserved ? std::string_view() : subject.substr(first.size());
+}
+
+}  // namespace pipit::proto
