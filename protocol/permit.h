@@ -1,10 +1,12 @@
-// Permit: the right by which a user whose permissions have a `reply` list has created a consumer or sent a pull request.
-// JetStream keeps it, and delivers only while the user still has this right. Pure.
+// Permit: the right and the rate with which a client has created a consumer or a schedule, or has asked for messages.
+// JetStream keeps it. It delivers only while the user still has this right, and counts what it repeats against the rate. Pure.
 //
-//   Pipit-Permit: SERVER SUBJECT DESTINATION MSGS BYTES USER
+//   Pipit-Permit: SERVER SUBJECT DESTINATION MSGS BYTES LIVE PAYER USER
 //
-// The user's server writes this header into the request, and is the only one that can check it. So the JetStream of another
+// The user's server writes this header into the request, and is the only one that can check the right. So the JetStream of another
 // server puts the header into the messages that it delivers, and the user's server checks those as they arrive.
+//
+// Only a user whose permissions have a `reply` list has its right checked. The permits of other clients have only a rate.
 #pragma once
 #include <cstdint>
 #include <optional>
@@ -13,24 +15,35 @@
 
 namespace pipit::proto {
 
-inline constexpr std::string_view kPermitHeader = "Pipit-Permit";
+// The second one is stored with a schedule, and so must not be taken for the permit of a delivery.
+inline constexpr std::string_view kPermitHeader = "Pipit-Permit",
+                                  kSchedulePermitHeader = "Pipit-Schedule-Permit";
 
 struct Permit {
-  // What the user may publish in a second; 0: no limit.
+  // What the client may publish in a second; 0: no limit.
   struct Rate {
     int64_t msgs = 0, bytes = 0;
+    // An event stream follows a stream by direct gets, so messages from this Unix time on are no history. 0: all are.
+    int64_t live_from_ns = 0;
+    std::string payer = {};  // one word, the same for all clients that share the rate
+
+    bool any() const { return msgs > 0 || bytes > 0; }
   };
 
   std::string_view
       server;  // the id of the user's server; empty: the server that has stored the permit
-  std::string_view subject;      // of the request, as the permissions have allowed it
-  std::string_view destination;  // of a push consumer; empty: none
+  std::string_view
+      subject;  // of the request, as the permissions have allowed it; empty: only a rate
+  std::string_view destination;  // of a push consumer or a schedule; empty: none
   Rate rate;                     // at the time of the request
   std::string_view user;  // stands for account and identity; the only part that may have blanks
 
   // Nothing: `text` is malformed. The result has views into it.
   static std::optional<Permit> parse(std::string_view text);
+  // The same for the header `name` of a block.
+  static std::optional<Permit> of(std::string_view headers, std::string_view name = kPermitHeader);
   std::string text() const;
+  bool has_right() const { return !subject.empty(); }
   bool is_of_server(std::string_view id) const { return server.empty() || server == id; }
 };
 

@@ -89,7 +89,7 @@ bool may_name_sender(std::string_view block) {
 
 bool exceeds_without_sender(std::string_view headers, uint64_t size, uint64_t limit) {
   size_t added = 0;
-  for (const std::string_view name : {kSenderHeader, kPermitHeader})
+  for (const std::string_view name : {kSenderHeader, kPermitHeader, kSchedulePermitHeader})
     if (const std::optional<std::string_view> value = header_value(headers, name))
       added += name.size() + value->size() + sizeof ": \r\n" - 1;
   // Without them the message would have no block.

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "protocol/go_duration.h"
-#include "protocol/headers.h"
 #include "protocol/permit.h"
 #include "protocol/quote.h"
 #include "protocol/sender_headers.h"
@@ -61,9 +60,8 @@ std::optional<ApiError> make_room_for_consumer(const proto::BoundedUser& user,
 
 void keep_permit(std::string_view headers, std::string_view server_id, ConsumerConfig& config) {
   config.metadata.erase(std::string(kPermitKey));
-  auto permit =
-      proto::Permit::parse(proto::header_value(headers, proto::kPermitHeader).value_or(""));
-  if (!permit) return;                                   // the user's server is an older one
+  auto permit = proto::Permit::of(headers);
+  if (!permit) return;
   if (permit->server == server_id) permit->server = {};  // a restart changes the id
   permit->destination = config.deliver_subject;
   config.metadata.emplace(kPermitKey, permit->text());
@@ -78,7 +76,12 @@ std::optional<ApiError> bound_consumer(std::string_view headers, std::string_vie
                                        const Catalogue& catalogue, ConsumerApi& consumers,
                                        const StreamSetup& stream, ConsumerConfig& config) {
   const std::optional<proto::BoundedUser> user = proto::BoundedUser::of(headers);
-  if (!user) return std::nullopt;
+  if (!user) {
+    // Others may share a pull consumer, so there each request brings its own rate.
+    if (proto::Permit::of(headers) || !config.metadata.contains(std::string(kOwnerKey)))
+      keep_permit(config.is_push() ? headers : std::string_view(), server_id, config);
+    return std::nullopt;
+  }
   if (user->identity.empty()) return not_permitted("a user without an identity has no consumers");
   if (config.is_durable() || !config.is_counted())
     return not_permitted("this user may create only ephemeral consumers");

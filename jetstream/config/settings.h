@@ -80,11 +80,21 @@ struct Settings {
   std::function<std::string(const std::string& account, std::string_view stream,
                             std::string_view consumer)>
       consumer_guard;
-  // [any reactor] For a permit of this server: whether its user lacks the right now. Null: all permits hold.
-  std::function<bool(const proto::Permit& permit)> is_revoked;
-  // [any reactor] Counts a redelivery of `bytes` against the rate of the permit's user, and returns the nanoseconds that the
-  // next one has to wait. Null: none waits.
-  std::function<int64_t(const proto::Permit& permit, size_t bytes)> charge_redelivery;
+  // [any reactor] Whether no connection of this server has the permit's right now.
+  std::function<bool(const proto::Permit& permit)> is_revoked = [](const auto&) { return false; };
+  // [any reactor] Whether the permit's user could start its schedule now. `source` is empty if it copies nothing.
+  std::function<bool(const proto::Permit& permit, std::string_view source)> may_run_schedule =
+      [](const auto&...) { return true; };
+  // What a reader has passed of a stream to get the message `last`. `selection` is a hash of the stream and the filters.
+  struct Range {
+    uint64_t selection = 0, first = 0, last = 0;
+  };
+  // [any thread] These two count a message against the permit's rate, and return the nanoseconds that the next such message has
+  // to wait. The first is for redeliveries and schedules. The second is for history, and counts only what is read again.
+  std::function<int64_t(const proto::Permit& permit, size_t bytes)> charge_repeat =
+      [](const auto&...) { return 0; };
+  std::function<int64_t(const proto::Permit& permit, const Range& range, size_t bytes)>
+      charge_history = [](const auto&...) { return 0; };
   // [any thread] True: the server only copies a store. No client can use a consumer, so none is deleted as inactive.
   std::function<bool()> is_importing = [] { return false; };
 };

@@ -85,7 +85,7 @@ bool Consumer::is_backed_up(std::string_view subject) {
 bool Consumer::is_revoked(std::string_view permit) {
   const Settings& settings = world_.settings();
   const std::optional<proto::Permit> parsed = proto::Permit::parse(permit);
-  return parsed && parsed->is_of_server(settings.server_id) && settings.is_revoked &&
+  return parsed && parsed->has_right() && parsed->is_of_server(settings.server_id) &&
          settings.is_revoked(*parsed);
 }
 
@@ -178,6 +178,7 @@ void Consumer::set_pace() {
 
 void Consumer::reset(uint64_t seq, const ConsumerStart& start) {
   state_.reset(seq);
+  extras_.make().reset_ns = world_.now_ns();
   feed_ = MessageFeed(start);
   proven_from_ = start.first_seq;
   if (transient_) transient_->again.clear();

@@ -176,8 +176,9 @@ class Consumer final : private PullQueue::Wire {
     std::optional<Pace> pace;
     std::optional<Pin> pin;
     GivenUp given_up;
-    int64_t beats_ns = 0;       // the next heartbeat of a push consumer
-    int64_t redelivers_ns = 0;  // its owner's rate allows no redelivery before
+    int64_t beats_ns = 0;    // the next heartbeat of a push consumer
+    int64_t repeats_ns = 0;  // its owner's rate allows no redelivery and no history before
+    int64_t reset_ns = 0;    // of the last reset()
   };
   // What a consumer needs for a short time. save() frees it when nothing of it is in use.
   struct Transient {
@@ -210,7 +211,7 @@ class Consumer final : private PullQueue::Wire {
   void free_transient();
   void acknowledge(const AckPlace& place, bool sampled, int64_t now);
   std::string_view check_group(PullRequest& request);
-  std::optional<PullQueue::Taker> next_taker(size_t size, uint64_t pending);
+  std::optional<PullQueue::Taker> next_taker(size_t size, uint64_t pending, bool may_repeat);
   void advise(const Advisory& advisory);
   void set_pace();
   bool is_paused();
@@ -231,8 +232,9 @@ class Consumer final : private PullQueue::Wire {
   Stop next_again(uint64_t seq, MessageRef& message);
   Stop next_new(size_t wanted);
   bool send(const store::MessageView& message, bool again);
-  bool is_of_other_server(std::string_view permit) const;
-  void charge_redelivery(size_t bytes);
+  bool is_history(const store::MessageView& message);
+  bool waits_for_rate();
+  int64_t charge(const proto::Permit& permit, uint64_t seq, size_t bytes, bool again);
   void ask_for_flow();
   // `again`: the message that it looks for is to be delivered again; 0: none is.
   void search(MessageSearch search, uint64_t again = 0);

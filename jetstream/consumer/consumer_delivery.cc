@@ -4,6 +4,7 @@
 
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/later.h"
+#include "jetstream/read/message_lookup.h"
 #include "protocol/header_edit.h"
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/permit.h"
@@ -85,10 +86,7 @@ Consumer::Stop Consumer::deliver() {
         tell();  // before the next message
         continue;
       }
-    if (again && extras_ && extras_->redelivers_ns > turn_ns_) {
-      plan(extras_->redelivers_ns);
-      return Stop::stalled;
-    }
+    if (again && waits_for_rate()) return Stop::stalled;
     const Stop stop = again ? next_again(*again, held) : next_new(most);
     if (stop != Stop::budget) return stop;
     if (again && !held) continue;
@@ -117,6 +115,7 @@ Consumer::Stop Consumer::deliver() {
       search(feed_.search(most));
       return Stop::searching;
     }
+    if (has_permit_ && is_history(*message) && waits_for_rate()) return Stop::stalled;
     if (pace() && !again) {
       const int64_t at_ns = pace()->may_go_ns(config(), message->seq, message->ts_ns);
       if (at_ns > world_.now_ns()) {
@@ -251,11 +250,13 @@ SequencePair Consumer::place() const {
 }
 
 // The request that gets a message of `size` bytes while `pending` messages wait for delivery.
-std::optional<PullQueue::Taker> Consumer::next_taker(size_t size, uint64_t pending) {
+std::optional<PullQueue::Taker> Consumer::next_taker(size_t size, uint64_t pending,
+                                                     bool may_repeat) {
   const int64_t now = turn_ns_;
   PullQueue::Turn turn;
   turn.policy = config().priority_policy;
-  if (turn.policy == PriorityPolicy::none) return waiting_.take(size, now, *this);
+  turn.may_repeat = may_repeat;
+  if (turn.policy == PriorityPolicy::none) return waiting_.take(size, now, *this, turn);
   turn.pending = pending;
   turn.ack_pending = state_.pending().size();
   std::string new_pin;
@@ -291,11 +292,12 @@ bool Consumer::send(const store::MessageView& message, bool again) {
   const size_t size =
       out.subject.size() + out.reply.size() + out.headers.size() + out.payload.size();
   const int64_t now = turn_ns_;
+  const bool may_repeat = again || is_history(message);
   std::optional<PullQueue::Taker> taker;
   if (config().is_push()) {
     out.to = config().deliver_subject;
   } else {
-    taker = next_taker(size, place.pending + 1);
+    taker = next_taker(size, place.pending + 1, may_repeat);
     if (!taker) return false;
     out.to = taker->reply;
     if (config().priority_policy == PriorityPolicy::pinned_client) {
@@ -307,17 +309,21 @@ bool Consumer::send(const store::MessageView& message, bool again) {
   const std::string_view permit = has_permit_ ? setup_->permit()
                                   : taker     ? taker->permit
                                               : std::string_view();
-  if (!permit.empty() && is_of_other_server(permit)) [[unlikely]] {
-    if (headers.empty()) headers = out.headers;
-    proto::replace_headers(headers, proto::kPermitHeader, permit);
-    out.headers = headers;
+  if (const auto parsed = permit.empty() ? std::nullopt : proto::Permit::parse(permit))
+      [[unlikely]] {
+    if (!parsed->is_of_server(world_.settings().server_id)) {
+      if (headers.empty()) headers = out.headers;
+      proto::replace_headers(headers, proto::kPermitHeader, permit);
+      out.headers = headers;
+      out.only_by_links = world_.settings().is_revoked(*parsed);
+    }
+    if (const int64_t wait_ns = may_repeat ? charge(*parsed, message.seq, size, again) : 0)
+      (has_permit_ ? extras_.make().repeats_ns : *taker->repeats_ns) = later(now, wait_ns);
   }
-  if (again) {
+  if (again)
     state_.deliver_again(message.seq, now);
-    if (has_permit_) charge_redelivery(size);
-  } else {
+  else
     state_.deliver(message.seq, now);
-  }
   delivered_ns_ = now;
   if (config().ack_policy == AckPolicy::none) {
     world_.consumed(message.seq);
@@ -348,15 +354,25 @@ bool Consumer::send(const store::MessageView& message, bool again) {
   return true;
 }
 
-bool Consumer::is_of_other_server(std::string_view permit) const {
-  const std::optional<proto::Permit> parsed = proto::Permit::parse(permit);
-  return parsed && !parsed->is_of_server(world_.settings().server_id);
+// The client may have got such a message before, by another consumer or before a reset.
+bool Consumer::is_history(const store::MessageView& message) {
+  return message.ts_ns < setup_->created_ns() || (extras_ && message.ts_ns < extras_->reset_ns);
 }
 
-void Consumer::charge_redelivery(size_t bytes) {
-  const auto& charge = world_.settings().charge_redelivery;
-  if (const auto permit = proto::Permit::parse(setup_->permit()); permit && charge)
-    extras_.make().redelivers_ns = later(turn_ns_, charge(*permit, bytes));
+bool Consumer::waits_for_rate() {
+  if (!extras_ || extras_->repeats_ns <= turn_ns_) return false;
+  plan(extras_->repeats_ns);
+  return true;
+}
+
+// Call it before the state notes the delivery. Returns the nanoseconds that the next repeat has to wait.
+int64_t Consumer::charge(const proto::Permit& permit, uint64_t seq, size_t bytes, bool again) {
+  const Settings& settings = world_.settings();
+  if (again) return settings.charge_repeat(permit, bytes);
+  const SequencePair& last = state_.delivered();
+  const uint64_t first = last.consumer == 0 ? seq : std::min(last.stream + 1, seq);
+  return settings.charge_history(
+      permit, {selection_hash(world_.stream(), filter().patterns()), first, seq}, bytes);
 }
 
 void Consumer::ask_for_flow() {

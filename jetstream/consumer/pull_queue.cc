@@ -98,7 +98,8 @@ std::optional<PullQueue::Taker> PullQueue::take(uint64_t bytes, int64_t now_ns, 
   for (auto next = waiting_.begin(); next != waiting_.end();) {
     const auto first = next++;
     const Claim claim = PullQueue::claim(*first, turn);
-    const bool waits = claim == Claim::waits || wire.is_backed_up(first->reply);
+    const bool waits = claim == Claim::waits || (turn.may_repeat && now_ns < first->repeats_ns) ||
+                       wire.is_backed_up(first->reply);
     if (waits && (first->expires_ns == 0 || now_ns < first->expires_ns)) continue;
     if (first->expires_ns != 0 && now_ns >= first->expires_ns) {
       time_out(*first, wire);
@@ -121,6 +122,7 @@ std::optional<PullQueue::Taker> PullQueue::take(uint64_t bytes, int64_t now_ns, 
       active_ns_ = now_ns;
       Taker taker{first->reply, first->messages_left, first->bytes_left, {}, false};
       if (first->permit) taker.permit = first->permit.make();
+      taker.repeats_ns = &first->repeats_ns;
       if (first->member) taker.group = first->member->group;
       if (turn.policy == PriorityPolicy::pinned_client && turn.pinned.empty() &&
           !taker.group.empty()) {
@@ -166,6 +168,7 @@ PullQueue::Swept PullQueue::sweep(bool at_end, int64_t now_ns, const SequencePai
     }
     plan(each->beats_at_ns);
     plan(each->expires_ns);
+    if (each->repeats_ns > now_ns) plan(each->repeats_ns);
     ++each;
   }
   return swept;

@@ -37,9 +37,10 @@ class PullQueue {
   struct Taker {
     std::string_view reply;
     int64_t messages_left = 0, bytes_left = 0;
-    std::string_view group;        // as the request named it
-    bool is_pinned_now = false;    // as Turn::new_pin says
-    std::string_view permit = {};  // as in add()
+    std::string_view group;         // as the request named it
+    bool is_pinned_now = false;     // as Turn::new_pin says
+    std::string_view permit = {};   // as in add()
+    int64_t* repeats_ns = nullptr;  // the caller may set it: the request takes no repeat before
     // The request has ended with this message, though it would have taken more bytes.
     bool ends_early() const { return messages_left <= 0 && bytes_left > 0; }
   };
@@ -49,6 +50,7 @@ class PullQueue {
     uint64_t pending = 0, ack_pending = 0;  // messages to deliver, this one included; and delivered
     std::string_view pinned;                // the client that gets all; empty: none yet,
     std::string_view new_pin = {};          // and who gets this message is called so from now on
+    bool may_repeat = false;                // the client may have got the message before
   };
   // When to sweep() again (0: not before something else happens) and how much is asked for.
   struct Swept {
@@ -100,6 +102,7 @@ class PullQueue {
     int64_t messages_left = 0, bytes_left = 0;  // bytes_left 0: any
     int64_t expires_ns = 0;                     // 0: never
     int64_t heartbeat_ns = 0, beats_at_ns = 0;
+    int64_t repeats_ns = 0;   // as in Taker
     uint64_t stream_end = 0;  // as in add()
     Lazy<Member> member;
     Lazy<std::string> permit;

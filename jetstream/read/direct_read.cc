@@ -46,11 +46,12 @@ class SingleRead final : public DirectRead {
 class SeriesRead : public DirectRead {
  public:
   SeriesRead(SetupRef stream, MessageGetRequest request, int64_t max_bytes,
-             int64_t max_answer_bytes)
+             int64_t max_answer_bytes, DirectCharge charge)
       : stream_(std::move(stream)),
         request_(std::move(request)),
         max_bytes_(request_.max_bytes != 0 ? request_.max_bytes : max_bytes),
-        answer_bytes_left_(max_answer_bytes) {}
+        answer_bytes_left_(max_answer_bytes),
+        charge_(std::move(charge)) {}
 
   bool read(std::vector<DirectAnswer>& answers) final {
     if (!snapshot_ && !start(answers)) return false;
@@ -64,6 +65,10 @@ class SeriesRead : public DirectRead {
       if (!more.value()) {
         snapshot_.reset();
         end(answers);
+        return false;
+      }
+      if (is_refused_) {
+        answers.back() = status("429 Too Many Requests");
         return false;
       }
       bytes += answers.back().headers.size() + answers.back().payload.size();
@@ -83,6 +88,7 @@ class SeriesRead : public DirectRead {
   void add(std::vector<DirectAnswer>& answers, store::StoredMessage& message, bool headers) {
     DirectAnswer answer;
     if (headers) append_direct_headers(answer.headers, stream_->name(), message, &place_);
+    is_refused_ = sent_ > 0 && charge_ && !charge_(place_.last_seq + 1, message);
     place_.last_seq = message.seq;
     sent_bytes_ += static_cast<int64_t>(weight(message));
     ++sent_;
@@ -119,6 +125,8 @@ class SeriesRead : public DirectRead {
 
   const int64_t max_bytes_;
   int64_t answer_bytes_left_;
+  const DirectCharge charge_;
+  bool is_refused_ = false;  // the last answer, by charge_
   int64_t sent_bytes_ = 0;
   std::unique_ptr<store::Snapshot> snapshot_;
 };
@@ -126,8 +134,10 @@ class SeriesRead : public DirectRead {
 // From one message on, all that the filter takes.
 class BatchRead final : public SeriesRead {
  public:
-  BatchRead(SetupRef stream, MessageGetRequest request, int64_t max_bytes, int64_t max_answer_bytes)
-      : SeriesRead(std::move(stream), std::move(request), max_bytes, max_answer_bytes) {
+  BatchRead(SetupRef stream, MessageGetRequest request, int64_t max_bytes, int64_t max_answer_bytes,
+            DirectCharge charge)
+      : SeriesRead(std::move(stream), std::move(request), max_bytes, max_answer_bytes,
+                   std::move(charge)) {
     filter_ = filter_of(request_.next_by_subject);
   }
 
@@ -291,13 +301,14 @@ class MultiRead final : public SeriesRead {
 }  // namespace
 
 std::unique_ptr<DirectRead> direct_read(SetupRef stream, MessageGetRequest request,
-                                        int64_t max_bytes, int64_t max_answer_bytes) {
+                                        int64_t max_bytes, int64_t max_answer_bytes,
+                                        DirectCharge charge) {
   if (!request.multi_last.empty())
     return std::make_unique<MultiRead>(std::move(stream), std::move(request), max_bytes,
-                                       max_answer_bytes);
+                                       max_answer_bytes, std::move(charge));
   if (request.batch != 0)
     return std::make_unique<BatchRead>(std::move(stream), std::move(request), max_bytes,
-                                       max_answer_bytes);
+                                       max_answer_bytes, std::move(charge));
   return std::make_unique<SingleRead>(std::move(stream), std::move(request));
 }
 

@@ -1,5 +1,7 @@
 #include "jetstream/read/message_lookup.h"
 
+#include <functional>
+
 #include "jetstream/setup/pattern_set.h"
 #include "pipit/result.h"
 #include "protocol/subject.h"
@@ -55,6 +57,12 @@ bool is_latest(const StreamSetup& stream, const MessageGetRequest& request,
   if (subject.empty() || proto::has_wildcard(subject)) return false;
   const auto last = stream.store->find_last(stream.id, subject);
   return last && last.value() == (found ? found.value().seq : 0);
+}
+
+uint64_t selection_hash(const StreamSetup& stream, const std::vector<std::string>& filters) {
+  uint64_t hash = stream.id;
+  for (const std::string& filter : filters) hash = (hash * 31) + std::hash<std::string>()(filter);
+  return hash;
 }
 
 }  // namespace pipit::js

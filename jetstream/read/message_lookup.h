@@ -1,7 +1,9 @@
 // Which messages a MSG.GET or DIRECT.GET means: by sequence, the last of a subject, the next of
 // one, by time. Asks the store; any thread that may wait for the disk.
 #pragma once
+#include <cstdint>
 #include <string>
+#include <vector>
 
 #include "jetstream/formats/api_types.h"
 #include "jetstream/setup/stream_setup.h"
@@ -23,5 +25,8 @@ Result<store::StoredMessage> look_up_now(const StreamSetup& stream,
 // answered. No, if that is not known.
 bool is_latest(const StreamSetup& stream, const MessageGetRequest& request,
                const Result<store::StoredMessage>& found);
+
+// Stands for the messages that `filters` select in this stream: see Settings::Range.
+uint64_t selection_hash(const StreamSetup& stream, const std::vector<std::string>& filters);
 
 }  // namespace pipit::js

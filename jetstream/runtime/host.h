@@ -24,6 +24,8 @@ struct HostMessage {
   uint64_t from = 0;
   // Set when a request is delivered that the server has made for itself, and not for a client.
   bool by_server = false;
+  // With `to`: only another server can check the permit of this delivery, so the clients of this one do not get it.
+  bool only_by_links = false;
 };
 
 // Whom a subscription is for.

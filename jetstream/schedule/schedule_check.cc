@@ -4,6 +4,7 @@
 #include <string>
 
 #include "jetstream/formats/message_ttl.h"
+#include "protocol/permit.h"
 #include "protocol/subject.h"
 
 namespace pipit::js {
@@ -90,6 +91,18 @@ std::optional<ApiError> check_schedule(const PublishHeaders& headers, std::strin
   if (out.due)
     if (auto fault = check_message(headers, subject, config, out.add_rollup)) return fault;
   return check_purge(headers, subject, config, out.purges);
+}
+
+std::optional<ApiError> check_schedule_permit(std::string_view headers,
+                                              std::string_view server_id) {
+  const auto permit = proto::Permit::of(headers, proto::kSchedulePermitHeader);
+  if (!permit || permit->is_of_server(server_id)) return std::nullopt;
+  ApiError error = api_error(JsErr::bad_request);
+  error.code = 403;
+  error.description =
+      "permissions violation: a schedule of this user repeats or copies later messages only on the "
+      "user's own server";
+  return error;
 }
 
 }  // namespace pipit::js

@@ -30,4 +30,7 @@ std::optional<ApiError> check_schedule(const PublishHeaders& headers, std::strin
                                        const FindTimeZone& find_time_zone, int64_t now_ns,
                                        ScheduleRequest& out);
 
+// Refuses a schedule whose user's right only another server can check (protocol/permit.h).
+std::optional<ApiError> check_schedule_permit(std::string_view headers, std::string_view server_id);
+
 }  // namespace pipit::js

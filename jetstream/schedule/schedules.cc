@@ -19,6 +19,8 @@ using Header = PublishHeader;
 // which the disk has not got yet.
 constexpr int64_t kRestNs = 100'000'000;
 constexpr size_t kDueAtOnce = 64;
+// A single schedule whose user lacks the right is tried again this often.
+constexpr int64_t kAskAgainNs = 10'000'000'000;
 
 // As nats-server prints it: in the zone of the schedule.
 std::string next_text(const ScheduleTime& next, const proto::TimeZone* zone) {
@@ -184,18 +186,26 @@ bool Schedules::fire(const StreamSetup& setup, const Entry& entry, int64_t now_n
   if (asks[Header::schedule].empty()) return done();
   const auto next = next_schedule(asks[Header::schedule], zone, entry.due_ns, now_ns);
   if (!next) return done();
-  const Sent sent = send(setup, schedule.value(), next_text(*next, zone), sink);
+  auto permit = proto::Permit::of(schedule.value().headers, proto::kSchedulePermitHeader);
+  if (permit) permit->destination = asks[Header::schedule_target];
+  if (permit && permit->has_right() && !sink.may_run(*permit, asks[Header::schedule_source])) {
+    stored(setup, entry.subject, entry.seq, next->repeats ? next->at_ns : now_ns + kAskAgainNs);
+    return true;
+  }
+  size_t bytes = 0;
+  const Sent sent = send(setup, schedule.value(), next_text(*next, zone), sink, bytes);
   if (sent == Sent::later) return false;
   // A stream that does not take the message now may take the next one.
   if (!next->repeats) return done();
-  stored(setup, entry.subject, entry.seq, next->at_ns);
+  const int64_t wait_ns = permit ? sink.charge(*permit, bytes) : 0;
+  stored(setup, entry.subject, entry.seq, std::max(next->at_ns, now_ns + wait_ns));
   return true;
 }
 
 // What the schedule's target gets: the message of the schedule, or the last one of its source,
 // without what was meant for the schedule itself.
 Schedules::Sent Schedules::send(const StreamSetup& setup, const store::StoredMessage& schedule,
-                                std::string_view next, Sink& sink) {
+                                std::string_view next, Sink& sink, size_t& bytes) {
   const PublishHeaders asks(schedule.headers);
   std::string headers = schedule.headers, payload = schedule.payload;
   if (const std::string_view source = asks[Header::schedule_source]; !source.empty())
@@ -207,7 +217,7 @@ Schedules::Sent Schedules::send(const StreamSetup& setup, const store::StoredMes
       if (const auto sender = proto::header_value(schedule.headers, proto::kSenderHeader))
         proto::append_header(headers, proto::kSenderHeader, *sender);
     }
-  for (const std::string_view prefix : {"Nats-Schedule", "Nats-Expected-"})
+  for (const std::string_view prefix : {"Nats-Schedule", "Nats-Expected-", "Pipit-Schedule-"})
     proto::remove_headers_beginning(headers, prefix);
   // The last message of a subject may have come from another stream, this one has not.
   for (const std::string_view name :
@@ -219,6 +229,7 @@ Schedules::Sent Schedules::send(const StreamSetup& setup, const store::StoredMes
     proto::append_header(headers, "Nats-TTL", ttl);
   if (const std::string_view rollup = asks[Header::schedule_rollup]; !rollup.empty())
     proto::append_header(headers, "Nats-Rollup", rollup);
+  bytes = headers.size() + payload.size();
   return sink.send(asks[Header::schedule_target], headers, payload);
 }
 

@@ -18,6 +18,7 @@
 #include "jetstream/schedule/schedule.h"
 #include "jetstream/schedule/time_zones.h"
 #include "jetstream/setup/stream_setup.h"
+#include "protocol/permit.h"
 
 namespace pipit::js {
 
@@ -38,6 +39,11 @@ class Schedules {
     virtual ~Sink() = default;
     virtual Sent send(std::string_view subject, std::string_view headers,
                       std::string_view payload) = 0;
+    // For the permit of a schedule, as Settings::may_run_schedule and Settings::charge_repeat.
+    virtual bool may_run(const proto::Permit&, [[maybe_unused]] std::string_view source) {
+      return true;
+    }
+    virtual int64_t charge(const proto::Permit&, [[maybe_unused]] size_t bytes) { return 0; }
     // The schedule that was stored as `seq` will not run again.
     virtual void ended([[maybe_unused]] uint64_t seq) {}
   };
@@ -74,8 +80,9 @@ class Schedules {
   };
 
   bool fire(const StreamSetup& setup, const Entry& entry, int64_t now_ns, Sink& sink);
+  // Sets `bytes` to the size of the message.
   Sent send(const StreamSetup& setup, const store::StoredMessage& schedule, std::string_view next,
-            Sink& sink);
+            Sink& sink, size_t& bytes);
 
   bool note_waiting(const StreamSetup& setup);
   bool finish_last(const StreamSetup& setup);

@@ -1,6 +1,7 @@
 #include "jetstream/stream/direct_get.h"
 
 #include <algorithm>
+#include <optional>
 
 #include "jetstream/config/memory_sizes.h"
 #include "jetstream/read/direct_request.h"
@@ -8,6 +9,7 @@
 #include "jetstream/stream/direct_reader.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"
+#include "protocol/permit.h"
 
 namespace pipit::js {
 namespace {
@@ -20,6 +22,22 @@ constexpr std::string_view kTooManyWait = "429 Too Many Requests";
 std::string_view key_of(std::string_view subject) {
   const size_t dot = subject.find('.', kEndpoint.size());
   return dot == std::string_view::npos ? std::string_view() : subject.substr(dot + 1);
+}
+
+// Null: the client has no rate. `settings` outlive the reader's thread.
+DirectCharge charge_of_batch(const Settings& settings, const StreamSetup& stream,
+                             std::string_view headers, const MessageGetRequest& request) {
+  const std::optional<proto::Permit> permit = proto::Permit::of(headers);
+  if (!permit || !permit->rate.any()) return nullptr;
+  const uint64_t selection =
+      selection_hash(stream, request.multi_last.empty() ? std::vector{request.next_by_subject}
+                                                        : request.multi_last);
+  return [&settings, rate = permit->rate, selection](uint64_t first,
+                                                     const store::StoredMessage& message) {
+    return (rate.live_from_ns != 0 && message.ts_ns >= rate.live_from_ns) ||
+           settings.charge_history({{}, {}, {}, rate, {}}, {selection, first, message.seq},
+                                   message.headers.size() + message.payload.size()) == 0;
+  };
 }
 
 }  // namespace
@@ -104,8 +122,9 @@ bool DirectGet::answer(const HostMessage& message, bool any_under_way) {
   const size_t weight = message.reply.size() + message.payload.size();
   // A batch cannot pause for its client, so it has to fit into memory as a whole.
   const uint64_t room = std::min<uint64_t>(room_in_transit(setup_->memory()), INT64_MAX);
+  DirectCharge charge = charge_of_batch(shard_.settings(), *setup_, message.headers, request);
   auto read = direct_read(setup_, std::move(request), shard_.settings().max->batch,
-                          static_cast<int64_t>(room));
+                          static_cast<int64_t>(room), std::move(charge));
   if (!shard_.reader().push(shard_.home(), message.reply, std::move(read), weight))
     refuse(message.reply, kTooManyWait);
   return true;

@@ -153,6 +153,9 @@ void Stream::take(const HostMessage& message) {
     too_many(publish.reply);
     return;
   }
+  if (setup_->schedules != 0)
+    if (const auto fault = check_schedule_permit(publish.headers, settings.server_id))
+      return refuse(publish.reply, *fault);
   if (is_fast_reply(message.reply)) return take_fast(publish, message.reply);
   const bool batches = setup_->config.allow_atomic && !publish.headers.empty();
   if (!batches || !take_batch(publish)) append(publish);
@@ -327,6 +330,14 @@ void Stream::mind_schedules(const Publish& publish, store::Receipt& receipt) {
   const auto purged = setup_->store->roll_up(setup_->id, {request.purges, {}}, receipt.seq);
   if (purged && purged.value().seq > 0)
     receipt.through = std::max(receipt.through, purged.value().ticket);
+}
+
+bool Stream::may_run(const proto::Permit& permit, std::string_view source) {
+  return shard_.settings().may_run_schedule(permit, source);
+}
+
+int64_t Stream::charge(const proto::Permit& permit, size_t bytes) {
+  return shard_.settings().charge_repeat(permit, bytes);
 }
 
 Schedules::Sent Stream::send(std::string_view subject, std::string_view headers,

@@ -136,6 +136,8 @@ class Stream final : public Receiver, private Schedules::Sink {
   Result<store::Receipt> put(Publish& publish, const Verdict& verdict, uint64_t failures,
                              StoredPlace& place);
   void mind_schedules(const Publish& publish, store::Receipt& receipt);
+  bool may_run(const proto::Permit& permit, std::string_view source) override;
+  int64_t charge(const proto::Permit& permit, size_t bytes) override;
   // For the stream's own messages.
   Schedules::Sent send(std::string_view subject, std::string_view headers,
                        std::string_view payload) override;

@@ -3,8 +3,11 @@
 #include <algorithm>
 #include <cstddef>
 #include <initializer_list>
+#include <optional>
+#include <utility>
 
 #include "pipit/result.h"
+#include "protocol/rfc3339.h"
 #include "protocol/sender_headers.h"
 #include "protocol/subject.h"
 
@@ -71,9 +74,35 @@ std::string requester_of(std::string_view subject, std::string_view permitted,
 
 bool needs_permit(std::string_view subject) {
   // An acknowledgement may be a pull request, too.
-  return subject.starts_with("$JS.ACK.") ||
-         (subject.starts_with("$JS.") &&
-          starts_with_any(api_endpoint_of(subject), {"CONSUMER.CREATE.", "CONSUMER.MSG.NEXT."}));
+  if (subject.starts_with("$JS.ACK.")) return true;
+  const std::string_view endpoint = subject.starts_with("$JS.") ? api_endpoint_of(subject) : "";
+  // A direct get with a key in its subject is no batch.
+  return starts_with_any(endpoint,
+                         {"CONSUMER.CREATE.", "CONSUMER.DURABLE.CREATE.", "CONSUMER.MSG.NEXT."}) ||
+         (endpoint.starts_with("DIRECT.GET.") && proto::count_tokens(endpoint) == 3);
+}
+
+bool is_lasting_schedule(std::string_view headers, int64_t now_ns) {
+  constexpr std::string_view kAt = "@at ";
+  bool is_later = false, has_source = false;
+  for (proto::LenientHeaders lines(headers); lines.next();) {
+    const std::string_view value = lines.value();
+    has_source |= lines.is("Nats-Schedule-Source") && !value.empty();
+    if (!lines.is("Nats-Schedule") || value.empty()) continue;
+    if (!value.starts_with(kAt)) return true;
+    std::string fault;
+    const std::optional<proto::Timestamp> time =
+        proto::parse_rfc3339(value.substr(kAt.size()), fault);
+    is_later |= time && time->unix_ns() > now_ns;
+  }
+  return is_later && has_source;
+}
+
+std::string permit_of_rate(std::string_view headers, std::string_view name,
+                           proto::Permit::Rate rate) {
+  proto::Permit permit = proto::Permit::of(headers, name).value_or(proto::Permit());
+  permit.rate = std::move(rate);
+  return permit.text();
 }
 
 }  // namespace pipit

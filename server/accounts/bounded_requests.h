@@ -1,9 +1,11 @@
-// The requests to JetStream for which it has to know a user whose permissions have a `reply` list: those that create, change
-// or use a consumer, and those that name a subject to deliver to. Pure.
+// The requests to JetStream for which it has to know a user's `reply` list or rate: those that create, change or use a consumer,
+// name a subject to deliver to, read a batch, or are schedules. Pure.
 #pragma once
+#include <cstdint>
 #include <string>
 #include <string_view>
 
+#include "protocol/permit.h"
 #include "server/accounts/permission_set.h"
 
 namespace pipit {
@@ -15,7 +17,14 @@ namespace pipit {
 // Requires: rights.bounds_replies().
 std::string requester_of(std::string_view subject, std::string_view permitted,
                          std::string_view identity, const PermissionSet& rights);
-// Whether a message on `subject` can start deliveries that last, so that it needs the header Pipit-Permit.
+// Whether a message on `subject` can start deliveries that last or repeat, so that it needs the header Pipit-Permit.
 bool needs_permit(std::string_view subject);
+// Whether these are the headers of a schedule that repeats, or copies a message after the Unix time `now_ns`. It needs the header
+// Pipit-Schedule-Permit.
+bool is_lasting_schedule(std::string_view headers, int64_t now_ns);
+// The value of the header `name` for a client that has a rate and no `reply` list. The client may pass on another user's
+// request, so the right in a permit of `headers` stays.
+std::string permit_of_rate(std::string_view headers, std::string_view name,
+                           proto::Permit::Rate rate);
 
 }  // namespace pipit

@@ -1,7 +1,8 @@
 #include "server/accounts/permits.h"
 
+#include <algorithm>
+
 #include "pipit/result.h"
-#include "protocol/headers.h"
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/short_hash.h"
 #include "server/accounts/permission_set.h"
@@ -15,11 +16,20 @@ size_t Permits::bytes_of_client(size_t size) {
          string_bytes(kOfAccount + size);
 }
 
+// The name of an account may have characters that a header cannot.
+std::string Permits::user_of(std::string_view account, std::string_view identity) {
+  return proto::short_hash(account).append(identity);
+}
+
+std::string_view Permits::identity_in(std::string_view user) {
+  constexpr size_t kHashLetters = 8;
+  return user.substr(std::min(kHashLetters, user.size()));
+}
+
 void Permits::set_rights(Client client, std::string_view account, std::string_view identity,
                          std::shared_ptr<const PermissionSet> rights) {
   PIPIT_ASSERT(rights->bounds_replies());
-  // The name of an account may have characters that a header cannot.
-  std::string user = proto::short_hash(account).append(identity);
+  std::string user = user_of(account, identity);
   const std::lock_guard lock(mutex_);
   const auto added = logins_.emplace(std::move(user), Login{std::move(rights), {}});
   const auto [known, is_new] = clients_.try_emplace(client, added);
@@ -31,7 +41,7 @@ void Permits::set_rights(Client client, std::string_view account, std::string_vi
 void Permits::set_rate(Client client, proto::Permit::Rate rate) {
   const std::lock_guard lock(mutex_);
   if (const auto known = clients_.find(client); known != clients_.end())
-    known->second->second.rate = rate;
+    known->second->second.rate = std::move(rate);
 }
 
 void Permits::remove(Client client) {
@@ -39,25 +49,29 @@ void Permits::remove(Client client) {
   if (const auto known = clients_.extract(client)) logins_.erase(known.mapped());
 }
 
-std::string Permits::issue(Client client, std::string_view subject) const {
-  proto::Permit permit{server_id_, subject, {}, {}, "-"};
+std::string Permits::issue(Client client, std::string_view subject,
+                           proto::Permit::Rate rate) const {
+  proto::Permit permit{server_id_, subject, {}, std::move(rate), "-"};
   const std::lock_guard lock(mutex_);
-  if (const auto known = clients_.find(client); known != clients_.end()) {
+  if (const auto known = clients_.find(client); known != clients_.end())
     permit.user = known->second->first;
-    permit.rate = known->second->second.rate;
-  }
   return permit.text();
 }
 
-Permits::Verdict Permits::check(const proto::Permit& permit) const {
+bool Permits::allows(const PermissionSet& rights, const proto::Permit& permit,
+                     std::string_view source) {
+  return rights.may_publish(permit.subject) &&
+         (permit.destination.empty() || !rights.bounds_replies() ||
+          rights.may_reply_to(permit.destination)) &&
+         (source.empty() || (rights.may_subscribe(source, {}) && rights.may_receive(source, {})));
+}
+
+Permits::Verdict Permits::check(const proto::Permit& permit, std::string_view source) const {
   const std::lock_guard lock(mutex_);
   Verdict verdict = Verdict::absent;
   for (auto at = logins_.lower_bound(permit.user); at != logins_.end() && at->first == permit.user;
        ++at) {
-    const PermissionSet& rights = *at->second.rights;
-    if (rights.may_publish(permit.subject) &&
-        (permit.destination.empty() || rights.may_reply_to(permit.destination)))
-      return Verdict::holds;
+    if (allows(*at->second.rights, permit, source)) return Verdict::holds;
     verdict = Verdict::denied;
   }
   return verdict;
@@ -65,15 +79,15 @@ Permits::Verdict Permits::check(const proto::Permit& permit) const {
 
 bool Permits::withholds(const proto::Message& message) const {
   if (!message.reply.starts_with(js::kAckPrefix)) return false;
-  const auto permit = proto::Permit::parse(
-      proto::header_value(message.headers(), proto::kPermitHeader).value_or(""));
+  const auto permit = proto::Permit::of(message.headers());
   return permit && check(*permit) == Verdict::denied;
 }
 
 proto::Permit::Rate Permits::rate_of(const proto::Permit& permit) const {
   const std::lock_guard lock(mutex_);
   const auto found = logins_.find(permit.user);
-  return found == logins_.end() ? permit.rate : found->second.rate;
+  const bool is_present = found != logins_.end() && found->second.rate.payer == permit.rate.payer;
+  return is_present ? found->second.rate : permit.rate;
 }
 
 }  // namespace pipit

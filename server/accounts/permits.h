@@ -28,6 +28,7 @@ class Permits {
  public:
   // Any address that identifies a client until remove(). It is never read.
   using Client = const void*;
+  enum class Verdict : uint8_t { holds, denied, absent };
 
   explicit Permits(std::string server_id) : server_id_(std::move(server_id)) {}
 
@@ -41,23 +42,28 @@ class Permits {
   void remove(Client client);
 
   // The text of the permit for a request on `subject`. For a client that was not added, it never holds.
-  std::string issue(Client client, std::string_view subject) const;
+  std::string issue(Client client, std::string_view subject, proto::Permit::Rate rate) const;
+  // `source`: a subject that the user has to be allowed to read; empty: none.
+  Verdict check(const proto::Permit& permit, std::string_view source = {}) const;
   bool holds(const proto::Permit& permit) const { return check(permit) == Verdict::holds; }
+  // What check() asks of the rights of each connection.
+  static bool allows(const PermissionSet& rights, const proto::Permit& permit,
+                     std::string_view source);
+  // Permit::user, and the identity in it.
+  static std::string user_of(std::string_view account, std::string_view identity);
+  static std::string_view identity_in(std::string_view user);
   // For a message from a leaf link. True: a consumer delivers it by a permit whose user is connected here without the right.
   // An absent user may be a client of a further server.
   bool withholds(const proto::Message& message) const;
-  // The present rate of the user, or that of the permit if the user is absent.
+  // The present rate of the payer, or that of the permit if the payer is absent.
   proto::Permit::Rate rate_of(const proto::Permit& permit) const;
 
  private:
-  enum class Verdict : uint8_t { holds, denied, absent };
   struct Login {
     std::shared_ptr<const PermissionSet> rights;
     proto::Permit::Rate rate;
   };
   using Logins = std::multimap<std::string, Login, std::less<>>;  // by Permit::user
-
-  Verdict check(const proto::Permit& permit) const;
 
   const std::string server_id_;
   mutable std::mutex mutex_;  // of what follows

@@ -157,12 +157,6 @@ std::shared_ptr<RateBucket> AbuseGuard::bucket_of(const std::string& user, int64
   return rate_of(user, now_ns).bucket;
 }
 
-int64_t AbuseGuard::charge_redelivery(std::string_view user, const RateLimits& limits, size_t bytes,
-                                      int64_t now_ns) {
-  if (!limits.any()) return 0;
-  return bucket_of(std::string("\nredelivery ").append(user), now_ns)->take(limits, bytes, now_ns);
-}
-
 int64_t AbuseGuard::history_wait_ns(const std::string& user, const RateLimits& limits,
                                     const HistoryRange& range, int64_t now_ns) {
   const std::lock_guard lock(users_mutex_);

@@ -75,9 +75,6 @@ class AbuseGuard {
   // The bucket that all clients of `user` share, which is any text. After its last client has left, the guard keeps it
   // until it is full again, or there is no room.
   std::shared_ptr<RateBucket> bucket_of(const std::string& user, int64_t now_ns);
-  // RateBucket::take() for one redelivery. These have a bucket of their own, so that they delay no acknowledgement.
-  int64_t charge_redelivery(std::string_view user, const RateLimits& limits, size_t bytes,
-                            int64_t now_ns);
   // These two are those of the user's HistoryAllowance.
   int64_t history_wait_ns(const std::string& user, const RateLimits& limits,
                           const HistoryRange& range, int64_t now_ns);

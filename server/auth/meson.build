@@ -1,6 +1,6 @@
 sources = files('abuse_guard.cc', 'auth_worker.cc', 'authenticators.cc', 'history_allowance.cc', 'login.cc',
-  'logins.cc', 'mqtt_login_authenticator.cc', 'password_authenticator.cc', 'program_authenticator.cc',
-  'proxy_authenticator.cc')
+  'logins.cc', 'mqtt_login_authenticator.cc', 'password_authenticator.cc', 'permit_checks.cc',
+  'program_authenticator.cc', 'proxy_authenticator.cc')
 if sodium.found()
   sources += files('callout/callout.cc', 'callout/callout_authenticator.cc', 'callout/callout_client.cc',
     'jwt/claim_accounts.cc', 'jwt/claims_requests.cc', 'jwt/hub_accounts.cc', 'jwt/jwt_authenticator.cc',

@@ -153,7 +153,8 @@ void Delivery::publish_by_link(std::string_view to, Endpoint& link, const proto:
 void Delivery::publish_to_links(Endpoint& publisher, const proto::Message& message,
                                 const net::SlabRef& slab) {
   busy_ = true;
-  const router::MatchResult& match = *cache_of(publisher.account()).find(message.subject);
+  const router::MatchResult& match =
+      *cache_of(publisher.account()).find(message.to.empty() ? message.subject : message.to);
   if (std::ranges::any_of(match.plain, is_of_link)) publisher.pauses().count_message();
   RequestPiece request;
   const Origin origin = origin_of(&publisher);

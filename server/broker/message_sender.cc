@@ -10,11 +10,11 @@
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
 #include "protocol/permit.h"
-#include "protocol/rfc3339.h"
 #include "protocol/sender_headers.h"
 #include "server/accounts/bounded_requests.h"
 #include "server/accounts/sender_settings.h"
 #include "server/broker/broker.h"
+#include "server/broker/endpoint.h"
 #include "server/broker/reactor.h"
 #include "server/broker/trace/trace_request.h"
 #include "transport/loop.h"
@@ -42,16 +42,22 @@ bool may_read_subject(const PermissionSet& rights, std::string_view subject) {
   return rights.may_subscribe(subject, {}) && rights.may_receive(subject, {});
 }
 
-// A schedule runs while its user is away, so no permit can end it. True: the schedule repeats, or copies a message that is
-// stored later.
-bool outlasts_rights(std::string_view pattern, bool has_source) {
-  constexpr std::string_view kAt = "@at ";
-  if (!pattern.starts_with(kAt)) return true;
-  if (!has_source) return false;
-  std::string fault;
-  const std::optional<proto::Timestamp> time =
-      proto::parse_rfc3339(pattern.substr(kAt.size()), fault);
-  return time && time->unix_ns() > net::Loop::unix_ns();
+// False for a publisher whose only rule is its rate: its headers stay as they are.
+bool is_checked(const SenderRules& rules, const PermissionSet* rights) {
+  return rules.is_named || (rights != nullptr && rights->bounds_replies());
+}
+
+// Writes the sender's permit for `subject` into the header `name`. False: it needs none.
+bool add_permit(const MessageSender& sender, std::string& headers, std::string_view name,
+                std::string_view subject) {
+  proto::Permit::Rate rate = sender.publisher->publish_rate();
+  const bool has_right = sender.rights != nullptr && sender.rights->bounds_replies();
+  if (!has_right && !rate.any()) return false;
+  proto::replace_headers(
+      headers, name,
+      has_right ? sender.reactor.broker().permits.issue(sender.publisher, subject, std::move(rate))
+                : permit_of_rate(headers, name, std::move(rate)));
+  return true;
 }
 
 }  // namespace
@@ -60,15 +66,15 @@ SenderRules MessageSender::renew_rules(SenderSettings own, bool is_closing) cons
   Broker& broker = reactor.broker();
   const Options& options = reactor.settings().options;
   if (has_reply_list() && !is_closing)
-    broker.permits.set_rights(key, account.name, identity, rights->shared_from_this());
+    broker.permits.set_rights(publisher, account.name, identity, rights->shared_from_this());
   else if (rules.any != 0)
-    broker.permits.remove(key);
+    broker.permits.remove(publisher);
   SenderRules now;
   now.is_named = own.is_named || port_names_senders(options, way);
-  now.any = now.is_named || has_reply_list() ? 1 : 0;
+  now.any = is_checked(now, rights) || publisher->publish_rate().any() ? 1 : 0;
   // A visitor may log in as a leaf node unless these have users of their own.
-  now.is_trusted =
-      own.is_trusted || (is_leaf() && options.leafnodes.trust_sender_header && now.any == 0);
+  now.is_trusted = own.is_trusted ||
+                   (is_leaf() && options.leafnodes.trust_sender_header && !is_checked(now, rights));
   // Only the answer of on_login shows that the program uses the header.
   if ((own.is_named || own.is_trusted) && options.on_login != nullptr && !account.guards_senders())
     broker.accounts.guard_senders_of(account);
@@ -83,7 +89,8 @@ std::optional<std::string> MessageSender::rewrite_headers(std::string_view heade
   const bool drops_sender = !rules.is_trusted && (rules.is_named || account.guards_senders());
   // A leaf node writes this header for its own clients, and they would be free of their bounds without it.
   const bool drops_requester = has_reply_list() || (drops_sender && !is_leaf());
-  if (rules.any == 0 && !(drops_sender && proto::may_name_sender(headers))) return std::nullopt;
+  if (!is_checked(rules, rights) && !(drops_sender && proto::may_name_sender(headers)))
+    return std::nullopt;
 
   proto::LenientHeaders lines(headers);
   std::string block = std::string(lines.version()).append(proto::kHeaderEnd);
@@ -105,8 +112,7 @@ std::optional<std::string> MessageSender::rewrite_headers(std::string_view heade
 }
 
 std::string_view MessageSender::forbidden_header(std::string_view headers) const {
-  std::string_view schedule;
-  bool has_source = false;
+  if (!is_checked(rules, rights)) return {};
   for (proto::LenientHeaders lines(headers); lines.next();) {
     const std::string_view value = lines.value();
     if (value.empty()) continue;
@@ -120,12 +126,7 @@ std::string_view MessageSender::forbidden_header(std::string_view headers) const
     if (lines.is(kExpectedSubjectHeader) && !rights->may_publish(value) &&
         !may_read_subject(*rights, value))
       return kExpectedSubjectHeader;
-    has_source |= lines.is(kScheduleSourceHeader);
-    if (lines.is(kScheduleHeader) && rights->bounds_replies() &&
-        !std::exchange(schedule, value).empty())
-      return kScheduleHeader;  // a second one would hide the first
   }
-  if (!schedule.empty() && outlasts_rights(schedule, has_source)) return kScheduleHeader;
   return {};
 }
 
@@ -138,16 +139,14 @@ HeldMessage MessageSender::with_sender(const proto::Message& message,
 
 bool MessageSender::add_requester(std::string& headers, std::string_view subject,
                                   std::string_view permitted) const {
-  if (!has_reply_list()) return false;
-  const std::string value = requester_of(subject, permitted, identity, *rights);
+  const std::string value =
+      has_reply_list() ? requester_of(subject, permitted, identity, *rights) : std::string();
   if (!value.empty()) proto::replace_headers(headers, proto::kRequesterHeader, value);
-  if (!needs_permit(subject)) return !value.empty();
+  if (rules.any == 0 || !needs_permit(subject)) return !value.empty();
   const DomainPrefix& domain = reactor.delivery().domain();
   const std::string resolved =
       domain.covers(permitted) ? domain.resolved(permitted) : std::string(permitted);
-  proto::replace_headers(headers, proto::kPermitHeader,
-                         reactor.broker().permits.issue(key, resolved));
-  return true;
+  return add_permit(*this, headers, proto::kPermitHeader, resolved);
 }
 
 HeldMessage MessageSender::with_requester(const proto::Message& message,
@@ -160,6 +159,14 @@ HeldMessage MessageSender::with_requester(const proto::Message& message,
     if (std::string headers(message.headers()); add_requester(headers, subject, subject))
       return delivery.with_headers(message, slab, headers);
   }
+  const bool may_be_schedule =
+      has_reply_list() ||
+      (rules.any != 0 && message.headers().find(kScheduleHeader) != std::string_view::npos);
+  if (message.header_size > 0 && may_be_schedule &&
+      is_lasting_schedule(message.headers(), net::Loop::unix_ns()))
+    if (std::string headers(message.headers());
+        add_permit(*this, headers, proto::kSchedulePermitHeader, message.subject))
+      return delivery.with_headers(message, slab, headers);
   return {message, slab.share()};
 }
 

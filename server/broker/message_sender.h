@@ -18,15 +18,15 @@
 
 namespace pipit {
 
+class Endpoint;
 class Reactor;
 
 // What a publisher keeps between messages, so that one without rules pays no more than a branch.
 struct SenderRules {
-  // 1 if is_named, or it has a `reply` list. No bool, so that it shares a branch with the size of the headers.
+  // 1 if is_named, or it has a `reply` list or a rate. No bool, so that it shares a branch with the size of the headers.
   uint8_t any = 0;
   bool is_named : 1 = false;    // the server writes its identity into Pipit-User
   bool is_trusted : 1 = false;  // its own Pipit-User stays
-  bool is_limited : 1 = false;  // it has a rate
 };
 
 struct MessageSender {
@@ -39,17 +39,17 @@ struct MessageSender {
 
   // Returns `headers` with its own Pipit-User, or without a forged one. Nothing: they stay as they are.
   std::optional<std::string> rewrite_headers(std::string_view headers) const;
-  // If it has a `reply` list, and JetStream has to know that for `subject`, this writes the header Pipit-Requester,
+  // If JetStream has to know its `reply` list or its rate for `subject`, this writes the header Pipit-Requester,
   // Pipit-Permit or both, and returns true. `permitted`: see requester_of().
   bool add_requester(std::string& headers, std::string_view subject,
                      std::string_view permitted) const;
-  // Return the message after rewrite_headers(), and after add_requester().
+  // Return the message after rewrite_headers(), and after add_requester() or with the permit of a schedule.
   HeldMessage with_sender(const proto::Message& message, const net::SlabRef& slab) const;
   HeldMessage with_requester(const proto::Message& message, const net::SlabRef& slab) const;
 
   Reactor& reactor;
   Account& account;
-  const void* key;  // names the publisher in Broker::permits
+  const Endpoint* publisher;  // its address names it in Broker::permits
   WayIn way;
   std::string_view identity;
   const PermissionSet* rights;  // null: it may do everything

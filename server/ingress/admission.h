@@ -27,6 +27,7 @@
 
 #include "protocol/connect_info.h"
 #include "protocol/errors.h"
+#include "protocol/permit.h"
 #include "server/auth/login.h"
 #include "server/broker/peer_info.h"
 #include "server/broker/settings.h"
@@ -80,6 +81,8 @@ class Admission final : private net::Timer {
   [[nodiscard]] bool pace(size_t size, bool is_complete);
   // Charges what pace() or book() could not know. The next operation waits for it.
   void charge(size_t messages, size_t bytes);
+  // For JetStream, which counts what it repeats for the client.
+  proto::Permit::Rate rate() const;
   // True if an operation would have to wait for more than ten seconds.
   bool is_far_in_debt();
   // Those of the HistoryAllowance of its user. Without a rate nothing waits.

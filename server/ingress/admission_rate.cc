@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "protocol/short_hash.h"
 #include "server/accounts/abuse_address.h"
 #include "server/accounts/way_in.h"
 #include "server/auth/logins.h"
@@ -12,6 +13,7 @@
 #include "server/ingress/admission.h"
 #include "server/ingress/admission_limits.h"
 #include "server/ingress/remote_endpoint.h"
+#include "transport/loop.h"
 
 namespace pipit {
 namespace {
@@ -28,11 +30,23 @@ void Admission::apply_rates() {
   else if (client_.accepted_ && limits_ != nullptr)
     own = limits_->granted;
   const RateLimits rates = RateLimits::merged(own, settings().options, client_.way_);
+  const bool had_rate = has_rate();
   if (limits_ != nullptr || rates.any()) limits().rates = rates;
   paces_ = rates.any() && client_.way_.protocol != Protocol::http;  // see book()
+  if (has_rate() != had_rate) client_.update_sender_rules();
   if (client_.sender_rules_.any != 0)
-    client_.broker_.permits.set_rate(static_cast<const Endpoint*>(&client_),
-                                     {rates.msgs, rates.bytes});
+    client_.broker_.permits.set_rate(static_cast<const Endpoint*>(&client_), rate());
+}
+
+// A reload may give a rate to the consumers of a user with `reply`, so it is a payer even without one.
+proto::Permit::Rate Admission::rate() const {
+  if (!has_rate() && client_.sender_rules_.any == 0) return {};
+  const RateLimits rates = has_rate() ? limits_->rates : RateLimits{0, 0};
+  const bool is_http = client_.way_.protocol == Protocol::http;
+  const int64_t age_ns = reactor().now_ns() - client_.stats_.start_ns;
+  // The id keeps apart the connections of different servers and runs.
+  return {rates.msgs, rates.bytes, is_http ? net::Loop::unix_ns() - age_ns : 0,
+          proto::short_hash(client_.broker_.server_id + history_key())};
 }
 
 bool Admission::has_rate() const { return limits_ != nullptr && limits_->rates.any(); }

@@ -48,6 +48,7 @@ class RemoteEndpoint : public Endpoint, protected net::StreamHandler {
   }
 
   Admission& admission() { return admission_; }
+  proto::Permit::Rate publish_rate() const final { return admission_.rate(); }
 
   // Endpoint
   const net::PeerAddress& peer() const final { return stream_->peer(); }

@@ -149,15 +149,17 @@ void JsHost::publish(const js::HostMessage& message) {
   if (reactor_.interest_observer() != nullptr) [[unlikely]]
     out.to = message.to;
   const bool now = !reactor_.delivery().busy() && waiting_.empty() && !pauses().any();
-  if (now && in_turn_ && !message.to.empty() && gather(out, message.to)) return;
+  if (now && in_turn_ && !message.to.empty() && !message.only_by_links && gather(out, message.to))
+    return;
   if (!run_.empty()) send_run();
   // gather() leaves what is for this reactor, and what is for nobody any more.
   if (now && !message.to.empty() && !has_interest(message.to)) return take_back(message.reply);
   Composed composed = compose(out, area_, !now);
   // What a stream publishes while it takes this may begin a new area.
   net::SlabRef slab = composed.own ? std::move(composed.own) : area_.slab().share();
-  if (now) return send(composed.message, slab, message.to);
-  waiting_.push_back({composed.message, std::move(slab), std::string(message.to)});
+  if (now) return send(composed.message, slab, message.to, message.only_by_links);
+  waiting_.push_back(
+      {composed.message, std::move(slab), std::string(message.to), message.only_by_links});
   if (!in_turn_) wake();
 }
 
@@ -192,8 +194,20 @@ void JsHost::take_back(std::string_view reply) {
   if (reply.starts_with(js::kAckPrefix)) publish({reply, {}, {}, js::kUnseenNak});
 }
 
-void JsHost::send(const proto::Message& message, const net::SlabRef& slab, std::string_view to) {
+void JsHost::send(const proto::Message& message, const net::SlabRef& slab, std::string_view to,
+                  bool only_by_links) {
   if (to.empty()) return reactor_.delivery().publish(*this, message, slab);
+  if (only_by_links) [[unlikely]] {
+    // publish_to_links() serves no queue group and no import, and a subscriber by import may be a link.
+    const auto destinations = reactor_.delivery().destinations(account(), to);
+    const auto is_client = [](const router::SubRef& ref) { return ref.import == 0; };
+    const auto is_imported = [](const router::SubRef& ref) {
+      return ref.import != 0 && ref.import < router::kByLink;
+    };
+    if (destinations.size() == 1 && is_reached(destinations, is_client) &&
+        !is_reached(destinations, is_imported))
+      return reactor_.delivery().publish_to_links(*this, message, slab);
+  }
   if (!full_links_.empty()) reactor_.delivery().choose_by(this);
   reactor_.delivery().publish_to(to, *this, message, slab);
   reactor_.delivery().choose_by(nullptr);
@@ -397,7 +411,7 @@ void JsHost::drain() {
     if (!next.to.empty() && !has_interest(next.to))
       take_back(next.message.reply);
     else
-      send(next.message, next.slab, next.to);
+      send(next.message, next.slab, next.to, next.only_by_links);
   }
 }
 

@@ -72,7 +72,8 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
   struct Waiting {
     proto::Message message;
     net::SlabRef slab;
-    std::string to;  // as in js::HostMessage
+    std::string to;  // these two as in js::HostMessage
+    bool only_by_links = false;
   };
 
   struct FullLink {
@@ -97,7 +98,8 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
   // The message with this reply subject could not be delivered, because the client that requested it has
   // disconnected. Returns it to its consumer, which delivers it again at once, like nats-server.
   void take_back(std::string_view reply);
-  void send(const proto::Message& message, const net::SlabRef& slab, std::string_view to);
+  void send(const proto::Message& message, const net::SlabRef& slab, std::string_view to,
+            bool only_by_links);
   void drain();
   bool is_full_client(const router::SubRef& ref) const;
   bool are_readers_full(std::span<const Delivery::Destination> destinations) const;

@@ -59,8 +59,7 @@ void restore_delivered(proto::Message& message) {
 // Nothing: `message` is not one that a consumer delivers by a permit.
 std::optional<proto::Permit> permit_of_delivery(const proto::Message& message) {
   if (message.header_size == 0 || !message.reply.starts_with(kAckReplies)) return std::nullopt;
-  return proto::Permit::parse(
-      proto::header_value(message.headers(), proto::kPermitHeader).value_or(""));
+  return proto::Permit::of(message.headers());
 }
 
 // Traces end at a link, as this server's INFO and CONNECT say. A message that is only traced must never be delivered.

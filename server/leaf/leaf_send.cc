@@ -7,7 +7,9 @@
 
 #include "protocol/errors.h"
 #include "protocol/headers.h"
+#include "protocol/jetstream/ack_subject.h"
 #include "protocol/leaf/leaf_writer.h"
+#include "protocol/permit.h"
 #include "protocol/sender_headers.h"
 #include "protocol/to_size.h"
 #include "protocol/writer.h"
@@ -37,6 +39,13 @@ bool is_wanted_copy(const SubscriptionRecord& sub, const proto::Message& message
          ((origin_cid & kStoresOwnMessages) == 0 || message.reply.empty());
 }
 
+// A schedule that may run only while its user has a right. False for the copy that a reader of its stream gets.
+bool is_checked_schedule(const proto::Message& message) {
+  const auto permit = proto::Permit::of(message.headers(), proto::kSchedulePermitHeader);
+  return permit && permit->has_right() && !message.reply.starts_with(js::kAckPrefix) &&
+         !message.subject.starts_with("_INBOX");
+}
+
 }  // namespace
 
 Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& message,
@@ -45,7 +54,8 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
   const SubscriptionRecord* const sub = wanted(ref, message.subject, origin_cid);
   const std::string_view to = message.to.empty() ? message.subject : message.to;
   if (sub == nullptr || !joined_ || !rules_->sends(to, reactor_.verdicts())) return Delivered::no;
-  if (to.starts_with('$') && !may_send_special(*sub, to, message, origin_cid)) return Delivered::no;
+  const bool is_special = to.starts_with('$') || (message.header_size != 0 && !peer_.knows_senders);
+  if (is_special && !may_send_special(*sub, to, message, origin_cid)) return Delivered::no;
   const size_t size = message.header_size + message.body().size();
   if (peer_.max_payload > 0 && size > to_size(peer_.max_payload) &&
       is_too_large(message.headers(), size)) [[unlikely]] {
@@ -71,9 +81,11 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
 bool LeafLink::may_send_special(const SubscriptionRecord& sub, std::string_view to,
                                 const proto::Message& message, uint64_t origin_cid) {
   if (to.starts_with(kMqttSubjects)) return is_wanted_copy(sub, message, origin_cid);
-  if (message.header_size == 0 || peer_.knows_senders || !to.starts_with("$JS.") ||
-      !proto::BoundedUser::of(message.headers()))
-    return true;
+  if (message.header_size == 0 || peer_.knows_senders) return true;
+  const bool is_bounded = to.starts_with("$JS.")
+                              ? proto::BoundedUser::of(message.headers()).has_value()
+                              : is_checked_schedule(message);
+  if (!is_bounded) return true;
   if (violations_ < kRefusalsSaid) {
     ++violations_;
     say(LogLevel::warning,

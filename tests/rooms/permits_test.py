@@ -8,6 +8,7 @@ import contextlib
 import json
 import signal
 import socket
+import time
 
 from tests.admission.cases import PROGRAM, case, run_cases
 from tests.rooms.shared_secret import ISSUER, SECRET, hs256_token
@@ -16,7 +17,7 @@ from tests.support.server_process import ServerProcess, check, equal, wait_until
 
 
 def rights(room):
-    return f"""permissions {{ subscribe: ["_INBOX.>"], reply: ["_INBOX.>", "room.later"]
+    return f"""permissions {{ subscribe: ["_INBOX.>", "room.{room}"], reply: ["_INBOX.>", "room.later"]
       publish: ["$JS.API.CONSUMER.CREATE.ROOM.*.room.{room}", "$JS.hub.API.CONSUMER.CREATE.ROOM.*.room.{room}",
                 "$JS.API.CONSUMER.MSG.NEXT.ROOM.{room}", "$JS.hub.API.CONSUMER.MSG.NEXT.ROOM.{room}",
                 "$JS.API.CONSUMER.MSG.NEXT.ROOM.own", "room.timer"] }}"""
@@ -29,7 +30,8 @@ def logins(room):
 
 
 STORE = """jetstream { store_dir: "@DIR@", domain: hub
-  streams: [{ name: ROOM, subjects: ["room.>"], allow_msg_schedules: true, allow_rollup_hdrs: true }] }\n"""
+  streams: [{ name: ROOM, subjects: ["room.>"], allow_msg_schedules: true, allow_rollup_hdrs: true,
+              allow_direct: true }] }\n"""
 
 
 @contextlib.contextmanager
@@ -132,7 +134,7 @@ def it_is_checked_after_a_restart():
 def a_visitor_cannot_write_its_own_permit():
     with running(logins("garden") + STORE) as server:
         backend, ben = enter(server, "backend"), enter(server, "ben")
-        forged = "ELSEWHERE a . 0 0 nobody"
+        forged = "ELSEWHERE a . 0 0 0 . nobody"
         config = {"filter_subject": "room.garden", "deliver_subject": "_INBOX.page", "metadata": {"_pipit.permit": forged}}
         ben.request("$JS.API.CONSUMER.CREATE.ROOM.own.room.garden", json.dumps({"stream_name": "ROOM", "config": config}),
                     header_block([(b"Pipit-Permit", forged.encode())]))
@@ -152,19 +154,19 @@ def the_same_consumer_is_created_again_after_a_new_rate():
 
 @contextlib.contextmanager
 def linked():
-    """Gives a back end at the hub, and the edge."""
+    """Gives a back end at the hub, the edge, and the hub."""
     leafnodes = 'max_payload: 2000\nleafnodes { listen: "127.0.0.1:-1", authorization { user: edge, password: pw } }'
     with running(logins("none") + STORE + leafnodes) as hub:
         url = f'nats://edge:pw@127.0.0.1:{hub.port("leafnode connections")}'
         with running(logins("garden") + f'max_payload: 2000\nleafnodes {{ remotes: [{{ url: "{url}" }}] }}') as edge:
             backend, probe = enter(hub, "backend"), enter(edge, "backend")
             wait_until(lambda: not probe.request("$JS.hub.API.INFO").status)
-            yield backend, edge
+            yield backend, edge, hub
 
 
 @case("push", "durable")
 def an_edge_checks_what_its_hub_delivers(kind):
-    with linked() as (backend, edge):
+    with linked() as (backend, edge, _):
         ben = enter(edge, "ben")
         start(kind, backend, ben, "$JS.hub.API")
         gets(backend, ben, "before")
@@ -176,7 +178,7 @@ def an_edge_checks_what_its_hub_delivers(kind):
 
 @case()
 def an_edge_delivers_nothing_for_a_user_who_has_left():
-    with linked() as (backend, edge):
+    with linked() as (backend, edge, _):
         listener, ben = enter(edge, room="lobby"), enter(edge, "ben")
         start("push", backend, ben, "$JS.hub.API")
         gets(backend, listener, "before")
@@ -184,21 +186,79 @@ def an_edge_delivers_nothing_for_a_user_who_has_left():
         gets_nothing(backend, listener, "push")
 
 
-@case()
-def a_schedule_neither_repeats_nor_copies_later_messages():
-    def schedule(*patterns, source=b""):
-        fields = [(b"Nats-Schedule", pattern) for pattern in patterns] + [(b"Nats-Schedule-Target", b"room.later")]
-        fields += [(b"Nats-Schedule-Source", source)] if source else []
-        try:
-            return json.loads(enter(server, "ben").request("room.timer", "", header_block(fields)).data)
-        except AssertionError as error:
-            return str(error)
+@case("push", "durable")
+def a_hub_delivers_nothing_to_its_own_clients_for_the_user_of_an_edge(kind):
+    with linked() as (backend, edge, hub):
+        listener, ben = enter(hub, room="lobby"), enter(edge, "ben")
+        start(kind, backend, ben, "$JS.hub.API")
+        gets(backend, ben, "before")
+        leave(ben)
+        gets_nothing(backend, listener, kind)
 
+
+def schedule(client, *patterns, source=b"room.garden", subject="room.timer", target=b"room.later"):
+    fields = [(b"Nats-Schedule", pattern) for pattern in patterns] + [(b"Nats-Schedule-Target", target)]
+    fields += [(b"Nats-Schedule-Source", source)] if source else []
+    return json.loads(client.request(subject, "", header_block(fields)).data)
+
+
+def last_on(backend, subject):
+    return backend.request(f"$JS.API.DIRECT.GET.ROOM.{subject}")
+
+
+def copies(backend, text):
+    backend.request("room.garden", text)
+    wait_until(lambda: last_on(backend, "room.later").data.decode() == text)
+    check(b"Permit" not in last_on(backend, "room.later").headers)
+
+
+def copies_nothing(backend):
+    """Schedules run in the order in which they are due, so the visitor's has had its turn before that of the back end."""
+    backend.request("room.garden", "secret")
+    due = time.strftime("@at %Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + 2.2))
+    schedule(backend, due.encode(), subject="room.clock", target=b"room.proof")
+    wait_until(lambda: last_on(backend, "room.proof").data == b"secret")
+    check(last_on(backend, "room.later").data != b"secret")
+
+
+@case("reload", "ban")
+def the_schedule_of_a_configured_user_repeats_while_it_has_the_right(end):
+    with running(logins("garden") + STORE + "moderators: [backend]") as server:
+        backend, ben = enter(server, "backend"), enter(server, "ben")
+        equal(schedule(ben, b"@every 1s")["seq"], 1)
+        leave(ben)
+        server.stop()
+        server.launch()
+        backend = enter(server.ready(), "backend")
+        copies(backend, "it is away")
+        if end == "reload":
+            reload(server, "garden", "lobby")
+        else:
+            check(b"error" not in backend.request("$PIPIT.BAN", '{"identity": "ben", "duration": "1h"}').data)
+        copies_nothing(backend)
+
+
+@case()
+def a_schedule_follows_the_tokens_of_its_user():
     with running(logins("garden") + STORE) as server:
-        later = b"@at 2200-01-01T00:00:00Z"
-        equal(schedule(later)["seq"], 1)
-        for refusal in (schedule(b"@every 1s"), schedule(b"@every 1s", later), schedule(later, source=b"_INBOX.a")):
-            check(refusal.endswith("with the header Nats-Schedule'"), refusal)
+        backend, first, other_tab = enter(server, "backend"), enter(server, room="garden"), enter(server, room="lobby")
+        schedule(first, b"@every 1s", b"@at 2020-01-01T00:00:00Z")  # the second line does not hide the first
+        copies(backend, "one connection has the right")
+        leave(first)
+        copies_nothing(backend)
+        leave(other_tab)
+        returned = enter(server, room="garden")
+        copies(backend, "it is back")
+        returned.close()
+
+
+@case()
+def a_hub_refuses_a_schedule_that_it_cannot_check():
+    with linked() as (_, edge, _):
+        ben, later = enter(edge, "ben"), b"@at 2200-01-01T00:00:00Z"
+        equal(schedule(ben, later, source=b"")["seq"], 1)
+        for pattern in (b"@every 1s", later):
+            check("only on the user's own server" in schedule(ben, pattern)["error"]["description"])
 
 
 run_cases()

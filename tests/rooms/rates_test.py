@@ -13,7 +13,7 @@ import time
 from tests.admission.cases import PROGRAM, case, run_cases
 from tests.mqtt.device import Device, Message
 from tests.rooms.shared_secret import ISSUER, SECRET, hs256_token
-from tests.support.nats_client import NatsClient
+from tests.support.nats_client import NatsClient, header_block
 from tests.support.server_process import Client, ServerProcess, check, equal, wait_until
 from tests.websocket.http_clients import Web
 
@@ -27,10 +27,12 @@ def running(rate, more=""):
       websocket {{ listen: "127.0.0.1:-1", no_tls: true, http_api: true }}
       mqtt {{ listen: "127.0.0.1:-1" }}
       leafnodes {{ listen: "127.0.0.1:-1" }}
-      jetstream {{ store_dir: "@DIR@", streams: [{{ name: CHAT, subjects: ["chat.>"] }}] }}
+      jetstream {{ store_dir: "@DIR@", streams: [{{ name: CHAT, subjects: ["chat.>"], allow_direct: true,
+                                                    allow_msg_schedules: true, allow_rollup_hdrs: true }}] }}
       history: [CHAT]
       authorization {{ timeout: 60
-        users: [{{ user: backend, password: pw, max_msgs_per_second: 0, max_bytes_per_second: 0 }}, {{ user: guest }}]
+        users: [{{ user: backend, password: pw, max_msgs_per_second: 0, max_bytes_per_second: 0 }}, {{ user: guest }},
+                {{ user: plain }}]
         openid {{ issuer: "{ISSUER}", audience: chat, secret: "{SECRET}", user: "{{{{claim(name)}}}}"
           permissions {{ reply: ["_INBOX.>"] }} }} }}
       {more}"""
@@ -44,6 +46,20 @@ def token(sub="ann", name="Ann"):
 
 def visitor(server, **claims):
     return NatsClient(server.port(), auth_token=token(**claims))
+
+
+def limited(server, kind):
+    """A visitor with a `reply` list, or one without."""
+    return visitor(server) if kind == "reply" else NatsClient(server.port(), user="plain")
+
+
+def add_consumer(client, name, **config):
+    answer = client.request(f"$JS.API.CONSUMER.CREATE.CHAT.{name}", json.dumps({"stream_name": "CHAT", "config": config}))
+    check(b"error" not in answer.data, answer)
+
+
+def deliveries(backend, name):
+    return json.loads(backend.request(f"$JS.API.CONSUMER.INFO.CHAT.{name}").data)["delivered"]["consumer_seq"]
 
 
 def backend_of(server):
@@ -124,20 +140,103 @@ def wills_count():
         Device(port, **login)
 
 
-@case()
-def redeliveries_of_all_consumers_keep_to_the_rate():
+@case("reply", "plain")
+def redeliveries_of_all_consumers_keep_to_the_rate(kind):
     with running("max_bytes_per_second: 2000") as server:
-        backend, ann = backend_of(server), visitor(server)
+        backend, ann = backend_of(server), limited(server, kind)
         backend.request("chat.large", "x" * 100_000)
         ann.subscribe("_INBOX.watch")
         for name in ("a", "b"):
-            config = {"deliver_subject": "_INBOX.watch", "ack_policy": "explicit", "ack_wait": 30_000}
-            ann.request(f"$JS.API.CONSUMER.CREATE.CHAT.{name}", json.dumps({"stream_name": "CHAT", "config": config}))
+            add_consumer(ann, name, deliver_subject="_INBOX.watch", ack_policy="explicit", ack_wait=30_000)
         # Each consumer learns of the debt by its first redelivery.
         for _ in range(4):
             ann.next()
         for name in "ab" * 10:
-            equal(json.loads(backend.request(f"$JS.API.CONSUMER.INFO.CHAT.{name}").data)["delivered"]["consumer_seq"], 2)
+            equal(deliveries(backend, name), 2)
+
+
+@case()
+def redeliveries_to_a_limited_worker_hold_back_no_other():
+    with running("max_bytes_per_second: 2000") as server:
+        backend, worker = backend_of(server), limited(server, "plain")
+        backend.request("chat.large", "x" * 100_000)
+        add_consumer(worker, "jobs", durable_name="jobs", ack_policy="explicit", ack_wait=30_000)
+        worker.subscribe("_INBOX.slow")
+        worker.publish("$JS.API.CONSUMER.MSG.NEXT.CHAT.jobs", "1000", reply="_INBOX.slow")
+        for _ in range(2):
+            worker.next()
+        backend.subscribe("_INBOX.fast", 3)
+        backend.publish("$JS.API.CONSUMER.MSG.NEXT.CHAT.jobs", "20", reply="_INBOX.fast")
+        for _ in range(20):
+            equal(backend.next().subject, b"chat.large")
+        equal(deliveries(backend, "jobs"), 22)
+
+
+def fill_with_history(backend):
+    """Each subject has a little more than half of the least allowance for bytes."""
+    for subject in ("chat.a", "chat.b", "chat.c", "chat.d"):
+        for _ in range(4):
+            backend.request(subject, "x" * 800_000)
+
+
+@case("reply", "plain")
+def new_consumers_get_history_again_only_within_the_allowance(kind):
+    def watch(name, subject, count):
+        add_consumer(ann, name, deliver_subject="_INBOX.watch", filter_subject=subject)
+        equal([ann.next().subject.decode() for _ in range(count)], [subject] * count)
+
+    with running("max_bytes_per_second: 10000") as server:
+        backend, ann = backend_of(server), limited(server, kind)
+        fill_with_history(backend)
+        ann.subscribe("_INBOX.watch")
+        for name in ("first", "second", "third"):
+            watch(name, "chat.a", 4)
+        watch("late", "chat.a", 1)
+        for name in "bcd":  # a first read is free
+            watch(name, f"chat.{name}", 4)
+        equal(deliveries(backend, "late"), 1)
+        backend.request("chat.b", "live")
+        equal(ann.next().data, b"live")
+
+
+@case("reply", "plain", "guest")
+def batches_of_direct_gets_are_repeated_only_within_the_allowance(kind):
+    def status_of(client, subject):
+        client.subscribe("_INBOX.get", 3)
+        client.publish("$JS.API.DIRECT.GET.CHAT", json.dumps({"seq": 1, "next_by_subj": subject, "batch": 9}),
+                       reply="_INBOX.get")
+        while not (status := client.next().status):
+            pass
+        client.send(b"UNSUB 3\r\n")
+        return status[:3]
+
+    with running("max_bytes_per_second: 10000", "no_auth_user: guest") as server:
+        connect = lambda: NatsClient(server.port()) if kind == "guest" else limited(server, kind)
+        backend, ann = backend_of(server), connect()
+        fill_with_history(backend)
+        equal([status_of(ann, "chat.a") for _ in range(4)], [b"204", b"204", b"204", b"429"])
+        equal(status_of(ann, "chat.b"), b"204")
+        equal(status_of(connect(), "chat.a"), b"204" if kind == "guest" else b"429")  # guests have a rate each
+        equal(status_of(backend, "chat.a"), b"204")
+
+
+@case()
+def repeating_schedules_keep_to_the_rate():
+    def repeat(client, name, source):
+        fields = {"Nats-Schedule": "@every 1s", "Nats-Schedule-Target": f"chat.{name}", "Nats-Schedule-Source": source}
+        client.request(f"chat.timer.{name}", "", header_block([(k.encode(), v.encode()) for k, v in fields.items()]))
+
+    def count(name):
+        info = backend.request("$JS.API.STREAM.INFO.CHAT", json.dumps({"subjects_filter": f"chat.{name}"}))
+        return json.loads(info.data)["state"].get("subjects", {}).get(f"chat.{name}", 0)
+
+    with running("max_bytes_per_second: 2000") as server:
+        backend = backend_of(server)
+        backend.request("chat.large", "x" * 100_000)
+        repeat(limited(server, "plain"), "limited", "chat.large")
+        repeat(backend, "free", "chat.large")
+        wait_until(lambda: count("free") >= 2)
+        equal(count("limited"), 1)
 
 
 @case()

@@ -328,15 +328,18 @@ def leaf_links_pass_the_header_if_they_are_trusted(trust):
 
 
 @case()
-def a_server_that_would_not_obey_reply_gets_no_request_for_a_consumer():
+def a_server_that_would_not_obey_reply_gets_no_request_for_a_consumer_and_no_lasting_schedule():
     with running(ONE_ACCOUNT + 'leafnodes { listen: "127.0.0.1:-1" }') as server:
         link = Client(server.port("leafnode connections"), user="other", headers=True, name="peer", server_id="peer",
                       version="2.12.0", **{"pass": "pw"})
         link.send("LS+ $JS.far.API.>")
+        link.send("LS+ room.timer")
         link.flush()
         ann = enter(server, "ann")
         equal(ann.request("$JS.far.API.CONSUMER.CREATE.ROOM.a", "{}").status, b"503")
         server.wait_log("would not obey")
+        ann.publish("room.timer", "", headers(Nats_Schedule="@every 1s", Nats_Schedule_Target="say.ann.later"))
+        server.wait_log("room.timer is not sent")
         ann.publish("$JS.far.API.STREAM.INFO.ROOM")
         while not (line := link.line()).startswith("HMSG"):
             pass

@@ -9,13 +9,14 @@
 #include <cstdint>
 #include <cstdio>
 #include <filesystem>
+#include <functional>
 #include <iterator>
 #include <string>
 #include <vector>
 
 #include "protocol/go_duration.h"
 #include "server/auth/jwt/operator_mode.h"
-#include "server/auth/logins.h"
+#include "server/auth/permit_checks.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/config/config_origins.h"
@@ -104,10 +105,11 @@ js::Settings jetstream_settings(const Broker& broker) {
     return broker.owner == nullptr ? std::string() : broker.owner->guard_consumer(request...);
   };
   s.is_revoked = [&broker](const proto::Permit& permit) { return !broker.permits.holds(permit); };
-  s.charge_redelivery = [&broker](const proto::Permit& permit, size_t bytes) {
-    const proto::Permit::Rate rate = broker.permits.rate_of(permit);
-    return Logins::of(broker).abuse.charge_redelivery(permit.user, {rate.msgs, rate.bytes}, bytes,
-                                                      net::Loop::now_ns());
+  s.may_run_schedule = std::bind_front(may_run_schedule, std::cref(broker));
+  s.charge_repeat = std::bind_front(charge_repeat, std::cref(broker));
+  s.charge_history = [&broker](const proto::Permit& permit, const js::Settings::Range& range,
+                               size_t bytes) {
+    return charge_history(broker, permit, {range.selection, range.first, range.last}, bytes);
   };
   s.is_importing = [&broker] { return broker.imports_store; };
   return s;
