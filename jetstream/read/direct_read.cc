@@ -1,6 +1,7 @@
 #include "jetstream/read/direct_read.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "jetstream/read/message_lookup.h"
 #include "jetstream/setup/pattern_set.h"

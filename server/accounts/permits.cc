@@ -1,6 +1,7 @@
 #include "server/accounts/permits.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "pipit/result.h"
 #include "protocol/jetstream/ack_subject.h"

@@ -49,7 +49,9 @@ def visitor(server, **claims):
 
 
 def limited(server, kind):
-    """A visitor with a `reply` list, or one without."""
+    """A visitor with a `reply` list, one without, or one that does not log in."""
+    if kind == "guest":
+        return NatsClient(server.port())
     return visitor(server) if kind == "reply" else NatsClient(server.port(), user="plain")
 
 
@@ -211,12 +213,11 @@ def batches_of_direct_gets_are_repeated_only_within_the_allowance(kind):
         return status[:3]
 
     with running("max_bytes_per_second: 10000", "no_auth_user: guest") as server:
-        connect = lambda: NatsClient(server.port()) if kind == "guest" else limited(server, kind)
-        backend, ann = backend_of(server), connect()
+        backend, ann = backend_of(server), limited(server, kind)
         fill_with_history(backend)
         equal([status_of(ann, "chat.a") for _ in range(4)], [b"204", b"204", b"204", b"429"])
         equal(status_of(ann, "chat.b"), b"204")
-        equal(status_of(connect(), "chat.a"), b"204" if kind == "guest" else b"429")  # guests have a rate each
+        equal(status_of(limited(server, kind), "chat.a"), b"204" if kind == "guest" else b"429")  # guests have a rate each
         equal(status_of(backend, "chat.a"), b"204")
 
 
