@@ -6,6 +6,7 @@
 #include "protocol/ascii.h"
 #include "protocol/headers.h"
 #include "protocol/permit.h"
+#include "protocol/reserved_tokens.h"
 #include "protocol/subject.h"
 
 namespace pipit::proto {
@@ -88,7 +89,7 @@ bool may_name_sender(std::string_view block) {
 
 bool exceeds_without_sender(std::string_view headers, uint64_t size, uint64_t limit) {
   size_t added = 0;
-  for (const std::string_view name : {kSenderHeader, kPermitHeader})
+  for (const std::string_view name : {kSenderHeader, kPermitHeader, kSchedulePermitHeader})
     if (const std::optional<std::string_view> value = header_value(headers, name))
       added += name.size() + value->size() + sizeof ": \r\n" - 1;
   // Without them the message would have no block.
@@ -118,9 +119,13 @@ std::string BoundedUser::header_value_of(std::string_view identity, int64_t max_
 
 bool BoundedUser::may_send_to(std::string_view subject) const {
   if (!is_valid_subject(subject)) return false;
+  const std::string unreserved = std::string(kAnyUnreserved).append(after_unreserved(subject));
   for (std::string_view rest = reply; !rest.empty();) {
     const std::string_view pattern = rest.substr(1, rest.find(' ', 1) - 1);
-    if (is_valid_subject(pattern) && is_subset(subject, pattern)) return true;
+    if (is_valid_subject(pattern) &&
+        is_subset(pattern.starts_with(kAnyUnreserved) ? std::string_view(unreserved) : subject,
+                  pattern))
+      return true;
     rest.remove_prefix(pattern.size() + 1);
   }
   return false;
