@@ -14,9 +14,10 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import PATIENCE_S, Client, ServerProcess, WebClient, check, equal
 
+# The pages answer no PING, and an overload may take minutes.
 LISTENERS = """listen: "127.0.0.1:-1"
 http: "127.0.0.1:-1"
-websocket { listen: "127.0.0.1:-1", no_tls: true, http_api: true }
+websocket { listen: "127.0.0.1:-1", no_tls: true, http_api: true, ping_interval: "1h" }
 """
 MARK = b"<end of a round>"
 

@@ -36,7 +36,7 @@ PIPIT, FULL = sys.argv[1], "--full" in sys.argv
 
 
 def server_with(limit_mb=None, jetstream="", reactors=2, more=""):
-    limit = f"memory_limit: {limit_mb}MB\n" if limit_mb else ""
+    limit = f"memory_limit: {limit_mb}MB\n" if limit_mb else "memory_limit: -1\n"
     return ServerProcess(PIPIT, f'''{limit}listen: "127.0.0.1:-1"
         http: "127.0.0.1:-1"
         reactors: {reactors}

@@ -28,7 +28,7 @@ LIMITS_MB = (64, 32) if FULL else (32,)
 
 
 def config_with(limit_mb=None, jetstream=""):
-    limit = f"memory_limit: {limit_mb}MB\n" if limit_mb else ""
+    limit = f"memory_limit: {limit_mb}MB\n" if limit_mb else "memory_limit: -1\n"
     return f'{limit}listen: "127.0.0.1:-1"\nreactors: 2\njetstream {{ store_dir: "store" {jetstream} }}'
 
 

@@ -25,7 +25,7 @@ def case_the_largest_packet_has_the_largest_payload():
 
 
 def case_no_size_is_announced_that_mqtt_cannot_express():
-    with Home(top="max_payload: 300MB, max_pending: 600MB", store=MEMORY) as home:
+    with Home(top="max_payload: 300MB, max_pending: 600MB, memory_limit: -1", store=MEMORY) as home:
         equal(dict(home.device(version=5).connected).get(MAXIMUM_PACKET_SIZE), None)
 
 

@@ -40,7 +40,7 @@ def case_idle_clients():
 
 
 def case_idle_sessions():
-    with ServerProcess(sys.argv[1], config=CONFIG + "reactors: 1\n") as home:
+    with ServerProcess(sys.argv[1], config=CONFIG + "reactors: 1\nmemory_limit: -1\n") as home:  # owners take 0.3 KB more
         port = home.port("MQTT clients")
 
         def subscriber(number):

@@ -135,7 +135,7 @@ def case_a_second_pubrel_on_the_next_connection():
 
 
 def case_large_messages_wait_for_a_slow_disk():
-    with Gated(STORE.replace("{", "{ max_buffered_size: 20M,")) as home, ThreadPoolExecutor() as pool:
+    with Gated(STORE.replace("{", "{ max_buffered_size: 20M,") + "\nmemory_limit: -1") as home, ThreadPoolExecutor() as pool:
         home.keeper("lamp", 5, [(0x21, 1)]).subscribe("x", qos=1)
         hub = home.device("hub", 5)
         with home.shut():

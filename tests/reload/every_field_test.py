@@ -177,7 +177,8 @@ JOE_ALONE = [{"user": "joe", "password": "x"}]
 # fmt: off
 rows(refused, BASE, host=Keys(listen="localhost:-1"), port=Keys(listen="127.0.0.1:1"), server_name="x", reactors=2,
      no_header_support=True, disable_sublist_cache=True, http_host=Keys(http="localhost:-1"),
-     http_port=Keys(http="127.0.0.1:1"), http_base_path="/x", allowed_algorithms=["ed25519"], memory_limit=1 << 30)
+     http_port=Keys(http="127.0.0.1:1"), http_base_path="/x", allowed_algorithms=["ed25519"])
+rows(refused, {**BASE, "memory_limit": -1}, memory_limit=1 << 30)
 rows(as_if_started, BASE, see.info("host"), client_advertise="far:1")
 rows(as_if_started, BASE, see.info("cluster"), cluster_name=Keys({"cluster.name": "birds"}))
 rows(as_if_started, BASE, see.varz("config_digest"), config_digest=Keys(debug=True))

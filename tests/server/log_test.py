@@ -32,7 +32,7 @@ def configured(text, **more):
 
 
 def start_sequence():
-    with configured('http: "127.0.0.1:-1"\nserver_name: one\n'
+    with configured('http: "127.0.0.1:-1"\nserver_name: one\nmemory_limit: -1\n'
                     'websocket { listen: "127.0.0.1:-1", no_tls: true }\n') as server:
         server.wait_log(
             rf"\A(\[{server.pid}\] {STAMP} )\[INF\] Starting pipit\n"

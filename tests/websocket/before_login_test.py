@@ -27,6 +27,7 @@ UPGRADE = (b"GET / HTTP/1.1\r\nHost: here\r\nUpgrade: websocket\r\nConnection: U
 CONFIG = """
 listen: "127.0.0.1:-1"
 max_connections: 100000
+memory_limit: -1
 reactors: 1
 {more}
 websocket {{ listen: "127.0.0.1:-1", no_tls: true, compression: true, {websocket} }}
