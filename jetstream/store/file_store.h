@@ -416,6 +416,11 @@ class FileStore final : public Store {
   void report_writes();
   void report_indexes();
 
+  // part_filters.cc
+  // The bytes that Bloom filters may keep beside the owners of memory. They count as free, so they have to yield.
+  uint64_t room_for_filters() const;
+  void drop_filters_without_room();  // with the lock
+
   // faults.cc
   void keep_checkpoint();
   bool is_short_of_room() const;  // with the lock

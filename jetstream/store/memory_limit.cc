@@ -44,7 +44,8 @@ void FileStore::watch_memory() {
   const std::lock_guard lock(mutex_);
   messages_.set_paused(is_short);
   if (is_short) spares_.clear();
-  caches_tally_.set(blocks + messages_.bytes(), kGaugeStep);
+  drop_filters_without_room();
+  caches_tally_.set(blocks + messages_.bytes() + filters_.bytes, kGaugeStep);
   report_writes();
 }
 
@@ -59,7 +60,7 @@ void FileStore::report_writes() {
 }
 
 void FileStore::report_indexes() {
-  uint64_t bytes = filters_.bytes;
+  uint64_t bytes = 0;
   for (const auto& segment : state_.segments) {
     bytes += sizeof(Segment) + 2 * kAroundObject;
     for (const auto& [id, index] : segment->live_parts) bytes += index->bytes() + 4 * kAroundObject;

@@ -1,7 +1,9 @@
 // Makes the Bloom filters of sealed parts, in the background. They are not stored, so a start need not wait for them:
 // a lookup reads the index of a part that has no filter yet. When the filters do not fit into their memory, they are made
 // again with fewer bits for each key, because one missing filter costs more reads than many that are less exact.
+// A shortage that others cause only drops filters, so they are as exact as before when it is over.
 #include <algorithm>
+#include <cstdint>
 #include <memory>
 #include <mutex>
 #include <utility>
@@ -60,6 +62,22 @@ bool thin_out(State& state, BloomFilter::Budget& budget) {
 
 }  // namespace
 
+// The other half is for messages.
+uint64_t FileStore::room_for_filters() const {
+  return options_.memory->limit == 0 ? UINT64_MAX : options_.memory->free_bytes() / 2;
+}
+
+void FileStore::drop_filters_without_room() {
+  const uint64_t room = room_for_filters();
+  for (const auto& [id, stream] : state_.streams) {
+    for (const auto& part : stream->parts) {
+      if (filters_.bytes <= room) return;
+      for (auto* filter : {&part->id_filter, &part->subject_filter})
+        if (filter->use_count() == 1) filter->reset();
+    }
+  }
+}
+
 // One pass over the streams serves many small parts, so that the cost of a filter does not grow with the number of streams.
 bool FileStore::make_filters() {
   struct Chosen {
@@ -90,6 +108,8 @@ bool FileStore::make_filters() {
     filters_.bits_per_key = std::min(filters_.bits_per_key + 1, BloomFilter::kMostBitsPerKey);
   bool has_made_one = false;
   for (const Chosen& chosen : all) {
+    // With a margin, or a filter would be made and dropped again and again.
+    if (filters_.bytes + filters_.most / 8 > room_for_filters()) break;
     auto index = files_.index(chosen.part->segment, chosen.count, chosen.stream);
     // If messages are missing, find_missing() comes first.
     if (!index || index.value()->size() != chosen.count) continue;

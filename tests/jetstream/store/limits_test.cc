@@ -156,6 +156,37 @@ TEST_CASE_FIXTURE(Limited,
   for (uint64_t i = 0; i < kKeys; i += 13) CHECK(store->find_last(id, key(i)).value() == i + 1);
 }
 
+TEST_CASE_FIXTURE(Limited, "filters count as free, yield to owners, and come back") {
+  constexpr uint64_t kKeys = 8000;
+  constexpr int64_t kLimit = 12 << 20;
+  options.memory = std::make_shared<MemoryUse>();
+  MemoryUse& memory = *options.memory;
+  memory.limit = kLimit;
+  options.segment_records = 200;
+  options.cache_bytes = 0;
+  REQUIRE(restart().ok());
+  make({.max_msgs_per_subject = 1});
+  for (uint64_t i = 0; i < kKeys; ++i) {
+    REQUIRE(append(key(i)).ok());
+    if (i % 100 == 99) settle();
+  }
+  const auto reads_for_new_keys = [this] {
+    store->watch_memory();
+    tidy();
+    counting.forget_reads();
+    for (uint64_t i = 0; i < 100; ++i) CHECK(store->find_last(id, key(kKeys + i)).value() == 0);
+    return uint64_t{counting.reads};
+  };
+  const uint64_t with_filters = reads_for_new_keys(), free = memory.free_bytes();
+
+  memory.gauge(MemoryKind::memory_streams) = kLimit;
+  CHECK(reads_for_new_keys() > with_filters + 1000);
+  CHECK(store->find_last(id, key(0)).value() == 1);
+  memory.gauge(MemoryKind::memory_streams) = 0;
+  CHECK(reads_for_new_keys() <= with_filters);
+  CHECK(memory.free_bytes() == free);
+}
+
 TEST_CASE_FIXTURE(
     Limited, "the store keeps to its share of a memory limit, and caches shrink under pressure") {
   constexpr int64_t kLimit = 12 << 20;
