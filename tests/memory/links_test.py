@@ -8,10 +8,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 from tests.leaf.external_test import JETSTREAM, add_stream
 from tests.leaf.joined import cases
-from tests.leaf.link_neighbours_test import CLOSED, frozen_line, numbers_of, overload_link, upload
+from tests.leaf.link_neighbours_test import CLOSED, frozen_line, numbered, numbers_of, overload_link, upload
 from tests.memory.weighing import MB, Peak
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import equal, tap, wait_until
+from tests.support.server_process import check, equal, tap, wait_until
 
 LIMIT = 32 * MB
 LIMITED = f"memory_limit: {LIMIT}\n"
@@ -55,6 +55,22 @@ def test_many_uploads_at_once_lose_nothing():
                 equal(sorted(numbers_of(receiver, subject, cameras * pictures)), sorted([*range(pictures)] * cameras))
                 equal([[each.result() for each in uploads], line.accepted], [[None] * cameras, 1])
                 peak.check_below(LIMIT)
+
+
+def test_smaller_messages_pass_uploads_that_wait_for_the_line():
+    cameras = 40
+    with frozen_line(at_edge=LIMITED, reactors=1) as (_, edge, line, office, shop), ThreadPoolExecutor(cameras) as pool:
+        with Peak(edge.pid) as peak:
+            uploads = [pool.submit(upload, edge, "up.video", 1, 1_000_000) for _ in range(cameras)]
+            wait_until(lambda: edge.json("/varz")["memory"]["held_by"]["buffers"] > 22 * MB)
+            for number, size in enumerate((5000, 60_000, 300_000) * 5):
+                shop.publish("down.picture", numbered(number, size))
+                equal(numbers_of(shop, "down.picture", 1), [number])
+            check(edge.json("/varz")["in_bytes"] < cameras * 1_000_000, "no upload has waited")
+            line.heal()
+            equal(numbers_of(office, "up.video", cameras), [0] * cameras)
+            equal([each.result() for each in uploads], [None] * cameras)
+            peak.check_below(LIMIT)
 
 
 def test_small_messages_pass_a_full_link_when_a_stream_has_taken_the_rest():

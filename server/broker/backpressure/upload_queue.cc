@@ -13,10 +13,19 @@ constexpr size_t kLeastUpload = 4096;  // a paused client may keep as much of it
 // An upload has stalled if a whole period brings less than a step.
 constexpr int64_t kUploadPeriodNs = 500 * kNsPerMs;
 constexpr size_t kUploadStep = 8 * 1024;
-constexpr size_t kBesideUpload = 512 * 1024;  // that a reactor may read meanwhile
+constexpr int64_t kBesideUpload = 512 << 10;  // that a reactor may read meanwhile
 constexpr int64_t kLookForRoomNs = 5 * kNsPerMs;
 // An upload may skip the queue if the first waiting one is larger by this factor.
 constexpr uint64_t kOvertakingRatio = 8;
+
+// A full link takes one more message of each publisher. If many have sent theirs, larger uploads have to wait for the line.
+// That may take long, so they hold up no others.
+size_t largest_beside_links(const MemoryLedger& ledger, uint32_t reactors) {
+  if (ledger.bytes_of(MemoryKind::link_buffers) == 0) return SIZE_MAX;
+  // An admitted upload counts at once, so the margin need not grow with the number of reactors.
+  const int64_t left = -ledger.excess() / std::min<int64_t>(reactors, 2);
+  return static_cast<size_t>(std::clamp<int64_t>(left - kBesideUpload, 0, INT32_MAX));
+}
 
 }  // namespace
 
@@ -36,8 +45,12 @@ bool UploadQueue::may_receive(Endpoint& client, size_t size, size_t received) {
     reactor_.hold_congested(client);
     return false;
   }
-  const bool overtakes = !waiting_.empty() && size <= waiting_.front().size / kOvertakingRatio;
-  if ((waiting_.empty() || overtakes) && has_room(size, overtakes)) {
+  const size_t largest = largest_beside_links(reactor_.broker().memory, reactors_);
+  const auto first =
+      std::ranges::find_if(waiting_, [&](const Waiting& each) { return each.size <= largest; });
+  const bool is_first = first == waiting_.end();
+  const bool overtakes = !is_first && size <= first->size / kOvertakingRatio;
+  if (size <= largest && (is_first || overtakes) && has_room(size, overtakes)) {
     count(upload, size);
     return true;
   }
@@ -76,13 +89,6 @@ uint64_t UploadQueue::active_bytes() {
 }
 
 bool UploadQueue::has_room(size_t size, bool overtakes) {
-  // A full link takes one more message of each publisher. If many have sent theirs, the next one has to wait for the line.
-  // An admitted upload counts at once, so the margin need not grow with the number of reactors.
-  const size_t at_once = std::min<size_t>(reactors_, 2);
-  if (const MemoryLedger& ledger = reactor_.broker().memory;
-      ledger.bytes_of(MemoryKind::link_buffers) > 0 &&
-      ledger.excess() + static_cast<int64_t>((size + kBesideUpload) * at_once) > 0)
-    return false;
   const uint64_t taken = active_bytes();
   const uint64_t room = reactor_.broker().memory.upload_room() / reactors_;
   if (taken + size <= room + (overtakes ? room / kOvertakingRatio : 0)) return true;
@@ -107,17 +113,21 @@ void UploadQueue::uncount(Upload& upload) {
 }
 
 void UploadQueue::on_timer() {
-  while (!waiting_.empty()) {
-    const Waiting next = waiting_.front();
+  for (;;) {
+    const size_t largest = largest_beside_links(reactor_.broker().memory, reactors_);
+    const auto first =
+        std::ranges::find_if(waiting_, [&](const Waiting& each) { return each.size <= largest; });
+    if (first == waiting_.end()) break;
+    const Waiting next = *first;
     Endpoint* const client = reactor_.find(next.client);
     const bool is_there = client != nullptr && !client->closing();
-    if (is_there && (reactor_.mailbox().congested() || !has_room(next.size, false)))
-      return reactor_.timers().arm(timer_, reactor_.after(kLookForRoomNs));
-    waiting_.pop_front();
+    if (is_there && (reactor_.mailbox().congested() || !has_room(next.size, false))) break;
+    waiting_.erase(first);
     if (!is_there) continue;
     count(client->upload, next.size);
     client->pauses().resume(Pause::upload);
   }
+  if (!waiting_.empty()) reactor_.timers().arm(timer_, reactor_.after(kLookForRoomNs));
 }
 
 }  // namespace pipit
