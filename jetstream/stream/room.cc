@@ -10,6 +10,7 @@ namespace {
 
 constexpr uint64_t kBesideMessage =
     512;  // a memory stream takes less for a message, besides its rounded size
+constexpr std::string_view kRetainedStream = "$MQTT_rmsgs";
 
 bool server_has_room(const StreamSetup& stream, uint64_t more) {
   if (stream.store_limit == nullptr) return true;
@@ -30,15 +31,23 @@ uint64_t growth_of(const StreamSetup& stream, uint64_t bytes) {
   return std::min(bytes, most - std::min(most, state.value().bytes));
 }
 
-// The bytes that a stream leaves free for others. An outbox without max_bytes fills whenever its line is down, and never
-// deletes. So it may grow only while it holds less than three times what is free.
+// The bytes that a stream leaves free for others. An outbox without max_bytes fills whenever its line is down, and retained
+// messages stay for ever. Neither deletes, so each may grow only while it holds less than three times what is free.
 uint64_t kept_free_by(const StreamSetup& stream) {
   const StreamConfig& config = stream.config;
-  if (config.retention != Retention::workqueue || config.max_bytes > 0 ||
-      !config.metadata.contains(kOutboxKey))
-    return 0;
+  const bool is_outbox =
+      config.retention == Retention::workqueue && config.metadata.contains(kOutboxKey);
+  if (config.max_bytes > 0 || !(is_outbox || stream.name() == kRetainedStream)) return 0;
   const auto state = stream.store->state(stream.id);
   return state ? state.value().bytes / 3 : 0;
+}
+
+// True if the message takes the place of one that is at least as large. It may read the disk.
+bool replaces_as_much(const StreamSetup& stream, const store::NewMessage& message) {
+  if (stream.config.max_msgs_per_subject != 1) return false;
+  const auto old = stream.store->last(stream.id, message.subject);
+  return old && message.headers.size() + message.payload.size() <=
+                    old.value().headers.size() + old.value().payload.size();
 }
 
 }  // namespace
@@ -52,10 +61,17 @@ std::optional<JsErr> find_limit_reached(const StreamSetup& stream,
     if (!each.absent)
       earlier +=
           std::exchange(last, counted_size(stream, each.subject, each.headers, each.payload));
-  earlier = growth_of(stream, earlier) + kept_free_by(stream);
-  if (!server_has_room(stream, earlier)) return JsErr::insufficient_resources;
-  if (!account_has_room(stream, earlier + last)) return JsErr::account_resources_exceeded;
-  return {};
+  const auto limit_with = [&](uint64_t more) -> std::optional<JsErr> {
+    if (!server_has_room(stream, more)) return JsErr::insufficient_resources;
+    if (!account_has_room(stream, more + last)) return JsErr::account_resources_exceeded;
+    return {};
+  };
+  earlier = growth_of(stream, earlier);
+  const uint64_t kept_free = kept_free_by(stream);
+  const std::optional<JsErr> reached = limit_with(earlier + kept_free);
+  if (reached && kept_free > 0 && messages.size() == 1 && replaces_as_much(stream, messages[0]))
+    return limit_with(earlier);
+  return reached;
 }
 
 bool exceeds_a_limit(const StreamSetup& stream, uint64_t messages, uint64_t bytes) {

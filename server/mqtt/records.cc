@@ -344,10 +344,9 @@ void Records::retained_done(JsApiClient& api, const std::shared_ptr<StoredPublis
 void Records::part_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish, bool& part,
                         const std::string& error) {
   part = !error.empty();
-  if (part) {
-    note(error);
-    publish->error = error;
-  }
+  if (part) publish->error = error;
+  // Retained messages are refused before the store is full, so no queue is shortened for them.
+  if (part && &part != &publish->to_retained) note(error);
   if (--publish->left == 0) parts_done(api, publish);
 }
 

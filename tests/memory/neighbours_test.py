@@ -34,6 +34,7 @@ from tests.support.server_process import Client, ServerProcess, check, equal, ta
 FULL = "--full" in sys.argv
 LIMITS = (32 * MB, 64 * MB) if FULL else (32 * MB,)
 ROUND = [b"%100d" % number for number in range(200)]
+STORE = 'jetstream { store_dir: "@DIR@/js", domain: here, max_file: 32M }'  # retained messages fill it before 64 MB of memory
 TOP = f"""reactors: 2, max_connect_line: 16KB
 accounts {{
   SAME {{ jetstream: true, history: [CHAT]
@@ -58,8 +59,7 @@ class World(ExitStack):
         self.server = None
 
     def start(self, more):
-        store = f'jetstream {{ store_dir: "@DIR@/js", domain: here, max_file: {2 * self.limit} }}'
-        self.server = self.enter_context(Home(top=f"memory_limit: {self.limit}\n{TOP}{more}", store=store)).ready()
+        self.server = self.enter_context(Home(top=f"memory_limit: {self.limit}\n{TOP}{more}", store=STORE)).ready()
 
     def client(self, user):
         return self.enter_context(NatsClient(self.server.port(), **login(user)))

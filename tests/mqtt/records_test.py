@@ -27,6 +27,12 @@ def fill(hub, topic):
     return count
 
 
+def await_two_looks_at_the_queues(home):
+    """One client is connected, and one is absent. The server looks each second, and has done so twice when this session ends."""
+    home.device("clock", 5, properties=[(0x11, 2)]).goodbye()
+    wait_until(lambda: [home.json("/varz")["mqtt"][key] for key in ("clients", "absent_sessions")] == [1, 1])
+
+
 def case_a_retained_message_right_after_its_removal():
     with Home() as home:
         hub = home.device()
@@ -100,9 +106,7 @@ def case_only_a_full_store_shortens_a_queue():
             hub.publish("x", "small", qos=1)
         # A stream takes no more than 64 KiB of headers.
         equal(hub.publish("other", "x", qos=1, properties=[(0x26, ("long", "x" * 40_000))] * 2), 0x80)
-        # The server looks at the queues each second, and has done so twice when this session ends.
-        home.device("clock", 5, properties=[(0x11, 2)]).goodbye()
-        wait_until(lambda: [home.json("/varz")["mqtt"][key] for key in ("clients", "absent_sessions")] == [1, 1])
+        await_two_looks_at_the_queues(home)
         equal(home.json("/varz")["mqtt"]["dropped_messages"], 0)
         fill(hub, "x")
         home.wait_log(r'the oldest messages of client "lamp" of account \$G are dropped: the store is full \(max_file_store')
@@ -153,6 +157,31 @@ def case_a_small_queue_gives_up_nothing_for_a_large_stream():
         before = refused()
         wait_until(lambda: refused() >= before + 6)  # two for each retry
         equal(home.stored("$MQTT_msgs"), 64)
+
+
+def case_retained_messages_leave_room_for_a_queue():
+    with Home(store=SMALL) as home:
+        lamp, hub = home.keeper("lamp"), home.device(version=5)
+        lamp.subscribe("orders", qos=1)
+        lamp.goodbye()
+        codes = [hub.publish(f"state/{number:02}", b"r" * 50_000, qos=1, retain=True) for number in range(60)]
+        equal(codes, [0] * 30 + [0x97] * 30)
+        for _ in range(40):
+            equal(hub.publish("orders", b"x" * 10_000, qos=1), 0)
+        equal([hub.publish("state/00", b"n" * size, qos=1, retain=True) for size in (50_000, 100, 50_000, 0)], [0, 0, 0x97, 0])
+        equal(len(home.keeper("lamp").take(40)), 40)
+
+
+def case_a_queue_gives_up_nothing_for_retained_messages():
+    with Home(store=SMALL) as home:
+        lamp, hub = home.keeper("lamp"), home.device(version=5)
+        lamp.subscribe("orders", qos=1)
+        lamp.goodbye()
+        for _ in range(22):
+            equal(hub.publish("orders", b"x" * 50_000, qos=1), 0)
+        check(0x97 in (hub.publish(f"state/{number}", b"r" * 50_000, qos=1, retain=True) for number in range(20)))
+        await_two_looks_at_the_queues(home)
+        equal(home.json("/varz")["mqtt"]["dropped_messages"], 0)
 
 
 def case_the_queue_with_most_bytes_gives_up_messages():
