@@ -59,18 +59,21 @@ def test_many_uploads_at_once_lose_nothing():
 
 def test_smaller_messages_pass_uploads_that_wait_for_the_line():
     cameras = 40
-    with frozen_line(at_edge=LIMITED, reactors=1) as (_, edge, line, office, shop), ThreadPoolExecutor(cameras) as pool:
-        with Peak(edge.pid) as peak:
-            uploads = [pool.submit(upload, edge, "up.video", 1, 1_000_000) for _ in range(cameras)]
-            wait_until(lambda: edge.json("/varz")["memory"]["held_by"]["buffers"] > 22 * MB)
-            for number, size in enumerate((5000, 60_000, 300_000) * 5):
-                shop.publish("down.picture", numbered(number, size))
-                equal(numbers_of(shop, "down.picture", 1), [number])
-            check(edge.json("/varz")["in_bytes"] < cameras * 1_000_000, "no upload has waited")
-            line.heal()
-            equal(numbers_of(office, "up.video", cameras), [0] * cameras)
-            equal([each.result() for each in uploads], [None] * cameras)
-            peak.check_below(LIMIT)
+    with (
+        frozen_line(at_edge=LIMITED, reactors=1) as (_, edge, line, office, shop),
+        ThreadPoolExecutor(cameras) as pool,
+        Peak(edge.pid) as peak,
+    ):
+        uploads = [pool.submit(upload, edge, "up.video", 1, 1_000_000) for _ in range(cameras)]
+        wait_until(lambda: edge.json("/varz")["memory"]["held_by"]["buffers"] > 22 * MB)
+        for number, size in enumerate((5000, 60_000, 300_000) * 5):
+            shop.publish("down.picture", numbered(number, size))
+            equal(numbers_of(shop, "down.picture", 1), [number])
+        check(edge.json("/varz")["in_bytes"] < cameras * 1_000_000, "no upload has waited")
+        line.heal()
+        equal(numbers_of(office, "up.video", cameras), [0] * cameras)
+        equal([each.result() for each in uploads], [None] * cameras)
+        peak.check_below(LIMIT)
 
 
 def test_small_messages_pass_a_full_link_when_a_stream_has_taken_the_rest():
