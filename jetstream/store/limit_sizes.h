@@ -33,7 +33,7 @@ inline constexpr LimitSize kMatchCaches{32}, kMatchCachesWhenShort{256};
 inline constexpr LimitSize kSpareSlabs{16};
 inline constexpr LimitSize kFreeHeap{256, 128 << 10};  // that malloc keeps
 inline constexpr LimitSize kClosedConnections{64};
-inline constexpr LimitSize kRememberedRates{128};  // of users without a connection
+inline constexpr LimitSize kRememberedRates{128};           // of users without a connection
 inline constexpr LimitSize kSocketBuffers{2048, 16 << 10};  // of one connection, in the kernel
 inline constexpr LimitSize kReadsOfPaused{64, 4096};  // what paused clients keep of their reads
 inline constexpr LimitSize kMail{32};                 // between reactors
