@@ -250,8 +250,10 @@ def case_retained_messages_load_with_little_to_spare():
             publish_all(device(home), "state/{}", range(first, first + 20), 100_000, flags=0x33)
         home.config.write_text(home.config.read_text().replace("1GB", "32MB"))
         home.restart()
-        device(home)
-        equal(home.json("/varz")["mqtt"]["retained_messages"], 220)
+        hub = device(home)
+        check(home.json("/varz")["mqtt"]["retained_messages"] >= 220)  # those of $SYS may have been added
+        hub.subscribe("state/219")
+        equal(int(hub.next().payload), 219)
 
 
 def case_retained_messages_of_a_larger_machine_stay_on_the_disk():

@@ -34,7 +34,7 @@ from tests.support.server_process import Client, ServerProcess, check, equal, ta
 FULL = "--full" in sys.argv
 LIMITS = (32 * MB, 64 * MB) if FULL else (32 * MB,)
 ROUND = [b"%100d" % number for number in range(200)]
-STORE = 'jetstream { store_dir: "@DIR@/js", domain: here, max_file: 32M }'  # retained messages fill it before 64 MB of memory
+STORE = 'jetstream { store_dir: "@DIR@/js", domain: here, max_file: 40M }'  # retained messages fill it before 64 MB of memory
 TOP = f"""reactors: 2, max_connect_line: 16KB
 accounts {{
   SAME {{ jetstream: true, history: [CHAT]
