@@ -7,7 +7,7 @@ namespace pipit::js {
 
 PullRequest Puller::next(PullRequest wanted) {
   const bool is_large = std::exchange(is_large_, false);
-  wanted.batch = is_large ? 1 : std::min<int64_t>(wanted.batch, INT32_MAX - outstanding_);
+  wanted.batch = is_large ? 1 : std::min<int64_t>(allowed(wanted.batch), INT32_MAX - outstanding_);
   wanted.max_bytes = is_large ? 0 : std::min<int64_t>(wanted.max_bytes, INT32_MAX);
   bytes_left_ = outstanding_ > 0 ? 0 : static_cast<uint32_t>(wanted.max_bytes);
   outstanding_ += static_cast<int32_t>(wanted.batch);
@@ -32,13 +32,13 @@ Puller::Step Puller::on_status(const PullStatus& status, PullRequest* limits, in
   if (kind == max_waiting) return Step::retry;
   if (kind == too_large)
     is_large_ = batch == 0 ? got_none_ : left == batch;
-  else if (kind == max_batch && limits && status.max_batch > 0 && status.max_batch < left)
-    limits->batch = std::min(limits->batch, status.max_batch);
-  else if (kind == max_expires && limits && limits->expires_ns > 0)
-    limits->expires_ns -= limits->expires_ns / 2;
-  else if (kind == max_bytes && limits && limits->max_bytes > 0)
-    limits->max_bytes -= limits->max_bytes / 2;
-  else if (kind != other || !status.pending)
+  else if (kind == max_batch && status.max_batch > 0 && status.max_batch < left)
+    max_batch_ = static_cast<uint16_t>(std::min<int64_t>(status.max_batch, UINT16_MAX));
+  else if (kind == max_expires && limits && limits->expires_ns > 1)
+    limits->expires_ns /= 2;
+  else if (kind == max_bytes && limits && limits->max_bytes > 1)
+    limits->max_bytes /= 2;
+  else if (kind != other || !status.pending)  // only a request that was accepted has `pending`
     return Step::fail;
   return Step::ask;
 }

@@ -4,6 +4,7 @@
 // It has no socket, clock or callback. Its owner sends the requests of next() with the owner's permissions, reports each
 // answer, and calls forget() if answers are overdue. One thread at a time.
 #pragma once
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 
@@ -25,24 +26,29 @@ class Puller {
 
   // Whether to send a request: no more than `overlap` messages are outstanding.
   bool is_due(int64_t overlap = 0) const { return outstanding_ <= overlap; }
-  // Returns the request to send. That is `wanted`, unless the next message has not fitted into a whole request: then it asks
-  // for one message of any size.
+  // `batch`, or less if the consumer has refused so many.
+  int64_t allowed(int64_t batch) const {
+    return max_batch_ > 0 ? std::min<int64_t>(batch, max_batch_) : batch;
+  }
+  // Returns the request to send: `wanted`, with a batch that is allowed(). If the next message has not fitted into a whole
+  // request, it asks for one message of any size.
   PullRequest next(PullRequest wanted);
   // `bytes`: of subject, reply, headers and payload. A request that they fill exactly ends without a status, which is noticed
   // only if requests do not overlap.
   void on_message(size_t bytes = 0);
-  // `limits`: if the consumer refuses its batch, expires_ns or max_bytes, that is lowered, unless it is 0. Without it such a
-  // refusal fails. `batch`: of the request that `status` answers; needed only if requests overlap.
+  // If the consumer refuses expires_ns or max_bytes, that is halved in `limits`; without `limits` the refusal fails.
+  // `batch`: of the request that `status` answers. 0: only one request is open at a time, and `status` ends it.
   Step on_status(const PullStatus& status, PullRequest* limits = nullptr, int64_t batch = 0);
-  // These messages will not arrive, because a request or its answers were lost.
+  // Stops waiting for messages, by default for all, because a request or its answers were lost.
   void forget(int64_t messages = INT32_MAX);
 
  private:
-  // Each connected MQTT session has these.
+  // Small, because each connected MQTT session has a Puller.
   int32_t outstanding_ = 0;
   uint32_t bytes_left_ = 0;  // of the only open request; 0: they are not counted
-  bool got_none_ = false;    // since the latest request
-  bool is_large_ = false;    // the next message
+  uint16_t max_batch_ = 0;   // 0: the consumer has refused no batch
+  bool got_none_ = false;    // no message has arrived since the latest request
+  bool is_large_ = false;    // the next message has not fitted into a whole request
 };
 
 }  // namespace pipit::js

@@ -267,13 +267,13 @@ void Consumption::not_sent(const Error& error) {
 }
 
 void Consumption::ask_for_more() {
+  const int64_t window = puller_.allowed(limits_.batch);
   // While the callback runs, its message still counts.
-  const int64_t overlap = reading_ ? 0 : limits_.batch / 2 - called_;
+  const int64_t overlap = reading_ ? 0 : window / 2 - called_;
   if (!puller_.is_due(overlap) || ended_ || consumer_.empty() || !is_live() || is_paused()) return;
-  js::PullRequest wanted{
-      .batch = limits_.batch, .max_bytes = limits_.max_bytes, .no_wait = reading_};
+  js::PullRequest wanted{.batch = window, .max_bytes = limits_.max_bytes, .no_wait = reading_};
   if (!reading_) {
-    wanted.batch = std::max<int64_t>(limits_.batch / 2, 1);
+    wanted.batch = std::max<int64_t>(window / 2, 1);
     wanted.expires_ns = limits_.expires_ns;
     if (order_.ordered) wanted.heartbeat_ns = std::min(kHeartbeat.count(), limits_.expires_ns / 2);
   }

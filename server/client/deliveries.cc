@@ -49,7 +49,7 @@ class Fetch : public std::enable_shared_from_this<Fetch> {
         inbox_(link.make_inbox()),
         timer_(link.next_number()),
         most_(most),
-        limits_{.batch = pull_window(link.limits())},
+        window_(to_size(pull_window(link.limits()))),
         deadline_(std::chrono::steady_clock::now() + bounded(timeout)),
         patience_(patience) {}
 
@@ -73,8 +73,7 @@ class Fetch : public std::enable_shared_from_this<Fetch> {
   ClientLink& link_;
   const std::string stream_, consumer_, inbox_;
   const uint64_t timer_;
-  const size_t most_;
-  js::PullRequest limits_;
+  const size_t most_, window_;
   const std::chrono::steady_clock::time_point deadline_;
   const std::chrono::milliseconds patience_;
   JetStream::OnMessages then_;
@@ -132,7 +131,7 @@ void Fetch::end(std::optional<Error> error) {
 }
 
 Result<void> Fetch::ask(bool in_line) {
-  const size_t count = in_line ? 1 : std::min(most_ - messages_.size(), to_size(limits_.batch));
+  const size_t count = in_line ? 1 : std::min(most_ - messages_.size(), window_);
   // Once there are some it does not wait for more.
   const std::chrono::nanoseconds left = messages_.empty()
                                             ? deadline_ - std::chrono::steady_clock::now()
@@ -161,7 +160,7 @@ void Fetch::receive_status(const MessageView& message) {
     return;
   }
   const js::PullStatus status = js::parse_pull_status(message.headers);
-  const Step step = puller_.on_status(status, &limits_);
+  const Step step = puller_.on_status(status);
   if (step == Step::wait) return;
   if (step == Step::fail || step == Step::retry) return end(pull_error(status, kFetch));
   const bool in_line = status.kind == Kind::requests_pending;

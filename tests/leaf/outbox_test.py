@@ -395,6 +395,18 @@ def test_a_backlog_that_fills_a_request_exactly():
         wait_messages(there, "telemetry", count)
 
 
+def test_requests_keep_to_max_request_batch():
+    with alone(JETSTREAM_HUB) as (far, line):
+        there = NatsClient(far.ready().port())
+        add_stream(there, "telemetry", subjects=["telemetry.>"])
+        config = edge_config(line).replace("domain: edge", "domain: edge, limits { max_request_batch: 3 }")
+        with ServerProcess(PIPIT, config=config) as near:
+            near.wait_log(READY)
+            count = backlog(NatsClient(near.port()), 0, 100)
+            wait_messages(there, "telemetry", count)
+            equal([numbers(there, "telemetry"), state(near).get("fault", "")], [list(range(count)), ""])
+
+
 def test_a_limit_that_the_hub_does_not_tell():
     """nats-server closes the link for a message that is too large for the account. Those behind it still pass."""
     if is_older(10):

@@ -6,6 +6,7 @@ queue_test.py PIPIT [CASE]
 
 import itertools
 import json
+import signal
 import sys
 import threading
 
@@ -69,6 +70,25 @@ def case_a_request_whose_bytes_are_used_up_exactly():
         for _ in range(5):
             hub.publish("x", b"x" * (8_000_000 // 8 // 4 - beside), qos=1)
         equal(len(home.keeper("lamp").take(5)), 5)
+
+
+def case_requests_keep_to_max_request_batch():
+    """Sessions are loaded, and queues are shortened and read, by requests that the server's limit applies to."""
+    with Home("max_queued_messages: 20", store=STORE.replace(" }", ", limits { max_request_batch: 3 } }")) as home:
+        names = [f"lamp{number}" for number in range(7)]
+        for name in names:
+            lamp = home.keeper(name)
+            lamp.subscribe(name, qos=1)
+            lamp.goodbye()
+        home.restart(signal.SIGTERM)
+        hub = home.device()
+        for name in names[1:]:
+            hub.publish(name, name, qos=1)
+            equal(payloads(home.keeper(name).take(1)), [name.encode()])
+        for number in range(31):
+            hub.publish("lamp0", b"%d" % number, qos=1)
+        wait_until(lambda: home.json("/varz")["mqtt"]["dropped_messages"] == 11)
+        equal([int(payload) for payload in payloads(home.keeper("lamp0").take(20))], list(range(11, 31)))
 
 
 def case_a_reload_of_users_leaves_it_open():

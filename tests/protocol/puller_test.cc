@@ -87,10 +87,10 @@ TEST_CASE("each status that ends a pull request has its step") {
   };
   for (const Kind kind : {Kind::no_messages, Kind::timeout, Kind::requests_pending})
     CHECK(step_after({kind}) == Step::drained);
-  for (const Kind kind : {Kind::no_consumer, Kind::deleted, Kind::shutdown, Kind::max_batch,
-                          Kind::max_expires, Kind::max_bytes}) {
-    CHECK(step_after({.kind = kind, .max_batch = 2}) == Step::fail);
-    CHECK(step_after({.kind = kind, .max_batch = 2, .pending = 4}) == Step::fail);
+  for (const Kind kind :
+       {Kind::no_consumer, Kind::deleted, Kind::shutdown, Kind::max_expires, Kind::max_bytes}) {
+    CHECK(step_after({kind}) == Step::fail);
+    CHECK(step_after({.kind = kind, .pending = 4}) == Step::fail);
   }
   CHECK(step_after({Kind::other}) == Step::fail);
   // The consumer had accepted this request.
@@ -107,14 +107,24 @@ TEST_CASE("pull requests shrink to the limits of their consumer") {
   CHECK(refuse({.kind = Kind::max_batch, .max_batch = 7}) == Step::ask);
   CHECK(refuse({Kind::max_expires}) == Step::ask);
   CHECK(refuse({Kind::max_bytes}) == Step::ask);
-  CHECK(refuse({Kind::max_bytes}) == Step::ask);
-  CHECK((limits.batch == 7 && limits.expires_ns == 4 && limits.max_bytes == 1));
+  CHECK((puller.allowed(100) == 7 && limits.expires_ns == 4 && limits.max_bytes == 1));
   // The same request would be refused again.
+  CHECK(refuse({Kind::max_bytes}) == Step::fail);
   CHECK(refuse({.kind = Kind::max_batch, .max_batch = 7}) == Step::fail);
   CHECK(refuse({.kind = Kind::max_batch, .max_batch = 0}) == Step::fail);
   limits = {.batch = 7};
   CHECK(refuse({Kind::max_expires}) == Step::fail);
   CHECK(refuse({Kind::max_bytes}) == Step::fail);
+}
+
+TEST_CASE("a Puller remembers the largest batch of its consumer") {
+  for (const int64_t most : {100, 65'536}) {
+    Puller puller;
+    puller.next({.batch = 100'000});
+    CHECK(puller.on_status({.kind = Kind::max_batch, .max_batch = most}) == Step::ask);
+    CHECK(puller.next({.batch = 100'000}).batch == (most == 100 ? 100 : 65'535));
+    CHECK(puller.next({.batch = 3}).batch == 3);
+  }
 }
 
 TEST_CASE("messages of a forgotten pull request give no credit") {

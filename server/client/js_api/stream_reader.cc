@@ -1,5 +1,6 @@
 #include "server/client/js_api/stream_reader.h"
 
+#include <algorithm>
 #include <chrono>
 #include <memory>
 #include <utility>
@@ -19,26 +20,31 @@ struct Reading : ConsumerRead {
 
 void read_batch(JsApiClient& api, const std::shared_ptr<Reading>& reading) {
   const auto on_answer = [&api, reading](const JsApiClient::Answer* answer) {
+    using Step = js::Puller::Step;
     js::Puller& puller = reading->puller;
-    if (puller.is_due()) return;
+    if (puller.is_due()) return;  // the request has ended, and stop() is posted
     std::string error = answer == nullptr ? error_in(answer) : std::string();
     bool wants_more = false;
     if (answer != nullptr && !answer->reply.empty()) {
       puller.on_message();
-      wants_more = reading->take(*answer);
-    } else if (answer != nullptr && puller.on_status(js::parse_pull_status(answer->headers)) !=
-                                        js::Puller::Step::drained) {
-      error = answer->headers.substr(0, answer->headers.find('\r'));
+      wants_more = reading->take(*answer) && --reading->most > 0;
+    } else if (answer != nullptr) {
+      const Step step = puller.on_status(js::parse_pull_status(answer->headers));
+      wants_more = step == Step::ask;
+      if (step != Step::drained) error = answer->headers.substr(0, answer->headers.find('\r'));
     }
     if (wants_more && !puller.is_due()) return;
     puller.forget();
     api.later([&api, reading, wants_more, error] {
       api.stop(reading->question);
-      if (!wants_more || !reading->pause) return reading->done(error);
+      if (!wants_more) return reading->done(error);
+      if (!reading->pause) return read_batch(api, reading);
       reading->pause([&api, reading] { read_batch(api, reading); });
     });
   };
-  const js::PullRequest request = reading->puller.next({.batch = reading->batch, .no_wait = true});
+  constexpr int64_t kFew = 8;
+  const js::PullRequest request = reading->puller.next(
+      {.batch = reading->pause ? std::min(reading->most, kFew) : reading->most, .no_wait = true});
   reading->question = api.pull(js::api::pull(reading->stream, reading->consumer, request),
                                reading->timeout_ns, on_answer);
 }
@@ -63,7 +69,7 @@ void read_stream(JsApiClient& api, const StreamRead& what,
   if (!what.filter.empty()) config.filter_subjects = {what.filter};
   config.inactive_threshold = std::chrono::minutes(1);
   config.more = R"("mem_storage":true)";
-  ConsumerRead read{what.stream, config.name, what.pause ? 8 : 1'000'000'000, api.timeout_ns()};
+  ConsumerRead read{what.stream, config.name, 1'000'000'000, api.timeout_ns()};
   // The reply subject ends with the number of messages that follow.
   read.take = [take = std::move(take)](const JsApiClient::Answer& message) {
     take(message);

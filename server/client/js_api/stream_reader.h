@@ -8,19 +8,19 @@
 
 namespace pipit {
 
-// Called outside of deliveries between two requests. Reading waits until it calls `go_on`.
+// Called outside of deliveries after every few messages. Reading waits until it calls `go_on`.
 using ReadPause = std::function<void(std::function<void()> go_on)>;
 
 struct ConsumerRead {
   std::string stream, consumer;
-  int64_t batch = 0;       // messages of each request
+  int64_t most = 0;        // messages
   int64_t timeout_ns = 0;  // for each answer
   // Called inside a delivery. False: this message is the last one that is wanted.
   std::function<bool(const JsApiClient::Answer& message)> take = nullptr;
   JsApiClient::Done done = nullptr;
-  ReadPause pause = nullptr;  // null: one request is all
+  ReadPause pause = nullptr;
 };
-// [the reactor of `api`, not inside a delivery]
+// [the reactor of `api`, not inside a delivery] `done` is called as by read_stream().
 void read_consumer(JsApiClient& api, ConsumerRead what);
 
 struct StreamRead {
@@ -28,7 +28,7 @@ struct StreamRead {
   std::string filter = {};       // a subject or pattern; empty: all messages
   bool last_of_subject = false;  // only the latest message of each subject
   int64_t since_unix_ns = 0;     // only messages that were stored then or later; 0: all
-  ReadPause pause = nullptr;     // if not null, it is called after every few messages
+  ReadPause pause = nullptr;
 };
 
 // [the reactor of `api`, not inside a delivery] `take` is called inside a delivery with each message; then `done`,
