@@ -250,8 +250,13 @@ def case_retained_messages_load_with_little_to_spare():
             publish_all(device(home), "state/{}", range(first, first + 20), 100_000, flags=0x33)
         home.config.write_text(home.config.read_text().replace("1GB", "32MB"))
         home.restart()
-        device(home)
-        equal(home.json("/varz")["mqtt"]["retained_messages"], 220)
+        # The figures below $SYS count, too. They appear after a second, and this is the last of them.
+        watcher = device(home)
+        watcher.subscribe("$SYS/broker/subscriptions/count")
+        watcher.next()
+        watcher.subscribe("$SYS/broker/#")
+        figures = {message.topic for message in watcher.waiting()}
+        equal(home.json("/varz")["mqtt"]["retained_messages"], 220 + len(figures))
 
 
 def case_retained_messages_of_a_larger_machine_stay_on_the_disk():

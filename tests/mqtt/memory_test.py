@@ -5,6 +5,7 @@ memory_test.py PIPIT
 """
 
 import re
+import statistics
 import sys
 from pathlib import Path
 
@@ -49,13 +50,14 @@ def case_idle_sessions():
             return client
 
         clients = [subscriber(number) for number in range(100)]
-        # Now and then the server takes some hundred KB at once, as for monitoring. So the cheapest of several groups counts.
+        # Every ten seconds the server may take some hundred KB at once. The groups are small, so that this hits few of them
+        # on a slow machine, too.
         groups = []
-        for first in range(100, 1000, 225):
+        for first in range(100, 1000, 25):
             before = memory(home, "RssAnon")
-            clients += [subscriber(number) for number in range(first, first + 225)]
-            groups.append((memory(home, "RssAnon") - before) / 225)
-        each = min(groups)
+            clients += [subscriber(number) for number in range(first, first + 25)]
+            groups.append((memory(home, "RssAnon") - before) / 25)
+        each = statistics.median(groups)
         print(f"# {each:.1f} KB for an idle client with a session and a subscription", flush=True)
         check(each < 4.1, groups)
         equal(home.json("/varz")["mqtt"]["clients"], len(clients))
