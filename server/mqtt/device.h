@@ -41,8 +41,8 @@ class Device {
   MqttAccount& mqtt_account() const { return *mqtt_account_; }
   JsApiClient& api() const;
 
-  // Returns a callback that calls `then` unless the connection has closed. So `then` may refer to the connection and its
-  // parts. Call it on the connection's reactor.
+  // Returns a callback that calls `then` unless the connection has closed. So `then` may refer to the connection, and
+  // to parts that live as long as it does. Call the callback on the connection's reactor.
   template <class Then>
   auto while_open(Then then) const {
     return [home = &endpoint_.reactor(), self = endpoint_.origin(),

@@ -272,7 +272,10 @@ void MqttConnection::on_hang_up() {
 
 // The will goes out before the session is given away: who takes it over is told of later.
 void MqttConnection::end_session() {
+  // If the connection closes inside route(), a mapping or refusal of the will must not count for that message.
+  Publication* const interrupted = std::exchange(publishing_, nullptr);
   if (will_ != nullptr && state_ == State::open) publish_will();
+  publishing_ = interrupted;
   writes_.retire_sender();
   if (!holds_session_) return;
   holds_session_ = false;

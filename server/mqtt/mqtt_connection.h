@@ -181,8 +181,9 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   GrantedFilters filters_;
   SendWindow window_;
   PendingWrites writes_{*this};
-  std::unique_ptr<SessionQueue> queue_;  // null: its session began and ends with the connection
-  std::unique_ptr<Qos2Publishes> qos2_;  // null: not needed yet
+  // Null: its session began and ends with the connection. Never replaced after CONNACK: `qos2_` and callbacks point to it.
+  std::unique_ptr<SessionQueue> queue_;
+  std::unique_ptr<Qos2Publishes> qos2_;         // null: not needed yet
   std::shared_ptr<MemoryOwner> session_owner_;  // null: not needed yet
   std::unique_ptr<WillMessage> will_;
   std::unique_ptr<std::map<uint16_t, std::string>> aliases_;

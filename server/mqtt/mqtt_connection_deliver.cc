@@ -140,7 +140,7 @@ void MqttConnection::transmit(const Sending& sending) {
   if (rights_.get() != nullptr &&
       (sending.stream_seq != 0 || sending.is_state || sending.duplicate)) {
     const std::string_view reply = reply_of(sending.message.headers(), sending.message.reply);
-    if (!reply.empty()) rights_.expect_answer(reply, reactor_);
+    rights_.expect_answer(reply, reactor_);
   }
   uint16_t packet_id = sending.packet_id;
   if (sending.qos > 0 && packet_id == 0)

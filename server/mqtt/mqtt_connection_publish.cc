@@ -190,15 +190,14 @@ bool MqttConnection::refuse_retained(const PublishPacket& packet, const proto::M
 
 // Endpoint::publish() reports to `publishing_` through the three functions that follow this one.
 void MqttConnection::route(Publication& publication, std::vector<Share>& shares) {
-  // Not null only for a will, if the connection closes while it publishes.
-  Publication* const outer = std::exchange(publishing_, &publication);
+  publishing_ = &publication;
   writes_.begin_sender();
   std::optional<SharedSubscriptions::Choosing> choosing;
   if (SharedSubscriptions& members = mqtt_account_->upkeep().seats();
       publication.qos > 0 && (!members.empty() || !shares.empty()))
     choosing.emplace(members, reactor_, cid_, shares);
   publish(*this, publication.message, publication.slab);
-  publishing_ = outer;
+  publishing_ = nullptr;
   if (publication.is_refused || (publication.qos == 0 && !publication.retain)) return;
   send_copies(reactor_, *this, mqtt_account_->records(), publication.subject(), publication.message,
               publication.qos, publication.retain);

@@ -84,5 +84,20 @@ TEST_CASE("mqtt queue order: an expected message that is lost delays its sender 
   CHECK(rig.order == nullptr);
 }
 
+TEST_CASE("mqtt queue order: it is not discarded while a timer will repeat its question") {
+  OrderRig rig;
+  rig.advance();  // so that the timer for discarding runs first
+  rig.order->messages().begin_backlog(1);
+  rig.advance();
+  rig.answer(0, {}, "NATS/1.0 409 Message Size Exceeds MaxBytes\r\n\r\n");
+  rig.progress.last_seq = 1;
+  rig.advance();
+  REQUIRE(rig.order->messages().empty());
+  rig.pass_a_second();
+  REQUIRE(rig.order != nullptr);
+  rig.pass_a_second();
+  CHECK(rig.order == nullptr);
+}
+
 }  // namespace
 }  // namespace pipit::mqtt::test

@@ -39,8 +39,9 @@ void QueueOrder::on_timer() {
   has_timer_ = false;
   if (check_ != Check::none) return;
   if (!messages_.empty()) return begin_check();
+  // Their callbacks point to this object, and while_open() guards only against the end of the connection.
   if (is_asking_ || asks_later_) return queue_.wake();
-  const std::function<void()> discard = queue_.discard;  // outlives `this`
+  const std::function<void()> discard = queue_.discard;  // a copy, as the call destroys `this`
   discard();
 }
 
