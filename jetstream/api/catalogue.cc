@@ -291,7 +291,8 @@ std::optional<ApiError> Catalogue::update(const StreamSetup& old, StreamConfig c
   if (!homes_.run(homes_.of(setup->name()), [setup](Shard& shard) { shard.update(setup); }))
     return api_error(JsErr::stream_update, "the server stops");
   keep(setup);
-  if (!old.config.sources.empty()) SourceNotes(*setup).keep_only(setup->config.sources);
+  if (!old.config.sources.empty() || (old.config.mirror && !setup->config.mirror))
+    SourceNotes(*setup).keep_only(setup->config.sources);
   out = setup;
   if (on_change) on_change(setup->name(), "modify");
   return {};
@@ -307,7 +308,8 @@ std::optional<ApiError> Catalogue::remove(const StreamSetup& stream) {
   commits_.begin();
   auto gone = stream.store->delete_stream(stream.id);
   if (gone) stream.internal->drop(stream.id);
-  if (gone && !stream.config.sources.empty()) SourceNotes(stream).keep_only({});
+  if (gone && (stream.config.mirror || !stream.config.sources.empty()))
+    SourceNotes(stream).keep_only({});
   {
     const std::lock_guard lock(mutex_);
     unlist(name);

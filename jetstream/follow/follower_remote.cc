@@ -15,7 +15,9 @@ bool Follower::step_remote() {
     remote_->begin(begin_remote(false));
     begun_ = true;
   }
+  // A new consumer has to wait for left_: a mirror would skip it, and a source note it for another life of the origin.
   const bool is_open =
+      !left_.empty() ||
       remote_->tend([this](const RemoteOrigin::Opened& opened) { opened_remote(opened); },
                     [this] { return begin_remote(true); });
   if (is_open && left_.empty()) {

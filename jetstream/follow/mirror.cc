@@ -7,6 +7,11 @@
 #include "protocol/header_edit.h"
 
 namespace pipit::js {
+namespace {
+
+constexpr std::string_view kMirrorNote = "mirror";  // the key of a source has blanks
+
+}  // namespace
 
 uint64_t clamped_start(const store::StreamState& origin, uint64_t wanted) {
   const uint64_t first = std::max<uint64_t>(origin.first_seq, 1);
@@ -41,9 +46,13 @@ RemoteOrigin::Start Mirror::begin_remote(bool /*anew*/) {
   const store::StreamState own = found ? found.value() : store::StreamState();
   last_seq_ = own.last_seq;
   skip_to_ = 0;
+  const auto note = notes_.find(kMirrorNote);
+  noted_consumer_ns_ = note ? note->last_read.consumer_ns : 0;
   if (own.messages == 0 && own.last_seq == 0)
     return {source_.opt_start_seq, source_.opt_start_time};
-  return {.seq = own.last_seq + 1, .has_copied = true, .last_read = {own.last_ts_ns}};
+  return {.seq = own.last_seq + 1,
+          .has_copied = true,
+          .last_read = {own.last_ts_ns, noted_consumer_ns_}};
 }
 
 void Mirror::opened_remote(const RemoteOrigin::Opened& opened) {
@@ -58,7 +67,10 @@ void Mirror::adapt(store::StoredMessage& message) {
 
 CopyOutcome Mirror::hand_over(Stream& stream, const Copies& copies) const {
   if (!stream.setup().config.mirror) return {.moved = true};  // promoted
-  return stream.mirror(copies);
+  CopyOutcome outcome = stream.mirror(copies);
+  if (outcome.taken > 0 && last_read().consumer_ns != noted_consumer_ns_)
+    notes_.write(kMirrorNote, {.last_read = last_read()});
+  return outcome;
 }
 
 void Mirror::prepare(Copies& copies) {
@@ -68,6 +80,7 @@ void Mirror::prepare(Copies& copies) {
 
 void Mirror::taken(const CopyOutcome& outcome) {
   last_seq_ = outcome.last_seq;
+  if (outcome.taken > 0) noted_consumer_ns_ = last_read().consumer_ns;
   if (last_seq_ >= skip_to_) skip_to_ = 0;
 }
 

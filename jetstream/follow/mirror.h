@@ -2,6 +2,7 @@
 // What the origin does not have (any more) is a gap here, too. It keeps to limits of its own.
 #pragma once
 #include "jetstream/follow/follower.h"
+#include "jetstream/follow/source_notes.h"
 
 namespace pipit::js {
 
@@ -28,6 +29,9 @@ class Mirror final : public Follower {
   uint64_t last_seq_ = 0;  // its own
   uint64_t skip_to_ = 0;   // in front of where it began; 0: done
   bool is_near_ = false;   // to its origin, and the stream knows
+  // Its one note says which consumer with a name has delivered its last message.
+  const SourceNotes notes_{*stream_};
+  int64_t noted_consumer_ns_ = 0;
 };
 
 // Where reading begins if `wanted` was found: inside of what the origin has, or right behind.

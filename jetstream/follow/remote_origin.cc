@@ -227,7 +227,6 @@ void RemoteOrigin::looked(const Reply& reply, const std::function<Start()>& anew
                    "a stream with interest retention can be copied from nats-server 2.14 on, "
                    "because older ones delete messages that are lost on their way"),
          anew);
-  kept_ = Kept::unknown;
   try_at_ns_ = asked_ns_ + kAnswerNs;
 }
 
@@ -315,7 +314,10 @@ void RemoteOrigin::hear(const std::function<void(const Opened&)>& opened,
   consumed_ = consumed_seq_ = 0;
   acknowledges_ = reply.config->acks != "none";
   consumer_ns_ = source_.consumer && reply.created ? reply.created->unix_ns() : 0;
-  if (start_.last_read.consumer_ns == 0) start_.last_read.consumer_ns = consumer_ns_;
+  // Without a note: a consumer that is older than the last message has delivered it. INT64_MAX is no real time.
+  if (LastRead& last = start_.last_read;
+      last.consumer_ns == 0 && consumer_ns_ <= last.message_ns && last.message_ns != INT64_MAX)
+    last.consumer_ns = consumer_ns_;
   // What was read before is delivered again by a consumer that lasts.
   if (reply.config->durable.empty()) last_ = std::max(last_, reply.delivered.stream_seq);
   opened({std::max(last_, reply.delivered.stream_seq), identity, is_new_stream_});
@@ -330,6 +332,7 @@ void RemoteOrigin::hear(const std::function<void(const Opened&)>& opened,
 
 void RemoteOrigin::refuse(const ApiError& error, const std::function<Start()>& anew) {
   state_ = State::closed;
+  kept_ = Kept::unknown;  // the next answer may be about another stream of that name
   if (error.is(JsErr::consumer_identity_mismatch)) {
     begin(anew());
     is_new_stream_ = true;
@@ -403,6 +406,9 @@ void RemoteOrigin::read(std::vector<store::StoredMessage>& out, size_t messages,
     }
     if (arrival->consumer_seq != consumed_ + 1) return reopen("a message is missing");
     const bool is_passed = arrival->message.seq <= last_;
+    // A consumer that replaces an idle one has the same subject, and its count fits, too.
+    if (is_passed && source_.consumer && consumed_ == 0 && pending_ == 0)
+      return reopen("its consumer may be another one");
     if (is_passed && !may_discard(arrival->message)) return keep_at_origin(arrival->message.seq);
     consumed_ = arrival->consumer_seq;
     consumed_seq_ = arrival->message.seq;

@@ -51,7 +51,8 @@ std::optional<Source::Note> Source::find_position() const {
                   .next = copied + 1,
                   .copied = copied,
                   .identity = std::string(source_identity(source_header_of(*message))),
-                  .origin_ns = message->ts_ns};
+                  .origin_ns = message->ts_ns,
+                  .last_read = {.consumer_ns = note ? note->last_read.consumer_ns : 0}};
   return note;
 }
 
@@ -129,7 +130,13 @@ RemoteOrigin::Start Source::begin_remote(bool anew) {
   }
   copied_ = position->copied;
   start.has_copied = copied_ > 0;
-  start.identity = identity_ = position->identity;
+  identity_ = position->identity;
+  // Earlier releases have kept the identity only in the copies.
+  if (identity_.empty() && copied_ > 0)
+    if (const auto copy = own_before(position->stream_seq + 1);
+        copy && seq_at_origin(*copy) == copied_)
+      identity_ = source_identity(source_header_of(*copy));
+  start.identity = identity_;
   start.last_read = position->last_read;
   // A position that was read from a copy has no time. Then the identity alone is the proof.
   if (start.last_read.message_ns == 0 && copied_ > 0 && !identity_.empty())

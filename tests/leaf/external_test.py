@@ -313,12 +313,12 @@ def add_named_consumer(client, stream, **more):
     api(client, f"CONSUMER.DURABLE.CREATE.{stream}.up", {"stream_name": stream, "config": config})
 
 
-def add_copy(client, name, named=True):
+def add_copy(client, name, named=True, **more):
     """Of the hub's stream with that name: a mirror if the name says so, else a source."""
     origin = {"name": name, "external": {"api": "$JS.hub.API", "deliver": ""}}
     if named:
         origin["consumer"] = {"name": "up", "deliver_subject": f"sync.{name}"}
-    add_stream(client, name, **({"mirror": origin} if "mirror" in name else {"sources": [origin]}))
+    add_stream(client, name, **({"mirror": origin} if "mirror" in name else {"sources": [origin]}), **more)
 
 
 @contextlib.contextmanager
@@ -371,6 +371,86 @@ def test_a_job_leaves_a_queue_only_when_it_was_copied():
 
 def test_a_job_leaves_a_queue_only_when_it_was_copied_after_a_restart():
     origins_use_sequences_again(PIPIT if is_older(15) else genuine_server(), while_down=True)
+
+
+def test_a_consumer_is_widened_while_nobody_reads_it():
+    with both((PIPIT, PIPIT)) as (near, here, there, _):
+        for name in ("source", "mirror"):
+            add_stream(there, name, subjects=[f"{name}.*"], retention="workqueue")
+            publish(there, f"{name}.b", 100, 1)
+            publish(there, f"{name}.a", 0, 4)
+            add_named_consumer(there, name, filter_subject=f"{name}.a")
+            add_copy(here, name)
+        wait_until(lambda: count_in(there, "source") + count_in(there, "mirror") == 4)
+        config = api(here, "STREAM.INFO.source")["config"]
+        api(here, "STREAM.UPDATE.source", config | {"sources": []})  # which deletes its note
+        with stopped(near):
+            for name in ("source", "mirror"):
+                api(there, f"CONSUMER.DELETE.{name}.up")
+                add_named_consumer(there, name)
+        here = NatsClient(near.ready().port())
+        api(here, "STREAM.UPDATE.source", config)
+        wait_until(lambda: "has passed" in mirror_error(here, "mirror") or count_in(there, "mirror") < 2)
+        wait_until(lambda: count_in(there, "source") == 0)
+        equal([numbers(there, "mirror"), numbers(here, "source")], [[100, 101], [*range(5), 100, 101]])
+
+
+def test_an_idle_consumer_is_widened():
+    with both((PIPIT, PIPIT)) as (near, here, there, _):
+        add_stream(there, "jobs", subjects=["jobs.*"], retention="workqueue")
+        publish(there, "jobs.b", 100, 1)
+        publish(there, "jobs.a", 0, 4)
+        add_named_consumer(there, "jobs", filter_subject="jobs.a")
+        add_copy(here, "jobs")
+        wait_until(lambda: count_in(there, "jobs") == 2)
+        with stopped(near):
+            pass  # the consumer then counts its deliveries from 1, as a new one does
+        here = NatsClient(near.ready().port())
+        wait_until(lambda: api(there, "CONSUMER.INFO.jobs.up").get("push_bound") and
+                   api(here, "STREAM.INFO.jobs")["sources"][0]["active"] >= 0)
+        api(there, "CONSUMER.DELETE.jobs.up")
+        add_named_consumer(there, "jobs")
+        wait_until(lambda: count_in(there, "jobs") == 0)
+        equal(numbers(here, "jobs"), [*range(5), 100, 101])
+
+
+def test_what_comes_again_after_a_restart_is_known_without_its_copy():
+    with both((PIPIT if is_older(15) else genuine_server(), PIPIT)) as (near, here, there, _):
+        for name in ("source", "mirror"):
+            add_stream(there, name, retention="interest")
+            api(there, f"CONSUMER.DURABLE.CREATE.{name}.slow",
+                {"stream_name": name, "config": {"durable_name": "slow", "ack_policy": "explicit"}})
+            publish(there, name, 0, 4)
+            add_named_consumer(there, name)
+            add_copy(here, name, max_msgs=1)
+
+        def last_sequences():
+            return [api(here, f"STREAM.INFO.{name}")["state"]["last_seq"] for name in ("source", "mirror")]
+
+        wait_until(lambda: last_sequences() == [5, 5])
+        with stopped(near):
+            for name in ("source", "mirror"):
+                api(there, f"CONSUMER.RESET.{name}.up", {"seq": 1})  # as if the acknowledgements were lost
+                publish(there, name, 5, 0)
+        here = NatsClient(near.ready().port())
+        wait_until(lambda: numbers(here, "source") + numbers(here, "mirror") == [5, 5])
+        equal(last_sequences(), [6, 6])
+
+
+def test_a_full_mirror_skips_nothing_over_a_cut():
+    with both((PIPIT, PIPIT)) as (near, here, there, line):
+        for name, more in (("full_mirror", {"max_msgs": 3, "discard": "new"}), ("mirror", {})):
+            add_stream(there, name)
+            publish(there, name, 0, 4)
+            add_copy(here, name, named=False, **more)
+        near.wait_log("cannot store what comes from")
+        wait_messages(here, "mirror", 5)
+        line.cut()
+        near.wait_log("'mirror' asks for 'mirror' again")  # by now both have had the time to miss their consumers
+        line.heal()
+        wait_messages(here, "mirror", publish(there, "mirror", 5, 0))
+        api(here, "STREAM.UPDATE.full_mirror", api(here, "STREAM.INFO.full_mirror")["config"] | {"max_msgs": -1})
+        wait_messages(here, "full_mirror", 5)
 
 
 def test_a_recreated_work_queue_of_an_older_server():
