@@ -432,7 +432,9 @@ void Consumption::consumer_created(const MessageView& message) {
   if (!info.ok()) return end(info.error());
   consumer_ = info.value().name;
   const std::string_view identity = message.header(js::kStreamIdentity).value_or("");
-  if (std::exchange(stream_identity_, identity) != identity && began_)
+  // A server that was replaced meanwhile may be the first or the last to tell it.
+  if (const std::string before = std::exchange(stream_identity_, identity);
+      !before.empty() && !identity.empty() && before != identity)
     return end(
         {Errc::not_found, 0, kConsume, "the stream was deleted, and restored or created again"});
   if (!std::exchange(began_, true)) {
