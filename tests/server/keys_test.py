@@ -15,12 +15,12 @@ import threading
 import time
 from pathlib import Path
 
+from tests.support.nats_client import NatsClient
 from tests.support.nkeys import ACCOUNT_LIMITS, NO_LIMITS, account_jwt, jwt, jwt_v1, key, user_jwt
 from tests.support.server_process import (
     PATIENCE_S,
     Client,
     ServerProcess,
-    attempts,
     beside_genuine,
     check,
     equal,
@@ -298,13 +298,8 @@ def tiers(binary):
         joe.send("SUB r 1")
 
         def ask(subject, body=""):
-            for _ in attempts():  # Pipit begins with JetStream when somebody logs in to the account
-                joe.send(f"PUB $JS.API.{subject} r {len(body)}\r\n{body}")
-                words = joe.line().split()
-                answer = joe.payload(int(words[-1]))
-                if words[0] == "MSG":
-                    return json.loads(answer)
-            raise AssertionError("no answer")
+            joe.send(f"PUB $JS.API.{subject} r {len(body)}\r\n{body}")
+            return json.loads(joe.payload(int(joe.line().split()[-1])))
 
         ask("STREAM.CREATE.S", '{"name":"S","subjects":["s"],"max_bytes":1000}')
         answer = ask("INFO")
@@ -314,6 +309,19 @@ def tiers(binary):
 def test_tiers():
     told = told_alike(SERVERS, tiers)
     equal([told["limits"]["max_storage"], told["tiers"]["R1"]["limits"]["max_storage"], told["tiers"]["R1"]["streams"]], [0, 2 * 10**6, 1])
+
+
+def test_jetstream_answers_the_first_request_of_an_account():
+    limits = {"limits": {**ACCOUNT_LIMITS, "mem_storage": -1, "disk_storage": -1, "streams": -1, "consumer": -1}}
+    accounts = [key("A", number) for number in range(20, 30)]
+    config = operator_config(**{one.public: account_jwt(OPERATOR, one, limits) for one in accounts},
+                             **{SYSTEM.public: account_jwt(OPERATOR, SYSTEM)})
+    with ServerProcess(PIPIT, config=config + 'jetstream { store_dir: "@DIR@" }') as server:
+        server.ready()
+        for account in accounts:
+            with NatsClient(server.port(), jwt=user_jwt(account, JOE, {"bearer_token": True})) as joe:
+                answer = joe.request("$JS.API.INFO", b"")
+                check(not answer.status and "error" not in json.loads(answer.data), answer)
 
 
 def revocation(binary):

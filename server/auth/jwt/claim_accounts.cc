@@ -146,6 +146,25 @@ void ClaimAccounts::find(const std::string& account, std::function<void(Result<A
   });
 }
 
+bool ClaimAccounts::is_jetstream_starting(const AccountClaims& account) const {
+  if (wait_ == nullptr || !account.options.jetstream.enabled) return false;
+  const std::lock_guard lock(mutex_);
+  return !with_jetstream_.contains(account.claims.subject);
+}
+
+// By way of the resolver's thread, because an account is known before that has applied it.
+void ClaimAccounts::await_jetstream(const std::string& account, std::function<void()> then) {
+  thread_.post([this, account, then = std::move(then)] {
+    wait_([this, account, then] {
+      {
+        const std::lock_guard lock(mutex_);
+        with_jetstream_.insert(account);
+      }
+      then();
+    });
+  });
+}
+
 void ClaimAccounts::gather(const std::shared_ptr<Search>& search, const std::string& account) {
   if (!search->seen.insert(account).second || unexpired(account) != nullptr) return;
   if (gather_sources(search, account) || refused_.find(account)) return;
@@ -242,6 +261,7 @@ void ClaimAccounts::install(const Account& account) {
   {
     const std::lock_guard lock(mutex_);
     known_[account->claims.subject] = account;
+    if (!account->options.jetstream.enabled) with_jetstream_.erase(account->claims.subject);
   }
   load_sources(*account);
   apply(account);
@@ -307,6 +327,7 @@ Result<void> ClaimAccounts::remove(const std::string& account) {
   {
     const std::lock_guard lock(mutex_);
     if (known_.erase(account) == 0) return {};
+    with_jetstream_.erase(account);
   }
   changed_(nothing);
   return {};

@@ -75,6 +75,15 @@ class ClaimAccounts {
   void find(const std::string& account, std::function<void(Result<Account>)> done,
             std::function<bool()> over = nullptr);
 
+  // [before the first login] `wait` calls its argument, on any thread, when JetStream has followed all calls of `changed`.
+  void await_jetstream_by(std::function<void(std::function<void()>)> wait) {
+    wait_ = std::move(wait);
+  }
+  // [any thread] Whether the account is to have JetStream, which may not answer yet.
+  bool is_jetstream_starting(const AccountClaims& account) const;
+  // [any thread] If it is starting: calls `then`, on any thread, when it answers, unless the server stops first.
+  void await_jetstream(const std::string& account, std::function<void()> then);
+
   // [any thread] Runs `task` on the resolver's thread, where the following may be called.
   void post(std::function<void()> task) { thread_.post(std::move(task)); }
   void post_after(int64_t delay_ns, std::function<void()> task);
@@ -125,12 +134,14 @@ class ClaimAccounts {
   const std::unique_ptr<Resolver> resolver_;
   const Changed changed_;
   const Warn warn_;
+  std::function<void(std::function<void()>)> wait_;  // null: the server has no JetStream
   RecentRefusals refused_;  // by another machine
   // These two are used on the resolver's thread.
   Hub* hub_ = nullptr;
   std::set<std::string> preloaded_;
   mutable std::mutex mutex_;
   std::map<std::string, Account> known_;  // null: being fetched, or deleted
+  std::set<std::string> with_jetstream_;  // that has started
   net::WorkerPool thread_;                // last: its task may use everything above
 };
 

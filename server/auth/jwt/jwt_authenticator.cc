@@ -157,7 +157,7 @@ void JwtAuthenticator::check(const RequestRef& request, const LoginDecision& dec
                  if (fault.empty()) fault = admit(account, user, *request, grant);
                  if (!fault.empty()) return decision.deny(std::move(fault));
                  if (!left_to_service(*account, user.claims.subject))
-                   return decision.accept(std::move(grant));
+                   return accept(*account, std::move(grant), decision);
                  decision.keep_time();  // the question has a limit of its own
                  callout_.ask({request, settings, account->claims.subject, account->claims.subject,
                                account->external.xkey, token, user.claims.subject, user.claims.name,
@@ -242,6 +242,15 @@ std::string JwtAuthenticator::admit(const AccountRef& account, jwt::UserClaims u
   return {};
 }
 
+// The first login of an account starts its JetStream, and the first request of the client may be for that.
+void JwtAuthenticator::accept(const jwt::AccountClaims& account, LoginGrant grant,
+                              const LoginDecision& decision) {
+  if (!claims_of(broker_)->is_jetstream_starting(account)) return decision.accept(std::move(grant));
+  decision.keep_time();  // the client has done its part, however long the stored streams take
+  claims_of(broker_)->await_jetstream(
+      account.claims.subject, [decision, grant = std::move(grant)] { decision.accept(grant); });
+}
+
 // [the callout's thread] What the service of `asker` says of a client: whose user it is may be up to it.
 void JwtAuthenticator::weigh(const AccountRef& asker, const Callout::Answer& answer, bool by_proxy,
                              const RequestRef& request, const LoginDecision& decision) {
@@ -268,7 +277,7 @@ void JwtAuthenticator::weigh(const AccountRef& asker, const Callout::Answer& ans
                    grant.user = user.claims.name;
                  else if (!request->shown_user().empty())
                    grant.user = request->shown_user();
-                 decision.accept(std::move(grant));
+                 accept(*account, std::move(grant), decision);
                });
 }
 

@@ -43,6 +43,7 @@ class JwtAuthenticator final : public Authenticator {
                            const LoginRequest& request) const;
   std::string admit(const AccountRef& account, jwt::UserClaims user, const LoginRequest& request,
                     LoginGrant& grant);
+  void accept(const jwt::AccountClaims& account, LoginGrant grant, const LoginDecision& decision);
   void weigh(const AccountRef& asker, const Callout::Answer& answer, bool by_proxy,
              const RequestRef& request, const LoginDecision& decision);
 

@@ -162,6 +162,11 @@ js::AccountLimits jetstream_limits(const AccountJetStream& said) {
 }
 
 Result<void> open_jetstream_accounts(Broker& broker, js::JetStream& jetstream) {
+  if (jwt::ClaimAccounts* const claims = claims_of(broker))
+    claims->await_jetstream_by([&broker](const std::function<void()>& then) {
+      broker.reactors[0]->mailbox().post(
+          [&broker, then] { await_jetstream_accounts(broker, then); });
+    });
   for (const std::string& account : accounts_with_jetstream(broker.options, broker.accounts)) {
     (void)jetstream.claim(account);
     Hosts hosts;
