@@ -1,5 +1,6 @@
 // Requests about consumers.
 #include <algorithm>
+#include <string>
 
 #include "jetstream/api/api.h"
 #include "jetstream/api/bounded_users.h"
@@ -36,9 +37,13 @@ void write_consumer(proto::JsonWriter& json, const Settings& settings, const Str
   const ServerIdentity identity{settings.server_version, kApiLevel};
   json.field("stream_name", stream.name()).field("name", consumer.name());
   json.field("created", proto::format_unix_ns(consumer.created_ns()));
-  if (config == WithConfig::yes)
-    write_consumer_config(json.key("config"), consumer.config(),
+  if (config == WithConfig::yes) {
+    // Clients compare the metadata with what they have asked for.
+    ConsumerConfig shown = consumer.config();
+    shown.metadata.erase(std::string(kPermitKey));
+    write_consumer_config(json.key("config"), shown,
                           server == WithServer::yes ? &identity : nullptr);
+  }
   write_place(json, "delivered", report.delivered, report.delivered_ns);
   write_place(json, "ack_floor", report.ack_floor, report.acked_ns);
   json.field("num_ack_pending", report.ack_pending).field("num_redelivered", report.redelivered);

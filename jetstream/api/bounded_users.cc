@@ -76,9 +76,13 @@ std::optional<ApiError> bound_consumer(std::string_view headers, std::string_vie
                                        const Catalogue& catalogue, ConsumerApi& consumers,
                                        const StreamSetup& stream, ConsumerConfig& config) {
   const std::optional<proto::BoundedUser> user = proto::BoundedUser::of(headers);
+  const ConsumerRef old = stream.consumers->find(config.name);
   if (!user) {
-    // Others may share a pull consumer, so there each request brings its own rate.
-    if (proto::Permit::of(headers) || !config.metadata.contains(std::string(kOwnerKey)))
+    // A consumer that keeps its owner keeps that user's permit, whoever updates it.
+    const auto kept = proto::Permit::parse(old != nullptr ? old->permit() : std::string_view());
+    if (kept && kept->has_right() && config.metadata.contains(std::string(kOwnerKey)))
+      config.metadata.insert_or_assign(std::string(kPermitKey), kept->text());
+    else  // others may share a pull consumer, so there each request brings its own rate
       keep_permit(config.is_push() ? headers : std::string_view(), server_id, config);
     return std::nullopt;
   }
@@ -90,7 +94,6 @@ std::optional<ApiError> bound_consumer(std::string_view headers, std::string_vie
     return not_permitted("ack_wait and backoff of this user are limited to one hour");
   if (config.is_push())
     if (auto fault = check_destination(headers, config.deliver_subject)) return fault;
-  const ConsumerRef old = stream.consumers->find(config.name);
   if (auto fault = old != nullptr ? check_owner(headers, *old)
                                   : make_room_for_consumer(*user, catalogue, consumers))
     return fault;

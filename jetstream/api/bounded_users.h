@@ -16,7 +16,8 @@
 namespace pipit::js {
 
 // [worker] For a consumer that is to be created or updated. Writes the owner and its permit into `config`, and lowers the
-// time for which it lives without use. If the user has too many, it deletes one that the user has abandoned.
+// time for which it lives without use. If the user has too many, it deletes one that the user has abandoned. The push consumer
+// of any other client gets the permit of that client's rate.
 std::optional<ApiError> bound_consumer(std::string_view headers, std::string_view server_id,
                                        const Catalogue& catalogue, ConsumerApi& consumers,
                                        const StreamSetup& stream, ConsumerConfig& config);

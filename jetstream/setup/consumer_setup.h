@@ -61,7 +61,7 @@ class ConsumerFilter {
 
 // The key in a consumer's metadata that holds its creator's identity, if that is a proto::BoundedUser.
 inline constexpr std::string_view kOwnerKey = "_pipit.owner";
-// The key that holds the text of that user's proto::Permit.
+// The key that holds the text of its creator's proto::Permit. The API does not show it.
 inline constexpr std::string_view kPermitKey = "_pipit.permit";
 
 class ConsumerSetup {

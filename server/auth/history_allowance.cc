@@ -16,7 +16,8 @@ bool is_used_up(uint64_t used, int64_t per_second, uint64_t least) {
 }  // namespace
 
 bool HistoryAllowance::is_repeated(const HistoryRange& range) const {
-  return sent_.size() == kMaxRanges ||
+  return (sent_.size() == kMaxRanges &&
+          std::ranges::count(sent_, range.subject, &HistoryRange::subject) == 0) ||
          std::ranges::any_of(sent_, [&range](const HistoryRange& sent) {
            return sent.subject == range.subject && sent.first <= range.last &&
                   range.first <= sent.last;
@@ -40,14 +41,16 @@ void HistoryAllowance::count(const HistoryRange& range, size_t messages, size_t 
     messages_ += messages;
     bytes_ += bytes;
   }
-  const auto adjacent = std::ranges::find_if(sent_, [&range](const HistoryRange& sent) {
-    return sent.subject == range.subject && sent.first <= range.last + 1 &&
-           range.first <= sent.last + 1;
+  // Workers that share a consumer each get scattered messages, so a full table closes gaps.
+  const bool is_full = sent_.size() == kMaxRanges;
+  const auto adjacent = std::ranges::find_if(sent_, [&range, is_full](const HistoryRange& sent) {
+    return sent.subject == range.subject &&
+           (is_full || (sent.first <= range.last + 1 && range.first <= sent.last + 1));
   });
   if (adjacent != sent_.end()) {
     adjacent->first = std::min(adjacent->first, range.first);
     adjacent->last = std::max(adjacent->last, range.last);
-  } else if (sent_.size() < kMaxRanges) {
+  } else if (!is_full) {
     sent_.push_back(range);
   }
 }

@@ -9,6 +9,7 @@
 #include "protocol/ascii.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
+#include "protocol/jetstream/ack_subject.h"
 #include "protocol/permit.h"
 #include "protocol/sender_headers.h"
 #include "server/accounts/bounded_requests.h"
@@ -38,6 +39,17 @@ bool has_valid_name(std::string_view line) {
   return colon != std::string_view::npos && proto::is_header_name(line.substr(0, colon));
 }
 
+// A well-formed block of the valid lines for which `keeps` returns true.
+template <class Predicate>
+std::string block_of_lines(std::string_view headers, const Predicate& keeps) {
+  proto::LenientHeaders lines(headers);
+  std::string block = std::string(lines.version()).append(proto::kHeaderEnd);
+  while (lines.next())
+    if (has_valid_name(lines.line()) && keeps(lines))
+      block.append(lines.line()).append(proto::kHeaderEnd);
+  return block.append(proto::kHeaderEnd);
+}
+
 bool may_read_subject(const PermissionSet& rights, std::string_view subject) {
   return rights.may_subscribe(subject, {}) && rights.may_receive(subject, {});
 }
@@ -53,6 +65,9 @@ bool add_permit(const MessageSender& sender, std::string& headers, std::string_v
   proto::Permit::Rate rate = sender.publisher->publish_rate();
   const bool has_right = sender.rights != nullptr && sender.rights->bounds_replies();
   if (!has_right && !rate.any()) return false;
+  // JetStream would not find the permit behind an empty line, or in a block without a version.
+  if (!headers.empty() && !proto::is_header_block(headers))
+    headers = block_of_lines(headers, [](const proto::LenientHeaders&) { return true; });
   proto::replace_headers(
       headers, name,
       has_right ? sender.reactor.broker().permits.issue(sender.publisher, subject, std::move(rate))
@@ -92,18 +107,13 @@ std::optional<std::string> MessageSender::rewrite_headers(std::string_view heade
   if (!is_checked(rules, rights) && !(drops_sender && proto::may_name_sender(headers)))
     return std::nullopt;
 
-  proto::LenientHeaders lines(headers);
-  std::string block = std::string(lines.version()).append(proto::kHeaderEnd);
   bool has_sender = false;
-  while (lines.next()) {
-    if (!has_valid_name(lines.line())) continue;
-    const bool is_sender = lines.is(proto::kSenderHeader);
-    const bool is_requester = lines.is(proto::kRequesterHeader) || lines.is(proto::kPermitHeader);
-    if (is_sender ? drops_sender : drops_requester && is_requester) continue;
-    has_sender |= is_sender;
-    block.append(lines.line()).append(proto::kHeaderEnd);
-  }
-  block += proto::kHeaderEnd;
+  std::string block = block_of_lines(headers, [&](const proto::LenientHeaders& line) {
+    const bool is_sender = line.is(proto::kSenderHeader);
+    const bool is_requester = line.is(proto::kRequesterHeader) || line.is(proto::kPermitHeader);
+    has_sender |= is_sender && !drops_sender;
+    return is_sender ? !drops_sender : !(drops_requester && is_requester);
+  });
   if (rules.is_named && !has_sender && !identity.empty())
     proto::append_header(block, proto::kSenderHeader, identity);
   if (block == proto::kHeaderBegin) block.clear();
@@ -152,7 +162,10 @@ bool MessageSender::add_requester(std::string& headers, std::string_view subject
 HeldMessage MessageSender::with_requester(const proto::Message& message,
                                           const net::SlabRef& slab) const {
   Delivery& delivery = reactor.delivery();
-  if (rules.any != 0 && message.subject.starts_with("$JS.")) {
+  // A rate matters only for an acknowledgement that asks for messages.
+  const bool is_plain_ack = !has_reply_list() && message.subject.starts_with(js::kAckPrefix) &&
+                            js::read_ack(message.body()).kind != js::AckKind::next;
+  if (rules.any != 0 && message.subject.starts_with("$JS.") && !is_plain_ack) {
     const std::string subject = delivery.domain().covers(message.subject) && !is_leaf()
                                     ? delivery.domain().resolved(message.subject)
                                     : std::string(message.subject);

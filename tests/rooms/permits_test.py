@@ -152,6 +152,19 @@ def the_same_consumer_is_created_again_after_a_new_rate():
         create(ben, "own", "garden")
 
 
+@case("0", "1000")
+def an_update_by_another_user_keeps_the_permit(rate):
+    with running(logins("garden") + STORE + f"max_msgs_per_second: {rate}") as server:
+        backend, listener, ben = enter(server, "backend"), enter(server, room="lobby"), enter(server, "ben")
+        start("push", backend, ben)
+        config = json.loads(backend.request("$JS.API.CONSUMER.INFO.ROOM.own").data)["config"] | {"description": "seen"}
+        answer = backend.request("$JS.API.CONSUMER.CREATE.ROOM.own", json.dumps({"stream_name": "ROOM", "config": config}))
+        equal(json.loads(answer.data)["config"]["description"], "seen")
+        gets(backend, listener, "before")
+        leave(ben)
+        gets_nothing(backend, listener, "push")
+
+
 @contextlib.contextmanager
 def linked():
     """Gives a back end at the hub, the edge, and the hub."""

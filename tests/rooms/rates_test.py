@@ -15,7 +15,7 @@ from tests.mqtt.device import Device, Message
 from tests.rooms.shared_secret import ISSUER, SECRET, hs256_token
 from tests.support.nats_client import NatsClient, header_block
 from tests.support.server_process import Client, ServerProcess, check, equal, wait_until
-from tests.websocket.http_clients import Web
+from tests.websocket.http_clients import Events, Web
 
 DEBT = "x" * 3100  # 30 s at 100 bytes a second
 SERVER_BUSY = 0x89
@@ -172,6 +172,79 @@ def redeliveries_to_a_limited_worker_hold_back_no_other():
         for _ in range(20):
             equal(backend.next().subject, b"chat.large")
         equal(deliveries(backend, "jobs"), 22)
+
+
+@case("an empty line", "no version")
+def a_malformed_header_block_hides_no_rate(fault):
+    with running("max_bytes_per_second: 2000") as server:
+        backend, ann = backend_of(server), limited(server, "plain")
+        backend.request("chat.large", "x" * 100_000)
+        ann.subscribe("_INBOX.watch")
+        config = {"deliver_subject": "_INBOX.watch", "ack_policy": "explicit", "ack_wait": 30_000}
+        ann.request("$JS.API.CONSUMER.CREATE.CHAT.a", json.dumps({"stream_name": "CHAT", "config": config}),
+                    b"NATS/1.0\r\n\r\nA: b\r\n\r\n" if fault == "an empty line" else b"HTTP/1.1\r\nA: b\r\n\r\n")
+        for _ in range(2):
+            ann.next()
+        equal([deliveries(backend, "a") for _ in range(20)], [2] * 20)
+
+
+@case()
+def a_limited_client_sees_its_consumer_as_it_has_asked_for_it():
+    def create(client, action):
+        config = {"durable_name": "a", "deliver_subject": "_INBOX.watch", "metadata": {"team": "red"}}
+        answer = client.request("$JS.API.CONSUMER.CREATE.CHAT.a",
+                                json.dumps({"stream_name": "CHAT", "config": config, "action": action}))
+        return json.loads(answer.data)["config"]
+
+    with running("max_msgs_per_second: 1000") as server:
+        first = create(limited(server, "plain"), "create")
+        equal([key for key in first["metadata"] if not key.startswith("_nats.")], ["team"])
+        server.stop()
+        server.launch()
+        backend, ann = backend_of(server.ready()), limited(server, "plain")
+        ann.subscribe("_INBOX.watch")
+        backend.request("chat.a", "after the restart")
+        equal(ann.next().data, b"after the restart")
+        equal([create(client, action) for client in (ann, backend) for action in ("create", "update")], [first] * 4)
+
+
+@case()
+def an_acknowledgement_of_a_limited_client_gets_no_header():
+    with running("max_msgs_per_second: 1000") as server:
+        backend, ann = backend_of(server), limited(server, "plain")
+        backend.subscribe("$JS.ACK.>", 3)
+        backend.flush()
+        for text in ("+ACK", "+NXT"):
+            ann.publish("$JS.ACK.CHAT.a.1.1.1.1.0", text)
+            equal(bool(backend.next().headers), text == "+NXT")
+
+
+@case()
+def workers_that_share_a_backlog_read_nothing_again():
+    with running("max_bytes_per_second: 10000") as server:
+        backend, worker = backend_of(server), limited(server, "plain")
+        sizes = [1] * 600 + [800_000] * 20  # more gaps than are remembered, and then more than the allowance for each worker
+        backend.send(b"".join(backend.frame("chat.job", "x" * size) for size in sizes[:-1]))
+        backend.request("chat.job", "x" * sizes[-1])
+        add_consumer(backend, "jobs", durable_name="jobs", ack_policy="explicit", pause_until="2200-01-01T00:00:00Z")
+        for client in (worker, backend):
+            client.publish("$JS.API.CONSUMER.MSG.NEXT.CHAT.jobs", "310", reply=client.new_inbox())
+        wait_until(lambda: json.loads(backend.request("$JS.API.CONSUMER.INFO.CHAT.jobs").data)["num_waiting"] == 2)
+        backend.request("$JS.API.CONSUMER.PAUSE.CHAT.jobs")
+        equal(sum(len(client.next().data) for client in (worker, backend) for _ in range(310)), sum(sizes))
+
+
+@case()
+def event_streams_of_one_user_get_live_messages_beyond_the_allowance():
+    with running("max_bytes_per_second: 10000") as server:
+        backend, login = backend_of(server), {"Authorization": "Bearer " + token()}
+        backend.request("chat.a", "old")
+        tabs = [Events(server, "/sub/chat.a?stream=CHAT", login) for _ in range(5)]
+        for tab in tabs:
+            tab.fields()  # the start event
+        for _ in range(4):
+            backend.request("chat.a", "x" * 800_000)
+            equal([len(tab.next()["data"]) for tab in tabs], [800_000] * len(tabs))
 
 
 def fill_with_history(backend):
