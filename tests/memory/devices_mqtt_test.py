@@ -126,6 +126,9 @@ def case_the_queues_of_all_absent_devices_are_too_long():
         with limited(limit, FILES, "max_queued_messages: 10") as home:
             leave(home, [f"lamp {number}" for number in range(devices)])
             publish_all(device(home), "fleet/all", range(20), 100_000)
+            # In steps, because the server reads all that it drops.
+            for least in range(devices, 10 * devices, devices):
+                wait_until(lambda home=home, least=least: home.json("/varz")["mqtt"]["dropped_messages"] >= least)
             wait_until(lambda home=home: home.stored("$MQTT_msgs") == 10)
             equal(home.json("/varz")["mqtt"]["dropped_messages"], 10 * devices)
 
