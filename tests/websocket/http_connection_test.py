@@ -267,7 +267,18 @@ def many_readers_in_several_formats():
             equal(client.next().data.decode(), text)
 
 
+def importers_see_their_own_subjects():
+    """The names have the same length, and one reactor formats the message for both."""
+    importers = "".join(f"{name} {{ users: [{{user: {name}, password: x}}], "
+                        f"imports: [{{stream: {{account: NEWS, subject: a}}, prefix: {name}}}] }}\n" for name in ("one", "two"))
+    config = f"reactors: 1\naccounts {{ NEWS {{ users: [{{user: boss, password: x}}], exports: [{{stream: a}}] }}\n{importers}}}\n"
+    with started(config) as server, nats_user(server, "boss") as publisher:
+        readers = [Events(server, "/sub/*.a", basic(name, "x")) for name in ("one", "two")]
+        publisher.publish("a", b"x")
+        equal([reader.next()["subject"] for reader in readers], ["one.a", "two.a"])
+
+
 if __name__ == "__main__":
     run([refusals, pipelined_requests, a_client_that_has_ended_its_side, rows_in_connz, events_in_sys, traces,
          a_reload_ends_a_login, lame_duck_mode, a_slow_consumer, large_messages_under_a_memory_limit,
-         many_readers_in_several_formats])
+         many_readers_in_several_formats, importers_see_their_own_subjects])

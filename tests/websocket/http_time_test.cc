@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "protocol/message.h"
+#include "server/web/http/lingering_close.h"
 #include "server/web/http/stream_feed.h"
 #include "tests/websocket/http_world.h"
 
@@ -70,6 +71,35 @@ TEST_CASE("an event stream that is read one byte a second is closed, and others 
     const auto reader = world.connect(get("/sub/p.*?slow_consumer=" + rule));
     CHECK(publish_for(world, *reader, 1, 200) < (rule == "disconnect" ? 20 : 120));
   }
+}
+
+TEST_CASE("one large reply or event may take longer than write_deadline") {
+  HttpWorld world({});
+  const auto reader = world.connect(get("/sub/answers.*")), service = world.connect(get("/sub/a"));
+  const auto asker = world.connect(post("/req/a?inbox=answers"));
+  const std::string& request = service->pipe.written();
+  const size_t inbox = request.find("answers.");
+  REQUIRE(inbox != request.npos);
+  reader->stop_reading();
+  asker->stop_reading();
+  world.connect(post("/pub/" + request.substr(inbox, request.find('"', inbox) - inbox),
+                     std::string(400'000, 'x') + "the end"));
+  for (int second = 0; second < 22; ++second) {
+    reader->take(20'000);
+    asker->take(20'000);
+    world.pass(kNsPerSecond);
+  }
+  CHECK(reader->has("the end"));
+  CHECK(asker->has("the end"));
+}
+
+TEST_CASE("a client beyond those that linger is refused and closed") {
+  HttpWorld world({});
+  const std::string head = "POST /pub/a HTTP/1.1\r\nHost: h\r\nContent-Length: 9000000\r\n\r\n";
+  for (size_t i = 0; i < http_api::LingeringClose::kMax; ++i) world.connect(head);
+  const auto last = world.connect(head);
+  CHECK(last->has(" 413 "));
+  CHECK(last->pipe.closed());
 }
 
 TEST_CASE("a quiet event stream gets comments, and is closed if they are not acknowledged") {

@@ -62,6 +62,11 @@ Refusal EventStream::subscribe_to_remote(std::string_view subject, const Subscri
   return refusal_of(add(remote_->inbox(), "stream"));
 }
 
+bool EventStream::is_backlog(size_t pending) const {
+  constexpr size_t kBurstBytes = size_t{64} * 1024;
+  return pending > kBurstBytes + last_event_bytes_;
+}
+
 int64_t EventStream::check_interval_ns() const { return kAwakeNs / checks_per_awake(); }
 
 bool EventStream::check_client(bool is_stuck) {

@@ -6,6 +6,7 @@
 // Proxies close a connection without traffic after 30 s or a minute, so a quiet stream gets an empty comment before. A client
 // whose machine is gone acknowledges none of these, and is closed. Used on the reactor of the client.
 #pragma once
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -40,7 +41,12 @@ class EventStream {
   // Null: each message is an event.
   RemoteStream* remote() const { return remote_.get(); }
   EventFormat format() const { return format_; }
-  void count_event() { is_quiet_ = false; }
+  void count_event(size_t bytes) {
+    is_quiet_ = false;
+    last_event_bytes_ = bytes;
+  }
+  // True if write_deadline applies to so many pending bytes. One large event may take longer on a slow line.
+  bool is_backlog(size_t pending) const;
 
   // The time between two calls of check_client().
   int64_t check_interval_ns() const;
@@ -59,6 +65,7 @@ class EventStream {
 
   Endpoint& client_;
   std::unique_ptr<RemoteStream> remote_;
+  size_t last_event_bytes_ = 0;
   EventFormat format_;
   uint8_t stuck_checks_ = 0;  // in a row
   bool is_quiet_ = false;

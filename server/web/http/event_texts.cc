@@ -30,6 +30,7 @@ const EventTexts::Event& EventTexts::event_of(Reactor& reactor, const proto::Mes
   if (!slab || slab.get() != last_.slab.get() || !is_same_message(message, last_.message)) {
     events_.clear();
     last_ = {message, slab ? slab.share() : net::SlabRef()};
+    last_.message.subject = subject_.assign(message.subject);
   }
   for (const Event& event : events_)
     if (event.format == format) return event;

@@ -36,6 +36,7 @@ class EventTexts {
 
   Reactor* reactor_ = nullptr;
   HeldMessage last_;
+  std::string subject_;        // of last_: the name that an import gives it lies in no slab
   std::vector<Event> events_;  // of last_
   std::string scratch_;
   MemberTimer<EventTexts> timer_{*this, &EventTexts::forget};

@@ -380,9 +380,10 @@ Delivered HttpConnection::deliver(const router::SubRef& ref, const proto::Messag
   if (sub == nullptr || step_ == Step::over) return Delivered::no;
   const size_t size = message.header_size + message.body().size();
   const bool is_event = step_ == Step::events && remote() == nullptr;
-  // The size is not that of the event, so that max_pending holds any message, however much JSON has to escape.
+  // Not the size of the event, so that max_pending holds any message, however much JSON has to escape.
+  const size_t room = message.subject.size() + size;
   Delivered result = Delivered::yes;
-  if (is_event && !check_room(ref, *sub, message, size, result)) return result;
+  if (is_event && !check_room(ref, *sub, message, room, result)) return result;
   if (reactor_.tracing()) trace_delivery(*sub, message, message.header_size > 0, message.size_text);
   const bool is_news = remote() != nullptr && sub->subject() != remote()->inbox();
   count_out(*sub, message.reply, size);
@@ -396,7 +397,7 @@ Delivered HttpConnection::deliver(const router::SubRef& ref, const proto::Messag
     outbound_.append(event.text, reactor_.chunks());
   else
     outbound_.slice(event.slab, event.text, reactor_.chunks());
-  events_->count_event();
+  events_->count_event(event.text.size());
   plan_flush();
   return pauses_consumer(message, origin_cid) ? Delivered::link_full : result;
 }
@@ -413,7 +414,7 @@ Delivered HttpConnection::deliver_alike(const router::SubRef& ref, const proto::
     return shared_.texts->event_of(reactor_, message, slab, format).text;
   });
   if (!append_shared(*sub, message, text)) return deliver(ref, message, slab, origin_cid);
-  events_->count_event();
+  events_->count_event(text->bytes.size());
   return Delivered::yes;
 }
 
@@ -430,9 +431,8 @@ Refusal HttpConnection::serve_public(const net::HttpHead& head, bool asks_health
     answer(health_answer(shared_.is_healthy(broker_), cors_, !keeps_alive_));
     return {};
   }
-  Receiver& receiver = *this;
-  download_ =
-      std::make_unique<static_files::FileDownload>(reactor_, receiver, head, cors_, !keeps_alive_);
+  download_ = std::make_unique<static_files::FileDownload>(reactor_, static_cast<Receiver&>(*this),
+                                                           head, cors_, !keeps_alive_);
   step_ = Step::file;
   set_deadline(static_files::FileDownload::kStalledNs);
   return {};
@@ -452,9 +452,10 @@ void HttpConnection::on_piece(std::optional<std::string> piece) {
   write(*piece);
 }
 
-// A download has a deadline of its own.
+// Answers and downloads have deadlines of their own.
 void HttpConnection::on_write_deadline() {
-  step_ == Step::file ? watch_write() : SocketClient::on_write_deadline();
+  const bool applies = step_ == Step::events && events_->is_backlog(outbound_.pending());
+  applies ? SocketClient::on_write_deadline() : watch_write();
 }
 
 // ---- Answers.
@@ -478,7 +479,7 @@ void HttpConnection::on_reply(const proto::Message& reply) {
     if (!fault.empty()) return refuse({404, "stream " + request_.stream + ": " + fault});
     begin_events();
   }
-  if (!events.empty()) events_->count_event();
+  if (!events.empty()) events_->count_event(events.size());
   write(events);
   if (!fault.empty()) end_events(fault);
 }
@@ -567,7 +568,7 @@ void HttpConnection::before_close() {
   // Even a client that is closed as a slow consumer gets its answer if the socket takes it.
   if (!blocked_) write_pending();
   body_.drop();
-  if (body_.rest().complete() || input_ended_) return;
+  if (body_.rest().complete() || input_ended_ || shared_.lingering_close->is_full()) return;
   if (outbound_.pending() > kMaxAhead) outbound_.clear(reactor_.chunks());  // it is not counted
   std::string unsent;
   std::unique_ptr<net::ByteStream> stream = release_stream(unsent);

@@ -89,7 +89,6 @@ LingeringClose::~LingeringClose() = default;
 
 void LingeringClose::keep(Reactor& reactor, std::unique_ptr<net::ByteStream> stream,
                           std::string unsent, const net::BodyDecoder& rest) {
-  if (senders_.size() >= kMax) return stream->close(0, "");
   trash_.resize(kTrash);
   senders_.push_back(
       std::make_unique<Sender>(*this, reactor, std::move(stream), std::move(unsent), rest));

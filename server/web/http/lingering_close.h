@@ -21,10 +21,12 @@ namespace pipit::http_api {
 
 class LingeringClose {
  public:
-  static constexpr size_t kMax = 1000;  // beyond it, streams are closed at once
+  static constexpr size_t kMax = 1000;
 
   LingeringClose();
   ~LingeringClose();
+  bool is_full() const { return senders_.size() >= kMax; }
+  // Requires: !is_full().
   // `unsent`: what the client has yet to be sent. `rest`: of the body. May be called in a callback of `stream`.
   void keep(Reactor& reactor, std::unique_ptr<net::ByteStream> stream, std::string unsent,
             const net::BodyDecoder& rest);
