@@ -293,6 +293,7 @@ ReactorSnapshot Reactor::snapshot_of_counters(const SnapshotRequest& request) co
   for (const Traffic& each : counters_.traffic) s.traffic += each;
   s.traffic_of_accounts.assign(counters_.traffic.begin(), counters_.traffic.end());
   s.slow_consumers = counters_.slow_consumers;
+  s.slow_links = counters_.slow_links;
   s.stale_connections = counters_.stale_connections;
   s.stalled_clients = counters_.stalled_clients;
   s.disk_waits = counters_.disk_waits.figures();

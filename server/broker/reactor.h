@@ -48,6 +48,7 @@ struct Broker;
 struct ReactorCounters {
   std::deque<Traffic> traffic;  // by Account::index; each stays where it is
   uint64_t slow_consumers = 0, stale_connections = 0, stalled_clients = 0;
+  uint64_t slow_links = 0;  // of slow_consumers
   DiskWaits disk_waits;
   uint64_t dropped_msgs = 0;  // for clients that read too slowly
   uint64_t matches = 0, fanout_sum = 0, fanout_max = 0;

@@ -111,6 +111,7 @@ struct ReactorSnapshot {
   uint64_t connections = 0;
   uint64_t leaf_links = 0;
   uint64_t slow_consumers = 0, stale_connections = 0, stalled_clients = 0;
+  uint64_t slow_links = 0;  // of slow_consumers
   DiskWaitFigures disk_waits;
   uint64_t dropped_msgs = 0;  // for clients that read too slowly
   uint64_t unheard_msgs = 0, permission_violations = 0;

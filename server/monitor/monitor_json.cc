@@ -31,7 +31,7 @@ using proto::JsonWriter;
 
 struct Totals {
   Traffic traffic;
-  uint64_t connections = 0, slow = 0, stale = 0, stalled = 0;
+  uint64_t connections = 0, slow = 0, slow_links = 0, stale = 0, stalled = 0;
   uint64_t lookups = 0, hits = 0, entries = 0, matches = 0, fanout_sum = 0, fanout_max = 0;
   DiskWaitFigures disk_waits;
 };
@@ -42,6 +42,7 @@ Totals sum(const std::vector<ReactorSnapshot>& reactors) {
     t.traffic += r.traffic;
     t.connections += r.connections;
     t.slow += r.slow_consumers;
+    t.slow_links += r.slow_links;
     t.stale += r.stale_connections;
     t.stalled += r.stalled_clients;
     t.disk_waits += r.disk_waits;
@@ -236,6 +237,11 @@ void keep_latest(std::vector<const ConnectionSnapshot*>& closed, size_t max) {
 
 }  // namespace
 
+void write_by_kind(proto::DocumentWriter& w, uint64_t all, uint64_t links) {
+  w.begin_object().field("clients", all - links);
+  w.field("routes", 0).field("gateways", 0).field("leafs", links).end_object();
+}
+
 std::string uptime_text(int64_t ns) {
   const int64_t total = std::max<int64_t>(ns, 0) / 1'000'000'000;
   const int64_t s = total % 60, m = total / 60 % 60, h = total / 3600 % 24, d = total / 86400;
@@ -394,11 +400,8 @@ void write_varz(DocumentWriter& w, const MonitorInput& in) {
     for (const std::string& jwt : o.operators.jwts) w.value(jwt);
     w.end_array();
   }
-  for (const auto& [name, clients] :
-       {std::pair{"slow_consumer_stats", t.slow}, std::pair{"stale_connection_stats", t.stale}}) {
-    w.key(name).begin_object().field("clients", clients);
-    w.field("routes", 0).field("gateways", 0).field("leafs", 0).end_object();
-  }
+  write_by_kind(w.key("slow_consumer_stats"), t.slow, t.slow_links);
+  write_by_kind(w.key("stale_connection_stats"), t.stale, 0);
   w.key("disk_io_wait_stats").begin_object().field("waiters", t.disk_waits.waiting);
   w.field("waits", t.disk_waits.ended).field("wait_time", t.disk_waits.total_ns);
   w.field("max_wait_time", t.disk_waits.longest_ns).end_object();

@@ -31,6 +31,8 @@ struct MonitorInput {
 
 // The member "memory": the limit, and what holds how much.
 void write_memory(proto::DocumentWriter& w, const Broker& broker);
+// An object that divides `all` connections into clients and leaf nodes.
+void write_by_kind(proto::DocumentWriter& w, uint64_t all, uint64_t links);
 void write_varz(proto::DocumentWriter& w, const MonitorInput& in);
 // `page` refers to `in`.
 void write_connz(PageText& page, const MonitorInput& in, const MonitorQuery& query);

@@ -19,11 +19,12 @@ namespace pipit {
 std::string statsz_json(const MonitorInput& in) {
   const Broker& broker = in.broker;
   Traffic traffic;
-  uint64_t connections = 0, slow = 0, stale = 0, stalled = 0;
+  uint64_t connections = 0, slow = 0, slow_links = 0, stale = 0, stalled = 0;
   for (const ReactorSnapshot& reactor : in.reactors) {
     traffic += reactor.traffic;
     connections += reactor.connections;
     slow += reactor.slow_consumers;
+    slow_links += reactor.slow_links;
     stale += reactor.stale_connections;
     stalled += reactor.stalled_clients;
   }
@@ -31,10 +32,6 @@ std::string statsz_json(const MonitorInput& in) {
   proto::JsonWriter w(out);
   const auto write_data = [&w](std::string_view name, uint64_t msgs, uint64_t bytes) {
     w.key(name).begin_object().field("msgs", msgs).field("bytes", bytes).end_object();
-  };
-  const auto write_clients = [&w](std::string_view name, uint64_t clients) {
-    w.key(name).begin_object().field("clients", clients);
-    w.field("routes", 0).field("gateways", 0).field("leafs", 0).end_object();
   };
   w.begin_object().field("start", proto::format_unix_ns(broker.start_wall_ns));
   w.field("mem", resident_bytes()).field("cores", std::thread::hardware_concurrency());
@@ -47,9 +44,9 @@ std::string statsz_json(const MonitorInput& in) {
   write_data("received", traffic.in_msgs, traffic.in_bytes);
   write_data("received_from_clients", traffic.in_msgs, traffic.in_bytes);
   w.field("slow_consumers", slow);
-  if (slow > 0) write_clients("slow_consumer_stats", slow);
+  if (slow > 0) write_by_kind(w.key("slow_consumer_stats"), slow, slow_links);
   if (stale > 0) w.field("stale_connections", stale);
-  if (stale > 0) write_clients("stale_connection_stats", stale);
+  if (stale > 0) write_by_kind(w.key("stale_connection_stats"), stale, 0);
   if (stalled > 0) w.field("stalled_clients", stalled);
   w.field("active_servers", 1 + in.status.other_servers());
   if (broker.jetstream != nullptr) {

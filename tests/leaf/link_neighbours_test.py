@@ -93,6 +93,7 @@ def test_a_feed_closes_the_slow_edge_which_comes_back():
             limit, lost, with_qos = hub.wait_log(CLOSED).groups()
             check(MAX_PENDING // SIZE <= int(lost) <= sent, (lost, sent))
             equal([limit, with_qos], ["max_pending", "0"])
+            equal(hub.json("/varz")["slow_consumer_stats"], {"clients": 0, "routes": 0, "gateways": 0, "leafs": 1})
             wait_until(lambda hub=hub: any(each["kind"] == "cut_off" for each in hub.json("/overviewz")["reasons"]))
             reason = next(each for each in hub.json("/overviewz")["reasons"] if each["kind"] == "cut_off")
             check(re.search(f"link was too slow.* {lost} messages are lost", reason["more"]), reason)

@@ -30,6 +30,7 @@ void close_slow_consumer(Endpoint& client, proto::CloseReason reason, std::strin
   if (client.closing()) return;
   Reactor& reactor = client.reactor();
   ++reactor.counters().slow_consumers;
+  if (client.is_link()) ++reactor.counters().slow_links;
   client.account().slow_consumers.fetch_add(1, std::memory_order_relaxed);
   std::string line = "Slow Consumer Detected: ";
   if (cause.empty())
