@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "pipit/result.h"
 #include "server/broker/reactor.h"
 
 namespace pipit::http_api {
@@ -89,6 +90,7 @@ LingeringClose::~LingeringClose() = default;
 
 void LingeringClose::keep(Reactor& reactor, std::unique_ptr<net::ByteStream> stream,
                           std::string unsent, const net::BodyDecoder& rest) {
+  PIPIT_ASSERT(!is_full());
   trash_.resize(kTrash);
   senders_.push_back(
       std::make_unique<Sender>(*this, reactor, std::move(stream), std::move(unsent), rest));
