@@ -413,6 +413,7 @@ bool Delivery::to_many(std::span<const router::SubRef> refs, const Parcel& parce
 bool Delivery::to_group(const router::MatchResult& match, uint32_t group, uint32_t member,
                         uint32_t tries, const Parcel& parcel) {
   match_ = &match;
+  reactor_.memory().check();  // one message may go to thousands of groups
   const auto& members = match.groups[group].members;
   const auto count = static_cast<uint32_t>(members.size());
   for (; tries < count; ++tries, member = member + 1 == count ? 0 : member + 1) {

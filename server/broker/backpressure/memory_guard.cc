@@ -145,7 +145,7 @@ void MemoryGuard::close_for_growth(uint64_t earlier_growth, int64_t tolerated) {
 }
 
 int64_t MemoryGuard::make_room() {
-  // A write may also need memory: TLS, compression and event streams keep their own text of what the socket does not take.
+  // A write may also need memory: TLS and compression keep their own text of what the socket does not take.
   uint64_t before = growth();
   reactor_.flush_clients_early([&] {
     if (!has_grown_since(before)) return;
