@@ -161,21 +161,27 @@ def uploads_stall(server: ServerProcess, *, full: bool) -> None:
 
 @contextmanager
 def stalled_event_streams(server: ServerProcess, count: int, *, apart: bool = False) -> Iterator[None]:
-    """Of the subject overload.events. `apart`: each is a queue group, and so has its own copy of a small message."""
+    """Streams share the events of a message, so each has a subject of its own: overload.events.NUMBER.
+
+    `apart`: each is a queue group of overload.events instead, and so has its own copy of an event of up to 2 KB.
+    """
     port = server.port("websocket clients")
     with ExitStack() as pages:
         for number in range(count):
             line = pages.enter_context(narrow_socket(port))
-            query = b"?queue=%d" % number if apart else b""
-            line.sendall(b"GET /sub/overload.events%s HTTP/1.1\r\nHost: localhost\r\n\r\n" % query)
+            path = b"overload.events?queue=%d" % number if apart else b"overload.events.%d" % number
+            line.sendall(b"GET /sub/%s HTTP/1.1\r\nHost: localhost\r\n\r\n" % path)
             check(line.recv(4096).startswith(b"HTTP/1.1 200"))
         yield
 
 
 def event_streams_stall(server: ServerProcess, *, full: bool, size: int = 60_000, count: int = 0) -> None:
-    """Most of the streams are closed at once, and malloc keeps their small blocks."""
-    with NatsClient(server.port()) as publisher, stalled_event_streams(server, count or (4000 if full else 2500)):
-        publisher.send(publisher.frame("overload.events", b"x" * size) * (240_000 // size))
+    """Most of the streams are closed, and malloc keeps their small blocks."""
+    count = count or (4000 if full else 2500)
+    with NatsClient(server.port()) as publisher, stalled_event_streams(server, count):
+        for _ in range(60_000 // size):
+            for number in range(count):
+                publisher.send(publisher.frame(f"overload.events.{number}", b"x" * size))
         publisher.flush()
 
 

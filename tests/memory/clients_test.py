@@ -41,6 +41,10 @@ def stays_below(server, limit, scenarios):
 def overload(scenario, limit_mb, reactors):
     with start(f"memory_limit: {limit_mb}MB\nreactors: {reactors}") as server:
         stays_below(server, limit_mb * MB, [scenario])
+        if scenario in (clients.event_streams_stall, clients.event_streams_stall_on_small_messages):
+            closed = server.json("/varz")["slow_consumers"]
+            print(f"# {closed} streams were closed", flush=True)
+            check(closed > 1000, "that was no overload")
 
 
 def memory_returns_without_a_limit():
