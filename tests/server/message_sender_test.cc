@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "tests/server/recording_endpoint.h"
 #include "tests/server/small_broker.h"
 
 namespace pipit {
@@ -15,8 +16,9 @@ namespace {
 // The user "joe" of the global account.
 MessageSender sender_in(test::SmallBroker& small, SenderSettings own,
                         const PermissionSet* rights = nullptr) {
-  MessageSender sender{small[0], small.broker.accounts.global(), &small, kNatsTcp, "joe", rights,
-                       {}};
+  const Endpoint& publisher = test::RecordingEndpoint::open(small[0]);
+  MessageSender sender{
+      small[0], small.broker.accounts.global(), &publisher, kNatsTcp, "joe", rights, {}};
   sender.rules = sender.renew_rules(own, false);
   return sender;
 }
@@ -57,7 +59,7 @@ TEST_CASE("message sender: a reply list limits reply subjects and the headers th
   CHECK(sender.forbidden_header(header_block("Nats-Trace-Dest: joe.1")).empty());
   CHECK(sender.forbidden_header(header_block("Nats-Trace-Dest: ann.1")) == "Nats-Trace-Dest");
   CHECK(sender.forbidden_header(header_block("Nats-Rollup: ALL")) == "Nats-Rollup");
-  CHECK(sender.forbidden_header(header_block("Nats-Schedule: @every 1s")) == "Nats-Schedule");
+  CHECK(sender.forbidden_header(header_block("Nats-Schedule: @every 1s")).empty());
 
   constexpr std::string_view kCreate = "$JS.API.CONSUMER.CREATE.ORDERS";
   std::string headers;
