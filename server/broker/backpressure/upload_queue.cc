@@ -20,10 +20,10 @@ constexpr uint64_t kOvertakingRatio = 8;
 
 // A full link takes one more message of each publisher. If many have sent theirs, larger uploads have to wait for the line.
 // That may take long, so they hold up no others.
-size_t largest_beside_links(const MemoryLedger& ledger, uint32_t reactors) {
+size_t largest_beside_links(const MemoryLedger& ledger) {
   if (ledger.bytes_of(MemoryKind::link_buffers) == 0) return SIZE_MAX;
-  // An admitted upload counts at once, so the margin need not grow with the number of reactors.
-  const int64_t left = -ledger.excess() / std::min<int64_t>(reactors, 2);
+  // The other half is for smaller messages, or for an upload that another reactor admits at the same time.
+  const int64_t left = -ledger.excess() / 2;
   return static_cast<size_t>(std::clamp<int64_t>(left - kBesideUpload, 0, INT32_MAX));
 }
 
@@ -45,7 +45,7 @@ bool UploadQueue::may_receive(Endpoint& client, size_t size, size_t received) {
     reactor_.hold_congested(client);
     return false;
   }
-  const size_t largest = largest_beside_links(reactor_.broker().memory, reactors_);
+  const size_t largest = largest_beside_links(reactor_.broker().memory);
   const auto first =
       std::ranges::find_if(waiting_, [&](const Waiting& each) { return each.size <= largest; });
   const bool is_first = first == waiting_.end();
@@ -114,7 +114,7 @@ void UploadQueue::uncount(Upload& upload) {
 
 void UploadQueue::on_timer() {
   for (;;) {
-    const size_t largest = largest_beside_links(reactor_.broker().memory, reactors_);
+    const size_t largest = largest_beside_links(reactor_.broker().memory);
     const auto first =
         std::ranges::find_if(waiting_, [&](const Waiting& each) { return each.size <= largest; });
     if (first == waiting_.end()) break;
