@@ -46,7 +46,6 @@ class JsApiClient final : public InternalEndpoint {
               const Setup& setup, std::function<void()> closed);
   ~JsApiClient() override;
 
-  Reactor& reactor() const { return reactor_; }
   int64_t timeout_ns() const { return timeout_ns_; }
   // How long an answer is waited for that needs the disk. Whoever gives up earlier cannot know what is stored.
   int64_t patience_ns() const;
