@@ -78,7 +78,7 @@ std::optional<ApiError> bound_consumer(std::string_view headers, std::string_vie
   const std::optional<proto::BoundedUser> user = proto::BoundedUser::of(headers);
   const ConsumerRef old = stream.consumers->find(config.name);
   if (!user) {
-    // A consumer that keeps its owner keeps that user's permit, whoever updates it.
+    // An update by another user keeps the owner's permit, unless it removes the owner.
     const auto kept = proto::Permit::parse(old != nullptr ? old->permit() : std::string_view());
     if (kept && kept->has_right() && config.metadata.contains(std::string(kOwnerKey)))
       config.metadata.insert_or_assign(std::string(kPermitKey), kept->text());

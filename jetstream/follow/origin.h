@@ -29,8 +29,8 @@ class Origin {
   uint64_t random_ = 1;
 };
 
-// Two times by the clock of a remote origin; 0: not known. They tell a message that is delivered again from one that was
-// never read, and only has a sequence that the reader has passed.
+// Two times by the clock of a remote origin; 0: not known. They distinguish a redelivered message from an unread
+// message whose sequence the reader has passed.
 struct LastRead {
   int64_t message_ns = 0;   // when the last message that was read was stored there
   int64_t consumer_ns = 0;  // when the consumer with a name that delivered it was created

@@ -26,7 +26,7 @@ class Puller {
 
   // Whether to send a request: no more than `overlap` messages are outstanding.
   bool is_due(int64_t overlap = 0) const { return outstanding_ <= overlap; }
-  // `batch`, or less if the consumer has refused so many.
+  // Returns `batch`, limited to the consumer's max_batch once a refusal has named that.
   int64_t allowed(int64_t batch) const {
     return max_batch_ > 0 ? std::min<int64_t>(batch, max_batch_) : batch;
   }

@@ -1,4 +1,4 @@
-// ClientDetails: who a client is, by its own words, its handshake and its login. No ordinary message reads these, so an
+// ClientDetails: a client's names, TLS details and login. No ordinary message reads these, so an
 // Endpoint keeps them behind a pointer, and allocates them at the first change.
 #pragma once
 #include <cstdint>

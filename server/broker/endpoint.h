@@ -151,8 +151,8 @@ class Endpoint : private Pauses::Reader {
   // Sends the client an error that is no answer to a call.
   virtual void report_error(std::string_view text) { say(LogLevel::error, text); }
   void remove_subscription(SubscriptionRecord& sub);
-  // Ends so many of its subscriptions at most. True: none is left. Requires, unless that is so: it
-  // is closing.
+  // Removes at most `count` subscriptions, and returns true if none is left.
+  // Requires: `count` covers all subscriptions, or the endpoint is closing.
   bool drop_subscriptions(size_t count = SIZE_MAX);
 
   // ---- Backpressure. See also backpressure/slow_consumer.h.
@@ -274,7 +274,7 @@ class Endpoint : private Pauses::Reader {
   void be_counted();
   // It does not count any more among the clients that its account may have.
   void leave_account();
-  // It is closing: subscriptions are gone. Ends with finish(), now or later.
+  // Called once by close(). The subclass has to call finish(), now or later.
   virtual void on_close() = 0;
   // Last call: gone at the end of the turn. Idempotent.
   void finish();

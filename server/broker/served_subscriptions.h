@@ -26,7 +26,7 @@ class ServedSubscriptions {
 
   // Hands `sub` to its service.
   SubscribeError begin(const SubscriptionRecord& sub, const ServedSubject& served);
-  // Removes the subscription unless it is gone, and sends the client an error with this cause.
+  // If the subscription still exists, removes it and sends the client an error with the cause `why`.
   void end(const router::SubRef& ref, std::string_view why);
 
   // Delivers a copy of `message` to this one subscription.

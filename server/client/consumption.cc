@@ -408,7 +408,7 @@ void Consumption::consumer_created(const MessageView& message) {
   if (!info.ok()) return end(info.error());
   consumer_ = info.value().name;
   const std::string_view identity = message.header(js::kStreamIdentity).value_or("");
-  // A server that was replaced meanwhile may be the first or the last to tell it.
+  // Some servers send no identity, and the server may have been replaced since the last answer.
   if (const std::string before = std::exchange(stream_identity_, identity);
       !before.empty() && !identity.empty() && before != identity)
     return end(

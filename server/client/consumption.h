@@ -82,7 +82,7 @@ class Consumption {
   void consumer_created(const MessageView& message);
   void all_read();
   void delete_consumer();
-  // Replaces an ordered consumer that is gone. Any other error ends the consumption.
+  // Creates a new ordered consumer if the old one was not found. Any other error ends the consumption.
   void fail(const Error& error);
   void end(const Error& error);
   void call_later(std::chrono::milliseconds delay, bool again);

@@ -61,7 +61,7 @@ class Fetch : public std::enable_shared_from_this<Fetch> {
 
  private:
   std::chrono::milliseconds time_left() const { return time_until(deadline_); }
-  // Asks for the messages that are there, or the first that comes in time. `in_line`: for one, after those who wait already.
+  // Requests the available messages, or the first to arrive before the deadline. `in_line`: one message, after earlier requests.
   Result<void> ask(bool in_line = false);
   void receive(const MessageView& message);
   void receive_status(const MessageView& message);

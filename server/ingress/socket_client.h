@@ -66,7 +66,7 @@ class SocketClient : public SocketEndpoint<SocketClient> {
   // ---- Delivering.
   // How long a client may send nothing before it gets a PING.
   int64_t ping_interval_ns() const;
-  // True if so many more bytes can be appended without a closer look.
+  // True if `bytes` can be appended without the checks for a slow consumer.
   bool is_unchecked(size_t bytes) const { return outbound_.pending() + bytes <= unchecked_max_; }
   // Call it before `bytes` are appended for a message. False: do not append them, as the message waits in late_, is dropped, or
   // the client was closed. If the client is behind, this sets `result`, which deliver() has to return.
@@ -120,8 +120,8 @@ class SocketClient : public SocketEndpoint<SocketClient> {
   std::unique_ptr<SlowReader> late_;  // null: no message may be dropped
 
  private:
-  // So much is sent within a turn already, while it is in the cache. Of text to compress it is more: little
-  // is left of it, and the call into the kernel costs the same.
+  // Pending bytes at which a write happens before the turn ends, while they are in the CPU's cache. The limit is
+  // higher with compression, which leaves few bytes for a system call of the same cost.
   static constexpr size_t kEarlyFlush = 64 * 1024, kEarlyDeflate = 256 * 1024;
 
   void on_limits_changed() final;

@@ -16,7 +16,7 @@ class Endpoint;
 
 class PublishTracer {
  public:
-  // A trace is much larger than its message. After traces with so many events the publisher pauses until the last one is sent,
+  // A trace is much larger than its message. After this number of events the publisher pauses until its last trace is sent,
   // so that one read full of messages does not fill the memory.
   static constexpr size_t kMaxEvents = 256;
 

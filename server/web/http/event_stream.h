@@ -1,4 +1,4 @@
-// EventStream: the answer to GET /sub, which lasts until the client goes. It chooses the subscriptions, and watches the client.
+// EventStream: the answer to GET /sub, until the client disconnects. It subscribes, and detects a client that stops reading.
 //
 // With `stream=`, the subscription is one of history (server/web/history/history.h). If the account has no such stream, a
 // RemoteStream asks for the messages, and a plain subscription only announces them.
@@ -45,7 +45,7 @@ class EventStream {
     is_quiet_ = false;
     last_event_bytes_ = bytes;
   }
-  // True if write_deadline applies to so many pending bytes. One large event may take longer on a slow line.
+  // True if write_deadline applies to `pending` bytes. One large event may take longer on a slow line.
   bool is_backlog(size_t pending) const;
 
   // The time between two calls of check_client().

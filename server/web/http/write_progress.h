@@ -12,7 +12,7 @@ namespace pipit::http_api {
 
 class WriteProgress {
  public:
-  // The stream has taken so many bytes.
+  // Call it with the number of bytes that the stream has accepted.
   void count_written(size_t bytes) {
     unconfirmed_ += bytes;
     owed_ -= std::min(owed_, bytes);

@@ -16,7 +16,7 @@ namespace pipit::static_files {
 
 class FileDownload {
  public:
-  // A client that takes nothing for so long is closed.
+  // A client that reads nothing for this time is closed.
   static constexpr int64_t kStalledNs = 60 * kNsPerSecond;
 
   class Receiver {
