@@ -78,6 +78,10 @@ class PermissionSet : public std::enable_shared_from_this<PermissionSet> {
   // message asks may_receive().
   bool overlaps_deny(std::string_view subject, std::string_view queue) const;
   bool may_receive(std::string_view subject, std::string_view queue) const;
+  // Whether a subscription to `subject` itself would get its messages.
+  bool may_read(std::string_view subject, std::string_view queue = {}) const {
+    return may_subscribe(subject, queue) && may_receive(subject, queue);
+  }
 
   // Whether Permissions::reply has any subjects.
   bool bounds_replies() const { return replies_ != nullptr; }

@@ -64,7 +64,7 @@ bool Permits::allows(const PermissionSet& rights, const proto::Permit& permit,
   return rights.may_publish(permit.subject) &&
          (permit.destination.empty() || !rights.bounds_replies() ||
           rights.may_reply_to(permit.destination)) &&
-         (source.empty() || (rights.may_subscribe(source, {}) && rights.may_receive(source, {})));
+         (source.empty() || rights.may_read(source));
 }
 
 Permits::Verdict Permits::check(const proto::Permit& permit, std::string_view source) const {

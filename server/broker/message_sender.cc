@@ -50,10 +50,6 @@ std::string block_of_lines(std::string_view headers, const Predicate& keeps) {
   return block.append(proto::kHeaderEnd);
 }
 
-bool may_read_subject(const PermissionSet& rights, std::string_view subject) {
-  return rights.may_subscribe(subject, {}) && rights.may_receive(subject, {});
-}
-
 // False for a publisher whose only rule is its rate: its headers stay as they are.
 bool is_checked(const SenderRules& rules, const PermissionSet* rights) {
   return rules.is_named || (rights != nullptr && rights->bounds_replies());
@@ -131,10 +127,8 @@ std::string_view MessageSender::forbidden_header(std::string_view headers) const
     for (const std::string_view name : kDestinationHeaders)
       if (lines.is(name) && !may_reply_to(value)) return name;
     if (lines.is(kSchedulerHeader) && !rights->may_publish(value)) return kSchedulerHeader;
-    if (lines.is(kScheduleSourceHeader) && !may_read_subject(*rights, value))
-      return kScheduleSourceHeader;
-    if (lines.is(kExpectedSubjectHeader) && !rights->may_publish(value) &&
-        !may_read_subject(*rights, value))
+    if (lines.is(kScheduleSourceHeader) && !rights->may_read(value)) return kScheduleSourceHeader;
+    if (lines.is(kExpectedSubjectHeader) && !rights->may_publish(value) && !rights->may_read(value))
       return kExpectedSubjectHeader;
   }
   return {};

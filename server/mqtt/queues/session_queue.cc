@@ -19,8 +19,7 @@ namespace pipit::mqtt {
 
 bool may_inherit(const Endpoint& client, std::string_view subject) {
   const PermissionSet* const rights = client.rights().get();
-  return rights == nullptr ||
-         (rights->may_subscribe(subject, {}) && rights->may_receive(subject, {}));
+  return rights == nullptr || rights->may_read(subject);
 }
 
 Queues& SessionQueue::queues() const { return device_.mqtt_account().queues(); }

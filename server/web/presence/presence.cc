@@ -32,8 +32,7 @@ bool is_room(const Account& account, std::string_view subject) {
 // With `filter_subscriptions`, a device is also granted subscriptions that get nothing.
 bool may_receive_in(const Endpoint& client, const SubscriptionRecord& sub, std::string_view room) {
   const PermissionSet* const rights = client.rights().get();
-  return rights == nullptr ||
-         (rights->may_subscribe(room, sub.queue()) && rights->may_receive(room, sub.queue()));
+  return rights == nullptr || rights->may_read(room, sub.queue());
 }
 
 // The room in which the subscription counts; empty: none.
