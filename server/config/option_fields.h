@@ -106,7 +106,9 @@ inline constexpr auto kTableFor<OpenIdProvider> = all<OpenIdProvider>(
     taken("keys_ca_file", &OpenIdProvider::keys_ca_file),
     taken("keys_timeout", &OpenIdProvider::keys_timeout_ns),
     taken("secret", &OpenIdProvider::secret),
-    taken("sender_header", &OpenIdProvider::sender_header));
+    taken("sender_header", &OpenIdProvider::sender_header),
+    taken("secret", &OpenIdProvider::other_secrets),
+    taken("presence_claims", &OpenIdProvider::presence_claims));
 
 template <>
 inline constexpr auto kTableFor<Authorization> = all<Authorization>(
@@ -302,7 +304,8 @@ inline constexpr auto kTableFor<LeafRemote> = all<LeafRemote>(
     taken("isolate", &LeafRemote::isolate), taken("proxy", &LeafRemote::proxy),
     taken("outbox", &LeafRemote::outbox), taken("ws_compression", &LeafRemote::ws_compression),
     taken("compression", &LeafRemote::compression),
-    taken("trust_sender_header", &LeafRemote::trust_sender_header));
+    taken("trust_sender_header", &LeafRemote::trust_sender_header),
+    taken("rooms", &LeafRemote::rooms));
 
 template <>
 inline constexpr auto kTableFor<LeafUser> =
@@ -327,7 +330,8 @@ inline constexpr auto kTableFor<LeafnodeOptions> = all<LeafnodeOptions>(
     taken("write_deadline", &LeafnodeOptions::write_deadline_ns),
     taken("account", &LeafnodeOptions::account),
     taken("compression", &LeafnodeOptions::compression),
-    taken("trust_sender_header", &LeafnodeOptions::trust_sender_header));
+    taken("trust_sender_header", &LeafnodeOptions::trust_sender_header),
+    taken("rooms", &LeafnodeOptions::rooms));
 
 template <>
 inline constexpr auto kTableFor<MqttLogin> = all<MqttLogin>(refused("name", &MqttLogin::name),

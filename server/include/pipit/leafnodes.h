@@ -109,6 +109,10 @@ struct LeafRemote {
   bool ws_compression = false;  // compress a WebSocket, if the hub agrees
   LeafCompression compression = {};
   bool trust_sender_header = false;  // Pipit-User stays in messages from the hub: see User
+  // This server is one of several fronts of the hub: the senders, history, presence and bans of the
+  // account (RoomOptions) hold on all of them. Implies trust_sender_header. One remote of an account
+  // may have it.
+  bool rooms = false;
   bool operator==(const LeafRemote&) const = default;
 };
 
@@ -153,6 +157,7 @@ struct LeafnodeOptions {
   std::string account = {};
   LeafCompression compression = {};  // of leaf nodes that connect; a remote has its own
   bool trust_sender_header = false;  // Pipit-User stays in messages of leaf nodes that connect
+  bool rooms = false;  // this hub has pages of its own, and is a front, too: see LeafRemote::rooms
   bool operator==(const LeafnodeOptions&) const = default;
 };
 

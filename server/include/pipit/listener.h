@@ -87,6 +87,10 @@ struct OpenIdProvider {
   // A shared secret of at least 32 bytes, for tokens that are signed by HS256. Keys may be set, too.
   std::string secret = {};
   bool sender_header = false;  // see User. The identity of a token is "ISSUER#SUB"
+  // Secrets that are accepted beside `secret`, so that it can be replaced while tokens are in use.
+  std::vector<std::string> other_secrets = {};
+  // Claims of a token that presence shows to everybody in the user's rooms, such as "picture".
+  std::vector<std::string> presence_claims = {};
   bool operator==(const OpenIdProvider&) const = default;
 };
 
