@@ -31,6 +31,7 @@ Broker::Broker(Options given, int64_t minute_ns, uint64_t inherited_memory_limit
       server_key(new_key(nkey::Kind::server)),
       curve_key(new_key(nkey::Kind::curve)),
       server_id(server_key ? server_key->public_text() : make_server_id()),
+      payer_salt(Random().next()),
       log(options),
       start_wall_ns(net::Loop::unix_ns()),
       wall_offset_ns(start_wall_ns - net::Loop::now_ns()),

@@ -15,6 +15,7 @@
 #include "server/accounts/account.h"
 #include "server/accounts/permission_sets.h"
 #include "server/accounts/permits.h"
+#include "server/broker/client_details.h"
 #include "server/broker/client_limits.h"
 #include "server/broker/extensions.h"
 #include "server/broker/incidents.h"
@@ -65,6 +66,10 @@ struct Broker {
   const std::optional<nkey::KeyPair> server_key, curve_key;
   const std::string server_id;                          // the public half of server_key
   const net::PeerAddress own_address{"in-process", 0};  // of endpoints without a socket
+  // Of endpoints that have none of their own.
+  const ClientDetails no_details{};
+  const PeerInfo no_peer_info{};
+  const uint64_t payer_salt;  // random and secret: see Admission::rate()
   Log log;
   const net::ThreadAlarm thread_alarm{
       [this](const std::string& line) { log.line(LogLevel::error, line); }};

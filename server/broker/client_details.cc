@@ -1,30 +1,9 @@
 #include "server/broker/client_details.h"
 
-#include <array>
-#include <cstddef>
-#include <new>
-
 #include "protocol/quote.h"
 #include "server/broker/stats.h"
 
 namespace pipit {
-namespace {
-
-// The instance is never destroyed, because a program may stop its server while static objects are destroyed.
-template <class T>
-const T& empty_instance() {
-  alignas(T) static std::array<std::byte, sizeof(T)> storage;
-  static const T* const instance = new (storage.data()) T();
-  return *instance;
-}
-
-}  // namespace
-
-const ClientDetails& ClientDetails::none() { return empty_instance<ClientDetails>(); }
-
-const PeerInfo& ClientDetails::peer() const {
-  return peer_info == nullptr ? empty_instance<PeerInfo>() : *peer_info;
-}
 
 PeerInfo& ClientDetails::edit_peer() {
   if (peer_info == nullptr) peer_info = std::make_unique<PeerInfo>();
@@ -66,11 +45,12 @@ void ClientDetails::copy_to(ConnectionSnapshot& snapshot) const {
   snapshot.lang = lang;
   snapshot.version = version;
   snapshot.user = user;
-  snapshot.tls_version = peer().tls_version;
-  snapshot.tls_cipher_suite = peer().tls_cipher_suite;
   snapshot.tls_first = tls_first;
-  snapshot.proxy = peer().proxy;
-  snapshot.compression = peer().compression;
+  if (peer_info == nullptr) return;
+  snapshot.tls_version = peer_info->tls_version;
+  snapshot.tls_cipher_suite = peer_info->tls_cipher_suite;
+  snapshot.proxy = peer_info->proxy;
+  snapshot.compression = peer_info->compression;
 }
 
 }  // namespace pipit

@@ -16,11 +16,6 @@ namespace pipit {
 struct ConnectionSnapshot;
 
 struct ClientDetails {
-  // The details of an endpoint that has none: all are empty. Never destroyed.
-  static const ClientDetails& none();
-
-  // All fields are empty if there is no peer_info.
-  const PeerInfo& peer() const;
   // Allocates peer_info if there is none.
   PeerInfo& edit_peer();
 

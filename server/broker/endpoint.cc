@@ -61,6 +61,15 @@ Origin Endpoint::origin() const { return {cid_, slot_, reactor_.index()}; }
 
 const net::PeerAddress& Endpoint::peer() const { return broker_.own_address; }
 
+const ClientDetails& Endpoint::details() const {
+  return details_ == nullptr ? broker_.no_details : *details_;
+}
+
+const PeerInfo& Endpoint::peer_info() const {
+  const PeerInfo* const own = details().peer_info.get();
+  return own == nullptr ? broker_.no_peer_info : *own;
+}
+
 ClientDetails& Endpoint::edit_details() {
   if (details_ == nullptr) details_ = std::make_unique<ClientDetails>();
   return *details_;

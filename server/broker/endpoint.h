@@ -117,10 +117,9 @@ class Endpoint : private Pauses::Reader {
   void say(LogLevel level, std::string_view what) const;
 
   // ---- Parts.
-  // The reference is valid until the first edit_details().
-  const ClientDetails& details() const {
-    return details_ == nullptr ? ClientDetails::none() : *details_;
-  }
+  // These two references are valid until the next edit_details().
+  const ClientDetails& details() const;
+  const PeerInfo& peer_info() const;
   ClientStats& stats() { return stats_; }
   const ClientStats& stats() const { return stats_; }
   const ClientRights& rights() const { return rights_; }

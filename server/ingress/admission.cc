@@ -94,12 +94,12 @@ bool Admission::charge_login() {
   const auto& details = client_.details();
   ClientMemory::Login login;
   if (!unnamed_) login.identity = details.identity;
-  if (!client_.details().peer().tls_version.empty()) login.stream_bytes += kMemoryOfTls;
+  if (!client_.peer_info().tls_version.empty()) login.stream_bytes += kMemoryOfTls;
   if (client_.way_.protocol == Protocol::http) login.stream_bytes += kMemoryOfHttpSession;
   for (const std::string* const text :
        {&details.name, &details.lang, &details.version, &details.user, &details.identity})
     login.text_bytes += string_bytes(text->size());
-  login.text_bytes += string_bytes(client_.details().peer().certificate.size());
+  login.text_bytes += string_bytes(client_.peer_info().certificate.size());
   if (const auto& given = details.given)
     login.text_bytes +=
         sizeof *given + given->user.size() + given->password.size() + given->token.size();
@@ -146,7 +146,7 @@ void Admission::on_address_known() {
 bool Admission::change_client(const net::WsUpgrade& request) {
   leave_client();
   std::string client = limits().address.enter_forwarded(reactor(), client_.peer().host, request);
-  if (client == client_.details().peer().forwarded_for) return false;
+  if (client == client_.peer_info().forwarded_for) return false;
   client_.edit_details().edit_peer().forwarded_for = std::move(client);
   return true;
 }
@@ -161,8 +161,8 @@ bool Admission::leave_client() {
 
 std::unique_ptr<PeerInfo> Admission::release_socket() {
   if (limits_ != nullptr) limits_->address.leave();
-  if (client_.details().peer().tls_version.empty()) return nullptr;
-  const PeerInfo& own = client_.details().peer();
+  if (client_.peer_info().tls_version.empty()) return nullptr;
+  const PeerInfo& own = client_.peer_info();
   return std::make_unique<PeerInfo>(PeerInfo{.tls_version = own.tls_version,
                                              .tls_cipher_suite = own.tls_cipher_suite,
                                              .tls_pin = own.tls_pin,
@@ -512,12 +512,12 @@ void Admission::on_reload(const Settings& before) {
   if (!is_open_) return;
   const Settings& now = settings();
   if (!client_.awaits_proxy_header()) count_address();
-  if (!now.trusts_proxy(client_.details().peer().proxy)) {
+  if (!now.trusts_proxy(client_.peer_info().proxy)) {
     log_denial(kProxyNotTrusted);
     return client_.reject(CloseReason::proxy_not_trusted, {});
   }
-  if (!client_.details().peer().tls_version.empty() &&
-      !is_pinned(now.tls(client_.way_), client_.details().peer().tls_pin)) {
+  if (!client_.peer_info().tls_version.empty() &&
+      !is_pinned(now.tls(client_.way_), client_.peer_info().tls_pin)) {
     client_.say(LogLevel::debug, "The certificate is none of pinned_certs any more");
     return client_.reject(CloseReason::tls_handshake_error, {});
   }
@@ -565,12 +565,12 @@ void Admission::check_login_again(const Settings& before) {
   // A client without credentials is the user that no_auth_user names now.
   Credentials shown;
   if (!unnamed_) shown = {details.user, {}, details.token ? "a token" : "", details.user};
-  const std::string_view certificate = client_.details().peer().certificate;
+  const std::string_view certificate = client_.peer_info().certificate;
   Login login = now.login(way, shown, certificate);
   const Login former = before.login(way, shown, certificate);
   // With a key that is new, the client has only sent its name, and no signature.
   if (!login.known || (login.key && !former.key) ||
-      (login.proxy_required && client_.details().peer().proxy.empty()))
+      (login.proxy_required && client_.peer_info().proxy.empty()))
     return turn_away();
   if (&client_.broker_.accounts.get(login.account) != client_.account_)
     return client_.reject(CloseReason::client_closed, {});

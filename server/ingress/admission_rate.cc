@@ -10,7 +10,6 @@
 #include "server/accounts/way_in.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
-#include "server/crypto/identity.h"
 #include "server/ingress/admission.h"
 #include "server/ingress/admission_limits.h"
 #include "server/ingress/remote_endpoint.h"
@@ -45,11 +44,11 @@ proto::Permit::Rate Admission::rate() const {
   const RateLimits rates = has_rate() ? limits_->rates : RateLimits{0, 0};
   const bool is_http = client_.way_.protocol == Protocol::http;
   const int64_t age_ns = reactor().now_ns() - client_.stats_.start_ns;
-  // The id keeps apart the connections of different servers. Without the secret, any client could compute another's payer and
+  // The id keeps apart the connections of different servers. Without the salt, any client could compute another's payer and
   // use up its rate, or find a visitor's address from the permit of a schedule.
-  static const uint64_t secret = Random().next();
+  const Broker& broker = client_.broker_;
   return {rates.msgs, rates.bytes, is_http ? net::Loop::unix_ns() - age_ns : 0,
-          proto::short_hash(std::to_string(secret) + client_.broker_.server_id + history_key())};
+          proto::short_hash(std::to_string(broker.payer_salt) + broker.server_id + history_key())};
 }
 
 bool Admission::has_rate() const { return limits_ != nullptr && limits_->rates.any(); }

@@ -74,7 +74,7 @@ void InboundLeafLink::greet() {
 
 void InboundLeafLink::send_first_info() {
   proto::LeafInfo first = info();
-  first.nonce = details().peer().nonce;
+  first.nonce = peer_info().nonce;
   first.compression = name_of(offered_);
   std::string text;
   proto::write_leaf_info(text, first);

@@ -216,7 +216,7 @@ void LeafLink::compress([[maybe_unused]] LeafCompression::Mode mode,
 void LeafLink::adapt_compression(int64_t rtt_ns) {
   if (compressed_ == nullptr) return;
   edit_details().edit_peer().compression = compression_level(compression_, rtt_ns);
-  compressed_->set_compressing(details().peer().compression != kUncompressedLevel);
+  compressed_->set_compressing(peer_info().compression != kUncompressedLevel);
 }
 
 // ---- What comes.

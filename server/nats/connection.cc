@@ -231,7 +231,7 @@ void Connection::greet() {
   if (!admission_.awaits_login()) arm_liveness(ping_interval_ns());
   send_info([](proto::Info& info, const Connection& self) {
     if (self.awaits_proxy_header()) info.client_ip.clear();
-    info.nonce = self.details().peer().nonce;
+    info.nonce = self.peer_info().nonce;
   });
 }
 

@@ -25,8 +25,6 @@ OF_EACH_THREAD = {"pipit::CallbackScope::depth_", "pipit::ReactorThread::marks()
 # What the system refuses to one thread concerns all servers of the process: each of them logs it.
 # So does the number of mappings, which the system limits for the whole process.
 OF_THE_PROCESS = re.compile(r"pipit::net::\(anonymous namespace\)::(alarms\(\)::alarms|mapped_slabs)$")
-# Constants that C++ can only make at run time: empty details of a client, and the random salt of payers.
-CONSTANTS = re.compile(r"empty_instance<pipit::(ClientDetails|PeerInfo)>\(\)::\w+$|Admission::rate\(\) const::secret$")
 FULL_BYTES, SMALL_BYTES = 6_000_000, 2_100_000  # of the shared library, stripped
 EXPORTED = re.compile(r"pipit(_|::)")
 STATED_SIZES = re.compile(r"stripped shared library has ([\d.]+) MB.*? ([\d.]+) MB")  # full, small
@@ -113,7 +111,7 @@ class Installed:
                 continue
             at = int(address, 16)
             writable = any(at in sections.get(s, ()) for s in (".data", ".bss"))
-            allowed = any(each.search(name) for each in (OF_THE_TOOLCHAIN, OF_THE_PROCESS, CONSTANTS))
+            allowed = any(each.search(name) for each in (OF_THE_TOOLCHAIN, OF_THE_PROCESS))
             assert not writable or allowed, f"keeps a global: {name} ({kind})"
 
 

@@ -18,15 +18,14 @@ struct NamedProof final : LoginProof {
 
 TEST_CASE("client details: reading allocates nothing, and default limits are not kept") {
   ClientDetails details;
-  CHECK(details.peer().tls_version.empty());
+  ConnectionSnapshot snapshot;
+  details.copy_to(snapshot);
   CHECK(details.peer_info == nullptr);
   details.edit_peer().tls_version = "1.3";
   details.edit_peer().proxy = "key";
-  ConnectionSnapshot snapshot;
   details.copy_to(snapshot);
   CHECK(snapshot.tls_version == "1.3");
   CHECK(snapshot.proxy == "key");
-  CHECK(ClientDetails::none().peer().tls_version.empty());
 
   details.set_own_limits({.max_payload = 10});
   CHECK(details.own_limits().max_payload == 10);
