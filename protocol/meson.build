@@ -7,7 +7,7 @@ protocol_sources = files('base64.cc', 'errors.cc', 'header_edit.cc', 'headers.cc
   'writer.cc')
 # These run once for each connection, or on request.
 protocol_cold = files('connect_info.cc', 'go_duration.cc', 'jetstream/api_errors.cc', 'jetstream/api_requests.cc',
-  'leaf/leaf_hello.cc', 'permit.cc', 'quote.cc', 'time_zone.cc')
+  'leaf/leaf_hello.cc', 'message_ids.cc', 'permit.cc', 'quote.cc', 'time_zone.cc')
 protocol_lib = static_library('pipit_protocol', protocol_sources, kwargs: for_speed,
   cpp_args: cxx.get_supported_arguments('-Wconversion'), dependencies: [simdjson, libmd])
 protocol_cold_lib = static_library('pipit_protocol_cold', protocol_cold, kwargs: for_size,

@@ -10,6 +10,7 @@
 #include "server/config/config_memory.h"
 #include "server/config/config_origins.h"
 #include "server/config/reload_check.h"
+#include "server/fronts/front.h"
 #include "server/jetstream_host/setup/configured_streams.h"
 #include "server/jetstream_host/setup/jetstream_accounts.h"
 #include "server/jetstream_host/setup/outbox_stream.h"
@@ -81,8 +82,17 @@ Result<void> Server::Impl::bind() {
     status_.overview = overview_.get();
   }
   broker_.owner = this;
+  fronts_.take_settings();
   drive_ = Drive::make(options, loops_);
   return {};
+}
+
+void Server::Impl::add_parts([[maybe_unused]] fronts::Front& front) {
+  // History.
+
+  // Bans.
+
+  // Presence.
 }
 
 void Server::Impl::warn_of(const std::string& misfit) {
@@ -328,6 +338,7 @@ Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
   broker_.change_settings(std::move(options));
   logins_.prepare();
   with_jetstream([this](js::JetStream& jetstream) { take_jetstream_options(broker_, jetstream); });
+  fronts_.take_settings();
   remotes_->take_settings();
   const int64_t surplus = broker_.connections.load(std::memory_order_relaxed) - limit;
   if (lowered && surplus > 0) {

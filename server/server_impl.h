@@ -29,6 +29,7 @@
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/drive.h"
+#include "server/fronts/fronts.h"
 #include "server/ingress/listener.h"
 #include "server/jetstream_host/setup/jetstream_setup.h"
 #include "server/leaf/remotes/hub_remotes.h"
@@ -93,6 +94,8 @@ class Server::Impl final : private BrokerOwner {
 
   // `misfit`: a memory_misfit(), which only an inherited limit lets pass.
   void warn_of(const std::string& misfit);
+  // [the reactor of `front`]
+  void add_parts(fronts::Front& front);
   ReactorLoop& least_loaded();
   void place(Arrival&& arrival);
   // A client whose credentials are checked.
@@ -115,6 +118,7 @@ class Server::Impl final : private BrokerOwner {
   // Endpoints use these until their reactor is destroyed.
   Logins logins_{broker_};
   Bans bans_{broker_};
+  fronts::Fronts fronts_{broker_, [this](fronts::Front& front) { add_parts(front); }};
   Listeners listeners_{broker_.options};
   LeafDirectory leaves_;
   std::shared_ptr<mqtt::Service> mqtt_;  // null: MQTT is off

@@ -5,6 +5,7 @@
 
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
+#include "protocol/message_ids.h"
 
 namespace pipit::js {
 namespace {
@@ -73,6 +74,12 @@ std::optional<uint64_t> PublishHeaders::number(PublishHeader header) const {
   const auto [end, status] = std::from_chars(text.data(), text.data() + text.size(), value);
   if (text.empty() || status != std::errc() || end != text.data() + text.size()) return {};
   return value;
+}
+
+std::string_view id_key(std::string_view headers, std::string_view id, std::string& own) {
+  const std::string_view sender = id.empty() ? id : proto::sender_in(headers);
+  if (sender.empty()) return id;
+  return own.assign(sender).append("\n").append(id);
 }
 
 bool strip_status(std::string_view block, std::string& out) {

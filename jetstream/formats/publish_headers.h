@@ -57,6 +57,10 @@ class PublishHeaders {
   std::string_view values_[static_cast<size_t>(PublishHeader::count_)];
 };
 
+// What a stream remembers against duplicates: the id alone, or the sender (Pipit-User), a line feed and the id. No header has
+// a line feed, so no sender can write the key of another. Returns `id`, or a view of `own`. Empty if `id` is.
+std::string_view id_key(std::string_view headers, std::string_view id, std::string& own);
+
 // A client's block without what is no part of the message: the words of a status in its first line,
 // and the lines `Nats-Request-Info`. False: it has none of that, `out` is not touched.
 bool strip_status(std::string_view block, std::string& out);

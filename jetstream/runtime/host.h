@@ -26,6 +26,8 @@ struct HostMessage {
   bool by_server = false;
   // With `to`: only another server can check the permit of this delivery, so the clients of this one do not get it.
   bool only_by_links = false;
+  // Set when a message is delivered that another server has passed on.
+  bool by_link = false;
 };
 
 // Whom a subscription is for.

@@ -8,14 +8,14 @@ using Header = PublishHeader;
 
 }  // namespace
 
-std::optional<ApiError> BatchSoFar::before(const PublishHeaders& asks, std::string_view subject,
-                                           uint64_t last_seq) const {
+std::optional<ApiError> BatchSoFar::before(const Publish& publish, uint64_t last_seq) const {
+  const PublishHeaders& asks = publish.asks;
   if (!asks[Header::expected_last_msg_id].empty())
     return api_error(JsErr::atomic_unsupported_header, "Nats-Expected-Last-Msg-Id");
-  if (ids_.contains(asks[Header::msg_id])) return api_error(JsErr::atomic_duplicate_id);
+  if (ids_.contains(publish.id)) return api_error(JsErr::atomic_duplicate_id);
   if (!asks[Header::expected_last_subject_seq].empty()) {
     const std::string_view other = asks[Header::expected_last_subject_seq_subject];
-    if (subjects_.contains(other.empty() ? subject : other))
+    if (subjects_.contains(other.empty() ? publish.subject : other))
       return api_error(JsErr::wrong_last_sequence_constant);
   }
   // Only the first message may expect the stream's last sequence.

@@ -17,8 +17,7 @@ namespace pipit::js {
 class BatchSoFar {
  public:
   // Before anything else is checked. `last_seq`: of the stream before the batch.
-  std::optional<ApiError> before(const PublishHeaders& asks, std::string_view subject,
-                                 uint64_t last_seq) const;
+  std::optional<ApiError> before(const Publish& publish, uint64_t last_seq) const;
   // After that: it is one of the batch, unless something is wrong with it.
   std::optional<ApiError> after(const Publish& publish);
   // For messages that are checked by other rules: only remembers the counter's value after this message.

@@ -11,6 +11,7 @@
 #include "protocol/go_duration.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
+#include "protocol/message_ids.h"
 #include "protocol/sender_headers.h"
 #include "protocol/subject.h"
 
@@ -46,6 +47,11 @@ uint64_t last_seq_on(const StreamSetup& setup, std::string_view subject) {
                         ? setup.store->find_last_match(setup.id, filter_of(subject))
                         : setup.store->find_last(setup.id, subject);
   return last ? last.value() : 0;
+}
+
+void read_headers(Publish& publish) {
+  publish.asks = PublishHeaders(publish.headers);
+  publish.id = id_key(publish.headers, publish.asks[Header::msg_id], publish.own_id);
 }
 
 bool is_refused(const Verdict& verdict) { return verdict.kind == Verdict::Kind::refused; }
@@ -189,9 +195,9 @@ Verdict Ingest::check(const StreamSetup& setup, Publish& publish, uint64_t failu
   const StreamConfig& config = setup.config;
   if (setup.transform && setup.transform->apply(publish.subject, publish.own_subject, random_))
     publish.subject = publish.own_subject;
-  if (!publish.headers.empty()) publish.asks = PublishHeaders(publish.headers);
+  if (!publish.headers.empty()) read_headers(publish);
   if (publish.batch != nullptr)
-    if (auto fault = publish.batch->before(publish.asks, publish.subject, last_seq_of(setup)))
+    if (auto fault = publish.batch->before(publish, last_seq_of(setup)))
       return refused(std::move(*fault));
   if (config.sealed) return refused(JsErr::sealed);
   // As it came: a counter writes its own body, which is looked at again.
@@ -218,7 +224,6 @@ Verdict Ingest::check_headers(const StreamSetup& setup, Publish& publish, uint64
       !is_outbox(config))
     return refused(JsErr::stream_not_match);
   if (Verdict verdict = check_ttl(config, publish); is_refused(verdict)) return verdict;
-  publish.id = asks[Header::msg_id];
   if (publish.in_batch) {
     if (Verdict verdict = find_duplicate(setup, publish); verdict.kind != Verdict::Kind::store)
       return verdict;
@@ -230,19 +235,27 @@ Verdict Ingest::check_headers(const StreamSetup& setup, Publish& publish, uint64
   if (!asks[Header::stream_source].empty()) return refused(JsErr::source_header_not_allowed);
   if (publish.in_batch) {
     if (Verdict verdict = check_rollup(setup, publish, false); is_refused(verdict)) return verdict;
-    return check_last_id(setup, asks, failures);
+    return check_last_id(setup, publish, failures);
   }
   if (Verdict verdict = find_duplicate(setup, publish); verdict.kind != Verdict::Kind::store)
     return verdict;
-  if (Verdict verdict = check_last_id(setup, asks, failures); is_refused(verdict)) return verdict;
+  if (Verdict verdict = check_last_id(setup, publish, failures); is_refused(verdict))
+    return verdict;
   return check_rollup(setup, publish, publish.by_stream);
 }
 
-Verdict Ingest::check_last_id(const StreamSetup& setup, const PublishHeaders& asks,
-                              uint64_t failures) {
-  if (asks[Header::expected_last_msg_id].empty()) return {};
-  const std::string& last = last_id(setup, failures);
-  if (last == asks[Header::expected_last_msg_id]) return {};
+// A sender means an id of its own. Publishers without a name see all ids as they were sent, and an outbox, which comes by a
+// link, chains the messages of all its senders.
+Verdict Ingest::check_last_id(const StreamSetup& setup, const Publish& publish, uint64_t failures) {
+  const std::string_view expected = publish.asks[Header::expected_last_msg_id];
+  if (expected.empty()) return {};
+  const std::string_view key = last_id(setup, failures);
+  const size_t end = key.find('\n');
+  const std::string_view last = end == key.npos ? key : key.substr(end + 1);
+  const std::string_view last_sender = end == key.npos ? std::string_view() : key.substr(0, end);
+  const std::string_view sender = proto::sender_in(publish.headers);
+  if (expected == last && (sender == last_sender || sender.empty() || publish.by_link)) return {};
+  if (publish.by_link && expected == proto::scoped_id(last_sender, last)) return {};
   return refused(JsErr::wrong_last_msg_id, {last});
 }
 
@@ -275,12 +288,28 @@ Verdict Ingest::find_duplicate(const StreamSetup& setup, const Publish& publish)
   const int64_t since_ns = clock_.earliest(publish.ts_ns, setup.config.duplicate_window_ns);
   if (setup.config.retention == Retention::interest)
     verdict.seq = skipped_.find(publish.id, since_ns);
-  if (verdict.seq == 0) {
-    const auto first = setup.store->find_id(setup.id, publish.id, since_ns);
-    if (first) verdict.seq = first.value();
-  }
+  if (verdict.seq == 0) verdict.seq = find_stored_id(setup, publish, since_ns);
   if (verdict.seq > 0) verdict.kind = Verdict::Kind::duplicate;
   return verdict;
+}
+
+// For an id that an earlier version may have stored, only the message itself tells who has sent it.
+uint64_t Ingest::find_stored_id(const StreamSetup& setup, const Publish& publish,
+                                int64_t since_ns) {
+  const auto find = [&](std::string_view key) {
+    const auto found = setup.store->find_id(setup.id, key, since_ns);
+    return found ? found.value() : 0;
+  };
+  if (!inherited_seq_) inherited_seq_ = last_seq_of(setup);
+  const std::string_view id = publish.asks[Header::msg_id];
+  const bool has_sender = id.size() != publish.id.size();
+  uint64_t seq = find(publish.id);
+  if (has_sender ? seq != 0 : seq == 0 || seq > *inherited_seq_) return seq;
+  if (has_sender) seq = find(id);
+  if (seq == 0 || seq > *inherited_seq_) return 0;
+  const auto first = setup.store->read(setup.id, seq);
+  if (!first) return has_sender ? 0 : seq;
+  return proto::sender_in(first.value().headers) == proto::sender_in(publish.headers) ? seq : 0;
 }
 
 // The body becomes the counter's new value. One that comes from another stream has that one's total
@@ -331,8 +360,7 @@ Verdict Ingest::check_copy(const StreamSetup& setup, Publish& publish, Copy copy
   if (setup.transform && setup.transform->apply(publish.subject, publish.own_subject, random_))
     publish.subject = publish.own_subject;
   if (config.sealed) return refused(JsErr::sealed);
-  publish.asks = PublishHeaders(publish.headers);
-  publish.id = publish.asks[Header::msg_id];
+  read_headers(publish);
   if (copy == Copy::of_source)
     if (Verdict verdict = find_duplicate(setup, publish); verdict.kind != Verdict::Kind::store)
       return verdict;
@@ -351,7 +379,8 @@ const std::string& Ingest::last_id(const StreamSetup& setup, uint64_t failures) 
   const auto message = setup.store->read(setup.id, last_seq_of(setup));
   if (message) {
     const PublishHeaders headers(message.value().headers);
-    last_id_.assign(headers[Header::msg_id]);
+    std::string own;
+    last_id_.assign(id_key(message.value().headers, headers[Header::msg_id], own));
   }
   last_id_at_ = failures;
   return last_id_;

@@ -4,6 +4,7 @@
 #pragma once
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -34,7 +35,9 @@ struct Publish {
   bool beyond_limits =
       false;  // a deletion that is stored even if a limit is reached: see deletions.h
   ScheduleRequest schedule;
-  std::string_view id;  // remembered against duplicates
+  bool by_link = false;  // as in HostMessage
+  std::string_view id;   // remembered against duplicates: see id_key()
+  std::string own_id;
   int64_t ts_ns = 0;
   int64_t expires_ns = 0;                             // as in store::NewMessage
   std::string own_subject, own_headers, own_payload;  // where they had to be changed
@@ -98,7 +101,8 @@ class Ingest {
   Verdict check_counter(const StreamSetup& setup, Publish& publish, uint64_t failures);
   Verdict check_schedules(const StreamSetup& setup, Publish& publish);
   Verdict find_duplicate(const StreamSetup& setup, const Publish& publish);
-  Verdict check_last_id(const StreamSetup& setup, const PublishHeaders& asks, uint64_t failures);
+  uint64_t find_stored_id(const StreamSetup& setup, const Publish& publish, int64_t since_ns);
+  Verdict check_last_id(const StreamSetup& setup, const Publish& publish, uint64_t failures);
   const std::string& last_id(const StreamSetup& setup, uint64_t failures);
 
   JsClock& clock_;
@@ -107,7 +111,9 @@ class Ingest {
   SkippedIds skipped_;
   uint64_t random_ = 0x9e3779b97f4a7c15;  // of {{random(n)}}
 
-  // Of the message before, which Nats-Expected-Last-Msg-Id asks for.
+  // The last sequence when an id was first looked for. Earlier versions have stored ids without their senders.
+  std::optional<uint64_t> inherited_seq_;
+  // The id_key() of the message before, which Nats-Expected-Last-Msg-Id asks for.
   std::string last_id_;
   uint64_t last_id_at_ = UINT64_MAX;  // known at that many failures
 };

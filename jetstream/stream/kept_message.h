@@ -14,12 +14,16 @@ struct KeptMessage {
         reply(message.reply),
         headers(message.headers),
         payload(message.payload),
-        from(message.from) {}
-  HostMessage view() const { return {subject, reply, headers, payload, {}, from}; }
+        from(message.from),
+        by_link(message.by_link) {}
+  HostMessage view() const {
+    return {subject, reply, headers, payload, {}, from, false, false, by_link};
+  }
   size_t size() const { return subject.size() + reply.size() + headers.size() + payload.size(); }
 
   std::string subject, reply, headers, payload;
   uint64_t from;
+  bool by_link;
 };
 
 }  // namespace pipit::js

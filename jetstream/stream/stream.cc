@@ -143,6 +143,7 @@ void Stream::take(const HostMessage& message) {
   if (!message.headers.empty() && strip_status(message.headers, publish.own_headers))
     publish.headers = publish.own_headers;
   publish.payload = message.payload;
+  publish.by_link = message.by_link;
   publish.ts_ns = shard_.clock().wall_ns();
   if (setup_->store->is_behind()) shard_.host()->hold_back();
   const Settings& settings = shard_.settings();

@@ -60,7 +60,9 @@ Result<void> NewStream::message(const ArchivedMessage& message) {
   stored.payload = message.payload;
   stored.ts_ns = std::max<int64_t>(message.ts_ns, 1);
   const PublishHeaders asks(message.headers);
-  if (config.duplicate_window_ns > 0) stored.id = asks[PublishHeader::msg_id];
+  std::string key;
+  if (config.duplicate_window_ns > 0)
+    stored.id = id_key(message.headers, asks[PublishHeader::msg_id], key);
   if (config.allow_msg_ttl && !asks[PublishHeader::ttl].empty()) {
     const auto ttl_ns = parse_message_ttl(asks[PublishHeader::ttl]);
     if (!ttl_ns) return archive_fault(at() + " has an invalid time to live");

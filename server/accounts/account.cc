@@ -65,6 +65,8 @@ void Accounts::guard_senders(const SenderAccounts& accounts) {
   for (const std::string& name : accounts.names) guarded_.push_back(get(name).name);
   {
     const std::lock_guard lock(mutex_);
+    for (Account& account : all_)
+      account.set_inspects(Account::kHasFronts, accounts.fronts.contains(account.name));
     guards_all_ = accounts.all;
   }
   update_sender_guards();

@@ -66,6 +66,8 @@ struct Account {
   uint8_t inspects_headers() const { return inspects_.load(std::memory_order_relaxed); }
   // Whether the header Pipit-User is removed from the messages of clients that are not trusted with it.
   bool guards_senders() const { return (inspects_headers() & kGuardsSenders) != 0; }
+  // Whether this server is one of several fronts in this account: see front_accounts.h. [any thread]
+  bool has_fronts() const { return (inspects_headers() & kHasFronts) != 0; }
   // Null: it has neither history, presence nor moderators. [reader of the epoch]
   const RoomOptions* rooms() const {
     const Borders* const all = borders();
@@ -80,7 +82,7 @@ struct Account {
 
  private:
   friend class Accounts;
-  static constexpr uint8_t kTraces = 1, kGuardsSenders = 2;
+  static constexpr uint8_t kTraces = 1, kGuardsSenders = 2, kHasFronts = 4;
   // Needs Accounts::configure_mutex_.
   void set_inspects(uint8_t bit, bool on) {
     inspects_.store(static_cast<uint8_t>((inspects_headers() & ~bit) | (on ? bit : 0)),
@@ -118,7 +120,7 @@ class Accounts {
   // accounts may come in any order. Any thread; calls take turns.
   std::vector<std::string> configure(std::vector<AccountOptions> changed);
   // From now on these accounts guard senders, in place of those of the call before. So does each account that imports join
-  // to one of them, because its messages and answers reach the same subscribers.
+  // to one of them, because its messages and answers reach the same subscribers. It also sets has_fronts().
   void guard_senders(const SenderAccounts& accounts);
   // Adds one for as long as the server runs.
   void guard_senders_of(const Account& account);

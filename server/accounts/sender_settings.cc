@@ -16,7 +16,7 @@ bool port_names_senders(const Options& options, WayIn way) {
 SenderAccounts SenderAccounts::of(const Options& options) {
   SenderAccounts accounts;
   accounts.all = options.websocket.sender_header || options.mqtt.sender_header ||
-                 options.leafnodes.trust_sender_header ||
+                 options.leafnodes.trust_sender_header || options.leafnodes.rooms ||
                  std::ranges::any_of(options.listeners, &ListenerOptions::sender_header);
   const auto add = [&accounts](const std::string& name) {
     if (accounts.names.empty() || accounts.names.back() != name) accounts.names.push_back(name);
@@ -25,6 +25,8 @@ SenderAccounts SenderAccounts::of(const Options& options) {
     if (user.sender_header || user.trust_sender_header) add(user.account);
   for (const LeafRemote& remote : options.leafnodes.remotes)
     if (remote.trust_sender_header) add(remote.account);
+  accounts.fronts = front_accounts(options);
+  for (const auto& [name, role] : accounts.fronts) add(name);
   for (const OpenIdProvider& provider : options.authorization.openid) {
     if (!provider.sender_header) continue;
     if (provider.account.find("{{") == std::string::npos)

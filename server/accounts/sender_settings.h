@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "pipit/options.h"
+#include "server/accounts/front_accounts.h"
 #include "server/accounts/way_in.h"
 
 namespace pipit {
@@ -16,6 +17,7 @@ bool port_names_senders(const Options& options, WayIn way);
 struct SenderAccounts {
   bool all = false;  // such a client may log in to any account
   std::vector<std::string> names;
+  FrontAccounts fronts;  // these are among `names`
 
   static SenderAccounts of(const Options& options);
 };

@@ -32,6 +32,9 @@
 namespace pipit {
 
 class Reactor;
+namespace fronts {
+class Fronts;
+}
 namespace js {
 class JetStream;
 }
@@ -85,6 +88,7 @@ struct Broker {
   const std::shared_ptr<PermissionSets> permission_sets;
   Permits permits{server_id};
   std::vector<Reactor*> reactors;
+  fronts::Fronts* fronts = nullptr;    // set before the reactors run; null only in tests
   js::JetStream* jetstream = nullptr;  // null: not enabled
   // These two are set before the reactors run.
   std::string store_folder;        // js::Settings::folder; empty: no JetStream

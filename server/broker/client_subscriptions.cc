@@ -63,7 +63,9 @@ void ClientSubscriptions::set_entry(Account& account, std::string_view subject,
                                     const SubscriptionRecord& sub, bool on, uint16_t import) {
   Reactor& reactor = owner_.reactor();
   const bool by_import = import != 0;
-  if (owner_.is_leaf() && !by_import) import = router::by_link(sub.members);
+  // A front listens like a link, so that Delivery::publish_to_links() reaches it, and no client.
+  if ((owner_.is_leaf() || (owner_.cid() & kOfFronts) != 0) && !by_import)
+    import = router::by_link(sub.members);
   const router::SubRef ref{owner_.slot(), sub.slot, sub.generation, reactor.index(), import};
   if (on) {
     size_t grown = 0;

@@ -4,6 +4,7 @@
 
 #include "protocol/quote.h"
 #include "server/broker/broker.h"
+#include "server/broker/front_subjects.h"
 #include "server/broker/link_id.h"
 #include "server/broker/publishing.h"
 #include "server/broker/reactor.h"
@@ -84,7 +85,10 @@ MessageSender Endpoint::sender() const {
 SubscribeError Endpoint::subscribe(std::string_view subject, std::string_view group,
                                    std::string_view sid) {
   const std::string_view queue = router::queue_of(group);
-  if (queue == kSystemQueue || !rights_.may_subscribe(subject, queue, is_client())) {
+  const bool is_for_fronts =
+      subject.starts_with(kFrontSubjects) && is_client() && account_->has_fronts();
+  if (queue == kSystemQueue || is_for_fronts ||
+      !rights_.may_subscribe(subject, queue, is_client())) {
     count_violation(subject);
     return {SubscribeError::Kind::no_right, proto::err::subscribe_violation(subject, queue)};
   }

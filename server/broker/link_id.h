@@ -4,7 +4,8 @@
 //   bit 63       kStoresOwnMessages; never set for a link
 //   bit 62       the other server is a hub of this one
 //   bit 61       always set
-//   bits 40-60   the cluster of the other server, as LeafDirectory::enter_cluster() numbers it; 0: none
+//   bit 60       kOfFronts
+//   bits 40-59   the cluster of the other server, as LeafDirectory::enter_cluster() numbers it; 0: none
 //   bits 0-39    the number that people see
 //
 // Numbers of clients have only the lowest bits, and 0 stands for the clients of this server together.
@@ -21,11 +22,14 @@ inline constexpr uint64_t kStoresOwnMessages = uint64_t{1} << 63;
 inline constexpr std::string_view kImportedHeader = "Nmqtt-Imported";
 
 inline constexpr uint64_t kOfHub = uint64_t{1} << 62, kOfLink = uint64_t{1} << 61;
+// The endpoint may use the subjects of front_subjects.h: a link between a front and its hub, or the front itself.
+inline constexpr uint64_t kOfFronts = uint64_t{1} << 60;
 inline constexpr int kClusterShift = 40;
-inline constexpr uint32_t kMaxClusters = (uint32_t{1} << 21) - 1;
+inline constexpr uint32_t kMaxClusters = (uint32_t{1} << 20) - 1;
 
-constexpr uint64_t link_id(uint64_t number, uint32_t cluster, bool of_hub) {
-  return number | kOfLink | uint64_t{cluster} << kClusterShift | (of_hub ? kOfHub : 0);
+constexpr uint64_t link_id(uint64_t number, uint32_t cluster, bool of_hub, bool of_fronts = false) {
+  return number | kOfLink | uint64_t{cluster} << kClusterShift | (of_hub ? kOfHub : 0) |
+         (of_fronts ? kOfFronts : 0);
 }
 // What monitoring and the log show.
 constexpr uint64_t shown_number(uint64_t cid) { return cid & ((uint64_t{1} << kClusterShift) - 1); }

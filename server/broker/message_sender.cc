@@ -17,15 +17,11 @@
 #include "server/broker/broker.h"
 #include "server/broker/endpoint.h"
 #include "server/broker/reactor.h"
-#include "server/broker/trace/trace_request.h"
 #include "transport/loop.h"
 
 namespace pipit {
 namespace {
 
-// Their value is a subject to which the server, or a client library that receives the message, sends.
-constexpr std::string_view kDestinationHeaders[] = {
-    TraceRequest::kDestination, "Nats-Schedule-Target", "Nmqtt-Response", "Nats-Consumer-Stalled"};
 constexpr std::string_view kRollupHeader = "Nats-Rollup", kScheduleHeader = "Nats-Schedule";
 // A stream deletes the messages on the subject of the first, and copies the last message on that of the second.
 constexpr std::string_view kSchedulerHeader = "Nats-Scheduler",
@@ -84,8 +80,8 @@ SenderRules MessageSender::renew_rules(SenderSettings own, bool is_closing) cons
   now.is_named = own.is_named || port_names_senders(options, way);
   now.any = is_checked(now, rights) || publisher->publish_rate().any() ? 1 : 0;
   // A visitor may log in as a leaf node unless these have users of their own.
-  now.is_trusted = own.is_trusted ||
-                   (is_leaf() && options.leafnodes.trust_sender_header && !is_checked(now, rights));
+  const bool trusts_leaves = options.leafnodes.trust_sender_header || options.leafnodes.rooms;
+  now.is_trusted = own.is_trusted || (is_leaf() && trusts_leaves && !is_checked(now, rights));
   // Only the answer of on_login shows that the program uses the header.
   if ((own.is_named || own.is_trusted) && options.on_login != nullptr && !account.guards_senders())
     broker.accounts.guard_senders_of(account);
@@ -124,7 +120,7 @@ std::string_view MessageSender::forbidden_header(std::string_view headers) const
     if (value.empty()) continue;
     if (lines.is(kRollupHeader) && proto::lowered(value) == "all") return kRollupHeader;
     if (rights == nullptr) continue;
-    for (const std::string_view name : kDestinationHeaders)
+    for (const std::string_view name : proto::kDestinationHeaders)
       if (lines.is(name) && !may_reply_to(value)) return name;
     if (lines.is(kSchedulerHeader) && !rights->may_publish(value)) return kSchedulerHeader;
     if (lines.is(kScheduleSourceHeader) && !rights->may_read(value)) return kScheduleSourceHeader;

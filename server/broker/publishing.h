@@ -7,10 +7,11 @@
 //
 // publish_inspected() takes the same steps for messages that ask for a trace, and where the server checks or writes headers.
 //
-// Inline, because the first two steps cost an ordinary message only three comparisons.
+// Inline, because the first two steps cost an ordinary message only four comparisons.
 #pragma once
 #include "server/broker/delivery.h"
 #include "server/broker/endpoint.h"
+#include "server/broker/front_subjects.h"
 #include "server/broker/reactor.h"
 #include "server/broker/reserved_names.h"
 
@@ -28,7 +29,9 @@ inline const HeldMessage* Endpoint::mapped(const proto::Message& message,
 }
 
 inline Endpoint::Refusal Endpoint::check_subjects(const proto::Message& message, bool by_wire) {
-  if (!rights_.may_publish(message.subject, reactor_)) [[unlikely]] {
+  if (!rights_.may_publish(message.subject, reactor_) ||
+      (message.subject.starts_with('$') && account_->has_fronts() &&
+       is_for_fronts_only(message.subject))) [[unlikely]] {
     count_violation(message.subject);
     return Refusal::no_right;
   }

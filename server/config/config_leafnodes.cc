@@ -12,6 +12,7 @@
 #include "protocol/quote.h"
 #include "protocol/subject.h"
 #include "server/accounts/account.h"
+#include "server/config/config_fronts.h"
 #include "server/config/config_listeners.h"
 #include "server/config/config_reader.h"
 #include "server/config/config_tls.h"
@@ -52,6 +53,7 @@ class LeafnodesReader : private ConfigReader {
         {"isolate_leafnode_interest", boolean(o_.isolate)},
         {"isolate", boolean(o_.isolate)},
         {"trust_sender_header", boolean(o_.trust_sender_header)},
+        {"rooms", boolean(o_.rooms)},
         {"write_deadline", quoted_duration(o_.write_deadline_ns)},
         {"write_timeout", [this](const ConfigValue& value) { write_timeout(value); }}};
     for (const char* key : {"reconnect", "reconnect_delay", "reconnect_interval"})
@@ -184,6 +186,7 @@ class LeafnodesReader : private ConfigReader {
         {"isolate_leafnode_interest", boolean(out.isolate)},
         {"isolate", boolean(out.isolate)},
         {"trust_sender_header", boolean(out.trust_sender_header)},
+        {"rooms", boolean(out.rooms)},
         {"proxy", [this, &out](const ConfigValue& value) { proxy(value, out.proxy); }},
         // Frames are masked, which every hub accepts.
         {"ws_no_masking", no_effect},
@@ -311,6 +314,7 @@ std::string fault_of_outbox_subject(const std::string& subject,
 
 void validate_leafnodes(const Options& options, ConfigFaults& faults) {
   validate_hub(options, faults);
+  validate_fronts(options, faults);
   validate_compression(options, options.leafnodes.compression, faults);
   std::set<std::string> seen, outboxes;
   std::map<std::string, std::vector<std::string>> outbox_subjects;  // by account

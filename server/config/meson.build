@@ -3,7 +3,7 @@ sources = files('config.cc', 'config_abuse.cc', 'config_accounts.cc', 'config_au
   'config_memory.cc', 'config_mqtt.cc', 'config_origins.cc', 'config_parser.cc', 'config_passwords.cc', 'config_proxies.cc',
   'config_reader.cc', 'config_senders.cc', 'config_slow_consumer.cc', 'config_tls.cc', 'config_value.cc', 'leaf_compression.cc', 'leaf_url.cc', 'left_out.cc',
   'config_advice.cc', 'config_mqtt_login.cc',
-  'config_history.cc', 'config_presence.cc', 'own_routes.cc', 'reload_check.cc', 'version.cc')
+  'config_fronts.cc', 'config_history.cc', 'config_presence.cc', 'own_routes.cc', 'reload_check.cc', 'version.cc')
 if get_option('jetstream')
   sources += files('config_jetstream.cc')
 else

@@ -15,6 +15,7 @@
 #include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/broker/client_lookup.h"
+#include "server/broker/front_subjects.h"
 #include "server/broker/link_id.h"
 #include "server/broker/reactor.h"
 #include "server/broker/trace/service_latency.h"
@@ -27,6 +28,7 @@ std::optional<js::HostMessage> message_for(const js::Receiver& receiver, const r
                                            const proto::Message& message, uint64_t origin_cid) {
   js::HostMessage passed{message.subject, message.reply, message.headers(), message.body(), {},
                          origin_cid};
+  passed.by_link = (origin_cid & kOfLink) != 0;
   // The response topic of an MQTT request is for its responder, and must not get the acknowledgement of a stream.
   if ((origin_cid & (kOfLink | kStoresOwnMessages)) != 0 && !passed.reply.empty() &&
       proto::header_value(passed.headers, "Nmqtt-Response") == passed.reply &&
@@ -52,6 +54,13 @@ std::optional<js::HostMessage> message_for(const js::Receiver& receiver, const r
   if (by_mqtt && proto::header_value(passed.headers, "Nmqtt-Pub").value_or("0") != "0")
     return std::nullopt;
   return passed;
+}
+
+// `pattern` is that of the subscription, because a consumer delivers messages under other subjects than their own.
+bool is_kept_from_bans(const Account& account, std::string_view pattern,
+                       const proto::Message& message, uint64_t origin_cid) {
+  return account.has_fronts() && (origin_cid & kOfFronts) == 0 &&
+         (changes_bans_bucket(pattern) || changes_bans_bucket(message.subject));
 }
 
 // Whether the message reaches a subscriber for which `is_meant` is true.
@@ -102,7 +111,8 @@ JsHost::~JsHost() { reactor_.timers().cancel(wake_timer_); }
 Delivered JsHost::deliver(const router::SubRef& ref, const proto::Message& message,
                           const net::SlabRef&, uint64_t origin_cid) {
   SubscriptionRecord* const sub = wanted(ref, message.subject, origin_cid);
-  if (sub == nullptr) return Delivered::no;
+  if (sub == nullptr || is_kept_from_bans(account(), sub->subject(), message, origin_cid))
+    return Delivered::no;
   js::Receiver& receiver = *receivers_[sub->slot];
   const auto passed = message_for(receiver, ref, message, origin_cid);
   if (!passed) return Delivered::no;
@@ -116,7 +126,8 @@ Delivered JsHost::deliver(const router::SubRef& ref, const proto::Message& messa
 Delivered JsHost::deliver_traced(const router::SubRef& ref, const proto::Message& message,
                                  const net::SlabRef& slab, uint64_t origin_cid) {
   SubscriptionRecord* const sub = wanted(ref, message.subject, origin_cid);
-  if (sub == nullptr) return Delivered::no;
+  if (sub == nullptr || is_kept_from_bans(account(), sub->subject(), message, origin_cid))
+    return Delivered::no;
   js::Receiver& receiver = *receivers_[sub->slot];
   const auto passed = message_for(receiver, ref, message, origin_cid);
   if (!passed) return Delivered::no;

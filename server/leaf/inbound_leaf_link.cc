@@ -99,6 +99,13 @@ void InboundLeafLink::on_settings(const Settings& before) {
   if (!closing_ &&
       before.options.leafnodes.compression != reactor_.settings().options.leafnodes.compression)
     drop("the compression has changed", CloseReason::client_closed);
+  if (!closing_ && joined() && is_of_fronts() != leads_to_front())
+    drop("`rooms` has changed", CloseReason::client_closed);
+}
+
+bool InboundLeafLink::leads_to_front() const {
+  return reactor_.settings().options.leafnodes.rooms && account().has_fronts() &&
+         sender_rules_.is_trusted && !connect_.is_hub;
 }
 
 // ---- Login.
@@ -164,7 +171,7 @@ void InboundLeafLink::on_logged_in(bool) {
   const std::string& min = options.leafnodes.min_version;
   const bool too_old = !min.empty() && parse_version(connect_.version) < parse_version(min);
   const uint32_t cluster = directory_.enter_cluster(connect_.cluster, account());
-  enter_as(link_id(cid_, cluster, connect_.is_hub), account().name);
+  enter_as(link_id(cid_, cluster, connect_.is_hub, leads_to_front()), account().name);
   const AccountLimits limits = broker_.limits_of(account());
   leaf_ = {connect_.server_id,
            connect_.server_name,

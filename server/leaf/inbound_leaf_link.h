@@ -39,6 +39,7 @@ class InboundLeafLink final : public LeafLink {
 
   proto::LeafInfo info() const;
   void send_first_info();
+  bool leads_to_front() const;
   std::string fault_of_connect() const;
   void settle_twin(const LeafDirectory::Leaf& joining);
 

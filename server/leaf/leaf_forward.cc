@@ -52,6 +52,10 @@ void LeafLink::forward(const Outgoing& message) {
   std::string groups;
   is_heard(message.subject, groups);
   write_gathered();
+  write_copy(message, groups);
+}
+
+void LeafLink::write_copy(const Outgoing& message, std::string_view groups) {
   const std::string_view headers = peer_.headers ? message.headers : std::string_view();
   const std::string header_size = headers.empty() ? "" : std::to_string(headers.size());
   const std::string size = std::to_string(headers.size() + message.bytes.size());

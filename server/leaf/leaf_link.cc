@@ -10,6 +10,7 @@
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
 #include "protocol/leaf/leaf_writer.h"
+#include "protocol/message_ids.h"
 #include "protocol/permit.h"
 #include "protocol/quote.h"
 #include "protocol/sender_headers.h"
@@ -18,6 +19,7 @@
 #include "protocol/writer.h"
 #include "server/accounts/lower_limit.h"
 #include "server/broker/broker.h"
+#include "server/broker/front_subjects.h"
 #include "server/broker/link_id.h"
 #include "server/broker/mqtt_subjects.h"
 #include "server/broker/publishing.h"
@@ -351,6 +353,14 @@ void LeafLink::on_message() {
     return;
   }
   if (message.header_size > 0 && is_dry_run(message.headers())) return;
+  HeldMessage plain;
+  if (account_->has_fronts()) [[unlikely]] {
+    if (to.starts_with(kFrontSubjects)) return on_front_message(message, *slab);
+    // The stream of a hub needs the scope of an expected id, and the fronts remove it for their pages.
+    if (message.header_size > 0 && is_of_fronts())
+      if (const auto headers = proto::with_plain_ids(message.headers(), leads_to_hub()))
+        use(plain = reactor_.delivery().with_headers(message, *slab, *headers));
+  }
   Composed bound;
   // A link speaks for its own account only.
   if (message.header_size > 0 && !message.reply.empty() &&
@@ -380,6 +390,12 @@ void LeafLink::refuse_publish(const proto::Message& message, bool by_rights) {
   say(LogLevel::error, by_rights
                            ? proto::err::publish_violation(message.subject) + " with these headers"
                            : proto::err::reply_violation(message.reply));
+}
+
+void LeafLink::on_front_message(proto::Message message, const net::SlabRef& slab) {
+  if (!is_of_fronts()) return;
+  restore_delivered(message);
+  reactor_.delivery().publish_to_links(*this, message, slab);
 }
 
 // A nats-server sends these by itself, so a denied one is no violation.

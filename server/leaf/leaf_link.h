@@ -98,6 +98,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   int64_t max_taken() const;
   // Bytes of headers and payload of the largest message that was sent.
   size_t largest_sent() const { return largest_sent_; }
+  bool is_of_fronts() const { return (cid_ & kOfFronts) != 0; }
   bool joined() const { return joined_; }
   const Peer& other_side() const { return peer_; }
 
@@ -138,6 +139,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
     bool is_waiting = false;  // to be written
     proto::Message message;   // as it is sent: `to` is set, and `reply` may end with the subject
     std::string groups;
+    std::string headers;             // replace those of `message`, unless they are empty
     std::string subject, to, reply;  // of `message`, unless those lie in `slab`
     // Has the bytes of `message`. It is kept until flush(), since the next message mostly lies in the same one.
     net::SlabRef slab;
@@ -159,6 +161,8 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
 
   void handle(proto::LeafEvent event);
   void on_message();
+  // For a subject that begins with kFrontSubjects, in an account with fronts.
+  void on_front_message(proto::Message message, const net::SlabRef& slab);
   void on_mqtt_copy(proto::Message message, const net::SlabRef& slab);
   // A server would close the link for an error, so this only writes to the log.
   void refuse_publish(const proto::Message& message, bool by_rights) override;
@@ -168,6 +172,9 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   bool check_size(bool is_complete);
   bool may_send_special(const SubscriptionRecord& sub, std::string_view to,
                         const proto::Message& message, uint64_t origin_cid);
+  // In an account with fronts.
+  bool may_send_among_fronts(std::string_view to, const proto::Message& message,
+                             uint64_t origin_cid) const;
   size_t most_subscriptions();
   void send_error(std::string_view text);
   void announce_answers(std::string_view reply);
@@ -179,6 +186,8 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   void copy_names();
   void write_gathered();
   void flush_written();
+  // Appends a message by copying all of it.
+  void write_copy(const Outgoing& message, std::string_view groups);
   bool is_heard(std::string_view subject, std::string& groups);
   int64_t write_deadline_ns() const;
   void look_at_progress();

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <cstring>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -9,12 +10,14 @@
 #include "protocol/headers.h"
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/leaf/leaf_writer.h"
+#include "protocol/message_ids.h"
 #include "protocol/permit.h"
 #include "protocol/sender_headers.h"
 #include "protocol/to_size.h"
 #include "protocol/writer.h"
 #include "server/broker/backpressure/slow_consumer.h"
 #include "server/broker/broker.h"
+#include "server/broker/front_subjects.h"
 #include "server/broker/link_id.h"
 #include "server/broker/mqtt_subjects.h"
 #include "server/broker/reactor.h"
@@ -56,7 +59,14 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
   if (sub == nullptr || !joined_ || !rules_->sends(to, reactor_.verdicts())) return Delivered::no;
   const bool is_special = to.starts_with('$') || (message.header_size != 0 && !peer_.knows_senders);
   if (is_special && !may_send_special(*sub, to, message, origin_cid)) return Delivered::no;
-  const size_t size = message.header_size + message.body().size();
+  size_t size = message.header_size + message.body().size();
+  std::optional<std::string> scoped;
+  if (account_->has_fronts()) [[unlikely]] {
+    if (!may_send_among_fronts(to, message, origin_cid)) return Delivered::no;
+    if (message.header_size != 0 && is_of_fronts() && leads_to_hub())
+      scoped = proto::with_scoped_ids(message.headers());
+    if (scoped) size = scoped->size() + message.body().size();
+  }
   if (peer_.max_payload > 0 && size > to_size(peer_.max_payload) &&
       is_too_large(message.headers(), size)) [[unlikely]] {
     say_too_large(message.subject, size);
@@ -70,6 +80,8 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
       if (result == Delivered::no) return result;
     }
     gather(message, slab);
+    if (scoped) [[unlikely]]
+      gathered_.headers = std::move(*scoped);
   }
   if (const std::string_view queue = sub->queue(); !queue.empty()) {
     if (!gathered_.groups.empty()) gathered_.groups += ' ';
@@ -94,6 +106,15 @@ bool LeafLink::may_send_special(const SubscriptionRecord& sub, std::string_view 
             peer_.server_name + "\" would not obey");
   }
   return false;
+}
+
+// On a hub, JetStream answers the requests of fronts, and its consumers deliver the bucket to them.
+bool LeafLink::may_send_among_fronts(std::string_view to, const proto::Message& message,
+                                     uint64_t origin_cid) const {
+  if (to.starts_with(kFrontSubjects) && !is_of_fronts()) return false;
+  if ((origin_cid & kOfFronts) != 0) return true;
+  if (to.starts_with(kFrontInboxes)) return !leads_to_hub();
+  return !is_for_fronts_only(to) && !leads_to_fronts_only(message);
 }
 
 bool LeafLink::is_too_large(std::string_view headers, size_t size) const {
@@ -152,6 +173,14 @@ void LeafLink::write_gathered() {
   if (!std::exchange(gathered_.is_waiting, false)) return;
   const net::SlabRef& slab = gathered_.slab;
   const proto::Message& m = gathered_.message;
+  if (!gathered_.headers.empty()) [[unlikely]] {
+    const size_t before = outbound_.pending();
+    write_copy({m.to, m.reply, std::exchange(gathered_.headers, {}), m.body()},
+               std::exchange(gathered_.groups, {}));
+    outbound_.count(count_of(m), outbound_.pending() - before);
+    if (outbound_.pending() >= kLeafEarlyFlush && !blocked_) flush_written();
+    return;
+  }
   const bool with_headers = m.header_size > 0 && peer_.headers;
   const bool apart = with_headers && m.block_apart != nullptr;
   const std::string_view payload = with_headers && !apart ? m.payload : m.body();

@@ -12,6 +12,7 @@
 #include "server/broker/broker.h"
 #include "server/ingress/listener.h"
 #include "server/monitor/figure_text.h"
+#include "server/monitor/monitor_fronts.h"
 #include "server/monitor/monitor_jetstream.h"
 
 namespace pipit {
@@ -21,13 +22,19 @@ using HealthKind = HealthReason::Kind;
 using Show = HealthReason::Show;
 
 // Both kinds of a certificate have one name, so that an alert on it does not end when the certificate does.
-constexpr auto kKindNames = std::to_array<std::string_view>(
-    {"store",           "stream_not_opened", "disk_full_soon",  "storage_limit",
-     "memory_limit",    "stream_full",       "damaged",         "no_connections",
-     "certificate",     "link_lost",         "stopped",         "will_miss",
-     "disk_full_later", "link_lost",         "outbox_stalled",  "unread",
-     "slower",          "gave_up",           "cut_off",         "failed_logins",
-     "certificate",     "import_outdated",   "declared_stream", "reload"});
+constexpr auto kKindNames = std::to_array<std::string_view>({"store",           "stream_not_opened",
+                                                             "front_not_ready", "disk_full_soon",
+                                                             "storage_limit",   "memory_limit",
+                                                             "stream_full",     "damaged",
+                                                             "no_connections",  "certificate",
+                                                             "link_lost",       "front",
+                                                             "stopped",         "will_miss",
+                                                             "disk_full_later", "link_lost",
+                                                             "outbox_stalled",  "unread",
+                                                             "slower",          "gave_up",
+                                                             "cut_off",         "failed_logins",
+                                                             "certificate",     "import_outdated",
+                                                             "declared_stream", "reload"});
 static_assert(kKindNames.size() == static_cast<size_t>(HealthKind::reload) + 1);
 
 constexpr uint64_t kFailedLogins = 30;  // from one address in ten minutes
@@ -538,6 +545,7 @@ std::vector<HealthReason> judge_health(const Broker& broker) {
         is_own ? "Restore a backup." : "Restore a backup, or delete the stream to free its name.";
     reasons.push_back(std::move(reason));
   }
+  judge_fronts(broker, true, reasons);
   return reasons;
 }
 
@@ -562,6 +570,7 @@ std::vector<HealthReason> judge_health(const Broker& broker, const Listeners& li
   judge_streams(figures, reasons);
   for (const ConsumerFigures& each : figures.store.behind) judge_consumer(each, figures, reasons);
   judge_links(figures, reasons);
+  judge_fronts(broker, false, reasons);
   judge_clients(broker, figures, reasons);
   check_start(broker.incidents, reasons);
   judge_configuration(listeners, figures, reasons);

@@ -21,6 +21,7 @@ struct HealthReason {
     // /healthz answers with an error because of these:
     store,   // nothing can be stored: the disk is full or fails, or the files of the store are gone
     stream,  // this stream could not be opened
+    front_not_ready,  // this front lacks what pages need, such as its first copy of history
     // Messages are refused or lost, or soon will be:
     disk_full_soon,
     storage_limit,      // all streams together hold as much as they may
@@ -30,6 +31,7 @@ struct HealthReason {
     no_connections,     // no client can connect
     certificate_ended,  // clients refuse to connect
     link_lost,          // a remote of `leafnodes` has no connection
+    front,              // the rooms of this front are not as those of the hub
     stopped,            // a consumer gets no more messages, because its clients do not acknowledge
     will_miss,          // the stream soon removes messages that a consumer has not delivered
     // Something will go wrong, or one client suffers:

@@ -18,6 +18,7 @@
 #include "server/monitor/health.h"
 #include "server/monitor/health_reasons.h"
 #include "server/monitor/monitor_accounts.h"
+#include "server/monitor/monitor_fronts.h"
 #include "server/monitor/overview.h"
 #include "server/monitor/status_sources.h"
 
@@ -376,6 +377,7 @@ void write_metrics(PageText& page, MonitorInput& in, const MonitorQuery& query) 
   write_account_metrics(out, system, labels, in);
   write_link_metrics(out, system, labels, in);
   if (in.status.outboxes) write_outbox_metrics(out, labels, in.status.outboxes());
+  write_front_metrics(out, labels, in.broker);
   write_memory_metrics(out, labels, in.broker.memory.snapshot());
   write_health_metrics(out, system, labels, in.status);
   if (in.status.overview != nullptr)

@@ -11,6 +11,7 @@
 #include "protocol/json_writer.h"
 #include "server/broker/broker.h"
 #include "server/monitor/monitor_accounts.h"
+#include "server/monitor/monitor_fronts.h"
 #include "server/monitor/monitor_json.h"
 #include "server/monitor/status_sources.h"
 
@@ -363,6 +364,7 @@ std::string overview_json(const StatusSources& status, const Overview& overview,
   w.field("consumers_total", now.store.consumers);
   w.field("links_total", now.links.size() + now.unconnected.size());
   w.field("outboxes_total", now.outboxes.size());
+  write_fronts(w, broker);
   write_tally(w, "unheard_msgs", broker, now.seen.unheard);
   write_tally(w, "permission_violations", broker, now.seen.forbidden);
   if (query.view == View::overview) {

@@ -12,7 +12,11 @@ namespace {
 
 std::string fault(const BatchSoFar& batch, std::string_view lines, std::string_view subject = "a") {
   const std::string block = "NATS/1.0\r\n" + std::string(lines) + "\r\n";
-  const auto error = batch.before(PublishHeaders(block), subject, 7);
+  Publish asked;
+  asked.subject = subject;
+  asked.asks = PublishHeaders(block);
+  asked.id = asked.asks[PublishHeader::msg_id];
+  const auto error = batch.before(asked, 7);
   return error ? std::to_string(error->err_code) + " " + error->description : "";
 }
 

@@ -28,3 +28,9 @@ foreach name : ['configured_streams', 'origins'] + (tls_found ? ['bans'] : [])
     args: [files(name + '_test.py'), pipit] + (get_option('mqtt').allowed() ? ['mqtt'] : []),
     env: python_env, suite: ['process', 'rooms'], protocol: 'tap', timeout: 120)
 endforeach
+if not sanitized and tls_found
+  foreach name : ['fronts']
+    test('rooms, ' + name.replace('_', ' '), python, args: [files(name + '_test.py'), short_minutes], env: python_env,
+      suite: ['process', 'rooms'], protocol: 'tap', timeout: 180)
+  endforeach
+endif

@@ -79,8 +79,8 @@ FLOORS = (
 # For a folder, the rows of its subfolders, the highest first. "." stands for the files directly in the folder.
 # A subfolder may include only itself and the rows below it, so the subfolders of one row do not include each other.
 ROWS = {
-    "server/": ("process c_api", ".", "monitor", "nats mqtt leaf web", "jetstream_host", "client", "ingress", "auth",
-                "broker", "config", "accounts https", "buffers threads crypto files", "router", "include"),
+    "server/": ("process c_api", ".", "monitor", "nats mqtt leaf web", "fronts", "jetstream_host", "client", "ingress",
+                "auth", "broker", "config", "accounts https", "buffers threads crypto files", "router", "include"),
     "server/client/": ("object_store service", "key_value streams", ".", "js_api"),
     "server/monitor/": ("system", "."),
     "server/web/": ("http", "history presence static_files", "."),

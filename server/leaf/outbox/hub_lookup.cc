@@ -7,6 +7,7 @@
 #include "pipit/options.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/api_errors.h"
+#include "protocol/message_ids.h"
 #include "protocol/to_size.h"
 #include "server/broker/reactor.h"
 #include "server/client/js_api/stream_records.h"
@@ -210,7 +211,10 @@ void HubLookup::on_message(const Step& step, const Result<MessageView>& answer) 
     findings.has_all_ids = false;
   } else if (found.ok() && (step.from == 0 || found.value().seq < step.end)) {
     const StoredMessage& message = found.value();
-    findings.ids.emplace(proto::header_value(message.headers, "Nats-Msg-Id").value_or(""));
+    const std::string_view id = proto::header_value(message.headers, "Nats-Msg-Id").value_or("");
+    findings.ids.emplace(id);
+    // A link with `rooms` has removed the scope with which the outbox has sent it.
+    findings.ids.emplace(proto::scoped_id(proto::sender_in(message.headers), id));
     // The limit may have deleted messages that the search does not find.
     if (++search.messages == stream.max_per_subject) findings.has_all_ids = false;
     if (step.from != 0) {

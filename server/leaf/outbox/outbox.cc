@@ -8,6 +8,7 @@
 #include "protocol/headers.h"
 #include "protocol/jetstream/outbox_copy.h"
 #include "protocol/json_writer.h"
+#include "protocol/message_ids.h"
 #include "protocol/sha256.h"
 #include "protocol/subject.h"
 #include "protocol/to_size.h"
@@ -51,6 +52,7 @@ Outbox::Outbox(Broker& broker, Reactor& home, const LeafRemote& remote)
       home_(home),
       account_(remote.account),
       options_(remote.outbox),
+      scopes_ids_(remote.rooms),
       deny_exports_(remote.deny_exports),
       answer_inbox_("_INBOX." + make_unique_id() + "."),
       window_charge_(broker.memory, MemoryKind::outbox),
@@ -334,7 +336,10 @@ void Outbox::on_pulled(const MessageView& message) {
     proto::remove_header(taken.headers, "Nats-Msg-Id");
     taken.id.clear();
   }
-  if (taken.id.empty()) taken.id = marks_.id_of(taken);
+  if (taken.id.empty())
+    taken.id = marks_.id_of(taken);
+  else if (scopes_ids_)
+    taken.id = proto::scoped_id(proto::sender_in(taken.headers), taken.id);
   using Verdict = OutboxMarks::Verdict;
   // One that comes again was refused.
   const bool may_be_sent =

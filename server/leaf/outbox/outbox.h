@@ -155,6 +155,7 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   Reactor& home_;
   const std::string account_;
   const LeafOutbox options_;
+  const bool scopes_ids_ = false;  // see protocol/message_ids.h
   const SubjectRules deny_exports_;
   const std::string answer_inbox_;
   mutable std::mutex mutex_;

@@ -12,6 +12,8 @@
 #include "server/auth/jwt/operator_mode.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/fronts/front.h"
+#include "server/fronts/fronts.h"
 #include "server/https/host_port.h"
 #include "server/leaf/remotes/hub_login.h"
 #include "server/leaf/remotes/outbound_leaf_link.h"
@@ -42,6 +44,7 @@ constexpr std::chrono::seconds kLongOutage{60};
 // An outbox keeps its reactor when a reload changes the remotes. So the old one has stopped before the new one resets their
 // consumer, and takes no message that the new one would never get.
 Reactor& home_of(Broker& broker, const LeafRemote& remote, const Account& account) {
+  if (remote.rooms) return broker.fronts->home_of(account);
   const std::shared_ptr<const Settings> settings = broker.settings();
   const std::vector<LeafRemote>& all = settings->options.leafnodes.remotes;
   const size_t number = remote.outbox.subjects.empty()
@@ -240,6 +243,11 @@ void HubRemote::take(const std::shared_ptr<DialedHub>& dialed, const std::string
       catch_up_with_hub(broker);
       if (for_outbox) for_outbox(link);
     };
+  if (remote_.rooms)
+    events.on_open = [this, for_others = events.on_open](OutboundLeafLink& link) {
+      if (for_others) for_others(link);
+      tell_front(link);
+    };
   // nats-server does not announce the limit of an account or a user. Without it, an outbox would repeat a large message.
   events.max_payload = max_payload_;
   events.on_too_large = [self = shared_from_this()](size_t size) { self->lower_max_payload(size); };
@@ -261,6 +269,16 @@ void HubRemote::take(const std::shared_ptr<DialedHub>& dialed, const std::string
       home_, directory_, account_, remote_, *dialed, connect, std::move(stream), std::move(events));
   const std::lock_guard lock(mutex_);
   if (!link->closing()) link_ = {link->cid(), link->slot(), home_.index()};
+}
+
+void HubRemote::tell_front(OutboundLeafLink& link) {
+  fronts::Front* const front = broker_.fronts->find(account_);
+  if (front == nullptr || stopped_.load()) return;
+  const auto after_round_trip = [home = &home_, id = link.origin()](std::function<void()> then) {
+    if (Endpoint* const open = home->find(id))
+      static_cast<LeafLink*>(open)->after_round_trip(std::move(then));
+  };
+  front->link_up({link.cid(), link.domain(), link.max_message(), after_round_trip});
 }
 
 void HubRemote::lower_max_payload(size_t refused) {
@@ -297,6 +315,11 @@ void HubRemote::on_gone(std::string_view why, int64_t pause_ns) {
   if (connected_.load()) lost_ns_ = broker_.wall_ns(net::Loop::now_ns());
   const bool was_joined = connected_.exchange(false);
   if (outbox_) outbox_->link_down();
+  // A link may close inside a delivery. The front may have the link of a later remote by now, and checks that.
+  if (remote_.rooms)
+    broker_.fronts->post(account_, [id = link().cid](fronts::Front* front) {
+      if (front != nullptr) front->link_down(id);
+    });
   {
     const std::lock_guard lock(mutex_);
     link_ = {};

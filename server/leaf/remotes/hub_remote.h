@@ -25,6 +25,7 @@
 namespace pipit {
 
 class LeafDirectory;
+class OutboundLeafLink;
 struct Account;
 struct Broker;
 struct Settings;
@@ -64,6 +65,7 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
   LeafUrl next_url();
   void take(const std::shared_ptr<DialedHub>& dialed, const std::string& connect);
   void discover(const LeafUrl& by, const std::vector<std::string>& urls);
+  void tell_front(OutboundLeafLink& link);
   void on_gone(std::string_view why, int64_t pause_ns);
   void lower_max_payload(size_t refused);
   void advise_timeout();

@@ -42,8 +42,8 @@ OutboundLeafLink& OutboundLeafLink::open(Reactor& reactor, LeafDirectory& direct
   const uint64_t number = reactor.broker().next_cid.fetch_add(1, std::memory_order_relaxed);
   const uint32_t cluster = directory.enter_cluster(dialed.info.cluster, account);
   auto& opened = RemoteEndpoint::open<OutboundLeafLink>(
-      reactor, {kLeafTcp, link_id(number, cluster, !remote.hub), std::move(stream)}, directory,
-      account, remote, dialed.info, std::move(events));
+      reactor, {kLeafTcp, link_id(number, cluster, !remote.hub, remote.rooms), std::move(stream)},
+      directory, account, remote, dialed.info, std::move(events));
   if (!opened.closing()) opened.begin(connect);
   return opened;
 }
@@ -57,7 +57,7 @@ OutboundLeafLink::OutboundLeafLink(Reactor& reactor, uint32_t slot, Accepted&& a
       first_info_(std::move(first_info)),
       events_(std::move(events)) {
   enter_as(cid_, account.name);
-  sender_rules_.is_trusted = remote_.trust_sender_header;
+  sender_rules_.is_trusted = remote_.trust_sender_header || remote_.rooms;
 }
 
 void OutboundLeafLink::begin(std::string_view connect) {

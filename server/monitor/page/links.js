@@ -1,5 +1,5 @@
 "use strict";
-// Links to other servers, and outboxes. `part` is the overview, or the list of the view of links.
+// Links to other servers, fronts, and outboxes. `part` is the overview, or the list of the view of links.
 function linkTable(id, part, ...more) {
   const lost = l => l.cid === undefined, all = [...part.lost_links, ...part.links];
   if (!all.length) return "<p>None.</p>";
@@ -21,9 +21,22 @@ function outboxes(id, part, ...more) {
     part.outboxes, { column: 1, way: -1 }));
 }
 
+// A lag is known only while the front hears its hub, and is heard here.
+function fronts(id) {
+  if (!data.fronts.length) return "";
+  const states = { up: "connected", down: "the link is down", stalled: "the hub does not answer", silent: "silent" };
+  const isCopying = f => f.copies?.some(c => !c.is_complete);
+  return section("Fronts", "servers that share the rooms of one hub", table(id, "Fronts", [
+    column("Front", f => f.name, f => `${own(f.name)}<small>${f.is_own ? "this server" : "another server"}${inAccount(f.account)}</small>`),
+    column("Messages behind", f => f.lag, f => f.state === "up" ? num(f.lag) : "unknown", "n"),
+    column("Revision of bans", f => f.bans_revision, f => num(f.bans_revision), "n wideonly"),
+    column("State", f => f.state, f => f.state !== "up" ? `<span class="warn">${states[f.state]}</span>` : isCopying(f) ? '<span class="warn">makes its first copy</span>' : states.up)],
+    data.fronts, { column: 0, way: 1 }));
+}
+
 function linksInOverview() {
   const shown = data.links.length + data.lost_links.length;
-  return (shown ? section("Links", shown < data.links_total ? `${shown} of ${num(data.links_total)}` : "", linkTable("first-links", data)) : "") + outboxes("first-outboxes", data);
+  return (shown ? section("Links", shown < data.links_total ? `${shown} of ${num(data.links_total)}` : "", linkTable("first-links", data)) : "") + fronts("first-fronts") + outboxes("first-outboxes", data);
 }
 
 views.links = () => {
@@ -36,5 +49,5 @@ views.links = () => {
   const count = (title, key) => column(title, o => o[key], o => num(o[key]), "n wideonly");
   return `${state()}<section><div class="head"><h2>Links</h2><span class="soft">${shown < data.links_total ? `${num(shown)} of ${num(data.links_total)}` : "to hubs and leaf nodes"}</span>${filterBox}</div>${
     linkTable("links", list, column("Address", l => l.ip ?? "–", null, "wideonly"), rate("In /s", "in"), rate("Out /s", "out"))}</section>${
-    outboxes("outboxes", list, column("Size", o => o.bytes, o => bytes(o.bytes), "n wideonly"), count("Sent", "sent"), count("Repeated", "repeated"), count("Deleted", "deleted"))}`;
+    fronts("fronts")}${outboxes("outboxes", list, column("Size", o => o.bytes, o => bytes(o.bytes), "n wideonly"), count("Sent", "sent"), count("Repeated", "repeated"), count("Deleted", "deleted"))}`;
 };

@@ -1,0 +1,23 @@
+// The id of a message (Nats-Msg-Id) counts for its sender (Pipit-User) alone. Pure functions.
+//
+// A stream of this server remembers both. nats-server knows only ids, so on the way to a hub with `rooms` the id 7 of
+// login#ann becomes the scoped id "9:login#ann:7": the length of the identity, the identity, and the id.
+#pragma once
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace pipit::proto {
+
+// The value of Pipit-User; empty: the message has no sender.
+std::string_view sender_in(std::string_view headers);
+
+// An id without a sender stays as it is, unless it looks like a scoped one.
+std::string scoped_id(std::string_view sender, std::string_view id);
+
+// The block with scoped ids in Nats-Msg-Id and Nats-Expected-Last-Msg-Id. Nothing: it stays as it is.
+std::optional<std::string> with_scoped_ids(std::string_view headers);
+// The reverse, for ids in the scope of the message's own sender. Nats-Expected-Last-Msg-Id changes only `with_expected`.
+std::optional<std::string> with_plain_ids(std::string_view headers, bool with_expected);
+
+}  // namespace pipit::proto

@@ -1,0 +1,3 @@
+sources = files('front.cc', 'front_list.cc', 'fronts.cc')
+server_libs += static_library('pipit_fronts', sources, kwargs: for_size,
+  dependencies: server_needs)
