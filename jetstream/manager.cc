@@ -238,6 +238,25 @@ void Manager::tell_changes() {
   for (Advisory& change : std::exchange(changes_, {})) advise(std::move(change));
 }
 
+Result<void> Manager::remove_messages(const SetupRef& stream,
+                                      const std::vector<store::SequenceRange>& ranges) {
+  commits_.begin();
+  store::Ticket ticket = 0;
+  bool has_removed = false;
+  for (const store::SequenceRange& range : ranges) {
+    const auto removed = stream->store->remove(stream->id, range, false);
+    // The other error says that the range has no message.
+    if (!removed && removed.error().code != Errc::invalid_argument) return removed.error();
+    if (!removed || removed.value().seq == 0) continue;
+    has_removed = true;
+    ticket = removed.value().ticket;
+  }
+  if (!has_removed) return {};
+  PIPIT_TRY(commits_.wait(ticket, stream->ack_when));
+  consumers_->messages_went(stream, false);
+  return {};
+}
+
 void Manager::run_on_worker(std::function<void()> task) { worker_->push(std::move(task)); }
 
 void Manager::survey_consumers(std::function<void(ConsumerSurvey)> then) {

@@ -81,6 +81,10 @@ class Manager final : public StorageUser {
   // [the worker, or the start before the reactors run] Executes a request of the server itself, and returns the response.
   // The response must complete the request, so backups are not allowed.
   std::string execute_here(const api::Request& request);
+  // [the worker] Deletes the messages that there are in these ranges, also if the stream has deny_delete. It does not
+  // overwrite them.
+  Result<void> remove_messages(const SetupRef& stream,
+                               const std::vector<store::SequenceRange>& ranges);
   // All streams, or the one that is named, and the statistics of their consumers. It asks the store for nothing. Streams are looked at a few
   // hundred consumers at a time, so that reactors are not held up. [a thread that may wait for reactors]
   std::vector<StreamStats> stats(std::string_view only = {});

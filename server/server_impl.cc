@@ -11,6 +11,7 @@
 #include "server/config/config_origins.h"
 #include "server/config/reload_check.h"
 #include "server/fronts/front.h"
+#include "server/fronts/history/history_copies.h"
 #include "server/jetstream_host/setup/configured_streams.h"
 #include "server/jetstream_host/setup/jetstream_accounts.h"
 #include "server/jetstream_host/setup/outbox_stream.h"
@@ -87,8 +88,8 @@ Result<void> Server::Impl::bind() {
   return {};
 }
 
-void Server::Impl::add_parts([[maybe_unused]] fronts::Front& front) {
-  // History.
+void Server::Impl::add_parts(fronts::Front& front) {
+  fronts::add_history_copies(front);
 
   // Bans.
 

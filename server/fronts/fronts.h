@@ -11,6 +11,7 @@
 
 #include "server/accounts/front_accounts.h"
 #include "server/fronts/front_status.h"
+#include "server/fronts/origins.h"
 
 namespace pipit {
 class Reactor;
@@ -43,6 +44,8 @@ class Fronts {
   // By the name of the account.
   std::vector<FrontStatus> statuses() const;
 
+  Origins& origins() { return origins_; }
+
   // For Front.
   void set_status(FrontStatus status);
   void forget(const Account& account);
@@ -58,6 +61,7 @@ class Fronts {
   Broker& broker_;
   const std::function<void(Front&)> add_parts_;
   FrontAccounts wanted_;
+  Origins origins_;
   mutable std::mutex mutex_;              // of what follows
   std::map<std::string, Entry> entries_;  // by account
 };

@@ -29,7 +29,7 @@ foreach name : ['configured_streams', 'origins'] + (tls_found ? ['bans'] : [])
     env: python_env, suite: ['process', 'rooms'], protocol: 'tap', timeout: 120)
 endforeach
 if not sanitized and tls_found
-  foreach name : ['fronts']
+  foreach name : ['fronts', 'front_history']
     test('rooms, ' + name.replace('_', ' '), python, args: [files(name + '_test.py'), short_minutes], env: python_env,
       suite: ['process', 'rooms'], protocol: 'tap', timeout: 180)
   endforeach

@@ -46,7 +46,7 @@ void read_batch(JsApiClient& api, const std::shared_ptr<Reading>& reading) {
   const js::PullRequest request = reading->puller.next(
       {.batch = reading->pause ? std::min(reading->most, kFew) : reading->most, .no_wait = true});
   reading->question = api.pull(js::api::pull(reading->stream, reading->consumer, request),
-                               reading->timeout_ns, on_answer);
+                               reading->timeout_ns, on_answer, reading->api_prefix);
 }
 
 }  // namespace

@@ -19,6 +19,7 @@ struct ConsumerRead {
   std::function<bool(const JsApiClient::Answer& message)> take = nullptr;
   JsApiClient::Done done = nullptr;
   ReadPause pause = nullptr;
+  std::string api_prefix = std::string(js::api::kPrefix);  // ends with a dot
 };
 // [the reactor of `api`, not inside a delivery] `done` is called as by read_stream().
 void read_consumer(JsApiClient& api, ConsumerRead what);

@@ -274,6 +274,14 @@ bool configures_streams(const Options& options) {
                              [](const LeafRemote& each) { return !each.outbox.subjects.empty(); });
 }
 
+std::set<std::string> declared_stream_names(const Settings& settings, const std::string& account) {
+  std::set<std::string> names;
+  for (const WantedStream& stream :
+       read_wanted(settings.options, account, settings.options_of_account(account)))
+    names.insert(stream.config.name);
+  return names;
+}
+
 Result<void> check_configured_streams(const Options& options, const js::JetStream* jetstream) {
   return check_streams(options, jetstream, {});
 }

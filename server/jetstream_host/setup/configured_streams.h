@@ -1,11 +1,15 @@
 // The streams and buckets that the options list: checks them, and creates or updates them. None is ever deleted.
 #pragma once
+#include <set>
+#include <string>
+
 #include "pipit/options.h"
 #include "pipit/result.h"
 
 namespace pipit {
 
 struct Broker;
+struct Settings;
 namespace js {
 class JetStream;
 class Manager;
@@ -13,6 +17,8 @@ class Manager;
 
 // True if `options` list a stream, a bucket or an outbox.
 bool configures_streams(const Options& options);
+// The streams that the settings list for an account, including those of its buckets.
+std::set<std::string> declared_stream_names(const Settings& settings, const std::string& account);
 
 // [any thread] Errc::invalid_config: JetStream would refuse some of them. The text has a line for each, with its place in
 // the configuration. `jetstream` is null if the store is not open; then it counts as empty. Changes nothing.

@@ -5,6 +5,7 @@
 #include <iterator>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -23,10 +24,15 @@ namespace {
 
 constexpr uint64_t kMaxLast = 10'000;
 constexpr std::ptrdiff_t kMaxReadersOfClient = 1000;
+constexpr int64_t kLookAtCopiesNs = 50 * kNsPerMs;
+
 struct HistorySubscription : HistoryReader {
   const SubscriptionRecord* record = nullptr;
   uint64_t stream_id = 0;  // of the stream that `position` belongs to; 0: not known
   std::vector<std::shared_ptr<HistorySource>> awaited;  // while it has no stream
+  bool has_start = true;  // false: it begins at the end of the stream, once that is here
+  js::SetupRef ahead_of;  // the copy that has not reached `position` yet; null: none
+  int64_t ahead_since_ns = 0;
 };
 
 class History final : public SubscriptionService {
@@ -35,6 +41,7 @@ class History final : public SubscriptionService {
       : reactor_(reactor),
         memory_(reactor.broker().memory, MemoryKind::subscriptions),
         older_(reactor) {}
+  ~History() override { reactor_.timers().cancel(ahead_timer_); }
 
   std::string begin(Endpoint& client, const SubscriptionRecord& sub,
                     const ServedSubject& asked) override {
@@ -45,7 +52,9 @@ class History final : public SubscriptionService {
              " subscriptions to history";
     const StreamChoice choice = choose_stream(reactor_.broker(), client, asked);
     if (!choice.refusal.empty()) return choice.refusal;
-    if (choice.stream == nullptr && is_event_stream(asked)) return "there is no such stream";
+    const bool waits_for_copy = awaits_copy(reactor_.broker(), client.account(), choice);
+    if (choice.stream == nullptr && is_event_stream(asked) && !waits_for_copy)
+      return "there is no such stream";
     auto reader = std::make_shared<HistorySubscription>();
     reader->client = &client;
     reader->ref = client.subscriptions().ref_of(sub);
@@ -53,11 +62,9 @@ class History final : public SubscriptionService {
     reader->stream_id = asked.stream_id;
     reader->position = asked.sequence;
     reader->wants_start = asked.kind == ServedSubject::Kind::new_events;
-    if (choice.stream != nullptr &&
-        (reader->wants_start || asked.kind == ServedSubject::Kind::last)) {
-      reader->position = state_of(*choice.stream).committed_seq;
-      reader->count = static_cast<uint32_t>(asked.count);
-    }
+    // All messages of a stream that is created later are new.
+    if (reader->wants_start || asked.kind == ServedSubject::Kind::last)
+      reader->has_start = choice.stream == nullptr && !waits_for_copy;
     attach(*reader, asked, choice);
     readers_[{client.slot(), sub.slot}] = std::move(reader);
     memory_.add(kMemoryOfReader + sub.subject_size);
@@ -67,6 +74,7 @@ class History final : public SubscriptionService {
   void end(Endpoint& client, const SubscriptionRecord& sub) override {
     const auto found = readers_.find({client.slot(), sub.slot});
     HistorySource::remove(*found->second);
+    ahead_.erase(found->first);
     readers_.erase(found);
     memory_.remove(kMemoryOfReader + sub.subject_size);
   }
@@ -131,20 +139,33 @@ class History final : public SubscriptionService {
     const Account& account = reader.client->account();
     std::vector<std::shared_ptr<HistorySource>> awaited;
     awaited.reserve(choice.awaited.size());
-    for (const std::string& name : choice.awaited)
-      awaited.push_back(source_for(account, name, nullptr));
+    for (const AwaitedStream& each : choice.awaited)
+      awaited.push_back(source_for(account, each.name, each.copy));
     const std::shared_ptr<HistorySource> source =
         choice.stream == nullptr ? nullptr
                                  : source_for(account, choice.stream->name(), choice.stream);
     const bool has_waited = !std::exchange(reader.awaited, std::move(awaited)).empty();
     HistorySource::remove(reader);
+    const bool was_ahead = std::exchange(reader.ahead_of, nullptr) != nullptr;
     if (source == nullptr) return;
-    const uint64_t id = identity_of_stream(*choice.stream);
+    const uint64_t id = identity_of_stream(account, *choice.stream);
     const js::store::StreamState state = state_of(*choice.stream);
+    if (!std::exchange(reader.has_start, true)) {
+      reader.position = state.committed_seq;
+      reader.count = static_cast<uint32_t>(asked.count);
+    }
     const bool is_other = reader.stream_id != 0 && reader.stream_id != id;
-    if (is_other || reader.position > state.last_seq) {
+    const bool of_copy = is_copy(account, *choice.stream);
+    bool is_beyond_end = reader.position > state.last_seq;
+    if (of_copy) {
+      if (!was_ahead) reader.ahead_since_ns = reactor_.after(0);
+      const CopyReach reach = reach_of(reader, *choice.stream);
+      if (reach == CopyReach::behind) return wait_for_copy(reader, source);
+      is_beyond_end = reach == CopyReach::nowhere;
+    }
+    if (is_other || is_beyond_end) {
       // All messages of another stream are new to the reader. Beyond the end, a page needs a message to learn of it.
-      const bool from_start = is_other || has_waited;
+      const bool from_start = is_other || (has_waited && !of_copy);
       reader.position = from_start ? 0 : state.committed_seq;
       reader.count = from_start || is_event_stream(asked) ? 0 : 1;
       reader.gap = Gap::reset;
@@ -153,6 +174,33 @@ class History final : public SubscriptionService {
     reader.stream_id = id;
     source->add(reader, asked.inner, is_event_stream(asked),
                 limiting_rights(*reader.client, asked.inner));
+  }
+
+  CopyReach reach_of(const HistorySubscription& reader, const js::StreamSetup& copy) const {
+    return reach_of_copy(reactor_.broker(), reader.client->account(), copy, reader.stream_id,
+                         reader.position, reader.ahead_since_ns);
+  }
+
+  // The source reports when the copy is replaced.
+  void wait_for_copy(HistorySubscription& reader, const std::shared_ptr<HistorySource>& source) {
+    reader.ahead_of = source->stream();
+    reader.awaited = {source};
+    ahead_.emplace(reader.client->slot(), reader.record->slot);
+    if (!ahead_timer_.armed()) reactor_.timers().arm(ahead_timer_, reactor_.after(kLookAtCopiesNs));
+  }
+
+  void on_ahead_timer() {
+    std::vector<Key> due;
+    std::erase_if(ahead_, [&](const Key& key) {
+      const HistorySubscription& reader = *readers_.at(key);
+      if (reader.ahead_of == nullptr) return true;
+      if (reach_of(reader, *reader.ahead_of) != CopyReach::behind) due.push_back(key);
+      return false;
+    });
+    for (const Key& key : due)
+      if (const auto found = readers_.find(key); found != readers_.end())
+        if (const std::string why = review(*found->second, false); !why.empty()) end_with(key, why);
+    if (!ahead_.empty()) reactor_.timers().arm(ahead_timer_, reactor_.after(kLookAtCopiesNs));
   }
 
   std::shared_ptr<HistorySource> source_for(const Account& account, const std::string& name,
@@ -188,6 +236,8 @@ class History final : public SubscriptionService {
   // By the index of the account and the name of the stream. It outlives the readers, which own the sources.
   std::map<std::pair<uint32_t, std::string>, std::weak_ptr<HistorySource>> sources_;
   std::map<Key, std::shared_ptr<HistorySubscription>> readers_;
+  std::set<Key> ahead_;  // includes the readers that have `ahead_of`
+  MemberTimer<History> ahead_timer_{*this, &History::on_ahead_timer};
   bool reviews_soon_ = false;
 };
 

@@ -134,7 +134,7 @@ void HistorySource::on_message(const js::store::StoredMessage& message) {
 
 void HistorySource::send_live(HistoryFeed& feed, const js::store::StoredMessage& stored) {
   feed.last_match = stored.seq;
-  HistoryMessage message(stored, identity_of_stream(*stream()), feed.for_events,
+  HistoryMessage message(stored, identity_of_stream(account_, *stream()), feed.for_events,
                          reactor_.compose_area());
   const size_t size = message.size();
   SharedText& texts = reactor_.shared_text();
@@ -276,8 +276,8 @@ void HistorySource::on_read(const Read& read, Result<js::HistoryBatch>& batch) {
     }
     if (messages.empty())
       for (const js::store::StoredMessage& stored : batch.value().messages)
-        messages.emplace_back(stored, identity_of_stream(*stream()), reader->feed->for_events,
-                              reactor_.compose_area());
+        messages.emplace_back(stored, identity_of_stream(account_, *stream()),
+                              reader->feed->for_events, reactor_.compose_area());
     if (reader->position > read.asked_position && reader->position > batch.value().through) {
       queue(*reader);
       continue;
@@ -307,7 +307,7 @@ void HistorySource::send_batch(HistoryReader& reader, const js::HistoryBatch& ba
     reader.previous = is_first ? batch.previous : std::prev(next)->seq();
   if (is_first && batch.has_gap && reader.gap == Gap::none) reader.gap = Gap::removed;
   const auto tell = [&](uint64_t seq, Gap gap) {
-    const std::string block = position_headers(seq, gap, identity_of_stream(*stream()));
+    const std::string block = position_headers(seq, gap, identity_of_stream(account_, *stream()));
     client.served().send_to(reader.ref, {.subject = feed->subject, .headers = block});
   };
   if (std::exchange(reader.wants_start, false)) tell(reader.position, Gap::none);

@@ -1,6 +1,7 @@
 #include "server/web/history/older_messages.h"
 
 #include <algorithm>
+#include <iterator>
 #include <memory>
 #include <set>
 #include <utility>
@@ -17,6 +18,10 @@
 
 namespace pipit::rooms {
 namespace {
+
+// A sequence so far beyond the end of a stream is not that of a message: it asks for the newest ones.
+constexpr uint64_t kFarBeyondEnd = 100'000'000;
+constexpr int64_t kCopyPatienceNs = 2 * kNsPerSecond, kLookAtCopyNs = 10 * kNsPerMs;
 
 void reply_to_requester(Endpoint& client, std::string_view reply, std::string_view json) {
   const router::MatchRef match = client.account().interest.match(reply);
@@ -36,10 +41,11 @@ void refuse_requester(Endpoint& client, std::string_view reply, int64_t code,
   reply_to_requester(client, reply, text);
 }
 
-std::string older_json(const js::StreamSetup& stream, const js::HistoryBatch& batch) {
+std::string older_json(const Account& account, const js::StreamSetup& stream,
+                       const js::HistoryBatch& batch) {
   std::string text;
   proto::JsonWriter json(text);
-  json.begin_object().field("stream", std::to_string(identity_of_stream(stream)));
+  json.begin_object().field("stream", std::to_string(identity_of_stream(account, stream)));
   json.key("messages").begin_array();
   for (const js::store::StoredMessage& message : batch.messages) {
     json.begin_object().field("seq", message.seq).field("subject", message.subject);
@@ -53,14 +59,15 @@ std::string older_json(const js::StreamSetup& stream, const js::HistoryBatch& ba
 
 void send_older(Endpoint& client, std::string_view reply, const js::StreamSetup& stream,
                 std::string_view subject, const js::HistoryBatch& batch) {
-  if (batch.messages.empty()) return reply_to_requester(client, reply, older_json(stream, batch));
+  if (batch.messages.empty())
+    return reply_to_requester(client, reply, older_json(client.account(), stream, batch));
   const HistoryMeter meter(client, stream, subject);
   const uint64_t first = batch.messages.front().seq, last = batch.messages.back().seq;
   if (const int64_t wait_ns = meter.wait_ns(first, last); wait_ns > 0)
     return refuse_requester(client, reply, 429,
                             "this user has asked too often for the same messages: ask again in " +
                                 std::to_string(wait_ns / kNsPerSecond + 1) + " s");
-  const std::string json = older_json(stream, batch);
+  const std::string json = older_json(client.account(), stream, batch);
   meter.count(first, last, batch.messages.size(), json.size());
   reply_to_requester(client, reply, json);
 }
@@ -74,6 +81,9 @@ void OlderMessages::request(Endpoint& client, const ServedSubject& asked, std::s
                             "from 1 to " +
                                 std::to_string(kMaxCount));
   StreamChoice choice = choose_stream(reactor_.broker(), client, asked);
+  if (awaits_copy(reactor_.broker(), client.account(), choice))
+    return refuse_requester(client, reply, 503,
+                            "this server has no complete copy of the stream yet: ask again");
   if (choice.stream == nullptr)
     return refuse_requester(client, reply, 404,
                             choice.awaited.empty() ? choice.refusal : "there is no such stream");
@@ -90,7 +100,23 @@ void OlderMessages::request(Endpoint& client, const ServedSubject& asked, std::s
   query.max_bytes = std::min(kMaxBytes, to_size(reactor_.settings().options.max_pending / 8 + 1));
   requests_.push_back({++last_number_, client.origin(), &client.account(), client.rights().shared(),
                        std::string(reply), std::move(choice.stream), std::move(query)});
+  Request& added = requests_.back();
+  if (is_copy(client.account(), *added.stream))
+    if (const auto state = added.stream->store->state(added.stream->id);
+        state && added.query.position < state.value().last_seq + kFarBeyondEnd)
+      added.ahead_since_ns = reactor_.after(0);
   start_reads();
+}
+
+bool OlderMessages::has_reached(Request& request) {
+  if (request.ahead_since_ns == 0) return true;
+  if (reach_of_copy(reactor_.broker(), *request.account, *request.stream, 0, request.query.position,
+                    request.ahead_since_ns) != CopyReach::behind) {
+    request.ahead_since_ns = 0;
+    return true;
+  }
+  if (!timer_.armed()) reactor_.timers().arm(timer_, reactor_.after(kLookAtCopyNs));
+  return false;
 }
 
 void OlderMessages::start_reads() {
@@ -102,8 +128,20 @@ void OlderMessages::start_reads() {
         reactor_.broker().jetstream->find_stream(at->account->name, at->stream->name());
     Endpoint* const client = reactor_.find(at->client);
     if (now == nullptr || now->consumers != at->stream->consumers || client == nullptr) {
-      if (client != nullptr) refuse_requester(*client, at->reply, 404, "there is no such stream");
+      if (client != nullptr && is_copy(*at->account, *at->stream))
+        refuse_requester(*client, at->reply, 503, "this server copies the stream again: ask again");
+      else if (client != nullptr)
+        refuse_requester(*client, at->reply, 404, "there is no such stream");
       at = requests_.erase(at);
+      continue;
+    }
+    if (!has_reached(*at)) {
+      const bool is_late = reactor_.now_ns() - at->ahead_since_ns > kCopyPatienceNs;
+      if (is_late)
+        refuse_requester(*client, at->reply, 503,
+                         "the copy of this server ends before that sequence, and the hub may have "
+                         "more: ask again");
+      at = is_late ? requests_.erase(at) : std::next(at);
       continue;
     }
     if (at->is_long) searching.insert(at->client.cid);

@@ -3,6 +3,8 @@
 //   {"stream":"<identity>","messages":[{"seq":7,"subject":"...","time":"...","data":"..."}],"more":true}
 //
 // or {"error":{"code":404,"description":"..."}}. The reply is not published: it goes only to a subscription of the requester.
+//
+// A front answers 503 until its first copy is complete, and if it cannot be sure of all messages before the sequence.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -21,6 +23,8 @@ namespace pipit::rooms {
 class OlderMessages {
  public:
   explicit OlderMessages(Reactor& reactor) : reactor_(reactor) {}
+  ~OlderMessages() { reactor_.timers().cancel(timer_); }
+  OlderMessages(const OlderMessages&) = delete;
 
   // As SubscriptionService::request().
   void request(Endpoint& client, const ServedSubject& asked, std::string_view reply);
@@ -40,15 +44,19 @@ class OlderMessages {
     js::HistoryQuery query;
     std::shared_ptr<const void> reading = nullptr;  // set while it runs; owns the read
     bool is_long = false;  // it takes turns with other reads, and does not count for kMaxRunning
+    int64_t ahead_since_ns = 0;  // not 0: it waits until a front's copy has reached its position
   };
 
   void start_reads();
+  // False: the request still waits for the copy.
+  bool has_reached(Request& request);
   void on_long_read(uint64_t number);
   void on_read(uint64_t number, const Result<js::HistoryBatch>& batch);
 
   Reactor& reactor_;
   std::list<Request> requests_;
   uint64_t last_number_ = 0;
+  MemberTimer<OlderMessages> timer_{*this, &OlderMessages::start_reads};
 };
 
 }  // namespace pipit::rooms

@@ -6,6 +6,8 @@
 #include "jetstream/jetstream.h"
 #include "protocol/subject.h"
 #include "server/broker/reactor.h"
+#include "server/fronts/fronts.h"
+#include "server/fronts/history/copy_config.h"
 #include "server/web/history/history.h"
 
 namespace pipit::rooms {
@@ -14,6 +16,7 @@ namespace {
 constexpr std::string_view kAccountWithoutJetStream = "the account has no JetStream";
 
 bool listens_to(const js::StreamConfig& config, std::string_view subject) {
+  if (fronts::origin_created_ns(config) != 0) return fronts::origin_listens_to(config, subject);
   return !config.subject_transform &&
          std::ranges::any_of(config.subjects, [subject](const std::string& own) {
            return proto::collide(own, subject);
@@ -21,6 +24,7 @@ bool listens_to(const js::StreamConfig& config, std::string_view subject) {
 }
 
 bool may_get(const js::StreamConfig& config, std::string_view subject) {
+  if (fronts::origin_created_ns(config) != 0) return fronts::origin_has_other_subjects(config);
   const auto brings = [subject](const js::StreamSource& source) {
     return source.filter_subject.empty() || proto::collide(source.filter_subject, subject);
   };
@@ -30,6 +34,11 @@ bool may_get(const js::StreamConfig& config, std::string_view subject) {
 
 const js::Manager* manager_of(const Broker& broker, const Endpoint& client) {
   return broker.jetstream == nullptr ? nullptr : broker.jetstream->find(client.account().name);
+}
+
+bool is_awaited(const Account& account, const js::SetupRef& stream) {
+  return stream == nullptr ||
+         (is_copy(account, *stream) && !fronts::is_complete_copy(stream->config));
 }
 
 bool may_get_directly(Endpoint& client, const std::string& stream) {
@@ -47,7 +56,7 @@ StreamChoice choose_named(const Broker& broker, const js::Manager* manager, Endp
                 "$JS.API.DIRECT.GET of it"};
   if (manager == nullptr) return {.refusal = std::string(kAccountWithoutJetStream)};
   js::SetupRef stream = manager->catalogue().find(name);
-  if (stream == nullptr) return {.awaited = {name}};
+  if (is_awaited(client.account(), stream)) return {.awaited = {{name, std::move(stream)}}};
   if (is_open || stream->config.allow_direct) return {.stream = std::move(stream)};
   return {.refusal = "the stream is not in `history`, and has no allow_direct"};
 }
@@ -64,12 +73,17 @@ StreamChoice choose_stream(const Broker& broker, Endpoint& client, const ServedS
   if (manager == nullptr) return {.refusal = std::string(kAccountWithoutJetStream)};
   StreamChoice choice;
   js::SetupRef possible;
+  bool is_doubtful = false;
   for (const std::string& name : open) {
     js::SetupRef stream = manager->catalogue().find(name);
-    if (stream == nullptr) {
-      choice.awaited.push_back(name);
+    if (is_awaited(client.account(), stream)) {
+      choice.awaited.push_back({name, std::move(stream)});
     } else if (!listens_to(stream->config, asked.inner)) {
-      if (possible == nullptr && may_get(stream->config, asked.inner)) possible = std::move(stream);
+      if (!may_get(stream->config, asked.inner)) continue;
+      if (possible == nullptr)
+        possible = std::move(stream);
+      else if (possible->config.mirror && stream->config.mirror && possible->name() != name)
+        is_doubtful = true;
     } else if (choice.stream == nullptr) {
       choice.stream = std::move(stream);
     } else if (choice.stream->name() != name) {
@@ -77,9 +91,49 @@ StreamChoice choose_stream(const Broker& broker, Endpoint& client, const ServedS
     }
   }
   if (choice.stream != nullptr) return {.stream = choice.stream};
-  if (possible != nullptr) return {.stream = possible};
+  if (is_doubtful)
+    return {
+        .refusal =
+            "more than one mirror in `history` may have this subject: give each a filter_subject"};
+  if (possible != nullptr && !awaits_copy(broker, client.account(), choice))
+    return {.stream = possible};
   if (choice.awaited.empty()) choice.refusal = "no stream in `history` has this subject";
   return choice;
+}
+
+bool awaits_copy(const Broker& broker, const Account& account, const StreamChoice& choice) {
+  const RoomOptions* const options = account.rooms();
+  if (choice.awaited.empty() || !account.has_fronts() || options == nullptr ||
+      broker.settings()->options.leafnodes.rooms)
+    return false;
+  return std::ranges::any_of(choice.awaited, [&](const AwaitedStream& each) {
+    return std::ranges::find(options->history, each.name) != options->history.end() &&
+           !broker.fronts->origins().get(account, each.name).is_missing();
+  });
+}
+
+bool is_copy(const Account& account, const js::StreamSetup& stream) {
+  return account.has_fronts() && fronts::origin_created_ns(stream.config) != 0;
+}
+
+uint64_t identity_of_stream(const Account& account, const js::StreamSetup& stream) {
+  if (!account.has_fronts()) return static_cast<uint64_t>(stream.life_ns());
+  const int64_t of_origin = fronts::origin_created_ns(stream.config);
+  return static_cast<uint64_t>(of_origin != 0 ? of_origin : stream.created_ns);
+}
+
+CopyReach reach_of_copy(const Broker& broker, const Account& account, const js::StreamSetup& copy,
+                        uint64_t stream_id, uint64_t position, int64_t since_ns) {
+  const uint64_t own_id = identity_of_stream(account, copy);
+  if (stream_id != 0 && stream_id < own_id) return CopyReach::nowhere;
+  const auto state = copy.store->state(copy.id);
+  const uint64_t last_seq = state ? state.value().committed_seq : 0;
+  if (stream_id <= own_id && position <= last_seq) return CopyReach::reached;
+  const fronts::OriginState hub = broker.fronts->origins().get(account, copy.name(), since_ns);
+  if (hub.asked_ns < since_ns || static_cast<uint64_t>(hub.created_ns) != own_id ||
+      last_seq < std::min(position, hub.newest_seq))
+    return CopyReach::behind;
+  return stream_id > own_id || position > hub.last_seq ? CopyReach::nowhere : CopyReach::reached;
 }
 
 EventsRefusal refusal_of_events(Endpoint& client, const std::string& stream) {

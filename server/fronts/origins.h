@@ -1,0 +1,47 @@
+// Origins: what the hub last said of the streams that this server copies. The front writes it, and history reads it on all
+// reactors. Any thread.
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <string>
+#include <utility>
+
+namespace pipit {
+struct Account;
+}
+
+namespace pipit::fronts {
+
+struct OriginState {
+  int64_t asked_ns = 0;    // monotonic: it was so at this time or later; 0: nothing is known
+  int64_t created_ns = 0;  // Unix time; 0: the hub has no such stream
+  uint64_t last_seq = 0;
+  uint64_t newest_seq = 0;  // the hub has deleted the messages after this one
+
+  bool is_missing() const { return asked_ns != 0 && created_ns == 0; }
+};
+
+class Origins {
+ public:
+  // `ask` is called with a lock, on any thread, and has the hub asked soon. It is not called again before the next set().
+  void add(const Account& account, const std::string& stream, std::function<void()> ask);
+  void remove(const Account& account, const std::string& stream);
+  void set(const Account& account, const std::string& stream, const OriginState& state);
+
+  // Also has the hub asked, unless the state is of `since_ns` or later.
+  OriginState get(const Account& account, const std::string& stream, int64_t since_ns = 0);
+
+ private:
+  struct Entry {
+    std::function<void()> ask;
+    OriginState state = {};
+    bool is_asked = false;
+  };
+
+  std::mutex mutex_;
+  std::map<std::pair<const Account*, std::string>, Entry> entries_;
+};
+
+}  // namespace pipit::fronts
