@@ -414,6 +414,7 @@ void Server::Impl::begin_stop(std::function<void()> done) {
 // requests refused, for no reason of theirs.
 void Server::Impl::stop_serving() {
   close_listeners(true);
+  fronts_.stop();
   if (overview_ != nullptr) overview_->stop();
   // The event has to reach the links to hubs, on whatever reactor, before they close.
   system_->tell_end("SHUTDOWN");

@@ -29,13 +29,14 @@ inline const HeldMessage* Endpoint::mapped(const proto::Message& message,
 }
 
 inline Endpoint::Refusal Endpoint::check_subjects(const proto::Message& message, bool by_wire) {
+  const bool has_fronts = account_->has_fronts();
   if (!rights_.may_publish(message.subject, reactor_) ||
-      (message.subject.starts_with('$') && account_->has_fronts() &&
-       is_for_fronts_only(message.subject))) [[unlikely]] {
+      (has_fronts && is_for_fronts_only(message.subject))) [[unlikely]] {
     count_violation(message.subject);
     return Refusal::no_right;
   }
-  if (by_wire && has_reserved_name(message.subject, message.reply)) [[unlikely]]
+  if ((by_wire && has_reserved_name(message.subject, message.reply)) ||
+      (has_fronts && is_for_fronts_only(message.reply))) [[unlikely]]
     return Refusal::reserved_name;
   return Refusal::none;
 }

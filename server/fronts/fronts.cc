@@ -37,6 +37,7 @@ void Fronts::take_settings() {
 }
 
 void Fronts::open(const Account& account, FrontRole role) {
+  if (has_stopped_) return;
   Front& front = Front::open(*this, home_of(account), account, role == FrontRole::hub);
   {
     const std::lock_guard lock(mutex_);

@@ -2,6 +2,7 @@
 //
 // One for each Broker. It outlives the reactors. Any thread, except where a function says otherwise.
 #pragma once
+#include <atomic>
 #include <functional>
 #include <map>
 #include <mutex>
@@ -33,6 +34,8 @@ class Fronts {
   // Applies the current settings, by tasks on the reactors. Call it before the remotes of these settings start. Calls must
   // not overlap.
   void take_settings();
+  // Opens no more. Those that are open close with their reactors.
+  void stop() { has_stopped_ = true; }
 
   // The reactor of the account's Front, and of its link to the hub.
   Reactor& home_of(const Account& account) const;
@@ -62,6 +65,7 @@ class Fronts {
   const std::function<void(Front&)> add_parts_;
   FrontAccounts wanted_;
   Origins origins_;
+  std::atomic<bool> has_stopped_{false};
   mutable std::mutex mutex_;              // of what follows
   std::map<std::string, Entry> entries_;  // by account
 };

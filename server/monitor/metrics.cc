@@ -347,7 +347,7 @@ void write_health_metrics(MetricWriter& out, std::string_view system, std::strin
   std::vector<HealthReason> reasons = judge_health(broker);
   if (status.overview != nullptr)
     for (const HealthReason& each : status.overview->latest().reasons)
-      if (each.kind > HealthReason::Kind::stream) reasons.push_back(each);
+      if (each.kind > HealthReason::Kind::front_not_ready) reasons.push_back(each);
   const bool trouble = std::ranges::any_of(reasons, &HealthReason::is_trouble);
   out.begin("pipit", "health", "state", "0: healthy, 1: needs attention, 2: in trouble");
   out.sample(labels, uint64_t{trouble ? 2U : reasons.empty() ? 0U : 1U});

@@ -16,7 +16,6 @@ from tests.support.server_process import Client, ServerProcess, check, equal, ta
 
 BINARY = sys.argv[1]
 JETSTREAM = 'jetstream { store_dir: "@DIR@/store" }\n'
-REMOTE = '{ url: "nats://127.0.0.1:%d", rooms: true %s }'
 
 
 def send(client, message_id, expected="", subject="chat.a"):
@@ -29,13 +28,16 @@ def states(front):
 
 
 def test_faults_of_the_configuration():
+    def remotes(*settings, own=""):
+        listed = [f'{{ url: "nats://127.0.0.1:{port}", rooms: true, {more} }}' for port, more in enumerate(settings, 1)]
+        return f"leafnodes {{ remotes: [ {', '.join(listed)} ], {own} }}"
+
     for config, fault in [
-        ("leafnodes { remotes: [ %s ] }" % (REMOTE % (1, "")), 'rooms needs jetstream in the account "$G"'),
-        (JETSTREAM + "accounts { A { jetstream: true }, B {} }\nleafnodes { remotes: [ %s ] }" % (REMOTE % (1, ", account: B")),
-         'rooms needs jetstream in the account "B"'),
-        (JETSTREAM + "leafnodes { remotes: [ %s, %s ] }" % (REMOTE % (1, ""), REMOTE % (2, "")), "only one remote"),
-        (JETSTREAM + "leafnodes { remotes: [ %s ] }" % (REMOTE % (1, ", hub: true")), "cannot have hub"),
-        (JETSTREAM + "leafnodes { rooms: true, remotes: [ %s ] }" % (REMOTE % (1, "")), "no remote can have rooms"),
+        (remotes(""), 'rooms needs jetstream in the account "$G"'),
+        (JETSTREAM + "accounts { A { jetstream: true }, B {} }\n" + remotes("account: B"), 'jetstream in the account "B"'),
+        (JETSTREAM + remotes("", ""), "only one remote"),
+        (JETSTREAM + remotes("hub: true"), "cannot have hub"),
+        (JETSTREAM + remotes("", own="rooms: true"), "no remote can have rooms"),
         (JETSTREAM + "leafnodes { port: -1, rooms: true }", "needs an account with history, presence or moderators"),
     ]:
         with ServerProcess(BINARY, config=config, args=["-t"]) as server:
@@ -176,9 +178,11 @@ def clients_are_kept_from_the_fronts(hub):
             check("Permissions Violation for Publish" in "".join(client.flush()), subject)
         client.send("SUB $PIPIT.FRONTS.> 1")
         check("Permissions Violation for Subscription" in "".join(client.flush()))
-        # The hub's stream would acknowledge into the bucket, and a stream of this server would republish there.
+        client.send(f"PUB chat.a {bucket} 0\r\n")
+        check("Permissions Violation for Publish with Reply" in "".join(client.flush()))
+        # The hub would send a trace to the bucket, and streams of this server would republish there.
         backend = server.backend()
-        backend.publish("chat.a", reply=bucket)
+        backend.publish("chat.a", headers=header_block([(b"Nats-Trace-Dest", bucket.encode())]))
         for name, target in (("BEATS", "$PIPIT.FRONTS.HEARTBEAT"), ("BANS", "$JS.hub.API." + bucket)):
             config = {"name": name, "subjects": [name], "republish": {"src": name, "dest": target}}
             check(b'"error"' not in backend.request("$JS.API.STREAM.CREATE." + name, json.dumps(config)).data)

@@ -34,3 +34,7 @@ if not sanitized and tls_found
       suite: ['process', 'rooms'], protocol: 'tap', timeout: 180)
   endforeach
 endif
+if sanitized and tls_found
+  test('rooms, front history', python, args: [files('front_history_test.py'), pipit, 'many_deletions_at_a_pipit',
+    'the_choice_of_a_copy'], env: python_env, suite: ['process', 'rooms', 'threads'], protocol: 'tap', timeout: 180)
+endif

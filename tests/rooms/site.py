@@ -45,7 +45,7 @@ class Front(ServerProcess):
 
     line: Line
 
-    def page(self, name: str, **claims: object) -> NatsClient:
+    def page(self, name: str, **claims: Any) -> NatsClient:
         """A page whose user is logged in."""
         socket = WebSocket(self.port("websocket clients"))
         client = NatsClient(0, line=socket, auth_token=hs256_token(sub=name, **claims))
@@ -60,7 +60,7 @@ class Front(ServerProcess):
     def fronts(self) -> dict[str, Any]:
         """What its page shows of each front, by the name. Its own entry is also under the empty name."""
         listed = self.json("/overviewz")["fronts"]
-        return {front["name"]: front for front in listed} | {"": front for front in listed if "is_own" in front}
+        return {front["name"]: front for front in listed} | ({"": listed[0]} if listed else {})
 
     def await_line(self, state: str = "up") -> None:
         """`state`: up, down or stalled. While the line is up, it also waits until the front is healthy."""

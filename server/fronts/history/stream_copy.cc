@@ -77,6 +77,8 @@ void StreamCopy::on_tick() {
 
 void StreamCopy::on_line() {
   if (front_.line() == Line::up) return compare();
+  // The hub may create the stream meanwhile.
+  if (origin_.is_missing()) origins_.set(front_.account(), name_, {});
   if (front_.line() == Line::stalled) return;
   is_due_ = false;
   end_round({});
