@@ -389,6 +389,8 @@ CHAT = changed(ACCOUNTS, {"accounts.A.jetstream": {"streams": [{"name": "S", "su
 rows(as_if_started, CHAT, see.refusals("SUB $PIPIT.LAST.1.a 1", "SUB $PIPIT.PRESENCE.a 2", "PUB $PIPIT.BANS r 0\r\n", **AS_JOE),
      *ROOMS, history=["S"], presence=["a"], moderators=["joe"])
 rows(accepted, CHAT, None, *ROOMS, grace=Keys(presence={"subjects": ["a"], "grace": NEVER}))
+rows(as_if_started, {**CHAT, "leafnodes": {"listen": ANY}}, see.refusals("SUB $PIPIT.FRONTS.a 1", **AS_JOE), "leafnodes.",
+     rooms=True)
 rows(refused, BASE, bans_file="@DIR@/bans.json")
 
 # TLS.
@@ -501,7 +503,7 @@ rows(replaces_the_remote, EDGE, None, *REMOTE, urls=Keys(url="nats://joe@127.0.0
      credentials=str(CREDENTIALS), nkey=JOE.seed_text, deny_imports=["a"], deny_exports=["a"], no_randomize=True,
      disabled=True, ignore_discovered_servers=True, request_isolation=True, dial_timeout=NEVER, first_info_timeout="2h",
      hub=True, isolate=True, ws_compression=True, tls__enabled=Keys(tls={}), compression__mode="s2_fast",
-     compression__rtt_thresholds=["20ms"], trust_sender_header=True)
+     compression__rtt_thresholds=["20ms"], trust_sender_header=True, rooms=True)
 rows(replaces_the_remote, changed(EDGE, {REMOTE[1] + "tls": {**FILES, "ca_file": AUTHORITY.file}}), None,
      REMOTE[0] + "tls.", REMOTE[1] + "tls.", ca_file=STRANGER.file, cert_file=Keys(OTHER_FILES),
      key_file=Keys(OTHER_FILES), handshake_first=True, insecure=True, timeout=NEVER, **POLICY)
