@@ -44,6 +44,18 @@ def copy_info(client, name="CHAT"):
     return json.loads(client.request("$JS.API.STREAM.INFO." + name).data)
 
 
+def store_during_an_election(client, text):
+    """A stream without a leader refuses a message, or does not answer. It stores the attempts once."""
+    inbox = client.new_inbox()
+
+    def is_acknowledged():
+        client.publish("chat.a", text, header_block([(b"Nats-Msg-Id", text.encode())]), inbox)
+        client.flush()
+        return any(each.subject == inbox and each.data and "error" not in json.loads(each.data) for each in client.kept)
+
+    wait_until(is_acknowledged)
+
+
 def the_first_copy(site):
     store(site.backend, "chat.a", *range(1, 201))
     front = site.front(is_cut=True)
@@ -121,7 +133,7 @@ def a_new_origin(site, front):
     stream = dict(headers_of(page.next()))["Pipit-Stream"]
     site.api("STREAM.DELETE.CHAT")
     site.create_stream("CHAT", subjects=["chat.*"])
-    store(site.backend, "chat.a", "new")
+    store_during_an_election(site.backend, "new")
     fields = dict(headers_of(page.next()))
     equal((fields["Nats-Sequence"], fields["Pipit-Gap"]), ("1", "reset"))
     check(fields["Pipit-Stream"] != stream)
@@ -136,8 +148,7 @@ def a_whole_life(hub):
         if hub == CLUSTER:
             page = following(first, "AFTER.205")
             site.api("STREAM.LEADER.STEPDOWN.CHAT")
-            wait_until(lambda: site.api("STREAM.INFO.CHAT").get("cluster", {}).get("leader"))
-            store(site.backend, "chat.a", 207)
+            store_during_an_election(site.backend, "207")
             equal(take(page), [Stored("207", 207, 205)])
         a_new_origin(site, first)
 
