@@ -27,6 +27,7 @@ class OpenIdReader : private ConfigReader {
 
  private:
   void provider(const ConfigValue& v, OpenIdProvider& out);
+  void secrets(const ConfigValue& v, OpenIdProvider& out);
 
   const Permissions& standard_;
 };
@@ -55,7 +56,7 @@ void OpenIdReader::provider(const ConfigValue& v, OpenIdProvider& out) {
        {{"issuer", text(out.issuer)},
         {"audience", audience},
         {"keys_file", text(out.keys_file)},
-        {"secret", text(out.secret)},
+        {"secret", [this, &out](const ConfigValue& value) { secrets(value, out); }},
         {"sender_header", boolean(out.sender_header)},
         {"keys_url", text(out.keys_url)},
         {"keys_ca_file", text(out.keys_ca_file)},
@@ -66,6 +67,15 @@ void OpenIdReader::provider(const ConfigValue& v, OpenIdProvider& out) {
         {"permission", permissions},
         {"permissions", permissions}},
        {}, "openid");
+}
+
+void OpenIdReader::secrets(const ConfigValue& v, OpenIdProvider& out) {
+  strings(v, out.other_secrets);
+  if (out.other_secrets.empty()) return set(out.secret, {}, v.at);
+  set(out.secret, out.other_secrets.front(), v.at);
+  out.other_secrets.erase(out.other_secrets.begin());
+  if (v.type == Type::array && out.secret.empty())
+    error(v.at, "a secret in a list cannot be empty");
 }
 
 void validate_url(const OpenIdProvider& provider, const auto& fault) {
@@ -86,14 +96,14 @@ void validate_url(const OpenIdProvider& provider, const auto& fault) {
 }
 
 // No error quotes the secret.
-void validate_secret(const std::string& secret, const auto& fault) {
+void validate_secret(const std::string& secret, const auto& field, const auto& fault) {
   constexpr size_t kLeastBytes = 32;  // RFC 7518, 3.2
   if (secret.size() < kLeastBytes)
-    fault(secret, "a secret has at least 32 bytes; `openssl rand -hex 32` makes one");
+    fault(field, "a secret has at least 32 bytes; `openssl rand -hex 32` makes one");
   else if (secret.find("-----BEGIN ") != std::string::npos)
-    fault(secret, "the secret is PEM; a public key belongs into keys_file");
+    fault(field, "the secret is PEM; a public key belongs into keys_file");
   else if (const std::string why = net::crypto_library_error(); !why.empty())
-    fault(secret, "a secret needs the TLS library: " + why);
+    fault(field, "a secret needs the TLS library: " + why);
 }
 
 void validate_provider(const Options& options, const OpenIdProvider& provider,
@@ -123,11 +133,16 @@ void validate_provider(const Options& options, const OpenIdProvider& provider,
           fault(*list, why);
         else if (!is_valid_rule(pattern, side == &rights.subscribe))
           fault(*list, proto::quoted(pattern) + " is no valid subject");
-  if (!provider.secret.empty()) validate_secret(provider.secret, fault);
+  if (!provider.secret.empty()) validate_secret(provider.secret, provider.secret, fault);
+  for (const std::string& secret : provider.other_secrets)
+    validate_secret(secret, provider.other_secrets, fault);
+  // A forged token costs one check for each.
+  if (constexpr size_t kMaxSecrets = 8; provider.other_secrets.size() >= kMaxSecrets)
+    fault(provider.other_secrets, "a list has at most 8 secrets");
   if (!provider.keys_url.empty()) {
     validate_url(provider, fault);
   } else if (provider.keys_file.empty()) {
-    if (provider.secret.empty())
+    if (provider.secret.empty() && provider.other_secrets.empty())
       fault(provider.keys_file,
             "a keys_url or keys_file is due, with the keys of the provider, or a secret");
   } else if (auto keys = openid::read_keys(provider.keys_file); !keys.ok()) {
@@ -140,6 +155,24 @@ void validate_provider(const Options& options, const OpenIdProvider& provider,
   }
 }
 
+// A token goes to the first block with its issuer and audience.
+void warn_if_shadowed(const Options& options, const OpenIdProvider& provider,
+                      ConfigFaults& faults) {
+  const std::vector<OpenIdProvider>& all = options.authorization.openid;
+  for (const std::string& audience : provider.audience) {
+    const auto first = std::ranges::find_if(all, [&](const OpenIdProvider& each) {
+      return each.issuer == provider.issuer &&
+             std::ranges::find(each.audience, audience) != each.audience.end();
+    });
+    if (&*first == &provider) continue;
+    faults.notices.push_back(error_at(
+        position_of(options, provider.issuer, all),
+        "openid: this block is not used for the audience " + proto::quoted(audience) +
+            ", because an earlier block has the same issuer and audience; to accept several "
+            "secrets, list them in one block: secret: [NEW, OLD]"));
+  }
+}
+
 }  // namespace
 
 void read_openid(const ConfigValue& v, const Permissions& standard,
@@ -148,8 +181,10 @@ void read_openid(const ConfigValue& v, const Permissions& standard,
 }
 
 void validate_openid(const Options& options, ConfigFaults& faults) {
-  for (const OpenIdProvider& provider : options.authorization.openid)
+  for (const OpenIdProvider& provider : options.authorization.openid) {
     validate_provider(options, provider, faults);
+    warn_if_shadowed(options, provider, faults);
+  }
   if (!options.authorization.openid.empty() && options.operators.enabled())
     faults.errors.push_back(error_at(position_of(options, options.authorization.openid),
                                      "operators and openid cannot both be used"));

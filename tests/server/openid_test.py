@@ -538,6 +538,40 @@ def test_pem_keys_and_secret():
             check(code != 0 and cause in log and SECRET[:31] not in log, log)
 
 
+def test_changing_the_secret():
+    publish_keys(ED)
+    old, new = SECRET, SECRET[::-1]
+
+    def with_secrets(*values, blocks=1):
+        block = f'{{ issuer: "{ISSUER}", audience: chat, keys_file: "{KEYS}", secret: {json.dumps(values)} }}'
+        return 'listen: "127.0.0.1:-1", authorization { openid: [\n' + "\n".join([block] * blocks) + "] }"
+    tokens = [hs256_token(old.encode(), iss=ISSUER), hs256_token(new.encode(), iss=ISSUER), ED.token()]
+    with ServerProcess(PIPIT, config=with_secrets(old).replace(f'["{old}"]', f'"{old}"')) as server:
+        port = server.ready().port()
+
+        def reload(count, *values):
+            server.config.write_text(with_secrets(*values))
+            server.send(signal.SIGHUP)
+            server.wait_log("Reloaded", count)
+
+        by_old, by_key = (Client(port, protocol=0, auth_token=token) for token in tokens[::2])
+        equal((by_old.flush(), by_key.flush(), first_answer(port, tokens[1])), ([], [], REFUSED))
+        reload(1, new, old)
+        by_new = Client(port, protocol=0, auth_token=tokens[1])
+        equal([first_answer(port, token) for token in tokens], ["PONG"] * 3)
+        equal([client.flush() + client.flush() for client in (by_old, by_new, by_key)], [[]] * 3)
+        reload(2, new)
+        equal([rest(by_old)] + [client.flush() + client.flush() for client in (by_new, by_key)], [[]] * 3)
+        equal([first_answer(port, token) for token in tokens], [REFUSED, "PONG", "PONG"])
+    for values, cause in (((new, old[:31]), "at least 32 bytes"), (("", old), "cannot be empty"), ((old, ""), "at least 32"),
+                          ((old,) * 9, "at most 8"), ((old, 1), "string")):
+        with ServerProcess(PIPIT, config=with_secrets(*values), args=["-t"]) as server:
+            code, log = server.end()
+            check(code != 0 and "server.conf:2:" in log and cause in log and old[:31] not in log, log)
+    with ServerProcess(PIPIT, config=with_secrets(old, blocks=2)) as server:
+        server.ready().wait_log('server.conf:3:.*this block is not used for the audience "chat"')
+
+
 FETCHED = [("keys come as PEM or as a shared secret, each for its own algorithm", test_pem_keys_and_secret),
            ("keys are fetched by https, and every fault is named", test_fetched_keys),
            ("authorities of an unknown kind are left out", test_authorities_of_an_unknown_kind)]
@@ -548,6 +582,7 @@ tap(FETCHED if "fetched" in sys.argv else [
     ("nobody passes by an auth callout under the name of its user", test_name_of_a_callout_user),
     ("whoever guesses has to wait", test_failed_logins),
     ("clients stay over a reload that changes nothing for them", test_reload),
+    ("a secret is replaced without ending the logins of others", test_changing_the_secret),
     ("default permissions are for tokens, too", test_default_permissions),
     ("so are those of the token's account", test_default_permissions_of_accounts),
     ("of a list the values count that fit a subject", test_lists_with_values_that_do_not_fit),

@@ -31,7 +31,27 @@ const Permissions& permissions_for(const OpenIdProvider& provider, std::string_v
   return found == nullptr ? provider.permissions : found->default_permissions;
 }
 
-// Holds until the provider's settings change.
+std::vector<std::string> secrets_of(const OpenIdProvider& provider) {
+  std::vector<std::string> all = provider.other_secrets;
+  if (!provider.secret.empty()) all.insert(all.begin(), provider.secret);
+  return all;
+}
+
+OpenIdProvider without_secrets(OpenIdProvider provider) {
+  provider.secret.clear();
+  provider.other_secrets.clear();
+  return provider;
+}
+
+// Empty: none of the provider's secrets has signed the token.
+std::string signing_secret(const openid::OpenIdToken& token, const OpenIdProvider& provider) {
+  for (const std::string& secret : secrets_of(provider))
+    if (openid::verify({token.algorithm, {}, secret, {}}, token.signed_part, token.signature))
+      return secret;
+  return {};
+}
+
+// Holds until the provider's settings change. Of its secrets only the one counts that has signed the token.
 class OpenIdProof final : public LoginProof {
  public:
   OpenIdProof(std::shared_ptr<const OpenIdAuthenticator::Terms> terms, int64_t expires_ns)
@@ -40,8 +60,12 @@ class OpenIdProof final : public LoginProof {
     return {true, {}, proto::CloseReason::client_closed, expires_ns_};
   }
   bool holds_with(const Settings& now) const override {
-    const std::vector<OpenIdProvider>& providers = now.options.authorization.openid;
-    return std::ranges::find(providers, terms_->provider) != providers.end() &&
+    const auto accepts = [this](const OpenIdProvider& provider) {
+      const std::vector<std::string> secrets = secrets_of(provider);
+      return (terms_->secret.empty() || std::ranges::count(secrets, terms_->secret) > 0) &&
+             without_secrets(provider) == terms_->provider;
+    };
+    return std::ranges::any_of(now.options.authorization.openid, accepts) &&
            permissions_for(terms_->provider, terms_->account, now) == terms_->permissions;
   }
 
@@ -202,10 +226,12 @@ std::shared_ptr<const OpenIdAuthenticator::Terms> OpenIdAuthenticator::shared(Te
 AuthResult OpenIdAuthenticator::weigh(const Login& login, const openid::OpenIdToken& token,
                                       const OpenIdProvider& provider, const Settings& now) {
   const openid::TokenClaims& claims = token.claims;
-  if (token.algorithm == openid::Algorithm::hs256 && provider.secret.empty())
+  const bool is_by_secret = token.algorithm == openid::Algorithm::hs256;
+  if (is_by_secret && provider.secret.empty() && provider.other_secrets.empty())
     return turned_away(
         "the token is signed by none of RS256, ES256 and EdDSA, and HS256 needs a secret");
-  if (!is_signed(login.token, token, provider))
+  const std::string secret = is_by_secret ? signing_secret(token, provider) : std::string();
+  if (is_by_secret ? secret.empty() : !is_signed_by_key(login.token, token, provider))
     return turned_away("the signature of the token is not right, or its key is unknown");
   if (std::string fault = openid::fault_of_claims(claims, provider, token_time_s()); !fault.empty())
     return {AuthResult::Kind::denied, {}, std::move(fault), {}, false};
@@ -239,15 +265,13 @@ AuthResult OpenIdAuthenticator::weigh(const Login& login, const openid::OpenIdTo
   verdict.grant.rights = broker_.permission_sets->get(permissions.value());
   verdict.grant.expires_ns = openid::end_of_login_ns(claims, provider);
   verdict.grant.proof = std::make_shared<const OpenIdProof>(
-      shared({verdict.grant.account, provider, templates}), verdict.grant.expires_ns);
+      shared({verdict.grant.account, without_secrets(provider), templates, secret}),
+      verdict.grant.expires_ns);
   return verdict;
 }
 
-bool OpenIdAuthenticator::is_signed(std::string_view text, const openid::OpenIdToken& token,
-                                    const OpenIdProvider& provider) {
-  if (token.algorithm == openid::Algorithm::hs256)
-    return !provider.secret.empty() && openid::verify({token.algorithm, {}, provider.secret, {}},
-                                                      token.signed_part, token.signature);
+bool OpenIdAuthenticator::is_signed_by_key(std::string_view text, const openid::OpenIdToken& token,
+                                           const OpenIdProvider& provider) {
   if (provider.keys_url.empty() && provider.keys_file.empty()) return false;
   const std::vector<openid::TokenKey>* keys = nullptr;
   std::string source;  // and which keys of it

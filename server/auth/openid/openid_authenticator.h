@@ -25,8 +25,9 @@ class OpenIdAuthenticator final : public Authenticator {
   // The settings that a login depends on. It ends when a reload changes them.
   struct Terms {
     std::string account;
-    OpenIdProvider provider;
+    OpenIdProvider provider;  // without its secrets
     Permissions permissions;
+    std::string secret;  // that has signed the token; empty: a key has
     bool operator==(const Terms&) const = default;
   };
 
@@ -72,8 +73,8 @@ class OpenIdAuthenticator final : public Authenticator {
                    const OpenIdProvider& provider, const Settings& now);
   void warn_once(const std::string& line);
   std::shared_ptr<const Terms> shared(Terms terms);
-  bool is_signed(std::string_view text, const openid::OpenIdToken& token,
-                 const OpenIdProvider& provider);
+  bool is_signed_by_key(std::string_view text, const openid::OpenIdToken& token,
+                        const OpenIdProvider& provider);
   Source& source_of(const OpenIdProvider& provider);
 
   const Broker& broker_;
