@@ -10,6 +10,7 @@
 #include "server/config/config_memory.h"
 #include "server/config/config_origins.h"
 #include "server/config/reload_check.h"
+#include "server/fronts/bans/front_bans.h"
 #include "server/fronts/front.h"
 #include "server/jetstream_host/setup/configured_streams.h"
 #include "server/jetstream_host/setup/jetstream_accounts.h"
@@ -90,7 +91,7 @@ Result<void> Server::Impl::bind() {
 void Server::Impl::add_parts([[maybe_unused]] fronts::Front& front) {
   // History.
 
-  // Bans.
+  front.add(std::make_unique<fronts::FrontBans>(front, bans_));
 
   // Presence.
 }
@@ -256,8 +257,9 @@ Result<std::shared_ptr<ClientLink>> Server::Impl::admit(const ClientOptions& opt
       configured.account = std::move(login.account);
       configured.identity = std::move(login.identity);
     }
-    if (const std::string why = ban_refusal(broker_, grant == nullptr ? configured : *grant);
-        !why.empty())
+    const LoginGrant& user = grant == nullptr ? configured : *grant;
+    if (bans_.awaits_hub(user)) return Error{Errc::timeout, 0, kWhere, std::string(Bans::kNotRead)};
+    if (const std::string why = bans_.refusal_of(user).why; !why.empty())
       return Error{Errc::denied, 0, kWhere, std::string(proto::err::kAuthorization) + ": " + why};
   }
   ReactorLoop* home = nullptr;

@@ -59,16 +59,6 @@ void Logins::stop() {
   worker.stop();
 }
 
-std::string ban_refusal(const Broker& broker, const LoginGrant& grant, int64_t presented_ns) {
-  if (broker.bans == nullptr) return {};
-  std::optional<int64_t> issued_ns;
-  // A token without "iat" still has a proof.
-  if (grant.issued_ns != 0 || grant.proof != nullptr) issued_ns = grant.issued_ns;
-  if (presented_ns != 0) issued_ns = std::min(issued_ns.value_or(presented_ns), presented_ns);
-  return broker.bans->login_refusal(grant.account.empty() ? Accounts::kGlobal : grant.account,
-                                    grant.identity, issued_ns);
-}
-
 std::optional<std::string> Logins::name_in_jwt(const std::string& account) const {
   const jwt::ClaimAccounts::Account known = claims == nullptr ? nullptr : claims->known(account);
   if (known == nullptr) return std::nullopt;

@@ -60,10 +60,6 @@ class Logins final : public LoginService {
   Authenticators authenticators_;
 };
 
-// Why a ban or a logout refuses this login; empty: none does. `presented_ns`: the Unix time at which a further token was issued
-// that stands for the credentials; 0: there is none.
-std::string ban_refusal(const Broker& broker, const LoginGrant& grant, int64_t presented_ns = 0);
-
 // Logins::claims; also null for a broker without logins.
 inline jwt::ClaimAccounts* claims_of(const Broker& broker) {
   return broker.logins == nullptr ? nullptr : Logins::of(broker).claims.get();

@@ -192,8 +192,8 @@ class Endpoint : private Pauses::Reader {
   virtual void check_login() {}
   // Disconnects the client because its login is not valid any more after a reload.
   virtual void turn_away() { close(proto::CloseReason::auth_violation); }
-  // Disconnects the client because a moderator has banned its user or logged it out. `why` is for the log.
-  virtual void revoke_login([[maybe_unused]] std::string_view why) {
+  // Disconnects the client because a moderator has banned its user or logged it out: see BanEntry::notice().
+  virtual void revoke_login([[maybe_unused]] std::string_view notice) {
     close(proto::CloseReason::auth_revoked);
   }
   // Closes a client on a socket, and says that there are too many. False: it is none, and stays.

@@ -9,6 +9,7 @@
 #include "server/accounts/abuse_address.h"
 #include "server/accounts/lower_limit.h"
 #include "server/accounts/permission_set.h"
+#include "server/auth/bans/bans.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/buffers/memory/estimates.h"
@@ -35,6 +36,14 @@ size_t bytes_of_request(const LoginRequest& request) {
   for (const auto& [name, value] : request.headers) sum += name.size() + value.size();
   for (const std::string& certificate : request.chain) sum += certificate.size();
   return sum;
+}
+
+// Only pages are told more than `error`. Some clients for other languages compare the whole text.
+std::string error_with_notice(WayIn way, std::string_view error, std::string_view notice) {
+  const bool is_for_page =
+      way.protocol == Protocol::http ||
+      (way.protocol == Protocol::nats && way.transport == Transport::websocket);
+  return is_for_page ? std::string(error).append(": ").append(notice) : std::string(error);
 }
 
 }  // namespace
@@ -261,13 +270,13 @@ void Admission::log_in(proto::Connect&& connect, bool connected) {
   authenticate(request);
 }
 
-void Admission::authenticate(const RequestRef& request) {
+LoginDecision Admission::new_decision(const RequestRef& request) {
   Reactor& home = reactor();
   const Logins& logins = Logins::of(home.broker());
   // `home` may be gone once `answers` are closed.
-  const LoginDecision decision([&home, origin = client_.origin(), request,
-                                version = settings().login_version,
-                                answers = logins.answers](const AuthResult& result) {
+  return LoginDecision([&home, origin = client_.origin(), request,
+                        version = settings().login_version,
+                        answers = logins.answers](const AuthResult& result) {
     answers->post(home.mailbox(), [&home, origin, request, version, result] {
       auto* const client = static_cast<RemoteEndpoint*>(home.find(origin));
       if (client == nullptr) return;
@@ -278,12 +287,42 @@ void Admission::authenticate(const RequestRef& request) {
         client->admission().authenticate(request);
     });
   });
-  logins.authenticate(settings(), request, decision);
+}
+
+void Admission::authenticate(const RequestRef& request) {
+  const LoginDecision decision = new_decision(request);
+  Logins::of(client_.broker_).authenticate(settings(), request, decision);
   AuthResult result;
   if (decision.settle(result)) return finish_login(*request, std::move(result));
+  await_decision(decision);
+}
+
+void Admission::await_decision(const LoginDecision& decision) {
   decision_ = std::make_unique<LoginDecision>(decision);
   client_.pauses().pause(Pause::login);
-  home.timers().arm(*this, home.after(settings().auth_timeout_ns(client_.way_)));
+  reactor().timers().arm(*this, reactor().after(settings().auth_timeout_ns(client_.way_)));
+}
+
+// The credentials were right, so a refusal is no failed login of the address.
+bool Admission::is_stopped_by_bans(const LoginRequest& request, const AuthResult& accepted) {
+  Bans* const bans = Bans::of(client_.broker_);
+  if (bans == nullptr) return false;
+  if (bans->awaits_hub(accepted.grant)) {
+    const LoginDecision decision = new_decision(std::make_shared<LoginRequest>(request));
+    AuthResult none;
+    decision.settle(none);
+    decision.keep_time();
+    await_decision(decision);
+    bans->await_hub(decision, accepted, settings().auth_timeout_ns(client_.way_));
+    return true;
+  }
+  const BanRefusal refusal =
+      bans->refusal_of(accepted.grant, limits_ == nullptr ? 0 : limits_->presented_issued_ns);
+  if (refusal.why.empty()) return false;
+  log_denial(refusal.why);
+  client_.reject(CloseReason::auth_violation,
+                 error_with_notice(client_.way_, proto::err::kAuthorization, refusal.notice));
+  return true;
 }
 
 void Admission::finish_login(const LoginRequest& request, AuthResult result) {
@@ -317,11 +356,7 @@ void Admission::finish_login(const LoginRequest& request, AuthResult result) {
   if (client_.way_ == kPageClient && result.grant.by_settings && !settings().users.empty() &&
       (request.connect.password.empty() || !request.connect.nkey.empty()))
     return deny("the monitoring port lets in users with a password only");
-  // The credentials were right, so this is no failed login of the address.
-  if (const std::string why = ban_refusal(client_.broker_, result.grant,
-                                          limits_ == nullptr ? 0 : limits_->presented_issued_ns);
-      !why.empty())
-    return deny(why);
+  if (is_stopped_by_bans(request, result)) return;
   apply_grant(request, std::move(result.grant));
   client_.on_logged_in(request.connected);
   check_proof();  // it may have changed while the answer was on its way
@@ -536,9 +571,10 @@ void Admission::turn_away() {
   client_.reject(CloseReason::auth_violation, {});
 }
 
-void Admission::revoke_login(std::string_view why) {
-  client_.say(LogLevel::debug, why);
-  client_.reject(CloseReason::auth_revoked, proto::err::kAuthRevoked);
+void Admission::revoke_login(std::string_view notice) {
+  client_.say(LogLevel::debug, std::string("the user was ").append(notice));
+  client_.reject(CloseReason::auth_revoked,
+                 error_with_notice(client_.way_, proto::err::kAuthRevoked, notice));
 }
 
 void Admission::check_login_again(const Settings& before) {

@@ -95,7 +95,7 @@ class Admission final : private net::Timer {
   // Closes the client, because its login does not hold after a reload.
   void turn_away();
   // See Endpoint::revoke_login().
-  void revoke_login(std::string_view why);
+  void revoke_login(std::string_view notice);
   // A PROXY header has named the client after it was greeted.
   void on_address_known();
 
@@ -137,6 +137,10 @@ class Admission final : private net::Timer {
   void count_address();
   void refuse_full_address();
   void authenticate(const RequestRef& request);
+  LoginDecision new_decision(const RequestRef& request);
+  void await_decision(const LoginDecision& decision);
+  // True if the login was refused, or waits until the bans of the hub are known.
+  bool is_stopped_by_bans(const LoginRequest& request, const AuthResult& accepted);
   void finish_login(const LoginRequest& request, AuthResult result);
   void apply_grant(const LoginRequest& request, LoginGrant grant);
   void apply_rights(std::shared_ptr<const PermissionSet> rights);

@@ -55,7 +55,7 @@ class RemoteEndpoint : public Endpoint, protected net::StreamHandler {
   void on_settings(const Settings& before) override { admission_.on_reload(before); }
   void check_login() final { admission_.on_account_changed(); }
   void turn_away() final { admission_.turn_away(); }
-  void revoke_login(std::string_view why) final { admission_.revoke_login(why); }
+  void revoke_login(std::string_view notice) final { admission_.revoke_login(notice); }
   bool close_as_surplus() final;
 
  protected:

@@ -9,6 +9,7 @@ import json
 import signal
 import sys
 import time
+from urllib.parse import quote
 
 from tests.mqtt.device import Device, Message
 from tests.rooms.shared_secret import ISSUER, SECRET, hs256_token
@@ -48,6 +49,10 @@ def token(account="APP", **claims):
 def rest(client):
     """All lines until the server closes the connection."""
     return list(iter(client.line, None))
+
+
+def for_page(error, notice):
+    return f"{error[:-1]}: {notice}'"
 
 
 def logged_in(port, login, kind=Client):
@@ -92,9 +97,10 @@ def test_every_port():
 
         answer = ask(moderator, "BAN", identity="ben", duration="1h")
         equal((answer["type"], answer["success"], answer["identity"]), ("io.pipit.v1.ban_response", True, "ben"))
-        equal([rest(client) for client in clients], [[REVOKED]] * 3)
-        check(b"Revoked" in events.read())
-        equal(rest(WebClient(pages, **password("ben"))), [REFUSED])
+        notice = "banned until " + answer["until"]
+        equal([rest(client) for client in clients], [[REVOKED], [REVOKED], [for_page(REVOKED, notice)]])
+        check(f"Revoked: {notice}\n".encode() in events.read())
+        equal(rest(WebClient(pages, **password("ben"))), [for_page(REFUSED, notice)])
         equal([web(pages, "POST", "/pub/news", "ben").status, web(pages, "GET", f"/sub/news?token={short}").status], [401, 401])
         if device:
             equal(device.read(), None)
@@ -115,6 +121,36 @@ def test_every_port():
         check(ask(moderator, "BAN", identity="ben", duration="100ms")["success"])
         wait_until(lambda: not is_refused(port, password("ben")))
         equal(ask(moderator, "BANS")["total"], 0)
+
+
+def test_reasons():
+    reason = "Permissions Violation'\r\n<b>100% sp\u00e4m</b>".ljust(255, "!")
+    with ServerProcess(PIPIT, config=config()) as server:
+        moderator = NatsClient(server.ready().port(), **password("mod"))
+        page = logged_in(server.port("websocket clients"), password("ben"), WebClient)
+        for verb, text, cause in (("BAN", reason + "!", "at most 256 bytes"), ("BAN", 1, "invalid JSON"),
+                                  ("LOGOUT", "why", "only a ban")):
+            error = ask(moderator, verb, identity="ben", duration="1h", reason=text)["error"]
+            check(error["code"] == 400 and cause in error["description"], error)
+        answer = ask(moderator, "BAN", identity="ben", duration="1h", reason=reason)
+        check(answer["reason"] == reason and "fronts" not in answer, answer)
+        notice = f"banned until {answer['until']}, reason: {quote(reason, safe='')}"
+        equal(rest(page), [for_page(REVOKED, notice)])
+        server.wait_log(r'by "mod": "Permissions Violation.\\r\\n<b>')
+
+        server.stop(signal.SIGKILL)
+        server.launch()
+        port, pages = server.ready().port(), server.port("websocket clients")
+        equal(rest(WebClient(pages, **password("ben"))), [for_page(REFUSED, notice)])
+        response = web(pages, "POST", "/pub/news", "ben")
+        equal((response.status, response.read().decode().strip()), (401, "Authorization Violation: " + notice))
+        # Who does not know the password learns nothing.
+        equal(rest(WebClient(pages, user="ben", **{"pass": "wrong"})), [REFUSED])
+        check(is_refused(port, password("ben")))
+        moderator = NatsClient(port, **password("mod"))
+        equal(ask(moderator, "BANS")["bans"], [{"identity": "ben", "until": answer["until"], "reason": reason}])
+        check(ask(moderator, "BAN", identity="ben", duration="1h")["success"])
+        check("reason" not in ask(moderator, "BANS")["bans"][0])
 
 
 def test_only_moderators():
@@ -169,7 +205,8 @@ def test_logout():
             moderator.publish("$PIPIT.LOGOUT", json.dumps({"identity": identity}), reply=moderator.new_inbox())
         equal([json.loads(moderator.next().data)["identity"] for _ in range(3)], [ANN, "ben", "mod"])
         new = token()
-        equal((rest(ann), rest(ben)), ([REVOKED], [REVOKED]))
+        equal((rest(ann), rest(ben)), ([for_page(REVOKED, "logged out")], [REVOKED]))
+        equal(rest(WebClient(pages, **old)), [for_page(REFUSED, "logged out")])
         equal(web(pages, "GET", f"/sub/news?token={short}").status, 401)
         short = json.load(web(pages, "POST", "/token", "ben"))["token"]
         equal(web(pages, "GET", f"/sub/news?token={short}").status, 200)
@@ -244,5 +281,6 @@ def test_configuration():
             check(code != 0 and "server.conf:" in log and cause in log, log)
 
 
-tap([("every port", test_every_port), ("only moderators", test_only_moderators), ("logout", test_logout),
-     ("limits", test_limits), ("configuration", test_configuration)] + [("wills", test_wills)] * HAS_MQTT, at_once=3)
+tap([("every port", test_every_port), ("reasons", test_reasons), ("only moderators", test_only_moderators),
+     ("logout", test_logout), ("limits", test_limits), ("configuration", test_configuration)]
+    + [("wills", test_wills)] * HAS_MQTT, at_once=3)

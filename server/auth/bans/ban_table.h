@@ -7,44 +7,67 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
+
+#include "server/auth/bans/ban.h"
 
 namespace pipit {
 
+struct BanRefusal {
+  std::string why;     // for the log; empty: the login is not refused
+  std::string notice;  // for the client: see BanEntry::notice()
+};
+
 class BanTable {
  public:
-  using Times = std::map<std::string, int64_t, std::less<>>;        // by identity
-  static constexpr size_t kMaxBans = 10'000, kMaxLogouts = 10'000;  // of each account
+  using BansById = std::map<std::string, Ban, std::less<>>;
+  using Times = std::map<std::string, int64_t, std::less<>>;  // by identity
+  // Of each account. Ended bans are those that fronts keep: see Ban::keep_ns.
+  static constexpr size_t kMaxBans = 10'000, kMaxEndedBans = 10'000, kMaxLogouts = 10'000;
 
   // Returns why `text` is no such table, or nothing. An empty text is an empty table.
   std::string read(std::string_view text);
   std::string write() const;
 
-  // Replaces an earlier ban. False: the account has kMaxBans others.
-  bool ban(const std::string& account, const std::string& identity, int64_t until_ns);
-  // False: the identity was not banned.
-  bool unban(const std::string& account, const std::string& identity);
+  // Nothing: there is no such entry, or it need not be kept any more.
+  std::optional<Ban> find(std::string_view account, const BanKey& key, int64_t now_ns) const;
+  // True if merge() would change nothing.
+  bool covers(std::string_view account, const BanEntry& entry, int64_t now_ns) const;
+  // True if kMaxBans are in force, counting `coming` more.
+  bool is_full(std::string_view account, size_t coming, int64_t now_ns) const;
+
+  // Replaces the ban of `identity`.
+  void set_ban(const std::string& account, const std::string& identity, Ban ban);
   // Beyond kMaxLogouts the oldest logout is extended to the whole account, so that no refused token becomes valid again.
   void log_out(const std::string& account, const std::string& identity, int64_t at_ns);
+  // Adds what another front knows, even beyond kMaxBans. False: it was known.
+  bool merge(const std::string& account, const BanEntry& entry, int64_t now_ns);
+  // Also drops the oldest ended bans beyond kMaxEndedBans.
   void drop_expired(int64_t now_ns);
 
+  // Whether all entries that the hub had for the account were merged, at any time.
+  bool has_read_hub(std::string_view account) const;
+  void set_has_read_hub(const std::string& account);
+
   // The memory of one entry, and of the entries of each account.
-  static size_t entry_bytes(std::string_view identity);
+  static size_t entry_bytes(std::string_view identity, std::string_view reason);
   std::map<std::string, size_t> bytes_by_account() const;
 
-  // When each ban ends. Some may have ended already.
-  const Times& bans_of(std::string_view account) const;
+  // Some may have ended already.
+  const BansById& bans_of(std::string_view account) const;
+  // The empty identity stands for all users of the account.
+  const Times& logouts_of(std::string_view account) const;
   // See BanService::login_refusal().
-  std::string login_refusal(std::string_view account, std::string_view identity,
-                            std::optional<int64_t> issued_ns, int64_t now_ns) const;
+  BanRefusal login_refusal(std::string_view account, std::string_view identity,
+                           std::optional<int64_t> issued_ns, int64_t now_ns) const;
 
  private:
-  using ByAccount = std::map<std::string, Times, std::less<>>;
-
-  const Times& times_of(const ByAccount& all, std::string_view account) const;
-
-  ByAccount bans_;
-  ByAccount logouts_;  // the empty identity stands for all users of the account
-  Times none_;         // stays empty, for accounts without an entry
+  std::map<std::string, BansById, std::less<>> bans_;  // these two by account
+  std::map<std::string, Times, std::less<>> logouts_;
+  std::vector<std::string> read_from_hub_;  // accounts
+  // These stay empty, for accounts without an entry.
+  BansById no_bans_;
+  Times no_logouts_;
 };
 
 }  // namespace pipit

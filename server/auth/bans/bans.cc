@@ -1,20 +1,13 @@
 #include "server/auth/bans/bans.h"
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 #include <chrono>
 #include <map>
 #include <utility>
 
 #include "jetstream/store/limit_sizes.h"
-#include "protocol/go_duration.h"
-#include "protocol/jetstream/api_errors.h"
-#include "protocol/json_reader.h"
-#include "protocol/json_writer.h"
 #include "protocol/message.h"
-#include "protocol/quote.h"
-#include "protocol/rfc3339.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/broker/endpoint.h"
@@ -44,112 +37,16 @@ bool has_room_for_copies(const MemoryOwner& owner, uint64_t copies) {
   return use.limit == 0 || copies + owner.bytes() <= use.free_bytes() + coming_back;
 }
 
-enum class BanVerb : uint8_t { ban, unban, logout, list };
-struct BanVerbNames {
-  std::string_view subject, response;
-};
-constexpr std::array<BanVerbNames, 4> kBanVerbs = {
-    {{"$PIPIT.BAN", "io.pipit.v1.ban_response"},
-     {"$PIPIT.UNBAN", "io.pipit.v1.unban_response"},
-     {"$PIPIT.LOGOUT", "io.pipit.v1.logout_response"},
-     {"$PIPIT.BANS", "io.pipit.v1.bans_response"}}};
-
-struct BanRequest {
-  std::string identity;
-  int64_t duration_ns = 0;
-  uint64_t offset = 0;
-};
-
-// A text such as "10m", or nanoseconds as in the JetStream API.
-void read_ban_duration(proto::JsonReader& json, BanRequest& request) {
-  if (!proto::JsonReader(json).raw().starts_with('"')) return json.read(request.duration_ns);
-  std::string text;
-  json.read(text);
-  request.duration_ns = proto::parse_go_duration(text).value_or(0);
+std::string_view account_of_grant(const LoginGrant& grant) {
+  return grant.account.empty() ? Accounts::kGlobal : std::string_view(grant.account);
 }
 
-constexpr proto::JsonField<BanRequest> kBanRequestFields[] = {
-    {"identity", [](proto::JsonReader& json, BanRequest& request) { json.read(request.identity); }},
-    {"duration", read_ban_duration},
-    {"offset", [](proto::JsonReader& json, BanRequest& request) { json.read(request.offset); }}};
-constexpr proto::JsonShape<BanRequest> kBanRequest{"BanRequest", kBanRequestFields};
-
-// Returns what is wrong with the request, or nothing.
-std::string read_ban_request(BanVerb verb, std::string_view body, const Endpoint& moderator,
-                             const Options& options, BanRequest& out) {
-  // A smaller number was meant as seconds or milliseconds.
-  constexpr int64_t kShortestNs = 100 * kNsPerMs;
-  constexpr int64_t kLongestNs = 100 * 365 * proto::kSecondsADay * kNsPerSecond;
-  if (body.size() > Bans::kMaxRequestBytes) return "the request is too large";
-  if (const std::string fault = proto::read_json_request(body, true, out, kBanRequest);
-      !fault.empty())
-    return "invalid JSON: " + fault;
-  if (verb == BanVerb::list) return {};
-  if (out.identity.empty() || out.identity.size() > Bans::kMaxIdentityBytes)
-    return "an identity of 1 to 1024 bytes is required";
-  if (verb == BanVerb::unban) return {};
-  if (verb == BanVerb::ban && (out.duration_ns < kShortestNs || out.duration_ns > kLongestNs))
-    return R"(a duration such as "10m" or "720h" is required, between 100ms and 100 years)";
-  if (verb == BanVerb::ban && out.identity == moderator.details().identity)
-    return "a moderator cannot ban itself";
-  return fault_of_identity(options, moderator.account().name, out.identity);
-}
-
-proto::JsonWriter& begin_ban_response(proto::JsonWriter& json, BanVerb verb) {
-  return json.begin_object().field("type", kBanVerbs[static_cast<size_t>(verb)].response);
+// A moderator cannot ban itself, and one that is connected is not banned.
+bool logs_itself_out(const BanRequest& request) {
+  return request.verb == BanRequest::Verb::logout && request.identity == request.moderator;
 }
 
 }  // namespace
-
-struct Bans::Change {
-  BanVerb verb = BanVerb::ban;
-  Origin origin;
-  std::string moderator, reply, account, identity;
-  int64_t time_ns = 0;  // when a ban ends or a logout applies
-  BanClock::time_point due;
-  js::ApiError error;  // without a code: it has succeeded
-
-  // While it waits. That is more than its entry in the table.
-  size_t bytes() const {
-    return 2 * sizeof(Change) + moderator.size() + reply.size() + account.size() +
-           BanTable::entry_bytes(identity);
-  }
-  bool ends_connections() const { return error.code == 0 && verb != BanVerb::unban; }
-  std::string_view cause() const {
-    return verb == BanVerb::ban ? "the user was banned" : "the user was logged out";
-  }
-
-  void apply_to(BanTable& table) {
-    if (verb == BanVerb::logout)
-      table.log_out(account, identity, time_ns);
-    else if (verb == BanVerb::ban && !table.ban(account, identity, time_ns))
-      error = {400, 0, "the account has " + std::to_string(BanTable::kMaxBans) + " bans already"};
-    else if (verb == BanVerb::unban && !table.unban(account, identity))
-      error = {404, 0, "the user is not banned"};
-  }
-
-  std::string log_line() const {
-    const std::string what = verb == BanVerb::ban ? "banned until " + proto::format_unix_ns(time_ns)
-                             : verb == BanVerb::unban ? "unbanned"
-                                                      : "logged out";
-    return "User " + proto::quoted(identity) + " of account " + proto::quoted(account) + " was " +
-           what + " by " + proto::quoted(moderator);
-  }
-
-  std::string response() const {
-    std::string text;
-    proto::JsonWriter json(text);
-    begin_ban_response(json, verb);
-    if (error.code != 0) {
-      js::write_api_error(json.key("error"), error);
-    } else {
-      json.field("success", true).field("identity", identity);
-      if (verb == BanVerb::ban) json.field("until", proto::format_unix_ns(time_ns));
-    }
-    json.end_object();
-    return text;
-  }
-};
 
 Bans::Bans(Broker& broker) : broker_(broker) {}
 
@@ -158,10 +55,13 @@ Bans::~Bans() {
   broker_.bans = nullptr;
 }
 
+Bans* Bans::of(const Broker& broker) { return static_cast<Bans*>(broker.bans); }
+
 Result<void> Bans::open() {
   constexpr size_t kMaxFileBytes = size_t{1} << 30;
   const std::shared_ptr<const Settings> settings = broker_.settings();
   const Options& options = settings->options;
+  broker_.bans = this;
   path_ = bans_file_of(options);
   if (path_.empty()) return {};
   const auto failed = [&](const std::string& why) {
@@ -179,9 +79,7 @@ Result<void> Bans::open() {
   } else if (text.error().sys_errno != ENOENT) {
     return failed(text.error().text);
   }
-  table_ = table;
-  count_memory(table->bytes_by_account());
-  broker_.bans = this;
+  install(table);
   return {};
 }
 
@@ -190,16 +88,68 @@ std::shared_ptr<const BanTable> Bans::table() const {
   return table_;
 }
 
+// ---- Logins.
+
 std::string Bans::login_refusal(std::string_view account, std::string_view identity,
                                 std::optional<int64_t> issued_ns) const {
   if (identity.empty()) return {};
-  return table()->login_refusal(account, identity, issued_ns, net::unix_clock_ns());
+  return table()->login_refusal(account, identity, issued_ns, net::unix_clock_ns()).why;
 }
 
+BanRefusal Bans::refusal_of(const LoginGrant& grant, int64_t presented_ns) const {
+  if (grant.identity.empty()) return {};
+  std::optional<int64_t> issued_ns;
+  // A token without "iat" still has a proof.
+  if (grant.issued_ns != 0 || grant.proof != nullptr) issued_ns = grant.issued_ns;
+  if (presented_ns != 0) issued_ns = std::min(issued_ns.value_or(presented_ns), presented_ns);
+  return table()->login_refusal(account_of_grant(grant), grant.identity, issued_ns,
+                                net::unix_clock_ns());
+}
+
+bool Bans::awaits_hub(const LoginGrant& grant) const {
+  if (grant.identity.empty()) return false;
+  const Account* const account = broker_.accounts.find(account_of_grant(grant));
+  return account != nullptr && account->has_fronts() && !table()->has_read_hub(account->name);
+}
+
+void Bans::await_hub(const LoginDecision& decision, AuthResult accepted, int64_t timeout_ns) {
+  constexpr int64_t kLongestNs = 10 * kNsPerSecond;
+  const std::lock_guard lock(mutex_);
+  if (table_->has_read_hub(account_of_grant(accepted.grant))) {
+    worker_.post([decision, accepted = std::move(accepted)] { decision.answer(accepted); });
+    return;
+  }
+  logins_.emplace(++last_login_, WaitingLogin{decision, std::move(accepted)});
+  worker_.post_at(BanClock::now() + std::chrono::nanoseconds(std::min(timeout_ns, kLongestNs)),
+                  [this, number = last_login_] { give_up_login(number); });
+}
+
+void Bans::give_up_login(uint64_t number) {
+  std::unique_lock lock(mutex_);
+  const auto login = logins_.extract(number);
+  lock.unlock();
+  if (!login.empty()) login.mapped().decision.give_up(std::string(kNotRead));
+}
+
+void Bans::resume_logins() {
+  std::vector<WaitingLogin> ready;
+  {
+    const std::lock_guard lock(mutex_);
+    std::erase_if(logins_, [&](const auto& each) {
+      const bool is_ready = table_->has_read_hub(account_of_grant(each.second.accepted.grant));
+      if (is_ready) ready.push_back(each.second);
+      return is_ready;
+    });
+  }
+  for (WaitingLogin& login : ready) login.decision.answer(std::move(login.accepted));
+}
+
+// ---- Requests.
+
 BanService::Taken Bans::take_request(Endpoint& client, const proto::Message& message) {
-  const auto* const names = std::ranges::find(kBanVerbs, message.subject, &BanVerbNames::subject);
+  const std::optional<BanRequest::Verb> verb = BanRequest::verb_of(message.subject);
   const RoomOptions* const rooms = client.account().rooms();
-  if (names == kBanVerbs.end() || rooms == nullptr || rooms->moderators.empty()) return Taken::no;
+  if (!verb || rooms == nullptr || rooms->moderators.empty()) return Taken::no;
   // A service that answers a request publishes no reply subject, or repeats the one that it has got.
   const bool may_be_an_answer =
       message.reply.empty() || message.reply.starts_with(ServedSubject::kPrefix);
@@ -207,59 +157,19 @@ BanService::Taken Bans::take_request(Endpoint& client, const proto::Message& mes
       std::ranges::find(rooms->moderators, client.details().identity) == rooms->moderators.end())
     return Taken::refused;
 
-  Change change;
-  change.verb = static_cast<BanVerb>(names - kBanVerbs.begin());
-  change.account = client.account().name;
   BanRequest request;
-  const std::shared_ptr<const Settings> settings = broker_.settings();
-  std::string fault =
-      read_ban_request(change.verb, message.body(), client, settings->options, request);
-  if (!fault.empty()) {
-    change.error = {400, 0, std::move(fault)};
-  } else if (change.verb == BanVerb::list) {
-    client.served().send_answer(message.reply, list(change.account, request.offset));
-    return Taken::yes;
-  } else {
-    change.origin = client.origin();
-    change.moderator = client.details().identity;
-    change.reply = message.reply;
-    change.identity = std::move(request.identity);
-    const int64_t now_ns = net::unix_clock_ns();
-    change.time_ns = now_ns + request.duration_ns;
-    change.due = BanClock::now();
-    if (change.verb == BanVerb::logout) {
-      // "iat" counts whole seconds, so the logout waits for the next second. Then each earlier token has a lower "iat".
-      change.time_ns = (now_ns / kNsPerSecond + 1) * kNsPerSecond;
-      change.due += std::chrono::nanoseconds(change.time_ns - now_ns);
-    }
-    if (enqueue(change)) return Taken::yes;
-  }
-  client.served().send_answer(message.reply, change.response());
+  request.verb = *verb;
+  request.origin = client.origin();
+  request.moderator = client.details().identity;
+  request.reply = message.reply;
+  request.account = client.account().name;
+  request.goes_to_hub = client.account().has_fronts();
+  const bool is_valid = request.read(message.body(), broker_.settings()->options);
+  if (is_valid && request.verb == BanRequest::Verb::list)
+    client.served().send_answer(message.reply, request.list(*table(), net::unix_clock_ns()));
+  else if (!is_valid || !enqueue(request))
+    client.served().send_answer(message.reply, request.response());
   return Taken::yes;
-}
-
-std::string Bans::list(std::string_view account, uint64_t offset) const {
-  const std::shared_ptr<const BanTable> now = table();
-  const int64_t now_ns = net::unix_clock_ns();
-  std::string text;
-  proto::JsonWriter json(text);
-  begin_ban_response(json, BanVerb::list).key("bans").begin_array();
-  uint64_t total = 0;
-  for (const auto& [identity, until_ns] : now->bans_of(account)) {
-    if (until_ns <= now_ns) continue;
-    if (total >= offset && total - offset < kPageSize)
-      json.begin_object()
-          .field("identity", identity)
-          .field("until", proto::format_unix_ns(until_ns))
-          .end_object();
-    ++total;
-  }
-  json.end_array()
-      .field("total", total)
-      .field("offset", offset)
-      .field("limit", uint64_t{kPageSize});
-  json.end_object();
-  return text;
 }
 
 MemoryCharge& Bans::charge_of(const std::string& account) {
@@ -270,110 +180,237 @@ MemoryCharge& Bans::charge_of(const std::string& account) {
   return charge;
 }
 
+// An account never leaves the table.
 void Bans::count_memory(const std::map<std::string, size_t>& of_table) {
   table_bytes_ = 0;
-  for (auto& [account, charge] : charges_)
-    if (!of_table.contains(account)) charge.set(0);
   for (const auto& [account, bytes] : of_table) {
-    charge_of(account).set(bytes);
+    MemoryCharge& charge = charge_of(account);
+    charge.remove(std::exchange(entry_bytes_[account], bytes));
+    charge.add(bytes);
     table_bytes_ += bytes;
   }
-  for (const Change& change : waiting_) charge_of(change.account).add(change.bytes());
 }
 
-bool Bans::enqueue(Change& change) {
+bool Bans::enqueue(BanRequest& request) {
   {
     const std::lock_guard lock(mutex_);
-    MemoryCharge& charge = charge_of(change.account);
+    MemoryCharge& charge = charge_of(request.account);
     const MemoryOwner& owner = *charge.owner();
-    const size_t copies = kCopiesOfTable * (table_bytes_ + change.bytes());
-    const bool may_be_refused = change.verb != BanVerb::unban;
-    if (waiting_.size() >= kMaxWaiting)
-      change.error = {429, 0, "too many requests wait for the disk"};
-    else if (may_be_refused && !owner.may_grow(change.bytes()))
-      change.error = {503, 0, owner.refuse(change.bytes())};
+    const size_t copies = kCopiesOfTable * (table_bytes_ + request.bytes());
+    const bool may_be_refused = request.verb != BanRequest::Verb::unban;
+    if (unanswered_ >= kMaxWaiting)
+      request.error = {429, 0, "too many requests wait for the disk or the hub"};
+    else if (may_be_refused && !owner.may_grow(request.bytes()))
+      request.error = {503, 0, owner.refuse(request.bytes())};
     else if (may_be_refused && !has_room_for_copies(owner, copies))
-      change.error = {503, 0, owner.refuse(copies + owner.bytes())};
-    if (change.error.code != 0) return false;
-    charge.add(change.bytes());
-    waiting_.push_back(change);
+      request.error = {503, 0, owner.refuse(copies + owner.bytes())};
+    if (request.error.code != 0) return false;
+    charge.add(request.bytes());
+    ++unanswered_;
+    if (logs_itself_out(request)) leaving_.insert(request.origin.cid);
+    waiting_.push_back(request);
   }
-  worker_.post_at(change.due, [this] { commit_due(); });
+  worker_.post_at(request.due, [this] { commit_due(); });
   return true;
 }
 
-// All changes that are due share one write.
 void Bans::commit_due() {
-  std::vector<Change> changes;
-  MemoryCharge copies(broker_.memory, MemoryKind::store_writes, 0);
+  std::vector<BanRequest> own, shared;
   {
     const BanClock::time_point now = BanClock::now();
     const std::lock_guard lock(mutex_);
-    const auto is_due = [now](const Change& change) { return change.due <= now; };
-    for (const Change& change : waiting_)
-      if (is_due(change)) changes.push_back(change);
+    const auto is_due = [now](const BanRequest& request) { return request.due <= now; };
+    for (const BanRequest& request : waiting_)
+      if (is_due(request)) (request.goes_to_hub ? shared : own).push_back(request);
     std::erase_if(waiting_, is_due);
-    if (!changes.empty()) copies.set(kCopiesOfTable * table_bytes_);
   }
-  if (changes.empty()) return;
+  for (BanRequest& request : shared) send_to_hub(request);
+  if (!own.empty()) commit(own);
+}
+
+// All changes share one write.
+void Bans::commit(std::vector<BanRequest>& requests) {
+  const MemoryCharge copies = charge_copies();
+  const int64_t now_ns = net::unix_clock_ns();
   const auto next = std::make_shared<BanTable>(*table());
-  next->drop_expired(net::unix_clock_ns());
-  for (Change& change : changes) change.apply_to(*next);
-  if (const auto written = net::replace_file(path_, next->write(), 0600, net::Sync::yes);
-      written.ok()) {
-    const std::lock_guard lock(mutex_);
-    table_ = next;
+  next->drop_expired(now_ns);
+  std::vector<Ending> endings;
+  for (BanRequest& request : requests) {
+    const std::string& account = request.account;
+    const std::optional<BanEntry> entry =
+        request.entry_after(next->find(account, request.key(), now_ns).value_or(Ban()),
+                            next->is_full(account, 0, now_ns), now_ns);
+    if (!entry) continue;
+    if (entry->key.is_logout)
+      next->log_out(account, request.identity, request.time_ns);
+    else
+      next->set_ban(account, request.identity, entry->ban);
+    if (request.verb != BanRequest::Verb::unban) endings.push_back({account, *entry, false});
+  }
+  if (save(*next)) {
+    install(next);
+    end_connections(std::move(endings));
   } else {
-    broker_.log.line(LogLevel::error, "Cannot write the bans: " + written.error().text);
-    for (Change& change : changes)
-      change.error = {500, 0,
-                      "nothing was changed, because the server cannot write its file of bans"};
+    for (BanRequest& request : requests)
+      request.error = {500, 0,
+                       "nothing was changed, because the server cannot write its file of bans"};
   }
+  for (const BanRequest& request : requests) answer(request);
+}
+
+void Bans::answer(const BanRequest& request) {
+  if (request.error.code == 0) broker_.log.line(LogLevel::info, request.log_line());
   {
-    const std::map<std::string, size_t> bytes = table()->bytes_by_account();
     const std::lock_guard lock(mutex_);
-    count_memory(bytes);
+    charge_of(request.account).remove(request.bytes());
+    --unanswered_;
+    if (logs_itself_out(request)) leaving_.erase(leaving_.find(request.origin.cid));
   }
-  end_connections(changes);
-  for (const Change& change : changes) {
-    if (change.error.code == 0) broker_.log.line(LogLevel::info, change.log_line());
-    send_answer(change);
+  // A logout can be in force although the hub's answer was lost.
+  const bool is_logged_out =
+      logs_itself_out(request) &&
+      table()->covers(request.account, {request.key(), {.changed_ns = request.time_ns}}, 0);
+  Reactor* const home = broker_.reactors[request.origin.reactor];
+  Logins::of(broker_).answers->post(home->mailbox(), [home, request, is_logged_out] {
+    Endpoint* const client = home->find(request.origin);
+    // Another CONNECT may have made it another user.
+    if (client == nullptr || client->details().identity != request.moderator) return;
+    client->served().send_answer(request.reply, request.response());
+    if (is_logged_out && !client->closing())
+      client->revoke_login(BanEntry{request.key(), {}}.notice());
+  });
+}
+
+// ---- The hub.
+
+void Bans::share(const std::string& account, SendToHub send) {
+  const std::lock_guard lock(mutex_);
+  to_hub_[account] = std::move(send);
+}
+
+void Bans::send_to_hub(BanRequest& request) {
+  std::unique_lock lock(mutex_);
+  const SendToHub send = to_hub_[request.account];
+  lock.unlock();
+  if (send) return send(request);
+  request.error = {503, 0, "nothing was changed, because the hub cannot be reached"};
+  answer(request);
+}
+
+void Bans::merge(std::string account, std::vector<BanEntry> entries, bool is_all,
+                 std::function<void()> done) {
+  {
+    const std::lock_guard lock(mutex_);
+    merges_.push_back({std::move(account), std::move(entries), is_all, std::move(done)});
   }
+  worker_.post([this] { commit_merges(); });
+}
+
+void Bans::commit_merges() {
+  std::unique_lock lock(mutex_);
+  const std::vector<Merge> merges = std::exchange(merges_, {});
+  lock.unlock();
+  const int64_t now_ns = net::unix_clock_ns();
+  const auto has_news = [known = table(), now_ns](const Merge& merge) {
+    return (merge.is_all && !known->has_read_hub(merge.account)) ||
+           std::ranges::any_of(merge.entries, [&](const BanEntry& entry) {
+             return !known->covers(merge.account, entry, now_ns);
+           });
+  };
+  if (std::ranges::any_of(merges, has_news)) {
+    const MemoryCharge copies = charge_copies();
+    const auto next = std::make_shared<BanTable>(*table());
+    std::vector<Ending> endings;
+    for (const Merge& merge : merges) {
+      for (const BanEntry& entry : merge.entries)
+        if (next->merge(merge.account, entry, now_ns))
+          endings.push_back({merge.account, entry, true});
+      if (merge.is_all) next->set_has_read_hub(merge.account);
+    }
+    // A later entry may have lifted or changed the ban.
+    for (Ending& ending : endings)
+      ending.entry.ban = next->find(ending.account, ending.entry.key, now_ns).value_or(Ban());
+    std::erase_if(endings, [now_ns](const Ending& ending) {
+      const auto& [key, ban] = ending.entry;
+      return key.is_logout ? key.identity.empty() : ban.until_ns <= now_ns;
+    });
+    next->drop_expired(now_ns);
+    install(next);
+    end_connections(std::move(endings));
+    resume_logins();
+    save_merges();
+  }
+  for (const Merge& merge : merges) merge.done();
+}
+
+void Bans::save_merges() {
+  constexpr std::chrono::seconds kPause{5};
+  if (save(*table())) return;
+  is_saved_ = false;
+  if (std::exchange(saves_later_, true)) return;
+  worker_.post_at(BanClock::now() + kPause, [this] {
+    saves_later_ = false;
+    const MemoryCharge copies = charge_copies();
+    if (!is_saved_) save_merges();
+  });
+}
+
+// ---- The table.
+
+MemoryCharge Bans::charge_copies() {
+  MemoryCharge copies(broker_.memory, MemoryKind::store_writes, 0);
+  const std::lock_guard lock(mutex_);
+  copies.set(kCopiesOfTable * table_bytes_);
+  return copies;
+}
+
+bool Bans::save(const BanTable& table) {
+  if (path_.empty()) return true;
+  const auto written = net::replace_file(path_, table.write(), 0600, net::Sync::yes);
+  if (written.ok())
+    is_saved_ = true;
+  else if (is_saved_)
+    broker_.log.line(LogLevel::error, "Cannot write the bans: " + written.error().text);
+  return written.ok();
+}
+
+void Bans::install(std::shared_ptr<const BanTable> table) {
+  const std::map<std::string, size_t> bytes = table->bytes_by_account();
+  const std::lock_guard lock(mutex_);
+  table_.swap(table);
+  count_memory(bytes);
 }
 
 // A login that a reactor finishes after this task sees the new table, so no connection escapes.
-void Bans::end_connections(const std::vector<Change>& changes) {
-  const auto by_identity = std::make_shared<std::multimap<std::string, Change, std::less<>>>();
-  for (const Change& change : changes)
-    if (change.ends_connections()) by_identity->emplace(change.identity, change);
-  if (by_identity->empty()) return;
+void Bans::end_connections(std::vector<Ending> endings) {
+  if (endings.empty()) return;
+  const auto by_identity = std::make_shared<std::multimap<std::string, Ending, std::less<>>>();
+  for (Ending& ending : endings) {
+    std::string identity = std::move(ending.entry.key.identity);
+    by_identity->emplace(std::move(identity), std::move(ending));
+  }
+  std::unique_lock lock(mutex_);
+  const auto is_spared = [leaving = leaving_](const Ending& ending, const Endpoint& client) {
+    if (!ending.entry.key.is_logout) return false;
+    // A logout of the hub may arrive long after the user has got a new token.
+    return leaving.contains(client.cid()) ||
+           (ending.is_from_hub && client.details().issued_ns >= ending.entry.ban.changed_ns);
+  };
+  lock.unlock();
   for (Reactor* const reactor : broker_.reactors)
-    Logins::of(broker_).answers->post(reactor->mailbox(), [reactor, by_identity] {
+    Logins::of(broker_).answers->post(reactor->mailbox(), [reactor, by_identity, is_spared] {
       for (uint32_t slot = 0; slot < reactor->slot_count(); ++slot) {
         Endpoint* const client = reactor->at(slot);
         if (client == nullptr) continue;
         for (auto [at, end] = by_identity->equal_range(client->details().identity); at != end;
              ++at) {
-          const Change& change = at->second;
-          // A moderator that logs itself out gets its answer first.
-          if (!client->closing() && client->account().name == change.account &&
-              client->cid() != change.origin.cid)
-            client->revoke_login(change.cause());
+          const Ending& ending = at->second;
+          if (!client->closing() && client->account().name == ending.account &&
+              !is_spared(ending, *client))
+            client->revoke_login(ending.entry.notice());
         }
       }
     });
-}
-
-void Bans::send_answer(const Change& change) {
-  Reactor* const home = broker_.reactors[change.origin.reactor];
-  Logins::of(broker_).answers->post(home->mailbox(), [home, change] {
-    Endpoint* const client = home->find(change.origin);
-    // Another CONNECT may have made it another user.
-    if (client == nullptr || client->details().identity != change.moderator) return;
-    client->served().send_answer(change.reply, change.response());
-    if (change.ends_connections() && change.identity == change.moderator && !client->closing())
-      client->revoke_login(change.cause());
-  });
 }
 
 }  // namespace pipit

@@ -1,27 +1,30 @@
-// Bans: answers the requests of moderators, keeps their bans and logouts in a file, and ends the connections concerned.
-//
-//   $PIPIT.BAN     {"identity": "ben", "duration": "10m"}
-//   $PIPIT.UNBAN   {"identity": "ben"}
-//   $PIPIT.LOGOUT  {"identity": "ben"}
-//   $PIPIT.BANS    {"offset": 0}, or nothing
+// Bans: answers the requests of moderators (ban_request.h), keeps their bans and logouts in a file, and ends the connections
+// concerned.
 //
 // The moderator's endpoint passes a request to Bans instead of routing it, and only that endpoint gets the answer. A
 // worker thread writes the file. A change applies only after it is on the disk.
 //
+// In an account with fronts a change goes to the hub first, and comes back by merge(): see fronts/bans/front_bans.h.
+//
 // One for each Broker. It outlives the reactors, and Logins outlives it. Any thread, except where BanService says otherwise.
 #pragma once
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "pipit/result.h"
+#include "server/auth/bans/ban_request.h"
 #include "server/auth/bans/ban_table.h"
+#include "server/auth/login.h"
 #include "server/broker/extensions.h"
 #include "server/buffers/memory/ledger.h"
 #include "transport/worker_pool.h"
@@ -33,13 +36,16 @@ struct Broker;
 class Bans final : public BanService {
  public:
   static constexpr size_t kMaxWaiting = 10'000;  // requests, of all accounts
-  static constexpr size_t kMaxIdentityBytes = 1024, kMaxRequestBytes = 8192;
-  static constexpr size_t kPageSize = 256;  // bans in one answer
+  static constexpr std::string_view kNotRead = "the bans of the hub have not been read yet";
+  // Has to pass each request to answer(), sooner or later. Called on the worker thread.
+  using SendToHub = std::function<void(const BanRequest&)>;
 
   explicit Bans(Broker& broker);
   ~Bans() override;
+  // Null only in tests.
+  static Bans* of(const Broker& broker);
 
-  // Reads the file, and sets Broker::bans if the options name one. Call it before the reactors run.
+  // Reads the file, if the options name one, and sets Broker::bans. Call it before the reactors run.
   Result<void> open();
   // Waits for a running write, and drops the requests that are not answered yet. Call it before the reactors are destroyed.
   void stop() { worker_.stop(); }
@@ -49,29 +55,80 @@ class Bans final : public BanService {
   std::string login_refusal(std::string_view account, std::string_view identity,
                             std::optional<int64_t> issued_ns) const override;
 
- private:
-  struct Change;
+  // ---- Logins.
+  // `presented_ns`: the Unix time at which a further token was issued that stands for the credentials; 0: there is none.
+  BanRefusal refusal_of(const LoginGrant& grant, int64_t presented_ns = 0) const;
+  // True if nobody can say yet whether the user is banned, because this front has never read the hub's bans.
+  bool awaits_hub(const LoginGrant& grant) const;
+  // Answers `decision` with `accepted` as soon as awaits_hub() is false, or gives up after `timeout_ns`.
+  void await_hub(const LoginDecision& decision, AuthResult accepted, int64_t timeout_ns);
 
+  // ---- For the front of an account.
   std::shared_ptr<const BanTable> table() const;
-  std::string list(std::string_view account, uint64_t offset) const;
+  void share(const std::string& account, SendToHub send);
+  // Puts entries of the hub in force, even if the file cannot be written, and then calls `done` on the worker thread.
+  // `is_all`: the hub has no others than these and those of earlier calls.
+  void merge(std::string account, std::vector<BanEntry> entries, bool is_all,
+             std::function<void()> done);
+  // Logs a change that has succeeded, and sends the response to the moderator.
+  void answer(const BanRequest& request);
+  // False while the file lacks entries of merge(). Writing it is repeated.
+  bool is_saved() const { return is_saved_; }
+
+ private:
+  struct Merge {
+    std::string account;
+    std::vector<BanEntry> entries;
+    bool is_all;
+    std::function<void()> done;
+  };
+  struct WaitingLogin {
+    LoginDecision decision;
+    AuthResult accepted;
+  };
+  // The connections that a new entry ends.
+  struct Ending {
+    std::string account;
+    BanEntry entry;
+    bool is_from_hub;
+  };
+
   // False: it is refused, and has the error.
-  bool enqueue(Change& change);
+  bool enqueue(BanRequest& request);
   // These two need mutex_.
   MemoryCharge& charge_of(const std::string& account);
   void count_memory(const std::map<std::string, size_t>& of_table);
   // [worker_]
   void commit_due();
-  void end_connections(const std::vector<Change>& changes);
-  void send_answer(const Change& change);
+  void commit(std::vector<BanRequest>& requests);
+  void send_to_hub(BanRequest& request);
+  void commit_merges();
+  void save_merges();
+  MemoryCharge charge_copies();
+  bool save(const BanTable& table);
+  void install(std::shared_ptr<const BanTable> table);
+  void end_connections(std::vector<Ending> endings);
+  void resume_logins();
+  void give_up_login(uint64_t number);
 
   Broker& broker_;
-  std::string path_;
-  mutable std::mutex mutex_;  // of table_, waiting_, and the next two
-  std::shared_ptr<const BanTable> table_;
-  std::vector<Change> waiting_;
-  std::map<std::string, MemoryCharge>
-      charges_;  // of the entries and waiting changes of each account
+  std::string path_;          // empty: there is no file
+  mutable std::mutex mutex_;  // of what follows, up to is_saved_
+  std::shared_ptr<const BanTable> table_ = std::make_shared<BanTable>();
+  std::vector<BanRequest> waiting_;
+  size_t unanswered_ = 0;  // also those that wait for the hub
+  // The connections of moderators who log themselves out. They get their answer before they are closed.
+  std::multiset<uint64_t> leaving_;
+  // Of the entries and the unanswered requests of each account.
+  std::map<std::string, MemoryCharge> charges_;
+  std::map<std::string, size_t> entry_bytes_;
   size_t table_bytes_ = 0;
+  std::map<std::string, SendToHub> to_hub_;  // by account
+  std::vector<Merge> merges_;
+  std::map<uint64_t, WaitingLogin> logins_;  // by number
+  uint64_t last_login_ = 0;
+  std::atomic<bool> is_saved_ = true;
+  bool saves_later_ = false;  // [worker_]
   net::WorkerPool worker_;
 };
 

@@ -1,3 +1,3 @@
-sources = files('ban_table.cc', 'bans.cc')
+sources = files('ban.cc', 'ban_request.cc', 'ban_table.cc', 'bans.cc')
 server_libs += static_library('pipit_bans', sources, kwargs: for_size,
   dependencies: server_needs)

@@ -126,11 +126,12 @@ void JsApiClient::send_calls() {
   }
 }
 
-uint64_t JsApiClient::pull(const js::api::Request& request, int64_t timeout_ns, Answered answered) {
+uint64_t JsApiClient::pull(const js::api::Request& request, int64_t timeout_ns, Answered answered,
+                           std::string_view api_prefix) {
   const uint64_t number = expect(timeout_ns, true, std::move(answered));
   const std::string id = std::to_string(number);
   (void)subscribe(many_inbox_ + id, {}, "many " + id);
-  publish(request.subject(), {}, request.body, many_inbox_ + id);
+  publish(request.subject(api_prefix), {}, request.body, many_inbox_ + id);
   return number;
 }
 

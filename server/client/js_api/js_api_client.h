@@ -66,7 +66,8 @@ class JsApiClient final : public InternalEndpoint {
   void call(js::api::Request request, Done done);
   // Sends a pull request. Passes on any number of messages, each within `timeout_ns` after the one before, until stop() is called with the number that
   // this returns. A null answer is the last one.
-  uint64_t pull(const js::api::Request& request, int64_t timeout_ns, Answered answered);
+  uint64_t pull(const js::api::Request& request, int64_t timeout_ns, Answered answered,
+                std::string_view api_prefix = js::api::kPrefix);
   void stop(uint64_t question);
   // Calls `tick` once a second, outside of deliveries, as long as the client is open.
   void each_second(std::function<void()> tick);

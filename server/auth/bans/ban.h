@@ -1,0 +1,53 @@
+// Ban and BanEntry: what a moderator has decided about one user. Plain values. Times are Unix nanoseconds.
+//
+// Fronts merge their entries in any order, and arrive at the same result: the later change wins.
+#pragma once
+#include <compare>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "protocol/json_writer.h"
+
+namespace pipit {
+
+struct Ban {
+  static constexpr size_t kMaxReasonBytes = 256;
+
+  int64_t until_ns = 0;    // 0: it was lifted
+  int64_t changed_ns = 0;  // 0: on a server that has never been a front
+  // The latest end of this ban and of those that it replaced. It is kept so long, because a front may still have one of them.
+  int64_t keep_ns = 0;
+  std::string reason = {};
+
+  // The change that replaces this one on fronts.
+  Ban followed_by(int64_t new_until_ns, std::string new_reason, int64_t now_ns) const;
+  // True if merge(other) would change nothing.
+  bool covers(const Ban& other) const;
+  void merge(const Ban& other);
+
+  // Reads what write() has written. False: `json` is something else.
+  bool read(std::string_view json);
+  // An object; or only the number `until_ns`, if that is all there is to it.
+  void write(proto::JsonWriter& json) const;
+};
+
+struct BanKey {
+  static constexpr size_t kMaxIdentityBytes = 1024;
+
+  bool is_logout = false;
+  std::string identity = {};  // of a logout it may be empty, which stands for all users
+  std::strong_ordering operator<=>(const BanKey&) const = default;
+};
+
+struct BanEntry {
+  BanKey key;
+  Ban ban;  // a logout has only `changed_ns`: earlier tokens are refused
+
+  // What follows the error text that a page gets: "logged out", "banned until TIME", or that with ", reason: TEXT". The
+  // reason is percent-encoded, because clients search an error for phrases such as "permissions violation".
+  std::string notice() const;
+};
+
+}  // namespace pipit

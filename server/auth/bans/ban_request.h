@@ -1,0 +1,62 @@
+// BanRequest: one request of a moderator, from its text to that of its answer. A plain value.
+//
+//   $PIPIT.BAN     {"identity": "ben", "duration": "10m", "reason": "Spam"}
+//   $PIPIT.UNBAN   {"identity": "ben"}
+//   $PIPIT.LOGOUT  {"identity": "ben"}
+//   $PIPIT.BANS    {"offset": 0}, or nothing
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "pipit/options.h"
+#include "protocol/jetstream/api_errors.h"
+#include "server/auth/bans/ban_table.h"
+#include "server/threads/mailbox.h"
+#include "transport/worker_pool.h"
+
+namespace pipit {
+
+struct BanRequest {
+  enum class Verb : uint8_t { ban, unban, logout, list };
+  // Where a change is known to be in force.
+  struct Reach {
+    uint64_t confirmed = 0;           // fronts, with this one
+    std::vector<std::string> silent;  // the names of the other known fronts
+  };
+  static constexpr size_t kMaxBytes = 8192;
+  static constexpr size_t kPageSize = 256;  // bans in one answer
+
+  // Nothing: `subject` is none of the four.
+  static std::optional<Verb> verb_of(std::string_view subject);
+  // Reads the JSON of a request whose verb, moderator and account are set. False: `error` says what is wrong with it.
+  bool read(std::string_view body, const Options& options);
+
+  BanKey key() const { return {verb == Verb::logout, identity}; }
+  // The entry that replaces `known`, which is the one with the same key(). `is_full`: see BanTable::is_full(). Nothing: the
+  // change is refused, and has the `error`.
+  std::optional<BanEntry> entry_after(const Ban& known, bool is_full, int64_t now_ns);
+
+  // Its memory while it waits. That is more than its entry in the table.
+  size_t bytes() const;
+  std::string log_line() const;
+  // The answer to a change, or to any request that has failed.
+  std::string response() const;
+  // The answer to Verb::list.
+  std::string list(const BanTable& table, int64_t now_ns) const;
+
+  Verb verb = Verb::ban;
+  Origin origin;
+  std::string moderator, reply, account, identity, reason;
+  uint64_t offset = 0;
+  int64_t time_ns = 0;                     // Unix time at which a ban ends or a logout applies
+  net::WorkerPool::Clock::time_point due;  // the change is not made earlier
+  bool goes_to_hub = false;
+  js::ApiError error;  // without a code: it has succeeded
+  std::optional<Reach> reach;
+};
+
+}  // namespace pipit
