@@ -12,6 +12,7 @@
 #include "server/config/reload_check.h"
 #include "server/fronts/bans/front_bans.h"
 #include "server/fronts/front.h"
+#include "server/fronts/history/history_copies.h"
 #include "server/jetstream_host/setup/configured_streams.h"
 #include "server/jetstream_host/setup/jetstream_accounts.h"
 #include "server/jetstream_host/setup/outbox_stream.h"
@@ -88,8 +89,8 @@ Result<void> Server::Impl::bind() {
   return {};
 }
 
-void Server::Impl::add_parts([[maybe_unused]] fronts::Front& front) {
-  // History.
+void Server::Impl::add_parts(fronts::Front& front) {
+  fronts::add_history_copies(front);
 
   front.add(std::make_unique<fronts::FrontBans>(front, bans_));
 
