@@ -9,7 +9,6 @@
 #include "server/accounts/abuse_address.h"
 #include "server/accounts/lower_limit.h"
 #include "server/accounts/permission_set.h"
-#include "server/auth/bans/bans.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/buffers/memory/estimates.h"
@@ -36,14 +35,6 @@ size_t bytes_of_request(const LoginRequest& request) {
   for (const auto& [name, value] : request.headers) sum += name.size() + value.size();
   for (const std::string& certificate : request.chain) sum += certificate.size();
   return sum;
-}
-
-// Only pages are told more than `error`. Some clients for other languages compare the whole text.
-std::string error_with_notice(WayIn way, std::string_view error, std::string_view notice) {
-  const bool is_for_page =
-      way.protocol == Protocol::http ||
-      (way.protocol == Protocol::nats && way.transport == Transport::websocket);
-  return is_for_page ? std::string(error).append(": ").append(notice) : std::string(error);
 }
 
 }  // namespace
@@ -303,28 +294,6 @@ void Admission::await_decision(const LoginDecision& decision) {
   reactor().timers().arm(*this, reactor().after(settings().auth_timeout_ns(client_.way_)));
 }
 
-// The credentials were right, so a refusal is no failed login of the address.
-bool Admission::is_stopped_by_bans(const LoginRequest& request, const AuthResult& accepted) {
-  Bans* const bans = Bans::of(client_.broker_);
-  if (bans == nullptr) return false;
-  if (bans->awaits_hub(accepted.grant)) {
-    const LoginDecision decision = new_decision(std::make_shared<LoginRequest>(request));
-    AuthResult none;
-    decision.settle(none);
-    decision.keep_time();
-    await_decision(decision);
-    bans->await_hub(decision, accepted, settings().auth_timeout_ns(client_.way_));
-    return true;
-  }
-  const BanRefusal refusal =
-      bans->refusal_of(accepted.grant, limits_ == nullptr ? 0 : limits_->presented_issued_ns);
-  if (refusal.why.empty()) return false;
-  log_denial(refusal.why);
-  client_.reject(CloseReason::auth_violation,
-                 error_with_notice(client_.way_, proto::err::kAuthorization, refusal.notice));
-  return true;
-}
-
 void Admission::finish_login(const LoginRequest& request, AuthResult result) {
   using Kind = AuthResult::Kind;
   if (client_.closing_) return;
@@ -569,12 +538,6 @@ void Admission::on_reload(const Settings& before) {
 void Admission::turn_away() {
   log_denial("its login does not hold after the reload");
   client_.reject(CloseReason::auth_violation, {});
-}
-
-void Admission::revoke_login(std::string_view notice) {
-  client_.say(LogLevel::debug, std::string("the user was ").append(notice));
-  client_.reject(CloseReason::auth_revoked,
-                 error_with_notice(client_.way_, proto::err::kAuthRevoked, notice));
 }
 
 void Admission::check_login_again(const Settings& before) {

@@ -1,5 +1,5 @@
-sources = files('address_slot.cc', 'admission.cc', 'admission_rate.cc', 'handshake.cc', 'ingress.cc', 'listener.cc',
-  'remote_endpoint.cc')
+sources = files('address_slot.cc', 'admission.cc', 'admission_bans.cc', 'admission_rate.cc', 'handshake.cc', 'ingress.cc',
+  'listener.cc', 'remote_endpoint.cc')
 server_libs += static_library('pipit_ingress', sources, kwargs: for_size,
   dependencies: server_needs)
 # Every message passes SocketClient, so it is built for speed, together with the NATS protocol.

@@ -235,6 +235,46 @@ def the_bucket_shrinks(hub):
         equal(greeting(front, "ann", iat=logout_ns // 10**9 - 1), REFUSED + "logged out'")
 
 
+def entries_are_lost_on_the_way(hub):
+    with new_site(hub) as site:
+        front = site.front()
+        entry = json.dumps({"until": time.time_ns() + HOUR_NS})
+        # Another client of the hub pulls from the front's consumer: the last entry, and then the first of a series.
+        for names in (["ben"], ["cat", "dan", "eve"]):
+            front.line.freeze()
+            consumers = partial(site.api, "CONSUMER.LIST." + BUCKET)
+            wait_until(lambda listed=consumers: not any(each["num_waiting"] for each in listed()["consumers"]))
+            for name in names:
+                site.backend.request(subject_of("ban", name), entry)
+            for each in consumers()["consumers"]:
+                site.backend.request(f"$JS.API.CONSUMER.MSG.NEXT.{BUCKET}.{each['name']}", '{"no_wait":true}')
+            front.line.heal()
+            wait_until(lambda names=names: all(is_banned(front, name) for name in names))
+
+
+def test_a_reload_ends_rooms():
+    with new_site(PIPIT) as site:
+        front = site.front()
+        mia = front.page("mia")
+        must(mia, "BAN", "ben")
+        front.line.freeze()
+        inbox = mia.new_inbox()
+        mia.publish("$PIPIT.BAN", json.dumps({"identity": identity("cat"), "duration": "1h"}), reply=inbox)
+        mia.flush()
+        front.config.write_text(front.config.read_text().replace("rooms: true", "rooms: false"))
+        front.send(signal.SIGHUP)
+        check(json.loads(mia.answer(inbox).data)["error"]["code"] in (503, 504))
+        front.wait_log("Reloaded")
+        check(is_banned(front, "ben") and "fronts" not in must(mia, "UNBAN", "ben"))
+        # The unban is newer than the hub's entry, and replaces it.
+        front.line.heal()
+        front.config.write_text(front.config.read_text().replace("rooms: false", "rooms: true"))
+        front.send(signal.SIGHUP)
+        wait_until(lambda: "until" not in stored(site, subject_of("ban", "ben")))
+        check(not is_banned(front, "ben"))
+        equal(front.stop()[0], 0)
+
+
 def test_a_new_front_waits_for_the_bucket():
     with new_site(PIPIT, hub_config=HUB.replace("jetstream: enabled", "jetstream { max_streams: 1 }")) as site:
         front = site.front(is_cut=True)
@@ -279,10 +319,11 @@ def test_a_cluster_loses_a_server():
 
 
 CASES = [(f"{case.__name__.replace('_', ' ')}, {hub}", partial(case, hub))
-         for case in (a_frozen_line, a_lost_bucket, a_cut_line, changes_reach_every_front, bans_from_before_rooms,
-                      the_bucket_shrinks) for hub in (GENUINE, PIPIT)]
+         for case in (a_frozen_line, a_lost_bucket, a_cut_line, entries_are_lost_on_the_way, changes_reach_every_front,
+                      bans_from_before_rooms, the_bucket_shrinks) for hub in (GENUINE, PIPIT)]
 CASES += [("changes reach every front, Pipit with pages", partial(changes_reach_every_front, PIPIT_WITH_PAGES)),
-          ("a new front waits for the bucket", test_a_new_front_waits_for_the_bucket), ("full disks", test_full_disks)]
+          ("a new front waits for the bucket", test_a_new_front_waits_for_the_bucket), ("full disks", test_full_disks),
+          ("a reload ends rooms", test_a_reload_ends_rooms)]
 # An election takes many seconds, so these run only if they are named.
 LONG = [("a cluster loses a server", test_a_cluster_loses_a_server),
         ("changes reach every front, cluster", partial(changes_reach_every_front, CLUSTER))]

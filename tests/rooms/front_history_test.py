@@ -47,6 +47,7 @@ def copy_info(client, name="CHAT"):
 def the_first_copy(site):
     store(site.backend, "chat.a", *range(1, 201))
     front = site.front(is_cut=True)
+    front.skip_first_bans()
     with front.backend() as client:
         client.subscribe("$PIPIT.LAST.50.chat.a")
         equal(older(client, 151)["error"]["code"], 503)
@@ -223,6 +224,7 @@ def test_what_cannot_be_copied():
         site.create_stream("JOBS", subjects=["jobs"], retention="workqueue")
         store(site.backend, "jobs", "a job")
         front = site.front("history: [CHAT, JOBS]", is_cut=True)
+        front.skip_first_bans()
         client = front.backend()
         client.request("$JS.API.STREAM.CREATE.CHAT", '{"name":"CHAT","subjects":["local"]}')
         store(client, "local", "mine")

@@ -24,8 +24,8 @@ test('history by subscribing', python, args: [files('history_test.py'), pipit], 
 test('presence', python, args: [files('presence_test.py'), pipit], env: python_env, suite: ['process', 'threads'],
   protocol: 'tap', timeout: 300)
 if tls_found
-  test('rooms, front bans', python, args: [files('front_bans_test.py'), pipit], env: python_env,
-    suite: ['process', 'rooms'], protocol: 'tap', timeout: 180)
+  test('rooms, front bans', python, args: [files('front_bans_test.py'), pipit, sanitized ? ['with pages', 'reload'] : []],
+    env: python_env, suite: ['process', 'rooms', 'threads'], protocol: 'tap', timeout: 180)
 endif
 foreach name : ['configured_streams', 'origins'] + (tls_found ? ['bans'] : [])
   test('rooms, ' + name.replace('_', ' '), python,

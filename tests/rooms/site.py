@@ -68,6 +68,13 @@ class Front(ServerProcess):
         if state == "up":
             wait_until(lambda: self.get("/healthz")[0] == 200)
 
+    def skip_first_bans(self) -> None:
+        """Restarts it as a front that has read the hub's bans before, and so accepts logins without a line."""
+        self.stop()
+        (self.folder / "copies" / "bans.json").write_text('{"read_from_hub": ["$G"]}')
+        self.launch()
+        self.ready()
+
     def restart(self) -> None:
         self.stop()
         self.launch()

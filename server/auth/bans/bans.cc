@@ -41,7 +41,6 @@ std::string_view account_of_grant(const LoginGrant& grant) {
   return grant.account.empty() ? Accounts::kGlobal : std::string_view(grant.account);
 }
 
-// A moderator cannot ban itself, and one that is connected is not banned.
 bool logs_itself_out(const BanRequest& request) {
   return request.verb == BanRequest::Verb::logout && request.identity == request.moderator;
 }

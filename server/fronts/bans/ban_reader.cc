@@ -77,7 +77,6 @@ BanBucket::Answered BanReader::while_running(BanBucket::Answered answered) {
 
 void BanReader::inspect() {
   const auto on_created = [this](const Result<std::string>& answer) {
-    // In a conflict another front was faster.
     if (!answer.ok()) return fail("the bucket cannot be created: " + answer.error().text);
     inspect();
   };
