@@ -247,7 +247,8 @@ def entries_are_lost_on_the_way(hub):
             for name in names:
                 site.backend.request(subject_of("ban", name), entry)
             for each in consumers()["consumers"]:
-                site.backend.request(f"$JS.API.CONSUMER.MSG.NEXT.{BUCKET}.{each['name']}", '{"no_wait":true}')
+                site.backend.publish(f"$JS.API.CONSUMER.MSG.NEXT.{BUCKET}.{each['name']}", reply=site.backend.new_inbox())
+                check(site.backend.next().subject.startswith(KEYS.encode()))
             front.line.heal()
             wait_until(lambda names=names: all(is_banned(front, name) for name in names))
 
@@ -277,7 +278,7 @@ def test_a_reload_ends_rooms():
 
 def test_a_new_front_waits_for_the_bucket():
     with new_site(PIPIT, hub_config=HUB.replace("jetstream: enabled", "jetstream { max_streams: 1 }")) as site:
-        front = site.front(is_cut=True)
+        front = site.front(rooms="", is_cut=True)
         equal(greeting(front, "ann"), None)
         front.wait_log("the bans of the hub have not been read yet")
         status, _, text = front.get("/healthz")

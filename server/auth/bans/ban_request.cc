@@ -103,15 +103,17 @@ bool BanRequest::read(std::string_view body, const Options& options) {
   return true;
 }
 
-std::optional<BanEntry> BanRequest::entry_after(const Ban& known, bool is_full, int64_t now_ns) {
+std::optional<BanEntry> BanRequest::entry_after(const Ban& known, size_t& bans, int64_t now_ns) {
   if (verb == Verb::logout)
     return BanEntry{key(), {.changed_ns = std::max(time_ns, known.changed_ns)}};
   const bool is_banned = known.until_ns > now_ns;
   if (verb == Verb::unban && !is_banned)
     error = {404, 0, "the user is not banned"};
-  else if (is_full && !is_banned)
+  else if (!is_banned && bans >= BanTable::kMaxBans)
     error = {400, 0, "the account has " + std::to_string(BanTable::kMaxBans) + " bans already"};
   if (error.code != 0) return std::nullopt;
+  if (!is_banned) ++bans;
+  if (verb == Verb::unban && bans > 0) --bans;
   // What was shared once has to win against the hub's entry, if this server becomes a front again.
   if (goes_to_hub || known.changed_ns != 0)
     return BanEntry{key(), known.followed_by(time_ns, reason, now_ns)};

@@ -36,9 +36,9 @@ struct BanRequest {
   bool read(std::string_view body, const Options& options);
 
   BanKey key() const { return {verb == Verb::logout, identity}; }
-  // The entry that replaces `known`, which is the one with the same key(). `is_full`: see BanTable::is_full(). Nothing: the
-  // change is refused, and has the `error`.
-  std::optional<BanEntry> entry_after(const Ban& known, bool is_full, int64_t now_ns);
+  // The entry that replaces `known`, which is the one with the same key(). `bans` counts those of the account, and is updated.
+  // Nothing: the change is refused, and has the `error`.
+  std::optional<BanEntry> entry_after(const Ban& known, size_t& bans, int64_t now_ns);
 
   // Its memory while it waits. That is more than its entry in the table.
   size_t bytes() const;

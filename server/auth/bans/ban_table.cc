@@ -85,12 +85,9 @@ bool BanTable::covers(std::string_view account, const BanEntry& entry, int64_t n
   return entry.ban.keep_ns <= now_ns || known.covers(entry.ban);
 }
 
-bool BanTable::is_full(std::string_view account, size_t coming, int64_t now_ns) const {
-  const BansById& bans = bans_of(account);
-  if (bans.size() + coming < kMaxBans) return false;
-  const auto in_force = std::ranges::count_if(
-      bans, [now_ns](const auto& each) { return each.second.until_ns > now_ns; });
-  return static_cast<size_t>(in_force) + coming >= kMaxBans;
+size_t BanTable::count_bans(std::string_view account, int64_t now_ns) const {
+  return static_cast<size_t>(std::ranges::count_if(
+      bans_of(account), [now_ns](const auto& each) { return each.second.until_ns > now_ns; }));
 }
 
 void BanTable::set_ban(const std::string& account, const std::string& identity, Ban ban) {

@@ -33,8 +33,8 @@ class BanTable {
   std::optional<Ban> find(std::string_view account, const BanKey& key, int64_t now_ns) const;
   // True if merge() would change nothing.
   bool covers(std::string_view account, const BanEntry& entry, int64_t now_ns) const;
-  // True if kMaxBans are in force, counting `coming` more.
-  bool is_full(std::string_view account, size_t coming, int64_t now_ns) const;
+  // The bans that have not ended.
+  size_t count_bans(std::string_view account, int64_t now_ns) const;
 
   // Replaces the ban of `identity`.
   void set_ban(const std::string& account, const std::string& identity, Ban ban);

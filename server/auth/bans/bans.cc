@@ -234,11 +234,12 @@ void Bans::commit(std::vector<BanRequest>& requests) {
   const auto next = std::make_shared<BanTable>(*table());
   next->drop_expired(now_ns);
   std::vector<Ending> endings;
+  std::map<std::string, size_t> counts;  // by account
   for (BanRequest& request : requests) {
     const std::string& account = request.account;
-    const std::optional<BanEntry> entry =
-        request.entry_after(next->find(account, request.key(), now_ns).value_or(Ban()),
-                            next->is_full(account, 0, now_ns), now_ns);
+    if (!counts.contains(account)) counts[account] = next->count_bans(account, now_ns);
+    const std::optional<BanEntry> entry = request.entry_after(
+        next->find(account, request.key(), now_ns).value_or(Ban()), counts[account], now_ns);
     if (!entry) continue;
     if (entry->key.is_logout)
       next->log_out(account, request.identity, request.time_ns);

@@ -79,6 +79,7 @@ void FrontBans::advance_soon() {
 }
 
 void FrontBans::advance() {
+  ban_count_.reset();
   int64_t next_ns = INT64_MAX;
   for (auto at = changes_.begin(); at != changes_.end();) {
     Change& change = at->second;
@@ -128,8 +129,8 @@ bool FrontBans::send(uint64_t number, Change& change) {
   Ban known = table->find(request.account, key, now_ns).value_or(Ban());
   if (const auto sent = sent_.find(key.identity); sent != sent_.end() && !key.is_logout)
     known.merge(sent->second);
-  std::optional<BanEntry> entry =
-      request.entry_after(known, table->is_full(request.account, sent_.size(), now_ns), now_ns);
+  if (!ban_count_) ban_count_ = count_bans(*table, now_ns);
+  std::optional<BanEntry> entry = request.entry_after(known, *ban_count_, now_ns);
   if (!entry) return true;
   change.entry = std::move(*entry);
   change.step = Step::sent;
@@ -137,6 +138,17 @@ bool FrontBans::send(uint64_t number, Change& change) {
   bucket_.put(change.entry, std::nullopt,
               [this, number](const Result<std::string>& answer) { on_written(number, answer); });
   return false;
+}
+
+size_t FrontBans::count_bans(const BanTable& table, int64_t now_ns) const {
+  const std::string& account = front_.account().name;
+  size_t count = table.count_bans(account, now_ns);
+  // The reader may have put a ban in force before its acknowledgement has arrived.
+  for (const auto& [identity, ban] : sent_)
+    if (ban.until_ns > now_ns &&
+        table.find(account, {false, identity}, now_ns).value_or(Ban()).until_ns <= now_ns)
+      ++count;
+  return count;
 }
 
 void FrontBans::forget_sent(const Change& change) {

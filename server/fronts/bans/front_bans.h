@@ -8,6 +8,7 @@
 //
 // Nothing is sent again, or after its answer. A write that arrives late undoes no later change: see Ban::changed_ns.
 #pragma once
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -57,6 +58,7 @@ class FrontBans final : public Part {
   bool send(uint64_t number, Change& change);
   bool confirm(Change& change) const;
   void on_written(uint64_t number, const Result<std::string>& answer);
+  size_t count_bans(const BanTable& table, int64_t now_ns) const;
   void forget_sent(const Change& change);
   void on_progress();
 
@@ -72,6 +74,7 @@ class FrontBans final : public Part {
   uint64_t last_change_ = 0;
   // The latest ban or unban of each identity that is on its way, so that the next one can follow it.
   std::map<std::string, Ban> sent_;
+  std::optional<size_t> ban_count_;  // with those of sent_; counted once in each advance()
   bool advances_soon_ = false;
   MemberTimer<FrontBans> timer_{*this, &FrontBans::advance};
 };
