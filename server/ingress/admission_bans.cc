@@ -13,11 +13,14 @@
 namespace pipit {
 namespace {
 
-// Only pages are told more than `error`. Some clients for other languages compare the whole text.
-std::string error_with_notice(WayIn way, std::string_view error, std::string_view notice) {
+// Only pages are told more than `error`: they use HTTP, the JavaScript client, or no library. Other clients, such as Go's,
+// compare the whole text, also over WebSocket.
+std::string error_with_notice(WayIn way, std::string_view lang, std::string_view error,
+                              std::string_view notice) {
   const bool is_for_page =
       way.protocol == Protocol::http ||
-      (way.protocol == Protocol::nats && way.transport == Transport::websocket);
+      (way.protocol == Protocol::nats && way.transport == Transport::websocket &&
+       (lang == "nats.ws" || lang.empty()));
   return is_for_page ? std::string(error).append(": ").append(notice) : std::string(error);
 }
 
@@ -41,14 +44,16 @@ bool Admission::is_stopped_by_bans(const LoginRequest& request, const AuthResult
   if (refusal.why.empty()) return false;
   log_denial(refusal.why);
   client_.reject(proto::CloseReason::auth_violation,
-                 error_with_notice(client_.way_, proto::err::kAuthorization, refusal.notice));
+                 error_with_notice(client_.way_, client_.details().lang, proto::err::kAuthorization,
+                                   refusal.notice));
   return true;
 }
 
 void Admission::revoke_login(std::string_view notice) {
   client_.say(LogLevel::debug, std::string("the user was ").append(notice));
-  client_.reject(proto::CloseReason::auth_revoked,
-                 error_with_notice(client_.way_, proto::err::kAuthRevoked, notice));
+  client_.reject(
+      proto::CloseReason::auth_revoked,
+      error_with_notice(client_.way_, client_.details().lang, proto::err::kAuthRevoked, notice));
 }
 
 }  // namespace pipit

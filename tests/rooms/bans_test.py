@@ -141,7 +141,9 @@ def test_reasons():
         server.stop(signal.SIGKILL)
         server.launch()
         port, pages = server.ready().port(), server.port("websocket clients")
-        equal(rest(WebClient(pages, **password("ben"))), [for_page(REFUSED, notice)])
+        # Go's client, for one, knows an error by its whole text.
+        equal([rest(WebClient(pages, lang=lang, **password("ben"))) for lang in ("nats.ws", "go")],
+              [[for_page(REFUSED, notice)], [REFUSED]])
         response = web(pages, "POST", "/pub/news", "ben")
         equal((response.status, response.read().decode().strip()), (401, "Authorization Violation: " + notice))
         # Who does not know the password learns nothing.
@@ -243,7 +245,8 @@ def test_limits():
     with ServerProcess(PIPIT, config=config(more='bans_file: "@DIR@/bans"')) as server:
         server.ready().stop()
         now, file = time.time_ns(), server.folder / "bans"
-        file.write_text(json.dumps({"bans": {"APP": {f"{ISSUER}#{i}": now + 10**13 for i in range(10_000)}},
+        lifted = {str(i): {"changed": now - i, "keep": now + 10**13} for i in range(10_002)}  # as a front remembers them
+        file.write_text(json.dumps({"bans": {"APP": {f"{ISSUER}#{i}": now + 10**13 for i in range(10_000)}, "OTHER": lifted},
                                     "logouts": {"APP": {f"{ISSUER}#out{i}": now - 10**11 + i for i in range(10_000)}}}))
         server.launch()
         port = server.ready().port()
@@ -259,7 +262,9 @@ def test_limits():
         equal((page["total"], page["limit"], len(page["bans"])), (10_000, 256, 100))
         # The logout that has to go still refuses its tokens.
         check(ask(moderator, "LOGOUT", identity="ben")["success"])
-        check(f"{ISSUER}#out0" not in json.loads(file.read_text())["logouts"]["APP"])
+        saved = json.loads(file.read_text())
+        check(f"{ISSUER}#out0" not in saved["logouts"]["APP"])
+        equal(lifted.keys() - saved["bans"]["OTHER"].keys(), {"10000", "10001"})
         check(is_refused(port, token(sub="out0", iat=now // 10**9 - 200)) and not is_refused(port, token(sub="out0")))
 
         (server.folder / "bans.new").mkdir()
