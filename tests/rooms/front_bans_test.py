@@ -162,10 +162,32 @@ def a_frozen_line(hub):
         check(not is_banned(second, "cat"))
         equal(must(mia, "UNBAN", "ben")["fronts"], {"confirmed": 1, "silent": ["front2"]})
         second.line.heal()
-        # Both bans arrive now. That of Ben is older than his unban.
+        # Both bans arrive now. The hub refuses that of Ben, because his unban has come first.
         wait_until(lambda: is_banned(first, "cat") and is_banned(second, "cat"))
         check(not is_banned(first, "ben"))
         wait_until(lambda: "until" not in stored(site, subject_of("ban", "ben")) and not is_banned(second, "ben"))
+
+
+def unread_changes_of_a_fast_clock(hub):
+    with new_site(hub) as site:
+        first, second = site.front(), site.front()
+        mia = second.page("mia")
+        must(mia, "BAN", "ben")
+        second.line.freeze()
+        # A front whose clock is an hour ahead bans Ben again, bans Cat, and lifts a ban of Dan.
+        ahead = time.time_ns() + HOUR_NS
+        for name, field in (("ben", "until"), ("cat", "until"), ("dan", "keep")):
+            site.backend.request(subject_of("ban", name), json.dumps({"changed": ahead, field: ahead + HOUR_NS}))
+        wait_until(lambda: is_banned(first, "cat"))
+        inbox = mia.new_inbox()
+        for verb, name in (("UNBAN", "ben"), ("UNBAN", "cat"), ("BAN", "dan")):
+            mia.publish("$PIPIT." + verb, json.dumps({"identity": identity(name), "duration": "1h"}), reply=inbox)
+        mia.flush()
+        check(not is_banned(second, "cat"))
+        second.line.heal()
+        equal([json.loads(mia.answer(inbox).data).get("error") for _ in range(3)], [None] * 3)
+        for front in (second, first):
+            wait_until(lambda front=front: [is_banned(front, name) for name in ("ben", "cat", "dan")] == [False, False, True])
 
 
 def a_lost_bucket(hub):
@@ -321,7 +343,7 @@ def test_a_cluster_loses_a_server():
 
 CASES = [(f"{case.__name__.replace('_', ' ')}, {hub}", partial(case, hub))
          for case in (a_frozen_line, a_lost_bucket, a_cut_line, entries_are_lost_on_the_way, changes_reach_every_front,
-                      bans_from_before_rooms, the_bucket_shrinks) for hub in (GENUINE, PIPIT)]
+                      bans_from_before_rooms, the_bucket_shrinks, unread_changes_of_a_fast_clock) for hub in (GENUINE, PIPIT)]
 CASES += [("changes reach every front, Pipit with pages", partial(changes_reach_every_front, PIPIT_WITH_PAGES)),
           ("a new front waits for the bucket", test_a_new_front_waits_for_the_bucket), ("full disks", test_full_disks),
           ("a reload ends rooms", test_a_reload_ends_rooms)]

@@ -90,12 +90,25 @@ void BanBucket::ask(const js::api::Request& request, Answered answered) const {
   send(request.subject(front_.hub_api()), {}, request.body, std::move(answered));
 }
 
-void BanBucket::put(const BanEntry& entry, std::optional<uint64_t> expected_seq,
-                    Answered answered) const {
-  std::string headers;
-  if (expected_seq)
-    headers = "NATS/1.0\r\nNats-Expected-Last-Subject-Sequence: " + std::to_string(*expected_seq) +
-              "\r\n\r\n";
+void BanBucket::get(const BanKey& key, std::function<void(const Result<Stored>&)> answered) const {
+  const auto read = [](const Result<std::string>& answer) -> Result<Stored> {
+    if (!answer.ok() && answer.error().api_error == kNoMessageFound) return Stored();
+    if (!answer.ok()) return answer.error();
+    const Result<StoredMessage> message = read_stored_message(answer.value(), kBucketWhere);
+    if (!message.ok()) return message.error();
+    const StoredMessage& found = message.value();
+    return Stored{found.seq, read_entry(found.subject, found.payload).value_or(BanEntry()).ban};
+  };
+  ask(js::api::get_message(kStream, {.last_by_subject = subject_of_key(key)}),
+      [read, answered = std::move(answered)](const Result<std::string>& answer) {
+        answered(read(answer));
+      });
+}
+
+void BanBucket::put(const BanEntry& entry, uint64_t expected_seq, Answered answered) const {
+  const std::string headers =
+      "NATS/1.0\r\nNats-Expected-Last-Subject-Sequence: " + std::to_string(expected_seq) +
+      "\r\n\r\n";
   std::string value;
   proto::JsonWriter json(value);
   entry.ban.write(json);

@@ -31,6 +31,11 @@ class BanBucket {
   // error it has none.
   using Answered = std::function<void(const Result<std::string>&)>;
 
+  struct Stored {
+    uint64_t seq = 0;
+    Ban ban = {};
+  };
+
   explicit BanBucket(Front& front) : front_(front) {}
 
   // Nothing: the subject has no key of ours. A value that cannot be read gives an empty Ban.
@@ -39,8 +44,10 @@ class BanBucket {
   void ask(const js::api::Request& request, Answered answered) const;
   // With as many replicas as the streams of `history` have.
   void create(Answered answered) const;
-  // With `expected_seq` it fails by Errc::conflict unless that is the key's sequence; 0 stands for a missing key.
-  void put(const BanEntry& entry, std::optional<uint64_t> expected_seq, Answered answered) const;
+  // A missing key has the sequence 0, and an empty Ban.
+  void get(const BanKey& key, std::function<void(const Result<Stored>&)> answered) const;
+  // Fails by Errc::conflict unless `expected_seq` is the key's sequence.
+  void put(const BanEntry& entry, uint64_t expected_seq, Answered answered) const;
   // Removes the value with the sequence `seq`, and no later one.
   void purge(const BanKey& key, uint64_t seq, Answered answered) const;
 

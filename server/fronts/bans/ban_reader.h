@@ -22,19 +22,15 @@ namespace pipit::fronts {
 
 class BanReader {
  public:
-  struct Stored {
-    uint64_t seq = 0;
-    Ban ban;  // without its reason
-  };
-  using Entries = std::map<BanKey, Stored>;
+  using Entries = std::map<BanKey, BanBucket::Stored>;  // the bans lack their reasons
   // Sequences count within one bucket.
   struct Revision {
     int64_t bucket = 0;  // the Unix time of its creation
     uint64_t seq = 0;
   };
   struct Events {
-    std::function<void()>
-        on_progress;  // entries were put in force, or is_current() has become true
+    // Entries were put in force, or is_current() has become true.
+    std::function<void()> on_progress;
     // The reader is current, and the hub has said how many entries the bucket has. False: some were lost, so read it again.
     std::function<bool(uint64_t count)> on_count;
   };

@@ -1,14 +1,12 @@
 // BanUpkeep: makes the hub's bucket hold what the table of Bans holds, and no more.
 //
-// It writes the entries that the bucket lacks: those from before `rooms`, those of a bucket that was lost, and those that a
-// delayed older write has replaced. It purges the entries that have expired. Every front does both, and both name the sequence
-// that was read, so neither undoes a newer change.
+// It writes the entries that the bucket lacks: those from before `rooms`, and those that the hub has lost. It purges the
+// entries that have expired. Every front does both, and both name the sequence that was read, so neither undoes a newer change.
 //
 // Use it on the front's reactor, outside of deliveries.
 #pragma once
 #include <cstddef>
 #include <cstdint>
-
 #include <string>
 #include <utility>
 #include <vector>

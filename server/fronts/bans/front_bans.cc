@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <set>
 #include <string_view>
 #include <utility>
 
@@ -43,7 +44,7 @@ FrontBans::FrontBans(Front& front, Bans& bans)
 FrontBans::~FrontBans() {
   front_.reactor().timers().cancel(timer_);
   for (auto& [number, change] : changes_) {
-    change.request.error = change.step == Step::waiting ? nothing_changed() : outcome_unknown();
+    change.request.error = change.step < Step::sent ? nothing_changed() : outcome_unknown();
     bans_.answer(change.request);
   }
 }
@@ -81,14 +82,16 @@ void FrontBans::advance_soon() {
 void FrontBans::advance() {
   ban_count_.reset();
   int64_t next_ns = INT64_MAX;
+  std::set<std::string_view> unwritten;  // the users of earlier changes that the hub lacks
   for (auto at = changes_.begin(); at != changes_.end();) {
     Change& change = at->second;
-    if (change.request.error.code != 0 || advance(at->first, change)) {
-      forget_sent(change);
+    if (change.request.error.code != 0 ||
+        advance(at->first, change, !unwritten.contains(change.request.identity))) {
       bans_.answer(change.request);
       at = changes_.erase(at);
       continue;
     }
+    if (change.step < Step::stored) unwritten.insert(change.request.identity);
     if (change.step != Step::stored) next_ns = std::min(next_ns, change.deadline_ns);
     ++at;
   }
@@ -98,16 +101,17 @@ void FrontBans::advance() {
     front_.reactor().timers().arm(timer_, next_ns);
 }
 
-bool FrontBans::advance(uint64_t number, Change& change) {
+bool FrontBans::advance(uint64_t number, Change& change, bool is_first_of_user) {
   const bool is_late = front_.reactor().now_ns() >= change.deadline_ns;
   js::ApiError& error = change.request.error;
   switch (change.step) {
     case Step::waiting:
+    case Step::looking_up:
       if (front_.line() != Line::up || front_.hub_api().empty())
         error = nothing_changed();
       else if (is_late)
         error = nothing_changed("the bans of the hub cannot be read");
-      else if (reader_.is_current())
+      else if (change.step == Step::waiting && is_first_of_user && reader_.is_current())
         return send(number, change);
       break;
     case Step::sent:
@@ -126,36 +130,52 @@ bool FrontBans::send(uint64_t number, Change& change) {
   const BanKey key = request.key();
   const std::shared_ptr<const BanTable> table = bans_.table();
   const int64_t now_ns = net::unix_clock_ns();
+  BanBucket::Stored at_hub;
+  if (change.looked_up)
+    at_hub = *change.looked_up;
+  else if (const auto read = reader_.entries().find(key); read != reader_.entries().end())
+    at_hub = read->second;
   Ban known = table->find(request.account, key, now_ns).value_or(Ban());
-  if (const auto sent = sent_.find(key.identity); sent != sent_.end() && !key.is_logout)
-    known.merge(sent->second);
+  known.merge(at_hub.ban);
+  // Only the hub can say that the user is not banned, because a ban may be on its way here.
+  if (request.verb == BanRequest::Verb::unban && known.until_ns <= now_ns && !change.looked_up) {
+    look_up(number, change);
+    return false;
+  }
   if (!ban_count_) ban_count_ = count_bans(*table, now_ns);
   std::optional<BanEntry> entry = request.entry_after(known, *ban_count_, now_ns);
   if (!entry) return true;
   change.entry = std::move(*entry);
   change.step = Step::sent;
-  if (!key.is_logout) sent_[key.identity] = change.entry.ban;
-  bucket_.put(change.entry, std::nullopt,
+  bucket_.put(change.entry, at_hub.seq,
               [this, number](const Result<std::string>& answer) { on_written(number, answer); });
   return false;
 }
 
 size_t FrontBans::count_bans(const BanTable& table, int64_t now_ns) const {
   const std::string& account = front_.account().name;
-  size_t count = table.count_bans(account, now_ns);
   // The reader may have put a ban in force before its acknowledgement has arrived.
-  for (const auto& [identity, ban] : sent_)
-    if (ban.until_ns > now_ns &&
-        table.find(account, {false, identity}, now_ns).value_or(Ban()).until_ns <= now_ns)
-      ++count;
-  return count;
+  std::set<std::string_view> coming;
+  for (const auto& [number, change] : changes_)
+    if ((change.step == Step::sent || change.step == Step::stored) &&
+        change.entry.ban.until_ns > now_ns &&
+        table.find(account, change.entry.key, now_ns).value_or(Ban()).until_ns <= now_ns)
+      coming.insert(change.request.identity);
+  return table.count_bans(account, now_ns) + coming.size();
 }
 
-void FrontBans::forget_sent(const Change& change) {
-  const auto sent = sent_.find(change.entry.key.identity);
-  if (sent != sent_.end() && !change.entry.key.is_logout &&
-      sent->second.changed_ns == change.entry.ban.changed_ns)
-    sent_.erase(sent);
+void FrontBans::look_up(uint64_t number, Change& change) {
+  change.step = Step::looking_up;
+  bucket_.get(change.request.key(), [this, number](const Result<BanBucket::Stored>& stored) {
+    const auto found = changes_.find(number);
+    if (found == changes_.end()) return;
+    found->second.step = Step::waiting;
+    if (stored.ok())
+      found->second.looked_up = stored.value();
+    else
+      found->second.request.error = nothing_changed(stored.error().text);
+    advance_soon();
+  });
 }
 
 // After a 504 only the reader puts the entry in force.
@@ -163,6 +183,7 @@ void FrontBans::on_written(uint64_t number, const Result<std::string>& answer) {
   const auto found = changes_.find(number);
   if (found == changes_.end()) return;
   Change& change = found->second;
+  if (!answer.ok() && answer.error().code == Errc::conflict) return look_up(number, change);
   if (!answer.ok()) {
     change.request.error = answer.error().code == Errc::timeout
                                ? outcome_unknown()
@@ -173,9 +194,7 @@ void FrontBans::on_written(uint64_t number, const Result<std::string>& answer) {
   change.deadline_ns = front_.reactor().after(kConfirmBansNs);
   const auto merged = [this, number](bool is_open) {
     if (!is_open) return;
-    Change& done = changes_.at(number);
-    done.step = Step::in_force;
-    forget_sent(done);
+    changes_.at(number).step = Step::in_force;
     advance_soon();
   };
   bans_.merge(change.request.account, {change.entry}, false,

@@ -6,7 +6,8 @@
 //   503   nothing was changed: the change was not sent, or the hub has refused it
 //   504   it was sent, and the hub has not answered within five seconds; it may be stored later
 //
-// Nothing is sent again, or after its answer. A write that arrives late undoes no later change: see Ban::changed_ns.
+// A write names the sequence of the entry that it replaces. If the hub has another one, the front reads that and writes again,
+// but never after its answer. So the hub decides the order of changes, whatever the clocks say, and a late write undoes nothing.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -37,7 +38,8 @@ class FrontBans final : public Part {
 
  private:
   enum class Step : uint8_t {
-    waiting,  // for the reader, without which the user's current ban is not known
+    waiting,     // for the reader, or for an earlier change of the same user
+    looking_up,  // the entry that the hub has now
     sent,
     stored,  // the hub has it
     in_force,
@@ -46,6 +48,7 @@ class FrontBans final : public Part {
     BanRequest request;
     int64_t deadline_ns = 0;  // monotonic
     Step step = Step::waiting;
+    std::optional<BanBucket::Stored> looked_up = {};
     BanEntry entry = {};
     std::optional<BanReader::Revision> revision = {};  // from which on the bucket has the entry
   };
@@ -54,12 +57,12 @@ class FrontBans final : public Part {
   void advance_soon();
   void advance();
   // These return true if the request can be answered.
-  bool advance(uint64_t number, Change& change);
+  bool advance(uint64_t number, Change& change, bool is_first_of_user);
   bool send(uint64_t number, Change& change);
   bool confirm(Change& change) const;
+  void look_up(uint64_t number, Change& change);
   void on_written(uint64_t number, const Result<std::string>& answer);
   size_t count_bans(const BanTable& table, int64_t now_ns) const;
-  void forget_sent(const Change& change);
   void on_progress();
 
   Front& front_;
@@ -67,14 +70,12 @@ class FrontBans final : public Part {
   const BanBucket bucket_;
   BanReader reader_;
   BanUpkeep upkeep_;
-  uint64_t kept_reading_ =
-      UINT64_MAX;  // the last of BanReader::readings() that upkeep_ has run for
+  // The last of BanReader::readings() that upkeep_ has run for.
+  uint64_t kept_reading_ = UINT64_MAX;
 
   std::map<uint64_t, Change> changes_;  // by number, in their order
   uint64_t last_change_ = 0;
-  // The latest ban or unban of each identity that is on its way, so that the next one can follow it.
-  std::map<std::string, Ban> sent_;
-  std::optional<size_t> ban_count_;  // with those of sent_; counted once in each advance()
+  std::optional<size_t> ban_count_;  // with those on their way; counted once in each advance()
   bool advances_soon_ = false;
   MemberTimer<FrontBans> timer_{*this, &FrontBans::advance};
 };
