@@ -59,6 +59,7 @@ def store_during_an_election(client, text):
 def the_first_copy(site):
     store(site.backend, "chat.a", *range(1, 201))
     front = site.front(is_cut=True)
+    front.skip_first_bans()
     with front.backend() as client:
         client.subscribe("$PIPIT.LAST.50.chat.a")
         equal(older(client, 151)["error"]["code"], 503)
@@ -121,7 +122,8 @@ def restarts(front):
     front.stop()
     shutil.rmtree(front.folder / "copies")
     front.launch()
-    equal(older(front.ready().backend())["error"]["code"], 503)
+    front.ready().skip_first_bans()
+    equal(older(front.backend())["error"]["code"], 503)
     front.line.heal()
     front.await_line()
     answer = older(front.backend())
@@ -238,6 +240,7 @@ def test_what_cannot_be_copied():
         site.create_stream("JOBS", subjects=["jobs"], retention="workqueue")
         store(site.backend, "jobs", "a job")
         front = site.front("history: [CHAT, JOBS]", is_cut=True)
+        front.skip_first_bans()
         client = front.backend()
         client.request("$JS.API.STREAM.CREATE.CHAT", '{"name":"CHAT","subjects":["local"]}')
         store(client, "local", "mine")
