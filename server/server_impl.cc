@@ -18,6 +18,7 @@
 #include "server/mqtt/mqtt.h"
 #include "server/takeover.h"
 #include "server/threads/callback_scope.h"
+#include "server/web/presence/fronts/shared_presence.h"
 #include "transport/platform/handover.h"
 #include "transport/platform/socket.h"
 #include "transport/platform/thread.h"
@@ -93,6 +94,7 @@ void Server::Impl::add_parts([[maybe_unused]] fronts::Front& front) {
   // Bans.
 
   // Presence.
+  front.add(std::make_unique<presence::SharedPresence>(front));
 }
 
 void Server::Impl::warn_of(const std::string& misfit) {

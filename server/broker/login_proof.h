@@ -25,6 +25,8 @@ class LoginProof {
   virtual State now(int64_t unix_ns) const = 0;
   // The name of a user who logs in by a key; empty: the key is all there is.
   virtual std::string_view user_name() const { return {}; }
+  // What presence shows of the user beside its name: a JSON object, or empty.
+  virtual std::string_view presence_data() const { return {}; }
   // [any reactor] After a reload: whether the new settings would accept the client with the same
   // rights.
   virtual bool holds_with(const Settings&) const { return true; }

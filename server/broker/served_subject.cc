@@ -39,8 +39,9 @@ ServedSubject ServedSubject::read(std::string_view subject) {
   } else if (verb == "BEFORE") {
     served.kind = Kind::before;
     complete = number(served.sequence) && number(served.count);
-  } else if (verb == "PRESENCE") {
+  } else if (verb == "PRESENCE" || verb == "COUNT") {
     served.kind = Kind::presence;
+    served.is_count = verb == "COUNT";
   }
   if (served && complete && proto::is_valid_subject(rest)) served.inner = rest;
   return served;

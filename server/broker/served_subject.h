@@ -3,7 +3,7 @@
 //   SUB $PIPIT.LAST.<count>.<inner>                      the last stored messages, then the new ones
 //   SUB $PIPIT.AFTER.<sequence>.<inner>                  those after a sequence, then the new ones
 //   SUB $PIPIT.EVENTS.<stream>.<id>.<sequence>.<inner>   the same for an event stream; `$PIPIT.NEW.<stream>.<inner>`: new ones
-//   SUB $PIPIT.PRESENCE.<inner>                          who is subscribed
+//   SUB $PIPIT.PRESENCE.<inner>                          who is subscribed; `$PIPIT.COUNT.<inner>`: how many
 //   PUB $PIPIT.BEFORE.<sequence>.<count>.<inner>         a request for older stored messages
 //
 // The right to subscribe to the inner subject allows all of them. Such subscriptions are not in the account's trie, so no
@@ -22,6 +22,7 @@ struct ServedSubject {
   static constexpr std::string_view kPrefix = "$PIPIT.", kBefore = "$PIPIT.BEFORE.";
 
   Kind kind = Kind::none;
+  bool is_count = false;        // of Kind::presence
   std::string_view inner = {};  // empty: the subject lacks a part, or a number is not one
   std::string_view stream = {};
   uint64_t stream_id = 0, sequence = 0, count = 0;

@@ -63,6 +63,8 @@ void OpenIdReader::provider(const ConfigValue& v, OpenIdProvider& out) {
         {"leeway", seconds(out.leeway_ns)},
         {"user", text(out.user)},
         {"account", text(out.account)},
+        {"presence_claims",
+         [this, &out](const ConfigValue& value) { strings(value, out.presence_claims); }},
         {"permission", permissions},
         {"permissions", permissions}},
        {}, "openid");

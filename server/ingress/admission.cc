@@ -100,6 +100,8 @@ bool Admission::charge_login() {
        {&details.name, &details.lang, &details.version, &details.user, &details.identity})
     login.text_bytes += string_bytes(text->size());
   login.text_bytes += string_bytes(client_.peer_info().certificate.size());
+  if (details.proof != nullptr)
+    login.text_bytes += string_bytes(details.proof->presence_data().size());
   if (const auto& given = details.given)
     login.text_bytes +=
         sizeof *given + given->user.size() + given->password.size() + given->token.size();

@@ -388,6 +388,7 @@ CHAT = changed(ACCOUNTS, {"accounts.A.jetstream": {"streams": [{"name": "S", "su
      "accounts.A.users": [*JOE_ALONE, {"user": "ann", "password": "y"}], "accounts.A.moderators": ["ann"]})
 rows(as_if_started, CHAT, see.refusals("SUB $PIPIT.LAST.1.a 1", "SUB $PIPIT.PRESENCE.a 2", "PUB $PIPIT.BANS r 0\r\n", **AS_JOE),
      *ROOMS, history=["S"], presence=["a"], moderators=["joe"])
+rows(accepted, OPENID, None, "authorization.openid.", presence_claims=["picture"])
 rows(accepted, CHAT, None, *ROOMS, grace=Keys(presence={"subjects": ["a"], "grace": NEVER}))
 rows(refused, BASE, bans_file="@DIR@/bans.json")
 

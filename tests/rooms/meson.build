@@ -29,8 +29,14 @@ foreach name : ['configured_streams', 'origins'] + (tls_found ? ['bans'] : [])
     env: python_env, suite: ['process', 'rooms'], protocol: 'tap', timeout: 120)
 endforeach
 if not sanitized and tls_found
-  foreach name : ['fronts']
+  foreach name : ['fronts', 'presence_fronts']
     test('rooms, ' + name.replace('_', ' '), python, args: [files(name + '_test.py'), short_minutes], env: python_env,
       suite: ['process', 'rooms'], protocol: 'tap', timeout: 180)
   endforeach
+endif
+# Sanitizers have no short minutes. These cases need none.
+if sanitized and tls_found
+  test('rooms, presence fronts', python,
+    args: [files('presence_fronts_test.py'), pipit, 'all_fronts_see_the_union', 'a_short_cut_loses_no_change'],
+    env: python_env, suite: ['process', 'rooms', 'threads'], protocol: 'tap', timeout: 300)
 endif

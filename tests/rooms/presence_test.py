@@ -11,6 +11,7 @@ import sys
 from collections import defaultdict
 
 from tests.mqtt.device import Device
+from tests.rooms.presence_view import View
 from tests.rooms.shared_secret import ISSUER, SECRET, hs256_token
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import (
@@ -159,14 +160,15 @@ def only_the_room_itself_counts():
 
 def refusals_name_the_cause():
     with ServerProcess(PIPIT, config(eve='"chat.open"')) as server:
-        for name, room, cause in (("ann", "chat.*", ": presence needs a subject without wildcards"),
-                                  ("ann", ">", ": presence needs a subject without wildcards"),
+        for name, room, cause in (("ann", "news.*", ": the configuration has no presence for this subject"),
+                                  ("eve", "chat.*", ""),
                                   ("ann", "news", ": the configuration has no presence for this subject"),
                                   ("plain", "chat.lobby", ": the configuration has no presence for this subject"),
                                   ("eve", "chat.lobby", "")):
             client = user(server, name)
-            client.send(f"SUB $PIPIT.PRESENCE.{room} 1")
-            equal(client.flush(), [f"""-ERR 'Permissions Violation for Subscription to "$PIPIT.PRESENCE.{room}"{cause}'"""])
+            for subject in (f"$PIPIT.PRESENCE.{room}", f"$PIPIT.COUNT.{room}"):
+                client.send(f"SUB {subject} 1")
+                equal(client.flush(), [f"""-ERR 'Permissions Violation for Subscription to "{subject}"{cause}'"""])
         equal(Watcher(user(server, "eve"), "$PIPIT.PRESENCE.chat.open").next(), {"present": []})
     with ServerProcess(PIPIT, config('["a..b"]')) as server:
         code, log = server.end()
@@ -362,7 +364,78 @@ def only_those_who_may_receive_are_listed():
         ann.close()
 
 
-CASES = [only_those_who_may_receive_are_listed,
+def view(server, name, subject):
+    return View(NatsClient(server.port(), **({"user": name, "pass": "p"} if name else {})), subject)
+
+
+def counts_follow_the_list():
+    with ServerProcess(PIPIT, config()) as server:
+        tabs = [user(server, "ann", "chat.lobby") for _ in range(2)]
+        count = view(server, "dan", "$PIPIT.COUNT.chat.lobby")
+        equal(count.next(), {"count": 1})
+        watcher = Watcher(user(server, "cat")).until("ann")
+        leave(tabs[0])
+        ben = user(server, "ben", "chat.lobby")
+        equal([count.next(), watcher.next()], [{"count": 2}, joined("ben")])
+        leave(tabs[1])
+        leave(ben)
+        count.until(lobby=0)
+
+
+def a_counted_crowd_gets_few_bytes():
+    with ServerProcess(PIPIT, without_logins()) as server:
+        counts = [view(server, None, "$PIPIT.COUNT.chat.lobby") for _ in range(150)]
+        for count in counts:
+            count.client.subscribe("chat.lobby", 3)
+        for count in counts:
+            check(len(count.until(lobby=150).sizes) < 50 and max(count.sizes) == len('{"count":150}'), count.sizes)
+
+
+def wildcards_show_the_rooms_that_one_may_read():
+    def rights(denied):
+        return config().replace('subscribe: ["chat.*"]', f'subscribe {{ allow: [">"], deny: ["chat.{denied}"] }}')
+
+    with ServerProcess(PIPIT, rights("staff")) as server:
+        ann, _ben = user(server, "ann", "chat.lobby", "chat.staff"), user(server, "ben", "chat.lobby")
+        _stranger = user(server, "other", "chat.elsewhere")
+        everything = [view(server, "dan", f"$PIPIT.PRESENCE.{pattern}") for pattern in ("chat.*", ">", "*.>")]
+        lobbies = view(server, "dan", "$PIPIT.PRESENCE.*.lobby")
+        lists, counts = (view(server, "eve", f"$PIPIT.{verb}.chat.>") for verb in ("PRESENCE", "COUNT"))
+        equal([lists.next(), lists.next()], [{"present": []}, {"present": entries("ann", "ben")}])
+        equal([counts.next(), counts.next()], [{"count": 0}, {"count": 2}])
+        _cat = user(server, "cat", "chat.staff", "chat.garden")
+        ann.send("UNSUB 0")
+        for each in everything:
+            each.until(lobby={"ben"}, staff={"ann", "cat"}, garden={"cat"})
+        lobbies.until(lobby={"ben"})
+        lists.until(lobby={"ben"}, garden={"cat"})
+        counts.until(lobby=1, garden=1)
+        equal([lobbies.seen, lists.seen, counts.seen], [{"lobby"}, {"lobby", "garden"}, {"lobby", "garden"}])
+        reload(server, rights("lobby"), 1)
+        lists.until(staff={"ann", "cat"}, garden={"cat"})
+        counts.until(staff=2, garden=1)
+        reload(server, config('{ subjects: "chat.garden", grace: "0s" }'), 2)
+        everything[0].until(garden={"cat"})
+
+
+def chosen_claims_are_shown():
+    provider = f'issuer: "{ISSUER}", audience: chat, secret: "{SECRET}", presence_claims: [bio, picture, org.roles]'
+    with ServerProcess(PIPIT, without_logins(f"authorization {{ openid {{ {provider} }} }}").replace(
+            '"chat.*"', '{ subjects: "chat.*", grace: "0s" }')) as server:
+        skip_if_left_out(server)
+        claims = {"ann": {"picture": '"<ü>', "org": {"roles": ["a", {"b": 1}], "pay": 2}, "email": "a@example.org"},
+                  "ben": {"bio": "x" * 1015, "picture": "b.png"}, "cat": {}, "dan": {"bio": "x" * 1014, "picture": "d.png"}}
+        pages = [user(server, None, "chat.lobby", auth_token=hs256_token(sub=name, **its)) for name, its in claims.items()]
+        watcher = Watcher(pages[2])
+        equal([entry.get("data") for entry in watcher.next()["present"]],
+              [{"picture": '"<ü>', "org.roles": ["a", {"b": 1}]}, {"picture": "b.png"}, None, {"bio": "x" * 1014}])
+        server.wait_log('the token of "ben": presence omits the claim "bio", because presence_claims may take 1 KB')
+        leave(pages[0])
+        equal(watcher.next(), {"joined": [], "left": [{"id": f"{ISSUER}#ann", "name": "ann"}]})
+
+
+CASES = [only_those_who_may_receive_are_listed, counts_follow_the_list, a_counted_crowd_gets_few_bytes,
+         wildcards_show_the_rooms_that_one_may_read, chosen_claims_are_shown,
          tabs_count_once, tokens_count_by_their_subject, only_the_room_itself_counts, refusals_name_the_cause,
          a_reconnect_within_the_grace_shows_nothing, a_second_login_changes_the_user, reloads_change_rooms_and_rights,
          devices_count_while_they_are_connected, event_streams_count_and_watch, readers_of_history_count,

@@ -9,6 +9,7 @@
 #include "protocol/quote.h"
 #include "protocol/sha256.h"
 #include "server/accounts/tokens/openid/claim_template.h"
+#include "server/accounts/tokens/openid/presence_data.h"
 #include "server/accounts/topic_rules.h"
 #include "server/accounts/user_identity.h"
 #include "server/auth/authenticators.h"
@@ -32,7 +33,7 @@ const Permissions& permissions_for(const OpenIdProvider& provider, std::string_v
 }
 
 // Holds until the provider's settings change.
-class OpenIdProof final : public LoginProof {
+class OpenIdProof : public LoginProof {
  public:
   OpenIdProof(std::shared_ptr<const OpenIdAuthenticator::Terms> terms, int64_t expires_ns)
       : terms_(std::move(terms)), expires_ns_(expires_ns) {}
@@ -48,6 +49,18 @@ class OpenIdProof final : public LoginProof {
  private:
   const std::shared_ptr<const OpenIdAuthenticator::Terms> terms_;
   const int64_t expires_ns_;
+};
+
+// A class of its own, so that other logins take no memory for the data.
+class OpenIdProofWithData final : public OpenIdProof {
+ public:
+  OpenIdProofWithData(std::shared_ptr<const OpenIdAuthenticator::Terms> terms, int64_t expires_ns,
+                      std::string_view data)
+      : OpenIdProof(std::move(terms), expires_ns), data_(data) {}
+  std::string_view presence_data() const override { return data_; }
+
+ private:
+  const std::string data_;
 };
 
 AuthResult turned_away(std::string reason) {
@@ -228,6 +241,7 @@ AuthResult OpenIdAuthenticator::weigh(const Login& login, const openid::OpenIdTo
   auto permissions = openid::expand_permissions(rules, claims, left_out,
                                                 {user.value(), login.client_id}, provider.user);
   if (!permissions.ok()) return turned_away(permissions.take_error().text);
+  const std::string data = openid::presence_data(claims, provider.presence_claims, left_out);
   for (const std::string& what : left_out)
     warn_once("the token of " + proto::quoted(user.value()) + ": " + what);
   verdict.grant.user = std::move(user).value();
@@ -238,8 +252,11 @@ AuthResult OpenIdAuthenticator::weigh(const Login& login, const openid::OpenIdTo
   verdict.grant.sender.is_named = provider.sender_header;
   verdict.grant.rights = broker_.permission_sets->get(permissions.value());
   verdict.grant.expires_ns = openid::end_of_login_ns(claims, provider);
-  verdict.grant.proof = std::make_shared<const OpenIdProof>(
-      shared({verdict.grant.account, provider, templates}), verdict.grant.expires_ns);
+  const auto terms = shared({verdict.grant.account, provider, templates});
+  const int64_t expires_ns = verdict.grant.expires_ns;
+  verdict.grant.proof = data.empty()
+                            ? std::make_shared<const OpenIdProof>(terms, expires_ns)
+                            : std::make_shared<const OpenIdProofWithData>(terms, expires_ns, data);
   return verdict;
 }
 

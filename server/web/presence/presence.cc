@@ -21,14 +21,6 @@ namespace {
 
 constexpr std::string_view kNotConfigured = "the configuration has no presence for this subject";
 
-// `subject` is a literal.
-bool is_room(const Account& account, std::string_view subject) {
-  const RoomOptions* const rooms = account.rooms();
-  return rooms != nullptr && std::ranges::any_of(rooms->presence, [subject](const auto& pattern) {
-           return proto::matches(pattern, subject);
-         });
-}
-
 // With `filter_subscriptions`, a device is also granted subscriptions that get nothing.
 bool may_receive_in(const Endpoint& client, const SubscriptionRecord& sub, std::string_view room) {
   const PermissionSet* const rights = client.rights().get();
@@ -43,7 +35,7 @@ std::string_view room_of(const Endpoint& client, const SubscriptionRecord& sub) 
   if (client.way().protocol == Protocol::mqtt && sub.sid().find('#') != std::string_view::npos)
     return {};
   const std::string_view subject = served ? served.inner : sub.subject();
-  if (proto::has_wildcard(subject) || !is_room(client.account(), subject)) return {};
+  if (proto::has_wildcard(subject) || !covers_room(client.account(), subject)) return {};
   return may_receive_in(client, sub, subject) ? subject : std::string_view();
 }
 
@@ -64,16 +56,24 @@ class PresenceService final : public SubscriptionService {
 
   std::string begin(Endpoint& client, const SubscriptionRecord& sub,
                     const ServedSubject& served) override {
-    if (proto::has_wildcard(served.inner)) return "presence needs a subject without wildcards";
-    if (!is_room(client.account(), served.inner)) return std::string(kNotConfigured);
+    if (!covers_room(client.account(), served.inner)) return std::string(kNotConfigured);
     watchers_[key_of(client, sub)] =
-        table_->watch(client.account(), served.inner, client.subscriptions().ref_of(sub));
+        table_->watch(client.account(), served.inner, client.subscriptions().ref_of(sub),
+                      served.is_count ? Form::count : Form::list, reactor_.after(0));
     set_timer();
     return {};
   }
 
   void end(Endpoint& client, const SubscriptionRecord& sub) override {
     table_->unwatch(watchers_.extract(key_of(client, sub)).mapped());
+  }
+
+  // It may have gained or lost rooms.
+  void on_rights(Endpoint& client, const SubscriptionRecord& sub) override {
+    const RoomTable::Seat& seat = watchers_.find(key_of(client, sub))->second;
+    if (!proto::has_wildcard(seat.subject())) return;
+    table_->restart(seat);
+    set_timer();
   }
 
   void count(Endpoint& client, const SubscriptionRecord& sub, bool is_present) override {
@@ -95,31 +95,33 @@ class PresenceService final : public SubscriptionService {
   void on_settings() override {
     std::vector<router::SubRef> ended;
     for (const auto& [key, seat] : watchers_)
-      if (!is_room(seat.account(), seat.subject())) ended.push_back(seat.watcher->ref);
+      if (!covers_room(seat.account(), seat.subject())) ended.push_back(seat.watcher->ref);
     for (const router::SubRef& ref : ended)
       reactor_.at(ref.connection)->served().end(ref, kNotConfigured);
     for (uint32_t slot = 0; slot < reactor_.slot_count(); ++slot)
       if (Endpoint* const client = reactor_.at(slot)) client->served().renew_presence();
   }
 
+  void set_timer() {
+    if (const int64_t due_ns = table_->next_due_ns(); due_ns != net::TimerHeap::kNever)
+      reactor_.timers().arm(timer_, due_ns);
+  }
+
  private:
   RoomTable::Seat join(const Endpoint& client, std::string_view room) {
     const std::string number = "#" + std::to_string(client.number());
-    return table_->join(client.account(), room,
-                        client.details().identity.empty() ? number : client.details().identity,
-                        client.details().display_name());
+    const ClientDetails& details = client.details();
+    const Person person =
+        Person::of(details.identity.empty() ? number : details.identity, details.display_name(),
+                   details.proof == nullptr ? std::string_view() : details.proof->presence_data());
+    return table_->join(client.account(), room, person, Place::local);
   }
 
   void leave(const Endpoint& client, const SubscriptionRecord& sub, const RoomTable::Seat& seat) {
     const RoomOptions* const rooms = client.account().rooms();
     const bool has_grace = rooms != nullptr && !client.details().identity.empty() &&
                            may_receive_in(client, sub, seat.subject());
-    table_->leave(seat, has_grace ? reactor_.after(rooms->presence_grace_ns) : 0);
-  }
-
-  void set_timer() {
-    if (const int64_t due_ns = table_->next_due_ns(); due_ns != net::TimerHeap::kNever)
-      reactor_.timers().arm(timer_, due_ns);
+    table_->leave(seat, Place::local, has_grace ? reactor_.after(rooms->presence_grace_ns) : 0);
   }
 
   void on_timer() {
@@ -134,6 +136,21 @@ class PresenceService final : public SubscriptionService {
 };
 
 }  // namespace
+
+bool covers_room(const Account& account, std::string_view subject) {
+  const RoomOptions* const rooms = account.rooms();
+  return rooms != nullptr && std::ranges::any_of(rooms->presence, [subject](const auto& pattern) {
+           return proto::collide(pattern, subject);
+         });
+}
+
+std::shared_ptr<RoomTable> table_of(Reactor& reactor) {
+  return static_cast<PresenceService&>(*reactor.presence()).table();
+}
+
+void schedule_reports(Reactor& reactor) {
+  static_cast<PresenceService&>(*reactor.presence()).set_timer();
+}
 
 void serve(Reactor& reactor) {
   Broker& broker = reactor.broker();

@@ -3,17 +3,36 @@
 //   {"present":[{"id":"ann","name":"Ann"}]}                 the first message; it replaces all earlier ones
 //   {"joined":[{"id":"ben","name":"Ben"}],"left":[]}        each later one
 //
+// An entry that has not left may have "data": LoginProof::presence_data(). $PIPIT.COUNT.SUBJECT gets {"count":2} instead. Each
+// message has "partial":true while people of other fronts may be missing.
+//
+// If SUBJECT has wildcards, the subject of each message names its room. A message with the subscription's own subject comes
+// first, and replaces all earlier ones. It comes again when "partial" or the client's rights change.
+//
 // "id" is the client's identity. A client without one is a user of its own: "#" and the number of its connection, with the
 // name that it gave itself. Such a client has no grace, because it cannot return under that id.
 #pragma once
+#include <memory>
+#include <string_view>
 
 namespace pipit {
+struct Account;
 class Reactor;
-}
+}  // namespace pipit
 
 namespace pipit::presence {
 
+class RoomTable;
+
 // Gives the reactor its service. Call it for each reactor of a broker, in their order, before they run.
 void serve(Reactor& reactor);
+
+// [any reactor] True if the account has presence for `subject`, or for any room that its wildcards match.
+bool covers_room(const Account& account, std::string_view subject);
+
+// For those who change the table themselves. Both are called on the thread of `reactor`, after serve().
+std::shared_ptr<RoomTable> table_of(Reactor& reactor);
+// Call it after changes, so that the watchers get them.
+void schedule_reports(Reactor& reactor);
 
 }  // namespace pipit::presence

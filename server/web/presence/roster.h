@@ -1,7 +1,8 @@
-// Roster: the users who are subscribed to one subject, and the JSON texts that report them.
+// Roster: the users who are subscribed to one subject, here or at other fronts, and the JSON texts that report them.
 //
 // A user is listed from the first report() after its first subscription, until the first report() after its last
-// subscription and its grace have ended. It knows no threads and no clock.
+// subscription and its grace have ended. By the same rule for the local subscriptions alone, it is a local user: other fronts
+// learn only of these. It knows no threads and no clock.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -12,41 +13,65 @@
 
 namespace pipit::presence {
 
+// Each member is JSON text.
+struct Person {
+  // Longer names are cut.
+  static constexpr size_t kMaxNameBytes = 256;
+  // `identity` and `name` are plain text.
+  static Person of(std::string_view identity, std::string_view name, std::string_view data);
+
+  std::string id, name;
+  std::string data;  // empty: it has none
+};
+
+// Where a user is subscribed.
+enum class Place : uint8_t { local, remote };
+
 class Roster {
   struct Member {
-    std::string name;  // as JSON
-    int64_t leaves_ns = 0;
-    uint32_t subscriptions = 0;
-    bool listed = false;
+    std::string details;  // its entry after the id: the name, and then the data
+    int64_t local_leaves_ns = 0, remote_leaves_ns = 0;
+    uint32_t subscriptions = 0, fronts = 0;
+    uint32_t name_size = 0;  // in `details`
+    bool listed = false, local = false;
     bool unsettled = false;  // it is in unsettled_
+    bool counted = false;    // in bytes_
   };
-  using Members = std::map<std::string, Member>;  // by the identity as JSON
+  using Members = std::map<std::string, Member>;  // by Person::id
 
  public:
   // Valid from add() until its remove().
   using User = Members::iterator;
   using Texts = std::vector<std::string>;
-  // Longer names are cut.
-  static constexpr size_t kMaxNameBytes = 256;
   static constexpr int64_t kNever = INT64_MAX;
 
-  // Counts a subscription. A user keeps its first name for as long as it is in the roster.
-  User add(std::string_view identity, std::string_view name);
-  // If this was the user's last subscription, the user leaves at `leaves_ns`.
-  void remove(User user, int64_t leaves_ns);
+  // Each text is {"joined":[...],"left":[...]}. There are none if nothing has changed.
+  struct Changes {
+    Texts listed, local;
+  };
+
+  // Counts a subscription, or a front that has the user. A user keeps its first name and data while it is in the roster.
+  User add(const Person& person, Place place);
+  // If this was the user's last one in that place, it counts there until `leaves_ns`.
+  void remove(User user, Place place, int64_t leaves_ns);
 
   // When report() has something to do, at the earliest. It may be in the past.
   int64_t next_change_ns() const { return next_change_ns_; }
-  // Applies the changes that are due, and returns them as {"joined":[...],"left":[...]}; nothing if there are none.
-  // No text is longer than `max_bytes`, unless a single user makes it so.
-  Texts report(int64_t now_ns, size_t max_bytes);
+  // Applies the changes that are due. No text of `listed` is longer than `max_bytes`, unless a single user makes it so. No
+  // text of `local` is longer than `max_local_bytes`: it omits such a user, and so all users if that is 0.
+  Changes report(int64_t now_ns, size_t max_bytes, size_t max_local_bytes);
   // The listed users as {"present":[...]}. Those that do not fit follow as "joined".
   Texts list(size_t max_bytes) const;
+  // The same for the local users, with the limit of report().
+  Texts local_list(size_t max_local_bytes) const;
 
+  size_t listed_count() const { return listed_count_; }
+  size_t local_count() const { return local_count_; }
   // Its users, including those in their grace.
   size_t size() const { return members_.size(); }
-  // An estimate of the memory of its users.
+  // An estimate of the memory of its users. Whoever adds a remote one counts that, with bytes_of().
   size_t bytes() const { return bytes_; }
+  static size_t bytes_of(const Person& person);
 
  private:
   static size_t bytes_of(User user);
@@ -55,7 +80,7 @@ class Roster {
   Members members_;
   std::vector<User> unsettled_;  // that may have to be reported
   int64_t next_change_ns_ = kNever;
-  size_t bytes_ = 0;
+  size_t bytes_ = 0, listed_count_ = 0, local_count_ = 0;
 };
 
 }  // namespace pipit::presence

@@ -85,6 +85,18 @@ std::optional<std::string> TokenClaims::text(std::string_view name) const {
   return unquoted(found->second.text);
 }
 
+std::string TokenClaims::json(std::string_view name) const {
+  if (const auto found = members_.find(name); found != members_.end()) return found->second.text;
+  for (size_t dot = name.find('.'); dot != std::string_view::npos; dot = name.find('.', dot + 1)) {
+    const auto outer = members_.find(name.substr(0, dot));
+    if (outer == members_.end()) continue;
+    const std::optional<TokenClaims> inner = parse(outer->second.text);
+    if (std::string value = inner ? inner->json(name.substr(dot + 1)) : ""; !value.empty())
+      return value;
+  }
+  return {};
+}
+
 std::optional<double> TokenClaims::time(std::string_view name) const {
   const auto found = members_.find(name);
   if (found == members_.end()) return std::nullopt;

@@ -30,6 +30,8 @@ class TokenClaims {
   std::vector<std::string> values(std::string_view name) const { return find(name).texts; }
   // Like values(), for a claim that is a single text.
   std::optional<std::string> text(std::string_view name) const;
+  // The claim of any type as the token has it, found as by find(). Empty: it is missing.
+  std::string json(std::string_view name) const;
   // Seconds since 1970, as of "exp".
   std::optional<double> time(std::string_view name) const;
 
