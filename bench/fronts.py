@@ -51,6 +51,7 @@ WRITES_EVERY_S, MOVES_EVERY_S = 20, 50  # each page, on average
 FILLER = b"x" * 80
 FEW = f"presence: bytes on the links for each, with {ROOM_SIZE} watchers in a room"
 MANY = f"presence: the same with {ROOM_SIZE * (1 + MORE_WATCHERS)} watchers"
+REPETITION = re.compile(rb"(LMSG \S+ \d+\r\nchange \S+ \S+ 0 0 (\d+) \2\n\r\n)")
 SENT_AT = re.compile(rb"~(\d+)")
 
 
@@ -170,7 +171,10 @@ class Crowd:
 
 @dataclass
 class Use:
-    """Of all fronts together, of the hub, and of all links in both directions."""
+    """Of all fronts together, of the hub, and of all links in both directions.
+
+    The bytes are without the repetitions of the rooms' numbers, which come every 30 s and would fall into any phase.
+    """
 
     seconds: float = 0
     fronts_cpu_s: float = 0
@@ -188,6 +192,9 @@ class Site:
                 backend.send(b"".join(backend.frame(f"chat.{room}", text) for room in range(1, args.pages // ROOM_SIZE)))
                 backend.request("chat.0", text)
         self._lines = [stack.enter_context(Line(self.hub.port("leafnode connections"))) for _ in range(fronts)]
+        self.repetitions: list[int] = []  # their sizes
+        for line in self._lines:
+            line.on_piece = lambda piece: self.repetitions.extend(len(text) for text, _ in REPETITION.findall(piece))
         configs = [FRONT.replace("@NUMBER@", str(number)).replace("@PORT@", str(line.port))
                    for number, line in enumerate(self._lines, 1)]
         self.fronts = [stack.enter_context(ServerProcess(args.pipit, config)).ready() for config in configs]
@@ -207,7 +214,7 @@ class Site:
 
     def _totals(self) -> Use:
         return Use(time.monotonic(), sum(map(cpu_ns, self.fronts)) / 1e9, cpu_ns(self.hub) / 1e9,
-                   sum(line.moved for line in self._lines))
+                   sum(line.moved for line in self._lines) - sum(self.repetitions))
 
 
 def measure(args: argparse.Namespace, fronts: int) -> dict[str, float]:
@@ -258,6 +265,7 @@ def measure(args: argparse.Namespace, fronts: int) -> dict[str, float]:
             "presence: CPU of the hub for each, µs": moving.hub_cpu_s / moves * 1e6,
             FEW: moving.link_bytes / moves,
             MANY: watched.link_bytes / moves,
+            "presence: besides, bytes on the links for a room in 30 s": 2 * fronts * max(site.repetitions, default=0),
         }
 
 
@@ -266,17 +274,17 @@ def main() -> int:
     parser.add_argument("pipit")
     parser.add_argument("--hub", help="a nats-server; without it the hub is a Pipit")
     parser.add_argument("--pages", type=int, default=10_000, help=f"a multiple of {ROOM_SIZE}")
-    parser.add_argument("--seconds", type=float, default=6, help="of each phase")
+    parser.add_argument("--seconds", type=float, default=5, help="of each phase")
     args = parser.parse_args()
     if args.pages < 2 * ROOM_SIZE or args.pages % ROOM_SIZE:
         parser.error(f"--pages has to be a multiple of {ROOM_SIZE}, for at least two rooms")
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    sys.setswitchinterval(0.0002)  # the lines are threads of this program
     one, two = measure(args, 1), measure(args, 2)
     print(f"| {args.pages:,} pages in {args.pages // ROOM_SIZE:,} rooms | one front | two fronts |\n|---|---:|---:|")
     for what in one:
         print(f"| {what} | {one[what]:,.1f} | {two[what]:,.1f} |")
-    # A repetition of the rooms' numbers may fall into either phase.
-    return int(two[MANY] > 2.5 * two[FEW])
+    return int(two[MANY] > 1.5 * two[FEW])
 
 
 if __name__ == "__main__":

@@ -39,7 +39,7 @@ class View:
 
     def _changed(self, room: str, message: dict[str, Any]) -> set[str]:
         before: set[str] = set() if "present" in message else self.rooms.get(room, set())
-        joined = [entry["name"] for entry in message.get("present", message.get("joined"))]
+        joined = [entry["name"] for entry in message["present" if "present" in message else "joined"]]
         left = {entry["name"] for entry in message.get("left", [])}
         check(len(before | set(joined)) == len(before) + len(joined) and left <= before, message, "after", before)
         return (before | set(joined)) - left

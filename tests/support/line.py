@@ -4,6 +4,7 @@ import contextlib
 import socket
 import threading
 import time
+from collections.abc import Callable
 from typing import Self
 
 
@@ -17,6 +18,7 @@ class Line:
         self._rate, self._delay_s = rate, delay_s
         self.accepted = 0
         self.moved = 0  # bytes in both directions
+        self.on_piece: Callable[[bytes], None] = lambda _: None  # sees them, one call at a time
         self._down = False
         self._moving = threading.Event()
         self._moving.set()
@@ -94,6 +96,7 @@ class Line:
                 self._moving.wait()
                 with self._lock:
                     self.moved += len(piece)
+                    self.on_piece(piece)
                 target.sendall(piece)
                 if self._rate:
                     time.sleep(len(piece) / self._rate)
