@@ -66,7 +66,7 @@ EXEMPTIONS = [
               rules="rooms_*"),
     Exemption(IMPOSSIBLE, "the moderator of the table is a configured user, and on_login replaces these", logins="on_login",
               rules="rooms_ban"),
-    Exemption(EXEMPT, "presence covers one server", "leaf*", rules="rooms_presence"),
+    Exemption(EXEMPT, "presence crosses only links with rooms", "leaf*", rules="rooms_presence"),
     Exemption(EXEMPT, "history is for the NATS protocol and HTTP", "leaf* mqtt*", rules="rooms_history"),
     # Templates.
     Exemption(EXEMPT, "whoever issues permissions for one user writes its name itself", logins="on_login *callout *jwt",

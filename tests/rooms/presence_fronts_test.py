@@ -4,6 +4,7 @@
 presence_fronts_test.py PIPIT_SHORT_MINUTES [CASE...]
 """
 
+import contextlib
 import json
 import signal
 import sys
@@ -243,18 +244,32 @@ class Stranger:
     """A front whose notes the test writes. The clients of a genuine hub are trusted."""
 
     def __init__(self, site):
-        self.client = NatsClient(site.hub.port(), **BACKEND)
-        self.client.subscribe("$PIPIT.FRONTS.PRESENCE.run1")
-        self._beating = NatsClient(site.hub.port(), **BACKEND)
+        self.client, self._asked, self._beating = (NatsClient(site.hub.port(), **BACKEND) for _ in range(3))
+        self._asked.subscribe("$PIPIT.FRONTS.PRESENCE.run1")
+        self._asked.flush()
+        self._lobby = None  # it does not answer
         self._ended = threading.Event()
-        beats = threading.Thread(target=self._beat)
-        beats.start()
-        site.callback(beats.join)
+        for task in (self._beat, self._answer):
+            threading.Thread(target=task, daemon=True).start()
         site.callback(self._ended.set)
 
     def _beat(self):
-        while not self._ended.wait(0.1):
-            self._beating.publish("$PIPIT.FRONTS.HEARTBEAT", json.dumps({"name": "stranger", "run": "run1"}))
+        with contextlib.suppress(OSError):
+            while not self._ended.wait(0.1):
+                self._beating.publish("$PIPIT.FRONTS.HEARTBEAT", json.dumps({"name": "stranger", "run": "run1"}))
+
+    def _answer(self):
+        with contextlib.suppress(OSError):
+            while True:
+                _, asker, subject, ask, *_ = self._asked.next().data.decode().split()
+                if not (lobby := self._lobby):
+                    continue
+                number, parts, lost = lobby
+                notes = [f"{'last' if part is parts[-1] else 'list'} run1 chat.lobby {ask} {index} 0 {number}\n"
+                         + json.dumps({"joined": self.entries(part)}) for index, part in enumerate(parts)]
+                for index, note in enumerate([*notes, f"done run1 {subject} {ask} {len(parts)} 0 0\n"]):
+                    if index != lost:
+                        self._asked.publish("$PIPIT.FRONTS.PRESENCE." + asker, note)
 
     @staticmethod
     def entries(names):
@@ -265,24 +280,18 @@ class Stranger:
         self.client.publish("$PIPIT.FRONTS.ROOM.chat.lobby", f"change run1 chat.lobby 0 0 {after} {number}\n{text}")
 
     def answer(self, number, *parts, lost=None):
-        """Waits for a request, and answers the latest. Each part is a list of names."""
-        self.client.kept.append(self.client.next())
-        self.client.flush()
-        kind, asker, subject, ask, *_ = self.client.kept.pop().data.decode().split()
-        self.client.kept.clear()
-        equal(kind, "ask")
-        notes = [f"{'last' if index == len(parts) - 1 else 'list'} run1 chat.lobby {ask} {index} 0 {number}\n"
-                 + json.dumps({"joined": self.entries(part)}) for index, part in enumerate(parts)]
-        for index, note in enumerate([*notes, f"done run1 {subject} {ask} {len(parts)} 0 0\n"]):
-            if index != lost:
-                self.client.publish("$PIPIT.FRONTS.PRESENCE." + asker, note)
+        """Its answer to all requests from now on. Each part is a list of names."""
+        self._lobby = number, parts, lost
+
+    def stop_answering(self):
+        self._lobby = None
 
 
 def lost_notes_are_made_up_for():
     with Site(BINARY, GENUINE, {}, REAL) as site:
         stranger, front = Stranger(site), site.front(rooms())
-        view = watch(front)
         stranger.answer(5, ["ann"], ["ben"], ["cat"], lost=1)
+        view = watch(front)
         view.until(partial=True, lobby={"ann"})
         stranger.answer(5, ["ann"], ["ben"], ["cat"])
         view.until(lobby={"ann", "ben", "cat"})
@@ -293,8 +302,8 @@ def lost_notes_are_made_up_for():
         view.until(lobby={"ben", "cat", "dan"})
         # A missing change, a repetition that shows one, and texts that are no change.
         for number, (after, text) in enumerate(((9, None), (11, ""), (11, '{"joined":[{"id":1}]}'), (12, "{")), 10):
-            stranger.change(after, number, ["never"], text=text)
             stranger.answer(number, ["ben", f"user{number}"])
+            stranger.change(after, number, ["never"], text=text)
             view.until(lobby={"ben", f"user{number}"})
         check("never" not in view.leavers() and "old" not in view.leavers() and "ben" not in view.leavers())
 
@@ -307,9 +316,8 @@ def numbers_are_repeated_and_expected():
         while (note := notes.next())[1]:
             pass
         check(note[0][0] == "change" and note[0][5] == note[0][6] != "0", note)
-        view = watch(front)
         stranger.answer(5, ["ben"])
-        view.until(lobby={"ben"})
+        view = watch(front).until(lobby={"ben"})
         # The note that ben has left is lost, and an empty room is not repeated.
         stranger.answer(0)
         view.until()
@@ -318,9 +326,9 @@ def numbers_are_repeated_and_expected():
 def other_fronts_cannot_exceed_the_memory_limit():
     with Site(BINARY, GENUINE, {}, REAL) as site:
         stranger, front = Stranger(site), site.front(rooms(), more="memory_limit: 48MB")
-        count = watch(front, COUNT)
         stranger.answer(1, ["ann"])
-        count.until(lobby=1)
+        count = watch(front, COUNT).until(lobby=1)
+        stranger.stop_answering()
         for number in range(1, 120):
             stranger.change(number, number + 1, [f"{number}.{each}{'n' * 20_000}" for each in range(10)])
         front.wait_log("presence of other fronts")
