@@ -14,10 +14,11 @@ namespace pipit::proto {
 std::optional<std::string> skip_unless_colliding(std::string_view key, std::string_view pattern);
 
 // Calls `visit(entry)` in the order of the keys for those that have a subject in common with `pattern`, until it returns
-// true. Returns whether it did.
+// true. Returns whether it did. It begins at the key `from`.
 template <class Map, class Visit>
-bool find_colliding(const Map& sorted, std::string_view pattern, const Visit& visit) {
-  for (auto at = sorted.begin(); at != sorted.end();) {
+bool find_colliding(Map& sorted, std::string_view pattern, const Visit& visit,
+                    const std::string& from = {}) {
+  for (auto at = sorted.lower_bound(from); at != sorted.end();) {
     const std::optional<std::string> next = skip_unless_colliding(at->first, pattern);
     if (!next && visit(*at)) return true;
     if (next && next->empty()) break;

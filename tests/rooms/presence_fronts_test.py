@@ -205,6 +205,47 @@ def long_lists_stay_below_the_limit_of_the_hub(hub):
         equal([first.line.accepted, second.line.accepted], [1, 1])
 
 
+def a_user_who_fits_into_no_note_makes_the_list_partial():
+    with Site(BINARY, PIPIT, {}, SHORT, hub_config=HUB + "max_payload: 4096\n") as site:
+        first, second = (site.front(rooms(), more="max_control_line: 16384") for _ in range(2))
+        early = watch(second).until()
+        large, _ann = enter(first, "x" * 4000), enter(first, "ann")
+        early.until(partial=True, lobby={"ann"})
+        late = watch(second, "$PIPIT.COUNT.chat.*").until(partial=True, lobby=1)
+        large.close()
+        early.until(lobby={"ann"})
+        late.until(lobby=1)
+
+
+def a_room_whose_name_is_too_long_makes_wildcards_partial():
+    with Site(BINARY, PIPIT, {}, SHORT) as site:
+        first, second = site.front(rooms()), site.front(rooms())
+        _ben = enter(first, "ben")
+        early = watch(second, "$PIPIT.PRESENCE.chat.*").until(lobby={"ben"})
+        ann = enter(first, "ann", "r" * 300)
+        early.until(partial=True, lobby={"ben"})
+        watch(second).until(lobby={"ben"})
+        late = watch(site.front(rooms()), "$PIPIT.COUNT.chat.*")
+        equal([late.next(), late.until(partial=True, lobby=1).seen], [{"count": 0, "partial": True}, {"lobby"}])
+        ann.close()
+        early.until(lobby={"ben"})
+        late.until(lobby=1)
+
+
+def a_reload_that_adds_rooms_misses_nobody():
+    with Site(BINARY, PIPIT, {}, REAL) as site:
+        first, second = site.front(rooms()), site.front(rooms().replace("chat.*", "chat.lobby"))
+        _ann = enter(first, "ann", "lobby", "garden")
+        view = watch(second, "$PIPIT.PRESENCE.chat.*")
+        while view.is_partial or "lobby" not in view.rooms:
+            view.next()
+        reload(second, '"chat.lobby"', '"chat.*"', 1)
+        _ben = enter(second, "ben", "garden")
+        while "ben" not in view.rooms.get("garden", ()):
+            view.next()
+        check(view.is_partial or view.rooms["garden"] == {"ann", "ben"}, view.rooms)
+
+
 class Tap:
     """Sees the notes on one subject at the hub. That subscription is interest, too."""
 
@@ -350,7 +391,8 @@ CASES += [(f"a_cut_line_makes_the_list_partial, {hub}, {how}", partial(a_cut_lin
           for hub in (GENUINE, PIPIT) for how in ("cut", "freeze")]
 CASES += [(case.__name__, case)
           for case in (a_hub_with_pages_is_a_front, the_people_of_a_restarted_front_leave, a_reload_ends_and_begins_the_sharing,
-                       lost_notes_are_made_up_for, numbers_are_repeated_and_expected,
+                       a_room_whose_name_is_too_long_makes_wildcards_partial, a_user_who_fits_into_no_note_makes_the_list_partial,
+                       a_reload_that_adds_rooms_misses_nobody, lost_notes_are_made_up_for, numbers_are_repeated_and_expected,
                        other_fronts_cannot_exceed_the_memory_limit)]
 
 if __name__ == "__main__":

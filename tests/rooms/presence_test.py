@@ -250,6 +250,9 @@ def event_streams_count_and_watch():
         equal(json.loads(watcher.next()["data"]), {"present": []})
         ann = Events(server, "/sub/chat.lobby", basic("ann", "p"))
         equal(json.loads(watcher.next()["data"]), joined("ann"))
+        counts = Events(server, "/sub/$PIPIT.COUNT.chat.*", basic("eve", "p"))
+        equal([(event["subject"], json.loads(event["data"])) for event in (counts.next(), counts.next())],
+              [("$PIPIT.COUNT.chat.*", {"count": 0}), ("$PIPIT.COUNT.chat.lobby", {"count": 1})])
         ann.answer.close()
         ann.connection.close()
         equal(json.loads(watcher.next()["data"]), left("ann"))
@@ -418,6 +421,20 @@ def wildcards_show_the_rooms_that_one_may_read():
         everything[0].until(garden={"cat"})
 
 
+def a_denied_list_leaves_the_count():
+    denied = 'subscribe { deny: ["$PIPIT.PRESENCE.chat.staff", "$PIPIT.COUNT.chat.lobby"] }'
+    with ServerProcess(PIPIT, config().replace('subscribe: ["chat.*"]', denied)) as server:
+        _ann, eve = user(server, "ann", "chat.lobby", "chat.staff"), user(server, "eve")
+        for subject in ("$PIPIT.PRESENCE.chat.staff", "$PIPIT.COUNT.chat.lobby"):
+            eve.send(f"SUB {subject} 1")
+            equal(eve.flush(), [f"""-ERR 'Permissions Violation for Subscription to "{subject}"'"""])
+        lists = view(server, "eve", "$PIPIT.PRESENCE.chat.*").until(lobby={"ann"})
+        counts = view(server, "eve", "$PIPIT.COUNT.chat.*").until(staff=1)
+        _ben = user(server, "ben", "chat.lobby", "chat.staff", "chat.zoo")
+        equal(lists.until(lobby={"ann", "ben"}, zoo={"ben"}).seen, {"lobby", "zoo"})
+        equal(counts.until(staff=2, zoo=1).seen, {"staff", "zoo"})
+
+
 def chosen_claims_are_shown():
     provider = f'issuer: "{ISSUER}", audience: chat, secret: "{SECRET}", presence_claims: [bio, picture, org.roles]'
     with ServerProcess(PIPIT, without_logins(f"authorization {{ openid {{ {provider} }} }}").replace(
@@ -435,7 +452,7 @@ def chosen_claims_are_shown():
 
 
 CASES = [only_those_who_may_receive_are_listed, counts_follow_the_list, a_counted_crowd_gets_few_bytes,
-         wildcards_show_the_rooms_that_one_may_read, chosen_claims_are_shown,
+         wildcards_show_the_rooms_that_one_may_read, a_denied_list_leaves_the_count, chosen_claims_are_shown,
          tabs_count_once, tokens_count_by_their_subject, only_the_room_itself_counts, refusals_name_the_cause,
          a_reconnect_within_the_grace_shows_nothing, a_second_login_changes_the_user, reloads_change_rooms_and_rights,
          devices_count_while_they_are_connected, event_streams_count_and_watch, readers_of_history_count,

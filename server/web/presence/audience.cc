@@ -72,9 +72,10 @@ struct Batch::Content {
       const PermissionSet* const rights = checks_rights ? client->rights().get() : nullptr;
       for (const HeldMessage& held : messages) {
         if (rights != nullptr && !client_may_subscribe(*rights, held.message.subject, {})) continue;
-        // Later changes would be wrong without a message that was dropped.
-        if (client->deliver(ref, held.message, held.slab, 0) == Delivered::no)
-          client->served().end(ref, "the client reads too slowly");
+        if (client->deliver(ref, held.message, held.slab, 0) != Delivered::no) continue;
+        // Later changes would be wrong without the message that was dropped.
+        client->served().end(ref, "the client reads too slowly");
+        break;
       }
     }
   }

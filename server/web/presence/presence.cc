@@ -21,6 +21,14 @@ namespace {
 
 constexpr std::string_view kNotConfigured = "the configuration has no presence for this subject";
 
+// True if the account has presence for `subject`, or for any room that its wildcards match.
+bool covers_room(const Account& account, std::string_view subject) {
+  const RoomOptions* const rooms = account.rooms();
+  return rooms != nullptr && std::ranges::any_of(rooms->presence, [subject](const auto& pattern) {
+           return proto::collide(pattern, subject);
+         });
+}
+
 // With `filter_subscriptions`, a device is also granted subscriptions that get nothing.
 bool may_receive_in(const Endpoint& client, const SubscriptionRecord& sub, std::string_view room) {
   const PermissionSet* const rights = client.rights().get();
@@ -136,13 +144,6 @@ class PresenceService final : public SubscriptionService {
 };
 
 }  // namespace
-
-bool covers_room(const Account& account, std::string_view subject) {
-  const RoomOptions* const rooms = account.rooms();
-  return rooms != nullptr && std::ranges::any_of(rooms->presence, [subject](const auto& pattern) {
-           return proto::collide(pattern, subject);
-         });
-}
 
 std::shared_ptr<RoomTable> table_of(Reactor& reactor) {
   return static_cast<PresenceService&>(*reactor.presence()).table();

@@ -13,10 +13,8 @@
 // name that it gave itself. Such a client has no grace, because it cannot return under that id.
 #pragma once
 #include <memory>
-#include <string_view>
 
 namespace pipit {
-struct Account;
 class Reactor;
 }  // namespace pipit
 
@@ -26,9 +24,6 @@ class RoomTable;
 
 // Gives the reactor its service. Call it for each reactor of a broker, in their order, before they run.
 void serve(Reactor& reactor);
-
-// [any reactor] True if the account has presence for `subject`, or for any room that its wildcards match.
-bool covers_room(const Account& account, std::string_view subject);
 
 // For those who change the table themselves. Both are called on the thread of `reactor`, after serve().
 std::shared_ptr<RoomTable> table_of(Reactor& reactor);

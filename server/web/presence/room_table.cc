@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "protocol/sorted_subjects.h"
 #include "protocol/subject.h"
 #include "protocol/to_size.h"
 #include "server/accounts/lower_limit.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
-#include "server/web/presence/subject_map.h"
 
 namespace pipit::presence {
 namespace {
@@ -178,9 +178,10 @@ void RoomTable::send_changes(Room& room, int64_t now_ns, bool must_send) {
     return;
   }
   send(room, Form::list, changes.listed);
-  for_each_covering(room.scope.patterns, room.subject, [&](const Rooms::value_type& pattern) {
+  proto::find_colliding(room.scope.patterns, room.subject, [&](const Rooms::value_type& pattern) {
     send(pattern.second, Form::list, changes.listed);
     if (has_count_changed) send(pattern.second, Form::count, count_of(room.roster));
+    return false;
   });
 }
 
@@ -188,9 +189,9 @@ void RoomTable::send_changes(Room& room, int64_t now_ns, bool must_send) {
 void RoomTable::send_lists(Room& room, int64_t now_ns) {
   std::vector<Room*> matching;
   if (room.has_wildcard)
-    for_each_matching(room.scope.rooms, room.subject, {}, [&matching](Rooms::value_type& each) {
+    proto::find_colliding(room.scope.rooms, room.subject, [&matching](Rooms::value_type& each) {
       matching.push_back(&each.second);
-      return true;
+      return false;
     });
   for (Room* const each : matching) send_changes(*each, now_ns, false);
   const size_t max_bytes = max_bytes_of(room.scope);
@@ -285,13 +286,14 @@ std::optional<RoomTable::LocalList> RoomTable::next_local_list(const Account& ac
   const std::lock_guard lock(mutex_);
   const Scope& scope = scope_of(account);
   std::optional<LocalList> list;
-  for_each_matching(scope.rooms, pattern, previous, [&](const Rooms::value_type& each) {
+  const auto take = [&](const Rooms::value_type& each) {
     const auto& [subject, room] = each;
-    if (room.number == 0 || subject == previous) return true;
+    if (room.number == 0 || subject == previous) return false;
     list = {subject, room.number,
             with_texts ? room.roster.local_list(scope.max_local_bytes) : Roster::Texts()};
-    return false;
-  });
+    return true;
+  };
+  proto::find_colliding(scope.rooms, pattern, take, previous);
   return list;
 }
 

@@ -32,8 +32,8 @@ constexpr Brackets kLeft{R"({"joined":[],"left":[)", "]}"};
 constexpr std::string_view kIdKey = R"({"id":)", kNameKey = R"(,"name":)", kDataKey = R"(,"data":)";
 constexpr size_t kMemberNodeBytes = 64;  // the links of the map, and what the allocator adds
 
-// What becomes of an entry that exceeds the limit by itself.
-enum class Oversized : uint8_t { kept, omitted };
+// What becomes of an entry that exceeds the limit by itself. Emptied, it is {}.
+enum class Oversized : uint8_t { kept, emptied };
 
 // Writes entries into texts of a limited size.
 class EntryWriter {
@@ -42,13 +42,17 @@ class EntryWriter {
       : max_bytes_(max_bytes), oversized_(oversized), text_(first.open), close_(first.close) {}
 
   void add(std::string_view id, std::string_view details) {
-    const size_t size = kIdKey.size() + id.size() + kNameKey.size() + details.size() + 2;
-    if (oversized_ == Oversized::omitted &&
-        kLeft.open.size() + size + kLeft.close.size() > max_bytes_)
-      return;
+    size_t size = kIdKey.size() + id.size() + kNameKey.size() + details.size() + 2;
+    const bool is_emptied = oversized_ == Oversized::emptied &&
+                            kLeft.open.size() + size + kLeft.close.size() > max_bytes_;
+    if (is_emptied && max_bytes_ == 0) return;
+    if (is_emptied) size = std::string_view(",{}").size();
     if (has_entries_ && text_.size() + size + close_.size() > max_bytes_) next_text();
     if (text_.back() != '[') text_ += ',';
-    text_.append(kIdKey).append(id).append(kNameKey).append(details) += '}';
+    if (is_emptied)
+      text_ += "{}";
+    else
+      text_.append(kIdKey).append(id).append(kNameKey).append(details) += '}';
     has_entries_ = true;
   }
   // Further entries are users who have left. Requires: it has written "joined" so far.
@@ -128,7 +132,7 @@ void Roster::unsettle(User user, int64_t due_ns) {
 
 Roster::Changes Roster::report(int64_t now_ns, size_t max_bytes, size_t max_local_bytes) {
   EntryWriter listed(max_bytes, Oversized::kept, kJoined);
-  EntryWriter local(max_local_bytes, Oversized::omitted, kJoined);
+  EntryWriter local(max_local_bytes, Oversized::emptied, kJoined);
   const std::vector<User> users = std::exchange(unsettled_, {});
   next_change_ns_ = kNever;
   for (const auto user : users) {
@@ -180,7 +184,7 @@ Roster::Texts Roster::list(size_t max_bytes) const {
 }
 
 Roster::Texts Roster::local_list(size_t max_local_bytes) const {
-  EntryWriter all(max_local_bytes, Oversized::omitted, kPresent);
+  EntryWriter all(max_local_bytes, Oversized::emptied, kPresent);
   for (const auto& [id, member] : members_)
     if (member.local) all.add(id, member.details);
   return all.finish();

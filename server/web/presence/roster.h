@@ -57,8 +57,8 @@ class Roster {
 
   // When report() has something to do, at the earliest. It may be in the past.
   int64_t next_change_ns() const { return next_change_ns_; }
-  // Applies the changes that are due. No text of `listed` is longer than `max_bytes`, unless a single user makes it so. No
-  // text of `local` is longer than `max_local_bytes`: it omits such a user, and so all users if that is 0.
+  // Applies the changes that are due. No text of `listed` is longer than `max_bytes`, unless a single user makes it so. In
+  // `local`, the entry of a user that would exceed `max_local_bytes` is {}. If that limit is 0, `local` has no texts.
   Changes report(int64_t now_ns, size_t max_bytes, size_t max_local_bytes);
   // The listed users as {"present":[...]}. Those that do not fit follow as "joined".
   Texts list(size_t max_bytes) const;

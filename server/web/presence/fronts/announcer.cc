@@ -24,6 +24,8 @@ Announcer::Announcer(fronts::Front& front, RoomTable& table)
 Announcer::~Announcer() { front_.reactor().timers().cancel(timer_); }
 
 void Announcer::announce(const RoomTable::LocalChange& change) {
+  if (change.room.size() > PresenceNote::kMaxSubjectBytes)
+    return send(PresenceNote::to_all(), {.kind = PresenceNote::Kind::omits, .subject = ">"});
   send(PresenceNote::to_room(change.room), {.subject = change.room,
                                             .after = change.after,
                                             .number = change.number,
@@ -74,7 +76,10 @@ bool Announcer::step(const JobKey& key, Job& job) {
     send(to, {.kind = Kind::done, .subject = subject, .ask = job.ask, .part = job.parts});
     return false;
   }
-  if (list->room.size() > PresenceNote::kMaxSubjectBytes) return true;
+  if (list->room.size() > PresenceNote::kMaxSubjectBytes) {
+    send(to, {.kind = Kind::omits, .subject = ">"});
+    return true;
+  }
   for (const std::string& text : list->texts)
     send(to, {.kind = &text == &list->texts.back() ? Kind::last : Kind::list,
               .subject = list->room,
@@ -86,7 +91,6 @@ bool Announcer::step(const JobKey& key, Job& job) {
 }
 
 void Announcer::send(std::string_view to, PresenceNote note) {
-  if (note.subject.size() > PresenceNote::kMaxSubjectBytes) return;
   note.front = front_.run();
   const std::string payload = note.write();
   sent_bytes_ += to.size() + payload.size();

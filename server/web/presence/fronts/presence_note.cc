@@ -12,8 +12,8 @@ namespace pipit::presence {
 namespace {
 
 // By PresenceNote::Kind.
-constexpr std::array<std::string_view, 6> kNoteKinds = {"change", "ask",  "list",
-                                                        "last",   "done", "back"};
+constexpr std::array<std::string_view, 7> kNoteKinds = {"change", "ask",  "list", "last",
+                                                        "done",   "back", "omits"};
 
 }  // namespace
 

@@ -11,6 +11,9 @@
 //   last    PRESENCE.<run>   the last part of that list, which shows the state NUMBER
 //   done    PRESENCE.<run>   the end of the answer: all other rooms that SUBJECT matches are empty
 //   back    PRESENCE         the sender's line has returned, so its earlier notes may be lost
+//   omits   PRESENCE[.<run>] replaces a change, a repetition or a list of a room whose subject is too long
+//
+// In TEXT, {} replaces a user that is too large for a note.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -22,7 +25,7 @@ namespace pipit::presence {
 
 // It owns none of its texts.
 struct PresenceNote {
-  enum class Kind : uint8_t { change, ask, list, last, done, back };
+  enum class Kind : uint8_t { change, ask, list, last, done, back, omits };
   // Longer subjects are not shared, because a hub closes a link whose lines or messages are too long.
   static constexpr size_t kMaxSubjectBytes = 256;
   // Of all that precedes the text.

@@ -1,12 +1,10 @@
 #include "server/web/presence/fronts/remote_rooms.h"
 
-#include <algorithm>
 #include <iterator>
-#include <optional>
 #include <utility>
 
 #include "protocol/json_reader.h"
-#include "server/web/presence/subject_map.h"
+#include "protocol/sorted_subjects.h"
 
 namespace pipit::presence {
 namespace {
@@ -42,16 +40,10 @@ constexpr proto::JsonField<Entries> kEntriesFields[] = {
      [](proto::JsonReader& json, Entries& out) { json.read(out.left, kPersonShape, false); }}};
 constexpr proto::JsonShape<Entries> kEntriesShape{"Entries", kEntriesFields};
 
-std::optional<Entries> read_entries(std::string_view text) {
-  Entries entries;
-  const auto is_well_formed = [](const Person& person) {
-    return person.id.starts_with('"') && person.name.starts_with('"') &&
-           (person.data.empty() || person.data.starts_with('{'));
-  };
-  if (!proto::read_json_request(text, false, entries, kEntriesShape).empty() ||
-      !std::ranges::all_of(entries.joined, is_well_formed))
-    return std::nullopt;
-  return entries;
+// Also false for the empty entry that stands for a user who does not fit into a note.
+bool is_complete_entry(const Person& person) {
+  return person.id.starts_with('"') && person.name.starts_with('"') &&
+         (person.data.empty() || person.data.starts_with('{'));
 }
 
 }  // namespace
@@ -89,17 +81,17 @@ bool RemoteRooms::apply_list(const PresenceNote& note, int64_t now_ns) {
 }
 
 bool RemoteRooms::apply_text(const PresenceNote& note, Room& room) {
-  const std::optional<Entries> entries = read_entries(note.text);
-  if (!entries) return false;
-  for (const Person& person : entries->left)
+  Entries entries;
+  if (!proto::read_json_request(note.text, false, entries, kEntriesShape).empty()) return false;
+  for (const Person& person : entries.left)
     if (const auto user = room.users.find(person.id); user != room.users.end())
       remove(room, user, 0);
   bool is_whole = true;
-  for (const Person& person : entries->joined) {
+  for (const Person& person : entries.joined) {
     const size_t bytes = kRemoteUserBytes + person.id.size() + Roster::bytes_of(person);
     if (const auto user = room.users.find(person.id); user != room.users.end())
       user->second.ask = note.ask;
-    else if (reserve(bytes))
+    else if (is_complete_entry(person) && reserve(bytes))
       room.users[person.id] = {table_.join(account_, note.subject, person, Place::remote), note.ask,
                                bytes};
     else
@@ -139,9 +131,9 @@ void RemoteRooms::remove(Rooms::iterator room, int64_t leaves_ns) {
 
 void RemoteRooms::drop(std::string_view pattern, const Choice& choice) {
   std::vector<std::string_view> chosen;
-  for_each_matching(rooms_, pattern, {}, [&](const Rooms::value_type& each) {
+  proto::find_colliding(rooms_, pattern, [&](const Rooms::value_type& each) {
     if (choice(each.first, each.second.heard_ns)) chosen.emplace_back(each.first);
-    return true;
+    return false;
   });
   for (const std::string_view subject : chosen) remove(rooms_.find(subject), 0);
 }

@@ -31,7 +31,8 @@ class RemoteRooms {
   ~RemoteRooms() { drop_all(0); }
   RemoteRooms(const RemoteRooms&) = delete;
 
-  // These two return false if the room is not exact now: a note is missing or malformed, or users did not fit into memory.
+  // These two return false if the room is not exact now: a note is missing or malformed, or users did not fit into it
+  // or into memory.
   bool apply_change(const PresenceNote& note, int64_t now_ns);
   bool apply_list(const PresenceNote& note, int64_t now_ns);
 

@@ -4,10 +4,11 @@
 #include <optional>
 #include <utility>
 
+#include "protocol/sorted_subjects.h"
+#include "protocol/subject.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/web/presence/presence.h"
-#include "server/web/presence/subject_map.h"
 
 namespace pipit::presence {
 namespace {
@@ -68,7 +69,8 @@ void SharedPresence::on_line() {
   knows_others_ = false;
   for (auto& [run, peer] : peers_) peer.rooms.drop_all(end_of_grace_ns());
   peers_.clear();
-  // The front asks who else is there, now and after a tick. Until the answers it seems that there is nobody.
+  // No server has a list of all fronts, so only time can show that there is no other one. The front asks who is there, now
+  // and after a tick. Without this wait, the first lists after a start or a long cut would seem complete.
   if (front_.line() == fronts::Line::up)
     reactor_.timers().arm(others_timer_, reactor_.after(front_.heartbeat_ns() / 4));
   else
@@ -139,9 +141,15 @@ void SharedPresence::check_rooms() {
     ++interest;
   }
   const int64_t overdue_ns = reactor_.now_ns() - kUnconfirmedBeats * front_.heartbeat_ns();
-  for (Peers::value_type& peer : peers_)
+  for (Peers::value_type& peer : peers_) {
     for (const std::string& room : peer.second.rooms.unconfirmed_since(overdue_ns))
       ask_after_gap(peer, room);
+    if (std::optional<int64_t>& omitted_ns = peer.second.omitted_ns;
+        omitted_ns && *omitted_ns < overdue_ns) {
+      omitted_ns.reset();
+      update_all();
+    }
+  }
   schedule_reports(reactor_);
 }
 
@@ -200,10 +208,9 @@ SharedPresence::Interests::iterator SharedPresence::remove_interest(Interests::i
   return next;
 }
 
+// It does not ask this front's configuration, because fronts are reloaded one after the other.
 bool SharedPresence::wants(std::string_view room) const {
-  bool is_covered = false;
-  for_each_covering(interests_, room, [&is_covered](const auto&) { is_covered = true; });
-  return is_covered && covers_room(account_, room);
+  return proto::find_colliding(interests_, room, [](const auto&) { return true; });
 }
 
 void SharedPresence::update(const Interests::value_type& interest) {
@@ -212,12 +219,11 @@ void SharedPresence::update(const Interests::value_type& interest) {
     return table_->set_incomplete(account_, subject, 0);
   bool is_awaited = !knows_others_;
   for (const auto& [run, peer] : peers_) {
-    is_awaited = is_awaited || peer.asks.contains(subject);
-    if (!is_awaited)
-      for_each_matching(peer.asks, subject, {}, [&is_awaited](const Asks::value_type& open) {
-        is_awaited = open.second.is_for_gap;
-        return !is_awaited;
-      });
+    if (peer.omitted_ns && proto::has_wildcard(subject))
+      return table_->set_incomplete(account_, subject, 0);
+    is_awaited = is_awaited || proto::find_colliding(peer.asks, subject, [&](const auto& open) {
+                   return open.first == subject || open.second.is_for_gap;
+                 });
   }
   if (is_awaited)
     table_->set_incomplete(account_, subject, reactor_.after(RoomTable::kPatienceNs));
@@ -231,8 +237,10 @@ void SharedPresence::update_all() {
 }
 
 void SharedPresence::update_covering(std::string_view room) {
-  for_each_covering(interests_, room,
-                    [this](const Interests::value_type& interest) { update(interest); });
+  proto::find_colliding(interests_, room, [this](const Interests::value_type& interest) {
+    update(interest);
+    return false;
+  });
 }
 
 void SharedPresence::receive(std::string_view payload) {
@@ -246,6 +254,10 @@ void SharedPresence::receive(std::string_view payload) {
   if (note->kind == Kind::back) {
     add_peer(peer->first);
     return update_all();
+  }
+  if (note->kind == Kind::omits) {
+    if (!std::exchange(peer->second.omitted_ns, reactor_.now_ns())) update_all();
+    return;
   }
   if (note->kind != Kind::change)
     receive_answer(peer->second, *note);
@@ -305,8 +317,9 @@ void SharedPresence::ask_after_gap(Peers::value_type& peer, std::string_view roo
   if (peer.second.asks.size() < interests_.size() + kMaxGapsOfPeer)
     ask(peer, room).is_for_gap = true;
   else
-    for_each_covering(interests_, room, [&](const Interests::value_type& interest) {
-      ask(peer, interest.first).is_lacking = true;
+    proto::find_colliding(interests_, room, [&](const Interests::value_type& interest) {
+      if (interest.second.listener != 0) ask(peer, interest.first).is_lacking = true;
+      return false;
     });
   update_covering(room);
 }

@@ -11,6 +11,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -59,6 +60,8 @@ class SharedPresence final : public fronts::Part {
     RemoteRooms rooms;
     Asks asks;
     std::map<uint64_t, Asks::iterator> asks_by_id;
+    // When it last omitted a room. While this is set, each subject with wildcards is partial.
+    std::optional<int64_t> omitted_ns;
   };
   using Peers = std::map<std::string, Peer, std::less<>>;  // by run
 
