@@ -4,10 +4,10 @@
     PYTHONPATH=. python3 bench/fronts.py PIPIT [--hub BINARY] [--pages N] [--seconds S]
 
 Each page logs in by a token, and follows the history and the presence of its room. Each room has pages on every front. After
-all have arrived, the pages rest, then write, and then some of them visit a second room. The visits are repeated after each page
+all have arrived, the pages only ping, then write, and then some of them visit a second room. The visits are repeated after each page
 has added watchers, which must not add bytes to the links. The exit status is 1 if they do.
 
-All programs share the machine, so a delay includes the time that this one takes to read.
+All programs share the machine, so a delay includes the time that this one takes to read. The table shows its load.
 """
 
 import argparse
@@ -47,7 +47,7 @@ authorization { timeout: 30, openid { issuer: "@ISSUER@", audience: chat, secret
 leafnodes { remotes: [ { url: "nats://site:site@127.0.0.1:@PORT@", compression: off, rooms: true } ] }
 """.replace("@ISSUER@", ISSUER).replace("@SECRET@", SECRET)
 ROOM_SIZE, HISTORY, MORE_WATCHERS = 10, 20, 4
-WRITES_EVERY_S, MOVES_EVERY_S = 20, 50  # each page, on average
+PINGS_EVERY_S, WRITES_EVERY_S, MOVES_EVERY_S = 10, 20, 50  # each page, on average
 FILLER = b"x" * 80
 FEW = f"presence: bytes on the links for each, with {ROOM_SIZE} watchers in a room"
 MANY = f"presence: the same with {ROOM_SIZE * (1 + MORE_WATCHERS)} watchers"
@@ -179,6 +179,7 @@ class Use:
     seconds: float = 0
     fronts_cpu_s: float = 0
     hub_cpu_s: float = 0
+    own_cpu_s: float = 0  # of this program
     link_bytes: int = 0
 
 
@@ -209,11 +210,12 @@ class Site:
         use, before = Use(), self._totals()
         yield use
         after = self._totals()
+        use.own_cpu_s = after.own_cpu_s - before.own_cpu_s
         use.seconds, use.link_bytes = after.seconds - before.seconds, after.link_bytes - before.link_bytes
         use.fronts_cpu_s, use.hub_cpu_s = after.fronts_cpu_s - before.fronts_cpu_s, after.hub_cpu_s - before.hub_cpu_s
 
     def _totals(self) -> Use:
-        return Use(time.monotonic(), sum(map(cpu_ns, self.fronts)) / 1e9, cpu_ns(self.hub) / 1e9,
+        return Use(time.monotonic(), sum(map(cpu_ns, self.fronts)) / 1e9, cpu_ns(self.hub) / 1e9, time.process_time(),
                    sum(line.moved for line in self._lines) - sum(self.repetitions))
 
 
@@ -231,7 +233,7 @@ def measure(args: argparse.Namespace, fronts: int) -> dict[str, float]:
             crowd.arrive(args.pages)
         crowd.rest(3)  # the first PING of each connection
         with site.measure() as rest:
-            crowd.rest(args.seconds)
+            crowd.pace(some_pages(PINGS_EVERY_S), args.seconds, lambda page: page.send(b"PING\r\n"))
         memory = site.memory()
         writers, movers = some_pages(WRITES_EVERY_S), list(dict.fromkeys(some_pages(2 * MOVES_EVERY_S)))
         writes, moves = len(writers), 2 * len(movers)
@@ -244,6 +246,11 @@ def measure(args: argparse.Namespace, fronts: int) -> dict[str, float]:
         with site.measure() as watched:
             for _ in ("there", "back"):
                 crowd.pace(movers, args.seconds / 2, lambda page: crowd.visit(page, 1 + MORE_WATCHERS))
+        deadline = time.monotonic() + PATIENCE_S
+        while fronts > 1 and not site.repetitions:
+            if time.monotonic() > deadline:
+                raise SystemExit("the fronts repeat no numbers")
+            crowd.rest(1)
         delays = sorted(crowd.delays_ns)
         return {
             "arrival: until all pages have history and presence, s": arrival.seconds,
@@ -252,7 +259,8 @@ def measure(args: argparse.Namespace, fronts: int) -> dict[str, float]:
             "rest: memory of a front without pages, MB": empty / fronts / 2**20,
             "rest: memory for a page, KB": (memory - empty) / args.pages / 1024,
             "rest: memory of the hub, MB": resident_bytes(site.hub) / 2**20,
-            "rest: CPU of the fronts, % of a core": rest.fronts_cpu_s / rest.seconds * 100,
+            f"rest: CPU of the fronts, with a ping of each page in {PINGS_EVERY_S} s, % of a core":
+                rest.fronts_cpu_s / rest.seconds * 100,
             "rest: bytes on the links in a second": rest.link_bytes / rest.seconds,
             "messages: written in a second": writes / writing.seconds,
             "messages: CPU of the fronts for each, µs": writing.fronts_cpu_s / writes * 1e6,
@@ -260,6 +268,7 @@ def measure(args: argparse.Namespace, fronts: int) -> dict[str, float]:
             "messages: bytes on the links for each": writing.link_bytes / writes,
             "messages: median delay from writer to reader, ms": delays[len(delays) // 2] / 1e6,
             "messages: 99th percentile of the delay, ms": delays[len(delays) * 99 // 100] / 1e6,
+            "messages: CPU of this program, % of a core": writing.own_cpu_s / writing.seconds * 100,
             "presence: changes in a second": moves / moving.seconds,
             "presence: CPU of the fronts for each, µs": moving.fronts_cpu_s / moves * 1e6,
             "presence: CPU of the hub for each, µs": moving.hub_cpu_s / moves * 1e6,
