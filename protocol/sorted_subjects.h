@@ -18,7 +18,7 @@ std::optional<std::string> skip_unless_colliding(std::string_view key, std::stri
 template <class Map, class Visit>
 bool find_colliding(Map& sorted, std::string_view pattern, const Visit& visit,
                     const std::string& from = {}) {
-  for (auto at = sorted.lower_bound(from); at != sorted.end();) {
+  for (auto at = from.empty() ? sorted.begin() : sorted.lower_bound(from); at != sorted.end();) {
     const std::optional<std::string> next = skip_unless_colliding(at->first, pattern);
     if (!next && visit(*at)) return true;
     if (next && next->empty()) break;

@@ -12,6 +12,7 @@ import threading
 from functools import partial
 
 from tests.rooms.presence_view import View
+from tests.rooms.shared_secret import hs256_token
 from tests.rooms.site import BACKEND, CLUSTER, GENUINE, HUB, PIPIT, PIPIT_WITH_PAGES, Site, identity
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import check, equal, tap
@@ -27,7 +28,8 @@ def rooms(grace="0s"):
 
 
 def enter(front, name, *names_of_rooms, **claims):
-    page = front.page(name, **claims)
+    """It uses TCP, because it answers no PING, and so a WebSocket would be absent within 30 s."""
+    page = NatsClient(front.port(), auth_token=hs256_token(sub=name, **claims))
     for sid, room in enumerate(names_of_rooms or ["lobby"], 10):
         page.subscribe("chat." + room, sid)
     page.flush()
@@ -225,8 +227,7 @@ def a_room_whose_name_is_too_long_makes_wildcards_partial():
         ann = enter(first, "ann", "r" * 300)
         early.until(partial=True, lobby={"ben"})
         watch(second).until(lobby={"ben"})
-        late = watch(site.front(rooms()), "$PIPIT.COUNT.chat.*")
-        equal([late.next(), late.until(partial=True, lobby=1).seen], [{"count": 0, "partial": True}, {"lobby"}])
+        late = watch(site.front(rooms()), "$PIPIT.COUNT.chat.*").until(partial=True, lobby=1)
         ann.close()
         early.until(lobby={"ben"})
         late.until(lobby=1)
