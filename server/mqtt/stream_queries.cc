@@ -12,6 +12,7 @@
 #include "server/jetstream_host/setup/jetstream_setup.h"
 #include "server/mqtt/records.h"
 #if PIPIT_JETSTREAM
+#include "jetstream/formats/publish_headers.h"
 #include "jetstream/jetstream.h"
 #include "jetstream/stream/stream.h"
 #include "server/jetstream_host/js_host.h"
@@ -106,11 +107,16 @@ void look_at_queued_ids(const Broker& broker, const Account& account,
     std::erase_if(streams, [](const js::SetupRef& stream) {
       return stream->name() != kQueueStream && !stream->config.metadata.contains(js::kOutboxKey);
     });
-    look([&streams](std::string_view id, int64_t since_unix_ns) {
-      return std::ranges::any_of(streams, [&](const js::SetupRef& stream) {
-        const auto seq = stream->store->find_id(stream->id, id, since_unix_ns);
-        return seq && seq.value() != 0;
-      });
+    look([&streams](std::string_view headers, std::string_view id, int64_t since_unix_ns) {
+      const auto has_key = [&](std::string_view key) {
+        return std::ranges::any_of(streams, [&](const js::SetupRef& stream) {
+          const auto seq = stream->store->find_id(stream->id, key, since_unix_ns);
+          return seq && seq.value() != 0;
+        });
+      };
+      // Earlier versions have stored ids without their senders.
+      std::string own;
+      return has_key(js::id_key(headers, id, own)) || (!own.empty() && has_key(id));
     });
     first->mailbox().post(then);
   });

@@ -33,8 +33,9 @@ std::vector<std::string> queue_names(const Broker& broker, const Account& accoun
 bool takes_all_messages(const Broker& broker, const Account& account, std::string_view queue);
 
 // Whether $MQTT_msgs or an outbox has a message with this id that it has got at `since_unix_ns` or later. Of messages that it has deleted
-// it knows only the latest.
-using HasQueuedId = std::function<bool(std::string_view id, int64_t since_unix_ns)>;
+// it knows only the latest. `headers` name its sender.
+using HasQueuedId =
+    std::function<bool(std::string_view headers, std::string_view id, int64_t since_unix_ns)>;
 // This reads the disk. So it calls `look` on the thread of JetStream's API, and `then` on the first reactor, unless the server
 // stops.
 void look_at_queued_ids(const Broker& broker, const Account& account,

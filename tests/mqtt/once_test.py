@@ -101,8 +101,9 @@ def case_a_publisher_sends_pubrel_again_long_after_a_kill():
 
 
 def case_only_the_missing_copy_is_written():
-    for is_killed in (True, False):
-        with Home() as home:
+    named = {"mqtt": "sender_header: true", "top": "no_auth_user: ann, authorization { users: [ { user: ann, password: p } ] }"}
+    for is_killed, settings in ((True, {}), (False, {}), (True, named)):
+        with Home(**settings) as home:
             leave(home, a="$share/g/jobs")
             hub = home.keeper("hub")
             hub.publish("jobs", "first", qos=2)

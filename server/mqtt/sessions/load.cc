@@ -229,12 +229,14 @@ class Loader : public std::enable_shared_from_this<Loader> {
           groups.insert({wish.group, std::string(router::queue_of(wish.group))});
     for (auto& [received, record] : unreleased_) {
       const uint64_t seq = received->stored_seq;
-      if (!received->is_queued && has_id(Records::id_of_copy(seq, {}), record.stored_ns))
+      const std::string_view headers = received->held.message.headers();
+      if (!received->is_queued && has_id(headers, Records::id_of_copy(seq, {}), record.stored_ns))
         received->is_queued = record.is_outdated = true;
-      if (!received->is_in_outbox && has_id(Records::id_of_outbox_copy(seq), record.stored_ns))
+      if (!received->is_in_outbox &&
+          has_id(headers, Records::id_of_outbox_copy(seq), record.stored_ns))
         received->is_in_outbox = record.is_outdated = true;
       for (const std::string& group : groups) {
-        if (!has_id(Records::id_of_copy(seq, group), record.stored_ns)) continue;
+        if (!has_id(headers, Records::id_of_copy(seq, group), record.stored_ns)) continue;
         received->shares.push_back({group, {}, false});
         record.is_outdated = true;
       }
