@@ -293,23 +293,26 @@ Verdict Ingest::find_duplicate(const StreamSetup& setup, const Publish& publish)
   return verdict;
 }
 
-// For an id that an earlier version may have stored, only the message itself tells who has sent it.
+// The store compares hashes, which a sender can make equal to another's, and earlier versions have stored ids without their
+// senders. So the stored message confirms who has sent it.
 uint64_t Ingest::find_stored_id(const StreamSetup& setup, const Publish& publish,
                                 int64_t since_ns) {
   const auto find = [&](std::string_view key) {
     const auto found = setup.store->find_id(setup.id, key, since_ns);
     return found ? found.value() : 0;
   };
+  const auto is_of_sender = [&](uint64_t seq, bool if_gone) {
+    const auto stored = setup.store->read(setup.id, seq);
+    if (!stored) return if_gone;
+    return proto::sender_in(stored.value().headers) == proto::sender_in(publish.headers);
+  };
   if (!inherited_seq_) inherited_seq_ = last_seq_of(setup);
   const std::string_view id = publish.asks[Header::msg_id];
   const bool has_sender = id.size() != publish.id.size();
-  uint64_t seq = find(publish.id);
-  if (has_sender ? seq != 0 : seq == 0 || seq > *inherited_seq_) return seq;
-  if (has_sender) seq = find(id);
-  if (seq == 0 || seq > *inherited_seq_) return 0;
-  const auto first = setup.store->read(setup.id, seq);
-  if (!first) return has_sender ? 0 : seq;
-  return proto::sender_in(first.value().headers) == proto::sender_in(publish.headers) ? seq : 0;
+  if (const uint64_t seq = find(publish.id); seq != 0)
+    return (!has_sender && seq > *inherited_seq_) || is_of_sender(seq, true) ? seq : 0;
+  const uint64_t seq = has_sender && *inherited_seq_ != 0 ? find(id) : 0;
+  return seq != 0 && seq <= *inherited_seq_ && is_of_sender(seq, false) ? seq : 0;
 }
 
 // The body becomes the counter's new value. One that comes from another stream has that one's total
