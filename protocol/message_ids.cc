@@ -25,27 +25,32 @@ bool looks_scoped(std::string_view id) {
          id[length + 1] == ':';
 }
 
-// Replaces each id by `change(id)`. Old versions of nats-server find a header's name anywhere in a block, also inside a value,
-// so this does the same. One line has one id at most: the rest of the line is its value.
+// Calls `change(id, block)` for each id. It may append a scope to `block`, and returns how many bytes it removes from the id.
+// Old versions of nats-server find a header's name anywhere in a block, also inside a value or another id, so this does the
+// same.
 template <class Change>
 std::optional<std::string> with_changed_ids(std::string_view headers, bool with_expected,
                                             const Change& change) {
   constexpr std::string_view kEnd = "-Msg-Id:";
   std::string block;
-  size_t copied = 0;
+  size_t copied = 0, line_end = 0;
   for (size_t at = headers.find(kEnd); at != std::string_view::npos; at = headers.find(kEnd, at)) {
     const std::string_view before = headers.substr(0, at);
     at += kEnd.size();
     if (!before.ends_with("Nats") && !(with_expected && before.ends_with("Nats-Expected-Last")))
       continue;
     at = std::min(headers.find_first_not_of(' ', at), headers.size());
-    const std::string_view id = headers.substr(at, headers.find_first_of("\r\n", at) - at);
-    if (id.empty()) continue;
-    block.append(headers.substr(copied, at - copied)).append(change(id));
-    copied = at += id.size();
+    if (line_end < at) line_end = std::min(headers.find_first_of("\r\n", at), headers.size());
+    if (line_end == at) continue;
+    block.append(headers.substr(copied, at - copied));
+    copied = at += change(headers.substr(at, line_end - at), block);
   }
   if (copied == 0 || block.append(headers.substr(copied)) == headers) return std::nullopt;
   return block;
+}
+
+bool needs_scope(std::string_view sender, std::string_view id) {
+  return !sender.empty() || looks_scoped(id);
 }
 
 }  // namespace
@@ -55,19 +60,21 @@ std::string_view sender_in(std::string_view headers) {
 }
 
 std::string scoped_id(std::string_view sender, std::string_view id) {
-  return sender.empty() && !looks_scoped(id) ? std::string(id) : scope_of(sender).append(id);
+  return needs_scope(sender, id) ? scope_of(sender).append(id) : std::string(id);
 }
 
 std::optional<std::string> with_scoped_ids(std::string_view headers) {
   const std::string_view sender = sender_in(headers);
-  return with_changed_ids(headers, true,
-                          [sender](std::string_view id) { return scoped_id(sender, id); });
+  return with_changed_ids(headers, true, [sender](std::string_view id, std::string& block) {
+    if (needs_scope(sender, id)) block += scope_of(sender);
+    return size_t{0};
+  });
 }
 
 std::optional<std::string> with_plain_ids(std::string_view headers, bool with_expected) {
   const std::string scope = scope_of(sender_in(headers));
-  return with_changed_ids(headers, with_expected, [&scope](std::string_view id) {
-    return id.starts_with(scope) ? id.substr(scope.size()) : id;
+  return with_changed_ids(headers, with_expected, [&scope](std::string_view id, std::string&) {
+    return id.starts_with(scope) ? scope.size() : 0;
   });
 }
 

@@ -120,20 +120,35 @@ def test_ids_before_a_pipit_with_pages():
     ids_count_for_their_senders(PIPIT_WITH_PAGES)
 
 
-def test_an_outbox_of_a_front_keeps_equal_ids_apart():
-    with Site(BINARY, PIPIT_WITH_PAGES, streams={"CHAT": "chat.*", "UP": "up"}) as site:
-        front = site.front()
-        front.line.cut()
-        front.stop()
-        front.config.write_text(front.config.read_text().replace("rooms: true", 'rooms: true, outbox { subjects: ["up"] }'))
+def front_with_an_outbox(site, has_rooms):
+    """Its line is cut."""
+    front = site.front(is_cut=True)
+    front.stop()
+    remote = f'rooms: {json.dumps(has_rooms)}, outbox {{ subjects: ["up"] }}'
+    front.config.write_text(front.config.read_text().replace("rooms: true", remote))
+    front.launch()
+    return front.ready()
+
+
+def an_outbox_keeps_equal_ids_apart(hub, has_rooms):
+    with Site(BINARY, hub, streams={"CHAT": "chat.*", "UP": "up"}) as site:
+        front = front_with_an_outbox(site, has_rooms)
         front.line.heal()
-        front.launch()
-        front.ready().await_line()
+        if has_rooms:
+            front.await_line()
         for name in ("ann", "ben", "ann", "eve"):
             page = front.page(name)
             send(page, "7", subject="up")
             page.request("up", "without an id")
         wait_until(lambda: site.api("STREAM.INFO.UP")["state"]["messages"] == 7)
+
+
+def test_an_outbox_of_a_front_keeps_equal_ids_apart():
+    an_outbox_keeps_equal_ids_apart(PIPIT_WITH_PAGES, True)
+
+
+def test_an_outbox_without_rooms_keeps_equal_ids_apart():
+    an_outbox_keeps_equal_ids_apart(GENUINE, False)
 
 
 def test_ids_on_one_server():

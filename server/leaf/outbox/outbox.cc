@@ -336,10 +336,12 @@ void Outbox::on_pulled(const MessageView& message) {
     proto::remove_header(taken.headers, "Nats-Msg-Id");
     taken.id.clear();
   }
+  // The edge has acknowledged equal ids of two senders, so the hub must not take them for duplicates.
   if (taken.id.empty())
     taken.id = marks_.id_of(taken);
-  else if (scopes_ids_)
-    taken.id = proto::scoped_id(proto::sender_in(taken.headers), taken.id);
+  else if (const std::string_view sender = proto::sender_in(taken.headers);
+           scopes_ids_ || !sender.empty())
+    taken.id = proto::scoped_id(sender, taken.id);
   using Verdict = OutboxMarks::Verdict;
   // One that comes again was refused.
   const bool may_be_sent =
