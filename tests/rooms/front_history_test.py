@@ -84,6 +84,7 @@ def pages_move(site, first, second):
     page, resumed, lost = following(first, "AFTER.203"), events(first, reader.id), following(first, "AFTER.9999")
     equal(older(page, 203)["error"]["code"], 503)
     equal(older(page, 202)["messages"][-1]["seq"], 201)
+    equal(older(page, END)["messages"][-1]["seq"], 201)
     lost.flush()
     equal(list(page.kept) + list(lost.kept), [])
     first.line.heal()
@@ -97,6 +98,7 @@ def pages_move(site, first, second):
 def deletions(site, front):
     client = front.backend()
     check("not permitted" in client.request("$JS.API.STREAM.MSG.DELETE.CHAT", '{"seq":202}').data.decode())
+    check("not permitted" in client.request("$JS.API.STREAM.PURGE.CHAT").data.decode())
     site.api("STREAM.PURGE.CHAT", seq=201)
     site.api("STREAM.MSG.DELETE.CHAT", seq=202)
     await_history(client, [201, 203, 204])
@@ -190,6 +192,22 @@ def test_many_deletions_at_a_pipit():
     many_deletions(PIPIT)
 
 
+def test_a_limit_for_subjects_hides_no_deletion():
+    with Site(BINARY, PIPIT, hub_config=HUB + "max_payload: 8192", minute_s=12) as site:
+        site.api("STREAM.UPDATE.CHAT", name="CHAT", subjects=["chat.*"], max_msgs_per_subject=3)
+        store(site.backend, "chat.first", "first")
+        store(site.backend, "chat.a", *range(2, 1004))
+        front = site.front()
+        await_history(front.backend(), [1001, 1002, 1003])
+        # Both have three messages afterwards, and the list of deleted ones is too long.
+        front.stop()
+        site.api("STREAM.MSG.DELETE.CHAT", seq=1002)
+        store(site.backend, "chat.a", 1004)
+        front.launch()
+        client = front.ready().backend()
+        wait_until(lambda: [each["seq"] for each in older(client)["messages"]] in ([1003, 1004], [1001, 1003, 1004]))
+
+
 def test_the_limits_of_the_hub():
     with Site(BINARY, PIPIT) as site:
         store(site.backend, "chat.a", *range(1, 7))
@@ -204,6 +222,10 @@ def test_the_limits_of_the_hub():
         store(site.backend, "chat.a", 7)
         front.line.heal()
         wait_until(lambda: [each["seq"] for each in older(client)["messages"]][-3:] == [4, 6, 7])
+        site.api("STREAM.UPDATE.CHAT", name="CHAT", subjects=["chat.*"], allow_rollup_hdrs=True)
+        site.backend.request("chat.a", "8", header_block([(b"Nats-Rollup", b"sub")]))
+        wait_until(lambda: copy_info(client).get("config", {}).get("allow_rollup_hdrs"))
+        await_history(client, [8])
 
 
 def test_the_choice_of_a_copy():

@@ -40,6 +40,7 @@ js::StreamConfig copy_config(const js::StreamConfig& origin, int64_t created_ns,
   copy.allow_rollup = origin.allow_rollup;
   // A client that deleted a message here would be told of success, and all other fronts would keep it.
   copy.deny_delete = true;
+  copy.deny_purge = !origin.allow_rollup;  // rollups need purges
   copy.metadata[kCreatedKey] = std::to_string(created_ns);
   std::string& subjects = copy.metadata[kSubjectsKey];
   if (!origin.subject_transform)

@@ -66,8 +66,10 @@ Result<CopyState> settle_copy(js::Manager& manager, const OriginInfo& origin,
       return copy_fault(
           "this server has a stream of that name, which it has not made as a copy; "
           "delete that stream, or declare it in `streams`");
+    // An update can neither change the mirror nor allow purges again.
     if (origin_created_ns(old->config) == origin.created_ns &&
-        old->config.mirror == config(false).mirror)
+        old->config.mirror == config(false).mirror &&
+        !(old->config.deny_purge && origin.config.allow_rollup))
       copy.is_complete = is_complete_copy(old->config);
     else
       PIPIT_TRY(delete_copy(manager, origin.config.name));

@@ -28,6 +28,7 @@ constexpr int64_t kAskPauseNs = 100 * kNsPerMs;
 constexpr int64_t kLostRoundNs = 90 * kNsPerSecond;
 // A cluster may give one wrong answer, or none, while a leader changes.
 constexpr int kAnswersToBelieve = 2;
+constexpr int64_t kHeartbeatsOfScan = 120;  // ten minutes
 
 Result<OriginInfo> origin_in(const JsApiClient::Answer* answer) {
   if (answer == nullptr || answer->body.empty())
@@ -224,8 +225,8 @@ void StreamCopy::on_settled(const CopyState& copy) {
 
 // ---- Step 3.
 
-// Without a surplus, a message that the copy's own limits have removed may still hide a deletion. That is worth a list, but
-// too usual for a scan.
+// Equal counts may hide a deletion: the copy's limit for a subject has removed an older message in its place. A busy stream
+// with that limit looks so in each round, so scans for it are rare.
 void StreamCopy::find_deleted(bool has_surplus) {
   if (round_->origin.may_list_deleted(front_.max_payload()))
     return ask_hub(R"({"deleted_details":true})", [this](OriginInfo origin) {
@@ -233,7 +234,11 @@ void StreamCopy::find_deleted(bool has_surplus) {
       round_->origin.counts = origin.counts;
       on_deleted(std::move(origin.deleted), true);
     });
-  if (!has_surplus) return end_round({});
+  const Reactor& home = front_.reactor();
+  if (!has_surplus &&
+      (round_->origin.config.max_msgs_per_subject <= 0 || home.now_ns() < next_scan_ns_))
+    return end_round({});
+  next_scan_ns_ = home.now_ns() + kHeartbeatsOfScan * front_.heartbeat_ns();
   round_->scan = std::make_shared<DeletionScan>(
       front_.api(), front_.hub_api(), round_->origin,
       [this](SequenceRanges ranges, bool is_last) { on_deleted(std::move(ranges), is_last); },

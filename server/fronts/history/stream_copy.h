@@ -71,6 +71,7 @@ class StreamCopy {
   OriginInfo::Counts searched_;           // the origin when its deleted messages were last found
   js::store::SequenceRange deleted_end_;  // its last deleted range then
   uint64_t lag_ = 0, ticks_ = 0;
+  int64_t next_scan_ns_ = 0;  // monotonic: no scan without a surplus begins before it
   int doubts_ = 0;  // answers in a row by which the copy has more than the origin ever had
   int failures_ = 0;
   std::string fault_;

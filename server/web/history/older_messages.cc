@@ -19,8 +19,8 @@
 namespace pipit::rooms {
 namespace {
 
-// A sequence so far beyond the end of a stream is not that of a message: it asks for the newest ones.
-constexpr uint64_t kFarBeyondEnd = 100'000'000;
+// JavaScript's Number.MAX_SAFE_INTEGER. From here on a sequence asks for the newest messages that this server has.
+constexpr uint64_t kNewestSequence = (uint64_t{1} << 53) - 1;
 constexpr int64_t kCopyPatienceNs = 2 * kNsPerSecond, kLookAtCopyNs = 10 * kNsPerMs;
 
 void reply_to_requester(Endpoint& client, std::string_view reply, std::string_view json) {
@@ -101,10 +101,8 @@ void OlderMessages::request(Endpoint& client, const ServedSubject& asked, std::s
   requests_.push_back({++last_number_, client.origin(), &client.account(), client.rights().shared(),
                        std::string(reply), std::move(choice.stream), std::move(query)});
   Request& added = requests_.back();
-  if (is_copy(client.account(), *added.stream))
-    if (const auto state = added.stream->store->state(added.stream->id);
-        state && added.query.position < state.value().last_seq + kFarBeyondEnd)
-      added.ahead_since_ns = reactor_.after(0);
+  if (is_copy(client.account(), *added.stream) && asked.sequence < kNewestSequence)
+    added.ahead_since_ns = reactor_.after(0);
   start_reads();
 }
 
