@@ -4,7 +4,9 @@
     front_bans_test.py PIPIT [CASE...]
 """
 import base64
+import http.client
 import json
+import shutil
 import signal
 import sys
 import time
@@ -12,8 +14,9 @@ from contextlib import closing
 from functools import partial
 
 from tests.rooms.shared_secret import hs256_token
-from tests.rooms.site import CLUSTER, GENUINE, HUB, PIPIT, PIPIT_WITH_PAGES, Site, identity
-from tests.support.server_process import WebClient, check, equal, tap, wait_until
+from tests.rooms.site import BACKEND, CLUSTER, GENUINE, HUB, PIPIT, PIPIT_WITH_PAGES, Site, identity
+from tests.support.nats_client import NatsClient
+from tests.support.server_process import PATIENCE_S, Client, WebClient, check, equal, tap, wait_until
 
 BINARY = sys.argv[1]
 BUCKET, KEYS = "KV_PIPIT_BANS", "$KV.PIPIT_BANS."
@@ -90,7 +93,13 @@ def changes_reach_every_front(hub):
         check(is_banned(first, "cat") and is_banned(second, "cat"))
         equal(site.api("STREAM.INFO." + BUCKET)["config"]["num_replicas"], 3 if hub == CLUSTER else 1)
 
+        events = http.client.HTTPConnection("127.0.0.1", second.port("websocket clients"), timeout=PATIENCE_S)
+        events.request("GET", "/sub/news", headers={"Authorization": "Bearer " + hs256_token(sub="ben")})
+        stream, by_tcp = events.getresponse(), Client(second.port(), protocol=0, auth_token=hs256_token(sub="ben"))
+        equal((stream.status, by_tcp.flush()), (200, []))
         answer = must(mia, "BAN", "ben", reason="Spam & more")
+        check(b"Revoked: banned until " in stream.read())
+        equal(rest(by_tcp), ["-ERR 'User Authentication Revoked'"])
         notice = f"banned until {answer['until']}, reason: Spam%20%26%20more'"
         equal((rest(ben), greeting(second, "ben")), ([REVOKED + notice], REFUSED + notice))
         equal(stored(site, subject_of("ban", "ben"))["reason"], "Spam & more")
@@ -275,6 +284,33 @@ def entries_are_lost_on_the_way(hub):
             wait_until(lambda names=names: all(is_banned(front, name) for name in names))
 
 
+def test_a_hub_returns_with_an_older_store():
+    with new_site(PIPIT) as site:
+        front, hub = site.front(), site.hub
+        store, copy = hub.folder / "store", hub.folder / "copy"
+
+        def restart_hub(while_stopped):
+            front.line.cut()
+            hub.stop()
+            while_stopped()
+            hub.launch()
+            front.line.target = hub.ready().port("leafnode connections")
+            site.backend = site.enter_context(NatsClient(hub.port(), **BACKEND))
+            front.await_line("down")
+
+        restart_hub(lambda: shutil.copytree(store, copy))
+        front.line.heal()
+        front.await_line()
+        must(front.page("mia"), "BAN", "ben")
+        wait_until(lambda: front.fronts()[""]["bans_revision"] == 1)
+        restart_hub(lambda: (shutil.rmtree(store), copy.rename(store)))
+        # This ban gets the sequence that the front has read already.
+        entry = json.dumps({"until": time.time_ns() + HOUR_NS})
+        equal(json.loads(site.backend.request(subject_of("ban", "cat"), entry).data)["seq"], 1)
+        front.line.heal()
+        wait_until(lambda: is_banned(front, "cat") and stored(site, subject_of("ban", "ben")))
+
+
 def test_a_reload_ends_rooms():
     with new_site(PIPIT) as site:
         front = site.front()
@@ -346,7 +382,8 @@ CASES = [(f"{case.__name__.replace('_', ' ')}, {hub}", partial(case, hub))
                       bans_from_before_rooms, the_bucket_shrinks, unread_changes_of_a_fast_clock) for hub in (GENUINE, PIPIT)]
 CASES += [("changes reach every front, Pipit with pages", partial(changes_reach_every_front, PIPIT_WITH_PAGES)),
           ("a new front waits for the bucket", test_a_new_front_waits_for_the_bucket), ("full disks", test_full_disks),
-          ("a reload ends rooms", test_a_reload_ends_rooms)]
+          ("a reload ends rooms", test_a_reload_ends_rooms),
+          ("a hub returns with an older store", test_a_hub_returns_with_an_older_store)]
 # An election takes many seconds, so these run only if they are named.
 LONG = [("a cluster loses a server", test_a_cluster_loses_a_server),
         ("changes reach every front, cluster", partial(changes_reach_every_front, CLUSTER))]

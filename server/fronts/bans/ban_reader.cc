@@ -50,8 +50,8 @@ void BanReader::start() {
 void BanReader::stop() {
   fail({});
   failures_ = 0;
-  has_caught_up_ = is_current_ = false;
-  ++reading_;
+  // A hub that returns from a crash or a backup may give the same sequences to other entries.
+  read_again();
 }
 
 void BanReader::fail(std::string why) {
@@ -116,6 +116,8 @@ void BanReader::read_again() {
   purged_seq_ = 0;
   has_caught_up_ = is_current_ = false;
   ++reading_;
+  // This puts the rest in force, and withdraws the revision.
+  merge_soon();
 }
 
 void BanReader::forget(const BanKey& key, uint64_t seq) {

@@ -1,8 +1,8 @@
 // BanReader: follows the hub's bucket of bans, creates it if it is missing, and puts its entries in force by Bans::merge().
 //
 // It asks STREAM.INFO, pulls for two seconds from a consumer of its own, and begins again. It reads from the first entry
-// after a start, and when the bucket is another one; after a cut it resumes. Pulls have no max_bytes, for which nats-server may
-// skip a message. If a delivery is lost, a new consumer begins after the last entry that has arrived.
+// after a start or a cut, and when the bucket is another one. Pulls have no max_bytes, for which nats-server may skip a
+// message. If a delivery is lost, a new consumer begins after the last entry that has arrived.
 //
 // Use it on the front's reactor, outside of deliveries.
 #pragma once
