@@ -209,7 +209,9 @@ def a_lost_bucket(hub):
         second.line.freeze()
         must(mia, "UNBAN", "cat")
         site.api("STREAM.DELETE." + BUCKET)
-        wait_until(lambda: stored(site, subject_of("ban", "ben")) and state(site)["messages"] == 3)
+        # It asks the front, because nats-server 2.9 can crash when it looks for a message in a stream that is being created.
+        wait_until(lambda: first.fronts()[""]["bans_revision"] == 3)
+        check(stored(site, subject_of("ban", "ben")) and state(site)["messages"] == 3)
         # The revision that front2 has last sent is higher, but it is that of the old bucket.
         equal(must(mia, "BAN", "dan")["fronts"], {"confirmed": 1, "silent": ["front2"]})
         second.line.cut()

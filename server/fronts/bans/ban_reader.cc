@@ -83,7 +83,10 @@ void BanReader::inspect() {
   bucket_.ask(js::api::stream_info(BanBucket::kStream),
               while_running([this, on_created](const Result<std::string>& answer) {
                 if (!answer.ok() && answer.error().code == Errc::not_found) {
+                  // nats-server may still be removing the folder, and would remove the new bucket's, too.
+                  const bool was_there = read_.bucket != 0;
                   read_again();
+                  if (was_there) return fail("the bucket was deleted");
                   return bucket_.create(while_running(on_created));
                 }
                 if (!answer.ok()) return fail(answer.error().text);
@@ -182,14 +185,10 @@ void BanReader::on_delivery(const JsApiClient::Answer* answer) {
   if (outstanding_ == 0) return;
   if (answer == nullptr) return end_pull([this] { fail("the hub did not answer in time"); });
   if (answer->reply.empty()) {
-    using Kind = js::PullStatus::Kind;
-    const js::PullStatus status = js::parse_pull_status(answer->headers);
-    if (status.kind == Kind::timeout) return end_pull([this] { on_idle(); });
-    return end_pull([this, is_deleted = status.kind == Kind::deleted,
-                     text = std::string(answer->headers.substr(0, answer->headers.find('\r')))] {
-      fail("the hub answers " + text);
-      if (is_deleted && failures_ == 1) start();
-    });
+    if (js::parse_pull_status(answer->headers).kind == js::PullStatus::Kind::timeout)
+      return end_pull([this] { on_idle(); });
+    const std::string status(answer->headers.substr(0, answer->headers.find('\r')));
+    return end_pull([this, status] { fail("the hub answers " + status); });
   }
   const js::AckPlace place = answer->place();
   if (place.consumer_seq != ++consumer_seq_)
