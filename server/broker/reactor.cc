@@ -317,7 +317,9 @@ size_t Reactor::add_connections(ReactorSnapshot& s, const SnapshotRequest& reque
   for (; from < end; ++from) {
     const Endpoint* const connection = slots_[from].get();
     if (connection == nullptr || connection->closing()) continue;
-    if (connection->is_link()) {
+    // The subscriptions of a hub arrive before its first PONG. Until then its link does not count as connected.
+    if (connection->is_link() &&
+        ((connection->cid() & kOfHub) == 0 || connection->stats().rtt_ns != 0)) {
       ++s.leaf_links;
       if (request.links) s.links.push_back(connection->snapshot(request.subscriptions));
     }

@@ -121,14 +121,20 @@ void LeafLink::join(Peer peer, LeafRules rules, bool alone) {
   update_room();
   account_->leaf_links.fetch_add(1, std::memory_order_relaxed);
   notify_account();
-  note(ConnectionEvent::Kind::connected);
-  note(ConnectionEvent::Kind::authenticated);
+  if (!leads_to_hub()) report_connected();
   interest_->add_reader(*this, cid_, alone);
   fixed_ = fixed_interest(*account_, broker_, reactor_.settings().options);
   for (const std::string& subject : fixed_) announce(subject, {}, 1);
   reactor_.timers().arm(ping_timer_, reactor_.after(kFirstPingNs));
   pauses().pause(Pause::leaf_interest);
   if (interest_->complete()) interest_complete();
+}
+
+void LeafLink::report_connected() {
+  reported_ = true;
+  on_connected();
+  note(ConnectionEvent::Kind::connected);
+  note(ConnectionEvent::Kind::authenticated);
 }
 
 // Not at once: this may be inside a read.
@@ -138,6 +144,9 @@ void LeafLink::announce_more() {
   if (closing_ || !interest_->complete()) return;
   if (interest_->tell_more(*this, kAnnouncedPerTurn))
     return reactor_.timers().arm(announce_timer_, reactor_.now_ns());
+  // Each side announces all its interest before it answers a PING.
+  outbound_.keep_ahead();
+  if (!reported_) after_round_trip([this] { report_connected(); });
   on_announced();
   pauses().resume(Pause::leaf_interest);
 }
@@ -451,7 +460,7 @@ void LeafLink::after_round_trip(std::function<void()> then) {
 
 void LeafLink::on_pong() {
   if (pongs_ == pings_) return;
-  if (++pongs_ == pings_) {
+  if (++pongs_ == pings_ || stats_.rtt_ns == 0) {
     stats_.rtt_ns = std::max<int64_t>(reactor_.now_ns() - last_ping_ns_, 1);
     adapt_compression(stats_.rtt_ns);
   }
@@ -475,11 +484,13 @@ void LeafLink::on_ping_timer() {
     ++reactor_.counters().stale_connections;
     return fail(proto::err::kStale, proto::CloseReason::stale_connection);
   }
-  // Any byte of the other side shows that the link is alive. The first PING measures the round trip.
+  // Any byte of the other side shows that the link is alive.
   const bool is_silent = stats_.rtt_ns == 0 || now - last_read_ns_ >= options.ping_interval_ns / 2;
   if (is_silent) ++silent_pings_;
   // A side that only receives gives such a sign, too: the other's PING may wait in a proxy behind megabytes.
-  if (!std::exchange(has_written_, false) || is_silent) ping();
+  // The first of these PINGs measures the round trip: an earlier one has waited behind the interest.
+  const bool is_first = !std::exchange(has_measured_, true);
+  if (!std::exchange(has_written_, false) || is_silent || is_first) ping();
   reactor_.timers().arm(ping_timer_, reactor_.after(options.ping_interval_ns));
 }
 
@@ -488,7 +499,7 @@ void LeafLink::before_close() {
     interest_->remove_reader(*this);
     account_->leaf_links.fetch_sub(1, std::memory_order_relaxed);
     notify_account();
-    note(ConnectionEvent::Kind::disconnected, proto::reason_text(reason_));
+    if (reported_) note(ConnectionEvent::Kind::disconnected, proto::reason_text(reason_));
   }
   joined_ = false;
   resume_publishers();

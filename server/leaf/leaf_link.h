@@ -114,6 +114,8 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   virtual void on_connect(std::string_view json);
   // All interest of the account is on its way to the other side.
   virtual void on_announced() {}
+  // The link counts as connected: at join(), or, if it leads to a hub, when the hub's interest has arrived.
+  virtual void on_connected() {}
   // The time of expect_within() is over.
   virtual void on_late() {}
   virtual void on_error(std::string_view text) = 0;
@@ -185,6 +187,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   void ping();
   void on_pong();
   void announce_more();
+  void report_connected();
   void on_ping_timer();
 
   // leaf_backlog.cc
@@ -234,6 +237,8 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   bool has_written_ = false;  // since the last turn of `ping_timer_`
   bool overflows_ = false;    // messages were dropped since the link last had room
   bool joined_ = false;
+  bool reported_ = false;      // as connected
+  bool has_measured_ = false;  // `ping_timer_` has sent a PING
 };
 
 }  // namespace pipit

@@ -57,9 +57,12 @@ class LeafOutbound {
     last.messages += message;
     last.message_bytes += bytes;
   }
-  // Ahead of all but the first batch.
+  // append_early() does not overtake what is pending now.
+  void keep_ahead() { early_batch_ = batches_.size() - 1; }
+  // Ahead of all but the first batch, and those of keep_ahead().
   void append_early(std::string_view text, ChunkPool& pool) {
-    batches_.front().out.append(text, pool);
+    batches_[early_batch_].out.append(text, pool);
+    if (early_batch_ > 0 && early_batch_ + 1 < batches_.size()) between_ += text.size();
   }
   // Shows the stream what is pending. True if it took everything.
   bool flush(net::ByteStream& stream, ChunkPool& pool) {
@@ -70,6 +73,7 @@ class LeafOutbound {
       }
       memory_ -= batches_.front().memory;
       batches_.pop_front();
+      if (early_batch_ > 0) --early_batch_;
       if (batches_.size() > 1) between_ -= batches_.front().out.pending();
     }
     return false;
@@ -90,7 +94,7 @@ class LeafOutbound {
 
   void forget_counts() {
     Batch& only = batches_.front();
-    between_ = memory_ = only.memory = 0;
+    between_ = memory_ = only.memory = early_batch_ = 0;
     only.messages = {};
     only.message_bytes = 0;
     last_slab_ = nullptr;
@@ -99,6 +103,7 @@ class LeafOutbound {
   std::deque<Batch> batches_;  // never empty
   size_t between_ = 0;         // bytes in those between the first and the last
   size_t memory_ = 0;          // of all but the last
+  size_t early_batch_ = 0;     // the index of the one to which append_early() writes
   const std::byte* last_slab_ = nullptr;
 };
 

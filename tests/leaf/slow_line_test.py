@@ -28,7 +28,7 @@ from tests.leaf.remotes_test import make_certificate
 from tests.support.line import Line
 from tests.support.nats_client import NatsClient
 from tests.support.nkeys import Key
-from tests.support.server_process import ServerProcess, Skipped, equal, tap
+from tests.support.server_process import ServerProcess, Skipped, equal, tap, wait_until
 
 RATE = 64_000
 UNCOMPRESSED = ", compression: off"  # the payloads would not fill the line
@@ -149,6 +149,19 @@ def test_a_message_that_is_larger_than_the_hub_takes():
         equal([len(client.next().data) for client in (here, here, there)], [2000, 1000, 1000])
         near.wait_log("a message of 2000 bytes on x is not sent")
         equal([near.json("/leafz")["leafs"][0]["too_large_msgs"], line.accepted], [1, accepted])
+
+
+def test_a_link_is_shown_when_the_subscriptions_of_its_hub_have_arrived():
+    """They are more than the hub sends in one batch, which a PONG could overtake."""
+    count = 6000
+    for binary in (PIPIT, None):
+        with alone(binary=binary, rate=8 * RATE) as (far, line):
+            there = NatsClient(far.port())
+            there.send(b"".join(b"SUB devices.%d.%s %d\r\n" % (n, b"x" * 50, n) for n in range(count)))
+            there.flush()
+            with ServerProcess(PIPIT, config=spoke_config(line.port, BY_THE_LINE + UNCOMPRESSED)) as near:
+                wait_until(lambda near=near: near.json("/leafz")["leafs"])
+                equal(min(near.json("/leafz")["leafs"][0]["subscriptions"], count), count)
 
 
 if __name__ == "__main__":

@@ -164,7 +164,7 @@ struct LeafnodeOptions {
 // A connection to another server as leaf node or hub, or a remote that has none:
 // Server::leafnodes(). Times are in nanoseconds; start_ns counts from 1970, UTC.
 struct LeafnodeInfo {
-  bool connected = false;
+  bool connected = false;    // of a link to a hub: also its subscriptions have arrived
   bool is_spoke = false;     // this server is the leaf node, and the other one its hub
   std::string account = {};  // of this server
   std::string server = {};   // name of the other one; empty: not connected

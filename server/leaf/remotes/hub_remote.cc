@@ -220,14 +220,15 @@ void HubRemote::take(const std::shared_ptr<DialedHub>& dialed, const std::string
   if (stopped_.load()) return;
   const std::string where = join_host_port(dialed->peer.host, dialed->peer.port);
   OutboundLeafLink::Events events;
-  events.on_joined = [self = shared_from_this(), where](const std::string& hub) {
+  events.on_joined = [self = shared_from_this()] {
     self->attempts_ = 0;
-    self->connected_ = true;
+    self->joined_ = true;
     self->advised_ = false;
-    {
-      const std::lock_guard lock(self->mutex_);
-      self->changed_ = std::chrono::steady_clock::now();
-    }
+    const std::lock_guard lock(self->mutex_);
+    self->changed_ = std::chrono::steady_clock::now();
+  };
+  events.on_connected = [self = shared_from_this(), where](const std::string& hub) {
+    self->connected_ = true;
     self->say(false, "Leafnode connection created for account: " + self->account_.name + " (" +
                          where + ", " + proto::quoted(hub) + ")");
   };
@@ -295,7 +296,8 @@ void HubRemote::discover(const LeafUrl& by, const std::vector<std::string>& urls
 
 void HubRemote::on_gone(std::string_view why, int64_t pause_ns) {
   if (connected_.load()) lost_ns_ = broker_.wall_ns(net::Loop::now_ns());
-  const bool was_joined = connected_.exchange(false);
+  connected_ = false;
+  const bool was_joined = std::exchange(joined_, false);
   if (outbox_) outbox_->link_down();
   {
     const std::lock_guard lock(mutex_);

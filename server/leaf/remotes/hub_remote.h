@@ -39,7 +39,7 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
   HubRemote(Broker& broker, LeafDirectory& directory, LeafRemote remote, MakeStream make_stream);
 
   const LeafRemote& options() const { return remote_; }
-  // Whether the link is established, so that messages pass.
+  // Whether the link is established, and the hub's subscriptions have arrived.
   bool connected() const { return connected_.load(); }
   // Unix time at which the last established link has ended; before the first one, at which this was made.
   int64_t lost_ns() const { return lost_ns_.load(); }
@@ -89,6 +89,7 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
   // Of the reactor:
   int64_t max_payload_ = 0;   // see OutboundLeafLink::Events
   bool was_lowered_ = false;  // by the present link
+  bool joined_ = false;       // the hub has accepted the present link
   // Of the thread that dials:
   size_t turn_ = 0;  // of the next url
   Random random_;

@@ -97,7 +97,7 @@ void OutboundLeafLink::join_hub(const proto::LeafInfo& info) {
   const std::string hub =
       first_info_.server_name.empty() ? first_info_.server_id : first_info_.server_name;
   was_accepted_ = true;
-  events_.on_joined(hub);
+  events_.on_joined();
   imports_ = info.import_rules;
   int64_t max_payload = 0;
   for (const int64_t max : {first_info_.max_payload, info.max_payload, events_.max_payload})
@@ -117,7 +117,6 @@ bool OutboundLeafLink::hears(std::string_view subject) const {
   return PermissionSet(rights).may_publish(subject);
 }
 
-// A hub announces all its interest before it answers a PING.
 void OutboundLeafLink::on_announced() {
   if (events_.on_open) after_round_trip([this] { events_.on_open(*this); });
 }

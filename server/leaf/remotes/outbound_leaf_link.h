@@ -21,7 +21,8 @@ class OutboundLeafLink final : public LeafLink {
  public:
   // Callbacks are called on the reactor of the link.
   struct Events {
-    std::function<void(const std::string& hub)> on_joined;
+    std::function<void()> on_joined;
+    std::function<void(const std::string& hub)> on_connected;  // see LeafLink::on_connected()
     // Both sides know each other's interest.
     std::function<void(OutboundLeafLink& link)> on_open = {};
     // For an outbox: messages whose subjects begin so are taken despite `deny_imports`.
@@ -65,6 +66,7 @@ class OutboundLeafLink final : public LeafLink {
   void start() override { stream_->start(this); }
   void on_info(const proto::LeafInfo& info) override;
   void on_announced() override;
+  void on_connected() override { events_.on_connected(other_side().server_name); }
   void on_late() override;
   void on_error(std::string_view text) override;
   void on_loop() override;
