@@ -50,6 +50,7 @@ class Floor:
     all: bool = False                  # everything but headers of the operating system
 
 
+PACKAGES = "server/package/"  # its programs use the installed library
 THREADS = ("atomic", "condition_variable", "mutex", "thread")
 FLOORS = (
     Floor(VOCABULARY, world=("chrono",)),
@@ -70,6 +71,7 @@ FLOORS = (
           third_party=("simdjson.h",), world=THREADS),
     Floor("server/process/platform/", all=True, system=True),
     Floor("server/", all=True),
+    Floor(PACKAGES, ours=(VOCABULARY,), world=("chrono",)),
     Floor("docs/examples/", ours=(VOCABULARY,), third_party=("uv.h",), system=True,
           world=("chrono", "csignal", "fstream", "future", "thread")),
     Floor("bench/", all=True, system=True),
@@ -138,7 +140,7 @@ def include_fault(root, rows, path, quote, name):
             return f"includes {name}: only platform folders may see the types of the operating system"
         if not allows(floor, path, ours):
             return f"includes {name}: {floor.folder} must not know it"
-        fault = row_fault(rows, path, ours)
+        fault = None if path.startswith(PACKAGES) else row_fault(rows, path, ours)
         return fault and f"includes {name}: {fault}"
     if THIRD_PARTY.match(name):
         allowed = floor.all or name.startswith(floor.third_party or ("\0",))

@@ -1,0 +1,5 @@
+cmake_minimum_required(VERSION 3.16)
+project(both_ways CXX)
+find_package(pipit REQUIRED CONFIG)
+add_executable(both_ways both_ways.cc)
+target_link_libraries(both_ways PRIVATE pipit::pipit)
