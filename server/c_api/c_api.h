@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "pipit/jetstream.h"
 #include "pipit/pipit.h"
 #include "pipit/server.h"
 
@@ -20,7 +21,8 @@ struct pipit_server {
   pipit_hooks run_mode;  // of the hooks only that
 };
 struct pipit_client {
-  std::unique_ptr<pipit::Client> client;
+  std::shared_ptr<pipit::Client> client;
+  std::string domain = {};  // of JetStream
 };
 struct pipit_sub {
   pipit::Subscription sub;
@@ -48,6 +50,9 @@ inline pipit_msg msg_of(const MessageView& view) {
 // A year is forever, and nothing that is added to it overflows.
 inline std::chrono::milliseconds milliseconds(int64_t count) {
   return std::chrono::milliseconds(std::clamp<int64_t>(count, 0, int64_t{365} * 24 * 3600 * 1000));
+}
+inline JetStream streams_of(const pipit_client* client, int64_t timeout_ms = 5000) {
+  return JetStream(*client->client, milliseconds(timeout_ms)).in_domain(client->domain);
 }
 // A limit from a structure that a program has zeroed means no limit.
 inline int64_t limit(int64_t value) { return value == 0 ? -1 : value; }

@@ -55,6 +55,15 @@ int pipit_connect_in(pipit_server* server, pipit_str account, const pipit_client
   return connect_as(__func__, server, account, options, out, err);
 }
 
+int pipit_client_in_domain(pipit_client* client, pipit_str domain, pipit_client** out,
+                           pipit_error* err) {
+  if (out == nullptr) return invalid(err, __func__, kNullOut);
+  *out = nullptr;
+  if (const char* fault = fault_of(client, true, {domain})) return invalid(err, __func__, fault);
+  *out = new pipit_client{client->client, std::string(view(domain))};
+  return 0;
+}
+
 void pipit_client_close(pipit_client* client) { delete client; }
 int pipit_client_closed(const pipit_client* client) {
   return client == nullptr || client->client->closed() ? 1 : 0;

@@ -120,7 +120,7 @@ int pipit_kv_create(pipit_client* client, const pipit_bucket_config* config, int
   if (client == nullptr || config == nullptr) return invalid(err, __func__, kNullHandle);
   BucketConfig wanted;
   if (const char* fault = read_config(*config, wanted)) return invalid(err, __func__, fault);
-  JetStream streams(*client->client, milliseconds(timeout_ms));
+  JetStream streams = streams_of(client, timeout_ms);
   return give(err, __func__, KeyValue::create_bucket(streams, wanted), out);
 }
 
@@ -132,7 +132,7 @@ int pipit_kv_create_then(pipit_client* client, const pipit_bucket_config* config
   if (on_created == nullptr) return invalid(err, __func__, kNullCallback);
   BucketConfig wanted;
   if (const char* fault = read_config(*config, wanted)) return invalid(err, __func__, fault);
-  JetStream streams(*client->client, milliseconds(timeout_ms));
+  JetStream streams = streams_of(client, timeout_ms);
   return answer(err, __func__,
                 KeyValue::create_bucket(streams, wanted, reporting_bucket(on_created, context)));
 }
@@ -143,7 +143,7 @@ int pipit_kv_open(pipit_client* client, pipit_str bucket, int64_t timeout_ms, pi
   *out = nullptr;
   if (client == nullptr) return invalid(err, __func__, kNullHandle);
   if (broken(bucket)) return invalid(err, __func__, kBroken);
-  JetStream streams(*client->client, milliseconds(timeout_ms));
+  JetStream streams = streams_of(client, timeout_ms);
   return give(err, __func__, KeyValue::open(streams, view(bucket)), out);
 }
 
@@ -153,7 +153,7 @@ int pipit_kv_delete_bucket(pipit_client* client, pipit_str bucket, int64_t timeo
                            pipit_error* err) {
   if (client == nullptr) return invalid(err, __func__, kNullHandle);
   if (broken(bucket)) return invalid(err, __func__, kBroken);
-  JetStream streams(*client->client, milliseconds(timeout_ms));
+  JetStream streams = streams_of(client, timeout_ms);
   return answer(err, __func__, KeyValue::delete_bucket(streams, view(bucket)));
 }
 
@@ -265,7 +265,7 @@ int pipit_kv_open_then(pipit_client* client, pipit_str bucket, int64_t timeout_m
   const Context context(ctx, release);
   if (const char* fault = fault_of(client, on_done != nullptr, {bucket}))
     return invalid(err, __func__, fault);
-  JetStream streams(*client->client, milliseconds(timeout_ms));
+  JetStream streams = streams_of(client, timeout_ms);
   return answer(err, __func__,
                 KeyValue::open(streams, view(bucket), reporting_bucket(on_done, context)));
 }
@@ -276,7 +276,7 @@ int pipit_kv_delete_bucket_then(pipit_client* client, pipit_str bucket, int64_t 
   const Context context(ctx, release);
   if (const char* fault = fault_of(client, on_done != nullptr, {bucket}))
     return invalid(err, __func__, fault);
-  JetStream streams(*client->client, milliseconds(timeout_ms));
+  JetStream streams = streams_of(client, timeout_ms);
   return answer(err, __func__,
                 KeyValue::delete_bucket(streams, view(bucket), reporting(on_done, context)));
 }

@@ -197,7 +197,7 @@ int pipit_obj_create(pipit_client* client, const pipit_obj_config* config, int64
   const char* fault = object_call_fault(client, {}, out != nullptr);
   if (fault == nullptr) fault = read_store_config(config, wanted);
   if (fault != nullptr) return invalid(err, __func__, fault);
-  JetStream streams(*client->client, milliseconds(timeout_ms));
+  JetStream streams = streams_of(client, timeout_ms);
   return give_store(err, __func__, ObjectStore::create_store(streams, wanted), out);
 }
 int pipit_obj_create_then(pipit_client* client, const pipit_obj_config* config, int64_t timeout_ms,
@@ -208,7 +208,7 @@ int pipit_obj_create_then(pipit_client* client, const pipit_obj_config* config, 
   const char* fault = object_call_fault(client, {}, on_done != nullptr);
   if (fault == nullptr) fault = read_store_config(config, wanted);
   if (fault != nullptr) return invalid(err, __func__, fault);
-  JetStream streams(*client->client, milliseconds(timeout_ms));
+  JetStream streams = streams_of(client, timeout_ms);
   return answer(err, __func__,
                 ObjectStore::create_store(streams, wanted, store_callback(on_done, context)));
 }
@@ -218,7 +218,7 @@ int pipit_obj_open(pipit_client* client, pipit_str store, int64_t timeout_ms, pi
   if (out != nullptr) *out = nullptr;
   if (const char* fault = object_call_fault(client, store, out != nullptr))
     return invalid(err, __func__, fault);
-  JetStream streams(*client->client, milliseconds(timeout_ms));
+  JetStream streams = streams_of(client, timeout_ms);
   return give_store(err, __func__, ObjectStore::open(streams, view(store)), out);
 }
 int pipit_obj_open_then(pipit_client* client, pipit_str store, int64_t timeout_ms,
@@ -226,7 +226,7 @@ int pipit_obj_open_then(pipit_client* client, pipit_str store, int64_t timeout_m
   const Context context(ctx, release);
   if (const char* fault = object_call_fault(client, store, on_done != nullptr))
     return invalid(err, __func__, fault);
-  JetStream streams(*client->client, milliseconds(timeout_ms));
+  JetStream streams = streams_of(client, timeout_ms);
   return answer(err, __func__,
                 ObjectStore::open(streams, view(store), store_callback(on_done, context)));
 }
@@ -237,7 +237,7 @@ int pipit_obj_delete_store(pipit_client* client, pipit_str store, int64_t timeou
                            pipit_error* err) {
   if (const char* fault = object_call_fault(client, store, true))
     return invalid(err, __func__, fault);
-  JetStream streams(*client->client, milliseconds(timeout_ms));
+  JetStream streams = streams_of(client, timeout_ms);
   return answer(err, __func__, ObjectStore::delete_store(streams, view(store)));
 }
 int pipit_obj_delete_store_then(pipit_client* client, pipit_str store, int64_t timeout_ms,
@@ -246,7 +246,7 @@ int pipit_obj_delete_store_then(pipit_client* client, pipit_str store, int64_t t
   const Context context(ctx, release);
   if (const char* fault = object_call_fault(client, store, on_done != nullptr))
     return invalid(err, __func__, fault);
-  JetStream streams(*client->client, milliseconds(timeout_ms));
+  JetStream streams = streams_of(client, timeout_ms);
   return answer(err, __func__,
                 ObjectStore::delete_store(streams, view(store), reporting(on_done, context)));
 }
@@ -255,7 +255,7 @@ int pipit_obj_stores(pipit_client* client, int64_t timeout_ms, pipit_on_obj_name
                      void* ctx, pipit_error* err) {
   if (const char* fault = object_call_fault(client, {}, on_names != nullptr))
     return invalid(err, __func__, fault);
-  JetStream streams(*client->client, milliseconds(timeout_ms));
+  JetStream streams = streams_of(client, timeout_ms);
   const auto names = ObjectStore::stores(streams);
   if (names.ok()) tell_store_names(on_names, ctx, names);
   return answer(err, __func__, names);
@@ -265,7 +265,7 @@ int pipit_obj_stores_then(pipit_client* client, int64_t timeout_ms, pipit_on_obj
   const Context context(ctx, release);
   if (const char* fault = object_call_fault(client, {}, on_done != nullptr))
     return invalid(err, __func__, fault);
-  JetStream streams(*client->client, milliseconds(timeout_ms));
+  JetStream streams = streams_of(client, timeout_ms);
   return answer(err, __func__, ObjectStore::stores(streams, [on_done, context](const auto& names) {
                   tell_store_names(on_done, context.get(), names);
                 }));

@@ -24,10 +24,6 @@ static_assert(static_cast<int>(StorageType::memory) == PIPIT_STORAGE_MEMORY);
 static_assert(static_cast<int>(DeliverFrom::last_per_subject) == PIPIT_DELIVER_LAST_PER_SUBJECT);
 static_assert(static_cast<int>(AckPolicy::all_before) == PIPIT_ACK_ALL_BEFORE);
 
-JetStream streams_of(const pipit_client* client, int64_t timeout_ms) {
-  return JetStream(*client->client, milliseconds(timeout_ms));
-}
-
 bool any_broken(const pipit_str* texts, size_t count) {
   if (texts == nullptr) return count > 0;
   return std::any_of(texts, texts + count, [](pipit_str text) { return broken(text); });
@@ -166,13 +162,12 @@ int consume(const char* call, pipit_client* client, pipit_str stream, pipit_str 
   if (client == nullptr) return invalid(err, call, kNullHandle);
   if (on_msg == nullptr) return invalid(err, call, kNullCallback);
   if (broken(stream) || broken(name)) return invalid(err, call, kBroken);
-  auto sub = JetStream(*client->client)
-                 .consume(view(stream), view(name),
-                          {options.max_messages, end_callback(on_end, context, call)},
-                          [on_msg, context](const MessageView& message) {
-                            const pipit_msg msg = msg_of(message);
-                            on_msg(context.get(), &msg);
-                          });
+  auto sub = streams_of(client).consume(view(stream), view(name),
+                                        {options.max_messages, end_callback(on_end, context, call)},
+                                        [on_msg, context](const MessageView& message) {
+                                          const pipit_msg msg = msg_of(message);
+                                          on_msg(context.get(), &msg);
+                                        });
   if (!sub.ok()) return fail(err, call, sub.error());
   *out = new pipit_sub{std::move(sub).value()};
   return 0;
@@ -385,8 +380,7 @@ int pipit_consumer_fetch(pipit_client* client, pipit_str stream, pipit_str name,
   *count = 0;
   if (client == nullptr) return invalid(err, __func__, kNullHandle);
   if (broken(stream) || broken(name)) return invalid(err, __func__, kBroken);
-  auto got =
-      JetStream(*client->client).fetch(view(stream), view(name), most, milliseconds(timeout_ms));
+  auto got = streams_of(client).fetch(view(stream), view(name), most, milliseconds(timeout_ms));
   if (!got.ok()) return fail(err, __func__, got.error());
   for (Message& message : got.value()) out[(*count)++] = keep(std::move(message));
   return 0;
@@ -587,11 +581,11 @@ int pipit_consumer_fetch_then(pipit_client* client, pipit_str stream, pipit_str 
   if (const char* fault = fault_of(client, on_done != nullptr, {stream, name}))
     return invalid(err, __func__, fault);
   return answer(err, __func__,
-                JetStream(*client->client)
-                    .fetch(view(stream), view(name), most, milliseconds(timeout_ms),
-                           reporting_list<Message>(on_done, context, [](const Message& message) {
-                             return msg_of(*message);
-                           })));
+                streams_of(client).fetch(
+                    view(stream), view(name), most, milliseconds(timeout_ms),
+                    reporting_list<Message>(on_done, context, [](const Message& message) {
+                      return msg_of(*message);
+                    })));
 }
 
 int pipit_ack_wait_then(pipit_client* client, const pipit_msg* msg, int64_t timeout_ms,

@@ -9,6 +9,7 @@
 #include "protocol/header_edit.h"
 #include "server/client/jetstream_calls.h"
 #include "server/client/js_api/stream_records.h"
+#include "transport/platform/clock.h"
 
 namespace pipit {
 namespace {
@@ -19,11 +20,22 @@ constexpr std::chrono::nanoseconds kExpires = std::chrono::seconds(30);
 // An answer that has not come by then does not come.
 constexpr std::chrono::milliseconds kGrace{2000}, kRetry{100};
 constexpr size_t kWindow = 256, kWindowMost = 100'000;
-// End the token of an answer that describes the stream, or the consumer.
-constexpr std::string_view kAboutStream = "s", kAboutConsumer = "c";
+// End the token of an answer that describes the stream or the consumer, or that only shows that the server answers.
+constexpr std::string_view kAboutStream = "s", kAboutConsumer = "c", kAboutSilence = "q";
 // Nobody delivers again what an ordered consumer has lost. A heartbeat tells of a loss that no later
 // message shows.
 constexpr std::chrono::nanoseconds kHeartbeat = std::chrono::seconds(5);
+// So many pauses of kGrace in a row are longer than the one between two heartbeats.
+constexpr int kSilentLooks = 4;
+
+StoredTime local_time() { return StoredTime(std::chrono::nanoseconds(net::unix_clock_ns())); }
+
+template <class T>
+Result<T> read_answer(const MessageView& answer, Result<T> (*read)(std::string_view, const char*)) {
+  if (answer.status() == "503")
+    return Error{Errc::not_built, 0, kConsume, "JetStream does not answer"};
+  return read(answer.payload, kConsume);
+}
 
 // Bytes of one request. It ends silently when its last message fills it exactly. Messages of
 // one size never do that to a prime.
@@ -44,17 +56,36 @@ int64_t number_in(std::string_view text) {
   return number;
 }
 
-Result<void> check_order(const ClientLink& link, const Consumption::Order& order,
-                         const char* where) {
+Result<void> check_order(const Consumption::Order& order, const char* where) {
   if (!order.on_message) return Error{Errc::invalid_argument, 0, where, "no callback"};
-  PIPIT_TRY(check_jetstream(link, where));
+  PIPIT_TRY(order.api.check(where));
   // Later requests are made at home, where no call could return that they are denied.
-  if (order.ordered) PIPIT_TRY(check_right(link, js::api::create_consumer({order.stream}), where));
+  if (order.ordered)
+    PIPIT_TRY(check_right(order.api, js::api::create_consumer({order.stream}), where));
   const std::string_view consumer = order.ordered ? std::string_view("any") : order.consumer;
-  return check_right(link, js::api::pull(order.stream, consumer, {}), where);
+  return check_right(order.api, js::api::pull(order.stream, consumer, {}), where);
 }
 
 }  // namespace
+
+int64_t pull_window(const ClientLimits& limits) {
+  constexpr int64_t kLeast = 2, kMost = 256, kShare = 4;
+  const auto room = static_cast<int64_t>(limits.max_pending.load(std::memory_order_relaxed));
+  const int64_t largest = std::max<int64_t>(limits.max_payload.load(std::memory_order_relaxed), 1);
+  return std::clamp(room / kShare / largest, kLeast, kMost);
+}
+
+bool is_interruption(const JsApi& api, const js::PullStatus& status) {
+  using Kind = js::PullStatus::Kind;
+  return status.text == "Leadership Change" ||
+         (api.is_distant() && (status.kind == Kind::shutdown || status.kind == Kind::no_consumer));
+}
+
+bool is_temporary(const Error& error) {
+  constexpr uint16_t kUnavailable = 10008, kStreamOffline = 10118, kConsumerOffline = 10119;
+  return error.api_error == kUnavailable || error.api_error == kStreamOffline ||
+         error.api_error == kConsumerOffline;
+}
 
 Error pull_error(const js::PullStatus& status, const char* where) {
   using Kind = js::PullStatus::Kind;
@@ -70,7 +101,7 @@ bool says_missing(const MessageView& answer) {
   return !read.ok() && read.error().code == Errc::not_found;
 }
 
-Consumption::Consumption(ClientLink& link, Order order)
+Consumption::Consumption(ClientLink& link, Order order, std::chrono::milliseconds timeout)
     : link_(link),
       order_(std::move(order)),
       inbox_(link.make_inbox() + '.'),
@@ -79,16 +110,27 @@ Consumption::Consumption(ClientLink& link, Order order)
                   std::min(order_.most > 0 ? order_.most : kWindow, kWindowMost)),
               .expires_ns = kExpires.count(),
               .max_bytes = pull_bytes(link.limits())},
-      reading_(order_.ordered.has_value()) {}
+      config_(order_.ordered.value_or(ConsumerConfig())),
+      reading_(order_.ordered.has_value()) {
+  if (order_.on_start) awaited_until_ = std::chrono::steady_clock::now() + timeout;
+  if (config_.deliver != DeliverFrom::now) return;
+  // The consumer is made a little later. What is written until then is new as well.
+  config_.deliver = DeliverFrom::time;
+  config_.start_time = local_time();
+}
 
 Result<Subscription> Consumption::begin(const std::shared_ptr<ClientLink>& link, Order order,
                                         std::chrono::milliseconds timeout, const char* where) {
   const auto deadline = std::chrono::steady_clock::now() + timeout;
-  PIPIT_TRY(check_order(*link, order, where));
-  const std::shared_ptr<Consumption> made(new Consumption(*link, std::move(order)));
+  PIPIT_TRY(check_order(order, where));
+  const std::shared_ptr<Consumption> made(new Consumption(*link, std::move(order), timeout));
   auto subscribed = link->subscribe(
       made->inbox_ + '*', "", [made](const MessageView& message) { made->receive(message); },
-      {[made] { made->removed(); }, !made->order_.ordered, false, [made] { made->resumed(); }},
+      {.on_removed = [made] { made->removed(); },
+       .gives_back = !made->order_.ordered,
+       .on_resumed = [made] { made->resumed(); },
+       .on_reconnected = [made] { made->recover(); },
+       .on_refused = [made](std::string_view subject) { made->refused(subject); }},
       timeout);
   if (!subscribed.ok()) {
     Error error = subscribed.take_error();
@@ -146,7 +188,7 @@ Result<void> Consumption::begin_then(ClientLink& link, Order order,
                                      std::chrono::milliseconds timeout,
                                      OnResult<Subscription>::Function then, const char* where) {
   if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
-  PIPIT_TRY(check_order(link, order, where));
+  PIPIT_TRY(check_order(order, where));
   // The timer owns the subscription until `then` gets it.
   struct Start {
     OnResult<Subscription>::Function then;
@@ -205,7 +247,7 @@ void Consumption::call_later(std::chrono::milliseconds delay, bool again) {
 }
 
 void Consumption::removed() {
-  delete_consumer();
+  delete_consumer(consumer_);
   // on_end may only be called by a timer of the subscription, for which Subscription::close() waits.
   if (looked_) call_later(std::chrono::milliseconds(0), false);
 }
@@ -220,8 +262,33 @@ void Consumption::check_subscription() {
 void Consumption::go_on() {
   check_subscription();
   if (ended_) return;
-  if (consumer_.empty()) return begin_anew();
+  if (consumer_.empty()) return find_stream();
   ask_for_more();
+}
+
+void Consumption::recover() {
+  if (ended_) return;
+  give_up_requests();
+  go_on();
+}
+
+// Over a socket only the server knows the rights of the user.
+void Consumption::refused(std::string_view subject) {
+  const auto is = [&](const js::api::Request& request) {
+    return subject == order_.api.subject(request);
+  };
+  if (consumer_.empty() ? is(js::api::create_consumer({order_.stream}))
+                        : is(js::api::pull(order_.stream, consumer_, {})))
+    end({Errc::denied, 0, kConsume, proto::err::publish_violation(subject)});
+}
+
+void Consumption::give_up_requests() {
+  ++round_;
+  silent_looks_ = 0;
+  puller_.forget();
+  if (!order_.ordered) return check_consumer();
+  delete_consumer(std::exchange(consumer_, {}));
+  consumer_seq_ = 0;
 }
 
 // Answers get lost: the last of a request that ran out exactly with a message has no status, and
@@ -231,19 +298,42 @@ void Consumption::look_after() {
   check_subscription();
   if (ended_) return;
   const std::chrono::nanoseconds expires(limits_.expires_ns);
+  const bool is_distant = order_.api.is_distant();
   if (consumer_.empty()) {
-    begin_anew();
-  } else {
-    const bool unanswered =
-        !puller_.is_due() && std::chrono::steady_clock::now() - asked_at_ > expires + kGrace / 2;
+    find_stream();
+  } else if (link_.is_connected()) {
+    if (is_distant) check_silence();
+    // On a slow line the messages of a request may arrive long after its end.
+    const bool unanswered = (!is_distant || silent_looks_ >= kSilentLooks) && !puller_.is_due() &&
+                            std::chrono::steady_clock::now() - asked_at_ > expires + kGrace / 2;
     if (unanswered) puller_.forget();
     ask_for_more();
     if (first || unanswered) check_consumer();
   }
-  call_later(consumer_.empty()
+  call_later(consumer_.empty() || is_distant
                  ? kGrace
                  : std::chrono::duration_cast<std::chrono::milliseconds>(expires) + kGrace,
              true);
+}
+
+// A large message on a slow line is silence, too. The answer to this request would arrive after it.
+void Consumption::check_silence() {
+  if (puller_.is_due())
+    silent_looks_ = 0;
+  else if (++silent_looks_ >= kSilentLooks)
+    (void)send(order_.ordered ? js::api::stream_info(order_.stream)
+                              : js::api::consumer_info(order_.stream, consumer_),
+               std::to_string(round_) + std::string(kAboutSilence));
+}
+
+void Consumption::consumer_checked(const MessageView& message) {
+  const auto answer = read_answer(message, read_success);
+  if (answer.ok())
+    began_ = true;
+  else if (answer.error().code == Errc::not_found)
+    fail(pull_error({js::PullStatus::Kind::no_consumer}, kConsume));
+  else if (answer.error().code == Errc::not_built && !began_ && order_.api.is_distant())
+    end(answer.error());
 }
 
 void Consumption::check_consumer() {
@@ -260,7 +350,7 @@ void Consumption::resumed() {
 }
 
 Result<void> Consumption::send(const js::api::Request& request, const std::string& about) {
-  return send_request(link_, request, inbox_ + about, kConsume);
+  return send_request(order_.api, request, inbox_ + about, kConsume);
 }
 
 void Consumption::not_sent(const Error& error) {
@@ -272,12 +362,18 @@ void Consumption::ask_for_more() {
   const int64_t window = puller_.allowed(limits_.batch);
   // While the callback runs, its message still counts.
   const int64_t overlap = reading_ ? 0 : window / 2 - called_;
-  if (!puller_.is_due(overlap) || ended_ || consumer_.empty() || !is_live() || is_paused()) return;
+  if (!puller_.is_due(overlap) || ended_ || consumer_.empty() || !is_live() || is_paused() ||
+      !link_.is_connected())
+    return;
   js::PullRequest wanted{.batch = window, .max_bytes = limits_.max_bytes, .no_wait = reading_};
   if (!reading_) {
     wanted.batch = std::max<int64_t>(window / 2, 1);
     wanted.expires_ns = limits_.expires_ns;
-    if (order_.ordered) wanted.heartbeat_ns = std::min(kHeartbeat.count(), limits_.expires_ns / 2);
+    if (order_.ordered || order_.api.is_distant())
+      wanted.heartbeat_ns = std::min(kHeartbeat.count(), limits_.expires_ns / 2);
+  } else if (may_skip_) {
+    if (!config_.headers_only) wanted.batch = std::min(window, pull_window(link_.limits()));
+    wanted.max_bytes = 0;
   }
   const js::PullRequest request = puller_.next(std::move(wanted));
   // The subject carries the number asked for, because a refusal does not repeat it.
@@ -293,12 +389,19 @@ void Consumption::receive(const MessageView& message) {
   if (ended_) return;
   if (message.subject.starts_with(inbox_))
     return receive_answer(message.subject.substr(inbox_.size()), message);
+  silent_looks_ = 0;
   if (order_.ordered) {
     const auto place = JetStream::delivery(message);
     if (!place.ok() || place.value().consumer != consumer_) return;
-    if (place.value().consumer_seq != consumer_seq_ + 1) return begin_anew();
+    if (place.value().consumer_seq != consumer_seq_ + 1) return recover();
     ++consumer_seq_;
+    // A replica that is behind may begin earlier than it was asked to.
+    if (place.value().stream_seq <= stream_seq_) {
+      puller_.on_message();
+      return ask_for_more();
+    }
     stream_seq_ = place.value().stream_seq;
+    stored_at_ = place.value().time;
   }
   puller_.on_message();
   called_ = 1;
@@ -328,22 +431,33 @@ bool Consumption::is_closed() const {
 }
 
 void Consumption::receive_answer(std::string_view about, const MessageView& message) {
-  const size_t dash = about.find('-');
-  if (number_in(about.substr(0, dash)) != static_cast<int64_t>(round_)) return;
-  if (about.ends_with(kAboutStream)) return stream_found(message);
-  if (about.ends_with(kAboutConsumer)) {
-    if (says_missing(message)) fail(pull_error({js::PullStatus::Kind::no_consumer}, kConsume));
+  const bool is_creation = about.find_first_not_of("0123456789") == std::string_view::npos;
+  // A repeated request makes a second consumer.
+  if (is_creation && (!consumer_.empty() || std::cmp_not_equal(number_in(about), round_))) {
+    if (const auto surplus = read_answer(message, read_consumer_info); surplus.ok())
+      delete_consumer(surplus.value().name);
     return;
   }
-  if (dash == std::string_view::npos) return consumer_created(message);
-  receive_status(number_in(about.substr(dash + 1)), message);
+  if (std::cmp_not_equal(number_in(about), round_)) return;
+  if (about.ends_with(kAboutStream)) return stream_found(message);
+  if (about.ends_with(kAboutConsumer)) return consumer_checked(message);
+  if (about.ends_with(kAboutSilence)) {
+    if (silent_looks_ >= kSilentLooks) recover();
+    return;
+  }
+  if (is_creation) return consumer_created(message);
+  receive_status(number_in(about.substr(about.find('-') + 1)), message);
 }
 
 void Consumption::receive_status(int64_t asked, const MessageView& message) {
   using Step = js::Puller::Step;
   const js::PullStatus status = js::parse_pull_status(message.headers);
-  if (order_.ordered && std::cmp_greater(status.last_consumer_seq, consumer_seq_))
-    return begin_anew();
+  silent_looks_ = 0;
+  if (order_.ordered && std::cmp_greater(status.last_consumer_seq, consumer_seq_)) return recover();
+  if (is_interruption(order_.api, status)) {
+    give_up_requests();
+    return call_later(kLeaderPause, false);
+  }
   const Step step = puller_.on_status(status, &limits_, asked);
   if (step == Step::wait) return;
   if (step == Step::retry) return call_later(kRetry, false);
@@ -358,12 +472,8 @@ void Consumption::all_read() {
   if (!is_closed()) ask_for_more();
 }
 
-void Consumption::begin_anew() {
-  delete_consumer();
-  ++round_;
-  consumer_.clear();
-  consumer_seq_ = 0;
-  puller_.forget();
+void Consumption::find_stream() {
+  if (!is_live() || !link_.is_connected()) return;
   const auto sent =
       send(js::api::stream_info(order_.stream), std::to_string(round_) + std::string(kAboutStream));
   if (sent.ok()) return;
@@ -372,23 +482,42 @@ void Consumption::begin_anew() {
 }
 
 void Consumption::stream_found(const MessageView& message) {
-  if (message.status() == "503")
-    return end({Errc::not_built, 0, kConsume, "JetStream does not answer"});
-  const auto found = read_stream_info(message.payload, kConsume);
-  if (!found.ok()) return end(found.error());
+  if (!consumer_.empty()) return;
+  const auto found = read_answer(message, read_stream_info);
+  if (!found.ok()) return not_created(found.error());
   const StreamInfo& stream = found.value();
-  const bool known = stream_created_ != StoredTime();
-  // The sequences of another stream say nothing about which messages are new.
-  if (known && (stream.created != stream_created_ || stream.last_seq < stream_seq_))
+  if (stream_created_ == StoredTime()) {
+    stream_created_ = stream.created;
+    choose_start(stream, read_answer_time(message.payload, kConsume).value());
+  }
+  // The sequences of another stream say nothing about which messages are new. Replicas of one stream can differ in their
+  // times of creation, but these are before its messages.
+  const bool is_newer = stream.created != stream_created_ && stream.created > stored_at_;
+  if (is_newer || stream.last_seq < stream_seq_)
     return end({Errc::not_found, 0, kConsume, "the stream was deleted and created again"});
-  stream_created_ = stream.created;
-  last_seq_ = stream.last_seq;
   create_consumer();
 }
 
+void Consumption::choose_start(const StreamInfo& stream, StoredTime server_time) {
+  last_seq_ = stream.last_seq;
+  // The clock of another machine may differ from ours.
+  if (order_.ordered->deliver == DeliverFrom::now && order_.api.is_distant()) {
+    if (std::chrono::steady_clock::now() < awaited_until_) {
+      config_.deliver = DeliverFrom::sequence;
+      config_.start_seq = last_seq_ + 1;
+    } else if (server_time != StoredTime()) {
+      config_.start_time += server_time - local_time();
+    }
+  }
+  // It delivers the same, and needs no care about max_bytes: see consumer_created().
+  if (config_.deliver == DeliverFrom::last_per_subject && stream.config.max_msgs_per_subject == 1)
+    config_.deliver = DeliverFrom::all;
+}
+
 void Consumption::create_consumer() {
-  ConsumerConfig config = *order_.ordered;
+  ConsumerConfig config = config_;
   if (stream_seq_ > 0) {
+    if (order_.on_resume) order_.on_resume();
     config.deliver = DeliverFrom::sequence;
     config.start_seq = stream_seq_ + 1;
   }
@@ -396,16 +525,14 @@ void Consumption::create_consumer() {
       {.stream = order_.stream, .config = write_consumer_config(config), .action = "create"});
   std::string headers;
   proto::append_header(headers, js::kStreamIdentity, "");  // asks for the identity
-  const std::string subject = request.subject(), reply = inbox_ + std::to_string(round_);
+  const std::string subject = order_.api.subject(request), reply = inbox_ + std::to_string(round_);
   const auto sent = link_.publish({subject, reply, headers, request.body}, kConsume);
   if (!sent.ok()) not_sent(sent.error());
 }
 
 void Consumption::consumer_created(const MessageView& message) {
-  if (message.status() == "503")
-    return end({Errc::not_built, 0, kConsume, "JetStream does not answer"});
-  auto info = read_consumer_info(message.payload, kConsume);
-  if (!info.ok()) return end(info.error());
+  const auto info = read_answer(message, read_consumer_info);
+  if (!info.ok()) return not_created(info.error());
   consumer_ = info.value().name;
   const std::string_view identity = message.header(js::kStreamIdentity).value_or("");
   // Some servers send no identity, and the server may have been replaced since the last answer.
@@ -413,7 +540,14 @@ void Consumption::consumer_created(const MessageView& message) {
       !before.empty() && !identity.empty() && before != identity)
     return end(
         {Errc::not_found, 0, kConsume, "the stream was deleted, and restored or created again"});
+  // Such a consumer of nats-server skips the message that it refuses for the max_bytes of a request.
+  may_skip_ = identity.empty() && info.value().config.deliver == DeliverFrom::last_per_subject;
   if (!std::exchange(began_, true)) {
+    // A later consumer has to deliver each change from here on, not only the last one of a subject.
+    if (info.value().pending == 0 && config_.deliver == DeliverFrom::last_per_subject) {
+      config_.deliver = DeliverFrom::sequence;
+      config_.start_seq = last_seq_ + 1;
+    }
     // First, because the program's callbacks may need a lock that a thread in begin_and_wait() holds.
     if (order_.on_start) order_.on_start({});
     if (order_.on_begin && !is_closed()) order_.on_begin({info.value().pending, last_seq_});
@@ -421,17 +555,23 @@ void Consumption::consumer_created(const MessageView& message) {
   if (!is_closed()) ask_for_more();
 }
 
-void Consumption::delete_consumer() {
-  if (!order_.ordered || consumer_.empty()) return;
+void Consumption::delete_consumer(const std::string& name) {
+  if (!order_.ordered || name.empty()) return;
   (void)ask(
-      link_, js::api::delete_consumer(order_.stream, consumer_), kGrace,
+      order_.api, js::api::delete_consumer(order_.stream, name), kGrace,
       [](const Result<MessageView>&) {}, kConsume);
+}
+
+// While a server of a cluster is away, its peers refuse new consumers for many reasons.
+void Consumption::not_created(const Error& error) {
+  const bool may_pass = began_ && order_.api.is_distant() && error.code != Errc::not_found;
+  if (!may_pass && !is_temporary(error)) end(error);
 }
 
 void Consumption::fail(const Error& error) {
   if (!order_.ordered || error.code != Errc::not_found) return end(error);
   consumer_.clear();
-  begin_anew();
+  recover();
 }
 
 void Consumption::end(const Error& error) {

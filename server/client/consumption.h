@@ -7,6 +7,9 @@
 //
 // An ordered consumption first reads the existing messages. Meanwhile it has one request open at a time, with
 // no_wait, so that the end of a request shows when everything was delivered.
+//
+// With a distant server (JsApi::is_distant()) requests and messages can be lost. After a reconnect, a change of leader, or
+// a silence in which heartbeats were due, it requests again; an ordered consumption does so from a new consumer.
 #pragma once
 #include <chrono>
 #include <cstdint>
@@ -20,6 +23,7 @@
 #include "protocol/jetstream/api_requests.h"
 #include "protocol/jetstream/puller.h"
 #include "server/client/client_link.h"
+#include "server/client/jetstream_calls.h"
 
 namespace pipit {
 
@@ -31,14 +35,18 @@ class Consumption {
     uint64_t last_seq = 0;  // of the stream, just before; 0: the user has no right to request it
   };
   struct Order {
-    std::string stream;
-    std::string consumer;  // empty: see `ordered`
-    Client::OnMessage on_message;
-    JetStream::OnEnd on_end;  // may be null
-    size_t most = 0;          // ConsumeOptions::max_messages
+    JsApi api;
+    std::string stream = {};
+    std::string consumer = {};  // empty: see `ordered`
+    Client::OnMessage on_message = nullptr;
+    JetStream::OnEnd on_end = nullptr;  // may be null
+    size_t most = 0;                    // ConsumeOptions::max_messages
     // The configuration of an ordered consumer. If the consumer is lost or a message is missing, another consumer
     // is created, which begins after the last message. The members below are only for ordered consumers.
-    std::optional<ConsumerConfig> ordered;
+    // DeliverFrom::now includes all that is stored after the call of begin() has returned, or has called back.
+    std::optional<ConsumerConfig> ordered = {};
+    // Called when another consumer is to go on by sequence, whatever `ordered` delivers.
+    std::function<void()> on_resume = nullptr;
     std::function<void(const Beginning&)> on_begin = nullptr;  // called once
     // Called after each message, unless its callback has closed the subscription.
     std::function<void()> on_taken = nullptr;
@@ -62,26 +70,35 @@ class Consumption {
                                  OnResult<Subscription>::Function then, const char* where);
 
  private:
-  Consumption(ClientLink& link, Order order);
+  Consumption(ClientLink& link, Order order, std::chrono::milliseconds timeout);
   void receive(const MessageView& message);
   bool is_closed() const;
   bool is_live() const;
   bool is_paused() const;
   void resumed();
   void removed();
+  // Gives up the open requests, because they or their messages may be lost, and requests again.
+  void recover();
+  void give_up_requests();
+  void refused(std::string_view subject);
   // Ends the consumption if the server has removed its subscription.
   void check_subscription();
   void receive_answer(std::string_view about, const MessageView& message);
   void receive_status(int64_t asked, const MessageView& message);
   void ask_for_more();
   void check_consumer();
+  void consumer_checked(const MessageView& message);
+  void check_silence();
   // Checks whether the stream is still the same one, then creates a consumer.
-  void begin_anew();
+  void find_stream();
   void stream_found(const MessageView& message);
+  void choose_start(const StreamInfo& stream, StoredTime server_time);
   void create_consumer();
   void consumer_created(const MessageView& message);
   void all_read();
-  void delete_consumer();
+  void delete_consumer(const std::string& name);
+  // Handles an error on the way to an ordered consumer: ends the consumption, unless look_after() is to try again.
+  void not_created(const Error& error);
   // Creates a new ordered consumer if the old one was not found. Any other error ends the consumption.
   void fail(const Error& error);
   void end(const Error& error);
@@ -101,18 +118,33 @@ class Consumption {
   js::PullRequest limits_;  // its batch is the window: the messages that are asked for at a time
   int64_t called_ = 0;      // 1 while the program's callback runs
   std::chrono::steady_clock::time_point asked_at_;
-  uint64_t round_ = 0;         // which consumer; what comes of one before is not looked at
+  std::chrono::steady_clock::time_point awaited_until_;  // by the caller of begin()
+  ConsumerConfig config_;                                // of the first ordered consumer
+  int silent_looks_ = 0;   // calls of look_after() since a message or status has arrived
+  bool may_skip_ = false;  // so while `reading_`, requests are limited by their batch alone
+  uint64_t round_ = 0;  // rises when the open requests are given up; their answers are then ignored
   uint64_t consumer_seq_ = 0;  // of the last message
-  uint64_t stream_seq_ = 0;
+  uint64_t stream_seq_ = 0;    // up to which nothing is left to deliver
+  StoredTime stored_at_;       // of the last message
   StoredTime stream_created_;  // distinguishes streams of the same name
   std::string
       stream_identity_;  // also a restored one, which keeps its time of creation; empty on nats-server
   uint64_t last_seq_ = 0;  // Beginning::last_seq
   bool looked_ = false;    // look_after() was called
-  bool began_ = false, ended_ = false;
+  bool began_ = false;     // the server has shown that the consumer exists
+  bool ended_ = false;
   bool reading_;  // until on_read returns true
 };
 
+// The pause before the next request to a consumer that has no leader.
+inline constexpr std::chrono::milliseconds kLeaderPause{500};
+
+// As many messages as a client has room for, however large each is.
+int64_t pull_window(const ClientLimits& limits);
+// Whether a later request may succeed, although `status` has ended this one.
+bool is_interruption(const JsApi& api, const js::PullStatus& status);
+// Whether JetStream answers so while it elects a leader, or while a server is away.
+bool is_temporary(const Error& error);
 // The error of a status that ends a typed call.
 Error pull_error(const js::PullStatus& status, const char* where);
 // Whether `answer`, to js::api::consumer_info(), says that the consumer or its stream does not exist.

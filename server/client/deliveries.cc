@@ -16,6 +16,7 @@
 #include "server/client/client_link.h"
 #include "server/client/consumption.h"
 #include "server/client/jetstream_calls.h"
+#include "server/client/js_api/stream_records.h"
 
 namespace pipit {
 namespace {
@@ -28,28 +29,21 @@ std::chrono::milliseconds answer_grace(std::chrono::milliseconds patience) {
   return std::min(std::chrono::milliseconds(200), patience / 2);
 }
 
-// As many messages as a client has room for, however large each is.
-int64_t pull_window(const ClientLimits& limits) {
-  constexpr int64_t kLeast = 2, kMost = 256, kShare = 4;
-  const auto room = static_cast<int64_t>(limits.max_pending.load(std::memory_order_relaxed));
-  const int64_t largest = std::max<int64_t>(limits.max_payload.load(std::memory_order_relaxed), 1);
-  return std::clamp(room / kShare / largest, kLeast, kMost);
-}
-
 // One fetch(): asks in portions that the client surely has room for. After start() it runs at home, and its
 // timer keeps it alive.
 class Fetch : public std::enable_shared_from_this<Fetch> {
  public:
   // `patience`: how long it waits for a server that does not say when `timeout` is over.
-  Fetch(ClientLink& link, std::string_view stream, std::string_view consumer, size_t most,
+  Fetch(const JsApi& api, std::string_view stream, std::string_view consumer, size_t most,
         std::chrono::milliseconds timeout, std::chrono::milliseconds patience)
-      : link_(link),
+      : api_(api),
+        link_(api.link()),
         stream_(stream),
         consumer_(consumer),
-        inbox_(link.make_inbox()),
-        timer_(link.next_number()),
+        inbox_(link_.make_inbox()),
+        timer_(link_.next_number()),
         most_(most),
-        window_(to_size(pull_window(link.limits()))),
+        window_(to_size(pull_window(link_.limits()))),
         deadline_(std::chrono::steady_clock::now() + bounded(timeout)),
         patience_(patience) {}
 
@@ -65,11 +59,17 @@ class Fetch : public std::enable_shared_from_this<Fetch> {
   Result<void> ask(bool in_line = false);
   void receive(const MessageView& message);
   void receive_status(const MessageView& message);
+  void refused(std::string_view subject);
+  // For a request that the server has lost.
+  void ask_again();
+  // The consumer has no leader just now, or does not exist.
+  void await_consumer();
   // For a server that is silent: ends the fetch if the consumer does not exist.
   void check_consumer();
   // Calls back, the first time that it is called. `error` counts only if there is no message.
   void end(std::optional<Error> error = {});
 
+  const JsApi api_;
   ClientLink& link_;
   const std::string stream_, consumer_, inbox_;
   const uint64_t timer_;
@@ -84,15 +84,18 @@ class Fetch : public std::enable_shared_from_this<Fetch> {
 };
 
 Result<void> Fetch::start(JetStream::OnMessages then) {
-  PIPIT_TRY(check_jetstream(link_, kFetch));
+  PIPIT_TRY(api_.check(kFetch));
   PIPIT_TRY(check_name("stream", stream_, kFetch));
   PIPIT_TRY(check_name("consumer", consumer_, kFetch));
   if (most_ == 0) return Error{Errc::invalid_argument, 0, kFetch, "asks for no message"};
   if (!then) return Error{Errc::invalid_argument, 0, kFetch, "no callback"};
-  PIPIT_TRY(check_right(link_, js::api::pull(stream_, consumer_, {}), kFetch));
+  PIPIT_TRY(check_right(api_, js::api::pull(stream_, consumer_, {}), kFetch));
   const auto self = shared_from_this();
   auto subscribed = link_.subscribe(
-      inbox_, "", [self](const MessageView& message) { self->receive(message); }, {nullptr, true},
+      inbox_, "", [self](const MessageView& message) { self->receive(message); },
+      {.gives_back = true,
+       .on_reconnected = [self] { self->ask_again(); },
+       .on_refused = [self](std::string_view subject) { self->refused(subject); }},
       time_left());
   if (!subscribed.ok()) return subscribed.take_error();
   subscription_ = subscribed.value();
@@ -112,9 +115,45 @@ Result<void> Fetch::start(JetStream::OnMessages then) {
   return asked;
 }
 
+void Fetch::refused(std::string_view subject) {
+  if (subject == api_.subject(js::api::pull(stream_, consumer_, {})))
+    end(Error{Errc::denied, 0, kFetch, proto::err::publish_violation(subject)});
+}
+
+void Fetch::ask_again() {
+  if (over_) return;
+  puller_.forget();
+  if (!messages_.empty() || time_left().count() == 0 || !ask().ok()) end();
+}
+
+void Fetch::await_consumer() {
+  if (!messages_.empty()) return end();
+  const auto on_info = [weak = weak_from_this()](const Result<ConsumerInfo>& info) {
+    const auto self = weak.lock();
+    if (self == nullptr || info.ok()) return;
+    if (info.error().code == Errc::not_found)
+      self->end(pull_error({js::PullStatus::Kind::no_consumer}, kFetch));
+    else if (info.error().code != Errc::timeout && !is_temporary(info.error()))
+      self->end(info.error());
+  };
+  auto asked = pipit::ask<ConsumerInfo>(api_, js::api::consumer_info(stream_, consumer_), patience_,
+                                        read_consumer_info, on_info, kFetch);
+  if (asked.ok())
+    asked = link_.start_timer(
+        link_.next_number(), kLeaderPause,
+        [weak = weak_from_this()](const Error&) {
+          const auto self = weak.lock();
+          if (self != nullptr && self->link_.is_connected() && self->puller_.is_due() &&
+              self->time_left().count() > 0)
+            self->ask_again();
+        },
+        kFetch);
+  if (!asked.ok()) end(asked.take_error());
+}
+
 void Fetch::check_consumer() {
   if (over_) return;
-  (void)send_request(link_, js::api::consumer_info(stream_, consumer_), inbox_, kFetch);
+  (void)send_request(api_, js::api::consumer_info(stream_, consumer_), inbox_, kFetch);
   auto waits = link_.start_timer(
       timer_, patience_ - answer_grace(patience_),
       [self = shared_from_this()](const Error& over) { self->end(over); }, kFetch);
@@ -139,7 +178,7 @@ Result<void> Fetch::ask(bool in_line) {
   const js::PullRequest request = puller_.next({.batch = static_cast<int64_t>(count),
                                                 .expires_ns = std::max<int64_t>(left.count(), 0),
                                                 .no_wait = !in_line || left.count() <= 0});
-  return send_request(link_, js::api::pull(stream_, consumer_, request), inbox_, kFetch,
+  return send_request(api_, js::api::pull(stream_, consumer_, request), inbox_, kFetch,
                       time_left());
 }
 
@@ -156,12 +195,15 @@ void Fetch::receive_status(const MessageView& message) {
   using Kind = js::PullStatus::Kind;
   using Step = js::Puller::Step;
   if (message.status().empty()) {  // the answer to check_consumer()
-    if (says_missing(message)) end(pull_error({Kind::no_consumer}, kFetch));
+    if (says_missing(message)) return end(pull_error({Kind::no_consumer}, kFetch));
+    // The time is over, and the last request was interrupted.
+    if (read_success(message.payload, kFetch).ok() && puller_.is_due()) end();
     return;
   }
   const js::PullStatus status = js::parse_pull_status(message.headers);
   const Step step = puller_.on_status(status);
   if (step == Step::wait) return;
+  if (is_interruption(api_, status)) return await_consumer();
   if (step == Step::fail || step == Step::retry) return end(pull_error(status, kFetch));
   const bool in_line = status.kind == Kind::requests_pending;
   if (!messages_.empty() || (step == Step::drained && !in_line) || !ask(in_line).ok()) end();
@@ -191,7 +233,7 @@ Result<void> answer_delivery(ClientLink& link, const MessageView& message, std::
 Result<std::vector<Message>> JetStream::fetch(std::string_view stream, std::string_view consumer,
                                               size_t most,
                                               std::chrono::milliseconds timeout) noexcept {
-  const auto fetch = std::make_shared<Fetch>(*link_, stream, consumer, most, timeout, timeout_);
+  const auto fetch = std::make_shared<Fetch>(*this, stream, consumer, most, timeout, timeout_);
   auto fetched =
       wait_for<std::vector<Message>>(*link_, bounded(timeout) + timeout_, kFetch,
                                      [&](auto then) { return fetch->start(std::move(then)); });
@@ -201,7 +243,7 @@ Result<std::vector<Message>> JetStream::fetch(std::string_view stream, std::stri
 Result<void> JetStream::fetch(std::string_view stream, std::string_view consumer, size_t most,
                               std::chrono::milliseconds timeout,
                               OnResult<std::vector<Message>> on_messages) noexcept {
-  return std::make_shared<Fetch>(*link_, stream, consumer, most, timeout, timeout_)
+  return std::make_shared<Fetch>(*this, stream, consumer, most, timeout, timeout_)
       ->start(std::move(on_messages));
 }
 
@@ -227,7 +269,7 @@ Result<Subscription> JetStream::consume(std::string_view stream, std::string_vie
   constexpr const char* kWhere = "JetStream::consume";
   PIPIT_TRY(check_name("stream", stream, kWhere));
   PIPIT_TRY(check_name("consumer", consumer, kWhere));
-  Consumption::Order order;
+  Consumption::Order order{*this};
   order.stream = stream;
   order.consumer = consumer;
   order.on_message = Client::OnMessage(std::move(on_message));
@@ -255,6 +297,7 @@ Result<void> JetStream::ack_and_wait(const MessageView& message,
   const auto check =
       place ? std::optional(js::api::consumer_info(place->stream, place->consumer)) : std::nullopt;
   const auto link = link_;  // the callback may destroy this object and the message
+  const JsApi api(*this);
   const std::chrono::milliseconds timeout = timeout_;
   PIPIT_TRY(link->request(
       {.subject = message.reply, .bytes = "+ACK"}, timeout,
@@ -271,12 +314,11 @@ Result<void> JetStream::ack_and_wait(const MessageView& message,
     if (const auto open = weak.lock(); open != nullptr && info.ok() && says_missing(info.value()))
       settle(*open, consumer_is_gone(kWhere));
   };
-  (void)link->start_timer(
-      link->next_number(), answer_grace(timeout),
-      [asks = link.get(), weak = std::weak_ptr(then), check, timeout, on_info](const Error&) {
-        if (!weak.expired()) (void)ask(*asks, *check, timeout, on_info, kWhere);
-      },
-      kWhere, {});
+  (void)link->start_timer(link->next_number(), answer_grace(timeout),
+                          [api, weak = std::weak_ptr(then), check, timeout, on_info](const Error&) {
+                            if (!weak.expired()) (void)ask(api, *check, timeout, on_info, kWhere);
+                          },
+                          kWhere, {});
   return {};
 }
 
@@ -292,7 +334,8 @@ Result<void> JetStream::in_progress(const MessageView& message) noexcept {
 
 Result<void> JetStream::term(const MessageView& message, std::string_view reason) noexcept {
   std::string word = "+TERM";
-  if (!reason.empty()) word.append(" ").append(reason);
+  // Such a server would ignore the whole answer.
+  if (!reason.empty() && !JsApi(*this).is_before_2_10()) word.append(" ").append(reason);
   return answer_delivery(*link_, message, word, "JetStream::term");
 }
 

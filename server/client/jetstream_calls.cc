@@ -1,5 +1,7 @@
 #include "server/client/jetstream_calls.h"
 
+#include <array>
+
 #include "protocol/go_duration.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
@@ -7,6 +9,7 @@
 #include "protocol/stored_headers.h"
 #include "protocol/subject.h"
 #include "server/client/js_api/stream_records.h"
+#include "server/config/version.h"
 
 namespace pipit {
 namespace {
@@ -71,51 +74,70 @@ Result<void> check_name(std::string_view kind, std::string_view name, const char
   return {};
 }
 
-Result<void> check_jetstream(const ClientLink& link, const char* where) {
-  if (link.limits().jetstream) return {};
+std::string JsApi::subject(const js::api::Request& request) const {
+  return domain_.empty() ? request.subject() : request.subject("$JS." + domain_ + ".API.");
+}
+
+std::string JsApi::key_subject(std::string subject) const {
+  return domain_.empty() ? std::move(subject) : this->subject({std::move(subject)});
+}
+
+Result<void> JsApi::check(const char* where) const {
+  if (!domain_.empty()) return check_name("domain", domain_, where);
+  if (link_->limits().jetstream) return {};
   return Error{Errc::not_built, 0, where,
                "this server runs without JetStream: see Options::jetstream.enabled"};
 }
 
-Result<void> check_right(const ClientLink& link, const js::api::Request& request,
-                         const char* where) {
-  const std::string subject = request.subject();
-  if (link.may_publish(subject)) return {};
+bool JsApi::is_before_2_10() const {
+  const auto version = parse_version(link_->server_version());
+  return domain_.empty() && version && *version < std::array{2, 10, 0};
+}
+
+Result<void> check_right(const JsApi& api, const js::api::Request& request, const char* where) {
+  const std::string subject = api.subject(request);
+  if (api.link().may_publish(subject)) return {};
   return Error{Errc::denied, 0, where, proto::err::publish_violation(subject)};
 }
 
-Result<void> send_request(ClientLink& link, const js::api::Request& request, std::string_view reply,
+Result<void> send_request(const JsApi& api, const js::api::Request& request, std::string_view reply,
                           const char* where, std::chrono::milliseconds patience) {
-  return link.publish({.subject = request.subject(), .reply = reply, .bytes = request.body}, where,
-                      patience);
+  return api.link().publish(
+      {.subject = api.subject(request), .reply = reply, .bytes = request.body}, where, patience);
 }
 
-Result<void> ask(ClientLink& link, const js::api::Request& request,
+Result<void> ask(const JsApi& api, const js::api::Request& request,
                  std::chrono::milliseconds timeout, Client::OnReply then, const char* where) {
-  PIPIT_TRY(check_jetstream(link, where));
-  const std::string subject = request.subject();
-  return link.request(
+  PIPIT_TRY(api.check(where));
+  const std::string subject = api.subject(request);
+  const bool is_direct = request.endpoint.starts_with(kDirectGet);
+  // A server with JetStream answers these.
+  const bool to_own_api =
+      !is_direct && api.link().is_remote() && subject.starts_with(js::api::kPrefix);
+  return api.link().request(
       {.subject = subject, .bytes = request.body}, timeout,
-      [then = std::move(then), where](Result<MessageView> reply) {
+      [then = std::move(then), to_own_api, where](Result<MessageView> reply) {
         if (reply.ok()) return then(std::move(reply));
         Error error = reply.take_error();
         error.where = where;
+        if (to_own_api && error.code == Errc::no_responders)
+          error = {Errc::not_built, 0, where, "the server runs without JetStream"};
         then(std::move(error));
       },
-      where, !request.endpoint.starts_with(kDirectGet));
+      where, !is_direct);
 }
 
-Result<void> publish_to_stream(ClientLink& link, std::string_view subject, std::string_view payload,
+Result<void> publish_to_stream(const JsApi& api, std::string_view subject, std::string_view payload,
                                Payload* owned, const PublishOptions& options,
                                std::chrono::milliseconds timeout, JetStream::OnPubAck then,
                                const char* where) {
-  PIPIT_TRY(check_jetstream(link, where));
+  PIPIT_TRY(api.check(where));
   if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
   const auto headers = headers_of(options, where);
   if (!headers.ok()) return headers.error();
   const Outgoing out{
       .subject = subject, .headers = headers.value().block(), .bytes = payload, .owned = owned};
-  return link.request(
+  return api.link().request(
       out, timeout,
       [then = std::move(then), where](Result<MessageView> reply) {
         if (reply.ok()) return then(read_pub_ack(reply.value().payload, where));
@@ -127,60 +149,93 @@ Result<void> publish_to_stream(ClientLink& link, std::string_view subject, std::
       where);
 }
 
-Result<void> update_or_create(ClientLink& link, const StreamConfig& config,
+Result<void> change_stream(const JsApi& api, const StreamConfig& config, StreamChange change,
+                           std::chrono::milliseconds timeout, JetStream::OnStream then,
+                           const char* where) {
+  if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
+  const auto update = [api, timeout, then, where](const StreamConfig& wanted) {
+    return ask<StreamInfo>(api, js::api::update_stream(wanted.name, write_stream_config(wanted)),
+                           timeout, read_stream_info, then, where);
+  };
+  const js::api::Request info = js::api::stream_info(config.name);
+  if (!change || !check_right(api, info, where).ok()) return update(config);
+  PIPIT_TRY(check_right(api, js::api::update_stream(config.name, {}), where));
+  return ask<StreamInfo>(
+      api, info, timeout, read_stream_info,
+      [api, update, config, change = std::move(change), then](Result<StreamInfo> current) {
+        if (!current.ok() && current.error().code != Errc::denied) return then(std::move(current));
+        api.link().note_progress();
+        auto asked = update(current.ok() ? change(current.value().config) : config);
+        if (!asked.ok()) then(asked.take_error());
+      },
+      where);
+}
+
+Result<void> change_or_create(const JsApi& api, const StreamConfig& config, StreamChange change,
                               std::chrono::milliseconds timeout, JetStream::OnStream then,
                               const char* where) {
   if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
-  ClientLink* const asks = &link;  // runs the callback, so it is there
-  const auto send = [asks, name = config.name, body = write_stream_config(config), timeout, where](
-                        auto make, JetStream::OnStream next) {
-    return ask<StreamInfo>(*asks, make(name, body), timeout, read_stream_info, std::move(next),
-                           where);
+  using Step = std::function<Result<void>(JetStream::OnStream)>;
+  const Step update = [=, change = std::move(change)](JetStream::OnStream next) {
+    return change_stream(api, config, change, timeout, std::move(next), where);
   };
-  // A callback that passes on its result, or after the error `code` sends the request of `make` and calls `next`.
-  const auto unless = [&](Errc code, auto make, const JetStream::OnStream& next) {
-    return JetStream::OnStream([send, then, code, make, next](Result<StreamInfo> answer) {
+  const Step create = [=](JetStream::OnStream next) {
+    return ask<StreamInfo>(api, js::api::create_stream(config.name, write_stream_config(config)),
+                           timeout, read_stream_info, std::move(next), where);
+  };
+  // A callback that passes on its result, or after the error `code` takes `step`, which calls `next`.
+  const auto unless = [&](Errc code, const Step& step, const JetStream::OnStream& next) {
+    return JetStream::OnStream([then, code, step, next](Result<StreamInfo> answer) {
       if (answer.ok() || answer.error().code != code) return then(std::move(answer));
-      if (auto asked = send(make, next); !asked.ok()) then(asked.take_error());
+      if (auto asked = step(next); !asked.ok()) then(asked.take_error());
     });
   };
-  // Another client may create the stream between the first two requests.
-  return send(js::api::update_stream, unless(Errc::not_found, js::api::create_stream,
-                                             unless(Errc::conflict, js::api::update_stream, then)));
+  // Another client may create the stream between the first two steps.
+  return update(unless(Errc::not_found, create, unless(Errc::conflict, update, then)));
 }
 
-Result<void> read_from_stream(ClientLink& link, std::string_view stream, uint64_t seq,
+Result<void> read_from_stream(const JsApi& api, std::string_view stream, uint64_t seq,
                               std::string_view subject, FirstGet first,
                               std::chrono::milliseconds timeout,
                               std::function<void(Result<StoredMessage>)> then, const char* where) {
   js::MessageGetRequest query{.seq = seq};
   if (seq == 0) query.last_by_subject = subject;
-  return read_from_stream(link, stream, query, first, timeout, std::move(then), where);
+  return read_from_stream(api, stream, query, first, timeout, std::move(then), where);
 }
 
 // Mirrors may answer direct gets as well. They can lack a message, so only the stream's own answer says that there is
 // none. The same request follows a direct get that was refused because too many wait for the disk.
-Result<void> read_from_stream(ClientLink& link, std::string_view stream,
+Result<void> read_from_stream(const JsApi& api, std::string_view stream,
                               const js::MessageGetRequest& query, FirstGet first,
                               std::chrono::milliseconds timeout,
                               std::function<void(Result<StoredMessage>)> then, const char* where) {
   if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
   const js::api::Request get = js::api::get_message(stream, query);
-  ClientLink* const asks = &link;  // runs the callback, so it is there
-  const auto ask_itself = [asks, get, timeout, then, where] {
-    return ask<StoredMessage>(*asks, get, timeout, read_stored_message, then, where);
+  const auto ask_itself = [api, get, timeout, then, where] {
+    return ask<StoredMessage>(api, get, timeout, read_stored_message, then, where);
   };
   if (query.seq == 0 && !proto::is_valid_literal(query.last_by_subject)) return ask_itself();
-  if (first == FirstGet::api && check_right(link, get, where).ok()) return ask_itself();
+  // Over a socket only the answer shows that the user has no right to a request.
+  if (first == FirstGet::api && check_right(api, get, where).ok())
+    return ask<StoredMessage>(
+        api, get, timeout, read_stored_message,
+        [api, stream = std::string(stream), query, timeout, then,
+         where](Result<StoredMessage> read) {
+          if (read.ok() || read.error().code != Errc::denied ||
+              !read_from_stream(api, stream, query, FirstGet::direct, timeout, then, where).ok())
+            then(std::move(read));
+        },
+        where);
   auto asked = ask(
-      link, js::api::direct_get(stream, query), timeout,
+      api, js::api::direct_get(stream, query), timeout,
       [ask_itself, then = std::move(then), where](Result<MessageView> reply) {
         const bool busy = reply.ok() && reply.value().status() == "429";
         auto read = reply.ok() ? read_direct(reply.value(), where)
                                : Result<StoredMessage>(reply.take_error());
         if (read.ok()) return then(std::move(read));
         const Error error = read.take_error();
-        if (!busy && error.code != Errc::no_responders && error.code != Errc::not_found)
+        if (!busy && error.code != Errc::no_responders && error.code != Errc::not_found &&
+            error.code != Errc::denied)
           return then(error);
         auto again = ask_itself();
         if (!again.ok()) then(error.code == Errc::not_found ? error : again.take_error());

@@ -16,33 +16,53 @@
 
 namespace pipit {
 
+// The JetStream API to which a typed call goes: a client, and the domain. A copy does not own the link, which is there
+// while its callbacks run.
+class JsApi {
+ public:
+  JsApi(const JetStream& js) : link_(js.link_.get()), domain_(js.domain_) {}  // NOLINT: implicit
+  explicit JsApi(ClientLink& link) : link_(&link) {}                          // without a domain
+
+  ClientLink& link() const { return *link_; }
+  std::string subject(const js::api::Request& request) const;
+  // The subject by which a message to a key of a bucket reaches this domain.
+  std::string key_subject(std::string subject) const;
+  // Errc::not_built: the server in the process has no streams. invalid_argument: the name of the domain is not valid.
+  Result<void> check(const char* where) const;
+  // Whether it is in another process. Requests and answers can then be lost, and its server can stop and come back.
+  bool is_distant() const { return link_->is_remote() || !domain_.empty(); }
+  // Whether its server is known to be older than nats-server 2.10.
+  bool is_before_2_10() const;
+
+ private:
+  ClientLink* link_;
+  std::string domain_;
+};
+
 // A name that is one token of a subject and a file's: "a stream name cannot ..." or nothing.
 Result<void> check_name(std::string_view kind, std::string_view name, const char* where);
-// Errc::not_built: this server has no streams.
-Result<void> check_jetstream(const ClientLink& link, const char* where);
 
 // Errc::denied: the user of this client has no right to this request of the API.
-Result<void> check_right(const ClientLink& link, const js::api::Request& request,
-                         const char* where);
+Result<void> check_right(const JsApi& api, const js::api::Request& request, const char* where);
 
 // Sends a request whose answers go to `reply`.
-Result<void> send_request(ClientLink& link, const js::api::Request& request, std::string_view reply,
+Result<void> send_request(const JsApi& api, const js::api::Request& request, std::string_view reply,
                           const char* where,
                           std::chrono::milliseconds patience = ClientLink::kRoomPatience);
 
 // Asks the API. No answer is an error.
-Result<void> ask(ClientLink& link, const js::api::Request& request,
+Result<void> ask(const JsApi& api, const js::api::Request& request,
                  std::chrono::milliseconds timeout, Client::OnReply then, const char* where);
 
 // The same, and what is in the answer.
 template <class T>
-Result<void> ask(ClientLink& link, const js::api::Request& request,
+Result<void> ask(const JsApi& api, const js::api::Request& request,
                  std::chrono::milliseconds timeout,
                  Result<T> (*read)(std::string_view, const char*),
                  std::function<void(Result<T>)> then, const char* where) {
   if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
   return ask(
-      link, request, timeout,
+      api, request, timeout,
       [read, then = std::move(then), where](Result<MessageView> reply) {
         if (!reply.ok()) return then(reply.take_error());
         then(read(reply.value().payload, where));
@@ -60,13 +80,20 @@ std::function<void(Result<From>)> converting(Result<T> (*convert)(Result<From>),
 }
 
 // `payload` is copied, or handed over where `owned` is not null.
-Result<void> publish_to_stream(ClientLink& link, std::string_view subject, std::string_view payload,
+Result<void> publish_to_stream(const JsApi& api, std::string_view subject, std::string_view payload,
                                Payload* owned, const PublishOptions& options,
                                std::chrono::milliseconds timeout, JetStream::OnPubAck then,
                                const char* where);
 
-// Gives the stream these settings, and creates it if it does not exist.
-Result<void> update_or_create(ClientLink& link, const StreamConfig& config,
+// Makes the settings of an update from those that the stream has.
+using StreamChange = std::function<StreamConfig(const StreamConfig& current)>;
+// Requests the settings of the stream `config.name`, and updates it with what `change` makes of them. Without the right
+// to that request, or if `change` is null, it sends `config`.
+Result<void> change_stream(const JsApi& api, const StreamConfig& config, StreamChange change,
+                           std::chrono::milliseconds timeout, JetStream::OnStream then,
+                           const char* where);
+// Does the same, but creates the stream with `config` if it does not exist.
+Result<void> change_or_create(const JsApi& api, const StreamConfig& config, StreamChange change,
                               std::chrono::milliseconds timeout, JetStream::OnStream then,
                               const char* where);
 
@@ -78,12 +105,12 @@ enum class FirstGet : uint8_t {
   api,
 };
 // The one message that `query` asks for.
-Result<void> read_from_stream(ClientLink& link, std::string_view stream,
+Result<void> read_from_stream(const JsApi& api, std::string_view stream,
                               const js::MessageGetRequest& query, FirstGet first,
                               std::chrono::milliseconds timeout,
                               std::function<void(Result<StoredMessage>)> then, const char* where);
 // The message with that sequence; 0: the last of `subject`.
-Result<void> read_from_stream(ClientLink& link, std::string_view stream, uint64_t seq,
+Result<void> read_from_stream(const JsApi& api, std::string_view stream, uint64_t seq,
                               std::string_view subject, FirstGet first,
                               std::chrono::milliseconds timeout,
                               std::function<void(Result<StoredMessage>)> then, const char* where);

@@ -211,6 +211,27 @@ static void buckets(pipit_client* client) {
   pipit_kv_close(kv);
 }
 
+static void domains(pipit_client* client) {
+  pipit_error err;
+  pipit_client *here = NULL, *nowhere = NULL;
+  OK(pipit_client_in_domain(client, text("here"), &here, &err));
+  OK(pipit_client_in_domain(client, text("nowhere"), &nowhere, &err));
+  pipit_bucket_config config = {0};
+  config.bucket = text("far");
+  pipit_kv* kv = NULL;
+  pipit_obj* obj = NULL;
+  CHECK(pipit_kv_create(nowhere, &config, kLongMs, &kv, &err) == PIPIT_NO_RESPONDERS);
+  CHECK(pipit_obj_open(nowhere, text("far"), kLongMs, &obj, &err) == PIPIT_NO_RESPONDERS);
+  CHECK(pipit_stream_delete(nowhere, text("KV_far"), kLongMs, &err) == PIPIT_NO_RESPONDERS);
+  OK(pipit_kv_create(here, &config, kLongMs, &kv, &err));
+  pipit_client_close(here);
+  pipit_client_close(nowhere);
+  OK(pipit_kv_put(kv, text("a"), text("1"), NULL, &err));
+  pipit_kv_close(kv);
+  OK(pipit_kv_delete_bucket(client, text("far"), kLongMs, &err));
+  CHECK(pipit_client_in_domain(NULL, text("here"), &here, &err) == PIPIT_INVALID_ARGUMENT);
+}
+
 static void wrong_use(pipit_client* client) {
   pipit_error err;
   pipit_kv* kv = NULL;
@@ -581,11 +602,13 @@ int main(void) {
   char config[256];
   if (mkdtemp(folder) == NULL) return 2;
   snprintf(config, sizeof config,
-           "host: 127.0.0.1\nport: -1\njetstream { store_dir: \"%s\", sync_interval: 1m }\n",
+           "host: 127.0.0.1\nport: -1\njetstream { store_dir: \"%s\", sync_interval: 1m, domain: "
+           "here }\n",
            folder);
   const world w = open_world(config, 0);
   streams(w.client);
   buckets(w.client);
+  domains(w.client);
   wrong_use(w.client);
   close_world(w);
   driven(config);

@@ -3,8 +3,11 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <utility>
+#include <vector>
 
 #include "protocol/json_writer.h"
+#include "server/client/js_api/stream_records.h"
 
 namespace pipit {
 namespace {
@@ -14,6 +17,22 @@ constexpr std::chrono::minutes kDuplicateWindow{2};
 
 std::string subjects_of(std::string_view bucket) {
   return std::string(kBucketSubjectPrefix).append(bucket).append(".>");
+}
+
+// No longer than the values live; `ttl` 0: for ever.
+std::chrono::nanoseconds window_within(std::chrono::nanoseconds window,
+                                       std::chrono::nanoseconds ttl) {
+  return ttl.count() > 0 ? std::min(window, ttl) : window;
+}
+
+StreamOrigin source_of_bucket(std::string_view source, std::string_view bucket) {
+  std::string transform = "\"subject_transforms\":[";
+  proto::JsonWriter(transform)
+      .begin_object()
+      .field("src", subjects_of(source))
+      .field("dest", subjects_of(bucket))
+      .end_object();
+  return {stream_of_bucket(source), "", 0, transform + ']'};
 }
 
 }  // namespace
@@ -33,39 +52,51 @@ std::string stream_of_bucket(std::string_view bucket) {
   return std::string(kBucketStreamPrefix).append(bucket);
 }
 
+std::string bucket_name(std::string_view stream) {
+  if (stream.starts_with(kBucketStreamPrefix)) stream.remove_prefix(kBucketStreamPrefix.size());
+  return std::string(stream);
+}
+
 StreamConfig bucket_stream(const BucketConfig& bucket) {
   StreamConfig config;
   config.name = stream_of_bucket(bucket.bucket);
-  config.description = bucket.description;
-  config.storage = bucket.storage;
-  config.max_msgs_per_subject = bucket.history;
-  config.max_bytes = bucket.max_bytes;
-  config.max_msg_size = bucket.max_value_size;
-  config.max_age = bucket.ttl;
   config.duplicate_window = kDuplicateWindow;
-  if (bucket.ttl.count() > 0)
-    config.duplicate_window = std::min<std::chrono::nanoseconds>(bucket.ttl, kDuplicateWindow);
   config.discard_new = config.allow_rollup = config.deny_delete = config.allow_direct = true;
-  config.compress = bucket.compress;
-  config.metadata = bucket.metadata;
-  config.allow_msg_ttl = bucket.marker_ttl.count() > 0;
-  config.delete_marker_ttl = bucket.marker_ttl;
-  if (!bucket.mirror.empty()) {
-    config.mirror = StreamOrigin{stream_of_bucket(bucket.mirror), "", 0, ""};
-    config.more = "\"mirror_direct\":true";
-    return config;
+  if (!bucket.mirror.empty()) config.more = "\"mirror_direct\":true";
+  return changed_bucket_stream(std::move(config), bucket);
+}
+
+StreamConfig changed_bucket_stream(StreamConfig stream, const BucketConfig& bucket) {
+  stream.description = bucket.description;
+  stream.storage = bucket.storage;
+  stream.max_msgs_per_subject = bucket.history;
+  stream.max_bytes = bucket.max_bytes;
+  stream.max_msg_size = bucket.max_value_size;
+  const bool is_usual = stream.duplicate_window == window_within(kDuplicateWindow, stream.max_age);
+  stream.duplicate_window =
+      window_within(is_usual ? kDuplicateWindow : stream.duplicate_window, bucket.ttl);
+  stream.max_age = bucket.ttl;
+  stream.compress = bucket.compress;
+  stream.metadata = bucket.metadata;
+  stream.allow_msg_ttl |= bucket.marker_ttl.count() > 0;  // cannot be switched off
+  stream.delete_marker_ttl = bucket.marker_ttl;
+  stream.more = merge_members(stream.more, bucket.more);
+  if (bucket.mirror.empty()) {
+    if (stream.mirror) stream.more = merge_members(stream.more, R"("mirror_direct":null)");
+    stream.mirror.reset();
+    if (stream.subjects.empty() && (stream.sources.empty() || bucket.sources.empty()))
+      stream.subjects.push_back(subjects_of(bucket.bucket));
+  } else if (!stream.mirror || bucket_name(stream.mirror->name) != bucket.mirror) {
+    stream.mirror = StreamOrigin{stream_of_bucket(bucket.mirror), "", 0, ""};
   }
-  config.subjects.push_back(subjects_of(bucket.bucket));
+  std::vector<StreamOrigin> left = std::exchange(stream.sources, {});
   for (const std::string& source : bucket.sources) {
-    std::string transform = "\"subject_transforms\":[";
-    proto::JsonWriter(transform)
-        .begin_object()
-        .field("src", subjects_of(source))
-        .field("dest", subjects_of(bucket.bucket))
-        .end_object();
-    config.sources.push_back({stream_of_bucket(source), "", 0, transform + ']'});
+    const auto old = std::ranges::find_if(
+        left, [&](const StreamOrigin& each) { return bucket_name(each.name) == source; });
+    stream.sources.push_back(old == left.end() ? source_of_bucket(source, bucket.bucket) : *old);
+    if (old != left.end()) left.erase(old);
   }
-  return config;
+  return stream;
 }
 
 Result<void> check_bucket(const BucketConfig& bucket, const char* where) {

@@ -18,6 +18,10 @@ Result<void> check_bucket(std::string_view bucket, const char* where);
 Result<void> check_bucket(const BucketConfig& bucket, const char* where);
 
 std::string stream_of_bucket(std::string_view bucket);
+// The name of a stream without kBucketStreamPrefix, if it has that.
+std::string bucket_name(std::string_view stream);
 StreamConfig bucket_stream(const BucketConfig& bucket);
+// Returns `stream` with the settings for which `bucket` has a field.
+StreamConfig changed_bucket_stream(StreamConfig stream, const BucketConfig& bucket);
 
 }  // namespace pipit

@@ -94,6 +94,15 @@ class Members {
     all_.erase(found);
     return text;
   }
+  // Takes the members of `other`. One that is null removes the member of its name.
+  void apply(const Members& other) {
+    for (const auto& [name, value] : other.all_) {
+      if (value.text == "null")
+        all_.erase(name);
+      else
+        all_[name] = value;
+    }
+  }
   std::string rest() const {
     std::string text;
     for (const auto& [name, value] : all_) {
@@ -353,6 +362,39 @@ std::string write_consumer_config(const ConsumerConfig& config) {
   return out;
 }
 
+std::string merge_members(const std::string& kept, const std::string& wanted) {
+  const std::string own = "{" + wanted + "}";
+  const proto::JsonScan scan = proto::scan_json(own);
+  if (scan.end != proto::JsonScan::End::value || scan.size != own.size()) return wanted;
+  Members members("{" + kept + "}");
+  members.apply(Members(own));
+  return members.rest();
+}
+
+StreamConfig with_unknown_settings(StreamConfig wanted, const StreamConfig& current) {
+  wanted.more = merge_members(current.more, wanted.more);
+  if (!wanted.mirror)
+    wanted.more = merge_members(wanted.more, R"("mirror_direct":null)");
+  else if (current.mirror && current.mirror->name == wanted.mirror->name)
+    wanted.mirror->more = merge_members(current.mirror->more, wanted.mirror->more);
+  // Several sources may have one name. Unchanged ones are paired first, then those with the same filter, then the others.
+  std::vector<StreamOrigin> left = current.sources;
+  std::vector<bool> paired(wanted.sources.size());
+  for (const int differences : {0, 1, 2})
+    for (size_t i = 0; i < paired.size(); ++i) {
+      StreamOrigin& source = wanted.sources[i];
+      const auto old = std::ranges::find_if(left, [&](const StreamOrigin& each) {
+        return each.name == source.name && (differences > 0 || each.more == source.more) &&
+               (differences > 1 || each.filter_subject == source.filter_subject);
+      });
+      if (paired[i] || old == left.end()) continue;
+      paired[i] = true;
+      source.more = merge_members(old->more, source.more);
+      left.erase(old);
+    }
+  return wanted;
+}
+
 std::string republished_subjects(const StreamConfig& config) {
   const std::string object = "{" + config.more + "}";
   const auto republish = Members(object).text_of("republish");
@@ -393,6 +435,9 @@ Result<void> read_success(std::string_view body, const char* where) {
 
 Result<uint64_t> read_purged(std::string_view body, const char* where) {
   return read_member<uint64_t>(body, "purged", where);
+}
+Result<StoredTime> read_answer_time(std::string_view body, const char* where) {
+  return read_member<StoredTime>(body, "ts", where);
 }
 Result<std::string> read_deliver_subject(std::string_view body, const char* where) {
   return read_member<std::string>(body, "deliver_subject", where);

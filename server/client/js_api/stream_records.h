@@ -21,6 +21,11 @@ Error to_error(js::ApiError error, const char* where);
 
 std::string write_stream_config(const StreamConfig& config);
 std::string write_consumer_config(const ConsumerConfig& config);
+// Both are members of a JSON object, as in StreamConfig::more. Returns those of `kept` that `wanted` does not name, and
+// those of `wanted` that are not null. If `wanted` is not valid it is returned, so that the server refuses it.
+std::string merge_members(const std::string& kept, const std::string& wanted);
+// Returns `wanted` with the settings of `current` for which it has no field, also those of its mirror and sources.
+StreamConfig with_unknown_settings(StreamConfig wanted, const StreamConfig& current);
 // The pattern of the messages that the stream republishes; empty: it has no `republish`.
 std::string republished_subjects(const StreamConfig& config);
 
@@ -30,6 +35,8 @@ Result<ConsumerInfo> read_consumer_info(std::string_view body, const char* where
 // {"success":true} and nothing that matters.
 Result<void> read_success(std::string_view body, const char* where);
 Result<uint64_t> read_purged(std::string_view body, const char* where);
+// The server's time of an answer that describes a stream. Servers before 2.10 send none: 1970.
+Result<StoredTime> read_answer_time(std::string_view body, const char* where);
 // Of the answer to STREAM.RESTORE: where the pieces of the backup are sent.
 Result<std::string> read_deliver_subject(std::string_view body, const char* where);
 Result<StoredMessage> read_stored_message(std::string_view body, const char* where);

@@ -33,14 +33,10 @@ Result<void> check_key(std::string_view key, bool pattern, const char* where) {
 }
 
 BucketInfo bucket_info(const StreamInfo& stream) {
-  const auto name_of = [](std::string_view name) {
-    return std::string(
-        name.starts_with(kBucketStreamPrefix) ? name.substr(kBucketStreamPrefix.size()) : name);
-  };
   const StreamConfig& from = stream.config;
   BucketInfo info;
   BucketConfig& config = info.config;
-  config.bucket = name_of(from.name);
+  config.bucket = bucket_name(from.name);
   config.description = from.description;
   config.history = static_cast<uint8_t>(std::clamp<int64_t>(from.max_msgs_per_subject, 0, 255));
   config.ttl = from.max_age;
@@ -49,8 +45,9 @@ BucketInfo bucket_info(const StreamInfo& stream) {
   config.storage = from.storage;
   config.compress = from.compress;
   config.marker_ttl = from.delete_marker_ttl;
-  if (from.mirror) config.mirror = name_of(from.mirror->name);
-  for (const StreamOrigin& source : from.sources) config.sources.push_back(name_of(source.name));
+  if (from.mirror) config.mirror = bucket_name(from.mirror->name);
+  for (const StreamOrigin& source : from.sources)
+    config.sources.push_back(bucket_name(source.name));
   config.metadata = from.metadata;
   info.values = stream.messages;
   info.bytes = stream.bytes;
@@ -78,17 +75,19 @@ Result<std::vector<std::string>> listed_keys(Result<std::vector<KeyValueEntry>> 
 
 constexpr const char* kWatchCall = "KeyValue::watch";
 
-Result<Consumption::Order> watch_order(const std::string& stream, const std::string& prefix,
-                                       WatchOptions options, KeyValue::OnEntry on_entry) {
+Result<Consumption::Order> watch_order(const JsApi& api, const std::string& stream,
+                                       const std::string& prefix, WatchOptions options,
+                                       KeyValue::OnEntry on_entry) {
   if (!on_entry) return Error{Errc::invalid_argument, 0, kWatchCall, "no callback"};
   if (int{options.history} + int{options.updates_only} + int{options.from_revision > 0} > 1)
     return Error{Errc::invalid_argument, 0, kWatchCall,
                  "history, updates_only and from_revision exclude each other"};
   for (const std::string& key : options.keys) PIPIT_TRY(check_key(key, true, kWatchCall));
   const auto watch = std::make_shared<KeyWatch>(prefix, std::move(options), std::move(on_entry));
-  Consumption::Order order;
+  Consumption::Order order{api};
   order.stream = stream;
-  order.ordered = watch->consumer();
+  order.ordered = watch->consumer(!api.is_before_2_10());
+  order.on_resume = [watch] { watch->resume(); };
   order.on_end = watch->on_end();
   order.on_message = [watch](const MessageView& message) { watch->receive(message); };
   order.on_begin = [watch](const Consumption::Beginning& beginning) { watch->begin(beginning); };
@@ -133,8 +132,7 @@ Result<void> KeyValue::create_bucket(JetStream& js, const BucketConfig& config,
   PIPIT_TRY(check_bucket(config, kWhere));
   if (!on_created) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
   const StreamConfig stream = bucket_stream(config);
-  return ask<StreamInfo>(*js.link_,
-                         js::api::create_stream(stream.name, write_stream_config(stream)),
+  return ask<StreamInfo>(js, js::api::create_stream(stream.name, write_stream_config(stream)),
                          js.timeout_, read_stream_info, opening(js, std::move(on_created)), kWhere);
 }
 
@@ -143,8 +141,10 @@ Result<void> KeyValue::create_or_update_bucket(JetStream& js, const BucketConfig
   constexpr const char* kWhere = "KeyValue::create_or_update_bucket";
   PIPIT_TRY(check_bucket(config, kWhere));
   if (!on_done) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
-  return update_or_create(*js.link_, bucket_stream(config), js.timeout_,
-                          opening(js, std::move(on_done)), kWhere);
+  return change_or_create(
+      js, bucket_stream(config),
+      [config](const StreamConfig& current) { return changed_bucket_stream(current, config); },
+      js.timeout_, opening(js, std::move(on_done)), kWhere);
 }
 
 Result<void> KeyValue::open(JetStream& js, std::string_view bucket,
@@ -152,7 +152,7 @@ Result<void> KeyValue::open(JetStream& js, std::string_view bucket,
   constexpr const char* kWhere = "KeyValue::open";
   PIPIT_TRY(check_bucket(bucket, kWhere));
   if (!on_open) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
-  return ask<StreamInfo>(*js.link_, js::api::stream_info(stream_of_bucket(bucket)), js.timeout_,
+  return ask<StreamInfo>(js, js::api::stream_info(stream_of_bucket(bucket)), js.timeout_,
                          read_stream_info, opening(js, std::move(on_open)), kWhere);
 }
 
@@ -179,7 +179,7 @@ Result<void> KeyValue::read(std::string_view key, uint64_t revision, bool delete
   if (!on_value) return Error{Errc::invalid_argument, 0, where, "no callback"};
   const std::string subject = names_->prefix + std::string(key);
   return read_from_stream(
-      *js_.link_, names_->stream, revision, subject, FirstGet::direct, js_.timeout_,
+      js_, names_->stream, revision, subject, FirstGet::direct, js_.timeout_,
       [names = names_, subject, deleted_too, then = std::move(on_value),
        where](Result<StoredMessage> read) {
         if (!read.ok()) {
@@ -214,8 +214,10 @@ Result<void> KeyValue::write(std::string_view key, std::string_view value,
                              const PublishOptions& options, OnRevision on_done, const char* where) {
   PIPIT_TRY(check_key(key, false, where));
   if (!on_done) return Error{Errc::invalid_argument, 0, where, "no callback"};
+  const JsApi api(js_);
   return publish_to_stream(
-      *js_.link_, names_->prefix + std::string(key), value, nullptr, options, js_.timeout_,
+      api, api.key_subject(names_->prefix + std::string(key)), value, nullptr, options,
+      js_.timeout_,
       [then = std::move(on_done)](Result<PubAck> ack) {
         if (!ack.ok()) return then(ack.take_error());
         then(ack.value().seq);
@@ -283,13 +285,15 @@ Result<void> KeyValue::purge(std::string_view key, uint64_t revision,
 
 Result<Subscription> KeyValue::watch(WatchOptions options,
                                      Callback<void(const KeyValueEntry&)> on_entry) noexcept {
-  auto order = watch_order(names_->stream, names_->prefix, std::move(options), std::move(on_entry));
+  auto order =
+      watch_order(js_, names_->stream, names_->prefix, std::move(options), std::move(on_entry));
   if (!order.ok()) return order.take_error();
   return Consumption::begin_and_wait(js_.link_, std::move(order).value(), js_.timeout_, kWatchCall);
 }
 Result<void> KeyValue::watch(WatchOptions options, Callback<void(const KeyValueEntry&)> on_entry,
                              OnResult<Subscription> on_begun) noexcept {
-  auto order = watch_order(names_->stream, names_->prefix, std::move(options), std::move(on_entry));
+  auto order =
+      watch_order(js_, names_->stream, names_->prefix, std::move(options), std::move(on_entry));
   if (!order.ok()) return order.take_error();
   return Consumption::begin_then(*js_.link_, std::move(order).value(), js_.timeout_,
                                  std::move(on_begun), kWatchCall);

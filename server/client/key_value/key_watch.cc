@@ -5,9 +5,9 @@
 #include <unordered_set>
 #include <utility>
 
+#include "protocol/subject.h"
 #include "server/buffers/content_hash.h"
 #include "server/client/jetstream_calls.h"
-#include "transport/platform/clock.h"
 
 namespace pipit {
 namespace {
@@ -36,23 +36,20 @@ void fill_entry(KeyValueEntry& entry, std::string_view prefix, std::string_view 
 KeyWatch::KeyWatch(std::string prefix, WatchOptions options, KeyValue::OnEntry on_entry)
     : prefix_(std::move(prefix)), options_(std::move(options)), on_entry_(std::move(on_entry)) {}
 
-ConsumerConfig KeyWatch::consumer() const {
+ConsumerConfig KeyWatch::consumer(bool takes_filters) const {
   ConsumerConfig config;
   config.durable = false;
   config.ack = AckPolicy::none;
   config.headers_only = options_.without_values;
   config.deliver = options_.history ? DeliverFrom::all : DeliverFrom::last_per_subject;
-  if (options_.updates_only) {
-    // The consumer is made a little later. What is written until then is new as well.
-    config.deliver = DeliverFrom::time;
-    config.start_time = StoredTime(std::chrono::nanoseconds(net::unix_clock_ns()));
-  }
+  if (options_.updates_only) config.deliver = DeliverFrom::now;
   if (options_.from_revision > 0) {
     config.deliver = DeliverFrom::sequence;
     config.start_seq = options_.from_revision;
   }
   for (const std::string& key : options_.keys) config.filter_subjects.push_back(prefix_ + key);
-  if (options_.keys.empty()) config.filter_subjects.push_back(prefix_ + '>');
+  if (options_.keys.empty() || (options_.keys.size() > 1 && !takes_filters))
+    config.filter_subjects = {prefix_ + '>'};
   config.more = "\"mem_storage\":true,\"num_replicas\":1";
   return config;
 }
@@ -76,14 +73,24 @@ void KeyWatch::receive(const MessageView& message) {
     if (entry_.revision <= beginning_.last_seq) ++told_first_;
     keys_.push_back(content_hash(entry_.key));
   }
-  if (!options_.ignore_deletes || entry_.operation == KeyOperation::put) on_entry_(entry_);
+  if (options_.ignore_deletes && entry_.operation != KeyOperation::put) return;
+  if (options_.keys.size() < 2 || is_watched(entry_.key)) on_entry_(entry_);
+}
+
+bool KeyWatch::is_watched(std::string_view key) const {
+  return std::ranges::any_of(
+      options_.keys, [key](const std::string& pattern) { return proto::matches(pattern, key); });
 }
 
 // A value that is replaced before the watch has read it is gone. The key then has a later entry, and the
 // program is current once it has got that one, too.
 void KeyWatch::taken() {
   if (current_) return;
-  if (told_first_ == beginning_.pending || is_outrun())
+  const bool has_passed_beginning =
+      entry_.revision >= beginning_.last_seq && told_ <= told_first_ + 1;
+  const bool has_all =
+      is_resumed_ ? has_passed_beginning && !lacks_keys() : told_first_ == beginning_.pending;
+  if (has_all || is_outrun())
     become_current();
   else if (entry_.pending == 0)
     reached_end();

@@ -28,9 +28,12 @@ class KeyWatch {
   // `prefix`: the common beginning of the subjects of all keys.
   KeyWatch(std::string prefix, WatchOptions options, KeyValue::OnEntry on_entry);
 
-  ConsumerConfig consumer() const;
+  // `takes_filters`: the server allows more than one. Otherwise the watch itself leaves out the other keys.
+  ConsumerConfig consumer(bool takes_filters) const;
   const JetStream::OnEnd& on_end() const { return options_.on_end; }
   void begin(const Consumption::Beginning& beginning);
+  // Another consumer goes on after the last entry. It also delivers earlier values of a key.
+  void resume() { is_resumed_ = !options_.history && options_.from_revision == 0; }
   void receive(const MessageView& message);
   // Called after receive(), unless the program has closed the watch in its callback.
   void taken();
@@ -39,6 +42,7 @@ class KeyWatch {
 
  private:
   void become_current();
+  bool is_watched(std::string_view key) const;
   bool is_outrun();
   // True if fewer keys have arrived than the bucket had at the beginning.
   bool lacks_keys();
@@ -52,6 +56,7 @@ class KeyWatch {
   size_t keys_at_end_ = 0;   // different keys at the last reached_end()
   int vain_tries_ = 0;
   bool current_ = false;
+  bool is_resumed_ = false;     // the entries may be more than Beginning::pending has counted
   std::vector<uint64_t> keys_;  // hashes, one for each entry until it is current
   uint64_t count_keys_at_ = 0;
   KeyValueEntry entry_;

@@ -98,7 +98,7 @@ class ObjectDownload final : public Transfer {
     if (is_finished()) return;
     requested_ = true;
     auto asked =
-        read_from_stream(store_->link, layout_.stream,
+        read_from_stream(store_->js, layout_.stream,
                          {.seq = last_seq_ + 1, .next_by_subject = layout_.chunk_subject(info_.id)},
                          layout_.allow_direct ? FirstGet::direct : FirstGet::api, store_->timeout,
                          callback(&ObjectDownload::chunk_received), where_);

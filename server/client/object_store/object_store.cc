@@ -126,6 +126,22 @@ Result<void> ObjectStore::create_store(JetStream& js, const ObjectStoreConfig& c
                           ObjectStoreState::opening(js, std::move(on_created)));
 }
 
+Result<ObjectStore> ObjectStore::create_or_update_store(JetStream& js,
+                                                        const ObjectStoreConfig& config) noexcept {
+  return wait_for<ObjectStore>(
+      *js.link_, js.timeout_, "ObjectStore::create_or_update_store",
+      [&](auto then) { return create_or_update_store(js, config, std::move(then)); });
+}
+Result<void> ObjectStore::create_or_update_store(JetStream& js, const ObjectStoreConfig& config,
+                                                 OnResult<ObjectStore> on_done) noexcept {
+  constexpr const char* kWhere = "ObjectStore::create_or_update_store";
+  PIPIT_TRY(check_store_name(config.store, kWhere));
+  return change_or_create(
+      js, store_stream(config),
+      [config](const StreamConfig& current) { return changed_store_stream(current, config); },
+      js.timeout_, ObjectStoreState::opening(js, std::move(on_done)), kWhere);
+}
+
 Result<ObjectStore> ObjectStore::open(JetStream& js, std::string_view store) noexcept {
   return wait_for<ObjectStore>(*js.link_, js.timeout_, "ObjectStore::open",
                                [&](auto then) { return open(js, store, std::move(then)); });

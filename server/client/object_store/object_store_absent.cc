@@ -29,6 +29,14 @@ Result<void> ObjectStore::create_store(JetStream&, const ObjectStoreConfig&,
                                        OnResult<ObjectStore>) noexcept {
   return no_object_stores("ObjectStore::create_store");
 }
+Result<ObjectStore> ObjectStore::create_or_update_store(JetStream&,
+                                                        const ObjectStoreConfig&) noexcept {
+  return no_object_stores("ObjectStore::create_or_update_store");
+}
+Result<void> ObjectStore::create_or_update_store(JetStream&, const ObjectStoreConfig&,
+                                                 OnResult<ObjectStore>) noexcept {
+  return no_object_stores("ObjectStore::create_or_update_store");
+}
 Result<ObjectStore> ObjectStore::open(JetStream&, std::string_view) noexcept {
   return no_object_stores("ObjectStore::open");
 }

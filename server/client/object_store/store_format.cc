@@ -1,6 +1,7 @@
 #include "server/client/object_store/store_format.h"
 
 #include <algorithm>
+#include <utility>
 #include <vector>
 
 #include "protocol/base64.h"
@@ -11,6 +12,7 @@
 #include "protocol/subject.h"
 #include "protocol/utf8.h"
 #include "server/client/js_api/bucket_stream.h"
+#include "server/client/js_api/stream_records.h"
 
 namespace pipit {
 namespace {
@@ -95,13 +97,20 @@ StreamConfig store_stream(const ObjectStoreConfig& config) {
   stream.name = stream_of_store(config.store);
   stream.subjects.push_back(subject_in_store(config.store, ".C.", ">"));
   stream.subjects.push_back(subject_in_store(config.store, ".M.", ">"));
+  stream.discard_new = stream.allow_rollup = stream.allow_direct = true;
+  return changed_store_stream(std::move(stream), config);
+}
+
+StreamConfig changed_store_stream(StreamConfig stream, const ObjectStoreConfig& config) {
   stream.description = config.description;
+  // The server refuses a window that is longer than max_age, and chooses one for 0.
+  if (config.ttl.count() > 0 && stream.duplicate_window > config.ttl) stream.duplicate_window = {};
   stream.max_age = config.ttl;
   stream.max_bytes = config.max_bytes;
   stream.storage = config.storage;
   stream.compress = config.compress;
   stream.metadata = config.metadata;
-  stream.discard_new = stream.allow_rollup = stream.allow_direct = true;
+  stream.more = merge_members(stream.more, config.more);
   return stream;
 }
 

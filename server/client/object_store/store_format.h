@@ -36,6 +36,8 @@ Result<void> check_object_name(std::string_view name, const char* where);
 
 std::string stream_of_store(std::string_view store);
 StreamConfig store_stream(const ObjectStoreConfig& config);
+// Returns `stream` with the settings for which `config` has a field.
+StreamConfig changed_store_stream(StreamConfig stream, const ObjectStoreConfig& config);
 ObjectStoreStatus store_status(const StreamInfo& stream);
 
 std::string write_description(const ObjectInfo& info, std::string_view store, size_t chunk_size);

@@ -29,7 +29,7 @@ Result<void> find_description(ObjectStoreState& store, const StoreLayout& layout
   PIPIT_TRY(check_object_name(name, where));
   // The answer to a direct get may come from a mirror that is behind.
   return read_from_stream(
-      store.link, layout.stream, 0, layout.description_subject(name), FirstGet::api, store.timeout,
+      store.js, layout.stream, 0, layout.description_subject(name), FirstGet::api, store.timeout,
       [then = std::move(then)](Result<StoredMessage> read) {
         if (!read.ok() && read.error().api_error != kNoMessageFound) return then(read.take_error());
         if (!read.ok()) return then(StoredDescription());

@@ -74,7 +74,7 @@ class ObjectUpload final : public Transfer {
     const std::optional<ObjectInfo>& old = found.value().info;
     old_id_ = old ? old->id : "";
     if (old && old->chunks > 0) {
-      auto allowed = check_right(store_->link, js::api::purge_stream(layout_.stream, ""), where_);
+      auto allowed = check_right(store_->js, js::api::purge_stream(layout_.stream, ""), where_);
       if (!allowed.ok()) return fail(allowed.take_error());
     }
     if (!erases()) return proceed();
@@ -144,7 +144,7 @@ class ObjectUpload final : public Transfer {
 
   Result<void> publish(const std::string& subject, std::string_view payload,
                        const PublishOptions& options, void (ObjectUpload::*then)(Result<PubAck>)) {
-    return publish_to_stream(store_->link, subject, payload, nullptr, options, store_->timeout,
+    return publish_to_stream(store_->js, subject, payload, nullptr, options, store_->timeout,
                              callback(then), where_);
   }
 

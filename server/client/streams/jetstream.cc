@@ -17,7 +17,7 @@ namespace {
 
 // Asks for page after page, and appends their records to `all`.
 template <class T>
-Result<void> all_pages(ClientLink& link, js::api::Request (*list)(std::string_view, uint64_t),
+Result<void> all_pages(const JsApi& api, js::api::Request (*list)(std::string_view, uint64_t),
                        std::string_view of, std::chrono::milliseconds timeout,
                        Result<Page<T>> (*read)(std::string_view, const char*),
                        const std::function<void(Result<std::vector<T>>)>& then, const char* where,
@@ -25,36 +25,42 @@ Result<void> all_pages(ClientLink& link, js::api::Request (*list)(std::string_vi
   if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
   const js::api::Request request = list(of, all.size());
   return ask<Page<T>>(
-      link, request, timeout, read,
-      [&link, list, of = std::string(of), timeout, read, then, where,
+      api, request, timeout, read,
+      [api, list, of = std::string(of), timeout, read, then, where,
        all = std::move(all)](Result<Page<T>> page) mutable {
         if (!page.ok()) return then(page.take_error());
         std::vector<T>& records = page.value().records;
         std::ranges::move(records, std::back_inserter(all));
         if (records.empty() || all.size() >= to_size(page.value().total))
           return then(std::move(all));
-        link.note_progress();
-        auto asked = all_pages(link, list, of, timeout, read, then, where, std::move(all));
+        api.link().note_progress();
+        auto asked = all_pages(api, list, of, timeout, read, then, where, std::move(all));
         if (!asked.ok()) then(asked.take_error());
       },
       where);
 }
 
-Result<void> start_create_consumer(ClientLink& link, std::string_view stream,
+Result<void> start_create_consumer(const JsApi& api, std::string_view stream,
                                    const ConsumerConfig& config, std::string_view action,
                                    std::chrono::milliseconds timeout, JetStream::OnConsumer then,
                                    const char* where) {
   PIPIT_TRY(check_name("stream", stream, where));
-  if (!config.name.empty() || action == "update")
-    PIPIT_TRY(check_name("consumer", config.name, where));
+  if (!config.name.empty()) PIPIT_TRY(check_name("consumer", config.name, where));
+  // Such a server would ignore them, and deliver everything.
+  if (config.filter_subjects.size() > 1 && api.is_before_2_10())
+    return Error{Errc::refused, 0, where, "several filter subjects need nats-server 2.10"};
   // Permissions may require the filter in the subject, which has room for only one.
   std::string_view filter;
   if (config.filter_subjects.size() == 1 && proto::is_valid_subject(config.filter_subjects.front()))
     filter = config.filter_subjects.front();
-  return ask<ConsumerInfo>(link,
+  return ask<ConsumerInfo>(api,
                            js::api::create_consumer({stream, config.name, filter,
                                                      write_consumer_config(config), action}),
                            timeout, read_consumer_info, std::move(then), where);
+}
+
+StreamChange keeping_unknown(const StreamConfig& config) {
+  return [config](const StreamConfig& current) { return with_unknown_settings(config, current); };
 }
 
 }  // namespace
@@ -63,12 +69,12 @@ Result<void> start_create_consumer(ClientLink& link, std::string_view stream,
 
 Result<void> JetStream::publish(std::string_view subject, std::string_view payload,
                                 const PublishOptions& options, OnResult<PubAck> on_ack) noexcept {
-  return publish_to_stream(*link_, subject, payload, nullptr, options, timeout_, std::move(on_ack),
+  return publish_to_stream(*this, subject, payload, nullptr, options, timeout_, std::move(on_ack),
                            "JetStream::publish");
 }
 Result<void> JetStream::publish(std::string_view subject, Payload&& payload,
                                 const PublishOptions& options, OnResult<PubAck> on_ack) noexcept {
-  return publish_to_stream(*link_, subject, payload.view(), &payload, options, timeout_,
+  return publish_to_stream(*this, subject, payload.view(), &payload, options, timeout_,
                            std::move(on_ack), "JetStream::publish");
 }
 
@@ -77,7 +83,7 @@ Result<void> JetStream::message(std::string_view stream, uint64_t seq,
   constexpr const char* kWhere = "JetStream::message";
   PIPIT_TRY(check_name("stream", stream, kWhere));
   if (seq == 0) return Error{Errc::invalid_argument, 0, kWhere, "sequences begin with 1"};
-  return read_from_stream(*link_, stream, seq, {}, FirstGet::api, timeout_, std::move(on_message),
+  return read_from_stream(*this, stream, seq, {}, FirstGet::api, timeout_, std::move(on_message),
                           kWhere);
 }
 Result<void> JetStream::last_message(std::string_view stream, std::string_view subject,
@@ -86,14 +92,14 @@ Result<void> JetStream::last_message(std::string_view stream, std::string_view s
   PIPIT_TRY(check_name("stream", stream, kWhere));
   if (!proto::is_valid_subject(subject))
     return Error{Errc::invalid_argument, 0, kWhere, "not a subject"};
-  return read_from_stream(*link_, stream, 0, subject, FirstGet::api, timeout_,
-                          std::move(on_message), kWhere);
+  return read_from_stream(*this, stream, 0, subject, FirstGet::api, timeout_, std::move(on_message),
+                          kWhere);
 }
 Result<void> JetStream::delete_message(std::string_view stream, uint64_t seq,
                                        OnResult<void> on_deleted) noexcept {
   constexpr const char* kWhere = "JetStream::delete_message";
   PIPIT_TRY(check_name("stream", stream, kWhere));
-  return ask<void>(*link_, js::api::delete_message(stream, seq), timeout_, read_success,
+  return ask<void>(*this, js::api::delete_message(stream, seq), timeout_, read_success,
                    std::move(on_deleted), kWhere);
 }
 
@@ -103,37 +109,38 @@ Result<void> JetStream::create_stream(const StreamConfig& config,
                                       OnResult<StreamInfo> on_created) noexcept {
   constexpr const char* kWhere = "JetStream::create_stream";
   PIPIT_TRY(check_name("stream", config.name, kWhere));
-  return ask<StreamInfo>(*link_, js::api::create_stream(config.name, write_stream_config(config)),
+  return ask<StreamInfo>(*this, js::api::create_stream(config.name, write_stream_config(config)),
                          timeout_, read_stream_info, std::move(on_created), kWhere);
 }
 Result<void> JetStream::update_stream(const StreamConfig& config,
                                       OnResult<StreamInfo> on_updated) noexcept {
   constexpr const char* kWhere = "JetStream::update_stream";
   PIPIT_TRY(check_name("stream", config.name, kWhere));
-  return ask<StreamInfo>(*link_, js::api::update_stream(config.name, write_stream_config(config)),
-                         timeout_, read_stream_info, std::move(on_updated), kWhere);
+  return change_stream(*this, config, keeping_unknown(config), timeout_, std::move(on_updated),
+                       kWhere);
 }
 Result<void> JetStream::create_or_update_stream(const StreamConfig& config,
                                                 OnResult<StreamInfo> on_done) noexcept {
   constexpr const char* kWhere = "JetStream::create_or_update_stream";
   PIPIT_TRY(check_name("stream", config.name, kWhere));
-  return update_or_create(*link_, config, timeout_, std::move(on_done), kWhere);
+  return change_or_create(*this, config, keeping_unknown(config), timeout_, std::move(on_done),
+                          kWhere);
 }
 Result<void> JetStream::stream(std::string_view name, OnResult<StreamInfo> on_info) noexcept {
   constexpr const char* kWhere = "JetStream::stream";
   PIPIT_TRY(check_name("stream", name, kWhere));
-  return ask<StreamInfo>(*link_, js::api::stream_info(name), timeout_, read_stream_info,
+  return ask<StreamInfo>(*this, js::api::stream_info(name), timeout_, read_stream_info,
                          std::move(on_info), kWhere);
 }
 Result<void> JetStream::streams(std::string_view subject,
                                 OnResult<std::vector<StreamInfo>> on_list) noexcept {
-  return all_pages<StreamInfo>(*link_, js::api::list_streams, subject, timeout_, read_streams,
+  return all_pages<StreamInfo>(*this, js::api::list_streams, subject, timeout_, read_streams,
                                std::move(on_list), "JetStream::streams");
 }
 Result<void> JetStream::delete_stream(std::string_view name, OnResult<void> on_deleted) noexcept {
   constexpr const char* kWhere = "JetStream::delete_stream";
   PIPIT_TRY(check_name("stream", name, kWhere));
-  return ask<void>(*link_, js::api::delete_stream(name), timeout_, read_success,
+  return ask<void>(*this, js::api::delete_stream(name), timeout_, read_success,
                    std::move(on_deleted), kWhere);
 }
 Result<void> JetStream::purge(std::string_view stream, const PurgeOptions& options,
@@ -141,7 +148,7 @@ Result<void> JetStream::purge(std::string_view stream, const PurgeOptions& optio
   constexpr const char* kWhere = "JetStream::purge";
   PIPIT_TRY(check_name("stream", stream, kWhere));
   return ask<uint64_t>(
-      *link_, js::api::purge_stream(stream, options.subject, options.before_seq, options.keep),
+      *this, js::api::purge_stream(stream, options.subject, options.before_seq, options.keep),
       timeout_, read_purged, std::move(on_purged), kWhere);
 }
 
@@ -149,27 +156,50 @@ Result<void> JetStream::purge(std::string_view stream, const PurgeOptions& optio
 
 Result<void> JetStream::create_consumer(std::string_view stream, const ConsumerConfig& config,
                                         OnResult<ConsumerInfo> on_created) noexcept {
-  return start_create_consumer(*link_, stream, config, "create", timeout_, std::move(on_created),
+  return start_create_consumer(*this, stream, config, "create", timeout_, std::move(on_created),
                                "JetStream::create_consumer");
 }
 Result<void> JetStream::update_consumer(std::string_view stream, const ConsumerConfig& config,
                                         OnResult<ConsumerInfo> on_updated) noexcept {
-  return start_create_consumer(*link_, stream, config, "update", timeout_, std::move(on_updated),
-                               "JetStream::update_consumer");
+  constexpr const char* kWhere = "JetStream::update_consumer";
+  PIPIT_TRY(check_name("stream", stream, kWhere));
+  PIPIT_TRY(check_name("consumer", config.name, kWhere));
+  if (!on_updated) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
+  const JsApi api(*this);
+  const OnConsumer then = std::move(on_updated);
+  const auto update = [api, stream = std::string(stream), timeout = timeout_,
+                       then](const ConsumerConfig& wanted) {
+    return start_create_consumer(api, stream, wanted, "update", timeout, then, kWhere);
+  };
+  const js::api::Request info = js::api::consumer_info(stream, config.name);
+  if (!check_right(api, info, kWhere).ok()) return update(config);
+  return ask<ConsumerInfo>(
+      api, info, timeout_, read_consumer_info,
+      [api, update, wanted = config, then](Result<ConsumerInfo> current) mutable {
+        if (current.ok())
+          wanted.more = merge_members(current.value().config.more, wanted.more);
+        else if (current.error().api_error == static_cast<uint16_t>(js::JsErr::consumer_not_found))
+          return then(to_error(js::api_error(js::JsErr::consumer_does_not_exist), kWhere));
+        else if (current.error().code != Errc::denied)
+          return then(std::move(current));
+        api.link().note_progress();
+        if (auto asked = update(wanted); !asked.ok()) then(asked.take_error());
+      },
+      kWhere);
 }
 Result<void> JetStream::consumer(std::string_view stream, std::string_view name,
                                  OnResult<ConsumerInfo> on_info) noexcept {
   constexpr const char* kWhere = "JetStream::consumer";
   PIPIT_TRY(check_name("stream", stream, kWhere));
   PIPIT_TRY(check_name("consumer", name, kWhere));
-  return ask<ConsumerInfo>(*link_, js::api::consumer_info(stream, name), timeout_,
+  return ask<ConsumerInfo>(*this, js::api::consumer_info(stream, name), timeout_,
                            read_consumer_info, std::move(on_info), kWhere);
 }
 Result<void> JetStream::consumers(std::string_view stream,
                                   OnResult<std::vector<ConsumerInfo>> on_list) noexcept {
   constexpr const char* kWhere = "JetStream::consumers";
   PIPIT_TRY(check_name("stream", stream, kWhere));
-  return all_pages<ConsumerInfo>(*link_, js::api::list_consumers, stream, timeout_, read_consumers,
+  return all_pages<ConsumerInfo>(*this, js::api::list_consumers, stream, timeout_, read_consumers,
                                  std::move(on_list), kWhere);
 }
 Result<void> JetStream::delete_consumer(std::string_view stream, std::string_view name,
@@ -177,7 +207,7 @@ Result<void> JetStream::delete_consumer(std::string_view stream, std::string_vie
   constexpr const char* kWhere = "JetStream::delete_consumer";
   PIPIT_TRY(check_name("stream", stream, kWhere));
   PIPIT_TRY(check_name("consumer", name, kWhere));
-  return ask<void>(*link_, js::api::delete_consumer(stream, name), timeout_, read_success,
+  return ask<void>(*this, js::api::delete_consumer(stream, name), timeout_, read_success,
                    std::move(on_deleted), kWhere);
 }
 

@@ -16,6 +16,12 @@ namespace pipit {
 JetStream::JetStream(const Client& client, std::chrono::milliseconds timeout)
     : link_(client.link_), timeout_(bounded(timeout)) {}
 
+JetStream JetStream::in_domain(std::string_view domain) const {
+  JetStream other = *this;
+  other.domain_ = domain;
+  return other;
+}
+
 Result<PubAck> JetStream::publish(std::string_view subject, std::string_view payload,
                                   const PublishOptions& options) noexcept {
   return wait_for<PubAck>(*link_, timeout_, "JetStream::publish", [&](auto then) {

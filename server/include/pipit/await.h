@@ -58,6 +58,7 @@
   STATIC(create_or_update_bucket, KeyValue::create_or_update_bucket)                                \
   STATIC(delete_bucket, KeyValue::delete_bucket) STATIC(buckets, KeyValue::buckets)                 \
   STATIC(create_store, ObjectStore::create_store) STATIC(open_store, ObjectStore::open)             \
+  STATIC(create_or_update_store, ObjectStore::create_or_update_store)                               \
   STATIC(delete_store, ObjectStore::delete_store) STATIC(stores, ObjectStore::stores)
 // clang-format on
 

@@ -1,8 +1,8 @@
-// pipit/jetstream.h -- streams, consumers and acknowledged messages, without a socket.
+// pipit/jetstream.h -- streams, consumers and acknowledged messages.
 //
 // Other NATS clients can use the streams that are created here, and this program can use theirs. The
 // server needs Options::jetstream.enabled, or Options::default_js_domain for the streams of its hub;
-// otherwise each call returns Errc::not_built.
+// otherwise each call returns Errc::not_built. JetStream::in_domain() reaches the streams of other servers.
 // Threads.   A JetStream object uses the connection of its Client, and may be called wherever that Client
 //            may be called. Copies are cheap. The object may outlive the Client; its calls then return
 //            Errc::closed.
@@ -14,6 +14,9 @@
 //            in their order; publishes do not wait for them. consume() and watches request at most an eighth
 //            of Options::max_pending at a time, and pause while too much waits for the callbacks of their
 //            Client (max_pending bytes at most). If a program moves megabytes, use a Client for each.
+// Outages.   Over a socket, and in a domain, fetch(), consume() and watches go on after a lost connection, a
+//            restart of the server or a change of leader. Other calls fail: after Errc::timeout they may have
+//            taken effect, so repeat a publish with its PublishOptions::id.
 // Errors.    If JetStream refuses a request, the call returns Errc::not_found, conflict or refused. `text`
 //            contains JetStream's explanation, and Error::api_error the number that NATS calls err_code.
 #pragma once
@@ -84,8 +87,8 @@ struct StreamConfig {
   std::vector<StreamOrigin> sources = {};   // streams that are copied into this one
   std::map<std::string, std::string> metadata = {};
   // Further settings without a field here, as members of a JSON object: "\"sealed\":true".
-  // stream_info() fills it, so you can change a field of the result and call update_stream()
-  // without losing a setting.
+  // stream_info() fills it. An update keeps the settings that `more` does not name, and removes those
+  // that it sets to null: "\"republish\":null".
   std::string more = {};
 };
 
@@ -224,6 +227,10 @@ class PIPIT_API JetStream {
 
   explicit JetStream(const Client& client,
                      std::chrono::milliseconds timeout = std::chrono::seconds(5));
+  // [any] Returns an object for the JetStream of this domain, which leaf links connect to the client's
+  // server. Buckets and object stores keep the domain with which they were opened. Empty: the JetStream
+  // of that server itself. Calls return Errc::no_responders if the domain cannot be reached.
+  JetStream in_domain(std::string_view domain) const;
 
   // -- Messages
 
@@ -254,7 +261,7 @@ class PIPIT_API JetStream {
   Result<void> next(std::string_view stream, std::string_view consumer,
                     std::chrono::milliseconds timeout, OnResult<Message> on_message) noexcept;
   // Calls `on_message` with each message, until the Subscription is closed. `on_end` is called if
-  // no more messages will come: the consumer does not exist or was deleted, or the server stops.
+  // no more messages will come: the consumer does not exist or was deleted, or the client is closed.
   // The server sends messages before the callback is ready for them. Subscription::close() returns
   // those that did not reach the callback to the consumer, and their delivery does not count
   // towards ConsumerConfig::max_deliver. This needs AckPolicy::each: with the other policies they may
@@ -306,6 +313,9 @@ class PIPIT_API JetStream {
 
   Result<StreamInfo> create_stream(const StreamConfig& config) noexcept;
   Result<void> create_stream(const StreamConfig& config, OnResult<StreamInfo> on_created) noexcept;
+  // Sets all fields of `config`, also to their defaults, and keeps other settings: see StreamConfig::more.
+  // To do so it first requests them, so later calls may overtake it. A user who may not request them
+  // replaces all settings.
   Result<StreamInfo> update_stream(const StreamConfig& config) noexcept;
   Result<void> update_stream(const StreamConfig& config, OnResult<StreamInfo> on_updated) noexcept;
   // Updates the stream if it exists, otherwise creates it.
@@ -336,6 +346,7 @@ class PIPIT_API JetStream {
                                        const ConsumerConfig& config) noexcept;
   Result<void> create_consumer(std::string_view stream, const ConsumerConfig& config,
                                OnResult<ConsumerInfo> on_created) noexcept;
+  // Keeps other settings, as update_stream() does.
   Result<ConsumerInfo> update_consumer(std::string_view stream,
                                        const ConsumerConfig& config) noexcept;
   Result<void> update_consumer(std::string_view stream, const ConsumerConfig& config,
@@ -362,8 +373,10 @@ class PIPIT_API JetStream {
   friend class KeyValue;
   friend class ObjectStore;
   friend struct ObjectStoreState;
+  friend class JsApi;
   std::shared_ptr<ClientLink> link_;
   std::chrono::milliseconds timeout_;
+  std::string domain_;
 };
 
 }  // namespace pipit

@@ -1,4 +1,4 @@
-// pipit/key_value.h -- key-value buckets of NATS, without a socket.
+// pipit/key_value.h -- key-value buckets of NATS.
 //
 // A bucket is a stream with the name KV_<bucket>. Other NATS clients can use the same buckets. The
 // name of a bucket consists of letters, digits, '-' and '_'. Keys may also contain '/', '=' and
@@ -37,6 +37,8 @@ struct BucketConfig {
   std::string mirror = {};  // this bucket is a copy of the one with this name, and nothing else
   std::vector<std::string> sources = {};  // buckets that are copied into it
   std::map<std::string, std::string> metadata = {};
+  // Further settings of its stream, such as "\"num_replicas\":3": see StreamConfig::more. info() leaves it empty.
+  std::string more = {};
 };
 
 struct BucketInfo {
@@ -69,7 +71,7 @@ struct WatchOptions {
   bool without_values = false;  // report keys only
   // Called once, after the last entry that existed when the watch began.
   std::function<void()> on_current = {};
-  // Called if no more entries will come: the bucket was deleted, or the server stops.
+  // Called if no more entries will come: the bucket was deleted, or the client is closed.
   JetStream::OnEnd on_end = {};
 };
 
@@ -87,7 +89,7 @@ class PIPIT_API KeyValue {
   static Result<KeyValue> create_bucket(JetStream& js, const BucketConfig& config) noexcept;
   static Result<void> create_bucket(JetStream& js, const BucketConfig& config,
                                     OnResult<KeyValue> on_created) noexcept;
-  // Updates the bucket if it exists, otherwise creates it.
+  // Updates the bucket if it exists, otherwise creates it. Settings without a field in `config` are kept.
   static Result<KeyValue> create_or_update_bucket(JetStream& js,
                                                   const BucketConfig& config) noexcept;
   static Result<void> create_or_update_bucket(JetStream& js, const BucketConfig& config,

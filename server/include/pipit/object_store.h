@@ -48,6 +48,8 @@ struct ObjectStoreConfig {
   StorageType storage = StorageType::file;
   bool compress = false;
   std::map<std::string, std::string> metadata = {};
+  // Further settings of its stream, such as "\"num_replicas\":3": see StreamConfig::more. status() leaves it empty.
+  std::string more = {};
 };
 
 struct ObjectStoreStatus {
@@ -112,6 +114,11 @@ class PIPIT_API ObjectStore {
   static Result<ObjectStore> create_store(JetStream& js, const ObjectStoreConfig& config) noexcept;
   static Result<void> create_store(JetStream& js, const ObjectStoreConfig& config,
                                    OnResult<ObjectStore> on_created) noexcept;
+  // Updates the store if it exists, otherwise creates it. Settings without a field in `config` are kept.
+  static Result<ObjectStore> create_or_update_store(JetStream& js,
+                                                    const ObjectStoreConfig& config) noexcept;
+  static Result<void> create_or_update_store(JetStream& js, const ObjectStoreConfig& config,
+                                             OnResult<ObjectStore> on_done) noexcept;
   // Errc::not_found: the store does not exist.
   static Result<ObjectStore> open(JetStream& js, std::string_view store) noexcept;
   static Result<void> open(JetStream& js, std::string_view store,

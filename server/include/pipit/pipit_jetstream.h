@@ -13,6 +13,11 @@
 extern "C" {
 #endif
 
+/* [any] Makes another handle of `client`. Its streams, consumers, buckets and object stores are those
+ * of the JetStream in `domain`. Free it by pipit_client_close(): the client closes with its last handle. */
+PIPIT_API int pipit_client_in_domain(pipit_client* client, pipit_str domain, pipit_client** out,
+                                     pipit_error* err);
+
 enum pipit_retention { PIPIT_RETAIN_LIMITS, PIPIT_RETAIN_INTEREST, PIPIT_RETAIN_WORKQUEUE };
 enum pipit_storage { PIPIT_STORAGE_FILE, PIPIT_STORAGE_MEMORY };
 

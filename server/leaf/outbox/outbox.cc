@@ -137,7 +137,7 @@ std::shared_ptr<SubscriptionState> Outbox::listen(const std::string& inbox,
 
 void Outbox::ask(const js::api::Request& request, const Then& then) {
   const auto asked = pipit::ask(
-      *client_, request, kTimeout,
+      JsApi(*client_), request, kTimeout,
       [weak = weak_from_this(), then](Result<MessageView> answer) {
         const auto self = weak.lock();
         if (self && !self->stopped_) then(std::move(answer));
@@ -188,8 +188,8 @@ void Outbox::make_stream() {
 
 // Gives it the settings of this outbox, or makes it.
 void Outbox::change_stream(const std::function<void(const Result<StreamInfo>&)>& then) {
-  const auto asked = update_or_create(
-      *client_, outbox_stream(options_), kTimeout,
+  const auto asked = change_or_create(
+      JsApi(*client_), outbox_stream(options_), nullptr, kTimeout,
       [weak = weak_from_this(), then](const Result<StreamInfo>& stream) {
         const auto self = weak.lock();
         if (self && !self->stopped_) then(stream);
@@ -297,7 +297,7 @@ void Outbox::pull() {
   const js::PullRequest request =
       puller_.next({.batch = kBatch, .expires_ns = kPullExpiresNs, .max_bytes = bytes});
   asked_ns_ = now;
-  (void)send_request(*client_, js::api::pull(options_.stream, kConsumer, request),
+  (void)send_request(JsApi(*client_), js::api::pull(options_.stream, kConsumer, request),
                      pull_inbox_ + std::to_string(++pulls_), kOutbox);
 }
 
