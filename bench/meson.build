@@ -25,6 +25,13 @@ bench_routing = executable('bench_routing', 'bench_routing.cc', 'routing_list.cc
 benchmark('bench_routing', bench_routing, timeout: 300)
 benches_built += bench_routing
 
+nats_c = dependency('libnats', required: false)
+if nats_c.found() and get_option('jetstream')
+  bench_client = executable('bench_client', 'bench_client.cc', dependencies: [server, nats_c, threads])
+  benchmark('bench_client', bench_client, timeout: 300)
+  benches_built += bench_client
+endif
+
 load_tls = dependency('openssl', version: '>=3.0', required: false)
 if zlib.found() and load_tls.found()
   pipit_load = executable('pipit_load', 'load_api.cc', 'load_consume.cc', 'load_delay.cc', 'load_device.cc',
