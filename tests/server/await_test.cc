@@ -79,6 +79,14 @@ Result<T> awaited(Host& host, Awaitable<T, Start> call) {
   return std::move(*result);
 }
 
+// Threads of its own, and one of the servers of any_server.h.
+struct AnyHost : AnyServer {
+  using AnyServer::AnyServer;
+  void run_a_little(Deadline) {}
+};
+std::unique_ptr<Client> client_of(AnyHost& host) { return host.client(); }
+std::unique_ptr<Client> client_of(PollHost& host) { return good(host.server->connect()); }
+
 Options in_memory() {
   Options options = local_options();
   options.jetstream.enabled = true;
@@ -120,9 +128,9 @@ TEST_CASE_TEMPLATE("a coroutine gets its replies on the home thread", Host, Thre
   CHECK(awaited(host, flush(*client, kLong)).error().code == Errc::closed);
 }
 
-TEST_CASE_TEMPLATE("streams and buckets are used by awaits alone", Host, ThreadsHost, PollHost) {
+TEST_CASE_TEMPLATE("streams and buckets are used by awaits alone", Host, AnyHost, PollHost) {
   Host host(in_memory());
-  const auto client = good(host.server->connect());
+  const auto client = client_of(host);
   JetStream js(*client, kLong);
   const auto value = [&](auto call) { return good(awaited(host, std::move(call))); };
   value(create_stream(js, stream_of("S", {"s"})));
@@ -277,9 +285,10 @@ TEST_CASE_TEMPLATE("a full feed says where it has dropped messages, and how many
   CHECK(awaited(host, next(feed)).error().code == Errc::closed);
 }
 
-TEST_CASE("the feed of a watch stops asking while it is not read, and loses nothing") {
-  PollHost host(in_memory());
-  const auto client = good(host.server->connect());
+TEST_CASE_TEMPLATE("the feed of a watch stops asking while it is not read, and loses nothing", Host,
+                   AnyHost, PollHost) {
+  Host host(in_memory());
+  const auto client = client_of(host);
   JetStream js(*client, kLong);
   KeyValue bucket = good(awaited(host, create_bucket(js, BucketConfig{.bucket = "B"})));
   Feed<KeyValueEntry> changes = good(awaited(host, watch(bucket)));
@@ -311,9 +320,10 @@ TEST_CASE("a feed ends when a reload takes away the right to its subject") {
   CHECK(awaited(host, next(unread)).error().code == Errc::denied);
 }
 
-TEST_CASE("object stores and services are awaited like the rest") {
-  PollHost host(in_memory());
-  const auto client = good(host.server->connect());
+TEST_CASE_TEMPLATE("object stores and services are awaited like the rest", Host, AnyHost,
+                   PollHost) {
+  Host host(in_memory());
+  const auto client = client_of(host);
   JetStream js(*client, kLong);
   const auto value = [&](auto call) { return good(awaited(host, std::move(call))); };
   value(create_store(js, ObjectStoreConfig{.store = "files"}));

@@ -38,7 +38,8 @@ TEST_CASE("a callback may publish as much to another reactor as to its own") {
   CHECK(heard == kCount);
 }
 
-TEST_CASE("what a callback publishes to a reactor that takes nothing is bounded by max_pending") {
+TEST_CASE("what a callback publishes to a reactor that takes nothing is bounded by max_pending" *
+          in_process()) {
   Options options = local_options();
   options.max_pending = 256 * 1024;
   options.max_payload = 1024;
@@ -75,7 +76,8 @@ TEST_CASE("what a callback publishes to a reactor that takes nothing is bounded 
   over = true;
 }
 
-TEST_CASE("a callback may answer however much another thread publishes through its client") {
+TEST_CASE("a callback may answer however much another thread publishes through its client" *
+          in_process()) {
   constexpr size_t kCount = 60, kWaiting = 20'000;
   Options options = local_options();
   options.max_pending = 1024 * 1024;  // room for 7,000 of its calls
@@ -151,7 +153,7 @@ TEST_CASE("callbacks on two servers may close each other's subscription and clie
   REQUIRE(closed.reaches(2));
 }
 
-TEST_CASE("callbacks on two servers may stop each other's server") {
+TEST_CASE("callbacks on two servers may stop each other's server" * in_process()) {
   std::array<ThreadsWorld, 2> worlds{ThreadsWorld(1), ThreadsWorld(1)};
   std::array<std::unique_ptr<Client>, 2> pair{worlds[0].client(), worlds[1].client()};
   std::array<Subscription, 2> subs;
@@ -243,7 +245,8 @@ TEST_CASE("close_after() bounds the calls, though more messages wait") {
   CHECK((calls == 1 || calls == 3));
 }
 
-TEST_CASE("a client whose callbacks are too slow gets the newest message of each subject") {
+TEST_CASE("a client whose callbacks are too slow gets the newest message of each subject" *
+          in_process()) {
   constexpr size_t kCount = 20'000, kSubjects = 10;
   Options options = local_options();
   options.max_pending = 2'000'000;
@@ -285,7 +288,8 @@ TEST_CASE("a client whose callbacks are too slow gets the newest message of each
   for (size_t i = 0; i < kSubjects; ++i) CHECK(last[i] == kCount - (kSubjects - i) % kSubjects);
 }
 
-TEST_CASE("slow callbacks get the newest from a steady publisher on another reactor") {
+TEST_CASE("slow callbacks get the newest from a steady publisher on another reactor" *
+          in_process()) {
   constexpr size_t kSubjects = 50;
   ThreadsWorld world(2);
   ClientOptions rules;
@@ -314,7 +318,8 @@ TEST_CASE("slow callbacks get the newest from a steady publisher on another reac
   for (const std::atomic<size_t>& number : last) CHECK(number + kSubjects > before);
 }
 
-TEST_CASE("messages that may be dropped still arrive while others keep a slow client busy") {
+TEST_CASE("messages that may be dropped still arrive while others keep a slow client busy" *
+          in_process()) {
   ThreadsWorld world(1);
   ClientOptions rules;
   rules.slow_consumer = {{"price.*", SlowConsumer::keep_newest}};
@@ -336,7 +341,7 @@ TEST_CASE("messages that may be dropped still arrive while others keep a slow cl
   CHECK(prices.count() == 20);
 }
 
-TEST_CASE("a slow client that drains a subscription gets the messages that wait") {
+TEST_CASE("a slow client that drains a subscription gets the messages that wait" * in_process()) {
   constexpr size_t kCount = 3000;
   ThreadsWorld world(1, local_options());
   ClientOptions rules;

@@ -201,7 +201,7 @@ TEST_CASE("a republished message is read with its place in the stream that was a
   Options options = local_options();
   options.authorization.users = {joe};
   StreamsWorld world(2, options);
-  const auto client = good(world.world.server->connect({.user = "joe", .password = "secret"}));
+  const auto client = world.world.client({.user = "joe", .password = "secret"});
   JetStream js(*client, kLong);
   StreamConfig origin = stream_of("ORIGIN", {"o"}), copy = stream_of("COPY", {"c.*"});
   origin.more = R"("republish":{"src":"o","dest":"c.o"})";
@@ -220,7 +220,7 @@ TEST_CASE("a republished message is read with its place in the stream that was a
   CHECK(good(js.message("COPY", 1)).headers.empty());
 }
 
-TEST_CASE("a loop of typed calls does not overrun the server's queue of requests") {
+TEST_CASE("a loop of typed calls does not overrun the server's queue of requests" * in_process()) {
   constexpr size_t kCalls = 2000;
   const TempDir folder;
   Options options = local_options();
@@ -288,7 +288,7 @@ TEST_CASE("a stream that another call creates meanwhile is updated") {
   client->close();
 }
 
-TEST_CASE("typed calls wait for room no longer than their timeout") {
+TEST_CASE("typed calls wait for room no longer than their timeout" * in_process()) {
   Options options = local_options();
   options.max_pending = options.max_payload = 1 << 16;
   Tally entered, released;
@@ -481,7 +481,7 @@ TEST_CASE("whoever waits for ever gets the first message") {
   thread.join();
 }
 
-TEST_CASE("a server that stops ends calls that wait, and consuming, once each") {
+TEST_CASE("a server that stops ends calls that wait, and consuming, once each" * in_process()) {
   StreamsWorld world;
   const auto owner = world.client();
   JetStream js(*owner, kLong);

@@ -463,7 +463,7 @@ void restore(Client& client, const std::string& stream, const std::string& confi
 }
 
 // A mapping holds the watch's question about the stream back, until the restored bucket has reached the same revision.
-TEST_CASE("a watch ends if its bucket is restored from an older backup") {
+TEST_CASE("a watch ends if its bucket is restored from an older backup" * in_process()) {
   BucketWorld world;
   KeyValue bucket = world.bucket("B");
   fine(bucket.put("a", "1"));

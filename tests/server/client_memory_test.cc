@@ -50,7 +50,8 @@ TEST_CASE(
   }
 }
 
-TEST_CASE("the newest messages that wait for slow clients count towards memory_limit") {
+TEST_CASE("the newest messages that wait for slow clients count towards memory_limit" *
+          in_process()) {
   ThreadsWorld world(1, limited_options());
   ClientOptions rules;
   rules.slow_consumer = {{"price.*", SlowConsumer::keep_newest}};
@@ -78,7 +79,8 @@ TEST_CASE("the newest messages that wait for slow clients count towards memory_l
 }
 
 TEST_CASE(
-    "publishers go on while the program holds the memory, and no client can be closed for it") {
+    "publishers go on while the program holds the memory, and no client can be closed for it" *
+    in_process()) {
   // One message at a time is too small to close its subscriber. It keeps a slab of 32 KiB, which others fill.
   const std::string payload(3000, ' ');
   ThreadsWorld world(2, limited_options());

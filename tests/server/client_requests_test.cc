@@ -84,7 +84,8 @@ TEST_CASE("a server that stops tells every open request, also of clients that it
   CHECK(answered == 0);
 }
 
-TEST_CASE("a request that is refused may publish in its callback, and is told once") {
+TEST_CASE("a request that is refused may publish in its callback, and is told once" *
+          in_process()) {
   Options options = local_options();
   options.max_subscriptions = 1;
   ThreadsWorld world(1, options);
@@ -107,7 +108,7 @@ TEST_CASE("a request that is refused may publish in its callback, and is told on
   CHECK_FALSE(told.count() > 3);
 }
 
-TEST_CASE("a request that was taken while the server stops is told so, once") {
+TEST_CASE("a request that was taken while the server stops is told so, once" * in_process()) {
   for (int round = 0; round < 15; ++round) {
     ThreadsWorld world(2);
     auto service = world.client();

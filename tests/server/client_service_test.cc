@@ -243,11 +243,11 @@ TEST_CASE_FIXTURE(Shop, "a drain of a service waits for a request that another t
     must(request->respond("answer"));
     CHECK(reply.get_future().get() == "answer");
   }
-  SUBCASE("until the server stops") {
-    world.server.reset();
-    CHECK(awaited(end) == Errc::closed);
-    CHECK(failure_of(request->respond("answer")) == Errc::closed);
-  }
+  if (!by_socket()) SUBCASE("until the server stops") {
+      world.server.reset();
+      CHECK(awaited(end) == Errc::closed);
+      CHECK(failure_of(request->respond("answer")) == Errc::closed);
+    }
   SUBCASE("until the client is closed, which destroys the callback") {
     host.reset();
     CHECK(is_abandoned(end));
@@ -284,7 +284,8 @@ TEST_CASE_FIXTURE(Shop, "a handler may destroy its service, which releases the h
   CHECK(failure_of(host->request("$SRV.PING", "", kLong)) == Errc::no_responders);
 }
 
-TEST_CASE_FIXTURE(Shop, "a service reports the end of its server, unless it was stopped before") {
+TEST_CASE_FIXTURE(Shop, "a service reports the end of its server, unless it was stopped before" *
+                            in_process()) {
   std::vector<Errc> ends;
   const ServiceConfig config{.name = "a", .version = "1.0.0", .on_end = [&](const Error& why) {
                                ends.push_back(why.code);
@@ -322,7 +323,7 @@ TEST_CASE_TEMPLATE("a service is created, answers and drains in each run mode", 
   CHECK(talk.hears(host, "drained"));
 }
 
-TEST_CASE("a service needs permissions, and ends when a reload takes one away") {
+TEST_CASE("a service needs permissions, and ends when a reload takes one away" * in_process()) {
   const auto options_with = [](std::vector<std::string> subjects) {
     Permissions rights;
     rights.subscribe.allow = std::move(subjects);
@@ -356,7 +357,8 @@ TEST_CASE("a service needs permissions, and ends when a reload takes one away") 
   CHECK(failure_of(caller->request("$SRV.PING", "", kLong)) == Errc::no_responders);
 }
 
-TEST_CASE("a service is found in its account, and from other accounts by an import") {
+TEST_CASE("a service is found in its account, and from other accounts by an import" *
+          in_process()) {
   Options options = local_options();
   options.accounts = {"A", "B", "C"};
   options.account_options = {
@@ -374,7 +376,7 @@ TEST_CASE("a service is found in its account, and from other accounts by an impo
   CHECK(failure_of(in("C")->request("$SRV.PING", "", kLong)) == Errc::no_responders);
 }
 
-TEST_CASE("a service on a leaf node is found from its hub") {
+TEST_CASE("a service on a leaf node is found from its hub" * in_process()) {
   Options hub = local_options();
   hub.leafnodes.host = "127.0.0.1";
   hub.leafnodes.port = -1;

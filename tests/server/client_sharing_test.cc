@@ -138,7 +138,7 @@ TEST_CASE("a payload is given back without a lock that another thread's call nee
   CHECK(owner.released == kThreads / 2 * 500);
 }
 
-TEST_CASE("threads that subscribe at once stay within the limit together") {
+TEST_CASE("threads that subscribe at once stay within the limit together" * in_process()) {
   Options options = local_options();
   options.max_subscriptions = 100;
   ThreadsWorld world(1, options);

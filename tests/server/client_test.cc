@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "protocol/to_size.h"
-#include "tests/server/embedded.h"
+#include "tests/server/any_server.h"
 
 namespace client_test {
 
@@ -43,6 +43,23 @@ struct World : PollHost {
       run_a_little(deadline);
     }
   }
+};
+
+// The same calls with one of the servers of any_server.h, for cases whose clients live to their end.
+struct AnyWorld {
+  std::unique_ptr<Client> client(const ClientOptions& options = {}) {
+    auto made = server.client(options);
+    clients.push_back(made.get());
+    return made;
+  }
+  // The first round brings the messages to the server, the second to their callbacks.
+  void settle() {
+    for (int round = 0; round < 2; ++round)
+      for (Client* const each : clients) REQUIRE(each->flush(kPatience).ok());
+  }
+
+  AnyServer server{local_options()};
+  std::vector<Client*> clients;
 };
 
 struct Seen {
@@ -125,8 +142,8 @@ TEST_CASE("messages of a program can be traced") {
   CHECK(told.payloads[0].find(R"("sub":"x")") != std::string::npos);
 }
 
-TEST_CASE("queue groups, echo and close_after() are as on TCP") {
-  World world;
+TEST_CASE_TEMPLATE("queue groups, echo and close_after() are as on TCP", Kind, World, AnyWorld) {
+  Kind world;
   auto client = world.client();
   ClientOptions mute;
   mute.echo = false;
@@ -141,6 +158,7 @@ TEST_CASE("queue groups, echo and close_after() are as on TCP") {
   const Subscription d = subscribed(*quiet, "own", own.callback());
   Subscription e = subscribed(*client, "q", some.callback());
   e.close_after(2);
+  world.settle();
   for (int i = 0; i < 5; ++i) REQUIRE(client->publish("q", std::to_string(i)).ok());
   REQUIRE(quiet->publish("own", "mine").ok());
   REQUIRE(client->publish("own", "other").ok());
@@ -216,8 +234,9 @@ TEST_CASE("after close() no callback runs, though messages wait") {
   CHECK(seen.payloads.empty());
 }
 
-TEST_CASE("inside its own callback a subscription closes with that call as its last") {
-  World world;
+TEST_CASE_TEMPLATE("inside its own callback a subscription closes with that call as its last", Kind,
+                   World, AnyWorld) {
+  Kind world;
   auto client = world.client();
   size_t calls = 0;
   Subscription sub;

@@ -99,7 +99,8 @@ Options room_for_three() {
 }
 
 // A wake that is lost is a publish that is refused.
-TEST_CASE("a call that finds no room waits for it, and is woken when there is some") {
+TEST_CASE("a call that finds no room waits for it, and is woken when there is some" *
+          in_process()) {
   ThreadsWorld world(1, room_for_three());
   auto client = world.client();
   BusyReactor reactor(world);
@@ -118,7 +119,7 @@ TEST_CASE("a call that finds no room waits for it, and is woken when there is so
   }
 }
 
-TEST_CASE("a call waits for room no longer than its own timeout") {
+TEST_CASE("a call waits for room no longer than its own timeout" * in_process()) {
   ThreadsWorld world(1, room_for_three());
   auto client = world.client();
   BusyReactor reactor(world);
@@ -144,7 +145,7 @@ int publishes_until_refused(Client& client) {
   return taken;
 }
 
-TEST_CASE("no call waits for room where that could hold up a reactor") {
+TEST_CASE("no call waits for room where that could hold up a reactor" * in_process()) {
   ThreadsWorld world(1, room_for_three());
   auto client = world.client();
   BusyReactor reactor(world);
@@ -183,7 +184,8 @@ TEST_CASE("a subscription that was flushed misses nothing published after it any
 
 TEST_CASE(
     "a payload of 64 KiB that is handed over is read where it lies, by subscribers on every "
-    "reactor") {
+    "reactor" *
+    in_process()) {
   constexpr size_t kSize = 64 * 1024;
   ThreadsWorld world(4);
   auto receivers = world.clients(4);
@@ -367,7 +369,8 @@ TEST_CASE("a client that closes has no callback running, and what it published s
 }
 
 TEST_CASE(
-    "clients come and go on many threads while messages flow, and the server stops among them") {
+    "clients come and go on many threads while messages flow, and the server stops among them" *
+    in_process()) {
   ThreadsWorld world(2);
   std::atomic<bool> over{false};
   std::atomic<uint64_t> heard{0};

@@ -9,7 +9,7 @@
 #include <thread>
 #include <vector>
 
-#include "tests/server/embedded.h"
+#include "tests/server/any_server.h"
 
 namespace pipit::test {
 
@@ -30,15 +30,12 @@ bool is_abandoned(std::future<T>& future) {
 
 inline constexpr std::chrono::milliseconds kLong{20'000};
 
-struct ThreadsWorld {
-  explicit ThreadsWorld(uint32_t reactors, Options options = local_options()) {
+struct ThreadsWorld : AnyServer {
+  explicit ThreadsWorld(uint32_t reactors, Options options = local_options())
+      : AnyServer(with_reactors(std::move(options), reactors)) {}
+  static Options with_reactors(Options options, uint32_t reactors) {
     options.reactors = reactors;
-    server = started(std::move(options));
-  }
-  std::unique_ptr<Client> client() {
-    auto made = server->connect();
-    REQUIRE_MESSAGE(made.ok(), made.error().text);
-    return std::move(made).value();
+    return options;
   }
   // Connections take turns among reactors of equal load: one on each.
   std::vector<std::unique_ptr<Client>> clients(size_t count) {
@@ -46,7 +43,6 @@ struct ThreadsWorld {
     for (size_t i = 0; i < count; ++i) made.push_back(client());
     return made;
   }
-  std::unique_ptr<Server> server;
 };
 
 inline Subscription subscribed(Client& client, std::string_view subject,

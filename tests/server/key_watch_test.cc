@@ -59,6 +59,19 @@ TEST_CASE("a key that is replaced before it was read is waited for") {
   CHECK(w.told == Texts{"a", "new", "b", "a", "c", "--", "d"});
 }
 
+TEST_CASE("the earlier values that a second consumer delivers do not count as keys") {
+  Watched w;
+  w.watch.begin({3, 5});
+  w.get("a", 1, 2);
+  w.watch.resume();
+  w.get("b", 2, 4);
+  w.get("b", 3, 3);
+  w.get("b", 4, 2);
+  w.get("c", 5, 1);
+  w.get("d", 6, 0);
+  CHECK(w.told == Texts{"a", "b", "b", "b", "c", "--", "d"});
+}
+
 TEST_CASE("replaced keys are waited for although the server reports the end before them") {
   Watched w;
   constexpr uint64_t kKeys = 3;

@@ -48,7 +48,7 @@ embed_stream_files = []
 if get_option('jetstream')
   embed_stream_files = files('accounts_jetstream_test.cc', 'client_at_home_test.cc', 'client_consume_test.cc',
     'client_jetstream_test.cc', 'client_key_value_test.cc', 'client_rights_test.cc', 'key_watch_test.cc', 'start_watch_test.cc')
-  embed_stream_files += files('object_store_test.cc')
+  embed_stream_files += files('object_store_test.cc', 'client_outages_test.cc', 'client_updates_test.cc')
 endif
 embed_tests = executable('embed_tests', embed_stream_files,
   'client_callbacks_test.cc', 'connections_test.cc', 'client_order_test.cc', 'client_pauses_test.cc', 'client_requests_test.cc',
@@ -59,6 +59,15 @@ embed_tests = executable('embed_tests', embed_stream_files,
   include_directories: build_root, dependencies: [server, test_main, test_support, threads, libuv],
   cpp_args: coroutine_args, override_options: light)
 test('embedded servers', embed_tests, suite: ['fast', 'quick', 'threads'], timeout: 120)
+
+# The client's tests twice more, over a socket: see any_server.h.
+client_cases = ['--source-file=*/client_*,*/object_store_test.cc,*/await_test.cc', '--test-suite-exclude=cluster']
+test('client of a Pipit', embed_tests, args: client_cases, env: {'PIPIT_TEST_SERVER': 'pipit'},
+  suite: ['process', 'threads'], timeout: 120)
+test('client of the genuine server', embed_tests, args: client_cases, env: {'PIPIT_TEST_SERVER': 'genuine'},
+  suite: 'genuine', timeout: 120)
+test('client of a cluster', embed_tests, args: '--test-suite=cluster', env: {'PIPIT_TEST_SERVER': 'genuine'},
+  suite: 'genuine', timeout: 120, priority: 1)
 
 # The broker with the TLS library of those who embed it.
 pipit_by_mbedtls = pipit

@@ -325,9 +325,9 @@ TEST_CASE("objects: a get that fails says why, and leaves the file as it was") {
   SUBCASE("deleted") {
     fails(Errc::not_found, "deleted", [&] { good(store.erase("abc")); });
   }
-  SUBCASE("the server stops") {
-    fails(Errc::closed, "", [&] { shelf.world.world.server->stop(); });
-  }
+  if (!by_socket()) SUBCASE("the server stops") {
+      fails(Errc::closed, "", [&] { shelf.world.world.server->stop(); });
+    }
   SUBCASE("no place for the file") {
     check_error(store.get_file("abc", shelf.file + "/below"), Errc::io, "below");
     check_error(store.get_file("abc", shelf.folder.path().string()), Errc::io, "regular");
@@ -385,7 +385,7 @@ TEST_CASE("objects: small limits, and a stream without direct gets, only make tr
   CHECK(shelf.messages() == chunks + 1);
 }
 
-TEST_CASE("objects: a user without a right is denied before anything changes") {
+TEST_CASE("objects: a user without a right is denied before anything changes" * in_process()) {
   Options options = local_options();
   for (const auto& [name, subject] : {std::pair{"chunks", "$O.shelf.C.>"},
                                       {"descriptions", "$O.shelf.M.>"},
@@ -420,11 +420,11 @@ TEST_CASE("objects: transfers end with their server or their client") {
     return shelf.store.put_from("a", endless, {.chunk_size = 10}, std::move(then));
   });
   REQUIRE(begun.reaches(3));
-  SUBCASE("the server stops") {
-    shelf.world.world.server->stop();
-    REQUIRE(put.wait_for(kLong) == std::future_status::ready);
-    check_error(put.get(), Errc::closed);
-  }
+  if (!by_socket()) SUBCASE("the server stops") {
+      shelf.world.world.server->stop();
+      REQUIRE(put.wait_for(kLong) == std::future_status::ready);
+      check_error(put.get(), Errc::closed);
+    }
   SUBCASE("the client is closed") {
     shelf.client->close();
     CHECK(is_abandoned(put));  // the callback was only destroyed
@@ -435,7 +435,7 @@ TEST_CASE("objects: transfers end with their server or their client") {
   check_error(shelf.store.put("a", "new"), Errc::closed);
 }
 
-TEST_CASE("objects: a program without a store keeps them at its hub") {
+TEST_CASE("objects: a program without a store keeps them at its hub" * in_process()) {
   Options hub = local_options();
   hub.leafnodes.host = "127.0.0.1";
   hub.leafnodes.port = -1;
