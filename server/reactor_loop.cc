@@ -169,19 +169,8 @@ void ReactorLoop::serve_page(std::unique_ptr<net::ByteStream> stream,
   ingress_.accept_websocket(reactor_, std::move(stream), kPageClient, rules, nullptr);
 }
 
-std::unique_ptr<net::ByteStream> ReactorLoop::join(DialedHub& dialed) {
-  // With TLS or WebSocket what was read already is no more what the socket gave.
-  const bool as_read = dialed.session == nullptr && !dialed.websocket;
-  std::unique_ptr<net::ByteStream> stream =
-      std::make_unique<net::TcpStream>(loop_, std::exchange(dialed.fd, -1), std::move(dialed.peer),
-                                       as_read ? std::move(dialed.read_already) : std::string());
-  if (dialed.session != nullptr)
-    stream = std::make_unique<net::TlsStream>(std::move(stream), std::move(dialed.session),
-                                              std::move(dialed.sealed), ingress_.tls_scratch());
-  if (dialed.websocket)
-    stream = std::make_unique<net::WsClientStream>(std::move(stream), std::move(*dialed.websocket),
-                                                   std::move(dialed.read_already));
-  return stream;
+std::unique_ptr<net::ByteStream> ReactorLoop::join(Dialed& dialed) {
+  return dialed.into_stream(loop_, ingress_.tls_scratch());
 }
 
 // The last thing before poll.

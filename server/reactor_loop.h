@@ -6,9 +6,9 @@
 
 #include "server/broker/reactor.h"
 #include "server/client/inproc_clients.h"
+#include "server/dial/dialer.h"
 #include "server/ingress/ingress.h"
 #include "server/leaf/leaf_directory.h"
-#include "server/leaf/remotes/hub_dialer.h"
 #include "server/mqtt/mqtt.h"
 #include "server/threads/reactor_thread.h"
 #include "server/web/http/http_api.h"
@@ -79,7 +79,7 @@ class ReactorLoop {
   // [its thread] At once, where link->open() would wait for a turn.
   void open(const std::shared_ptr<ClientLink>& link);
   // [its thread] A stream of a connection to a hub, whose descriptor and TLS session it takes.
-  std::unique_ptr<net::ByteStream> join(DialedHub& dialed);
+  std::unique_ptr<net::ByteStream> join(Dialed& dialed);
   // Connections given to this reactor and not gone yet, roughly: for placement.
   int64_t load() const { return load_.load(std::memory_order_relaxed); }
 

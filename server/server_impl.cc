@@ -72,7 +72,7 @@ Result<void> Server::Impl::bind() {
   system_ = std::make_unique<SystemAccount>(status_);
   remotes_ = std::make_unique<HubRemotes>(
       broker_, leaves_,
-      [this](uint16_t reactor, DialedHub& dialed) { return loops_[reactor]->join(dialed); });
+      [this](uint16_t reactor, Dialed& dialed) { return loops_[reactor]->join(dialed); });
   status_.lost_remotes = [this] { return remotes_->lost(); };
   status_.unconnected_remotes = [this] { return remotes_->unconnected(); };
   status_.outboxes = [this] { return remotes_->outboxes(); };

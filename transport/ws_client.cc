@@ -84,8 +84,8 @@ bool WsClientFrames::read_header() {
   const bool begins = !control && opcode_ != 0;
   if (begins) is_packed_ = reserved != 0;
   if (!control) is_last_ = (byte(0) & kFinal) != 0;
-  if ((reserved != 0 && (reserved != kPacked || !begins || deflate_ == nullptr)) || (byte(1) & 0x80) != 0 || !known ||
-      (control && left_ > kMaxControl)) {
+  if ((reserved != 0 && (reserved != kPacked || !begins || deflate_ == nullptr)) ||
+      (byte(1) & 0x80) != 0 || !known || (control && left_ > kMaxControl)) {
     fault_ = "the server breaks the rules of WebSocket";
     ended_ = true;
   }
@@ -164,7 +164,8 @@ std::span<std::byte> WsClientStream::on_alloc() { return room_ = handler_->on_al
 void WsClientStream::on_read(size_t n) {
   const size_t payload = frames_.read({reinterpret_cast<char*>(room_.data()), n});
   if (std::string& answer = frames_.answer(); !answer.empty()) {
-    held_ += answer;
+    // A server that sends PINGs and reads nothing must not fill the memory.
+    if (held_bytes() < 4 * kFramePayload) held_ += answer;
     answer.clear();
     flush_held();
   }

@@ -26,6 +26,8 @@ constexpr JsonField<LeafInfo> kLeafInfoFields[] = {
     {"compression", [](JsonReader& json, LeafInfo& i) { json.read(i.compression); }},
     {"headers", [](JsonReader& json, LeafInfo& i) { json.read(i.headers); }},
     {"tls_required", [](JsonReader& json, LeafInfo& i) { json.read(i.tls_required); }},
+    {"tls_available", [](JsonReader& json, LeafInfo& i) { json.read(i.tls_available); }},
+    {"ldm", [](JsonReader& json, LeafInfo& i) { json.read(i.lame_duck); }},
     {"info_on_connect", [](JsonReader& json, LeafInfo& i) { json.read(i.info_on_connect); }},
     {"connect_info", [](JsonReader& json, LeafInfo& i) { json.read(i.connect_info); }},
     {"acc_is_sys", [](JsonReader& json, LeafInfo& i) { json.read(i.account_is_system); }},

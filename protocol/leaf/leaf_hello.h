@@ -25,6 +25,7 @@ struct LeafInfo {
   bool headers = false;
   bool tls_required = false;
   bool tls_verify = false;
+  bool tls_available = false, lame_duck = false;  // only read, by clients
   bool jetstream = false;
   bool info_on_connect = false;  // a second INFO follows the CONNECT
   bool connect_info = false;     // this is the second one

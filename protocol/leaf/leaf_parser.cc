@@ -90,7 +90,8 @@ LeafEvent LeafParser::next(std::string_view& bytes) {
 }
 
 LeafEvent LeafParser::read_line(std::string_view line) {
-  if (takes_verb(line, "lmsg")) return read_message(line, false) ? LeafEvent::message : fail();
+  if (of_client_ ? takes_verb(line, "msg") : takes_verb(line, "lmsg"))
+    return read_message(line, false) ? LeafEvent::message : fail();
   if (takes_verb(line, "hmsg")) return read_message(line, true) ? LeafEvent::message : fail();
   if (takes_verb(line, "ls+")) return read_interest(line, true);
   if (takes_verb(line, "ls-")) return read_interest(line, false);
@@ -130,6 +131,11 @@ bool LeafParser::read_message(std::string_view rest, bool with_headers) {
   if (with_headers &&
       (!read_leaf_size(m.header_size_text, m.header_size) || m.header_size > args_.size))
     return false;
+  if (of_client_) {
+    args_.sid = first_word(rest);
+    m.reply = first_word(rest);
+    return !args_.sid.empty() && without_blanks(rest).empty();
+  }
   const std::string_view mark = first_word(rest);
   rest = without_blanks(rest);
   if (rest.empty()) {

@@ -8,6 +8,11 @@
 //   HMSG ... <header size> <size>                      any of the three, with headers
 //   INFO {...}  CONNECT {...}  PING  PONG  +OK  -ERR '...'
 //
+// A server sends its clients the same lines, except for messages. The parser of_client() takes these instead:
+//
+//   MSG <subject> <sid> [<reply>] <size>
+//   HMSG <subject> <sid> [<reply>] <header size> <size>
+//
 // Reads from bytes that the caller keeps, and copies nothing. One thread.
 #pragma once
 #include <cstddef>
@@ -21,7 +26,7 @@ namespace pipit::proto {
 enum class LeafEvent : uint8_t {
   need_more,        // the line is not complete
   payload_pending,  // the line is; operation_size() bytes are due in all
-  message,          // LMSG or HMSG
+  message,          // LMSG, MSG or HMSG
   interest,         // LS+
   no_interest,      // LS-
   info,
@@ -38,6 +43,7 @@ struct LeafArgs {
   Message message;           // message; payload_pending: without its payload
   uint32_t size = 0;         // of the payload, headers included; also while it is pending
   std::string_view groups;   // of a message: names of queue groups with blanks between them
+  std::string_view sid;      // of a message for a client
   std::string_view subject;  // interest, no_interest
   std::string_view queue;    // empty: plain subscribers
   uint32_t weight = 0;       // interest of a queue group: its members; at least 1
@@ -50,6 +56,11 @@ class LeafParser {
   // `max_line`: bytes of the longest line. A CONNECT may have `max_connect_line` if that is more.
   explicit LeafParser(size_t max_line, size_t max_connect_line = 0)
       : max_line_(max_line), max_connect_line_(max_connect_line) {}
+  static LeafParser of_client(size_t max_line) {
+    LeafParser parser(max_line);
+    parser.of_client_ = true;
+    return parser;
+  }
 
   // Takes the next operation from the front of `bytes`. need_more and payload_pending take nothing: call again
   // with the same bytes and more behind them. After a fault it stays at that.
@@ -68,7 +79,7 @@ class LeafParser {
   LeafArgs args_;
   size_t scanned_ = 0;  // bytes at the front that have no line end
   size_t operation_size_ = 0;
-  bool failed_ = false;
+  bool failed_ = false, of_client_ = false;
 };
 
 // Calls `visit` with each name in LeafArgs::groups.

@@ -1,4 +1,4 @@
-sources = files('c_api_client.cc', 'c_api_login.cc', 'c_api_server.cc', 'c_api_service.cc')
+sources = files('c_api_client.cc', 'c_api_connect.cc', 'c_api_login.cc', 'c_api_server.cc', 'c_api_service.cc')
 if get_option('jetstream')
   sources += files('c_api_key_value.cc', 'c_api_streams.cc')
 else

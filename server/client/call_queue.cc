@@ -25,8 +25,7 @@ void CallQueue::move_budget(uint64_t from, uint64_t to) {
 
 // A single call larger than the limit passes alone.
 bool CallQueue::fits(size_t size, size_t beyond) const {
-  const uint64_t taken = taken_bytes();  // first: what was taken was sent before
-  const uint64_t waiting = sent_bytes_.load(std::memory_order_relaxed) - taken;
+  const uint64_t waiting = bytes();
   if (waiting == 0) return true;
   if (waiting + size > limits_.max_pending + beyond) return false;
   // The first step is free, so that the full queues of other clients do not stop this one.

@@ -44,6 +44,10 @@ struct SubscriptionState : std::enable_shared_from_this<SubscriptionState> {
     // Not null: the subscription asks for its messages, unless it is `paused`. Call this, at home, when
     // it no longer is.
     std::function<void()> on_resumed = nullptr;
+    // Called like its callback, after the connection on which it had subscribed was replaced. May be null.
+    std::function<void()> on_reconnected = nullptr;
+    // Called like its callback, when a server over a socket has denied any publish of the client. May be null.
+    std::function<void(std::string_view subject)> on_refused = nullptr;
   };
   SubscriptionState(std::string_view to, std::string_view as, Client::OnMessage call, Own special)
       : subject(to), queue(as), on_message(std::move(call)), own(std::move(special)) {}
@@ -59,9 +63,10 @@ struct SubscriptionState : std::enable_shared_from_this<SubscriptionState> {
 
   // The reactor's:
   std::shared_ptr<SubscriptionState> self;  // while it needs this
-  uint32_t slot = 0, generation = 0;
-  uint32_t waiting = 0;       // entries of the inbox
-  uint64_t called = 0;        // times
+  uint32_t slot = 0, generation = 0;        // in the process
+  uint64_t sid = 0;                         // over a socket
+  uint32_t waiting = 0;                     // entries of the inbox
+  uint64_t called = 0;                      // times
   uint64_t drain_number = 0;  // of the RequestOrder that waits for the end of drain(); 0: none
   bool live = false;          // it has a record in the table
   bool paused = false;
@@ -79,16 +84,22 @@ struct RequestOrder {
   Client::OnReply on_reply = nullptr;
   // Set: it counts as a callback of that subscription, so it is not called after that was closed.
   std::optional<std::weak_ptr<SubscriptionState>> timer_of = {};
-  bool to_api = false;  // it passes the ApiWindow
+  bool to_api = false;      // it passes the ApiWindow
+  size_t subject_hash = 0;  // over a socket: finds the request that a server's error refuses
 };
+
+// How a flush() has ended, for a thread that waits; under the link's mutex.
+using FenceEnd = std::optional<Errc>;
+inline constexpr const char* kFlushIsLost = "the connection was lost, and perhaps messages with it";
 
 struct Command {
   // The parameters of everything but a plain publish.
   struct Other {
     std::shared_ptr<SubscriptionState> subscribe;
     std::optional<RequestOrder> request;
-    std::shared_ptr<bool> fence;               // set under the link's mutex
+    std::shared_ptr<FenceEnd> fence;
     std::shared_ptr<SubscriptionState> drain;  // with a `request` of that kind
+    uint64_t published_before = 0;  // over a socket: RemoteState::published() at the call
   };
   proto::Message message;  // of a publish or request
   net::SlabRef slab;       // set: `message` lies there; else where the last texts did
@@ -121,9 +132,12 @@ class CallQueue {
   bool has_room(size_t size) const;
   // [any thread] Bytes that the reactor has taken so far. Changes whenever room becomes free.
   uint64_t taken_bytes() const { return taken_bytes_.load(std::memory_order_acquire); }
+  // [any thread] Bytes in the queue.
+  uint64_t bytes() const {
+    const uint64_t taken = taken_bytes();  // first: what was taken was sent before
+    return sent_bytes_.load(std::memory_order_relaxed) - taken;
+  }
 
-  // [reactor] Bytes in the queue.
-  uint64_t bytes() const { return sent_bytes_.load(std::memory_order_relaxed) - done_bytes_; }
   // [reactor] The number of calls in the queue.
   uint64_t count();
   // [reactor] The oldest call, valid until pop(); null: none.

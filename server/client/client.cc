@@ -19,6 +19,7 @@ std::shared_ptr<SubscriptionState> state_of(const std::shared_ptr<ClientLink>& l
 
 constexpr const char* kPublish = "Client::publish";
 constexpr const char* kRequest = "Client::request";
+constexpr const char* kClientDrain = "Client::drain";
 
 }  // namespace
 
@@ -144,8 +145,30 @@ Result<void> Client::flush(std::chrono::milliseconds timeout) noexcept {
 Result<void> Client::flush(std::chrono::milliseconds timeout, OnResult<void> on_done) noexcept {
   return link_->flush(timeout, std::move(on_done));
 }
-void Client::close() noexcept { link_->close(); }
+
+Result<void> Client::drain(std::chrono::milliseconds timeout) noexcept {
+  PIPIT_TRY(link_->may_wait(kClientDrain));
+  auto drained = wait_for<void>(*link_, timeout, kClientDrain, [&](auto then) {
+    return link_->drain_all(timeout, std::move(then));
+  });
+  close();
+  return drained;
+}
+Result<void> Client::drain(std::chrono::milliseconds timeout, OnResult<void> on_done) noexcept {
+  if (!on_done) return Error{Errc::invalid_argument, 0, kClientDrain, "no callback"};
+  const auto link = link_;  // the callback may destroy this Client before the call returns
+  return link->drain_all(
+      timeout, [closes = link.get(),
+                then = OnResult<void>::Function(std::move(on_done))](Result<void> drained) {
+        closes->close();
+        then(std::move(drained));
+      });
+}
+
+// Copies the link: a callback that close() waits for may destroy this Client.
+void Client::close() noexcept { std::shared_ptr(link_)->close(); }
+ClientStatus Client::status() const noexcept { return link_->status(); }
 bool Client::closed() const noexcept { return link_->closed(); }
-uint64_t Client::id() const noexcept { return link_->identity().cid; }
+uint64_t Client::id() const noexcept { return status().id; }
 
 }  // namespace pipit

@@ -3,15 +3,16 @@
 #include <algorithm>
 #include <utility>
 
+#include "pipit_config.h"
 #include "protocol/headers.h"
 #include "protocol/subject.h"
 #include "protocol/to_size.h"
 #include "server/broker/endpoint.h"
 #include "server/broker/reserved_names.h"
 #include "server/broker/served_subject.h"
-#include "server/client/inproc_client.h"
+#include "server/client/client_home.h"
+#include "server/client/remote_state.h"
 #include "server/threads/callback_scope.h"
-#include "server/threads/reactor_thread.h"
 
 namespace pipit {
 namespace {
@@ -20,10 +21,6 @@ namespace {
 constexpr size_t kLineRest = 32;
 
 int64_t answers_now_ns() { return std::chrono::steady_clock::now().time_since_epoch().count(); }
-
-Error busy_error(const char* where) {
-  return {Errc::slow_consumer, 0, where, "too much is under way: try again later"};
-}
 
 constexpr const char* kDrainCall = "Subscription::drain";
 constexpr const char* kFlushCall = "Client::flush";
@@ -54,16 +51,38 @@ std::chrono::milliseconds time_until(std::chrono::steady_clock::time_point deadl
 
 ClientLink::ClientLink(std::shared_ptr<Doorbell> doorbell,
                        std::shared_ptr<const ClientLimits> limits, const net::SlabSource& slabs,
-                       std::shared_ptr<CallBudget> budget, Identity identity)
+                       std::shared_ptr<CallBudget> budget, Identity identity,
+                       std::shared_ptr<RemoteState> remote)
     : doorbell_(std::move(doorbell)),
       limits_(std::move(limits)),
       identity_(std::move(identity)),
+      remote_(std::move(remote)),
       calls_(*limits_, slabs, std::move(budget)) {}
 
 Error ClientLink::closed_error(const char* where) const {
-  const auto why = why_closed_.load(std::memory_order_relaxed);
-  return {Errc::closed, 0, where, "the client is closed: " + std::string(proto::reason_text(why))};
+  std::string why(proto::reason_text(why_closed_.load(std::memory_order_relaxed)));
+  if (is_remote() && !close_asked()) why = remote_->status().last_error.text;
+  return {Errc::closed, 0, where, "the client is closed: " + why};
 }
+
+bool ClientLink::is_connected() const {
+  return !closed() && (!is_remote() || remote_->is_connected());
+}
+
+ClientStatus ClientLink::status() const {
+  ClientStatus status;
+  if (is_remote()) {
+    status = remote_->status();
+  } else {
+    status.id = identity_.cid;
+    status.server_version = PIPIT_NATS_VERSION;
+  }
+  status.max_payload = limits_->max_payload;
+  if (closed()) status.state = ClientStatus::State::closed;
+  return status;
+}
+
+uint64_t ClientLink::bulk_bytes() const { return client == nullptr ? 0 : client->bulk_bytes(); }
 
 Result<void> ClientLink::check_publish(const Outgoing& out, const char* where) const {
   const auto invalid = [where](const char* text) {
@@ -121,17 +140,16 @@ Result<void> ClientLink::publish(const Outgoing& out, const char* where,
                                  std::chrono::milliseconds patience) {
   if (auto checked = check_publish(out, where); !checked.ok()) return checked;
   if (here() && client == nullptr) return closed_error(where);
+  if (is_remote() && !here()) {
+    if (!remote_->has_room(out.size(), true))
+      PIPIT_TRY(wait_for_socket(out.size(), patience, where));
+    remote_->publish(out);
+    call_home();
+    return {};
+  }
   auto sent = here() ? client->publish(out, where) : send_message(out, nullptr, patience, where);
   if (sent.ok()) count_answer(out.subject);
   return sent;
-}
-
-Result<void> ClientLink::publish_later(const Outgoing& out, const char* where) {
-  // Threads that publish without a pause may keep the queue full: callbacks have as much room again.
-  std::unique_ptr<Command::Other> plain;
-  if (calls_.put(out, plain, limits_->max_pending) != CallQueue::Put::done)
-    return busy_error(where);
-  return {};
 }
 
 Result<std::shared_ptr<SubscriptionState>> ClientLink::subscribe(
@@ -192,13 +210,15 @@ Result<void> ClientLink::request(Outgoing out, std::chrono::milliseconds timeout
   const std::string reply = identity_.inbox + std::to_string(order.number);
   out.reply = reply;
   if (auto checked = check_publish(out, where); !checked.ok()) return checked;
-  const std::string inbox = identity_.inbox + "*";
-  if (const auto allowed = rights(); allowed != nullptr && !allowed->may_subscribe(inbox, {}))
-    return Error{Errc::denied, 0, where, proto::err::subscribe_violation(inbox)};
+  if (const auto allowed = rights();
+      allowed != nullptr && !allowed->may_subscribe(identity_.inbox + "*", {}))
+    return Error{Errc::denied, 0, where, proto::err::subscribe_violation(identity_.inbox + "*")};
+  if (is_remote()) order.subject_hash = std::hash<std::string_view>()(out.subject);
   if (here()) {
     if (client == nullptr) return closed_error(where);
     return client->request(out, std::move(order), where);
   }
+  if (is_remote()) PIPIT_TRY(wait_for_socket(out.size(), timeout, where));
   auto other = std::make_unique<Command::Other>();
   other->request = std::move(order);
   return send_message(out, std::move(other), timeout, where);
@@ -336,20 +356,23 @@ Result<void> ClientLink::flush(std::chrono::milliseconds timeout) {
   }
   const auto deadline = std::chrono::steady_clock::now() + bounded(timeout);
   const Error late{Errc::timeout, 0, kWhere, kFlushIsLate};
-  auto fence = std::make_shared<bool>(false);
+  auto fence = std::make_shared<FenceEnd>();
   auto other = std::make_unique<Command::Other>();
   other->fence = fence;
+  note_position(other.get());
   for (;;) {
     const CallQueue::Put put = calls_.put(other, 0);
     if (put == CallQueue::Put::done) break;
     if (put == CallQueue::Put::over || closed()) return closed_error(kWhere);
-    if (!room_by(deadline, 0)) return closed() ? closed_error(kWhere) : late;
+    if (!room_by(deadline, [this] { return calls_.has_room(0); }))
+      return closed() ? closed_error(kWhere) : late;
   }
   call_home();
   std::unique_lock lock(mutex_);
-  wait_until(lock, deadline, [&] { return *fence || closed(); });
-  if (*fence) return {};
+  wait_until(lock, deadline, [&] { return fence->has_value() || closed(); });
+  if (*fence == Errc::ok) return {};
   if (closed()) return closed_error(kWhere);
+  if (fence->has_value()) return Error{**fence, 0, kWhere, kFlushIsLost};
   return late;
 }
 
@@ -362,6 +385,7 @@ void ClientLink::close() {
   }
   if (first) call_home();
   wait_for_callback(nullptr);
+  if (is_remote() && !CallbackScope::here()) remote_->join_home();
 }
 
 void ClientLink::close_subscription(const std::shared_ptr<SubscriptionState>& state) {
@@ -439,6 +463,38 @@ Result<void> ClientLink::start_drain(const std::shared_ptr<SubscriptionState>& s
   return sent;
 }
 
+Result<void> ClientLink::drain_all(std::chrono::milliseconds timeout,
+                                   OnResult<void>::Function then) {
+  struct Drain {
+    OnResult<void>::Function then;
+    size_t left = 1;
+    Result<void> result = {};
+  };
+  constexpr const char* kWhere = "Client::drain";
+  const auto deadline = Clock::now() + bounded(timeout);
+  const auto all = std::make_shared<Drain>(Drain{std::move(then)});
+  const auto finish = [all](Result<void> flushed) {
+    if (all->result.ok() && flushed.ok()) return all->then({});
+    Error error = (all->result.ok() ? flushed : all->result).take_error();
+    error.where = kWhere;
+    all->then(std::move(error));
+  };
+  // The link runs these callbacks, so it is there.
+  const auto step = [this, all, deadline, finish](Result<void> drained) {
+    if (!drained.ok() && drained.error().code == Errc::timeout) all->result = std::move(drained);
+    if (--all->left > 0) return;
+    if (auto begun = flush(time_until(deadline), finish); !begun.ok()) finish(std::move(begun));
+  };
+  // The first flush lets the subscriptions get what this client has published before.
+  return flush(timeout, [this, all, deadline, step, finish](Result<void> flushed) {
+    if (!flushed.ok()) return finish(std::move(flushed));
+    if (client != nullptr)
+      for (const auto& state : client->live_subscriptions())
+        if (!state->own.takes_replies && drain(state, time_until(deadline), step).ok()) ++all->left;
+    step({});
+  });
+}
+
 void ClientLink::change(const std::shared_ptr<SubscriptionState>& state) {
   if (here() && client != nullptr && client->may_call()) return client->change(*state);
   {
@@ -448,71 +504,6 @@ void ClientLink::change(const std::shared_ptr<SubscriptionState>& state) {
     changes_wait_.store(true, std::memory_order_relaxed);
   }
   call_home();
-}
-
-void ClientLink::call_home() {
-  if (rung_.exchange(true, std::memory_order_acq_rel)) return;  // I1
-  if (!doorbell_->ring(shared_from_this())) end(proto::CloseReason::server_shutdown);
-}
-
-Result<void> ClientLink::send_message(const Outgoing& out, std::unique_ptr<Command::Other> other,
-                                      std::chrono::milliseconds timeout, const char* where) {
-  for (std::optional<Clock::time_point> deadline;;) {
-    const CallQueue::Put put = calls_.put(out, other);
-    if (put == CallQueue::Put::done) [[likely]]
-      break;
-    PIPIT_TRY(wait_for_room(put, out.subject.size() + out.reply.size() + out.size(), timeout,
-                            deadline, where));
-  }
-  call_home();
-  return {};
-}
-
-Result<void> ClientLink::send_other(std::unique_ptr<Command::Other> other, size_t size,
-                                    std::chrono::milliseconds timeout, const char* where) {
-  for (std::optional<Clock::time_point> deadline;;) {
-    const CallQueue::Put put = calls_.put(other, size);
-    if (put == CallQueue::Put::done) break;
-    PIPIT_TRY(wait_for_room(put, size, timeout, deadline, where));
-  }
-  call_home();
-  return {};
-}
-
-Result<void> ClientLink::wait_for_room(CallQueue::Put refused, size_t size,
-                                       std::chrono::milliseconds timeout,
-                                       std::optional<Clock::time_point>& deadline,
-                                       const char* where) {
-  if (refused == CallQueue::Put::over || closed()) return closed_error(where);
-  if (!may_wait_for_room() || calls_.taken_bytes() == stuck_at_.load(std::memory_order_relaxed))
-    return busy_error(where);
-  if (!deadline) deadline = Clock::now() + std::min(bounded(timeout), kRoomPatience);
-  if (room_by(*deadline, size)) return {};
-  if (closed()) return closed_error(where);
-  if (timeout >= kRoomPatience) stuck_at_.store(calls_.taken_bytes(), std::memory_order_relaxed);
-  return busy_error(where);
-}
-
-bool ClientLink::room_by(Clock::time_point deadline, size_t size) {
-  waiters_.fetch_add(1, std::memory_order_acq_rel);  // I3
-  std::unique_lock lock(mutex_);
-  const bool room =
-      wait_until(lock, deadline, [&] { return calls_.has_room(size) || closed(); }) && !closed();
-  lock.unlock();
-  waiters_.fetch_sub(1, std::memory_order_relaxed);
-  return room;
-}
-
-// Before start() nothing makes room. A callback, or a thread that turns a reactor, would hold up
-// everything else there, and two of them might wait for each other.
-bool ClientLink::may_wait_for_room() const {
-  return doorbell_->begun() && !CallbackScope::here() && !ReactorThread::here();
-}
-
-void ClientLink::made_room() {
-  if (waiters_.fetch_add(0, std::memory_order_acq_rel) == 0) return;  // I3
-  const std::lock_guard lock(mutex_);
-  wake();
 }
 
 bool ClientLink::count(SubscriptionState& state) {
@@ -588,12 +579,6 @@ void ClientLink::wait_for_callback(const void* who) {
     });
   }
   waiters_.fetch_sub(1, std::memory_order_relaxed);
-}
-
-void ClientLink::finish_fence(bool& fence) {
-  const std::lock_guard lock(mutex_);
-  fence = true;
-  wake();
 }
 
 }  // namespace pipit

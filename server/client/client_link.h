@@ -1,7 +1,7 @@
-// ClientLink: what a Client (on the program's threads) and its InprocClient (on a reactor) share.
-// It outlives both, so a call after the server's end finds a link that is closed.
+// ClientLink: what a Client (on the program's threads) and its ClientHome share. "The reactor" is the
+// home's thread, also over a socket. The link outlives both, so a call after the server's end finds it closed.
 //
-// On the reactor's thread a call is passed directly to the InprocClient. A call of any other thread becomes
+// On the reactor's thread a call is passed directly to the ClientHome. A call of any other thread becomes
 // a command in a CallQueue that the reactor empties. Unsubscribing uses a list of its own. While rung_ is
 // true, the reactor has been notified already, so many commands cost one ring of the doorbell.
 //
@@ -37,7 +37,8 @@
 
 namespace pipit {
 
-class InprocClient;
+class ClientHome;
+class RemoteState;
 struct LoginGrant;
 
 // A year is for ever, and nothing that is added to it overflows.
@@ -54,8 +55,10 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
     // The result of a login by a token of an OpenID provider; null: the rights are those of Settings::login().
     std::shared_ptr<const LoginGrant> grant = nullptr;
   };
+  // `remote`: null for a client in the process.
   ClientLink(std::shared_ptr<Doorbell> doorbell, std::shared_ptr<const ClientLimits> limits,
-             const net::SlabSource& slabs, std::shared_ptr<CallBudget> budget, Identity identity);
+             const net::SlabSource& slabs, std::shared_ptr<CallBudget> budget, Identity identity,
+             std::shared_ptr<RemoteState> remote = nullptr);
 
   // How long a call waits for room at most. A reactor that takes nothing for so long waits for this very thread,
   // or hangs.
@@ -91,6 +94,8 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   // Calls `then` at home, soon and not inside this call; with Errc::closed if the server stops first.
   Result<void> post(OnResult<void>::Function then, const char* where,
                     std::chrono::milliseconds patience = kRoomPatience);
+  // Drains all subscriptions, and flushes.
+  Result<void> drain_all(std::chrono::milliseconds timeout, OnResult<void>::Function then);
   void close();
   // Whether this thread is the client's home.
   bool here() const { return doorbell_->here(); }
@@ -125,6 +130,13 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
                      std::chrono::milliseconds timeout, OnResult<void>::Function then);
 
   bool closed() const { return closed_.load(std::memory_order_seq_cst); }
+  // [any thread] Whether a socket leads to the server, and whether the server can be reached now.
+  bool is_remote() const { return remote_ != nullptr; }
+  bool is_connected() const;
+  ClientStatus status() const;
+  std::string server_version() const { return status().server_version; }
+  // [reactor] Grows while a large message arrives in pieces, or while a socket works off a backlog.
+  uint64_t bulk_bytes() const;
   const Identity& identity() const { return identity_; }
   const ClientLimits& limits() const { return *limits_; }
   // Rights of its user; null: everything. Calls are checked against them where made, and by
@@ -140,7 +152,7 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   void open() { call_home(); }
 
   // [reactor]
-  InprocClient* client = nullptr;
+  ClientHome* client = nullptr;
   bool opened = false;  // it had one
   // Something may be there to do; asked before it is looked for.
   void answer() { rung_.exchange(false, std::memory_order_acq_rel); }
@@ -159,7 +171,6 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   // Tells a request that there is no reply, and a timer that its time is over. `alone`: in no
   // callback of this client.
   void give_up(const RequestOrder& order, Errc code, const char* text, bool alone);
-  void finish_fence(bool& fence);
   // Adds a subscription to the client's count. False: the client has reached its limit.
   bool count(SubscriptionState& state);
   // Removes the subscription from the count, if it was counted.
@@ -188,8 +199,12 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   // here if it is not set. An error is the result of the call.
   Result<void> wait_for_room(CallQueue::Put refused, size_t size, std::chrono::milliseconds timeout,
                              std::optional<Clock::time_point>& deadline, const char* where);
+  // Over a socket: waits until a message of `size` bytes may be sent or kept.
+  Result<void> wait_for_socket(size_t size, std::chrono::milliseconds timeout, const char* where);
+  // Call this for each command, so that the home sends it after the messages that were published before.
+  void note_position(Command::Other* other) const;
   // False: there was no room until `deadline`, or the client is closed.
-  bool room_by(Clock::time_point deadline, size_t size);
+  bool room_by(Clock::time_point deadline, const std::function<bool()>& has_room);
   // Returns the last result of `over`, which is called under mutex_. Requires: `lock` holds mutex_.
   bool wait_until(std::unique_lock<std::mutex>& lock, Clock::time_point deadline,
                   const std::function<bool()>& over);
@@ -202,6 +217,7 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   const std::shared_ptr<Doorbell> doorbell_;
   const std::shared_ptr<const ClientLimits> limits_;
   const Identity identity_;
+  const std::shared_ptr<RemoteState> remote_;
   std::atomic<bool> closed_{false}, close_asked_{false}, rung_{false};
   std::atomic<proto::CloseReason> why_closed_{proto::CloseReason::client_closed};
   std::atomic<int64_t> subscriptions_{0};

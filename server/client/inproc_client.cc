@@ -15,20 +15,14 @@
 #include "server/broker/reactor.h"
 #include "server/broker/reserved_names.h"
 #include "server/client/inproc_clients.h"
-#include "server/client/inproc_request.h"
 #include "server/threads/callback_scope.h"
 #include "transport/loop.h"
 
 namespace pipit {
-namespace {
-
-// At most what the message adds to Inbox::bytes().
-size_t size_of_entry(size_t body_size) { return sizeof(Inbox::Entry) + body_size; }
-
-}  // namespace
 
 InprocClient::InprocClient(Reactor& reactor, uint32_t slot, std::shared_ptr<ClientLink> link)
-    : Endpoint(reactor, slot, link->identity().cid, kInProcess), link_(std::move(link)) {
+    : Endpoint(reactor, slot, link->identity().cid, kInProcess),
+      ClientHome(std::move(link), reactor.timers(), reactor.chunks()) {
   const ClientOptions& options = link_->identity().options;
   wants_.echo = options.echo;
   wants_.headers = wants_.no_responders = link_->limits().headers;
@@ -125,31 +119,14 @@ void InprocClient::on_settings(const Settings& before) {
     Logins::of(broker_).check_again(*this, *now.secret, given);
 }
 
-size_t* InprocClient::asked_bytes(const SubscriptionState& state, std::string_view reply) {
-  if (state.own.takes_replies) return &reply_bytes_;
-  const bool pulls = state.own.gives_back || state.own.on_removed;
-  return pulls && reply.starts_with(js::kAckPrefix) ? &pulled_bytes_ : nullptr;
-}
-
 size_t InprocClient::pause_limit() const {
   return std::min(consumer_pause_limit(reactor_), to_size(reactor_.settings().options.max_pending));
 }
 
-void InprocClient::pop_inbox() {
-  const Inbox::Entry& entry = inbox_.front();
-  SubscriptionState& state = *entry.sub;
-  if (size_t* const asked = asked_bytes(state, entry.reply))
-    *asked -= size_of_entry(entry.headers.size() + entry.payload.size());
-  inbox_.pop(reactor_.chunks());
-  done_with(state);
-}
-
-void InprocClient::drop_inbox() {
-  while (!inbox_.empty()) {
-    if (inbox_.front().sub->own.gives_back) give_back(inbox_.front().reply);
-    pop_inbox();
-  }
-}
+void InprocClient::make_due() { InprocClients::of(reactor_).make_due(*this); }
+void InprocClient::before_callbacks() { reactor_.mailbox().publish(); }
+int64_t InprocClient::now_ns() const { return reactor_.now_ns(); }
+int64_t InprocClient::after(int64_t delay_ns) const { return reactor_.after(delay_ns); }
 
 bool InprocClient::may_call() const { return !reactor_.delivery().busy(); }
 
@@ -166,13 +143,21 @@ Result<void> InprocClient::publish(const Outgoing& out, const char* where) {
   if (!may_publish())
     return Error{Errc::slow_consumer, 0, where, "a subscriber is far behind: try again later"};
   if (link_->calls().front() != nullptr) {
-    InprocClients::of(reactor_).make_due(*this);
+    make_due();
     return link_->publish_later(out, where);
   }
+  send_copy(out);
+  return {};
+}
+
+void InprocClient::send_copy(const Outgoing& out) {
   ComposeArea& area = reactor_.compose_area();
   const Composed composed = compose(out, area, false);
   send(composed.message, composed.own ? composed.own : area.slab());
-  return {};
+}
+
+void InprocClient::send_command(Command& command) {
+  send(command.message, link_->calls().slab_of(command));
 }
 
 bool InprocClient::may_publish() const {
@@ -223,50 +208,23 @@ void InprocClient::change(SubscriptionState& state) {
 
 void InprocClient::on_removed(const SubscriptionRecord& sub) {
   SubscriptionState& state = *std::exchange(states_[sub.slot], nullptr);
-  state.live = false;
-  if (&state == replies_) replies_ = nullptr;  // a reload has taken the right to it
-  link_->uncount(state);
   // Perhaps inside a delivery, where nothing can be published.
   if (state.own.gives_back) unseen_.has_ended({slot(), sub.slot, sub.generation, reactor_.index()});
-  for (const auto& call : {state.own.on_removed, state.on_gone})
-    if (call && !closing_)
-      call_later({RequestOrder::Kind::timer,
-                  link_->next_number(),
-                  {},
-                  [call](const Result<MessageView>& over) {
-                    if (over.error().code == Errc::timeout) call();
-                  }});
-  drained(state);
-  if (state.waiting == 0) state.self.reset();
+  has_ended(state);
 }
 
-// After an entry of it left the inbox.
-void InprocClient::done_with(SubscriptionState& state) {
-  if (--state.waiting > 0 || state.live) return;
-  drained(state);
-  state.self.reset();
-}
-
-void InprocClient::begin_drain(SubscriptionState& state, RequestOrder order) {
-  state.drain_number = order.number;
-  call_later(std::move(order));
-  state.drains.store(true, std::memory_order_release);
-}
-
-void InprocClient::drained(SubscriptionState& state) {
-  if (state.waiting > 0 || closing_ || state.drain_number == 0) return;
-  const uint64_t number = std::exchange(state.drain_number, 0);
-  if (state.closed.load(std::memory_order_relaxed))
-    settle(number, Errc::closed, "the subscription was closed");
-  else
-    settle(number, Errc::ok, "");
+std::vector<std::shared_ptr<SubscriptionState>> InprocClient::live_subscriptions() const {
+  std::vector<std::shared_ptr<SubscriptionState>> all;
+  for (const SubscriptionState* const state : states_)
+    if (state != nullptr) all.push_back(state->self);
+  return all;
 }
 
 Delivered InprocClient::deliver(const router::SubRef& ref, const proto::Message& message,
                                 const net::SlabRef& slab, uint64_t origin_cid) {
   SubscriptionRecord* const sub = wanted(ref, message.subject, origin_cid);
   if (sub == nullptr) {
-    if (unseen_.has_missed(ref, message.reply)) InprocClients::of(reactor_).make_due(*this);
+    if (unseen_.has_missed(ref, message.reply)) make_due();
     return Delivered::no;
   }
   const bool with_headers = message.header_size > 0 && wants_.headers;
@@ -275,8 +233,7 @@ Delivered InprocClient::deliver(const router::SubRef& ref, const proto::Message&
   const size_t* const asked = asked_bytes(state, message.reply);
   Delivered result = Delivered::yes;
   if (asked == nullptr)
-    result =
-        check_pending(*this, inbox_.bytes() - reply_bytes_ - pulled_bytes_ + Inbox::cost(message));
+    result = check_pending(*this, unasked_bytes() + Inbox::cost(message));
   else if (asked == &reply_bytes_)
     result = judge_reply(message);
   else if (!is_from_consumer(message, origin_cid))  // but from another server, which does not pause
@@ -284,9 +241,20 @@ Delivered InprocClient::deliver(const router::SubRef& ref, const proto::Message&
   if (result == Delivered::no) return result;
   if (result == Delivered::behind) result = Delivered::nearly_full;
   push(state, message, with_headers, slab);
+  make_due();
   count_out(*sub, message.reply, message.body().size() + (with_headers ? message.header_size : 0));
   if (is_from_consumer(message, origin_cid) && inbox_.bytes() > pause_limit())
     return Delivered::link_full;
+  return result;
+}
+
+Delivered InprocClient::judge_reply(const proto::Message& reply) {
+  const auto most = to_size(reactor_.settings().options.max_pending);
+  const size_t cost = Inbox::cost(reply);
+  if (reply_bytes_ == 0) return Delivered::yes;
+  const Delivered result =
+      reply_bytes_ + cost > most ? Delivered::no : check_pending(*this, reply_bytes_ + cost);
+  if (result == Delivered::no) drop_reply(reply.subject);
   return result;
 }
 
@@ -304,15 +272,6 @@ void InprocClient::give_back(std::string_view reply) {
   reactor_.delivery().publish(*this, composed.message, composed.own ? composed.own : area.slab());
 }
 
-void InprocClient::push(SubscriptionState& state, const proto::Message& message, bool with_headers,
-                        const net::SlabRef& slab) {
-  inbox_.push(state, message, with_headers, slab, reactor_.chunks());
-  if (size_t* const asked = asked_bytes(state, message.reply))
-    *asked += size_of_entry(message.body().size() + (with_headers ? message.header_size : 0));
-  ++state.waiting;
-  InprocClients::of(reactor_).make_due(*this);
-}
-
 bool InprocClient::send_no_responders(const router::SubRef& ref, const proto::Message& message) {
   const SubscriptionRecord* sub = subscriptions_.at(ref.sub, ref.generation);
   if (sub == nullptr || closing_) return false;
@@ -322,6 +281,7 @@ bool InprocClient::send_no_responders(const router::SubRef& ref, const proto::Me
   ComposeArea& area = reactor_.compose_area();
   const Composed composed = compose(out, area, true);
   push(*states_[sub->slot], composed.message, true, composed.own ? composed.own : area.slab());
+  make_due();
   return true;
 }
 
@@ -348,59 +308,30 @@ size_t InprocClient::run_callbacks(size_t budget) {
   if (!paused_.empty() && inbox_.bytes() <= pause_limit()) paused_.resume_all(reactor_, origin());
   if (inbox_.empty()) served().notify_room();
   if (late_ != nullptr) catch_up(ran);
-  if (running_ != nullptr) {
-    running_ = nullptr;
-    link_->set_running(nullptr);
-  }
+  end_callbacks();
   if (link_->close_asked()) drop_inbox();
   if (api_window_.has_next()) send_waiting_requests(false);
   count_buffers();
   if (closing_) {
     if (!due) end();  // else when it is due again
   } else if (link_->calls().front() != nullptr || link_->close_asked()) {
-    if (run_commands()) InprocClients::of(reactor_).make_due(*this);
+    if (run_commands()) make_due();
   }
   if (!fences_.empty()) reactor_.mark_dirty(*this);
   return steps();
 }
 
-void InprocClient::run_callback(Inbox::Entry& entry) noexcept {
-  SubscriptionState& state = *entry.sub;
-  const auto drop = [&] {
-    if (state.own.gives_back) give_back(entry.reply);
-  };
-  if (state.closed.load(std::memory_order_relaxed)) return drop();
-  // What was delivered before close_after() may be more than that leaves.
-  const uint64_t max = state.max.load(std::memory_order_relaxed);
-  if (max > 0 && state.called >= max) return;
-  if (running_ != &state) {
-    running_ = &state;
-    link_->set_running(&state);
-  }
-  if (state.closed.load(std::memory_order_seq_cst) || link_->closed())  // I2 of ClientLink
-    return drop();
-  MessageView view;
-  view.subject = entry.subject;
-  view.reply = entry.reply;
-  view.headers = entry.headers;
-  view.payload = entry.payload;
-  view.slab_ = entry.slab.get();
-  ++state.called;
-  link_->may_answer(entry.reply);
-  state.on_message(view);
-}
-
 void InprocClient::close_at_home() {
   // In a turn where a subscriber holds back what was published before, or inside a delivery.
   if (may_call()) reactor_.enter();
-  if (!may_call() || run_commands()) InprocClients::of(reactor_).make_due(*this);
+  if (!may_call() || run_commands()) make_due();
 }
 
 void InprocClient::on_close() {
   link_->end(reason_);
   paused_.resume_all(reactor_, origin());
   // Perhaps inside a delivery or one of our callbacks: end() comes in a turn.
-  InprocClients::of(reactor_).make_due(*this);
+  make_due();
 }
 
 void InprocClient::end() {

@@ -50,7 +50,8 @@ void InprocClients::serve(const std::shared_ptr<ClientLink>& link) {
     link->opened = true;
     open(link);
   }
-  if (link->client->run_commands()) make_due(*link->client);
+  InprocClient& client = *InprocClient::of(*link);
+  if (client.run_commands()) make_due(client);
 }
 
 // The program is told of the new client in its constructor, and may open another one there.

@@ -6,7 +6,6 @@
 
 #include "server/broker/reactor.h"
 #include "server/client/inproc_client.h"
-#include "server/client/inproc_clients.h"
 
 namespace pipit {
 namespace {
@@ -56,30 +55,6 @@ void InprocClient::take_commands(bool in_call, uint64_t most) {
   link_->made_room();
 }
 
-void InprocClient::make_changes() {
-  for (const auto& state : link_->take_changes()) change(*state);
-}
-
-void InprocClient::run_command(Command& command) {
-  Command::Other* const other = command.other.get();
-  if (other == nullptr) return send(command.message, link_->calls().slab_of(command));
-  if (other->subscribe != nullptr) return subscribe(other->subscribe);
-  if (other->fence != nullptr) return add_fence(std::move(other->fence), 0);
-  RequestOrder& order = *other->request;
-  switch (order.kind) {
-    case RequestOrder::Kind::request:
-      return send_request(command);
-    case RequestOrder::Kind::timer:
-      return call_later(std::move(order));
-    case RequestOrder::Kind::flush:
-      add_fence(nullptr, order.number);
-      return call_later(std::move(order));
-    case RequestOrder::Kind::drain:
-      begin_drain(*other->drain, std::move(order));
-      return change(*other->drain);
-  }
-}
-
 // A connection that has stopped reading would have every publish wait, to all subjects, until it is cut: it
 // gets no pause. In a burst it gets kVainPauses, for it may only be slow: its kernel asks for more once much
 // of its buffer is free. One that still reads gets pauses, and calls that wait at the same time share one.
@@ -97,10 +72,10 @@ void InprocClient::stall(Delivered why) {
 void InprocClient::on_resumed() {
   ahead_ = 0;
   pass_ = has_burst(*link_) ? 0 : link_->calls().bytes();
-  if (run_commands()) InprocClients::of(reactor_).make_due(*this);
+  if (run_commands()) make_due();
 }
 
-void InprocClient::add_fence(std::shared_ptr<bool> done, uint64_t number) {
+void InprocClient::add_fence(std::shared_ptr<FenceEnd> done, uint64_t number) {
   const uint64_t late = late_ == nullptr || late_->empty() ? 0 : late_->last_number();
   fences_.push_back({inbox_.pushed(), api_window_.pushed(), late, std::move(done), number});
   reactor_.mark_dirty(*this);
@@ -113,10 +88,7 @@ void InprocClient::flush() {
   while (!fences_.empty() && has_caught_up_with(fences_.front()) &&
          fences_.front().messages <= inbox_.popped() &&
          fences_.front().requests <= api_window_.popped()) {
-    if (fences_.front().done != nullptr)
-      link_->finish_fence(*fences_.front().done);
-    else
-      settle(fences_.front().number, Errc::ok, "");
+    finish_fence(fences_.front().done.get(), fences_.front().number, Errc::ok);
     fences_.pop_front();
   }
 }

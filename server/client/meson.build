@@ -1,5 +1,6 @@
-sources = files('call_queue.cc', 'client.cc', 'client_link.cc', 'feed.cc', 'inproc_client.cc',
-  'inproc_clients.cc', 'inproc_commands.cc', 'inproc_request.cc', 'inproc_slow.cc', 'message.cc', 'unseen_messages.cc')
+sources = files('call_queue.cc', 'client.cc', 'client_home.cc', 'client_link.cc', 'client_link_queue.cc', 'feed.cc',
+  'inproc_client.cc', 'inproc_clients.cc', 'inproc_commands.cc', 'inproc_slow.cc', 'message.cc', 'pending_request.cc',
+  'remote_state.cc', 'unseen_messages.cc', 'wire_text.cc')
 if get_option('jetstream')
   sources += files('consumption.cc', 'deliveries.cc', 'jetstream_calls.cc')
 endif

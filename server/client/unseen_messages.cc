@@ -36,7 +36,7 @@ bool UnseenMessages::all_arrived(Reactor& home, const std::shared_ptr<ClientLink
   const auto arrived = [this, left, link, &home] {
     if (--*left > 0 || link->client == nullptr) return;
     mail_ = Mail::arrived;
-    InprocClients::of(home).make_due(*link->client);
+    InprocClients::of(home).make_due(*InprocClient::of(*link));
   };
   for (Reactor* const other : home.broker().reactors) {
     if (other == &home) continue;

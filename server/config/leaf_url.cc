@@ -52,8 +52,20 @@ std::optional<LeafUrl> parse_proxy_url(std::string_view text) {
   return url.port > 0 ? std::optional(url) : std::nullopt;
 }
 
-std::optional<LeafUrl> parse_leaf_url(std::string_view text) {
+std::optional<LeafUrl> announced_url(const LeafUrl& by, std::string_view text) {
+  const auto address = parse_leaf_url(text);
+  if (!address) return std::nullopt;
+  LeafUrl url = by;
+  url.host = address->host;
+  // Certificates name hosts, and servers advertise addresses.
+  url.tls_name = is_ip_address(url.host) && !is_ip_address(by.tls_host()) ? by.tls_host() : "";
+  url.port = address->port;
+  return url;
+}
+
+std::optional<LeafUrl> parse_leaf_url(std::string_view text, int port) {
   LeafUrl url;
+  url.port = port;
   if (const size_t end = text.find("://"); end != text.npos) {
     const std::string scheme = proto::lowered(text.substr(0, end));
     text.remove_prefix(end + 3);

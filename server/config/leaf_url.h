@@ -1,4 +1,4 @@
-// LeafUrl: the parsed URL of a remote of `leafnodes`.
+// LeafUrl: the parsed URL of a remote of `leafnodes`, or of the server of a client.
 #pragma once
 #include <optional>
 #include <string>
@@ -22,8 +22,12 @@ struct LeafUrl {
   std::string shown() const;
 };
 
-// "nats://user:password@host:port", or "host:port" alone. nullopt: `text` is not valid.
-std::optional<LeafUrl> parse_leaf_url(std::string_view text);
+// "nats://user:password@host:port", or "host:port" alone. nullopt: `text` is not valid. `port`: the default,
+// except for WebSockets.
+std::optional<LeafUrl> parse_leaf_url(std::string_view text, int port = 7422);
+
+// The URL of a server that was announced as "host:port" by the one at `by`, whose scheme and credentials it has.
+std::optional<LeafUrl> announced_url(const LeafUrl& by, std::string_view text);
 
 // "http://host:port", of a proxy. nullopt: `text` is not valid.
 std::optional<LeafUrl> parse_proxy_url(std::string_view text);

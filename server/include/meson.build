@@ -39,7 +39,8 @@ meson.override_dependency('pipit', declare_dependency(link_with: pipit_library,
   include_directories: public_headers, version: meson.project_version()))
 
 install_headers(
-  'pipit/accounts.h', 'pipit/asio.h', 'pipit/await.h', 'pipit/callback.h', 'pipit/client.h', 'pipit/connections.h',
+  'pipit/accounts.h', 'pipit/asio.h', 'pipit/await.h', 'pipit/callback.h', 'pipit/client.h', 'pipit/connect.h',
+  'pipit/connections.h',
   'pipit/export.h', 'pipit/feed.h', 'pipit/jetstream.h', 'pipit/key_value.h', 'pipit/leafnodes.h', 'pipit/listener.h',
   'pipit/login.h', 'pipit/message.h', 'pipit/mqtt.h', 'pipit/object_store.h', 'pipit/operators.h', 'pipit/options.h',
   'pipit/payload.h', 'pipit/pipit.h', 'pipit/pipit_core.h', 'pipit/pipit_jetstream.h', 'pipit/pipit_key_value.h',

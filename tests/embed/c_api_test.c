@@ -4,9 +4,11 @@
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <poll.h>
+#include <sched.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/socket.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "tests/embed/check.h"
@@ -287,10 +289,74 @@ static void logins(void) {
   pipit_answer_free(NULL);
 }
 
+typedef struct {
+  atomic_int released, denied, state;
+  _Atomic(pipit_client*) client;
+} Remote;
+
+static void note_status(void* ctx, const pipit_status* status) {
+  CHECK(status->url.len > 0 && status->max_payload == 1024 * 1024);
+  ((Remote*)ctx)->state = status->state;
+}
+static void note_error(void* ctx, const pipit_error* error) {
+  if (error->code == PIPIT_DENIED && strstr(error->text, "secret") != NULL)
+    ++((Remote*)ctx)->denied;
+}
+static void note_client(void* ctx, pipit_client* client, const pipit_error* error) {
+  CHECK(client != NULL && error->code == 0);
+  ((Remote*)ctx)->client = client;
+}
+static void note_release(void* ctx) { ++((Remote*)ctx)->released; }
+
+static void over_a_socket(void) {
+  pipit_error err;
+  pipit_server* server;
+  OK(pipit_server_open(
+      PIPIT_ABI,
+      text("listen: \"127.0.0.1:-1\"\nauthorization { users: [{ user: ann, password: x, "
+           "permissions { publish { deny: secret } } }] }"),
+      NULL, &server, &err));
+  OK(pipit_server_start(server, &err));
+  char url[40];
+  snprintf(url, sizeof url, "nats://127.0.0.1:%d", pipit_server_client_port(server));
+  Remote remote = {.state = -1};
+  pipit_connect_options options = {.timeout_ms = 20000,
+                                   .no_reconnect = 1,
+                                   .on_status = note_status,
+                                   .on_error = note_error,
+                                   .ctx = &remote,
+                                   .release = note_release};
+  pipit_client* client;
+  CHECK(pipit_connect_url(PIPIT_ABI + 1, text(url), &options, &client, &err) == PIPIT_NOT_BUILT);
+  CHECK(pipit_connect_url(PIPIT_ABI, text(""), &options, &client, &err) == PIPIT_INVALID_ARGUMENT);
+  CHECK(pipit_connect_url(PIPIT_ABI, text(url), &options, NULL, &err) == PIPIT_INVALID_ARGUMENT);
+  CHECK(pipit_connect_url(PIPIT_ABI, text(url), &options, &client, &err) == PIPIT_DENIED);
+  CHECK(client == NULL && remote.released == 4);
+  options.client.user = text("ann");
+  options.client.password = text("x");
+  OK(pipit_connect_url(PIPIT_ABI, text(url), &options, &client, &err));
+  OK(pipit_client_status(client, note_status, &remote, &err));
+  CHECK(remote.state == PIPIT_STATE_CONNECTED);
+  OK(pipit_publish(client, text("secret"), text(""), text(""), &err));
+  OK(pipit_client_drain(client, 20000, &err));
+  CHECK(pipit_client_closed(client) && remote.denied == 1 && remote.released == 5);
+  pipit_client_close(client);
+
+  OK(pipit_connect_url_then(PIPIT_ABI, text(url), &options, note_client, &remote, NULL, &err));
+  const time_t deadline = time(NULL) + 20;
+  while (remote.client == NULL && time(NULL) < deadline) sched_yield();
+  pipit_server_close(server);
+  while (remote.state != PIPIT_STATE_CLOSED && time(NULL) < deadline) sched_yield();
+  CHECK(remote.state == PIPIT_STATE_CLOSED);
+  pipit_client_close(remote.client);
+  CHECK(remote.released == 6);
+}
+
 int main(void) {
   CHECK(pipit_abi() == PIPIT_ABI);
   on_threads();
   driven();
   logins();
+  over_a_socket();
   return failed_checks == 0 ? 0 : 1;
 }

@@ -1,8 +1,14 @@
 // Client protocol from strangers: the parser says what a naive one says, whole and in pieces, and
-// what it hands on (CONNECT's JSON, header blocks, subjects) crashes nobody.
+// what it hands on (CONNECT's JSON, header blocks, subjects) crashes nobody. The same bytes are also
+// taken for those of a server, as a client reads them.
+
+#include <algorithm>
+#include <string>
 
 #include "protocol/connect_info.h"
 #include "protocol/headers.h"
+#include "protocol/leaf/leaf_hello.h"
+#include "protocol/leaf/leaf_parser.h"
 #include "protocol/subject.h"
 #include "tests/fuzz/require.h"
 #include "tests/protocol/naive_parser.h"
@@ -75,6 +81,37 @@ void use_events(std::string_view stream) {
   }
 }
 
+// What a client finds in `stream`, of which it gets `piece()` more bytes at a time.
+template <class Piece>
+std::string read_as_client(std::string_view stream, Piece piece) {
+  using proto::LeafEvent;
+  proto::LeafParser parser = proto::LeafParser::of_client(4096);
+  std::string found, rest;
+  while (!stream.empty()) {
+    const size_t size = std::min(piece(stream.size()), stream.size());
+    rest += stream.substr(0, size);
+    stream.remove_prefix(size);
+    std::string_view bytes = rest;
+    for (;;) {
+      const LeafEvent event = parser.next(bytes);
+      if (event == LeafEvent::need_more || event == LeafEvent::payload_pending) break;
+      found += std::to_string(static_cast<int>(event));
+      if (event == LeafEvent::fault) return found;
+      const proto::LeafArgs& args = parser.args();
+      if (event == LeafEvent::info) proto::read_leaf_info(args.text);
+      if (event != LeafEvent::message) continue;
+      const proto::Message& message = args.message;
+      require(!args.sid.empty() && message.header_size <= message.payload.size());
+      proto::header_status(message.headers());
+      for (const std::string_view part :
+           {message.subject, args.sid, message.reply, message.headers(), message.body()})
+        found.append(part).append("|");
+    }
+    rest = std::string(bytes);
+  }
+  return found;
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
@@ -82,5 +119,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   compare(stream, 4096);
   compare(stream, 24);
   use_events(stream);
+  require(read_as_client(stream, Pieces(stream)) ==
+          read_as_client(stream, [](size_t all) { return all; }));
   return 0;
 }

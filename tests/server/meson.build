@@ -54,9 +54,9 @@ embed_tests = executable('embed_tests', embed_stream_files,
   'client_callbacks_test.cc', 'connections_test.cc', 'client_order_test.cc', 'client_pauses_test.cc', 'client_requests_test.cc',
   'client_memory_test.cc', 'client_service_test.cc', 'client_sharing_test.cc',
   'client_test.cc', 'client_threads_test.cc', 'events_test.cc', 'handover_test.cc', 'login_callback_test.cc',
-  'leafnodes_test.cc', 'no_delay_test.cc', 'reload_test.cc', 'run_modes_test.cc',
+  'connect_test.cc', 'leafnodes_test.cc', 'no_delay_test.cc', 'reconnect_test.cc', 'reload_test.cc', 'run_modes_test.cc',
   'server_life_test.cc', get_option('jetstream') ? ['await_test.cc'] : [],
-  include_directories: build_root, dependencies: [server, test_main, test_support, threads, libuv],
+  include_directories: build_root, dependencies: [server, test_main, test_support, threads, libuv, tls_client],
   cpp_args: coroutine_args, override_options: light)
 test('embedded servers', embed_tests, suite: ['fast', 'quick', 'threads'], timeout: 120)
 
@@ -66,6 +66,9 @@ if mbedtls_found and openssl.found()
   pipit_by_mbedtls = executable('pipit_by_mbedtls', objects: pipit.extract_all_objects(recursive: false),
     dependencies: server, link_language: 'cpp')
 endif
+
+test('connect to the genuine server', embed_tests, args: '--source-file=*/connect_test.cc',
+  env: {'PIPIT_TEST_SERVER': 'genuine'}, suite: 'genuine', timeout: 120)
 
 # The binary as a process, and next to the genuine server.
 python_env = {'PYTHONPATH': meson.project_source_root(), 'PYTHONDONTWRITEBYTECODE': '1'}

@@ -28,6 +28,7 @@ class ServerProcess {
   // As told by the ports file; 0: no such listener.
   uint16_t client_port() const { return port_of("nats"); }
   uint16_t websocket_port() const { return port_of("websocket"); }
+  uint16_t cluster_port() const { return port_of("cluster"); }
   uint16_t monitor_port() const { return port_of("monitoring"); }
 
   void signal(int number) const;

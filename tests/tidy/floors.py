@@ -80,8 +80,8 @@ FLOORS = (
 # A subfolder may include only itself and the rows below it, so the subfolders of one row do not include each other.
 ROWS = {
     "server/": ("process c_api", ".", "monitor", "nats mqtt leaf web", "jetstream_host", "client", "ingress", "auth",
-                "broker", "config", "accounts https", "buffers threads crypto files", "router", "include"),
-    "server/client/": ("object_store service", "key_value streams", ".", "js_api"),
+                "broker dial", "config", "accounts https", "buffers threads crypto files", "router", "include"),
+    "server/client/": ("object_store service", "key_value streams remote", ".", "js_api"),
     "server/monitor/": ("system", "."),
     "server/web/": ("http", "history presence static_files", "."),
     "jetstream/": (".", "api", "follow transfer", "stream", "consumer schedule", "read", "formats setup",

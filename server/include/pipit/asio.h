@@ -129,6 +129,7 @@ PIPIT_METHOD(stop)
 PIPIT_METHOD(lame_duck)
 PIPIT_METHOD(connections)
 PIPIT_METHOD(leafnodes)
+PIPIT_METHOD(connect_to)
 #undef PIPIT_STATIC
 #undef PIPIT_METHOD
 

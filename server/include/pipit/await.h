@@ -22,6 +22,7 @@
 //             reader; a consumer delivers a fetched message again after its ack_wait.
 #pragma once
 #include <pipit/client.h>
+#include <pipit/connect.h>
 #include <pipit/feed.h>
 #include <pipit/jetstream.h>
 #include <pipit/key_value.h>
@@ -284,6 +285,14 @@ inline auto connections(Server& server) {
 inline auto leafnodes(Server& server) {
   return detail::awaitable<std::vector<LeafnodeInfo>>(
       [&server](const auto& done) { server.leafnodes(done); });
+}
+
+// The connect() of pipit/connect.h. The coroutine resumes on the home of the new client.
+inline auto connect_to(std::string_view urls, ConnectOptions options = {}) {
+  return detail::awaitable<std::unique_ptr<Client>>(
+      [own = std::string(urls), options = std::move(options)](const auto& done) {
+        return over_socket::connect(own, options, done);
+      });
 }
 
 }  // namespace awaitables

@@ -1,4 +1,5 @@
-// pipit/client.h -- a NATS client inside the server's process, without a socket.
+// pipit/client.h -- a NATS client. Server::connect() makes one inside the server's process, without a
+// socket. pipit::connect() makes one over a socket: pipit/connect.h says what differs then.
 //
 // Limits, permissions and the order of messages are the same as for a client on TCP. The client counts
 // towards Options::max_connections, and /connz shows it with the address "in-process".
@@ -57,6 +58,22 @@ struct ClientOptions {
   // What happens to messages when the callbacks are too slow for them. Empty: all messages wait, as with
   // SlowConsumer::disconnect. The rules in Options are for clients on a socket.
   std::vector<SlowConsumerRule> slow_consumer = {};
+};
+
+// The connection of a client. In the process only `state`, `id`, `server_version` and `max_payload` are set.
+struct ClientStatus {
+  enum class State : uint8_t { connected, reconnecting, closed };
+
+  State state = State::connected;
+  // Of the present connection, or of the last one. `url` has no credentials.
+  uint64_t id = 0;  // as Client::id()
+  std::string url = {}, server_id = {}, server_name = {}, server_version = {};
+  int64_t max_payload = 0;             // bytes of headers and payload
+  bool lame_duck = false;              // the server has announced that it will stop
+  std::vector<std::string> urls = {};  // all known servers, also those that a cluster has announced
+  uint64_t reconnects = 0;             // connections after the first one
+  uint64_t dropped = 0;                // messages for which the callbacks were too slow
+  Error last_error = {};               // also why the connection was lost; Errc::ok: none so far
 };
 
 // One subscription. The destructor closes it.
@@ -156,20 +173,29 @@ class PIPIT_API Client {
   // (1) every later publish, by any client, reaches the subscriptions of this client;
   // (2) the messages of this client are delivered before any message that is published later;
   // (3) its callbacks have run for all messages that were queued for it.
-  // On the home thread, which cannot wait, (3) is not guaranteed.
+  // On the home thread, which cannot wait, (3) is not guaranteed; over a socket the call is
+  // Errc::invalid_argument there.
   Result<void> flush(std::chrono::milliseconds timeout) noexcept;
   // Does not wait. When `on_done` is called, all three hold, also after a call on the home thread.
   Result<void> flush(std::chrono::milliseconds timeout, OnResult<void> on_done) noexcept;
+
+  // Drains all subscriptions, flushes what their callbacks have published, and closes the client, also
+  // if the time is over first (Errc::timeout). Not in a callback or on the home thread.
+  Result<void> drain(std::chrono::milliseconds timeout) noexcept;
+  // Does not wait. `on_done` is the last callback of the client, which is closed by then.
+  Result<void> drain(std::chrono::milliseconds timeout, OnResult<void> on_done) noexcept;
 
   // Closes the client and its subscriptions, and waits for a running callback. When close()
   // returns, no callback of this client is running except the one that called close(), and none
   // will start. Messages that were published before are still delivered. In a callback of another
   // client, close() does not wait: the two callbacks could be waiting for each other.
-  void close() noexcept;         // [any]
-  bool closed() const noexcept;  // [any]
-  uint64_t id() const noexcept;  // [any] the `cid` of the client in /connz
+  void close() noexcept;                 // [any]
+  bool closed() const noexcept;          // [any]
+  uint64_t id() const noexcept;          // [any] the `cid` of the client in /connz
+  ClientStatus status() const noexcept;  // [any]
 
  private:
+  friend class RemoteClient;
   friend class Server;
   friend class Service;
   friend class JetStream;

@@ -1,4 +1,4 @@
-// pipit/message.h -- messages that a program in the server's process receives, and their headers.
+// pipit/message.h -- messages that a Client receives, and their headers.
 #pragma once
 #include <pipit/export.h>
 #include <pipit/result.h>
@@ -34,7 +34,7 @@ class PIPIT_API MessageView {
 
  private:
   friend class Message;
-  friend class InprocClient;
+  friend class ClientHome;
   void* slab_ = nullptr;  // the buffer of the texts; null if it is freed after the callback
 };
 

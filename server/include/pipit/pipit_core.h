@@ -1,4 +1,4 @@
-/* pipit/pipit_core.h -- the C form of pipit/server.h and client.h.
+/* pipit/pipit_core.h -- the C form of pipit/server.h, client.h and connect.h.
  * The conventions of pipit/pipit.h apply. */
 #pragma once
 #include <pipit/export.h>
@@ -289,6 +289,67 @@ PIPIT_API int pipit_connect_in(pipit_server* server, pipit_str account,
 PIPIT_API int pipit_connect_then(pipit_server* server, pipit_str account,
                                  const pipit_client_options* options, pipit_on_client on_done,
                                  void* ctx, pipit_release release, pipit_error* err);
+
+/* -- A client of any NATS server, over a socket: pipit/connect.h -- */
+
+enum pipit_client_state { PIPIT_STATE_CONNECTED, PIPIT_STATE_RECONNECTING, PIPIT_STATE_CLOSED };
+/* As ClientStatus. Valid until the callback returns that gets it. */
+typedef struct {
+  int state; /* enum pipit_client_state */
+  int lame_duck;
+  pipit_str url, server_id, server_name, server_version;
+  int64_t max_payload;
+  uint64_t reconnects, dropped;
+  pipit_error last_error; /* code 0: none so far */
+} pipit_status;
+typedef void (*pipit_on_status)(void* ctx, const pipit_status* status);
+typedef void (*pipit_on_error)(void* ctx, const pipit_error* error);
+/* The program owns `client`. If it is null, `error` says why. */
+typedef void (*pipit_on_connect)(void* ctx, pipit_client* client, const pipit_error* error);
+
+/* As ConnectOptions. A field that is zero has its default. */
+typedef struct {
+  pipit_client_options client;
+  pipit_str nkey, credentials;
+  pipit_str ca_file, cert_file, key_file; /* of TLS */
+  int tls_handshake_first;
+  pipit_str inbox_prefix;
+  int64_t timeout_ms;
+  int no_randomize, ignore_discovered_servers, retry_on_failed_connect;
+  int no_reconnect;
+  int max_reconnects; /* negative: for ever */
+  int64_t reconnect_wait_ms;
+  int64_t reconnect_jitter_ms; /* also for TLS; negative: none */
+  int64_t reconnect_buffer;    /* bytes; negative: nothing is kept */
+  int64_t ping_interval_ms;
+  int max_pings_out;
+  size_t max_pending;
+  uint32_t max_control_line;
+  pipit_on_status on_status;
+  pipit_on_error on_error;
+  void* ctx; /* of these two */
+  pipit_release release;
+} pipit_connect_options;
+
+/* [any] pipit::connect(): starts no server. Pass PIPIT_ABI as `abi`. Commas separate `urls`;
+ * `options` may be null. */
+PIPIT_API int pipit_connect_url(uint32_t abi, pipit_str urls, const pipit_connect_options* options,
+                                pipit_client** out, pipit_error* err);
+/* [any] Does not wait. Unless it returns an error, `on_done` is called once. */
+PIPIT_API int pipit_connect_url_then(uint32_t abi, pipit_str urls,
+                                     const pipit_connect_options* options, pipit_on_connect on_done,
+                                     void* ctx, pipit_release release, pipit_error* err);
+/* [any] Client::status(). Calls `on_status` once, before it returns. */
+PIPIT_API int pipit_client_status(const pipit_client* client, pipit_on_status on_status, void* ctx,
+                                  pipit_error* err);
+
+/* -- Clients of both kinds -- */
+
+/* [client] Client::drain(). The handle still has to be freed. */
+PIPIT_API int pipit_client_drain(pipit_client* client, int64_t timeout_ms, pipit_error* err);
+PIPIT_API int pipit_client_drain_then(pipit_client* client, int64_t timeout_ms,
+                                      pipit_on_code on_done, void* ctx, pipit_release release,
+                                      pipit_error* err);
 /* [client] Closes the client and its subscriptions, and frees the handle, which may be null. */
 PIPIT_API void pipit_client_close(pipit_client* client);
 /* [any] Returns 1 if the client is closed or null. */

@@ -128,9 +128,13 @@ void HubRemote::dial() {
   ++attempts_;
   std::string connect;
   const bool early = early_hello(*settings, url, connect);
-  const std::shared_ptr<DialedHub> dialed = dialer_.dial(
-      url, remote_, remote_.dial_timeout_ns > 0 ? remote_.dial_timeout_ns : options.dial_timeout_ns,
-      connect);
+  const int64_t timeout_ns =
+      remote_.dial_timeout_ns > 0 ? remote_.dial_timeout_ns : options.dial_timeout_ns;
+  const std::shared_ptr<Dialed> dialed =
+      dialer_.dial(url,
+                   {true, remote_.tls, remote_.proxy, timeout_ns, remote_.first_info_timeout_ns,
+                    remote_.ws_compression},
+                   connect);
   if (stopped_.load()) return;
   connect.clear();
   is_far_ = dialed->connect_ns > kSlowNs && (dialed->info.tls_required || !may_say_early(url));
@@ -180,7 +184,7 @@ void HubRemote::advise_timeout() {
 bool HubRemote::early_hello(const Settings& settings, const LeafUrl& url, std::string& connect) {
   if (compression_ == Compression::used) return false;  // it cannot begin after the CONNECT
   if (!slow_plain_.contains(url.shown()) || !may_say_early(url)) return false;
-  DialedHub hub;
+  Dialed hub;
   hub.url = url;
   return say_hello(broker_, settings, account_, announced_, hub, connect).empty();
 }
@@ -216,7 +220,7 @@ int64_t HubRemote::pause_after(std::string_view why) {
 }
 
 // On the reactor.
-void HubRemote::take(const std::shared_ptr<DialedHub>& dialed, const std::string& connect) {
+void HubRemote::take(const std::shared_ptr<Dialed>& dialed, const std::string& connect) {
   if (stopped_.load()) return;
   const std::string where = join_host_port(dialed->peer.host, dialed->peer.port);
   OutboundLeafLink::Events events;
@@ -270,20 +274,11 @@ void HubRemote::lower_max_payload(size_t refused) {
                 std::to_string(refused) + " bytes or more are not sent to it");
 }
 
-// They have the names and passwords of the configured one by which the hub was reached.
 void HubRemote::discover(const LeafUrl& by, const std::vector<std::string>& urls) {
   if (remote_.ignore_discovered_servers) return;
   std::vector<LeafUrl> found;
-  for (const std::string& text : urls) {
-    const auto address = parse_leaf_url(text);
-    if (!address) continue;
-    LeafUrl url = by;
-    url.host = address->host;
-    // Certificates name hosts, and servers advertise addresses.
-    url.tls_name = is_ip_address(url.host) && !is_ip_address(by.tls_host()) ? by.tls_host() : "";
-    url.port = address->port;
-    found.push_back(std::move(url));
-  }
+  for (const std::string& text : urls)
+    if (auto url = announced_url(by, text)) found.push_back(std::move(*url));
   const std::lock_guard lock(mutex_);
   std::erase_if(found, [this](const LeafUrl& url) {
     return std::ranges::any_of(urls_, [&](const LeafUrl& known) {

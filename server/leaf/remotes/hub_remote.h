@@ -16,8 +16,8 @@
 
 #include "pipit/leafnodes.h"
 #include "server/crypto/identity.h"
+#include "server/dial/dialer.h"
 #include "server/leaf/outbox/outbox.h"
-#include "server/leaf/remotes/hub_dialer.h"
 #include "server/threads/mailbox.h"
 #include "transport/byte_stream.h"
 #include "transport/worker_pool.h"
@@ -34,7 +34,7 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
  public:
   // Makes a stream of a connection, on the loop of `reactor`, whose thread calls it. It takes the descriptor.
   using MakeStream =
-      std::function<std::unique_ptr<net::ByteStream>(uint16_t reactor, DialedHub& dialed)>;
+      std::function<std::unique_ptr<net::ByteStream>(uint16_t reactor, Dialed& dialed)>;
 
   HubRemote(Broker& broker, LeafDirectory& directory, LeafRemote remote, MakeStream make_stream);
 
@@ -62,7 +62,7 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
   bool early_hello(const Settings& settings, const LeafUrl& url, std::string& connect);
   Origin link();
   LeafUrl next_url();
-  void take(const std::shared_ptr<DialedHub>& dialed, const std::string& connect);
+  void take(const std::shared_ptr<Dialed>& dialed, const std::string& connect);
   void discover(const LeafUrl& by, const std::vector<std::string>& urls);
   void on_gone(std::string_view why, int64_t pause_ns);
   void lower_max_payload(size_t refused);
@@ -77,7 +77,7 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
   Reactor& home_;
   const std::shared_ptr<Outbox> outbox_;
   const LeafRemote announced_;  // `remote_` as the hub is told of it
-  HubDialer dialer_;
+  Dialer dialer_;
   std::atomic<bool> stopped_{false}, connected_{false};
   std::atomic<int64_t> lost_ns_{0};
   std::atomic<uint32_t> attempts_{0};  // since the last link

@@ -36,7 +36,7 @@ SubjectPermissions rules_of_hub(const proto::LeafSubjects& hub,
 
 OutboundLeafLink& OutboundLeafLink::open(Reactor& reactor, LeafDirectory& directory,
                                          Account& account, const LeafRemote& remote,
-                                         const DialedHub& dialed, std::string_view connect,
+                                         const Dialed& dialed, std::string_view connect,
                                          std::unique_ptr<net::ByteStream> stream, Events events) {
   reactor.awake();
   const uint64_t number = reactor.broker().next_cid.fetch_add(1, std::memory_order_relaxed);

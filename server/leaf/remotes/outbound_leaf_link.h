@@ -12,8 +12,8 @@
 
 #include "pipit/leafnodes.h"
 #include "protocol/to_size.h"
+#include "server/dial/dialer.h"
 #include "server/leaf/leaf_link.h"
-#include "server/leaf/remotes/hub_dialer.h"
 
 namespace pipit {
 
@@ -43,7 +43,7 @@ class OutboundLeafLink final : public LeafLink {
   // `stream` was made of `dialed`. `connect` is this side's CONNECT; empty: it is sent already.
   // `reactor` owns the link.
   static OutboundLeafLink& open(Reactor& reactor, LeafDirectory& directory, Account& account,
-                                const LeafRemote& remote, const DialedHub& dialed,
+                                const LeafRemote& remote, const Dialed& dialed,
                                 std::string_view connect, std::unique_ptr<net::ByteStream> stream,
                                 Events events);
 

@@ -1,5 +1,5 @@
-// The requests of a client in the process, and its other orders that call back once.
-#include "server/client/inproc_request.h"
+// The requests of a client, and its other orders that call back once.
+#include "server/client/pending_request.h"
 
 #include <algorithm>
 #include <charconv>
@@ -9,9 +9,7 @@
 
 #include "pipit_config.h"
 #include "protocol/headers.h"
-#include "protocol/to_size.h"
-#include "server/broker/backpressure/slow_consumer.h"
-#include "server/client/inproc_clients.h"
+#include "server/broker/endpoint.h"
 #include "server/threads/callback_scope.h"
 
 namespace pipit {
@@ -26,7 +24,7 @@ constexpr const char* kReplyDropped =
 
 // A reply that came in time may still wait for its callback, and who answers on this reactor for
 // its own: they have another turn.
-void InprocClient::Request::on_timer(int64_t now_ns) {
+void ClientHome::Request::on_timer(int64_t now_ns) {
   if (why != nullptr) return owner.give_up(order.number, outcome, why);
   // The inbox is what these two wait for.
   const bool punctual =
@@ -34,27 +32,49 @@ void InprocClient::Request::on_timer(int64_t now_ns) {
   const bool first = !std::exchange(late, true);
   if (!first && last == 0 && !punctual) last = owner.inbox_.pushed();
   if (first || owner.inbox_.popped() < last)
-    owner.reactor_.timers().arm(*this, now_ns);
+    owner.timers_.arm(*this, now_ns);
   else if (dropped)
     owner.give_up(order.number, Errc::slow_consumer, kReplyDropped);
   else
     owner.give_up(order.number, Errc::timeout, "no reply in time");
 }
 
-void InprocClient::settle(uint64_t number, Errc code, const char* text) {
+void ClientHome::settle(uint64_t number, Errc code, const char* text) {
   const auto found = requests_.find(number);
   if (found == requests_.end()) return;
   found->second->outcome = code;
   found->second->why = text;
-  reactor_.timers().arm(*found->second, reactor_.now_ns());
+  timers_.arm(*found->second, now_ns());
 }
 
-void InprocClient::forget(uint64_t number) {
+void ClientHome::settle_requests(const std::function<bool(const RequestOrder&)>& is_meant,
+                                 Errc code, const char* text) {
+  for (const auto& [number, request] : requests_)
+    if (request->order.kind == RequestOrder::Kind::request && is_meant(request->order))
+      settle(number, code, text);
+}
+
+// The request fails once the inbox has shown that no other reply came before this one.
+void ClientHome::drop_reply(std::string_view subject) {
+  const auto found = requests_.find(number_of(subject));
+  if (found == requests_.end()) return;
+  found->second->dropped = true;
+  timers_.arm(*found->second, now_ns());
+}
+
+void ClientHome::finish_fence(FenceEnd* waiting, uint64_t number, Errc code) {
+  if (waiting != nullptr)
+    link_->tell([&] { *waiting = code; });
+  else
+    settle(number, code, code == Errc::ok ? "" : kFlushIsLost);
+}
+
+void ClientHome::forget(uint64_t number) {
   // The callback is destroyed when the map is whole again.
   const auto node = requests_.extract(number);
 }
 
-void InprocClient::send_request(Command& command) {
+void ClientHome::send_request(Command& command) {
   const proto::Message& message = command.message;
   const uint64_t number = command.other->request->number;
   const bool to_api = PIPIT_JETSTREAM && command.other->request->to_api;
@@ -67,25 +87,10 @@ void InprocClient::send_request(Command& command) {
     if (turn == ApiWindow::Turn::never) settle(number, Errc::slow_consumer, kWindowIsFull);
     if (turn != ApiWindow::Turn::now) return;
   }
-  send(message, link_->calls().slab_of(command));
+  send_command(command);
 }
 
-Delivered InprocClient::judge_reply(const proto::Message& reply) {
-  const auto most = to_size(reactor_.settings().options.max_pending);
-  const size_t cost = Inbox::cost(reply);
-  if (reply_bytes_ == 0) return Delivered::yes;
-  const Delivered result =
-      reply_bytes_ + cost > most ? Delivered::no : check_pending(*this, reply_bytes_ + cost);
-  if (result != Delivered::no) return result;
-  // The request fails once the inbox has shown that no other reply came before this one.
-  if (const auto found = requests_.find(number_of(reply.subject)); found != requests_.end()) {
-    found->second->dropped = true;
-    reactor_.timers().arm(*found->second, reactor_.now_ns());
-  }
-  return result;
-}
-
-Result<void> InprocClient::request(const Outgoing& out, RequestOrder order, const char* where) {
+Result<void> ClientHome::request(const Outgoing& out, RequestOrder order, const char* where) {
   if (auto may = check_call(where); !may.ok()) return may;
   // Before the publish: a callback may be due before this returns, but none runs.
   const uint64_t number = order.number;
@@ -105,30 +110,27 @@ Result<void> InprocClient::request(const Outgoing& out, RequestOrder order, cons
   return result;
 }
 
-void InprocClient::send_waiting_requests(bool all) {
-  while (PIPIT_JETSTREAM && !closing_ &&
+void ClientHome::send_waiting_requests(bool all) {
+  while (PIPIT_JETSTREAM && !is_closing() &&
          (all ? api_window_.has_waiting() : api_window_.has_next())) {
     const ApiWindow::Call call = api_window_.next();
     if (!requests_.contains(call.number)) {  // its time is over
       api_window_.leave(call.number);
       continue;
     }
-    const Outgoing out{.subject = call.subject, .reply = call.reply, .bytes = call.body};
-    ComposeArea& area = reactor_.compose_area();
-    const Composed composed = compose(out, area, false);
-    send(composed.message, composed.own ? composed.own : area.slab());
+    send_copy({.subject = call.subject, .reply = call.reply, .bytes = call.body});
   }
 }
 
-void InprocClient::call_later(RequestOrder order) {
+void ClientHome::call_later(RequestOrder order) {
   const uint64_t number = order.number;
   const int64_t timeout_ns = std::max<int64_t>(order.timeout.count(), 0) * kNsPerMs;
   auto waiting = std::make_unique<Request>(*this, std::move(order));
-  reactor_.timers().arm(*waiting, reactor_.after(timeout_ns));
+  timers_.arm(*waiting, after(timeout_ns));
   requests_.emplace(number, std::move(waiting));
 }
 
-bool InprocClient::expect_reply(RequestOrder order) {
+bool ClientHome::expect_reply(RequestOrder order) {
   call_later(std::move(order));
   if (replies_ != nullptr) return true;
   auto replies = std::make_shared<SubscriptionState>(
@@ -141,7 +143,7 @@ bool InprocClient::expect_reply(RequestOrder order) {
 }
 
 // 0, which no request has, for a message that a consumer delivers under another subject.
-uint64_t InprocClient::number_of(std::string_view reply_subject) const {
+uint64_t ClientHome::number_of(std::string_view reply_subject) const {
   const std::string_view text =
       reply_subject.substr(std::min(link_->identity().inbox.size(), reply_subject.size()));
   uint64_t number = 0;
@@ -149,7 +151,7 @@ uint64_t InprocClient::number_of(std::string_view reply_subject) const {
   return number;
 }
 
-void InprocClient::on_reply(const MessageView& message) {
+void ClientHome::on_reply(const MessageView& message) {
   const uint64_t number = number_of(message.subject);
   if (message.payload.empty() && proto::header_status(message.headers) == "503")
     return give_up(number, Errc::no_responders, "nobody listens to what was requested");
@@ -158,17 +160,17 @@ void InprocClient::on_reply(const MessageView& message) {
   if (!node.empty()) node.mapped()->order.on_reply(message);
 }
 
-void InprocClient::give_up(uint64_t number, Errc code, const char* text) {
+void ClientHome::give_up(uint64_t number, Errc code, const char* text) {
   const CallbackScope scope;  // also for the destructor of a callback that is not called
   auto node = requests_.extract(number);
   api_window_.leave(number);
-  if (api_window_.has_next() && !closing_) InprocClients::of(reactor_).make_due(*this);
+  if (api_window_.has_next() && !is_closing()) make_due();
   if (node.empty() || link_->close_asked()) return;
-  reactor_.mailbox().publish();  // as before any callback
+  before_callbacks();
   link_->give_up(node.mapped()->order, code, text, running_ == nullptr);
 }
 
-void InprocClient::end_requests() {
+void ClientHome::end_requests() {
   // What did not get its turn is forgotten; a request is told so.
   for (RequestOrder& order : link_->calls().seal()) {
     const uint64_t number = order.number;

@@ -1,4 +1,4 @@
-#include "server/leaf/remotes/hub_dialer.h"
+#include "server/dial/dialer.h"
 
 #include <array>
 #include <chrono>
@@ -14,6 +14,7 @@
 #include "server/https/secure_socket.h"
 #include "transport/http/response_parser.h"
 #include "transport/platform/socket.h"
+#include "transport/tcp_stream.h"
 #include "transport/tls_certificate.h"
 #include "transport/tls_context.h"
 #include "transport/ws_handshake.h"
@@ -33,21 +34,27 @@ TimedSocket::Clock::time_point within(int64_t ns) {
   return TimedSocket::Clock::now() + std::chrono::nanoseconds(ns);
 }
 
-// Appends what the hub has said to `out`, without the frames of a WebSocket. Returns a fault, or nothing.
-std::string receive(SecureSocket& socket, DialedHub& dialed, std::string& out) {
+// The texts of faults name the other side by its role.
+const char* by_role(const Dialed& dialed, const char* of_hub, const char* of_server) {
+  return dialed.as_leaf ? of_hub : of_server;
+}
+std::string other_side(const Dialed& dialed) { return by_role(dialed, "the hub", "the server"); }
+
+// Appends what the other side has said to `out`, without the frames of a WebSocket. Returns a fault, or nothing.
+std::string receive(SecureSocket& socket, Dialed& dialed, std::string& out) {
   std::string bytes;
   if (std::string fault = socket.receive(bytes); !fault.empty()) return fault;
-  if (bytes.empty()) return "the hub has closed the connection";
+  if (bytes.empty()) return other_side(dialed) + " has closed the connection";
   if (dialed.websocket) {
     dialed.websocket->read(bytes);
-    if (dialed.websocket->ended()) return "the hub has closed the WebSocket";
+    if (dialed.websocket->ended()) return other_side(dialed) + " has closed the WebSocket";
   }
   out += bytes;
   return {};
 }
 
 // Reads the first line into `line`, and what follows it into `dialed.read_already`.
-std::string read_first_line(SecureSocket& socket, DialedHub& dialed, std::string& line) {
+std::string read_first_line(SecureSocket& socket, Dialed& dialed, std::string& line) {
   std::string& rest = dialed.read_already;
   while (true) {
     if (const size_t end = rest.find('\n'); end != rest.npos) {
@@ -55,14 +62,17 @@ std::string read_first_line(SecureSocket& socket, DialedHub& dialed, std::string
       rest.erase(0, end + 1);
       return {};
     }
-    if (rest.size() > kMaxFirstLine) return "attempted to connect to wrong port";
+    const size_t unanswered = dialed.websocket ? dialed.websocket->answer().size() : 0;
+    if (rest.size() + unanswered > kMaxFirstLine) return "attempted to connect to wrong port";
     if (std::string fault = receive(socket, dialed, rest); !fault.empty())
-      return socket.timed_out() ? "no INFO of a leaf node in time" : fault;
+      return socket.timed_out()
+                 ? by_role(dialed, "no INFO of a leaf node in time", "no INFO in time")
+                 : fault;
   }
 }
 
 // Sends `request` and reads the head of its response. Returns an error, or nothing.
-std::string exchange_http(SecureSocket& socket, DialedHub& dialed, std::string_view request,
+std::string exchange_http(SecureSocket& socket, Dialed& dialed, std::string_view request,
                           net::HttpResponseParser& response) {
   using State = net::HttpResponseParser::State;
   if (std::string error = socket.send_all(request); !error.empty()) return error;
@@ -74,8 +84,8 @@ std::string exchange_http(SecureSocket& socket, DialedHub& dialed, std::string_v
   return response.error();
 }
 
-// Has the proxy connect to the hub.
-std::string pass_proxy(SecureSocket& socket, const LeafProxy& proxy, DialedHub& dialed) {
+// Has the proxy connect to the other server.
+std::string pass_proxy(SecureSocket& socket, const LeafProxy& proxy, Dialed& dialed) {
   socket.extend(within(proxy.timeout_ns));
   const std::string hub = join_host_port(dialed.url.host, dialed.url.port);
   std::string request = "CONNECT " + hub + " HTTP/1.1\r\nHost: " + hub + "\r\n";
@@ -95,13 +105,15 @@ std::string pass_proxy(SecureSocket& socket, const LeafProxy& proxy, DialedHub& 
   return {};
 }
 
-std::string upgrade(SecureSocket& socket, bool compresses, DialedHub& dialed) {
+std::string upgrade(SecureSocket& socket, bool compresses, Dialed& dialed) {
   const LeafUrl& url = dialed.url;
   std::array<uint8_t, 16> random{};
   fill_random(random.data(), random.size());
   const std::string key = proto::base64_encode(random);
   const std::string target =
-      url.path + (url.path.ends_with('/') ? "leafnode" : "/leafnode") + url.query;
+      url.path + by_role(dialed, url.path.ends_with('/') ? "leafnode" : "/leafnode", "") +
+      url.query;
+  const std::string refused = by_role(dialed, "no WebSocket for leaf nodes: ", "no WebSocket: ");
   const std::string request =
       "GET " + target + " HTTP/1.1\r\nHost: " + join_host_port(url.host, url.port) +
       "\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Key: " + key +
@@ -112,14 +124,14 @@ std::string upgrade(SecureSocket& socket, bool compresses, DialedHub& dialed) {
       "\r\n";
   net::HttpResponseParser response;
   if (std::string fault = exchange_http(socket, dialed, request, response); !fault.empty())
-    return response.error().empty() ? fault : "no WebSocket for leaf nodes: " + fault;
+    return response.error().empty() ? fault : refused + fault;
   if (response.status() != 101 || response.field("Sec-WebSocket-Accept") != net::ws_accept_key(key))
-    return "no WebSocket for leaf nodes: " + response.first_line();
+    return refused + response.first_line();
   dialed.websocket.emplace();
   const std::string answer = proto::lowered(response.field("Sec-WebSocket-Extensions"));
   if (compresses && answer.find("permessage-deflate") != answer.npos) {
     if (answer.find("server_no_context_takeover") == answer.npos)
-      return "the hub does not agree to compress each message alone";
+      return other_side(dialed) + " does not agree to compress each message alone";
     dialed.websocket->compress();
   }
   std::string rest = response.rest();
@@ -128,18 +140,18 @@ std::string upgrade(SecureSocket& socket, bool compresses, DialedHub& dialed) {
   return {};
 }
 
-// Returns nothing if `line` is no INFO of a leaf node port.
-std::optional<proto::LeafInfo> as_leaf_info(std::string_view line) {
+// Returns nothing if `line` is no INFO of the right kind of port.
+std::optional<proto::LeafInfo> as_info(std::string_view line, bool as_leaf) {
   if (proto::lowered(line.substr(0, 5)) != "info ") return std::nullopt;
   std::optional<proto::LeafInfo> info = proto::read_leaf_info(proto::trimmed(line.substr(5)));
-  // Ports for clients and for routes say INFO, too.
-  if (info && (info->client_id == 0 || (!info->info_on_connect && info->leaf_urls.empty())))
-    return std::nullopt;
-  return info;
+  if (!info) return std::nullopt;
+  // Ports for clients, leaf nodes and routes all say INFO.
+  const bool for_leaves = info->info_on_connect || !info->leaf_urls.empty();
+  return for_leaves == as_leaf && (!as_leaf || info->client_id != 0) ? info : std::nullopt;
 }
 
 // TLS begins after the first INFO, or before it with `handshake_first`.
-std::string begin_tls(SecureSocket& socket, DialedHub& dialed, const LeafTls& tls) {
+std::string begin_tls(SecureSocket& socket, Dialed& dialed, const LeafTls& tls) {
   auto context = load_hub_tls(tls);
   if (!context.ok()) return context.error().text;
   socket.extend(within(tls.timeout_ns));
@@ -150,62 +162,84 @@ std::string begin_tls(SecureSocket& socket, DialedHub& dialed, const LeafTls& tl
 }
 
 // Up to the point where this side has to say who it is. Returns a fault, or nothing.
-std::string greet(SecureSocket& socket, const LeafRemote& remote, DialedHub& dialed,
-                  int64_t dial_timeout_ns, std::string_view early) {
+std::string greet(SecureSocket& socket, const DialSettings& settings, Dialed& dialed,
+                  std::string_view early) {
   const LeafUrl& url = dialed.url;
-  const std::optional<LeafUrl> proxy = parse_proxy_url(remote.proxy.url);
+  const std::optional<LeafUrl> proxy = parse_proxy_url(settings.proxy.url);
   const LeafUrl& next = proxy ? *proxy : url;
   if (std::string fault = socket.find_host(next.host, next.port); !fault.empty()) return fault;
   const TimedSocket::Clock::time_point begin = TimedSocket::Clock::now();
-  socket.extend(within(dial_timeout_ns));
+  socket.extend(within(settings.dial_timeout_ns));
   if (std::string fault = socket.connect_to_host(); !fault.empty())
     return socket.timed_out() ? "no connection in time" : fault;
   if (proxy)
-    if (std::string fault = pass_proxy(socket, remote.proxy, dialed); !fault.empty()) return fault;
-  const bool first = url.websocket ? url.secure : remote.tls.enabled && remote.tls.handshake_first;
+    if (std::string fault = pass_proxy(socket, settings.proxy, dialed); !fault.empty())
+      return fault;
+  const bool first =
+      url.websocket ? url.secure : settings.tls.enabled && settings.tls.handshake_first;
   dialed.connect_ns = std::chrono::nanoseconds(TimedSocket::Clock::now() - begin).count();
   if (first)
-    if (std::string fault = begin_tls(socket, dialed, remote.tls); !fault.empty()) return fault;
-  socket.extend(within(remote.first_info_timeout_ns));
+    if (std::string fault = begin_tls(socket, dialed, settings.tls); !fault.empty()) return fault;
+  socket.extend(within(settings.first_info_timeout_ns));
   if (!early.empty())
     if (std::string fault = socket.send_all(early); !fault.empty()) return fault;
   if (url.websocket)
-    if (std::string fault = upgrade(socket, remote.ws_compression, dialed); !fault.empty())
+    if (std::string fault = upgrade(socket, settings.ws_compression, dialed); !fault.empty())
       return fault;
   std::string line;
   if (std::string fault = read_first_line(socket, dialed, line); !fault.empty()) return fault;
   dialed.connect_ns = std::chrono::nanoseconds(TimedSocket::Clock::now() - begin).count();
-  std::optional<proto::LeafInfo> info = as_leaf_info(line);
+  std::optional<proto::LeafInfo> info = as_info(line, dialed.as_leaf);
   if (!info) return "attempted to connect to wrong port";
   dialed.info = std::move(*info);
   if (url.websocket) return {};
-  const bool secure = dialed.info.tls_required || url.secure || remote.tls.enabled;
-  if (secure && !early.empty()) return "the hub asks for TLS now";
+  const bool secure = dialed.info.tls_required || url.secure || settings.tls.enabled;
+  if (secure && !early.empty()) return other_side(dialed) + " asks for TLS now";
+  if (secure && !first && !dialed.as_leaf && !dialed.info.tls_required &&
+      !dialed.info.tls_available)
+    return "the server does not offer TLS";
   // Nothing is due before this side has answered. In the clear it could be anybody's word.
-  if (secure && !dialed.read_already.empty()) return "the hub speaks out of turn";
-  return secure && !first ? begin_tls(socket, dialed, remote.tls) : std::string();
+  if (secure && !dialed.read_already.empty()) return other_side(dialed) + " speaks out of turn";
+  return secure && !first ? begin_tls(socket, dialed, settings.tls) : std::string();
 }
 
 }  // namespace
 
-DialedHub::~DialedHub() {
+Dialed::~Dialed() {
   if (fd >= 0) net::close_socket(fd);
 }
 
-void HubDialer::cancel() { cancelled_.set(); }
+std::unique_ptr<net::ByteStream> Dialed::into_stream(net::Loop& loop, net::TlsScratch& scratch) {
+  // With TLS or WebSocket what was read already is no more what the socket gave.
+  const bool as_read = session == nullptr && !websocket;
+  std::unique_ptr<net::ByteStream> stream =
+      std::make_unique<net::TcpStream>(loop, std::exchange(fd, -1), std::move(peer),
+                                       as_read ? std::move(read_already) : std::string());
+  if (session != nullptr)
+    stream = std::make_unique<net::TlsStream>(std::move(stream), std::move(session),
+                                              std::move(sealed), scratch);
+  if (websocket)
+    stream = std::make_unique<net::WsClientStream>(std::move(stream), std::move(*websocket),
+                                                   std::move(read_already));
+  return stream;
+}
 
-std::shared_ptr<DialedHub> HubDialer::dial(const LeafUrl& url, const LeafRemote& remote,
-                                           int64_t dial_timeout_ns, std::string_view early) {
-  auto dialed = std::make_shared<DialedHub>();
+void Dialer::cancel() { cancelled_.set(); }
+
+std::shared_ptr<Dialed> Dialer::dial(const LeafUrl& url, const DialSettings& settings,
+                                     std::string_view early) {
+  auto dialed = std::make_shared<Dialed>();
   dialed->url = url;
+  dialed->as_leaf = settings.as_leaf;
   SecureSocket socket(within(kNameLookupNs), cancelled_.descriptor());
-  dialed->fault = greet(socket, remote, *dialed, dial_timeout_ns, early);
+  dialed->fault = greet(socket, settings, *dialed, early);
+  dialed->timed_out = socket.timed_out();
   if (!dialed->fault.empty()) return dialed;
   SecureSocket::Parts parts = socket.release();
   dialed->fd = parts.fd;
   dialed->session = std::move(parts.session);
   dialed->sealed = std::move(parts.sealed);
-  if (dialed->session != nullptr && !remote.tls.insecure && !is_ip_address(url.tls_host())) {
+  if (dialed->session != nullptr && !settings.tls.insecure && !is_ip_address(url.tls_host())) {
     const auto names = net::parse_certificate_fields(dialed->session->peer().certificate);
     dialed->has_only_common_name = names && names->dns_names.empty();
   }

@@ -1,0 +1,147 @@
+#include "server/client/client_home.h"
+
+#include <utility>
+
+#include "protocol/jetstream/ack_subject.h"
+#include "server/client/pending_request.h"
+
+namespace pipit {
+namespace {
+
+// At most what the message adds to Inbox::bytes().
+size_t size_of_entry(size_t body_size) { return sizeof(Inbox::Entry) + body_size; }
+
+}  // namespace
+
+ClientHome::ClientHome(std::shared_ptr<ClientLink> link, net::TimerHeap& timers, ChunkPool& chunks)
+    : link_(std::move(link)), timers_(timers), chunks_(chunks) {}
+
+ClientHome::~ClientHome() = default;
+
+size_t* ClientHome::asked_bytes(const SubscriptionState& state, std::string_view reply) {
+  if (state.own.takes_replies) return &reply_bytes_;
+  const bool pulls = state.own.gives_back || state.own.on_removed;
+  return pulls && reply.starts_with(js::kAckPrefix) ? &pulled_bytes_ : nullptr;
+}
+
+void ClientHome::push(SubscriptionState& state, const proto::Message& message, bool with_headers,
+                      const net::SlabRef& slab) {
+  inbox_.push(state, message, with_headers, slab, chunks_);
+  if (size_t* const asked = asked_bytes(state, message.reply))
+    *asked += size_of_entry(message.body().size() + (with_headers ? message.header_size : 0));
+  ++state.waiting;
+}
+
+void ClientHome::run_callback(Inbox::Entry& entry) noexcept {
+  SubscriptionState& state = *entry.sub;
+  const auto drop = [&] {
+    if (state.own.gives_back) give_back(entry.reply);
+  };
+  if (state.closed.load(std::memory_order_relaxed)) return drop();
+  // What was delivered before close_after() may be more than that leaves.
+  const uint64_t max = state.max.load(std::memory_order_relaxed);
+  if (max > 0 && state.called >= max) return;
+  if (running_ != &state) {
+    running_ = &state;
+    link_->set_running(&state);
+  }
+  if (state.closed.load(std::memory_order_seq_cst) || link_->closed())  // I2 of ClientLink
+    return drop();
+  MessageView view;
+  view.subject = entry.subject;
+  view.reply = entry.reply;
+  view.headers = entry.headers;
+  view.payload = entry.payload;
+  view.slab_ = entry.slab.get();
+  ++state.called;
+  link_->may_answer(entry.reply);
+  state.on_message(view);
+}
+
+void ClientHome::pop_inbox() {
+  const Inbox::Entry& entry = inbox_.front();
+  SubscriptionState& state = *entry.sub;
+  if (size_t* const asked = asked_bytes(state, entry.reply))
+    *asked -= size_of_entry(entry.headers.size() + entry.payload.size());
+  inbox_.pop(chunks_);
+  done_with(state);
+}
+
+void ClientHome::drop_inbox() {
+  while (!inbox_.empty()) {
+    if (inbox_.front().sub->own.gives_back) give_back(inbox_.front().reply);
+    pop_inbox();
+  }
+}
+
+// After an entry of it left the inbox.
+void ClientHome::done_with(SubscriptionState& state) {
+  if (--state.waiting > 0 || state.live) return;
+  drained(state);
+  state.self.reset();
+}
+
+void ClientHome::begin_drain(SubscriptionState& state, RequestOrder order) {
+  state.drain_number = order.number;
+  call_later(std::move(order));
+  state.drains.store(true, std::memory_order_release);
+}
+
+void ClientHome::drained(SubscriptionState& state) {
+  if (state.waiting > 0 || state.drain_number == 0 || is_closing()) return;
+  const uint64_t number = std::exchange(state.drain_number, 0);
+  if (state.closed.load(std::memory_order_relaxed))
+    settle(number, Errc::closed, "the subscription was closed");
+  else
+    settle(number, Errc::ok, "");
+}
+
+void ClientHome::make_changes() {
+  for (const auto& state : link_->take_changes()) change(*state);
+}
+
+void ClientHome::run_command(Command& command) {
+  Command::Other* const other = command.other.get();
+  if (other == nullptr) return send_command(command);
+  if (other->subscribe != nullptr) return subscribe(other->subscribe);
+  if (other->fence != nullptr) return add_fence(std::move(other->fence), 0);
+  RequestOrder& order = *other->request;
+  switch (order.kind) {
+    case RequestOrder::Kind::request:
+      return send_request(command);
+    case RequestOrder::Kind::timer:
+      return call_later(std::move(order));
+    case RequestOrder::Kind::flush:
+      add_fence(nullptr, order.number);
+      return call_later(std::move(order));
+    case RequestOrder::Kind::drain:
+      begin_drain(*other->drain, std::move(order));
+      return change(*other->drain);
+  }
+}
+
+void ClientHome::end_callbacks() {
+  if (std::exchange(running_, nullptr) != nullptr) link_->set_running(nullptr);
+}
+
+void ClientHome::call_soon(const std::function<void()>& call, SubscriptionState* of) {
+  if (!call || is_closing()) return;
+  RequestOrder order{
+      RequestOrder::Kind::timer, link_->next_number(), {}, [call](const Result<MessageView>& over) {
+        if (over.error().code == Errc::timeout) call();
+      }};
+  if (of != nullptr) order.timer_of = of->weak_from_this();
+  call_later(std::move(order));
+}
+
+void ClientHome::has_ended(SubscriptionState& state) {
+  state.live = false;
+  if (&state == replies_) replies_ = nullptr;  // the user has no right to it
+  link_->uncount(state);
+  call_soon(state.own.on_removed);
+  call_soon(state.on_gone);
+  drained(state);
+  if (state.waiting == 0) state.self.reset();
+}
+
+}  // namespace pipit

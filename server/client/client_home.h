@@ -1,0 +1,123 @@
+// ClientHome: the side of a Client that runs on its home thread, below the ClientLink.
+//
+// It has what is the same for all clients: messages collect in an Inbox and go to their callbacks, requests and timers
+// wait for their end, and subscriptions drain. A derived class leads to the server: InprocClient on a reactor of this
+// process, RemoteClient over a socket. Home thread only.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "server/buffers/inbox.h"
+#include "server/client/client_link.h"
+#include "server/client/js_api/api_window.h"
+#include "transport/timer_heap.h"
+
+namespace pipit {
+
+class ClientHome {
+ public:
+  ClientHome(const ClientHome&) = delete;
+  ClientHome& operator=(const ClientHome&) = delete;
+  virtual ~ClientHome();
+
+  // Calls of the Client on this thread. The link has checked them.
+  virtual Result<void> publish(const Outgoing& out, const char* where) = 0;
+  virtual void subscribe(const std::shared_ptr<SubscriptionState>& state) = 0;
+  // The subscription was closed, drains, or has another max.
+  virtual void change(SubscriptionState& state) = 0;
+  virtual std::vector<std::shared_ptr<SubscriptionState>> live_subscriptions() const = 0;
+  Result<void> request(const Outgoing& out, RequestOrder order, const char* where);
+  void call_later(RequestOrder order);
+  // Destroys the order `number` without calling back.
+  void forget(uint64_t number);
+  // Follow it by change().
+  void begin_drain(SubscriptionState& state, RequestOrder order);
+  virtual Result<void> flush_at_home(const char* where) = 0;
+  virtual void close_at_home() = 0;
+  // Whether the program may make a call now. After check_call() a turn follows.
+  virtual Result<void> check_call(const char* /*where*/) { return {}; }
+  virtual bool may_call() const { return true; }
+  // As ClientLink::bulk_bytes().
+  virtual uint64_t bulk_bytes() { return 0; }
+
+ protected:
+  // `timers` and `chunks` outlive it.
+  ClientHome(std::shared_ptr<ClientLink> link, net::TimerHeap& timers, ChunkPool& chunks);
+
+  // Publish a message that was accepted before, so they cannot refuse.
+  virtual void send_copy(const Outgoing& out) = 0;
+  virtual void send_command(Command& command) = 0;
+  // Begins a flush(), which ends by finish_fence(). `done`: for a thread that waits; null: the order `number` calls back.
+  virtual void add_fence(std::shared_ptr<FenceEnd> done, uint64_t number) = 0;
+  // Returns the message with this reply subject, which no callback has received, to its consumer.
+  virtual void give_back(std::string_view reply) = 0;
+  // Asks for a turn of this client, if not every turn is one.
+  virtual void make_due() {}
+  virtual void before_callbacks() {}
+  virtual bool is_closing() const = 0;
+  // The time at which this turn began, and the time after `delay_ns` from this moment.
+  virtual int64_t now_ns() const = 0;
+  virtual int64_t after(int64_t delay_ns) const = 0;
+
+  void make_changes();
+  void run_command(Command& command);
+  // The counter of a message with the reply subject `reply`; null: the program has not asked for it.
+  size_t* asked_bytes(const SubscriptionState& state, std::string_view reply);
+  size_t unasked_bytes() const { return inbox_.bytes() - reply_bytes_ - pulled_bytes_; }
+  void push(SubscriptionState& state, const proto::Message& message, bool with_headers,
+            const net::SlabRef& slab);
+  // Follow it by pop_inbox(), and the last one in a row by end_callbacks().
+  void run_callback(Inbox::Entry& entry) noexcept;
+  void end_callbacks();
+  void pop_inbox();
+  void drop_inbox();
+  // Call this when the subscription was removed. It may destroy `state`.
+  void has_ended(SubscriptionState& state);
+  // Takes back one of SubscriptionState::waiting. It may destroy `state`.
+  void done_with(SubscriptionState& state);
+  // Ends a subscription that drains, after its callback has run for all messages that had arrived.
+  void drained(SubscriptionState& state);
+  // Calls `call`, which may be null, between messages; as a callback of `of`, unless that is null.
+  void call_soon(const std::function<void()>& call, SubscriptionState* of = nullptr);
+
+  // pending_request.cc. Sends the requests whose turn has come in api_window_, or `all` that wait there.
+  void send_waiting_requests(bool all);
+  bool is_pending(uint64_t number) const { return requests_.contains(number); }
+  // The reply with this subject had no room, so its request fails.
+  void drop_reply(std::string_view subject);
+  // End orders between messages, where callbacks may run. `text` is a literal.
+  void settle(uint64_t number, Errc code, const char* text);
+  void settle_requests(const std::function<bool(const RequestOrder&)>& is_meant, Errc code,
+                       const char* text);
+  void finish_fence(FenceEnd* waiting, uint64_t number, Errc code);
+  void end_requests();
+
+  const std::shared_ptr<ClientLink> link_;
+  Inbox inbox_;
+  ApiWindow api_window_{256};
+  // Of inbox_. What the program has asked for does not count against other messages, so that it never harms them.
+  size_t reply_bytes_ = 0, pulled_bytes_ = 0;
+
+ private:
+  struct Request;
+
+  void send_request(Command& command);
+  // False: too many subscriptions for one more, on the replies.
+  bool expect_reply(RequestOrder order);
+  uint64_t number_of(std::string_view reply_subject) const;
+  void on_reply(const MessageView& message);
+  void give_up(uint64_t number, Errc code, const char* text);
+
+  net::TimerHeap& timers_;
+  ChunkPool& chunks_;
+  std::unordered_map<uint64_t, std::unique_ptr<Request>> requests_;
+  const SubscriptionState* replies_ = nullptr;  // to the inbox of requests; null: there is none
+  const void* running_ = nullptr;               // whose callback; as the link knows it
+};
+
+}  // namespace pipit

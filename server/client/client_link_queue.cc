@@ -1,0 +1,112 @@
+// How the calls of other threads get into the queue of a ClientLink, and wait for room.
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "server/client/client_link.h"
+#include "server/client/remote_state.h"
+#include "server/threads/callback_scope.h"
+#include "server/threads/reactor_thread.h"
+
+namespace pipit {
+namespace {
+
+Error busy_error(const char* where) {
+  return {Errc::slow_consumer, 0, where, "too much is under way: try again later"};
+}
+
+}  // namespace
+
+void ClientLink::call_home() {
+  if (rung_.exchange(true, std::memory_order_acq_rel)) return;  // I1
+  if (!doorbell_->ring(shared_from_this())) end(proto::CloseReason::server_shutdown);
+}
+
+Result<void> ClientLink::publish_later(const Outgoing& out, const char* where) {
+  // Threads that publish without a pause may keep the queue full: callbacks have as much room again.
+  std::unique_ptr<Command::Other> plain;
+  if (calls_.put(out, plain, limits_->max_pending) != CallQueue::Put::done)
+    return busy_error(where);
+  return {};
+}
+
+Result<void> ClientLink::send_message(const Outgoing& out, std::unique_ptr<Command::Other> other,
+                                      std::chrono::milliseconds timeout, const char* where) {
+  note_position(other.get());
+  for (std::optional<Clock::time_point> deadline;;) {
+    const CallQueue::Put put = calls_.put(out, other);
+    if (put == CallQueue::Put::done) [[likely]]
+      break;
+    PIPIT_TRY(wait_for_room(put, out.subject.size() + out.reply.size() + out.size(), timeout,
+                            deadline, where));
+  }
+  call_home();
+  return {};
+}
+
+Result<void> ClientLink::send_other(std::unique_ptr<Command::Other> other, size_t size,
+                                    std::chrono::milliseconds timeout, const char* where) {
+  note_position(other.get());
+  for (std::optional<Clock::time_point> deadline;;) {
+    const CallQueue::Put put = calls_.put(other, size);
+    if (put == CallQueue::Put::done) break;
+    PIPIT_TRY(wait_for_room(put, size, timeout, deadline, where));
+  }
+  call_home();
+  return {};
+}
+
+Result<void> ClientLink::wait_for_room(CallQueue::Put refused, size_t size,
+                                       std::chrono::milliseconds timeout,
+                                       std::optional<Clock::time_point>& deadline,
+                                       const char* where) {
+  if (refused == CallQueue::Put::over || closed()) return closed_error(where);
+  if (!may_wait_for_room() || calls_.taken_bytes() == stuck_at_.load(std::memory_order_relaxed))
+    return busy_error(where);
+  if (!deadline) deadline = Clock::now() + std::min(bounded(timeout), kRoomPatience);
+  if (room_by(*deadline, [&] { return calls_.has_room(size); })) return {};
+  if (closed()) return closed_error(where);
+  if (timeout >= kRoomPatience) stuck_at_.store(calls_.taken_bytes(), std::memory_order_relaxed);
+  return busy_error(where);
+}
+
+Result<void> ClientLink::wait_for_socket(size_t size, std::chrono::milliseconds timeout,
+                                         const char* where) {
+  const bool may_wait = may_wait_for_room();
+  // Requests that the home has not taken yet count, too.
+  const auto has_room = [&] { return remote_->has_room(size, may_wait, calls_.bytes()); };
+  if (has_room()) return {};
+  const bool woken = may_wait && room_by(Clock::now() + std::min(bounded(timeout), kRoomPatience),
+                                         [&] { return has_room() || !remote_->is_connected(); });
+  if (closed()) return closed_error(where);
+  // Other threads may have taken the room since. They must not make this call fail.
+  if (remote_->has_room(size, may_wait && !woken, calls_.bytes())) return {};
+  return remote_->full_error(where);
+}
+
+void ClientLink::note_position(Command::Other* other) const {
+  if (is_remote() && other != nullptr) other->published_before = remote_->published();
+}
+
+bool ClientLink::room_by(Clock::time_point deadline, const std::function<bool()>& has_room) {
+  waiters_.fetch_add(1, std::memory_order_acq_rel);  // I3
+  std::unique_lock lock(mutex_);
+  const bool room = wait_until(lock, deadline, [&] { return has_room() || closed(); }) && !closed();
+  lock.unlock();
+  waiters_.fetch_sub(1, std::memory_order_relaxed);
+  return room;
+}
+
+// Before start() nothing makes room. A callback, or a thread that turns a reactor, would hold up
+// everything else there, and two of them might wait for each other.
+bool ClientLink::may_wait_for_room() const {
+  return doorbell_->begun() && !CallbackScope::here() && !ReactorThread::here();
+}
+
+void ClientLink::made_room() {
+  if (waiters_.fetch_add(0, std::memory_order_acq_rel) == 0) return;  // I3
+  const std::lock_guard lock(mutex_);
+  wake();
+}
+
+}  // namespace pipit

@@ -1,0 +1,24 @@
+// ClientHome::Request: an order that waits for its reply, or for the end of its time.
+#pragma once
+#include <cstdint>
+#include <utility>
+
+#include "server/client/client_home.h"
+#include "transport/timer_heap.h"
+
+namespace pipit {
+
+struct ClientHome::Request final : net::Timer {
+  Request(ClientHome& of, RequestOrder given) : owner(of), order(std::move(given)) {}
+  ~Request() override { owner.timers_.cancel(*this); }
+  void on_timer(int64_t now_ns) override;
+
+  ClientHome& owner;
+  RequestOrder order;
+  Errc outcome = Errc::ok;
+  const char* why = nullptr;  // not null: settle() has set `outcome`
+  bool late = false, dropped = false;
+  uint64_t last = 0;  // of the inbox that may be its reply
+};
+
+}  // namespace pipit

@@ -1,0 +1,24 @@
+// How a client dials one server, and what it says to log in.
+#pragma once
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "pipit/connect.h"
+#include "server/dial/dialer.h"
+
+namespace pipit {
+
+// A connection on which the server has sent its INFO, and the CONNECT that answers it.
+struct Greeted {
+  std::shared_ptr<Dialed> dialed;
+  std::string connect;
+};
+
+// It blocks, so no event loop may call it.
+Result<Greeted> dial_as_client(Dialer& dialer, const LeafUrl& url, const ConnectOptions& options);
+
+// The Error for the text of a server's -ERR, without its quotes.
+Error server_error(std::string_view text);
+
+}  // namespace pipit

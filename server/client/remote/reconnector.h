@@ -1,0 +1,43 @@
+// Reconnector: makes the attempts of a client to reach a server, one at a time, each on a thread that may block.
+// Home thread only.
+#pragma once
+#include <atomic>
+#include <cstdint>
+#include <optional>
+#include <thread>
+
+#include "pipit/connect.h"
+#include "server/client/remote/client_login.h"
+#include "transport/loop.h"
+#include "transport/timer_heap.h"
+
+namespace pipit {
+
+class Reconnector final : private net::Timer {
+ public:
+  // All three outlive it.
+  Reconnector(net::Loop& loop, net::TimerHeap& timers, const ConnectOptions& options)
+      : loop_(loop), timers_(timers), options_(options) {}
+  // Cancels the attempt, and waits for its thread.
+  ~Reconnector() override;
+
+  // Begins an attempt after the pause. The result of the last one has been taken. The loop wakes when it is over.
+  void dial_after(int64_t pause_ns, LeafUrl url);
+  // The result of the attempt, once; nullopt: there is none yet.
+  std::optional<Result<Greeted>> take_result();
+
+ private:
+  void on_timer(int64_t now_ns) override;
+  void finish(Result<Greeted> result);  // [any thread]
+
+  net::Loop& loop_;
+  net::TimerHeap& timers_;
+  const ConnectOptions& options_;
+  Dialer dialer_;
+  LeafUrl url_;
+  std::thread thread_;
+  std::optional<Result<Greeted>> result_;  // the thread's until over_
+  std::atomic<bool> over_{false};
+};
+
+}  // namespace pipit

@@ -1,0 +1,167 @@
+// RemoteClient: the ClientHome of a client over a socket. It has a thread and an event loop of its own, keeps one
+// ServerConnection, and replaces it when it is lost.
+//
+// Reading only fills the inbox. All else happens in turn(), which runs before each poll: calls of other threads,
+// callbacks, timers, and then one write for all of them. So a callback never runs inside a call of the stream.
+//
+// What the server has done is known by PING and PONG. A flush() waits for one, a subscription whose last messages are on
+// their way, and close().
+#pragma once
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <unordered_map>
+#include <unordered_set>
+#include <vector>
+
+#include "pipit/connect.h"
+#include "server/broker/endpoint.h"
+#include "server/client/client_home.h"
+#include "server/client/remote/reconnector.h"
+#include "server/client/remote/server_connection.h"
+#include "server/client/remote/server_pool.h"
+#include "server/client/remote_state.h"
+#include "transport/loop.h"
+
+namespace pipit {
+
+// The parts of a RemoteClient that are made before it, and outlive it.
+struct RemoteSetup {
+  ConnectOptions options;  // checked; times are bounded
+  std::vector<LeafUrl> urls;
+  OnResult<std::unique_ptr<Client>>::Function on_done;  // of connect(); null once it was called
+  std::shared_ptr<RemoteState> state;
+  std::shared_ptr<ClientLimits> limits;
+  std::shared_ptr<Doorbell> doorbell;
+  net::Loop loop;
+  net::TimerHeap timers;
+  ChunkPool chunks;
+  net::TlsScratch tls_scratch;
+};
+
+class RemoteClient final : public ClientHome, private ServerConnection::Events {
+ public:
+  // The body of the home thread. Returns when the client has ended.
+  static void run(RemoteSetup& setup, std::shared_ptr<ClientLink> link);
+  ~RemoteClient() override;
+
+  // ClientHome
+  Result<void> publish(const Outgoing& out, const char* where) override;
+  void subscribe(const std::shared_ptr<SubscriptionState>& state) override;
+  void change(SubscriptionState& state) override;
+  std::vector<std::shared_ptr<SubscriptionState>> live_subscriptions() const override;
+  Result<void> flush_at_home(const char* where) override;
+  void close_at_home() override {}  // the turn looks at the link
+  uint64_t bulk_bytes() override;
+
+ private:
+  struct Subscribed {
+    std::shared_ptr<SubscriptionState> state;
+    uint64_t received = 0;
+    uint64_t received_before = 0;  // on earlier connections
+    bool was_sent = false;         // on any connection
+  };
+  // A subscription that has ended, and still takes the messages that arrive before this PONG.
+  struct Ending {
+    uint64_t pong, sid;
+  };
+  // A flush(). When `requests` have left api_window_ it waits for `pong`, and then until `messages` have left inbox_.
+  struct Fence {
+    std::shared_ptr<FenceEnd> done;
+    uint64_t number, requests;
+    uint64_t pong = 0;  // 0: no PING yet
+    std::optional<uint64_t> messages = {};
+  };
+
+  RemoteClient(RemoteSetup& setup, std::shared_ptr<ClientLink> link);
+
+  // ClientHome
+  void send_copy(const Outgoing& out) override;
+  void send_command(Command& command) override;
+  void add_fence(std::shared_ptr<FenceEnd> done, uint64_t number) override;
+  void give_back(std::string_view reply) override;
+  bool is_closing() const override { return closing_; }
+  int64_t now_ns() const override { return now_ns_; }
+  int64_t after(int64_t delay_ns) const override { return net::Loop::now_ns() + delay_ns; }
+
+  // ServerConnection::Events
+  void on_login() override;
+  void on_message(const proto::LeafArgs& args, const net::SlabRef& slab) override;
+  void on_pong() override;
+  void on_info() override;
+  void on_server_error(const Error& error) override;
+
+  // remote_client.cc: the turn, and the life of connections.
+  void turn();
+  void prepare_sleep();
+  bool is_connected() const { return connection_ != nullptr && connection_->is_logged_in(); }
+  void look_after_connection();
+  void begin_login(Greeted greeted);
+  void on_timer();
+  void on_attempt_failed(Error error);
+  void on_lost(const Error& error);
+  // Dials the current server of the pool after `pause_ns`; nullopt: closes the client.
+  void go_on(std::optional<int64_t> pause_ns);
+  void take_info();
+  // Lets connect() return the client.
+  void hand_over();
+  void report_status();
+  void report_error(const Error& error);
+  void run_reports();
+  void begin_close();
+  // True: the server has all that it will get.
+  bool has_closed();
+  void end();
+
+  // remote_messages.cc: messages, subscriptions and fences.
+  void take_calls();
+  void run_callbacks();
+  void drop_message(const SubscriptionState& state, std::string_view subject);
+  void send_subscription(Subscribed& subscribed);
+  void send_max(const Subscribed& subscribed);
+  void renew_subscriptions();
+  // `awaits_rest`: messages that are on their way still go to the inbox.
+  void end_subscription(uint64_t sid, bool awaits_rest);
+  void release_endings(uint64_t pong);
+  void refuse_subscriptions(std::string_view error);
+  void refuse_publishes();
+  // Returns the number of the PONG that will answer it.
+  uint64_t send_ping();
+  void advance_fences();
+  void lose_fences();
+
+  RemoteSetup& setup_;
+  const ConnectOptions& options_;
+  RemoteState& shared_;
+  ServerPool pool_;
+  Reconnector reconnector_;
+  WireText out_;  // without a connection it has only publishes
+  std::unique_ptr<ServerConnection> connection_;
+  // For the login, then for each PING, and at last for close().
+  MemberTimer<RemoteClient> timer_{*this, &RemoteClient::on_timer};
+  int64_t now_ns_ = net::Loop::now_ns(), connected_ns_ = 0;
+  int64_t wakes_ns_ = net::TimerHeap::kNever;  // by the timer of the loop
+  ClientStatus status_;
+  bool has_connected_ = false;
+  bool with_tls_ = false;             // connection_ has it
+  std::optional<Error> first_error_;  // the most telling one of connect()
+  std::deque<std::function<void()>> reports_;
+
+  std::unordered_map<uint64_t, Subscribed> subscribed_;  // by sid
+  uint64_t next_sid_ = 1;
+  std::deque<Ending> endings_;
+  std::deque<Fence> fences_;
+  std::unordered_set<std::string> refused_subjects_;  // of this turn
+  uint64_t last_ping_ = 0;                            // of send_ping() on this connection
+  bool has_published_ = false;                        // since then
+  bool is_slow_ = false;      // messages were dropped, and the inbox has not been empty since
+  bool has_dropped_ = false;  // since the status was shared
+  uint64_t bulk_bytes_ = 0;
+  bool closing_ = false;
+  uint64_t delivered_ = 0;  // ServerConnection::bytes_delivered() when close() last looked
+};
+
+}  // namespace pipit

@@ -1,0 +1,279 @@
+// The messages, subscriptions and fences of a client over a socket.
+#include <algorithm>
+#include <charconv>
+#include <string>
+#include <utility>
+
+#include "protocol/errors.h"
+#include "protocol/jetstream/ack_subject.h"
+#include "server/client/remote/remote_client.h"
+
+namespace pipit {
+namespace {
+
+// After callbacks have run for so long, the socket has its turn.
+constexpr int64_t kCallbacksNs = 2 * kNsPerMs;
+constexpr uint64_t kCallbacksPerClock = 16;
+
+constexpr std::string_view kPublishRefused = "Permissions Violation for Publish to \"";
+
+}  // namespace
+
+// Commands that belong before a text were queued before it was published, so its end is read first.
+void RemoteClient::take_calls() {
+  CallQueue& calls = link_->calls();
+  const uint64_t published = shared_.published();
+  const uint64_t count = calls.count();
+  for (uint64_t left = count; left > 0; --left) {
+    make_changes();
+    Command* const command = calls.front();
+    if (command == nullptr) break;  // the destructor of a callback has published, and taken them
+    if (shared_.take(command->other->published_before, out_)) has_published_ = true;
+    run_command(*command);
+    calls.pop();
+  }
+  make_changes();
+  if (shared_.take(published, out_)) has_published_ = true;
+  if (count > 0) link_->made_room();
+}
+
+Result<void> RemoteClient::publish(const Outgoing& out, const char* where) {
+  take_calls();  // what was asked elsewhere came first
+  if (!shared_.has_room(out.size(), false)) return shared_.full_error(where);
+  send_copy(out);
+  if (out.owned != nullptr) out.owned->reset();
+  return {};
+}
+
+void RemoteClient::send_copy(const Outgoing& out) {
+  out_.add_publish(out);
+  shared_.count_unsent(out_);
+  has_published_ = true;
+}
+
+void RemoteClient::send_command(Command& command) {
+  const proto::Message& message = command.message;
+  send_copy({message.subject, message.reply, message.headers(), message.body()});
+}
+
+void RemoteClient::give_back(std::string_view reply) {
+  if (!reply.starts_with(js::kAckPrefix) || !shared_.has_room(reply.size(), false)) return;
+  make_changes();  // as long as the subscription is there the consumer may deliver to it again
+  send_copy({.subject = reply, .bytes = js::kUnseenNak});
+}
+
+void RemoteClient::on_message(const proto::LeafArgs& args, const net::SlabRef& slab) {
+  uint64_t sid = 0;
+  std::from_chars(args.sid.data(), args.sid.data() + args.sid.size(), sid);
+  const auto found = subscribed_.find(sid);
+  if (found == subscribed_.end()) return;
+  SubscriptionState& state = *found->second.state;
+  const proto::Message& message = args.message;
+  const size_t* const asked = asked_bytes(state, message.reply);
+  const size_t waiting = asked != nullptr ? *asked : unasked_bytes();
+  if (waiting == 0 || waiting + Inbox::cost(message) <= options_.max_pending)
+    push(state, message, message.header_size > 0, slab);
+  else
+    drop_message(state, message.subject);
+  if (++found->second.received == state.max.load(std::memory_order_relaxed) && state.live)
+    end_subscription(sid, false);
+}
+
+void RemoteClient::drop_message(const SubscriptionState& state, std::string_view subject) {
+  if (state.own.takes_replies) drop_reply(subject);
+  ++status_.dropped;
+  has_dropped_ = true;
+  if (std::exchange(is_slow_, true)) return;
+  report_error({Errc::slow_consumer, 0, "Client::subscribe",
+                "messages for " + state.subject +
+                    " are dropped: max_pending bytes wait for their callbacks"});
+}
+
+void RemoteClient::run_callbacks() {
+  if (std::exchange(has_dropped_, false)) shared_.set_status(status_);
+  for (uint64_t ran = 1; !inbox_.empty() && !link_->closed(); ++ran) {
+    run_callback(inbox_.front());
+    pop_inbox();
+    // One slow callback is noticed at once, and quick ones do not pay for the clock.
+    const bool looks = !inbox_.empty() && (ran == 1 || ran % kCallbacksPerClock == 0);
+    if (looks && net::Loop::now_ns() - now_ns_ > kCallbacksNs) break;
+  }
+  end_callbacks();
+  if (inbox_.empty()) is_slow_ = false;
+}
+
+void RemoteClient::subscribe(const std::shared_ptr<SubscriptionState>& state) {
+  if (state->closed.load(std::memory_order_relaxed)) return link_->uncount(*state);
+  state->sid = next_sid_++;
+  state->live = true;
+  state->self = state;
+  Subscribed& subscribed = subscribed_[state->sid] = {state};
+  if (is_connected()) send_subscription(subscribed);
+  if (state->drains.load(std::memory_order_acquire)) change(*state);
+}
+
+void RemoteClient::send_subscription(Subscribed& subscribed) {
+  const SubscriptionState& state = *subscribed.state;
+  subscribed.was_sent = true;
+  subscribed.received_before = subscribed.received;
+  out_.add_control("SUB " + state.subject + (state.queue.empty() ? "" : " ") + state.queue + ' ' +
+                   std::to_string(state.sid) + "\r\n");
+  send_max(subscribed);
+}
+
+// The server counts the messages of this connection only.
+void RemoteClient::send_max(const Subscribed& subscribed) {
+  const uint64_t max = subscribed.state->max.load(std::memory_order_relaxed);
+  if (max <= subscribed.received_before) return;
+  out_.add_control("UNSUB " + std::to_string(subscribed.state->sid) + ' ' +
+                   std::to_string(max - subscribed.received_before) + "\r\n");
+}
+
+// Before the publishes that were kept, whose replies they receive.
+void RemoteClient::renew_subscriptions() {
+  WireText kept(shared_.slabs());
+  kept.take_from(out_, out_.size());
+  has_published_ = kept.size() > 0;
+  for (auto& [sid, subscribed] : subscribed_) {
+    if (subscribed.was_sent)
+      call_soon(subscribed.state->own.on_reconnected, subscribed.state.get());
+    send_subscription(subscribed);
+  }
+  out_.take_from(kept, kept.size());
+}
+
+void RemoteClient::change(SubscriptionState& state) {
+  if (!state.live) return drained(state);
+  const Subscribed& subscribed = subscribed_.find(state.sid)->second;
+  const uint64_t max = state.max.load(std::memory_order_relaxed);
+  if (state.closed.load(std::memory_order_relaxed))
+    end_subscription(state.sid, state.own.gives_back);
+  else if (state.drains.load(std::memory_order_acquire))
+    end_subscription(state.sid, true);
+  else if (max > 0 && subscribed.received >= max)
+    end_subscription(state.sid, false);
+  else if (is_connected())
+    send_max(subscribed);
+}
+
+void RemoteClient::end_subscription(uint64_t sid, bool awaits_rest) {
+  const std::shared_ptr<SubscriptionState> state = subscribed_.find(sid)->second.state;
+  if (is_connected()) out_.add_control("UNSUB " + std::to_string(sid) + "\r\n");
+  if (is_connected() && awaits_rest) {
+    ++state->waiting;
+    endings_.push_back({send_ping(), sid});
+  } else {
+    subscribed_.erase(sid);
+  }
+  has_ended(*state);
+}
+
+void RemoteClient::release_endings(uint64_t pong) {
+  while (!endings_.empty() && endings_.front().pong <= pong) {
+    const auto node = subscribed_.extract(endings_.front().sid);
+    endings_.pop_front();
+    done_with(*node.mapped().state);
+  }
+}
+
+std::vector<std::shared_ptr<SubscriptionState>> RemoteClient::live_subscriptions() const {
+  std::vector<std::shared_ptr<SubscriptionState>> all;
+  for (const auto& [sid, subscribed] : subscribed_)
+    if (subscribed.state->live) all.push_back(subscribed.state);
+  return all;
+}
+
+void RemoteClient::on_server_error(const Error& error) {
+  report_error(error);
+  if (error.code != Errc::denied) return;
+  std::string_view text = error.text;
+  if (!text.starts_with(kPublishRefused)) return refuse_subscriptions(text);
+  text.remove_prefix(kPublishRefused.size());
+  refused_subjects_.emplace(text.substr(0, text.rfind('"')));
+}
+
+// The error has no sid, unless a reload has taken the right.
+void RemoteClient::refuse_subscriptions(std::string_view error) {
+  for (const auto& state : live_subscriptions()) {
+    if (!state->live || error.find(state->subject) == std::string_view::npos) continue;
+    const std::string refused = proto::err::subscribe_violation(state->subject, state->queue);
+    if (error != refused && !error.starts_with(refused + ',') &&
+        error != proto::err::subscription_removed(state->subject, state->queue,
+                                                  std::to_string(state->sid)))
+      continue;
+    if (state->own.takes_replies)
+      settle_requests([](const RequestOrder&) { return true; }, Errc::denied,
+                      "Permissions Violation for Subscription to the inbox of replies");
+    end_subscription(state->sid, false);
+  }
+}
+
+void RemoteClient::refuse_publishes() {
+  if (refused_subjects_.empty()) return;
+  const auto subjects =
+      std::make_shared<std::unordered_set<std::string>>(std::exchange(refused_subjects_, {}));
+  std::unordered_set<size_t> hashes;
+  for (const std::string& subject : *subjects)
+    hashes.insert(std::hash<std::string_view>()(subject));
+  settle_requests([&](const RequestOrder& order) { return hashes.contains(order.subject_hash); },
+                  Errc::denied, "Permissions Violation for Publish to the subject of the request");
+  for (const auto& [sid, subscribed] : subscribed_) {
+    SubscriptionState* const state = subscribed.state.get();
+    if (!state->own.on_refused) continue;
+    call_soon(
+        [state, subjects] {
+          for (const std::string& subject : *subjects)
+            if (!state->closed.load(std::memory_order_relaxed)) state->own.on_refused(subject);
+        },
+        state);
+  }
+}
+
+uint64_t RemoteClient::send_ping() {
+  connection_->ping();
+  has_published_ = false;
+  return last_ping_ = connection_->pings();
+}
+
+void RemoteClient::on_pong() {
+  for (Fence& fence : fences_) {
+    if (fence.messages) continue;
+    if (fence.pong == 0 || fence.pong > connection_->pongs()) break;
+    fence.messages = inbox_.pushed();
+  }
+  release_endings(connection_->pongs());
+}
+
+Result<void> RemoteClient::flush_at_home(const char* where) { return link_->may_wait(where); }
+
+void RemoteClient::add_fence(std::shared_ptr<FenceEnd> done, uint64_t number) {
+  // During a long outage a program may flush in vain again and again.
+  const auto is_given_up = [this](const Fence& fence) {
+    return fence.done != nullptr ? fence.done.use_count() == 1 : !is_pending(fence.number);
+  };
+  while (!fences_.empty() && is_given_up(fences_.front())) fences_.pop_front();
+  fences_.push_back({std::move(done), number, api_window_.pushed()});
+}
+
+void RemoteClient::advance_fences() {
+  while (!fences_.empty() && fences_.front().messages.value_or(UINT64_MAX) <= inbox_.popped()) {
+    finish_fence(fences_.front().done.get(), fences_.front().number, Errc::ok);
+    fences_.pop_front();
+  }
+  if (fences_.empty() || fences_.back().pong != 0 || !is_connected()) return;
+  uint64_t pong = 0;
+  for (Fence& fence : fences_) {
+    if (fence.pong != 0 || fence.requests > api_window_.popped()) continue;
+    if (pong == 0) pong = send_ping();
+    fence.pong = pong;
+  }
+}
+
+void RemoteClient::lose_fences() {
+  while (!fences_.empty() && !fences_.back().messages) {
+    finish_fence(fences_.back().done.get(), fences_.back().number, Errc::io);
+    fences_.pop_back();
+  }
+}
+
+}  // namespace pipit

@@ -1,0 +1,62 @@
+#include "server/dial/key_login.h"
+
+#include <optional>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "protocol/ascii.h"
+#include "protocol/base64.h"
+#include "server/crypto/nkey.h"
+#include "server/files/read_file.h"
+
+namespace pipit {
+namespace {
+
+// What stands between the lines "-----BEGIN ...-----" and "------END ...------", for each of them.
+std::vector<std::string> armoured_parts(std::string_view text) {
+  std::vector<std::string> parts;
+  bool inside = false;
+  while (!text.empty()) {
+    const size_t end = text.find('\n');
+    const std::string_view line = proto::trimmed(text.substr(0, end));
+    text.remove_prefix(end == text.npos ? text.size() : end + 1);
+    if (line.starts_with("---")) {
+      inside = !inside;
+      if (inside) parts.emplace_back();
+    } else if (inside) {
+      parts.back() += line;
+    }
+  }
+  return parts;
+}
+
+Error unusable_key(std::string text) {
+  return {Errc::invalid_argument, 0, "connect", std::move(text)};
+}
+
+}  // namespace
+
+Result<KeyLogin> sign_nonce(const std::string& credentials, const std::string& seed,
+                            const std::string& nonce) {
+  KeyLogin login;
+  if (credentials.empty() && seed.empty()) return login;
+  std::vector<std::string> parts;
+  if (!credentials.empty()) {
+    constexpr size_t kMaxCredentials = size_t{1024} * 1024;
+    const auto text = read_text(credentials, kMaxCredentials);
+    if (!text.ok()) return unusable_key(text.error().text);
+    parts = armoured_parts(text.value());
+    if (parts.size() < 2) return unusable_key("credentials file malformed");
+    login.jwt = parts[0];
+  }
+  const std::optional<nkey::KeyPair> pair =
+      nkey::KeyPair::from_seed(parts.empty() ? seed : parts[1]);
+  if (!pair || pair->kind() == nkey::Kind::curve)
+    return unusable_key("there is no valid seed of an nkey");
+  if (parts.empty()) login.nkey = pair->public_text();
+  login.signature = proto::base64url_encode(pair->sign(nonce));
+  return login;
+}
+
+}  // namespace pipit

@@ -1,0 +1,103 @@
+// pipit/connect.h -- a Client of any NATS server, over a socket. It starts no server.
+//
+//   auto client = pipit::connect("nats://a.example.com,nats://b.example.com");
+//
+// pipit/client.h applies, with these differences. Defaults are those of nats.go.
+//
+// Home.       Each client has one thread, its home, which serves the socket and runs the callbacks. A
+//             second thread exists while it dials.
+// Publishing. Payloads are copied. While 4 MiB wait for the socket, a call waits for room, as for the
+//             queue of pipit/client.h. A callback cannot wait, and may fill `max_pending`.
+// Rights.     The server checks them later, so calls do not return Errc::denied. `on_error` gets it,
+//             and so does the callback of a request. A refused subscription has ended.
+// Loss.       When the connection is lost, the client tries all servers that it knows, and renews its
+//             subscriptions. Messages that were on the wire, in either direction, may be lost, and
+//             their requests time out. A flush() that was under way fails with Errc::io. Unsent and
+//             new messages are kept up to `reconnect_buffer`; beyond it calls return
+//             Errc::slow_consumer at once.
+// Lame duck.  `on_status` reports that the server is going to stop. The client stays until the server
+//             closes the connection, so that not all clients move at once, and then tries it last.
+// Closing.    Client::close() waits until the server has all that was published, or has taken nothing
+//             for `timeout`. In a callback it does not wait, and the home sends the rest. While the
+//             client reconnects, close() drops the messages that were kept.
+#pragma once
+#include <pipit/callback.h>
+#include <pipit/client.h>
+#include <pipit/export.h>
+#include <pipit/leafnodes.h>
+#include <pipit/result.h>
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+
+namespace pipit {
+
+// As for a leaf node: read "server" for "hub". If any field is set, all URLs use TLS.
+using ClientTls = LeafTls;
+
+struct ConnectOptions {
+  std::string name = {};  // shown by monitoring
+  bool echo = true;       // the client's own subscriptions receive the messages that it publishes
+  // "user:password@" or "token@" in a URL replaces these three.
+  std::string user = {}, password = {}, token = {};
+  std::string nkey = {};         // the seed of a user, "SU..."
+  std::string credentials = {};  // a file with a JWT and its seed; read for each attempt
+  // Without it, TLS is used if the URL or the server asks for it, and from then on with all servers.
+  ClientTls tls = {};
+  // The first tokens of the subjects on which replies arrive, for users who may not read "_INBOX.>".
+  std::string inbox_prefix = "_INBOX";
+  // Of each step of an attempt: the connection, the server's INFO, and the login.
+  std::chrono::milliseconds timeout{2000};
+
+  bool randomize = true;                   // false: URLs are tried in their order
+  bool ignore_discovered_servers = false;  // true: not those that a cluster announces
+  // True: if no server can be reached at first, connect() returns a client that is reconnecting.
+  bool retry_on_failed_connect = false;
+  // How often each server is tried after a loss, before the client closes. Negative: for ever. It
+  // also closes when all servers have refused its login twice in a row.
+  int max_reconnects = 60;
+  // All servers are tried at once. The pause before each further round doubles, from a sixteenth of
+  // `reconnect_wait` to all of it, and a random part of `reconnect_jitter` is added.
+  std::chrono::milliseconds reconnect_wait{2000};
+  std::chrono::milliseconds reconnect_jitter{100}, reconnect_jitter_tls{1000};
+  size_t reconnect_buffer = size_t{8} << 20U;  // bytes; 0: nothing is kept
+
+  // The connection counts as lost if a PING is due, and nothing has arrived since `max_pings_out` of them.
+  std::chrono::milliseconds ping_interval{120'000};
+  int max_pings_out = 2;
+  // Bytes of messages that wait for their callbacks. Further ones are dropped, and `on_error` gets
+  // Errc::slow_consumer. Replies, and messages of consumers, each have as much again.
+  size_t max_pending = size_t{64} << 20U;
+  // The server's limit for subjects, which it does not announce. Longer ones are Errc::exhausted.
+  uint32_t max_control_line = 4096;
+
+  // Callbacks of the client. `on_status`: the connection was lost or renewed, the server is in lame
+  // duck mode, or the client has given up. Not for the connection that connect() returns, nor for close().
+  std::function<void(const ClientStatus&)> on_status = nullptr;
+  // An error that the server has sent, a failed attempt to reconnect, or dropped messages.
+  std::function<void(const Error&)> on_error = nullptr;
+};
+
+// Beside `awaitables`, so that pipit::connect also names the connect(server) of pipit/await.h.
+namespace over_socket {}
+using namespace over_socket;
+namespace over_socket {
+
+// [any thread, not in a callback] Connects to one of `urls`, and waits until it has logged in. Commas
+// separate the URLs: nats://host[:4222], tls://, ws://host[:80][/path], wss://, or host[:port] alone.
+// Errc::invalid_argument: a URL or option is not valid, or its file cannot be used. not_built: it needs
+// TLS, WebSocket or nkeys. denied: the login was refused. exhausted: the server is full. io, timeout: no
+// server was reached.
+PIPIT_API Result<std::unique_ptr<Client>> connect(std::string_view urls,
+                                                  const ConnectOptions& options = {}) noexcept;
+// [any] Does not wait. Unless it returns an error, `on_done` is called once, on the new client's home.
+PIPIT_API Result<void> connect(std::string_view urls, const ConnectOptions& options,
+                               OnResult<std::unique_ptr<Client>> on_done) noexcept;
+
+}  // namespace over_socket
+}  // namespace pipit
