@@ -30,8 +30,8 @@ class RemoteState {
   // the same time may each pass the limit by one message.
   bool has_room(size_t size, bool may_wait, uint64_t queued = 0) const {
     const uint64_t gone = gone_.load(std::memory_order_acquire);  // first: it was published before
-    const uint64_t unsent = published() - gone;
-    if (!is_connected()) return unsent + queued + std::max<size_t>(size, 1) <= reconnect_buffer_;
+    const uint64_t unsent = published() - gone + queued;
+    if (!is_connected()) return unsent + std::max<size_t>(size, 1) <= reconnect_buffer_;
     return unsent == 0 || unsent + size <= (may_wait ? send_ahead_ : max_pending_);
   }
   // [any thread] The error of a call that has found no room.

@@ -14,12 +14,13 @@
 //             subscriptions. Messages that were on the wire, in either direction, may be lost, and
 //             their requests time out. A flush() that was under way fails with Errc::io. Unsent and
 //             new messages are kept up to `reconnect_buffer`; beyond it calls return
-//             Errc::slow_consumer at once.
+//             Errc::slow_consumer at once. A kept request counts as sent, even if its call ends.
 // Lame duck.  `on_status` reports that the server is going to stop. The client stays until the server
 //             closes the connection, so that not all clients move at once, and then tries it last.
 // Closing.    Client::close() waits until the server has all that was published, or has taken nothing
-//             for `timeout`. In a callback it does not wait, and the home sends the rest. While the
-//             client reconnects, close() drops the messages that were kept.
+//             for `timeout`, and until the home has destroyed all callbacks. In a callback it does not
+//             wait, and the home sends the rest. While the client reconnects, close() drops the messages
+//             that were kept.
 #pragma once
 #include <pipit/callback.h>
 #include <pipit/client.h>
